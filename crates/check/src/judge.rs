@@ -73,6 +73,8 @@ impl Findings {
     }
 }
 
+pub(crate) const UNPROTECTED: &str = "a record that is acknowledged with acks=1 may be lost with its leader";
+
 /// Runs all black-box checks on a history.
 pub fn judge(run: &Run<'_>) -> Findings {
     let mut findings = Findings { unread: unread(run), ..Findings::default() };
@@ -88,14 +90,13 @@ pub fn judge(run: &Run<'_>) -> Findings {
         findings.add(row.1, judgement, excused);
     }
     let unprotected = run.history.sends.iter().filter(|send| send.acks != -1 && is_missing(run, send)).count() as u64;
-    let why = "a record that is acknowledged with acks=1 may be lost with its leader";
-    findings.excused.extend((unprotected > 0).then_some(("acked-durable", unprotected, why)));
+    findings.excused.extend((unprotected > 0).then_some(("acked-durable", unprotected, UNPROTECTED)));
     findings
 }
 
 /// Whether the read-back lacks a record at the offset of its acknowledgement, although neither retention nor compaction
 /// can have taken it.
-fn is_missing(run: &Run<'_>, send: &Send) -> bool {
+pub(crate) fn is_missing(run: &Run<'_>, send: &Send) -> bool {
     let SendOutcome::Ok(offset) = send.outcome else { return false };
     let read =
         run.read_back.partitions.get(&send.partition).filter(|read| read.incomplete.is_none() && read.start <= offset);

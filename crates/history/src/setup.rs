@@ -86,6 +86,13 @@ pub struct Retention {
     pub bytes: Option<u64>,
 }
 
+impl Retention {
+    /// Whether it may move the start of a log within a real run, which is taken to be shorter than a day.
+    pub fn may_act(&self) -> bool {
+        self.bytes.is_some() || self.ms.is_some_and(|ms| ms < 86_400_000)
+    }
+}
+
 impl Setup {
     /// Whether a partition may hold transactions. Their markers have offsets and timestamps, but no consumer returns
     /// them.

@@ -12,6 +12,7 @@ mod content;
 pub mod curve;
 pub mod echo;
 mod ends;
+pub mod epochs;
 pub mod generator;
 pub mod groups;
 mod member;

@@ -50,7 +50,7 @@ pub struct Schedule {
     /// The time up to which random or varying arrivals are decided.
     last: u64,
     varying: Option<Varying>,
-    /// How many sends of a varying schedule were due without a wait.
+    /// How many sends were due since the other tasks certainly ran.
     in_a_row: u32,
     rng: ChaCha8Rng,
 }
@@ -149,7 +149,11 @@ impl Schedule {
                 let_others_run().await;
             }
             let intended = match self.due_at(env.mono().0) {
-                None => self.next(),
+                None => {
+                    // A real clock goes on within a poll, so a client that is behind might never wait.
+                    self.in_a_row += u32::from(matches!(env, Env::Os(_)));
+                    self.next()
+                }
                 Some(Ok(intended)) => {
                     self.in_a_row += 1;
                     intended

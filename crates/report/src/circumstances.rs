@@ -121,6 +121,22 @@ impl OverloadRow {
     /// From this share of the time on, in hundredths of a percent, a resource is the reason for an overload.
     pub const FULL_BP: u64 = 7_000;
 
+    /// The row of a time in which too few of the offered operations were acknowledged, without a cause. Less than a
+    /// second or 50 operations are not enough to tell.
+    pub fn of(from_ns: u64, to_ns: u64, offered: u64, acked: u64) -> Option<Self> {
+        let seconds = history::Seconds(to_ns.saturating_sub(from_ns)).as_f64();
+        (seconds >= 1.0 && offered >= 50 && acked * 100 < offered * 95).then(|| Self {
+            from_ns,
+            to_ns,
+            offered_per_s: offered as f64 / seconds,
+            acked_per_s: acked as f64 / seconds,
+            link: None,
+            link_busy_bp: 0,
+            link_mbit_s: None,
+            resource: None,
+        })
+    }
+
     /// Whether a resource was busy for most of the time, which is a sufficient reason. A full link is never busy all
     /// the time, since clients and brokers wait for late responses.
     pub const fn is_certain(&self) -> bool {

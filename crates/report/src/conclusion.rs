@@ -1,16 +1,16 @@
 //! Turns what a run left behind into its figures and its verdict, on any target.
 
 use audit::event::Stamped;
-use history::counts::Counts;
+use history::counts::{BIN_NS, Counts};
 use history::{History, ReadBack, Setup};
-use scenario::{Scenario, Sides};
+use scenario::{Load, Scenario, Sides};
 
-use crate::circumstances::Conditions;
+use crate::circumstances::{Conditions, OverloadRow};
 use crate::controllers::ActiveControllers;
 use crate::decision::{broken, decide};
 use crate::measure::{
-    Delivery, FaultSpan, Gaps, Gauge, Input, Ledger, Logs, Measured, RampRow, Window, counts, from_sources, gaps,
-    groups_of, measure_with,
+    Delivery, FaultSpan, Gaps, Gauge, Input, Ledger, Logs, Measured, OUTAGE_NS, RampRow, Window, counts, from_sources,
+    gaps, groups_of, measure_with,
 };
 use crate::objective::ObjectiveInput;
 use crate::outage::{self, OutageFacts, Pipelines};
@@ -125,6 +125,7 @@ impl Course<'_> {
             is_sound: records.is_sound,
             end_ns,
         });
+        self.join_short_end(result);
         decide(result, misses);
         if !broken_laws.is_empty() {
             result.verdict = Verdict::Bug;
@@ -134,7 +135,8 @@ impl Course<'_> {
 
     /// Like [`Self::conclude`], for the counts of the load generator.
     pub fn conclude_counted(&self, result: &mut RunResult, counts: &Counts, mut misses: Vec<String>) {
-        let counted = counts::measure(counts, self.windows, self.faults, self.gauges);
+        let mut counted = counts::measure(&self.without_pauses(counts), self.windows, self.faults, self.gauges);
+        counted.measured.groups = counts::groups(counts, self.milestones);
         let gaps = counted.gaps.iter().map(|(partition, gaps)| (partition, gaps.clone())).collect();
         let records = (&History::default(), &gaps, &Pipelines::default());
         self.judge(result, (counted.measured, counted.delivery), records, Vec::new());
@@ -143,11 +145,43 @@ impl Course<'_> {
             .real
             .iter_mut()
             .for_each(|real| real.notes.push(("generator".to_owned(), counted.sentence.clone())));
+        self.join_short_end(result);
         misses.extend(counted.limited.clone());
         decide(result, misses);
         // An objective that the generator has missed says nothing about the cluster.
         if let Some(limited) = counted.limited.filter(|_| result.verdict == Verdict::Slo) {
             (result.verdict, result.why) = (Verdict::Inconclusive, vec![limited]);
+        }
+    }
+
+    /// The counts whose readers do not stall in the phases that pause them.
+    fn without_pauses(&self, counts: &Counts) -> Counts {
+        let mut counts = counts.clone();
+        for reader in &mut counts.readers {
+            let is_own = |load: &&Load| *load.group().map_or(&load.name.value, |group| &group.name) == reader.name;
+            let loads = || self.scenario.loads.iter().filter(is_own);
+            let is_paused = |window: &&Window| loads().all(|load| self.scenario.pauses(&load.name.value, &window.name));
+            for window in self.windows.iter().filter(is_paused) {
+                let [start, end] = [window.start_ns, window.end_ns].map(|at| at.saturating_sub(counts.origin_ns));
+                for stalls in &mut reader.stalls {
+                    let parts = stalls.gaps.iter().flat_map(|&(from, to)| [(from, to.min(start)), (from.max(end), to)]);
+                    stalls.gaps = parts.filter(|(from, to)| from < to).collect();
+                }
+            }
+        }
+        counts
+    }
+
+    /// Real loads end a moment after their time. A bin of that moment would look like an outage, so it joins the one
+    /// before it.
+    fn join_short_end(&self, result: &mut RunResult) {
+        let bins = &mut result.measured.bins;
+        let is_short = |at_ns: u64| result.usage.real.is_some() && self.end_ns < at_ns + BIN_NS / 10;
+        for short in bins.extract_if(.., |bin| is_short(bin.at_ns)).collect::<Vec<_>>() {
+            match bins.iter_mut().rfind(|bin| bin.load == short.load && bin.topic == short.topic) {
+                Some(last) => last.append(&short),
+                None => bins.push(short),
+            }
         }
     }
 
@@ -182,9 +216,29 @@ impl Course<'_> {
         result.bound = scenario.needs_cluster().then(|| objectives.bound());
         result.outages =
             outage::find(&OutageFacts { setup, gaps, milestones, active_controllers, faults, sides, pipelines });
+        match &result.usage.real {
+            // Only the first shard knows the faults.
+            Some(real) if real.is_shard && faults.is_empty() => {
+                let cause = "`simctl report merge` with shard 1 names the cause";
+                result.outages.iter_mut().for_each(|outage| outage.causes = vec![cause.to_owned()]);
+            }
+            Some(_) if faults.is_empty() => result.overload = overload(&measured, end_ns),
+            _ => {}
+        }
         result.windows = windows.to_vec();
         (result.measured, result.usage.delivery) = (measured, delivery);
     }
+}
+
+/// Whether real brokers fell behind the loads after their first quarter, by more than a hiccup at the end explains.
+fn overload(measured: &Measured, end_ns: u64) -> Option<OverloadRow> {
+    let times = || measured.bins.iter().map(|bin| bin.at_ns);
+    let began_ns = times().min()?;
+    let from_ns = times().filter(|at_ns| *at_ns >= began_ns + end_ns.saturating_sub(began_ns) / 4).min()?;
+    let bins = measured.bins.iter().filter(|bin| bin.at_ns >= from_ns);
+    let (offered, acked) = bins.fold((0, 0), |sum, bin| (sum.0 + bin.offered, sum.1 + bin.acked));
+    let row = OverloadRow::of(from_ns, end_ns, offered, acked)?;
+    ((offered - acked) as f64 > row.offered_per_s * history::Seconds(OUTAGE_NS).as_f64()).then_some(row)
 }
 
 fn is_safe(result: &RunResult) -> bool {

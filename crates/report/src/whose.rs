@@ -43,6 +43,7 @@ fn prices(scenario: &Scenario) -> &'static str {
     match scenario.hardware.costs.preset {
         _ if !has_prices => "no CPU prices",
         _ if scenario.hardware.costs.are_kafkas => "CPU prices of the nodes are fitted to Apache Kafka",
+        Some(_) if scenario.cluster.conduct().is_kafka() => "CPU prices are Wavetank's (--profile kafka has Kafka's)",
         Some(_) => "CPU prices are Wavetank's, not Kafka's",
         None => "CPU prices are the scenario's (simctl calibrate measures Wavetank's, and with --on Kafka's)",
     }

@@ -89,6 +89,11 @@ pub fn machine_of(scenario: &Scenario, host: &str) -> MachineProfile {
     MachineProfile { cpu, drive, card: part("nic").and_then(|nic| Some(number(&nic, "mbit_s")? * 125_000)) }
 }
 
+/// How many threads a client has, unless it has one for each core.
+pub fn client_threads(scenario: &Scenario, host: &str) -> Option<u32> {
+    number(&scenario.hardware.costs.of(host, "cpu"), "client_threads").map(|threads| threads as u32)
+}
+
 /// The pauses of a node's process, and the mean CPU time between two.
 pub fn pauses_of(scenario: &Scenario, host: &str) -> Option<(Quantiles, u64)> {
     hiccups(&scenario.hardware.costs.of(host, "cpu"), "pause", "pause_every")

@@ -76,6 +76,7 @@ pub use scope::Scope;
 pub use slo::{Limit, Metric, Op, Placed, Slo, Statistic, When};
 pub use term::{LinkTerm, NodeTerm, Sides};
 pub use toml_text::quoted;
+pub use workload::is_workload;
 pub use world::Price;
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The hardware profiles that come with the program. They are typical figures, and no measurement of one machine.
+//! The hardware profiles that come with the program. All but that of Kafka are typical figures, and no measurement.
 
 /// The profile of a scenario of schema 2 that names none.
 pub(super) const DEFAULT: &str = "nvme-plp";
@@ -35,7 +35,7 @@ file = "3us + 3us/record + 200ns/KiB"
 sync = "30us + 300ns/KiB"
 "#;
 
-/// Each preset with its drive.
+/// Each preset with what it has in place of the values of the first one and of [`SERVER`].
 pub(super) const PRESETS: &[(&str, &str)] = &[
     (
         DEFAULT,
@@ -53,4 +53,5 @@ pub(super) const PRESETS: &[(&str, &str)] = &[
         "hdd",
         r#"disk = { fsync = "lognormal(p50=6ms, p99=30ms)", read_mib_s = 180, write_mib_s = 180, iops = 200, queue = 1 }"#,
     ),
+    ("kafka", include_str!("kafka.toml")),
 ];

@@ -14,7 +14,7 @@ use outside::Instance;
 use protocol::NodeId;
 use runtime::Env;
 use scenario::Scenario;
-use scenario::hardware::{disk_of, link, machine_of, pauses_of, stalls_of};
+use scenario::hardware::{client_threads, disk_of, link, machine_of, pauses_of, stalls_of};
 use tokio::sync::Notify;
 use world::{HostId, LinkProfile, World};
 
@@ -157,6 +157,9 @@ impl SimulatedCluster {
         let costs = &scenario.hardware.costs;
         if !costs.are_none() {
             self.world.place(host, costs.machine_of(name), machine_of(scenario, name));
+        }
+        if let Some(threads) = client_threads(scenario, name).filter(|_| !self.nodes.contains_key(name)) {
+            self.world.set_threads(host, threads);
         }
         if let Some((length, every)) = pauses_of(scenario, name).filter(|_| self.nodes.contains_key(name)) {
             self.world.set_pauses(host, length, every);

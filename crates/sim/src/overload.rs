@@ -7,13 +7,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use history::hosts::host_of;
-use history::{ClientId, History, Seconds, SendOutcome};
+use history::{ClientId, History, SendOutcome};
 use protocol::TopicPartition;
 use report::OverloadRow;
 use report::meters::Meters;
 use runtime::Observation;
 use scenario::Scenario;
-use scenario::timers::SECOND;
 use world::{HostId, World};
 
 use crate::watch::Watch;
@@ -42,9 +41,6 @@ impl Busy {
     }
 }
 
-/// Fewer operations than this are not enough to tell.
-const ENOUGH: u64 = 50;
-
 /// Examines the time between `from` and `to`. `struck` tells whether a fault began at `to`. The first quarter does
 /// not count, since clients still look for their leaders.
 pub(super) fn find(
@@ -62,20 +58,14 @@ pub(super) fn find(
     let is_acknowledged = |outcome: SendOutcome| matches!(outcome, SendOutcome::Ok(_));
     let acked =
         history.sends.iter().filter(|send| is_acknowledged(send.outcome) && within(send.done_ns)).count() as u64;
-    if to_ns - from_ns < SECOND || offered < ENOUGH || acked * 100 >= offered * 95 {
-        return None;
-    }
+    let row = OverloadRow::of(from_ns, to_ns, offered, acked)?;
     let busiest = to.links_since(from).max();
-    let seconds = Seconds(to_ns - from_ns).as_f64();
     let row = OverloadRow {
-        from_ns,
-        to_ns,
-        offered_per_s: offered as f64 / seconds,
-        acked_per_s: acked as f64 / seconds,
         link: busiest.map(|(_, (from, to))| format!("{} -> {}", world.name(from), world.name(to))),
         link_busy_bp: busiest.map_or(0, |(busy_bp, _)| busy_bp),
         link_mbit_s: scenario.hardware.link.mbit_s,
         resource: to.meters.busiest(&from.meters),
+        ..row
     };
     // Requests that a fault left without a response are no overload.
     (row.is_certain() || !struck).then_some(row)

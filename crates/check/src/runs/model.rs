@@ -2,10 +2,14 @@
 
 use std::ops::Range;
 
+use history::Retention;
 use protocol::TopicPartition;
 
 /// The writer of a value that nobody has made.
 pub const FOREIGN: u32 = u32::MAX;
+
+/// The least time between two marks of a log.
+const MARK_NS: u64 = 100_000_000;
 
 /// Records of one writer with consecutive sequence numbers at consecutive offsets.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -27,6 +31,15 @@ impl Run {
 
     pub(super) const fn sequences(&self) -> Range<u64> {
         self.sequence..self.sequence + self.count
+    }
+
+    pub(super) const fn part(&self, offsets: Range<u64>) -> Self {
+        Self::new(
+            offsets.start,
+            offsets.end - offsets.start,
+            self.writer,
+            self.sequence + (offsets.start - self.offset),
+        )
     }
 
     /// Adds it to a list, as part of the last run if it continues that.
@@ -59,7 +72,7 @@ pub struct Writer {
     pub is_one_by_one: bool,
     /// How many records it has made.
     pub sent: u64,
-    /// The records that were acknowledged with an offset.
+    /// The records that were acknowledged with an offset, in the order of the acknowledgements.
     pub acked: Vec<Run>,
     /// The sequence numbers that have certainly failed.
     pub failed: Vec<Range<u64>>,
@@ -67,24 +80,57 @@ pub struct Writer {
     pub repeated: Vec<Range<u64>>,
 }
 
+/// A record whose age and position in bytes stand for those up to the next mark.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Mark {
+    pub offset: u64,
+    pub made_ns: u64,
+    pub bytes_before: u64,
+}
+
 /// A partition as it was read in the end.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Log {
     pub partition: TopicPartition,
-    pub has_retention: bool,
+    pub retention: Retention,
     /// The start of the log, and up to where it was read.
     pub read: Range<u64>,
     /// Whether that is its end.
     pub is_complete: bool,
     /// With rising offsets.
     pub runs: Vec<Run>,
+    /// The offsets at which a leader epoch followed another, rising.
+    pub epoch_starts: Vec<u64>,
+    /// The highest log start that was seen.
+    pub(super) seen_start: u64,
+    /// The offsets below it that were not due when it passed them, rising.
+    pub(super) deleted_early: Vec<Range<u64>>,
+    /// Invariant: their offsets do not fall, and the first is not above `seen_start`.
+    pub(super) marks: Vec<Mark>,
 }
 
 impl Log {
     /// A log that was not read.
-    pub const fn new(partition: TopicPartition) -> Self {
-        Self { partition, has_retention: false, read: 0..0, is_complete: false, runs: Vec::new() }
+    pub fn new(partition: TopicPartition) -> Self {
+        Self {
+            partition,
+            retention: Retention::default(),
+            read: 0..0,
+            is_complete: false,
+            runs: Vec::new(),
+            epoch_starts: Vec::new(),
+            seen_start: 0,
+            deleted_early: Vec::new(),
+            marks: vec![Mark::default()],
+        }
+    }
+
+    /// Takes a batch that lies behind all that were acknowledged before it. Those had `bytes_before`.
+    pub fn note_batch(&mut self, offset: u64, made_ns: u64, bytes_before: u64) {
+        if self.retention.may_act() && self.marks.last().is_some_and(|last| last.made_ns + MARK_NS <= made_ns) {
+            self.marks.push(Mark { offset, made_ns, bytes_before });
+        }
     }
 }
 
@@ -97,6 +143,19 @@ pub struct Reading {
     /// The index in [`Seen::logs`].
     pub log: usize,
     pub runs: Vec<Run>,
+    /// Offsets that it had read when a later response showed them as not committed.
+    pub(super) above_high_watermark: Vec<Range<u64>>,
+}
+
+impl Reading {
+    /// Adds the records of a Fetch response. Its high watermark judges only the earlier ones, since Kafka takes it
+    /// before it reads the log.
+    pub fn add(&mut self, runs: &[Run], high_watermark: u64) {
+        let end = self.runs.last().map_or(0, Run::end);
+        let from = high_watermark.max(self.above_high_watermark.last().map_or(0, |last| last.end));
+        self.above_high_watermark.extend((from < end).then_some(from..end));
+        runs.iter().for_each(|run| run.append_to(&mut self.runs));
+    }
 }
 
 /// All that the checks on runs read.

@@ -1,8 +1,12 @@
 //! Each check finds its breach, and nothing just beside it.
 
+use std::ops::Range;
+
+use history::Retention;
 use protocol::TopicPartition;
 
 use super::*;
+use crate::Judgement;
 
 /// 100 records of an idempotent writer that are acknowledged, read and read back.
 fn sound() -> Seen {
@@ -47,27 +51,60 @@ fn a_missing_end_is_lost_unless_it_was_not_read() {
 }
 
 #[test]
-fn a_loss_with_acks_one_is_excused_and_counted() {
-    let mut seen = sound();
-    keep(&mut seen, 0..97);
-    seen.readings.clear();
-    seen.writers[0].is_durable = false;
-    let (findings, lost) = judge(&seen);
-    assert_eq!((findings.passed(), lost, findings.excused[0].1), (true, 3, 3));
+fn only_a_later_epoch_excuses_a_loss_and_only_with_acks_one() {
+    let lost = |is_durable, epoch_starts: &[u64]| {
+        found(|seen| {
+            keep(seen, 0..97);
+            seen.readings.clear();
+            seen.writers[0].is_durable = is_durable;
+            seen.logs[0].epoch_starts = epoch_starts.to_vec();
+        })
+    };
+    assert_eq!(lost(false, &[40, 97]), (vec![], 3));
+    assert_eq!(lost(false, &[]), (vec![("C-ACK1", 3)], 0));
+    assert_eq!(lost(false, &[96]), (vec![("C-ACK1", 3)], 0), "the new leader has acknowledged them");
+    assert_eq!(lost(false, &[98]), (vec![("C-ACK1", 1)], 2));
+    assert_eq!(lost(true, &[97]), (vec![("C-ACK", 3)], 0));
 }
 
 #[test]
-fn retention_excuses_only_what_lies_below_the_start() {
-    assert_eq!(found(|seen| keep(seen, 10..100)).0, [("C-ACK", 10), ("C-READ-HW", 10)]);
-    let with_retention = |start| {
+fn retention_excuses_only_what_was_due_when_the_start_had_passed_it() {
+    const SECOND: u64 = 1_000_000_000;
+    // Ten records of 100 bytes a second. After 10 s the first 30 are gone.
+    let deleted = |ms, bytes, start| {
         found(|seen| {
-            keep(seen, 10..100);
+            keep(seen, 30..100);
             seen.readings.clear();
-            (seen.logs[0].has_retention, seen.logs[0].read.start) = (true, start);
+            let log = &mut seen.logs[0];
+            log.retention = Retention { ms, bytes };
+            (0..10).for_each(|second| log.note_batch(10 * second, second * SECOND, 1_000 * second));
+            log.note_start(start, 10 * SECOND, 10_000);
+            log.note_start(start, 99 * SECOND, 99_000);
         })
     };
-    assert_eq!(with_retention(10), (vec![], 10));
-    assert_eq!(with_retention(9), (vec![("C-ACK", 1)], 9));
+    assert_eq!(deleted(None, None, 30), (vec![("C-ACK", 30)], 0));
+    assert_eq!(deleted(Some(8_000), None, 30), (vec![], 30));
+    assert_eq!(deleted(Some(8_001), None, 30), (vec![("C-ACK", 10)], 20));
+    assert_eq!(deleted(None, Some(8_000), 30), (vec![], 30));
+    assert_eq!(deleted(None, Some(8_001), 30), (vec![("C-ACK", 10)], 20));
+    assert_eq!(deleted(Some(1), None, 29), (vec![("C-ACK", 1)], 29));
+}
+
+#[test]
+fn a_later_response_shows_a_read_above_the_high_watermark() {
+    let read = |high_watermarks: [u64; 3], epoch_starts: &[u64]| {
+        found(|seen| {
+            seen.readings[0].runs.clear();
+            for (offset, high_watermark) in [0, 30, 60].into_iter().zip(high_watermarks) {
+                seen.readings[0].add(&[Run::new(offset, 30, 0, offset)], high_watermark);
+            }
+            seen.logs[0].epoch_starts = epoch_starts.to_vec();
+        })
+    };
+    assert_eq!(read([0, 30, 60], &[]), (vec![], 0));
+    assert_eq!(read([0, 29, 60], &[29]), (vec![("C-READ-HW", 1)], 0));
+    assert_eq!(read([0, 29, 60], &[30]), (vec![], 1));
+    assert_eq!(read([0, 29, 58], &[90]), (vec![("C-READ-HW", 2)], 1));
 }
 
 #[test]
@@ -85,18 +122,20 @@ fn a_copy_is_excused_only_if_it_was_repeated_without_idempotence() {
 }
 
 #[test]
-fn order_is_promised_with_idempotence_or_one_request_in_flight() {
-    let swapped = |is_idempotent, is_one_by_one| {
+fn only_a_retry_among_several_requests_without_idempotence_may_be_overtaken() {
+    let swapped = |is_idempotent, is_one_by_one, repeated: Range<u64>| {
         found(|seen| {
             let runs = vec![Run::new(0, 60, 0, 40), Run::new(60, 40, 0, 0)];
             seen.readings.clear();
             seen.logs[0].runs.clone_from(&runs);
             seen.writers[0] = Writer { is_idempotent, is_one_by_one, acked: runs, ..seen.writers[0].clone() };
+            seen.writers[0].repeated.push(repeated);
         })
     };
-    assert_eq!(swapped(true, false).0, [("C-ORD", 40)]);
-    assert_eq!(swapped(false, true).0, [("C-ORD", 40)]);
-    assert_eq!(swapped(false, false).0, []);
+    assert_eq!(swapped(true, false, 0..40).0, [("C-ORD", 40)]);
+    assert_eq!(swapped(false, true, 0..40).0, [("C-ORD", 40)]);
+    assert_eq!(swapped(false, false, 0..40), (vec![], 40));
+    assert_eq!(swapped(false, false, 1..100), (vec![("C-ORD", 1)], 39));
 }
 
 #[test]
@@ -123,4 +162,20 @@ fn a_reader_sees_each_offset_once_with_its_one_value() {
     assert_eq!(goes_on(51, 51).0, [("C-CONT", 1)]);
     assert_eq!(goes_on(49, 49).0, [("C-CONT", 1)]);
     assert_eq!(goes_on(50, 51).0, [("C-OFF", 2)]);
+}
+
+#[test]
+fn a_history_with_epochs_has_its_losses_with_acks_one_judged() {
+    let judged = |starts: Option<Vec<u64>>| {
+        let mut fixture = crate::tests::Fixture::new(history::Keep::Committed);
+        (0..3).for_each(|id| fixture.sent(id, 1, history::SendOutcome::Ok(protocol::Offset(id as i64))));
+        fixture.read_back(&[0, 1]);
+        let mut findings = crate::judge(&fixture.run);
+        let starts = starts.map(|starts| (history::sample::orders(), starts)).into_iter().collect();
+        judge_acks_one(&fixture.run, &starts, &mut findings);
+        (findings.passed(), findings.broken().count(), findings.excused.len())
+    };
+    assert_eq!(judged(Some(vec![2])), (true, 0, 1));
+    assert_eq!(judged(Some(vec![1])), (false, 1, 0));
+    assert_eq!(judged(None), (false, 0, 0));
 }

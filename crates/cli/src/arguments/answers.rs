@@ -227,8 +227,8 @@ pub struct BenchArguments {
   simctl calibrate --dir /data --out big.toml   measure the disk of another folder
   simctl calibrate --on kafka:localhost:9092    the prices of a Kafka that runs on this machine
 
-It takes two and a half minutes and 1 GB of the disk, and needs Linux, a release build and an idle
-machine. Kafka gets about 4 GB, in topics that are deleted again.
+It takes about ten minutes and needs Linux, a release build and an idle machine. It saturates the
+brokers. Each run writes a few GB, at most 16 GiB or --max-bytes, in topics that are deleted again.
 The exit code is 6 if the machine cannot be measured.")]
 pub struct CalibrateArguments {
     /// The profile to write; only a file that this command wrote is replaced

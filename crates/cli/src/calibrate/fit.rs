@@ -17,9 +17,9 @@ pub enum Broker {
     Kafka,
 }
 
-const GROUPS: usize = 26;
+const GROUPS: usize = 29;
 /// The groups from this one on are those of Kafka's code.
-const OF_KAFKA: usize = 20;
+const OF_KAFKA: usize = 22;
 /// How strongly a factor is drawn to its mean, if the loads say little about it.
 const PULL: f64 = 0.01;
 /// The least factor, as a share of that mean.
@@ -28,11 +28,11 @@ const LEAST: f64 = 0.1;
 /// The groups of a kind's price: for each time, for each record, for each KiB.
 const fn groups(work: Work, broker: Broker) -> [usize; 3] {
     match (work, broker) {
-        (Work::Request | Work::Response, Broker::Kafka) => [20; 3],
-        (Work::Check, Broker::Kafka) => [21, 22, 23],
-        (Work::Append, Broker::Kafka) => [21; 3],
+        (Work::Request | Work::Response, Broker::Kafka) => [26; 3],
+        (Work::Check, Broker::Kafka) => [27, 22, 23],
+        (Work::Append, Broker::Kafka) => [27; 3],
         (Work::Copy | Work::Read, Broker::Kafka) => [24, 24, 23],
-        (Work::Decompress, Broker::Kafka) => [25; 3],
+        (Work::Decompress, Broker::Kafka) => [25, 25, 28],
         (Work::Switch, _) => [0; 3],
         (Work::Wake, _) => [1; 3],
         (Work::Cold, _) => [2; 3],
@@ -44,15 +44,15 @@ const fn groups(work: Work, broker: Broker) -> [usize; 3] {
         (Work::Batch, _) => [12, 10, 11],
         (Work::Consume, _) => [13, 13, 14],
         (Work::Sync, _) => [15, 15, 16],
-        (Work::Compress, _) => [17; 3],
-        (Work::Decompress, _) => [18; 3],
+        (Work::Compress, _) => [17, 17, 20],
+        (Work::Decompress, _) => [18, 18, 21],
         _ => [19; 3],
     }
 }
 
 /// The work of some processes in one load, and their CPU time.
 pub struct Sample {
-    /// Times, records and KiB, in the order of [`Work::WORDS`].
+    /// Times, records and KiB, in the order of [`Work::WORDS`], once for each side.
     amounts: Vec<[f64; 3]>,
     cpu_ns: f64,
     weight: f64,
@@ -69,7 +69,7 @@ impl Sample {
 
     fn shares(&self, prices: &Prices, broker: Broker) -> Shares {
         let mut shares = [0.0; GROUPS];
-        for (((_, work), price), amounts) in Work::WORDS.iter().zip(prices).zip(&self.amounts) {
+        for (((_, work), price), amounts) in Work::WORDS.iter().zip(prices).cycle().zip(&self.amounts) {
             for (part, nanos) in [price.each, price.per_record, price.per_kib].into_iter().enumerate() {
                 shares[groups(*work, broker)[part]] += nanos as f64 * amounts[part] / self.cpu_ns;
             }

@@ -1,7 +1,8 @@
 //! The loads of a calibration. Each has much of some kinds of work and little of others.
 //!
 //! Records come in bursts at a moderate rate. The number of batches and requests then follows from the load, and hardly
-//! from the speed of the machine. Two further loads are steady, so that each pause of a broker shows.
+//! from the speed of the machine. Ramps show what work costs when the machine is full, and two steady loads show each
+//! pause of a broker.
 
 const READS: &str = "load.readers.consume = \"work\"";
 const SYNCS: &str = "topics.work.config = { \"flush.messages\" = 1 }";
@@ -35,6 +36,25 @@ const LOADS: &[Row] = &[
     (3, 8, [1_000, 300], 20, "300B", "8KiB", READS),
 ];
 
+/// Replicas, partitions, a rate that any machine takes, the bytes of a record, the size of a batch, further lines.
+/// `scripts/twin` has none of these.
+type RampRow = (u32, u32, u64, u64, &'static str, &'static str);
+
+const RAMPS: &[RampRow] = &[
+    (1, 4, 12_000, 64, "32KiB", ""),
+    (1, 5, 4_000, 768, "16KiB", READS),
+    (1, 3, 1_000, 12_288, "256KiB", ""),
+    (1, 8, 500, 300, SINGLE, "load.writers.linger = \"0ms\""),
+    (1, 16, 3_000, 2_048, "64KiB", PACKS),
+    (3, 12, 4_000, 320, "8KiB", ""),
+    (1, 14, 2_000, 3_072, "24KiB", "load.writers.clients = 2"),
+    (1, 4, 500, 1_024, "32KiB", SYNCS),
+    (3, 4, 1_000, 3_072, "48KiB", READS),
+    (3, 5, 500, 700, "3KiB", "load.writers.linger = \"1ms\""),
+    (3, 8, 3_000, 400, "20KiB", PACKS),
+    (3, 8, 1_000, 6_144, "96KiB", ""),
+];
+
 /// The weight of a burst of requests that have one record each. They follow each other in a tight loop, which is far
 /// cheaper than requests are otherwise.
 pub const OF_TIGHT_LOOP: f64 = 0.05;
@@ -48,6 +68,16 @@ pub struct Load {
     pub text: String,
     /// Its weight in the fit.
     pub weight: f64,
+}
+
+/// A load whose rate rises until it saturates, without its phases and its hardware.
+pub struct Ramp {
+    pub text: String,
+    pub first_rate: f64,
+    /// What a record takes of this machine's memory, on all replicas and in the history.
+    pub record_bytes: u64,
+    /// Whether the disk limits it, and not the CPU.
+    pub syncs: bool,
 }
 
 /// Which loads a calibration has.
@@ -82,8 +112,32 @@ impl Loads {
         })
     }
 
+    /// A cluster with fewer brokers gets them with fewer replicas.
+    pub fn ramps(self) -> impl Iterator<Item = Ramp> {
+        RAMPS.iter().map(move |&(replicas, partitions, first_rate, record, batch, more)| {
+            let replicas = replicas.min(self.kafka.unwrap_or(replicas));
+            let keys =
+                [("rate", "phase"), ("arrivals", "poisson"), ("record", &format!("{record}B")), ("batch", batch)];
+            Ramp {
+                text: self.without_phases(replicas, partitions, &keys, more),
+                first_rate: first_rate as f64,
+                record_bytes: u64::from(replicas) * record + 200,
+                syncs: more == SYNCS,
+            }
+        })
+    }
+
     fn text(self, replicas: u32, partitions: u32, keys: &[(&str, &str)], more: &str, length_ns: u64) -> String {
         let warmup_ns = self.each_ns * 2 / 3;
+        format!(
+            r#"{}
+load.writers.partitioner = "round-robin"
+timeline.phases = [{{ name = "warmup", for = "{warmup_ns}ns", measure = false }}, {{ name = "work", for = "{length_ns}ns" }}]"#,
+            self.without_phases(replicas, partitions, keys, more)
+        )
+    }
+
+    fn without_phases(self, replicas: u32, partitions: u32, keys: &[(&str, &str)], more: &str) -> String {
         let cluster = match self.kafka {
             Some(brokers) => format!(r#"brokers = {brokers}, conduct = "kafka", timers = "kafka""#),
             None => format!(r#"brokers = {replicas}, timers = "fast""#),
@@ -97,9 +151,7 @@ cluster = {{ {cluster} }}
 topics.work.partitions = {partitions}
 topics.work.replicas = {replicas}
 load.writers.produce = "work"
-load.writers.partitioner = "round-robin"
 {writers}{more}
-timeline.phases = [{{ name = "warmup", for = "{warmup_ns}ns", measure = false }}, {{ name = "work", for = "{length_ns}ns" }}]
 expect = {{}}"#
         )
     }

@@ -2,16 +2,17 @@
 //!
 //! [`devices`] measures the disk and the wake-up of a thread directly. For the prices of work, real brokers take some
 //! [`loads`], and the kernel says how much CPU time they used. The simulator counts the work in the same [`runs`], and
-//! [`fit`] finds the prices that explain that time. No latency and no capacity goes into the prices. [`tails`] adds the
-//! pauses and stalls that were seen, and how far the finished model is from the real runs.
+//! [`fit`] finds the prices that explain that time, and the capacities of some [`ramps`]. No latency goes into the
+//! prices. [`tails`] adds the pauses and stalls that were seen, and how far the finished model is from the real runs.
 
 mod devices;
 mod fit;
 mod loads;
+mod ramps;
 mod runs;
+mod seen;
 mod tails;
 
-use std::path::Path;
 use std::time::Duration;
 
 use runtime::Work;
@@ -19,28 +20,27 @@ use scenario::hardware::machine_of;
 use scenario::show_price;
 
 use crate::answers::batch::CommandError;
-use crate::arguments::{CalibrateArguments, On};
+use crate::arguments::{CalibrateArguments, On, TargetArguments};
 use crate::local::{self, Scratch};
-use crate::machine::Stopwatch;
 use crate::terminal::Terminal;
 use crate::times::nanos;
 use crate::{folder, machine, target};
-use fit::{Broker, Prices, Sample};
-use loads::{Load, Loads};
-use runs::Run;
+use fit::{Broker, Prices};
+use loads::Loads;
+use ramps::Measured;
+use runs::{Real, Run, median};
+use seen::Seen;
 use tails::Hiccups;
 
 const HEAD: &str = "# A hardware profile, written by `simctl calibrate`";
 /// How often the work is counted. It depends a little on the prices, since slower brokers get larger batches.
-const ROUNDS: usize = 2;
-/// How often each load runs at most, if its time is that of a measurement and not of a quick trial.
-const PASSES: usize = 3;
-/// No further pass begins if all would take longer than so many times `--each`.
-const FOR_PASSES: u32 = 175;
-/// By which share the CPU times of a load's runs differ at most on a steady machine.
+const ROUNDS: usize = 3;
+/// With a shorter `--each` a calibration is a trial, in which every fourth ramp runs once.
+const TRIAL: Duration = Duration::from_millis(500);
+/// The most that one run writes, unless `--max-bytes` says otherwise.
+const MAX_BYTES: u64 = 16 << 30;
+/// By which share the capacities of a ramp's runs differ at most on a steady machine.
 const STEADY: f64 = 0.1;
-/// More than any load writes in a ns of `--each`, with its warm-up, in bytes.
-const WRITTEN: u64 = 1;
 
 pub fn calibrate(arguments: &CalibrateArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
     let CalibrateArguments { out, each, on, .. } = arguments;
@@ -53,35 +53,37 @@ pub fn calibrate(arguments: &CalibrateArguments, terminal: &mut Terminal) -> Res
     terminal.progress("  the disk");
     let devices = devices::measure(&scratch.0, *each)
         .map_err(|error| CommandError::Unfit(format!("failed to measure: {error}")))?;
-    let bursts = loads.bursts();
-    let real = play(arguments, &bursts, broker, &scratch.0, terminal)?;
-    warnings.extend(unsteadiness(&real));
-    terminal.progress("  real brokers, pauses and stalls");
-    let steady = loads.steady();
-    let real_steady = steady.iter().map(|load| runs::real(on, load, 2 * WRITTEN * nanos(*each), &scratch.0));
-    let real_steady = real_steady.collect::<Result<Vec<_>, _>>()?;
+    let real =
+        Real { on: TargetArguments { max_bytes: on.max_bytes.or(Some(MAX_BYTES)), ..on.clone() }, dir: &scratch.0 };
+    let seen = Seen::play(loads, *each < TRIAL, &real, terminal)?;
+    let spread = median(seen.ramps.iter().map(Measured::spread));
+    if spread > STEADY {
+        warnings.push(format!("the machine is unsteady: the capacity of one load varies by {:.0} %", spread * 100.0));
+    }
 
-    let texts = || bursts.iter().map(|load| &load.text);
+    let steady = loads.steady();
     let usual = scenario::prices(&runs::plan(&steady[0], "")?);
     let mut prices = usual;
     let mut misses = Vec::new();
     for round in 1..=ROUNDS {
         terminal.progress(&format!("  the same loads simulated, round {round} of {}", ROUNDS + 1));
-        let counted = runs::simulated(texts(), &profile(&devices, &prices, broker))?;
-        (prices, misses) = fit::fit(&usual, &samples(&bursts, &real, &counted), broker);
+        // With the usual prices a ramp may be far from its capacity.
+        let samples = seen.samples(&profile(&devices, &prices, broker), round > 1)?;
+        (prices, misses) = fit::fit(&usual, &samples, broker);
     }
     terminal.progress(&format!("  the same loads simulated, round {0} of {0}", ROUNDS + 1));
     let mut model = profile(&devices, &prices, broker);
-    model += &hiccups(&steady, &real_steady, &model)?;
-    model += &errors(&real, &runs::simulated(texts(), &model)?);
+    model += &hiccups(&steady, &seen.steady, &seen.ramps, &model)?;
+    let ramps = runs::simulated(seen.ramps.iter().map(Measured::text), &model)?;
+    let halves = runs::simulated(seen.ramps.iter().map(Measured::half), &model)?;
+    model += &errors(&seen.pairs(|it| &it.runs, &ramps), &seen.pairs(|it| &it.halves, &halves));
 
     let median = misses[misses.len() / 2] * 100.0;
     let worst = misses[misses.len() - 1] * 100.0;
     let mut text = format!("{HEAD}, {}.\n# {}\n", machine::now_utc(), devices.about);
     text.push_str(&format!(
-        "# The prices miss the CPU time of {} loads by {median:.0} % (median), {worst:.0} % (worst). Runs of each: {}.\n",
-        bursts.len(),
-        real[0].len()
+        "# The prices miss the CPU time of {} loads by {median:.0} % (median), {worst:.0} % (worst).\n",
+        seen.bursts.len() + seen.ramps.len()
     ));
     text.extend(warnings.iter().map(|warning| format!("# Warning: {warning}.\n")));
     text.push_str(&model);
@@ -120,85 +122,32 @@ fn prepare(CalibrateArguments { out, dir, each, on }: &CalibrateArguments) -> Re
     Ok(scratch)
 }
 
-/// The real runs of each load. The loads take turns, so that a slow minute of the machine affects all of them alike.
-fn play(
-    CalibrateArguments { on, each, .. }: &CalibrateArguments,
-    loads: &[Load],
-    broker: Broker,
-    dir: &Path,
-    terminal: &mut Terminal,
-) -> Result<Vec<Vec<Run>>, CommandError> {
-    let passes = if *each < Duration::from_millis(500) { 1 } else { PASSES };
-    // In the first pass a JVM compiles its code.
-    let discarded = usize::from(broker == Broker::Kafka);
-    let watch = Stopwatch::start();
-    let mut all = Vec::from_iter(loads.iter().map(|_| Vec::new()));
-    for pass in 0..discarded + passes {
-        if pass > discarded && watch.elapsed() / pass as u32 * (pass as u32 + 1) > *each * FOR_PASSES {
-            break;
-        }
-        for (index, (load, runs)) in loads.iter().zip(&mut all).enumerate() {
-            terminal.progress(&format!("  real brokers, pass {}, load {} of {}", pass + 1, index + 1, loads.len()));
-            let run = runs::real(on, &load.text, WRITTEN * nanos(*each), dir)?;
-            runs.extend((pass >= discarded).then_some(run));
-        }
-    }
-    Ok(all)
-}
-
-/// The CPU times for a record in the runs of a load, the least first: of the nodes, and of the clients.
-fn cpu_times(runs: &[Run]) -> [Vec<f64>; 2] {
-    [0, 1].map(|side| {
-        let mut times = Vec::from_iter(runs.iter().map(|run| run.cpu_per_record()[side]));
-        times.sort_by(f64::total_cmp);
-        times
-    })
-}
-
-fn median(sorted: &[f64]) -> f64 {
-    sorted[(sorted.len() - 1) / 2].midpoint(sorted[sorted.len() / 2])
-}
-
-fn unsteadiness(real: &[Vec<Run>]) -> Option<String> {
-    let all = real.iter().flat_map(|runs| cpu_times(runs));
-    let mut spreads = Vec::from_iter(all.map(|times| (times[times.len() - 1] - times[0]) / median(&times).max(1.0)));
-    spreads.sort_by(f64::total_cmp);
-    let spread = median(&spreads);
-    (spread > STEADY)
-        .then(|| format!("the machine is unsteady: the CPU time of one load varies by {:.0} %", spread * 100.0))
-}
-
-/// The simulated work of each load, with the real CPU time for as many records.
-fn samples(loads: &[Load], real: &[Vec<Run>], counted: &[Run]) -> Vec<Sample> {
-    let mut samples = Vec::new();
-    for ((load, runs), counted) in loads.iter().zip(real).zip(counted) {
-        let sides = counted.work.chunks(Work::WORDS.len()).zip(cpu_times(runs));
-        samples.extend(sides.map(|(work, times)| Sample::of(work, median(&times) * counted.acked as f64, load.weight)));
-    }
-    samples
-}
-
-/// The lines of the pauses and stalls in the real runs of the steady loads.
-fn hiccups(steady: &[String; 2], real: &[Run], model: &str) -> Result<String, CommandError> {
+/// The lines of the pauses and stalls in the real runs of the steady loads, and at half of each capacity.
+fn hiccups(steady: &[String; 2], real: &[Run], ramps: &[Measured], model: &str) -> Result<String, CommandError> {
     let counted = runs::simulated(steady.iter(), model)?;
     let fsync = machine_of(&runs::plan(&steady[1], model)?, "").drive.expect("a profile has a drive").sync;
     let mean_ns = (0..1_000).map(|step| fsync.at(step * 1_000 + 500)).sum::<u64>() / 1_000;
-    let pauses = Hiccups::of(&real[0].gaps, real[0].p50, 0);
+    let mut pauses = Hiccups::of(&real[0].gaps, real[0].p50, 0);
+    let mut of_tasks = counted[0].of_tasks_ns();
+    let unsynced = || ramps.iter().filter(|ramp| !ramp.syncs());
+    for (ramp, counted) in unsynced().zip(runs::simulated(unsynced().map(Measured::half), model)?) {
+        for run in &ramp.halves {
+            pauses.add(Hiccups::of(&run.gaps, run.p50, 0));
+            of_tasks += counted.of_tasks_ns();
+        }
+    }
     let stalls = Hiccups::of(&real[1].gaps, real[1].p50, pauses.longest().max(fsync.at(999_000)));
     let of_fsyncs = counted[1].work[Work::Sync as usize].times * mean_ns;
-    Ok(format!("\n{}{}", pauses.lines("cpu.pause", counted[0].of_tasks_ns()), stalls.lines("disk.stall", of_fsyncs)))
+    Ok(format!("\n{}{}", pauses.lines("cpu.pause", of_tasks), stalls.lines("disk.stall", of_fsyncs)))
 }
 
-/// The lines of the errors that the finished model makes in the runs of the calibration. A capacity is as much too
-/// high as the CPU time of a record is too low.
-fn errors(real: &[Vec<Run>], simulated: &[Run]) -> String {
-    let pairs = || real.iter().zip(simulated).flat_map(|(runs, model)| runs.iter().map(move |run| (run, model)));
-    let cpu = |run: &Run| run.cpu_per_record().iter().sum::<f64>();
+/// The lines of the errors that the finished model makes, from pairs of a real and a simulated run.
+fn errors(ramps: &[(&Run, &Run)], halves: &[(&Run, &Run)]) -> String {
     format!(
         "\n{}{}{}",
-        tails::errors("capacity", pairs().map(|(real, model)| cpu(model) / cpu(real))),
-        tails::errors("p50", pairs().map(|(real, model)| real.p50 as f64 / model.p50 as f64)),
-        tails::errors("p99", pairs().map(|(real, model)| real.p99 as f64 / model.p99 as f64))
+        tails::errors("capacity", ramps.iter().map(|(real, model)| real.capacity / model.capacity)),
+        tails::errors("p50", halves.iter().map(|(real, model)| real.p50 as f64 / model.p50 as f64)),
+        tails::errors("p99", halves.iter().map(|(real, model)| real.p99 as f64 / model.p99 as f64))
     )
 }
 
@@ -208,6 +157,7 @@ fn profile(devices: &devices::Devices, prices: &Prices, broker: Broker) -> Strin
             .to_owned();
     text.extend((broker == Broker::Kafka).then_some("prices_of = \"kafka\"\n\n"));
     text.push_str(&devices.lines(prices[Work::Wake as usize].each + prices[Work::Switch as usize].each));
+    text.push_str("cpu.client_threads = 1\n");
     text.extend(
         Work::WORDS.iter().zip(prices).map(|((word, _), price)| format!("cpu.{word} = \"{}\"\n", show_price(*price))),
     );
@@ -225,17 +175,20 @@ mod tests {
         const MS: u64 = 1_000_000;
         let steady = Loads { kafka: Some(1), each_ns: 20 * MS }.steady();
         let model = "prices_of = \"kafka\"\ndisk.fsync = \"quantiles(p0=1ms, p100=1ms)\"\n";
-        let simulated = runs::simulated(steady.iter(), model).unwrap();
+        let mut simulated = runs::simulated(steady.iter(), model).unwrap();
+        simulated.iter_mut().for_each(|run| run.capacity = 4_000.0);
         let real = |of: &Run, gaps: &[u64]| Run {
             acked: of.acked,
             p50: of.p50,
             p99: 3 * of.p99,
-            cpu_ns: of.cpu_ns.map(|nanos| 4 * nanos),
+            capacity: 1_000.0,
+            cpu_ns: of.cpu_ns,
             gaps: gaps.iter().map(|ms| ms * MS + of.p50).collect(),
             work: Vec::new(),
         };
         let real = [real(&simulated[0], &[1, 30]), real(&simulated[1], &[30, 200, 200])];
-        let tails = hiccups(&steady, &real, model).unwrap() + &errors(&real.map(|run| vec![run]), &simulated);
+        let pairs = Vec::from_iter(real.iter().zip(&simulated));
+        let tails = hiccups(&steady, &real, &[], model).unwrap() + &errors(&pairs, &pairs);
         let plan = runs::plan(&steady[0], &format!("{model}{tails}")).unwrap();
 
         let (pause, every) = pauses_of(&plan, "b1").unwrap();
@@ -244,8 +197,7 @@ mod tests {
         let (stall, every) = stalls_of(&plan, "b1").unwrap();
         assert!(stall.at(0) == 200 * MS && (50..=125).contains(&(every / MS)), "{tails}");
         let errors = &plan.hardware.costs.errors;
-        assert_eq!(errors[1..], [("p50", [0, 0]), ("p99", [200, 200])]);
-        assert!(errors[0].1.iter().all(|percent| percent.abs_diff(-75) <= 1), "{tails}");
+        assert_eq!(errors[..], [("capacity", [-75, 0]), ("p50", [0, 0]), ("p99", [0, 200])]);
         assert!(report::Whose::of(&plan).unwrap().sentence.ends_with("fitted to Apache Kafka"));
     }
 }

@@ -1,5 +1,6 @@
 //! Plays the loads of a calibration on real brokers and in the simulator.
 
+use std::ops::Range;
 use std::path::Path;
 
 use report::WorkRow;
@@ -16,6 +17,8 @@ use crate::{load, local, pool, target};
 #[derive(Default)]
 pub struct Run {
     pub acked: u64,
+    /// Of a ramp: the most records a second that were offered and acknowledged in a step.
+    pub capacity: f64,
     /// In ns.
     pub p50: u64,
     pub p99: u64,
@@ -30,13 +33,20 @@ pub struct Run {
 impl Run {
     fn of(measured: &Measured) -> Self {
         let Totals { acked, latency, .. } = Totals::of(measured.phases.iter().filter(|row| row.measured));
-        Self { acked, p50: latency.p50_us * 1_000, p99: latency.p99_us * 1_000, ..Self::default() }
+        let steps = measured.ramps.iter().flat_map(|ramp| &ramp.steps);
+        let capacity = steps.map(|step| step.acked_per_s.min(step.offered_per_s)).fold(0.0, f64::max);
+        Self { acked, capacity, p50: latency.p50_us * 1_000, p99: latency.p99_us * 1_000, ..Self::default() }
     }
 
     /// The CPU time of the nodes and of the clients for each acknowledged record. A real run may fall behind its load,
     /// or catch up with it.
     pub fn cpu_per_record(&self) -> [f64; 2] {
         self.cpu_ns.map(|nanos| nanos as f64 / self.acked.max(1) as f64)
+    }
+
+    /// The work of the nodes (0), of the clients (1), or of both.
+    pub fn work_of(&self, sides: Range<usize>) -> &[WorkRow] {
+        &self.work[sides.start * Work::WORDS.len()..sides.end * Work::WORDS.len()]
     }
 
     /// The CPU time of the nodes' tasks, which is all but that of their threads' changes.
@@ -46,27 +56,41 @@ impl Run {
     }
 }
 
+pub fn median(values: impl Iterator<Item = f64>) -> f64 {
+    let mut sorted = Vec::from_iter(values);
+    sorted.sort_by(f64::total_cmp);
+    sorted[(sorted.len() - 1) / 2].midpoint(sorted[sorted.len() / 2])
+}
+
 pub fn plan(load: &str, profile: &str) -> Result<Scenario, CommandError> {
     let text = format!("{load}\n[hardware]\n{profile}");
     Ok(load::of_text("calibration", &text, &[local::ONE_MACHINE.to_owned()])?.scenario)
 }
 
-/// A run on real brokers, which first uses `warm` bytes of memory.
-pub fn real(on: &TargetArguments, load: &str, warm: u64, dir: &Path) -> Result<Run, CommandError> {
-    let run = target::measure(on, &plan(load, "")?, 1, warm, dir).map_err(CommandError::Unfit)?;
-    let is_measured =
-        |at_ns: u64| run.windows.iter().any(|it| it.measured && (it.start_ns..it.end_ns).contains(&at_ns));
-    let gaps = run.gaps.iter().filter(|gap| is_measured(gap.start)).map(|gap| gap.end - gap.start).collect();
-    if run.cpu_ns[0] == 0 {
-        let why = "the brokers' CPU time is unknown; calibrate on their machine, with an address of its loopback";
-        return Err(CommandError::Unfit(why.to_owned()));
+/// The real brokers, and the folder for their data.
+pub struct Real<'a> {
+    pub on: TargetArguments,
+    pub dir: &'a Path,
+}
+
+impl Real<'_> {
+    /// A run, which first uses `warm` bytes of memory.
+    pub fn run(&self, load: &str, warm: u64) -> Result<Run, CommandError> {
+        let run = target::measure(&self.on, &plan(load, "")?, 1, warm, self.dir).map_err(CommandError::Unfit)?;
+        let is_measured =
+            |at_ns: u64| run.windows.iter().any(|it| it.measured && (it.start_ns..it.end_ns).contains(&at_ns));
+        let gaps = run.gaps.iter().filter(|gap| is_measured(gap.start)).map(|gap| gap.end - gap.start).collect();
+        if run.cpu_ns[0] == 0 {
+            let why = "the brokers' CPU time is unknown; calibrate on their machine, with an address of its loopback";
+            return Err(CommandError::Unfit(why.to_owned()));
+        }
+        Ok(Run { cpu_ns: run.cpu_ns, gaps, ..Run::of(&run.measured) })
     }
-    Ok(Run { cpu_ns: run.cpu_ns, gaps, ..Run::of(&run.measured) })
 }
 
 /// A simulated run of each load.
-pub fn simulated<'a>(loads: impl Iterator<Item = &'a String>, profile: &str) -> Result<Vec<Run>, CommandError> {
-    let plans = loads.map(|load| plan(load, profile)).collect::<Result<Vec<_>, _>>()?;
+pub fn simulated(loads: impl Iterator<Item = impl AsRef<str>>, profile: &str) -> Result<Vec<Run>, CommandError> {
+    let plans = loads.map(|load| plan(load.as_ref(), profile)).collect::<Result<Vec<_>, _>>()?;
     let mut runs = Vec::new();
     pool::in_order(plans.len(), pool::jobs(None), &|index| simulate(&plans[index]), &mut |_, run| {
         runs.push(run);

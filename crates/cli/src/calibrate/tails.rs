@@ -24,6 +24,12 @@ impl Hiccups {
         Self { lengths }
     }
 
+    /// Adds those of another run.
+    pub fn add(&mut self, other: Self) {
+        self.lengths.extend(other.lengths);
+        self.lengths.sort_unstable();
+    }
+
     pub fn longest(&self) -> u64 {
         self.lengths.last().copied().unwrap_or(0)
     }
@@ -43,13 +49,14 @@ impl Hiccups {
     }
 }
 
-/// The line of a figure in a profile: the 10th to the 90th percentile of real values divided by simulated ones.
+/// The line of a figure in a profile: the range of real values divided by simulated ones, without the outer
+/// twentieths. It always has the prediction itself.
 pub fn errors(figure: &str, ratios: impl Iterator<Item = f64>) -> String {
     let mut percents: Vec<f64> = ratios.filter(|ratio| ratio.is_normal()).map(|ratio| ratio * 100.0 - 100.0).collect();
     percents.sort_by(f64::total_cmp);
-    let outer = percents.len() / 10;
+    let outer = percents.len() / 20;
     let Some((low, high)) = percents.get(outer).zip(percents.iter().nth_back(outer)) else { return String::new() };
-    let [low, high] = [low.floor(), high.ceil()].map(|percent| (percent as i32).clamp(-99, 100_000));
+    let [low, high] = [low.floor().min(0.0), high.ceil().max(0.0)].map(|percent| (percent as i32).clamp(-99, 100_000));
     format!("errors.{figure} = \"{low:+}% .. {high:+}%\"\n")
 }
 
@@ -69,9 +76,10 @@ mod tests {
     }
 
     #[test]
-    fn a_range_of_errors_leaves_out_the_outer_tenths() {
-        let ratios = [0.1, 0.75, 1.0, 1.0, 1.0, 1.0, 1.0, 1.0, 1.5, 40.0, f64::INFINITY, 0.0];
-        assert_eq!(errors("p99", ratios.into_iter()), "errors.p99 = \"-25% .. +50%\"\n");
+    fn a_range_of_errors_leaves_out_the_outer_twentieths() {
+        let ratios = [0.1, 0.75, 1.5, 40.0, f64::INFINITY, 0.0];
+        assert_eq!(errors("p99", ratios.into_iter().chain([1.0; 16])), "errors.p99 = \"-25% .. +50%\"\n");
+        assert_eq!(errors("p99", [2.0].into_iter()), "errors.p99 = \"+0% .. +100%\"\n");
         assert_eq!(errors("p99", [].into_iter()), "");
     }
 }

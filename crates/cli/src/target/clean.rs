@@ -56,7 +56,7 @@ async fn finish(env: &Env, mut manifest: Manifest) -> Result<String, String> {
     let faults = manifest.entries.faults.len();
     if let Some((file, folder)) = manifest.entries.hooks.clone().filter(|_| faults > 0) {
         let hooks = Hooks::read(&file, &folder)?;
-        let failures = Foreign::new(&hooks, &mut manifest, &[]).end_faults(env).await;
+        let failures = Foreign::new(&hooks, &mut manifest, &[], 0).end_faults(env).await;
         failures.into_iter().next().map_or(Ok(()), Err)?;
     }
     Ok(format!("{} ended, {}", counted(faults, "fault"), delete(env, manifest).await?))

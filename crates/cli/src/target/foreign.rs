@@ -8,6 +8,7 @@ use protocol::Uuid;
 
 use super::hooks::{Hooks, Running, call_of};
 use super::manifest::{Call, Manifest};
+use super::warm::WarmMemory;
 use crate::machine;
 use crate::times::nanos;
 
@@ -25,14 +26,18 @@ pub struct Foreign<'a> {
     log: PathBuf,
     /// They are found before the run, since that takes long.
     processes: Option<Vec<u32>>,
+    warm: WarmMemory,
     queues: BTreeMap<String, Queue>,
     failures: Vec<String>,
 }
 
 impl<'a> Foreign<'a> {
-    pub fn new(hooks: &'a Hooks, manifest: &'a mut Manifest, nodes: &[Node]) -> Self {
+    /// Brokers on this machine get `warm` bytes of [`WarmMemory`].
+    pub fn new(hooks: &'a Hooks, manifest: &'a mut Manifest, nodes: &[Node], warm: u64) -> Self {
+        let processes = local_processes(nodes);
+        let warm = WarmMemory::new(if processes.is_some() { warm } else { 0 });
         let log = manifest.path.parent().unwrap_or(&manifest.path).with_file_name("hooks.log");
-        Self { hooks, manifest, log, processes: local_processes(nodes), queues: BTreeMap::new(), failures: Vec::new() }
+        Self { hooks, manifest, log, processes, warm, queues: BTreeMap::new(), failures: Vec::new() }
     }
 
     /// Takes the results of the commands that have ended, and starts the next ones.
@@ -109,7 +114,12 @@ impl Machines for Foreign<'_> {
         self.manifest.save()
     }
 
+    fn prepare(&mut self) -> Result<(), String> {
+        self.warm.fill(&self.manifest.path.with_extension("hole"))
+    }
+
     fn check(&mut self) -> Result<(), String> {
+        self.warm.release();
         self.go_on();
         self.failures.first().cloned().map_or(Ok(()), Err)
     }

@@ -14,6 +14,7 @@ mod processes;
 mod run;
 mod shards;
 mod shown;
+mod warm;
 
 pub use clean::clean;
 pub use measure::{brokers, measure, measure_and_judge};

@@ -101,7 +101,7 @@ impl Order {
         } else {
             let nodes = counted(plan.cluster.hosts().len(), "node");
             let slow = local::slow_build().map_or(String::new(), |warning| format!("; {warning}"));
-            note("cluster", format!("{nodes} of Wavetank, which share this machine with the clients{slow}"));
+            note("cluster", format!("{nodes} of Wavetank, on one machine with the clients{slow}"));
         }
         note("left out", left_out.join("; "));
         let unseen = whole.expect.reach.iter().filter(|goal| !VISIBLE_GOALS.contains(&goal.kind));

@@ -19,7 +19,7 @@ pub struct How<'a> {
     pub seed: u64,
     /// Whether everything is read back and judged.
     pub is_judged: bool,
-    /// The bytes of memory that are used once before a local run.
+    /// The bytes of memory that are used once before a run whose brokers are on this machine.
     pub warm: u64,
     pub start_at: Option<Timestamp>,
     /// The folder for the manifest, and for the data of a local cluster.
@@ -54,12 +54,14 @@ pub async fn play(env: &Env, order: &Order, how: &How<'_>) -> (Result<Finished, 
         Some(dir) => on_processes(env, order, how, site, &dir).await,
         None => {
             site.nodes = order.nodes();
-            let mut machines = Foreign::new(&order.hooks, &mut manifest, &site.nodes);
+            let mut machines = Foreign::new(&order.hooks, &mut manifest, &site.nodes, how.warm);
             let finished = match route(&mut site).await {
                 Ok(()) => real::play(env, &order.plan, how.seed, &site, &mut machines, how.is_judged).await,
                 Err(error) => Err(format!("failed to start the proxy: {error}")),
             };
             failures = machines.end_faults(env).await;
+            // An `end` that has ended the run mostly fails again.
+            failures.retain(|why| finished.as_ref().err() != Some(why));
             finished
         }
     };

@@ -13,6 +13,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use scenario::Scenario;
 use scenario::node::{CONTROLLER_PORT, PORT, node_properties};
 
+use super::warm::WarmMemory;
 use crate::{folder, machine};
 
 const LOOPBACK: &str = "127.0.0.1";
@@ -49,8 +50,7 @@ impl Drop for Process {
 
 pub struct Processes<'a> {
     plan: &'a Scenario,
-    /// See [`warm_memory`].
-    warm: u64,
+    warm: WarmMemory,
     dir: PathBuf,
     /// For each simulated address: where the node listens, and where the others reach it.
     addresses: BTreeMap<Address, [Address; 2]>,
@@ -58,19 +58,6 @@ pub struct Processes<'a> {
     /// The CPU time of the processes that have ended.
     of_ended_ns: u64,
     failure: Option<String>,
-}
-
-/// Fills the page cache from an empty file, and frees it again.
-///
-/// A broker that has run for a while writes to pages that were in use a moment ago. Some virtual machines give free
-/// pages back to their host, and then the first write to each takes five times as long.
-#[expect(clippy::disallowed_types, reason = "the real machine is what this prepares")]
-fn warm_memory(path: &Path, bytes: u64) -> io::Result<()> {
-    let free = machine::figure("/proc/meminfo", "MemFree:").unwrap_or(0) * 1_024;
-    let file = std::fs::File::create_new(path)?;
-    file.set_len(bytes.min(free))?;
-    io::copy(&mut io::BufReader::with_capacity(1 << 17, file), &mut io::sink())?;
-    std::fs::remove_file(path)
 }
 
 impl<'a> Processes<'a> {
@@ -92,7 +79,15 @@ impl<'a> Processes<'a> {
             }
         }
         std::fs::create_dir_all(dir)?;
-        Ok(Self { plan, warm, dir: dir.to_owned(), addresses, running: BTreeMap::new(), of_ended_ns: 0, failure: None })
+        Ok(Self {
+            plan,
+            warm: WarmMemory::new(warm),
+            dir: dir.to_owned(),
+            addresses,
+            running: BTreeMap::new(),
+            of_ended_ns: 0,
+            failure: None,
+        })
     }
 
     fn address(&self, host: &str, port: u16, is_public: bool) -> Address {
@@ -169,11 +164,11 @@ impl Machines for Processes<'_> {
     }
 
     fn prepare(&mut self) -> Result<(), String> {
-        warm_memory(&self.dir.join("hole"), self.warm)
-            .map_err(|error| format!("failed to fill the page cache: {error}"))
+        self.warm.fill(&self.dir.join("hole"))
     }
 
     fn check(&mut self) -> Result<(), String> {
+        self.warm.release();
         let mut stopped = Vec::new();
         for (host, process) in &mut self.running {
             if process.stopping.is_some() {

@@ -8,6 +8,7 @@ use report::{RealTarget, shell_word};
 use scenario::units::show_size;
 use scenario::{Reading, Scenario, code};
 
+use super::measure::brokers;
 use super::order::{Order, abilities, impossible};
 use super::play::{How, play};
 use super::shards::{self, Head, ShardFile};
@@ -49,7 +50,13 @@ pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> io::Result<u8> 
     if let Some((option, _)) = simulated.iter().find(|(_, is_given)| *is_given) {
         return Ok(terminal.refuse(&format!("`{option}` needs the simulation")));
     }
-    let Some(readings) = read_all_with(load, &arguments.files, &arguments.sets, terminal) else { return Ok(USAGE) };
+    // A workload names no cluster. One that cannot be reached is reported when the run is planned.
+    let are_workloads = arguments.files.iter().all(|file| scenario::is_workload(&file.to_string_lossy()));
+    let brokers = are_workloads.then(|| brokers(&arguments.real.target).ok()?).flatten();
+    let brokers = brokers.filter(|_| arguments.sets.iter().all(|set| !set.starts_with("cluster.brokers")));
+    let sets =
+        Vec::from_iter(brokers.map(|it| format!("cluster.brokers={it}")).into_iter().chain(arguments.sets.clone()));
+    let Some(readings) = read_all_with(load, &arguments.files, &sets, terminal) else { return Ok(USAGE) };
     interrupt::listen_for_signals();
     let result = all(arguments, readings, terminal);
     explain(result, terminal)
@@ -65,13 +72,20 @@ fn all(arguments: &RunArguments, readings: Vec<Reading>, terminal: &mut Terminal
     let scenarios = readings.into_iter().map(|reading| possible(reading, first, &arguments.real));
     let scenarios = scenarios.collect::<Result<Vec<_>, _>>()?;
     let mut codes = Vec::new();
+    let mut failed = Vec::new();
     for (scenario, file) in scenarios.iter().zip(&arguments.files) {
         if !arguments.real.dry_run {
             folder_of(&arguments.out, &scenario.name)?;
         }
         for seed in seeds.iter().take_while(|_| !interrupt::is_requested()) {
-            codes.push(one(arguments, &scenario.derive(seed), file, seed, terminal)?);
+            let code = one(arguments, &scenario.derive(seed), file, seed, terminal)?;
+            failed.extend((code != 0).then(|| format!("  {}  seed {seed}  exit {code}", scenario.name)));
+            codes.push(code);
         }
+    }
+    if codes.len() > 1 && !arguments.real.dry_run {
+        terminal.print_result(&format!("\n{} runs: {} passed", codes.len(), codes.len() - failed.len()));
+        failed.iter().for_each(|line| terminal.print_result(line));
     }
     let order = [INTERRUPTED, 70, 1, UNFIT, 4, 3];
     Ok(order.into_iter().find(|code| codes.contains(code)).unwrap_or(0))

@@ -59,7 +59,15 @@ pub fn files(paths: &[PathBuf]) -> BTreeSet<PathBuf> {
 /// The shards of one run, in their order.
 fn read(arguments: &MergeArguments) -> Result<Vec<ShardFile>, String> {
     let mut shards: Vec<(PathBuf, ShardFile)> = Vec::new();
-    for path in files(&arguments.folders) {
+    let mut paths = Vec::new();
+    for folder in &arguments.folders {
+        let found = files(std::slice::from_ref(folder));
+        if found.is_empty() {
+            return Err(format!("{} has no {FILE}; name the folders of the shards' --out", folder.display()));
+        }
+        paths.extend(found);
+    }
+    for path in paths {
         let name = path.display();
         let shard: ShardFile =
             serde_json::from_str(&folder::read(&path)?).map_err(|error| format!("{name} is damaged: {error}"))?;
@@ -106,9 +114,10 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<
         "shards".to_owned(),
         format!("{} of {} are added; the notes above are of the first", there.len(), head.shards),
     ));
+    target.is_shard = !there.contains(&1);
     on_target(&mut result, "kafka", target);
-    share.conclude(&plan, &mut result, misses);
+    let evidence = sim::Evidence { milestones: share.conclude(&plan, &mut result, misses), ..Default::default() };
     let name = format!("{}-kafka", head.run);
     let shown = Shown { out: &arguments.out, name: &name, is_quiet: false, is_verbose: arguments.verbose };
-    shown.report(Played::of_real(plan, result, sim::Evidence::default()), &meter, Vec::new(), terminal)
+    shown.report(Played::of_real(plan, result, evidence), &meter, Vec::new(), terminal)
 }

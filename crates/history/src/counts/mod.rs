@@ -122,6 +122,7 @@ pub struct BinCounts {
 pub struct ReaderCounts {
     pub name: String,
     pub topic: String,
+    pub is_group: bool,
     /// The acknowledged records of the topic when the loads ended, and how many of them were still to be read.
     pub acked: u64,
     pub lag: u64,
@@ -130,8 +131,8 @@ pub struct ReaderCounts {
     pub expired: Vec<u64>,
     /// At the end of each bin.
     pub lag_by_bin: Vec<u64>,
-    /// Times of more than 100 ms in which records of a partition waited, and it read none of them.
-    pub stalls: Vec<(u64, u64)>,
+    /// The times in which records of a partition waited, and it read none of them.
+    pub stalls: Vec<PartitionGaps>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -139,7 +140,7 @@ pub struct ReaderCounts {
 pub struct PartitionGaps {
     pub topic: String,
     pub partition: i32,
-    /// Times without an acknowledgement in which a record waited, in order: all that are longer than a bin, and the
+    /// Times without progress in which a record waited, in order: all that are longer than a bin, and the
     /// longest of each second.
     pub gaps: Vec<(u64, u64)>,
 }
@@ -201,8 +202,8 @@ impl Counts {
         for topic in self.loads.iter_mut().map(|load| &mut load.topic).chain(of_readers) {
             *topic = new(&TopicPartition::new(topic.as_str(), 0)).topic.to_string();
         }
-        for it in &mut self.gaps {
-            let renamed = new(&TopicPartition::new(it.topic.as_str(), it.partition));
+        for it in self.gaps.iter_mut().chain(self.readers.iter_mut().flat_map(|reader| &mut reader.stalls)) {
+            let renamed = new(&it.name());
             (it.topic, it.partition) = (renamed.topic.to_string(), renamed.partition);
         }
     }
@@ -266,13 +267,21 @@ impl ReaderCounts {
         self.acked += other.acked;
         self.lag += other.lag;
         self.repeated += other.repeated;
-        self.stalls.extend(&other.stalls);
+        self.stalls.extend_from_slice(&other.stalls);
         add_each(&mut self.expired, &other.expired, |own, other| *own += other);
         add_each(&mut self.lag_by_bin, &other.lag_by_bin, |own, other| *own += other);
     }
 }
 
 impl PartitionGaps {
+    pub fn new(of: &TopicPartition, gaps: Vec<(u64, u64)>) -> Self {
+        Self { topic: of.topic.to_string(), partition: of.partition, gaps }
+    }
+
+    pub fn name(&self) -> TopicPartition {
+        TopicPartition::new(self.topic.as_str(), self.partition)
+    }
+
     /// Short gaps that overlap would grow into a long one, so of those the longer one stays.
     fn unite(&mut self, others: &[(u64, u64)]) {
         self.gaps.extend(others);

@@ -41,9 +41,10 @@ struct Maker<'a> {
 }
 
 pub(super) fn make(env: &Env, loads: Loads<'_>) -> (Shared, Vec<Writing>, Vec<Consuming>) {
+    let setup = setup::setup(loads.scenario);
     let mut maker = Maker {
         loads,
-        partitions: setup::setup(loads.scenario).partitions().collect(),
+        partitions: setup.partitions().collect(),
         pool: Pool::new(loads.scenario.loads.iter().map(largest_value).max().unwrap_or(0)),
         counts: Counts::default(),
         sources: Vec::new(),
@@ -62,6 +63,9 @@ pub(super) fn make(env: &Env, loads: Loads<'_>) -> (Shared, Vec<Writing>, Vec<Co
     counts.origin_ns = loads.origin;
     let mut ledger = Ledger::new(counts, partitions);
     ledger.seen.writers = writers;
+    for log in &mut ledger.seen.logs {
+        log.retention = setup.kept.get(log.partition.topic.as_str()).copied().unwrap_or_default();
+    }
     let (env, recorder) = (env.clone(), loads.recorder.clone());
     (Shared { env, origin: loads.origin, recorder, pool, sources, ledger: Mutex::new(ledger) }, producers, consumers)
 }
@@ -185,6 +189,7 @@ impl Maker<'_> {
         let reader = readers.iter().position(|it| it.name == *name && it.topic == topic).unwrap_or_else(|| {
             let mut counts = ReaderCounts::default();
             (counts.name, counts.topic) = (name.clone(), topic.to_owned());
+            counts.is_group = load.group().is_some();
             readers.push(counts);
             readers.len() - 1
         });

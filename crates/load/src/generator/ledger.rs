@@ -1,6 +1,6 @@
 //! Counts what the generator's clients report, a batch or a fetch at a time. Times count from the origin.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use check::runs::{Log, Run, Seen};
 use client::Outcome;
@@ -8,11 +8,10 @@ use history::counts::{BIN_NS, BinCounts, Counts, PartitionGaps, SECOND_NS, SpanC
 use protocol::TopicPartition;
 
 use super::stream::Records;
+use super::unread::never_read;
 
 /// A longer wait is an outage.
 const OUTAGE_NS: u64 = 500_000_000;
-/// A longer wait of a reader is noted.
-const STALL_NS: u64 = 100_000_000;
 
 /// Records of one writer that are sent together.
 #[derive(Clone, Copy, Debug)]
@@ -20,6 +19,8 @@ pub(super) struct Batch {
     pub records: Records,
     pub writer: u32,
     pub sequence: u64,
+    /// The most that it takes in a log.
+    pub bytes: u64,
     pub made: u64,
     pub lateness: u64,
 }
@@ -29,8 +30,17 @@ pub(super) struct Batch {
 struct Partition {
     /// The offset behind the last acknowledged record.
     end: u64,
+    /// The highest one that it has had. A new leader may lack records that were acknowledged with acks=1.
+    highest_end: u64,
+    /// The log start, as far as it was seen.
+    start: u64,
+    /// By writer without acks=all: the offset of its last acknowledged batch.
+    last_offsets: BTreeMap<u32, u64>,
     acked: u64,
     acked_at: u64,
+    /// The [`Batch::bytes`] of all attempts, and of the acknowledged batches.
+    sent_bytes: u64,
+    acked_bytes: u64,
     /// The batches without an outcome: their first intended time, writer and sequence number.
     waiting: BTreeSet<(u64, u32, u64)>,
     /// Since the last acknowledgement: the first intended time of a record that has failed, and the last failure.
@@ -45,12 +55,15 @@ struct Place {
     position: u64,
     /// Since when records wait for it, and it has read none.
     waits_since: Option<u64>,
+    stalls: Vec<(u64, u64)>,
 }
 
 pub(super) struct Ledger {
     pub counts: Counts,
     pub seen: Seen,
     partitions: Vec<Partition>,
+    /// By reader and load: the records of each bin that have an end-to-end latency.
+    arrivals: BTreeMap<(usize, usize), Vec<u64>>,
     /// The bytes of the values that were given to producers.
     pub bytes: u64,
     /// When the counting ended.
@@ -61,12 +74,21 @@ impl Ledger {
     pub(super) fn new(counts: Counts, partitions: Vec<TopicPartition>) -> Self {
         let state = |partition: &TopicPartition| {
             let readers = counts.readers.iter().enumerate().filter(|(_, it)| partition.topic == it.topic.as_str());
-            let places = readers.map(|(reader, _)| Place { reader, position: 0, waits_since: None }).collect();
+            let places = readers
+                .map(|(reader, _)| Place { reader, position: 0, waits_since: None, stalls: Vec::new() })
+                .collect();
             Partition { places, ..Partition::default() }
         };
         let mut seen = Seen::default();
         seen.logs = partitions.iter().cloned().map(Log::new).collect();
-        Self { partitions: partitions.iter().map(state).collect(), counts, seen, bytes: 0, closed_at: None }
+        Self {
+            partitions: partitions.iter().map(state).collect(),
+            arrivals: BTreeMap::new(),
+            counts,
+            seen,
+            bytes: 0,
+            closed_at: None,
+        }
     }
 
     /// The index of the span of a time. Before the first span it is 0.
@@ -92,6 +114,7 @@ impl Ledger {
         self.bytes += count * size as u64;
         self.seen.writers[batch.writer as usize].sent += count;
         self.partition_of(batch.writer).waiting.insert((first, batch.writer, batch.sequence));
+        self.partition_of(batch.writer).sent_bytes += batch.bytes;
         self.in_bin(load, batch.made).sent += count;
         for (intended, count) in batch.records.slices_by_span(&self.counts) {
             self.in_span(load, intended).lateness.record(batch.lateness, count, false);
@@ -111,6 +134,8 @@ impl Ledger {
         let Batch { records, writer, sequence, .. } = *batch;
         let Records { count, size, .. } = records;
         let known = &mut self.seen.writers[writer as usize];
+        let partition = &mut self.partitions[known.log];
+        partition.sent_bytes += u64::from(attempts.saturating_sub(1)) * batch.bytes;
         if attempts > 1 || outcome.is_none() {
             known.repeated.push(sequence..sequence + count);
         }
@@ -120,7 +145,20 @@ impl Ledger {
                 offset
                     .into_iter()
                     .for_each(|offset| Run::new(offset, count, writer, sequence).append_to(&mut known.acked));
-                self.partition_of(writer).acknowledge(records, offset, now);
+                if offset.is_none_or(|offset| offset >= partition.highest_end) {
+                    self.seen.logs[known.log].note_batch(
+                        offset.unwrap_or(partition.highest_end),
+                        batch.made,
+                        partition.acked_bytes,
+                    );
+                }
+                if let Some(offset) = offset.filter(|_| !known.is_durable)
+                    && partition.last_offsets.insert(writer, offset) >= Some(offset)
+                {
+                    partition.end = offset;
+                }
+                partition.acked_bytes += batch.bytes;
+                partition.acknowledge(records, offset, now);
                 let began = self.counts.spans.get(self.span(now)).map_or(0, |span| span.start_ns);
                 // What comes after the end is in no phase.
                 if self.counts.end_ns == 0 || now < self.counts.end_ns {
@@ -182,14 +220,23 @@ impl Ledger {
         self.partitions[log].end
     }
 
+    /// The most bytes that a log can have got.
+    pub(super) fn sent_bytes(&self, log: usize) -> u64 {
+        self.partitions[log].sent_bytes
+    }
+
+    pub(super) fn note_start(&mut self, log: usize, start: u64, now: u64) {
+        self.partitions[log].start = start;
+        self.seen.logs[log].note_start(start, now, self.partitions[log].sent_bytes);
+    }
+
     /// A reader has come to an offset. Returns how far that is ahead of its position before.
     pub(super) fn advance(&mut self, reader: usize, log: usize, to: u64, now: u64) -> u64 {
         let Partition { places, end, .. } = &mut self.partitions[log];
         let place = places.iter_mut().find(|place| place.reader == reader).expect("it reads this topic");
         let ahead = to.saturating_sub(place.position);
         if ahead > 0 {
-            let stall = place.waits_since.filter(|since| now > since + STALL_NS);
-            self.counts.readers[reader].stalls.extend(stall.map(|since| (since, now)));
+            note_gap(&mut place.stalls, place.waits_since.unwrap_or(now), now);
             (place.position, place.waits_since) = (to, (to < *end).then_some(now));
         }
         ahead
@@ -207,16 +254,25 @@ impl Ledger {
         for (intended, count) in records.slices() {
             // No check covers the time in a value, so it may be anything.
             let intended = intended.min(now);
+            *slot(self.arrivals.entry((reader, load)).or_default(), (intended / BIN_NS) as usize) += count;
             slot(&mut self.in_span(load, intended).e2e, reader).record(now - intended, count, is_censored);
             let seconds = &mut self.counts.loads[load].e2e;
             slot(seconds, (intended / SECOND_NS) as usize).record(now - intended, count, is_censored);
         }
     }
 
-    /// Nothing waits for a reader while it pauses.
-    pub(super) fn rest(&mut self, reader: usize) {
-        let places = self.partitions.iter_mut().flat_map(|partition| &mut partition.places);
-        places.filter(|place| place.reader == reader).for_each(|place| place.waits_since = None);
+    /// Counts the records that neither a reader nor the read-back got, with their age at the end.
+    pub(super) fn count_never_read(&mut self) {
+        for reader in 0..self.counts.readers.len() {
+            for load in 0..self.counts.loads.len() {
+                if self.counts.loads[load].topic == self.counts.readers[reader].topic {
+                    let arrivals = self.arrivals.remove(&(reader, load)).unwrap_or_default();
+                    for records in never_read(&self.counts.loads[load].bins, &arrivals) {
+                        self.arrived(reader, load, records, self.closed_at.unwrap_or(0), true);
+                    }
+                }
+            }
+        }
     }
 
     /// By reader: the acknowledged records of its topic, and those that it has still to read.
@@ -225,7 +281,7 @@ impl Ledger {
         for partition in &self.partitions {
             for place in &partition.places {
                 lags[place.reader].0 += partition.acked;
-                lags[place.reader].1 += partition.end.saturating_sub(place.position);
+                lags[place.reader].1 += partition.end.saturating_sub(place.position.max(partition.start));
             }
         }
         lags
@@ -243,19 +299,20 @@ impl Ledger {
     /// Ends the counting, after every record has been counted.
     pub(super) fn close(&mut self, now: u64) {
         self.closed_at = Some(now);
+        let span = self.span(now);
         for (partition, log) in self.partitions.iter_mut().zip(&self.seen.logs) {
             if let Some((first, last)) = partition.failures.take() {
-                partition.note_gap(first.max(partition.acked_at), last);
+                note_gap(&mut partition.gaps, first.max(partition.acked_at), last);
             }
-            for place in &partition.places {
-                let stall = place.waits_since.filter(|since| now > since + STALL_NS);
-                self.counts.readers[place.reader].stalls.extend(stall.map(|since| (since, now)));
+            for place in &mut partition.places {
+                note_gap(&mut place.stalls, place.waits_since.unwrap_or(now), now);
+                *slot(&mut self.counts.readers[place.reader].expired, span) +=
+                    partition.start.saturating_sub(place.position);
+                let stalls = PartitionGaps::new(&log.partition, std::mem::take(&mut place.stalls));
+                self.counts.readers[place.reader].stalls.push(stalls);
             }
             if partition.acked > 0 || !partition.gaps.is_empty() {
-                let mut gaps = PartitionGaps::default();
-                (gaps.topic, gaps.partition) = (log.partition.topic.to_string(), log.partition.partition);
-                gaps.gaps = std::mem::take(&mut partition.gaps);
-                self.counts.gaps.push(gaps);
+                self.counts.gaps.push(PartitionGaps::new(&log.partition, std::mem::take(&mut partition.gaps)));
             }
         }
     }
@@ -276,31 +333,32 @@ impl Partition {
         match self.failures.take() {
             // If nobody asked for a long time and the next one is served at once, the outage ended unseen.
             Some((first, last)) if since > last + OUTAGE_NS && now <= since + OUTAGE_NS => {
-                self.note_gap(first.max(self.acked_at), last);
+                note_gap(&mut self.gaps, first.max(self.acked_at), last);
             }
             Some((first, _)) => since = since.min(first),
             None => {}
         }
-        self.note_gap(since.max(self.acked_at), now);
+        note_gap(&mut self.gaps, since.max(self.acked_at), now);
         self.acked += records.count;
         self.acked_at = self.acked_at.max(now);
         self.end = self.end.max(offset.unwrap_or(self.end) + records.count);
+        self.highest_end = self.highest_end.max(self.end);
         for place in self.places.iter_mut().filter(|place| place.position < self.end) {
             place.waits_since.get_or_insert(now);
         }
     }
+}
 
-    /// Of the gaps that are no longer than a bin, only the longest of each second is kept.
-    fn note_gap(&mut self, from: u64, to: u64) {
-        let length = to.saturating_sub(from);
-        match self.gaps.last_mut().filter(|last| last.0 / SECOND_NS == from / SECOND_NS) {
-            _ if length == 0 => {}
-            Some(last) if length.min(last.1 - last.0) <= BIN_NS => {
-                if length > last.1 - last.0 {
-                    *last = (from, to);
-                }
+/// Of the gaps that are no longer than a bin, only the longest of each second is kept.
+fn note_gap(gaps: &mut Vec<(u64, u64)>, from: u64, to: u64) {
+    let length = to.saturating_sub(from);
+    match gaps.last_mut().filter(|last| last.0 / SECOND_NS == from / SECOND_NS) {
+        _ if length == 0 => {}
+        Some(last) if length.min(last.1 - last.0) <= BIN_NS => {
+            if length > last.1 - last.0 {
+                *last = (from, to);
             }
-            _ => self.gaps.push((from, to)),
         }
+        _ => gaps.push((from, to)),
     }
 }

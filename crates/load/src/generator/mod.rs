@@ -13,15 +13,15 @@ mod shared;
 mod stream;
 #[cfg(test)]
 mod tests;
+mod unread;
 mod values;
 mod writer;
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use check::Findings;
+use check::runs::Seen;
 use client::ClientConfig;
-use history::Setup;
 use history::counts::{BIN_NS, Counts, Span, Step, slot};
 use protocol::Monotonic;
 use runtime::os::OwnThread;
@@ -83,6 +83,8 @@ impl Generator {
             tasks.push(env.spawn_detached("sampling", sample(env.clone(), shared.clone(), index < writers)));
         }
         let config = config(loads.scenario, "read-back", loads.bootstrap.to_vec());
+        let starts = read_back::follow_starts(env.clone(), shared.clone(), config.clone());
+        tasks.push(env.spawn_detached("following log starts", starts));
         Self(Arc::new(Running { shared, producers: handles, tasks, threads: Mutex::new(threads), config }))
     }
 
@@ -173,9 +175,9 @@ impl Generator {
         self.0.shared.ledger().bytes
     }
 
-    /// Ends the loads, waits for the last outcomes for at most `timeout`, reads everything back for at most `timeout`
-    /// again, and judges.
-    pub async fn finish(&self, timeout: Duration, setup: &Setup) -> (Counts, Findings) {
+    /// Ends the loads, waits for the last outcomes for at most `timeout`, and reads everything back for at most
+    /// `timeout` again. `check::runs` judges the result.
+    pub async fn finish(&self, timeout: Duration) -> (Counts, Seen) {
         let Running { shared, threads, config, .. } = &*self.0;
         self.end();
         let is_sent = || self.0.producers.iter().all(|it| lock(&it.pacing).backlog(shared.now()).is_empty());
@@ -200,12 +202,8 @@ impl Generator {
         }
         lock(threads).clear();
         let mut ledger = shared.ledger();
-        for log in &mut ledger.seen.logs {
-            log.has_retention = setup.kept.contains_key(log.partition.topic.as_str());
-        }
-        let (findings, lost) = check::runs::judge(&ledger.seen);
-        ledger.counts.lost = lost;
-        (ledger.counts.clone(), findings)
+        ledger.count_never_read();
+        (ledger.counts.clone(), std::mem::take(&mut ledger.seen))
     }
 
     /// Ends the loads at once. Records without an outcome are unresolved.

@@ -11,6 +11,9 @@ use super::stream::{Rate, Records, Stream};
 /// The bytes of a batch's header, and about those of a record beside its key and value.
 const OVERHEAD: (usize, usize) = (61, 10);
 
+/// What the frame of a codec and the long numbers of a record may add to those. A codec also adds up to a hundredth.
+const MARGIN: (usize, usize) = (32, 4);
+
 /// The settings of a producer. Times are in ns.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Rules {
@@ -180,7 +183,9 @@ impl Pacing {
                 return Next::Expire(writer, records);
             }
             let lateness = now.saturating_sub(due.max(self.free_since));
-            let batch = Batch { records, writer, sequence: lane.sequence, made: now, lateness };
+            let bytes = (rules.bytes(records) + records.count as usize * MARGIN.1 + OVERHEAD.0 + MARGIN.0) as u64;
+            let batch =
+                Batch { records, writer, sequence: lane.sequence, bytes: bytes + bytes / 100, made: now, lateness };
             self.lanes[partition] =
                 Lane { sequence: lane.sequence + records.count, outstanding: lane.outstanding + 1, ..lane };
             self.buffered += rules.bytes(records);

@@ -1,19 +1,39 @@
-//! Reads the logs in the end, as runs.
+//! Follows the starts of the logs, and reads them in the end, as runs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use check::runs::Log;
-use client::{Admin, ClientConfig, Consumer, ConsumerEvent, Start};
+use client::{Admin, ClientConfig, Consumer, ConsumerEvent, OffsetSpec, Start};
 use protocol::{Monotonic, Offset, TopicPartition};
 use runtime::Env;
 
 use super::shared::Shared;
+use crate::epochs::epoch_starts;
 use crate::read_back::ends;
 
-/// The time between two requests for the ends.
+/// The time between two requests for the starts or the ends.
 const AGAIN: Duration = Duration::from_millis(100);
+
+/// How long leaders may take to know their high watermarks, and to name their epochs.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Notes the starts of the logs whose retention may act, so that a record is judged by its age when it was deleted.
+pub(super) async fn follow_starts(env: Env, shared: Arc<Shared>, config: ClientConfig) {
+    let shrinking = |(index, log): (usize, &Log)| log.retention.may_act().then(|| (log.partition.clone(), index));
+    let logs: BTreeMap<_, _> = shared.ledger().seen.logs.iter().enumerate().filter_map(shrinking).collect();
+    let asked: Vec<_> = logs.keys().map(|partition| (partition.clone(), OffsetSpec::Earliest)).collect();
+    let admin = Admin::new(&env, config);
+    while !asked.is_empty() {
+        for (partition, start) in admin.list_offsets(&asked).await.unwrap_or_default() {
+            if let Some(log) = logs.get(&partition) {
+                shared.ledger().note_start(*log, start.offset.0.max(0) as u64, shared.now());
+            }
+        }
+        env.sleep(AGAIN).await;
+    }
+}
 
 /// Reads the logs with these indexes into the ledger. Records that a reader had not got count there with their age.
 pub(super) async fn read_back(
@@ -32,8 +52,7 @@ pub(super) async fn read_back(
     let partitions: Vec<TopicPartition> = logs.keys().cloned().collect();
     let admin = Admin::new(&env, config.clone());
     // The high watermark may still be on its way to the last record that was acknowledged, or was read.
-    let patience =
-        env.mono() + Duration::from_nanos(deadline.0.saturating_sub(env.mono().0) / 4).min(Duration::from_secs(10));
+    let patience = env.mono() + Duration::from_nanos(deadline.0.saturating_sub(env.mono().0) / 4).min(TIMEOUT);
     let mut known = loop {
         let known = ends(&admin, &partitions, deadline).await;
         let has_all = |(partition, (index, _, acked)): (&TopicPartition, &(usize, Log, u64))| {
@@ -46,10 +65,12 @@ pub(super) async fn read_back(
         env.sleep(AGAIN).await;
     };
     known.retain(|partition, (start, end)| {
-        let Some((_, log, _)) = logs.get_mut(partition).filter(|_| start.0 >= 0) else { return false };
+        let Some((index, log, _)) = logs.get_mut(partition).filter(|_| start.0 >= 0) else { return false };
+        log.note_start(start.0 as u64, shared.now(), shared.ledger().sent_bytes(*index));
         (log.read, log.is_complete) = (start.0 as u64..start.0 as u64, start >= end);
         !log.is_complete
     });
+    let mut epochs = epoch_starts(&admin, &partitions, deadline.min(env.mono() + TIMEOUT)).await;
     let mut consumer =
         Consumer::new(&env, config, known.iter().map(|(it, (start, _))| (it.clone(), Start::At(*start))));
     while !known.is_empty()
@@ -76,6 +97,7 @@ pub(super) async fn read_back(
             ConsumerEvent::Positioned { offset: Offset(start), .. } => {
                 log.read = *start as u64..*start as u64;
                 log.runs.clear();
+                log.note_start(*start as u64, shared.now(), shared.ledger().sent_bytes(*index));
             }
             _ => {}
         }
@@ -86,5 +108,11 @@ pub(super) async fn read_back(
         }
     }
     let mut ledger = shared.ledger();
-    logs.into_values().for_each(|(index, log, _)| ledger.seen.logs[index] = log);
+    for (partition, (index, mut log, _)) in logs {
+        // Without its epochs a loss cannot be judged, so such a log stays unread.
+        if let Some(starts) = epochs.remove(&partition) {
+            log.epoch_starts = starts;
+            ledger.seen.logs[index] = log;
+        }
+    }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use check::runs::Reading;
 use client::{ClientConfig, Consumer, ConsumerEvent, GroupConsumer, GroupEvent, Start};
-use history::ClientId;
+use history::{ClientId, GroupAct, GroupStep};
 use protocol::{Str, TopicPartition};
 use runtime::Env;
 use scenario::Handling;
@@ -48,9 +48,6 @@ impl Consuming {
 
     async fn wait_out_pause(&self, env: &Env, shared: &Shared) {
         while self.pauses(shared) {
-            if shared.recorder.is_paused(self.id.load, self.id.client) {
-                shared.ledger().rest(self.reader);
-            }
             env.sleep(LOOK.1).await;
         }
     }
@@ -73,13 +70,18 @@ impl Consuming {
             let member = GroupConsumer::new(env, self.config.clone(), [self.topic.clone()]);
             let mut member = member.like_java(self.is_like_java).after_members(earlier);
             let mut leaves = false;
+            self.note(GroupAct::Started, 0, shared);
             loop {
                 match env.timeout_at(env.mono() + LOOK.0, member.next()).await {
                     Ok(GroupEvent::Read(event)) => self.take(&event, env, shared),
-                    Ok(GroupEvent::Assigned { partitions, .. }) => {
+                    Ok(GroupEvent::Assigned { partitions, epoch, asked }) => {
+                        self.note(GroupAct::Assigned { partitions: Vec::new(), asked_ns: asked.0 }, epoch, shared);
                         for log in partitions.iter().filter_map(|(partition, _)| self.logs.get(partition)) {
                             self.readings.remove(log);
                         }
+                    }
+                    Ok(GroupEvent::Revoked { .. } | GroupEvent::Lost { .. }) => {
+                        self.note(GroupAct::Revoked(Vec::new()), 0, shared);
                     }
                     Ok(GroupEvent::Left | GroupEvent::Failed { .. }) => break,
                     _ => {}
@@ -93,11 +95,17 @@ impl Consuming {
         }
     }
 
+    /// Records a step of a rebalance. Only its time is used, so it has no partitions.
+    fn note(&self, what: GroupAct, epoch: i32, shared: &Shared) {
+        let ClientId { load, client, .. } = self.id;
+        shared.recorder.step(GroupStep { load, client, at_ns: shared.env.mono().0, heard_ns: 0, epoch, what });
+    }
+
     fn take(&mut self, event: &ConsumerEvent, env: &Env, shared: &Shared) {
         let Some(&log) = self.logs.get(event.partition()) else { return };
         let now = shared.now();
         match event {
-            ConsumerEvent::Records { records, .. } => {
+            ConsumerEvent::Records { records, high_watermark, .. } => {
                 charge_for(env, event);
                 let end = records.last().map_or(0, |last| last.offset.0 as u64 + 1);
                 let position =
@@ -118,7 +126,7 @@ impl Consuming {
                     readings.push(reading);
                     readings.len() - 1
                 });
-                runs.into_iter().for_each(|run| run.append_to(&mut readings[index].runs));
+                readings[index].add(&runs, high_watermark.0.max(0) as u64);
                 ledger.counts.readers[self.reader].repeated += repeated as u64;
                 ledger.advance(self.reader, log, end, now);
                 arrivals.into_iter().for_each(|(load, records)| ledger.arrived(self.reader, load, records, now, false));

@@ -1,34 +1,39 @@
 //! The hosts of the loads' clients. Each is a part of this process, which a fault can pause, end and start again.
+//!
+//! All tasks of a client run on one thread. On several they would wait for each other's locks for every record.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use load::start::{ClientHosts, ClientProgram, READER};
-use runtime::os::Part;
+use runtime::os::{OwnThread, Part};
 use runtime::{Address, Env};
 use scenario::Scenario;
 
 /// Hosts have their names on the cluster.
 pub(super) struct Clients {
     env: Env,
+    threads: Vec<OwnThread>,
     routes: Arc<BTreeMap<Address, Address>>,
     running: BTreeMap<String, (Env, Part)>,
     programs: BTreeMap<String, ClientProgram>,
-    starts: u64,
+    starts: usize,
 }
 
 impl Clients {
     /// The clients' connections to the keys of `routes` go to their values.
     pub fn new(env: &Env, plan: &Scenario, routes: BTreeMap<Address, Address>) -> Self {
         let (running, programs) = Default::default();
-        let mut clients = Self { env: env.clone(), routes: Arc::new(routes), running, programs, starts: 0 };
+        let threads = OwnThread::start(env, "wavetank-client", 1, plan.client_hosts().len());
+        let mut clients = Self { env: env.clone(), threads, routes: Arc::new(routes), running, programs, starts: 0 };
         plan.client_hosts().iter().map(String::as_str).chain([READER]).for_each(|host| clients.start(host));
         clients
     }
 
     /// Starts a host unless it runs.
     pub fn start(&mut self, host: &str) {
-        let Env::Os(process) = &self.env else { panic!("a real run is on the operating system") };
+        let env = if host == READER { &self.env } else { self.threads[self.starts % self.threads.len()].env() };
+        let Env::Os(process) = env else { panic!("a real run is on the operating system") };
         if !self.running.contains_key(host) {
             self.starts += 1;
             let (process, part) = process.part(&format!("start {}", self.starts), Arc::clone(&self.routes));

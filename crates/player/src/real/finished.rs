@@ -8,7 +8,7 @@ use audit::event::Stamped;
 use check::{CHECKS, Findings, Judgement};
 use history::counts::Counts;
 use history::{History, Run, SendOutcome};
-use protocol::{Offset, TopicPartition};
+use protocol::TopicPartition;
 use report::conclusion::{self, Course};
 use report::measure::{FaultSpan, Logs, RampRow, Window};
 use report::{CheckOutcome, CheckRow, RunResult, WorkRow, check_rows};
@@ -27,6 +27,8 @@ pub(super) enum Records {
         pending: u64,
         /// Whether the run came to its end, with the read-back.
         is_read: bool,
+        /// Where the leader epochs began, if a record was sent with acks=1.
+        epoch_starts: Option<BTreeMap<TopicPartition, Vec<u64>>>,
     },
     /// Those of the generator, with what its checks have found.
     Counted(Box<Counts>, Findings),
@@ -100,10 +102,7 @@ impl Finished {
     }
 
     /// Judges and measures the run, and writes both into a result.
-    pub fn conclude(mut self, plan: &Scenario, result: &mut RunResult) -> Evidence {
-        if let Records::Each { run, .. } = &self.records {
-            self.seen.add_rebalances(&run.history);
-        }
+    pub fn conclude(self, plan: &Scenario, result: &mut RunResult) -> Evidence {
         let origin_ns = self.windows[0].end_ns;
         let goals = plan.expect.reach.iter().filter(|goal| VISIBLE_GOALS.contains(&goal.kind));
         result.reached = goals.map(|goal| self.seen.reached(goal, origin_ns)).collect();
@@ -115,11 +114,7 @@ impl Finished {
             result.usage.work.push(row);
         }
 
-        let mut setup = scenario::setup::setup(plan);
-        if self.seen.controller.is_none() {
-            // Without the leader of the quorum nothing can be said about the voters.
-            setup.nodes.clear();
-        }
+        let setup = self.seen.setup(plan);
         let course = Course {
             scenario: plan,
             setup: &setup,
@@ -137,11 +132,12 @@ impl Finished {
         let mut misses = self.misses.clone();
         let mut evidence = Evidence { cpu_ns: self.cpu_ns, misses: self.misses, ..Evidence::default() };
         match self.records {
-            Records::Each { run, pending, is_read } => {
-                let findings = if is_read { check::judge(&run) } else { Findings::default() };
+            Records::Each { run, pending, is_read, epoch_starts } => {
+                let mut findings = if is_read { check::judge(&run) } else { Findings::default() };
+                epoch_starts.iter().for_each(|starts| check::runs::judge_acks_one(&run, starts, &mut findings));
                 misses.extend(load::refusals::find(&run.history));
                 add_checks(result, plan, &findings, course.milestones, &mut misses);
-                let mut logs = logs(&run, &self.seen.starts, &self.deleted_ns);
+                let mut logs = logs(&run, &self.seen, &self.deleted_ns);
                 logs.work_stopped_ns = self.work_stopped_ns;
                 let mut history = Cow::Borrowed(&*run.history);
                 if history.gone.contains(&true) {
@@ -170,12 +166,20 @@ impl Finished {
     }
 }
 
-fn logs(run: &Run<'_>, starts: &BTreeMap<TopicPartition, Vec<(u64, Offset)>>, deleted_ns: &[Option<u64>]) -> Logs {
+fn logs(run: &Run<'_>, seen: &Seen, deleted_ns: &[Option<u64>]) -> Logs {
     let mut logs = Logs::of(&run.history, &run.read_back);
     for (index, (partition, deleted_ns)) in run.history.partitions.iter().zip(deleted_ns).enumerate() {
-        let starts = starts.get(partition).map_or(&[][..], Vec::as_slice);
+        let starts = seen.starts.get(partition).map_or(&[][..], Vec::as_slice);
         logs.add_seen(index, starts, run.setup.compacted(partition).is_some(), *deleted_ns);
     }
+    // Only in such a log is a missing record a lost one.
+    let is_whole = |partition: &TopicPartition| {
+        let is_read = run.read_back.partitions.get(partition).is_some_and(|read| read.incomplete.is_none());
+        is_read && run.setup.compacted(partition).is_none() && !run.setup.is_transacted(partition)
+    };
+    let elections =
+        |partition| seen.new_epochs.get(partition).filter(|_| is_whole(partition)).cloned().unwrap_or_default();
+    logs.add_elections(&run.history, &Vec::from_iter(run.history.partitions.iter().map(elections)));
     logs
 }
 

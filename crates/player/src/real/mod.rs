@@ -13,6 +13,7 @@ mod means;
 mod names;
 mod observer;
 mod proxy;
+mod saved;
 mod seen;
 mod share;
 mod site;

@@ -151,6 +151,15 @@ impl Names {
         }
     }
 
+    /// The same for the generator's clients.
+    pub(crate) fn show_runs(&self, seen: &mut check::runs::Seen) {
+        seen.logs.iter_mut().for_each(|log| log.partition = self.shown_partition(&log.partition));
+        let readers = seen.readings.iter_mut().map(|reading| &mut reading.name);
+        for name in seen.writers.iter_mut().map(|writer| &mut writer.name).chain(readers) {
+            *name = self.shown(name).to_owned();
+        }
+    }
+
     fn show_keys<V>(&self, map: &mut BTreeMap<TopicPartition, V>) {
         *map = std::mem::take(map).into_iter().map(|(key, value)| (self.shown_partition(&key), value)).collect();
     }

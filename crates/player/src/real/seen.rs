@@ -4,15 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use audit::event::Stamped;
 use history::hosts::{host_of, node_id};
-use history::{GroupAct, History};
+use history::{GroupAct, History, Setup};
 use protocol::{LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicPartition, Uuid};
 use report::ReachRow;
 use report::controllers::ActiveControllers;
 use report::gauges::{Gauges, PartitionState};
+use report::measure::Window;
 use runtime::Observation;
 use runtime::observation::QuorumRole;
 use scenario::reach::is_about;
-use scenario::{Reach, ReachKind};
+use scenario::{Reach, ReachKind, Scenario};
 
 use crate::target::{Placement, Roles};
 
@@ -36,6 +37,8 @@ pub(super) struct Seen {
     pub coordinators: BTreeMap<String, NodeId>,
     /// For each partition of the history: a time at which its log start had not risen yet, and the later start.
     pub starts: BTreeMap<TopicPartition, Vec<(u64, Offset)>>,
+    /// For each partition: when it got a leader in a new epoch.
+    pub new_epochs: BTreeMap<TopicPartition, Vec<u64>>,
     pub milestones: Vec<Stamped>,
     pub gauges: Gauges,
     pub active_controllers: ActiveControllers,
@@ -68,6 +71,9 @@ impl Seen {
         }
         state.partition_epoch += 1;
         if let Some(before) = before {
+            if before.leader_epoch < state.leader_epoch && !state.leader.is_none() {
+                self.new_epochs.entry(partition.clone()).or_default().push(at_ns);
+            }
             let changes = [
                 (ReachKind::LeaderChanged, before.leader != state.leader && !state.leader.is_none()),
                 (ReachKind::IsrShrunk, before.isr.iter().any(|node| !state.isr.contains(node))),
@@ -114,21 +120,42 @@ impl Seen {
         self.event(at_ns, &host_of(leader), state(QuorumRole::Leader));
     }
 
+    /// That of a plan. Without the leader of the quorum nothing can be said about the voters, so it has no nodes then.
+    pub fn setup(&self, plan: &Scenario) -> Setup {
+        let mut setup = scenario::setup::setup(plan);
+        setup.nodes.retain(|_| self.controller.is_some());
+        setup
+    }
+
+    pub fn set_group(&mut self, at_ns: u64, group: &str, is_stable: bool, generation: i32, members: u32) {
+        let state = if is_stable { "Stable" } else { "Rebalancing" };
+        let partition = TopicPartition::new("", 0);
+        self.event(
+            at_ns,
+            "its members",
+            Observation::GroupState { partition, group: group.into(), state, generation, members },
+        );
+    }
+
     /// Whether all brokers serve, and all replicas are in sync.
     pub fn is_whole(&self, brokers: usize) -> bool {
         self.brokers.len() >= brokers && self.partitions.values().all(PartitionState::is_whole)
     }
 
     /// Adds the rebalances as the members saw them: a generation begins with the first step of a member after the last
-    /// one was settled, and is settled with its last assignment.
-    pub fn add_rebalances(&mut self, history: &History) {
+    /// one was settled, and is settled with its last assignment. A phase that pauses the member is no part of it.
+    pub fn add_rebalances(&mut self, history: &History, plan: &Scenario, windows: &[Window]) {
         let mut began: BTreeMap<&str, u64> = BTreeMap::new();
         let mut generations: BTreeMap<(&str, i32), (u64, u64, u32)> = BTreeMap::new();
         for step in &history.groups {
-            let Some(group) = &history.loads[usize::from(step.load)].group else { continue };
+            let load = &history.loads[usize::from(step.load)];
+            let Some(group) = &load.group else { continue };
             match &step.what {
                 GroupAct::Assigned { .. } => {
                     let from_ns = began.remove(&*group.name).unwrap_or(step.at_ns);
+                    let pauses =
+                        windows.iter().filter(|it| it.end_ns <= step.at_ns && plan.pauses(&load.name, &it.name));
+                    let from_ns = pauses.map(|window| window.end_ns).fold(from_ns, u64::max);
                     let (_, to_ns, members) = generations.entry((&group.name, step.epoch)).or_insert((from_ns, 0, 0));
                     (*to_ns, *members) = (step.at_ns, *members + 1);
                 }
@@ -140,14 +167,8 @@ impl Seen {
         }
         for ((group, generation), (from_ns, to_ns, members)) in generations {
             self.happened.push((ReachKind::Rebalancing, None, from_ns));
-            for (at_ns, state) in [(from_ns, "Rebalancing"), (to_ns, "Stable")] {
-                let (partition, group) = (TopicPartition::new("", 0), group.into());
-                self.event(
-                    at_ns,
-                    "its members",
-                    Observation::GroupState { partition, group, state, generation, members },
-                );
-            }
+            self.set_group(from_ns, group, false, generation, members);
+            self.set_group(to_ns, group, true, generation, members);
         }
         self.milestones.sort_by_key(|event| event.at_ns);
     }

@@ -1,13 +1,15 @@
 //! What one shard of a run has counted and found, and the result of all shards together.
 
+use audit::event::Stamped;
 use history::counts::Counts;
 use report::conclusion::Course;
-use report::controllers::ActiveControllers;
 use report::measure::{FaultSpan, Window};
 use report::{CheckOutcome, CheckRow, ReachRow, RunResult};
-use scenario::Scenario;
-use scenario::setup::setup;
+use scenario::{Scenario, Sides};
 use serde::{Deserialize, Serialize};
+
+use super::saved::SavedEvent;
+use super::seen::Seen;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Share {
@@ -18,6 +20,8 @@ pub struct Share {
     misses: Vec<String>,
     windows: Vec<Window>,
     faults: Vec<FaultSpan>,
+    sides: Vec<Option<Sides>>,
+    events: Vec<(u64, SavedEvent)>,
     controller_lost: Vec<bool>,
     reached: Vec<ReachRow>,
     end_ns: u64,
@@ -34,14 +38,19 @@ impl Share {
             misses,
             windows: course.windows.to_vec(),
             faults: course.faults.to_vec(),
+            sides: course.sides.to_vec(),
+            events: course.milestones.iter().filter_map(|it| Some((it.at_ns, SavedEvent::of(it)?))).collect(),
             controller_lost: course.controller_lost.to_vec(),
             reached: result.reached.clone(),
             end_ns: course.end_ns,
         }
     }
 
-    /// Adds another shard. The times and the faults stay those of this one.
+    /// Adds another shard. The clock, the faults and the rebalances stay those of this one.
     pub fn add(&mut self, other: Self) {
+        let on_own_clock = |at_ns: u64| (at_ns + self.counts.origin_ns).saturating_sub(other.counts.origin_ns);
+        let of_partitions = other.events.into_iter().filter(|(_, event)| matches!(event, SavedEvent::Partition { .. }));
+        self.events.extend(of_partitions.map(|(at_ns, event)| (on_own_clock(at_ns), event)));
         self.counts.add(&other.counts);
         self.excused.extend(other.excused);
         self.misses.extend(other.misses.into_iter().filter(|miss| !self.misses.contains(miss)).collect::<Vec<_>>());
@@ -53,8 +62,8 @@ impl Share {
         }
     }
 
-    /// Measures and judges the whole plan. `misses` make the result inconclusive.
-    pub fn conclude(self, plan: &Scenario, result: &mut RunResult, misses: Vec<String>) {
+    /// Measures and judges the whole plan. `misses` make the result inconclusive. Returns what the shards saw.
+    pub fn conclude(mut self, plan: &Scenario, result: &mut RunResult, misses: Vec<String>) -> Vec<Stamped> {
         result.checks = self.checks;
         result.reached = self.reached;
         result.virtual_ns = self.end_ns;
@@ -65,24 +74,25 @@ impl Share {
                 None => result.usage.excused.push((slug.leak(), items, why.leak())),
             }
         }
-        let mut setup = setup(plan);
-        // The states of the cluster, and so the causes of outages, are in the reports of the shards.
-        setup.nodes.clear();
+        let mut seen = Seen::default();
+        self.events.sort_by_key(|(at_ns, _)| *at_ns);
+        self.events.into_iter().for_each(|(at_ns, event)| event.replay(at_ns, &mut seen));
         let course = Course {
             scenario: plan,
-            setup: &setup,
+            setup: &seen.setup(plan),
             windows: &self.windows,
             faults: &self.faults,
-            sides: &vec![None; self.faults.len()],
+            sides: &self.sides,
             controller_lost: &self.controller_lost,
-            active_controllers: &ActiveControllers::default(),
-            elections: &[],
+            active_controllers: &seen.active_controllers,
+            elections: &seen.elections,
             candidacies: &[],
-            milestones: &[],
-            gauges: &[],
+            milestones: &seen.milestones,
+            gauges: seen.gauges.over_time(),
             end_ns: self.end_ns,
         };
         course.conclude_counted(result, &self.counts, [misses, self.misses].concat());
+        seen.milestones
     }
 }
 

@@ -1,6 +1,6 @@
 //! A run on a real cluster, stage by stage: form, play, heal, read back.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -9,7 +9,7 @@ use audit::topics::Topics;
 use check::Findings;
 use client::{Admin, NewTopic};
 use futures_util::future::{Either, select};
-use history::{ReadBack, Recovery, Run};
+use history::{ReadBack, Recovery, Retention, Run};
 use load::config::config;
 use load::generator::Generator;
 use load::producer::RunningProducers;
@@ -41,9 +41,6 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Reading back gets a further second for so many bytes.
 const SLOWEST_READ: u64 = 10 << 20;
-
-/// A shorter retention may move the start of a log within a run.
-const DAY_MS: u64 = 86_400_000;
 
 /// The history has room for so many records from its beginning.
 const RECORDS: usize = 1 << 23;
@@ -125,9 +122,12 @@ impl Real<'_> {
             })
         };
         let whole = setup(self.plan);
-        let expires = |topic: &str| whole.kept.get(topic).is_some_and(|it| it.bytes.is_some() || it.ms < Some(DAY_MS));
+        let expires = |topic: &str| whole.kept.get(topic).is_some_and(Retention::may_act);
         let mut shrinking: Vec<TopicPartition> = setup(self.real).partitions().collect();
         shrinking.retain(|it| expires(names.shown(&it.topic)) || deletes(names.shown(&it.topic)));
+        // The generator follows the starts itself, and a shard may meet the faults of the first one.
+        shrinking.retain(|_| !self.site.is_generated);
+        let is_calm = self.plan.faults.is_empty() && shrinking.is_empty() && !names.is_shard();
         let groups: BTreeSet<Str> = self.real.groups().map(|group| group.name.as_str().into()).collect();
         let env = self.clients.env(READER).expect("no fault ends it");
         let observer = Observer {
@@ -136,7 +136,7 @@ impl Real<'_> {
             names: names.clone(),
             topics: self.real.topics.iter().map(|topic| topic.name.value.as_str().into()).collect(),
             groups: groups.into_iter().collect(),
-            pause: LOOK[usize::from(self.plan.faults.is_empty() && shrinking.is_empty())],
+            pause: LOOK[usize::from(is_calm)],
             shrinking,
             ids: ids.clone(),
             seen: Arc::clone(&self.seen),
@@ -253,6 +253,7 @@ impl Real<'_> {
             self.wait_for(SECOND, |it| it.recorder.pending() == 0).await.map(drop)
         };
         let is_read = self.unless_stopped(ended)? && is_judged;
+        let epoch_starts = if is_read { self.epoch_starts(admin, ids).await } else { None };
         // A task that is being polled ends a moment later.
         self.clients.kill_all();
         env.sleep(TICK).await;
@@ -260,13 +261,26 @@ impl Real<'_> {
         *run.history.to_mut() = self.recorder.take();
         run.ended_ns = self.now();
         self.site.names.show(&mut run);
-        Ok(Records::Each { run: Box::new(run), pending, is_read })
+        lock(&self.seen).add_rebalances(&run.history, self.plan, &self.timeline.windows);
+        Ok(Records::Each { run: Box::new(run), pending, is_read, epoch_starts })
+    }
+
+    /// If a record was sent with acks=1: where the leader epochs began, by the partitions of the history.
+    async fn epoch_starts(&self, admin: &Admin, ids: &Topics) -> Option<BTreeMap<TopicPartition, Vec<u64>>> {
+        let mut is_needed = false;
+        self.recorder.sends(|sends| is_needed = sends.iter().any(|send| send.acks == 1));
+        is_needed.then_some(())?;
+        let partitions: Vec<TopicPartition> = setup(self.real).partitions().collect();
+        let starts = load::epochs::epoch_starts(admin, &partitions, self.env.mono() + TIMEOUT / 6).await;
+        let shown = |it: TopicPartition| {
+            self.site.names.shown_partition(&TopicPartition::new(present(&it.topic, admin, ids), it.partition))
+        };
+        Some(starts.into_iter().map(|(partition, starts)| (shown(partition), starts)).collect())
     }
 
     /// The end of a run whose loads the generator makes.
     async fn finish(&mut self, generator: &Generator, is_judged: bool) -> Result<Records, Halt> {
         let timeout = TIMEOUT + Duration::from_secs(generator.bytes_offered() / SLOWEST_READ);
-        let setup = setup(self.real);
         let is_interrupted = self.site.is_interrupted.unwrap_or(|| false);
         let env = self.env;
         let healed = self.heal().await.map(drop);
@@ -276,15 +290,28 @@ impl Real<'_> {
                     env.sleep(TICK).await;
                 }
             };
-            match select(pin!(generator.finish(timeout, &setup)), pin!(interrupted)).await {
+            match select(pin!(generator.finish(timeout)), pin!(interrupted)).await {
                 Either::Left((finished, _)) => Some(finished),
                 Either::Right(_) => self.unless_stopped(Err(Halt::Stopped("interrupted".to_owned()))).map(|_| None)?,
             }
         } else {
             None
         };
-        let (mut counts, findings) = finished.unwrap_or_else(|| (generator.stop(), Findings::default()));
         let names = &self.site.names;
+        let (mut counts, findings) = match finished {
+            Some((mut counts, mut seen)) => {
+                names.show_runs(&mut seen);
+                let (findings, lost) = check::runs::judge(&seen);
+                counts.lost = lost;
+                (counts, findings)
+            }
+            None => (generator.stop(), Findings::default()),
+        };
+        // The history has only the steps of the groups' members.
+        let mut run = Run::default();
+        *run.history.to_mut() = self.recorder.take();
+        names.show(&mut run);
+        lock(&self.seen).add_rebalances(&run.history, self.plan, &self.timeline.windows);
         counts.rename(&|partition| names.shown_partition(partition));
         counts.rename_readers(&|name| names.shown(name).to_owned());
         counts.loads.iter_mut().for_each(|load| load.name = names.shown(&load.name).to_owned());
@@ -358,8 +385,7 @@ impl Real<'_> {
 
     /// What was read back belongs to the last topic of each name.
     fn name_present_topics(&self, run: &mut Run<'_>, admin: &Admin, ids: &Topics) {
-        let metadata = admin.cluster().metadata();
-        let present = |name: &Str| metadata.topics.get(name).map_or(name.clone(), |it| ids.checker_name(name, it.id));
+        let present = |name: &Str| present(name, admin, ids);
         for topic in &mut run.setup.topics {
             let real = self.site.names.real(&topic.name);
             self.site.names.shown(&present(&real.as_str().into())).clone_into(&mut topic.name);
@@ -370,4 +396,9 @@ impl Real<'_> {
             *view = reads.map(|(it, read)| (TopicPartition::new(present(&it.topic), it.partition), read)).collect();
         }
     }
+}
+
+/// What the history calls the topic that has this name now.
+fn present(name: &Str, admin: &Admin, ids: &Topics) -> Str {
+    admin.cluster().metadata().topics.get(name).map_or(name.clone(), |it| ids.checker_name(name, it.id))
 }

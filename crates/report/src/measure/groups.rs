@@ -95,7 +95,7 @@ fn group(input: &Input<'_>, milestones: &[Stamped], readers: &[&Reader]) -> Grou
     }
 }
 
-fn rebalances(milestones: &[Stamped], name: &str, end_ns: u64) -> Vec<Rebalance> {
+pub(super) fn rebalances(milestones: &[Stamped], name: &str, end_ns: u64) -> Vec<Rebalance> {
     let mut found: Vec<Rebalance> = Vec::new();
     let mut open = None;
     for event in milestones.iter().filter(|event| event.at_ns <= end_ns) {

@@ -118,6 +118,19 @@ impl Logs {
         log.deleted_ns = deleted_ns;
     }
 
+    /// Takes the times at which clients saw a new leader epoch, by partition. A record that is missing in the end
+    /// counts as lost at the nearest one, since a former leader may go on to acknowledge for a while.
+    pub fn add_elections(&mut self, history: &History, elections: &[Vec<u64>]) {
+        for (id, send) in history.sends.iter().enumerate() {
+            if let (SendOutcome::Ok(offset), Some(place)) = (send.outcome, self.place(id))
+                && self.is_missing(id, place, offset)
+                && let Some(at_ns) = elections[place as usize].iter().min_by_key(|at| at.abs_diff(send.done_ns))
+            {
+                self.removed[place as usize].lost.add(send.done_ns, offset, offset, *at_ns);
+            }
+        }
+    }
+
     /// The index of a send's partition.
     pub(crate) fn place(&self, send: usize) -> Option<u32> {
         *self.places.get(send)?

@@ -45,6 +45,17 @@ pub struct Bin {
 }
 
 impl Bin {
+    /// Adds the counts of the next bin. The latencies stay its own.
+    pub(crate) const fn append(&mut self, next: &Self) {
+        self.offered += next.offered;
+        self.acked += next.acked;
+        self.consumed += next.consumed;
+        self.bytes += next.bytes;
+        self.errors += next.errors;
+        self.lag = next.lag;
+        self.in_flight = next.in_flight;
+    }
+
     /// Whether its lag counts for a phase: it ends in the phase, or the phase lies within it. The last bin ends with
     /// the loads, at `end_ns`.
     pub(crate) fn has_lag_of(&self, phase: Range<u64>, end_ns: u64) -> bool {

@@ -216,8 +216,8 @@ impl Includer<'_> {
 
 fn preset(hardware: &mut Vec<Entry>) {
     let Some((profile, span)) = text(hardware, "profile") else { return };
-    let Some((_, drive)) = presets::PRESETS.iter().find(|(word, _)| word == profile) else { return };
-    for text in [drive, presets::SERVER] {
+    let Some((_, own)) = presets::PRESETS.iter().find(|(word, _)| word == profile) else { return };
+    for text in [own, presets::PRESETS[0].1, presets::SERVER] {
         let mut problems = Problems::default();
         put_below(hardware, document::parse(&source(String::new(), text.to_owned()), &mut problems), &span);
         assert!(problems.list.is_empty(), "a preset is no TOML: {problems:?}");

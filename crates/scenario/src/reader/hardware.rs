@@ -125,6 +125,7 @@ fn parts(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> (LinkSpec, DiskSpec, 
     read("nic", "a network card", &mut |part| part.count("mbit_s", 1_000_000));
     read("cpu", "a CPU", &mut |part| {
         part.count("cores", 1_024);
+        part.count("client_threads", 1_024);
         part.figure("scale", |text| formula::factor(text).map(Figure::Percent));
         part.figure("timer", |text| formula::short_time(text).map(Figure::Time));
         part.figure("wake_up", times);

@@ -17,7 +17,8 @@ use crate::tree;
 
 const REPLICAS: i64 = 3;
 
-pub(super) fn is_workload(path: &str) -> bool {
+/// Whether a file is read as a workload of the OpenMessaging Benchmark.
+pub fn is_workload(path: &str) -> bool {
     Path::new(path).extension().is_some_and(|it| it.eq_ignore_ascii_case("yaml") || it.eq_ignore_ascii_case("yml"))
 }
 

@@ -69,7 +69,10 @@ fn play(loads: &'static str) -> (Counts, Findings, Counted) {
         world.stop(world.host(&format!("b{leader}")).unwrap(), Stop::Kill);
         env.sleep(Duration::from_secs(10)).await;
         recorder.end(env.mono().0);
-        let (counts, findings) = generator.finish(Duration::from_secs(20), &setup).await;
+        let (mut counts, seen) = generator.finish(Duration::from_secs(20)).await;
+        assert_eq!(seen.logs[0].epoch_starts.len(), 1, "one election");
+        let (findings, lost) = check::runs::judge(&seen);
+        counts.lost = lost;
         let at = |seconds| origin + seconds * SECOND;
         let windows = [("up", 0, 4), ("kill", 4, 16)].map(|(name, from, to)| Window {
             name: name.into(),

@@ -39,6 +39,8 @@ pub(crate) struct Threads {
     pub ready: VecDeque<(u64, u64)>,
     /// How many threads have a core.
     pub running: u32,
+    /// How many threads there are, unless there is one for each core.
+    pub most: Option<u32>,
     /// Whether a thread waits for a core or is being woken. Then no further one is woken.
     pub is_waking: bool,
     /// When the last thread went to sleep.

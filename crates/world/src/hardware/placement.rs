@@ -29,6 +29,19 @@ impl World {
         });
     }
 
+    /// Lets the processes of a host use at most so many cores at a time. It has no effect on a host without cores.
+    ///
+    /// # Panics
+    /// If `most` is 0.
+    pub fn set_threads(&self, host: HostId, most: u32) {
+        assert!(most > 0, "a process without a thread");
+        self.with(|inner| {
+            if let Some((_, threads)) = inner.hardware.cpu(host) {
+                threads.most = Some(most);
+            }
+        });
+    }
+
     /// Lets the processes of a host stand still for `length` ns after about `every` ns of their tasks' CPU time, as
     /// with a garbage collector. It has no effect on a host without cores.
     ///

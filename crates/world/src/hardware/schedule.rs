@@ -77,7 +77,8 @@ impl Inner {
     pub fn wake_thread(&mut self, host: HostId) {
         let is_paused = self.stands_still(host);
         let Some((cores, threads)) = self.hardware.cpu(host) else { return };
-        if is_paused || threads.is_waking || threads.ready.is_empty() || threads.running == cores.profile.cores {
+        let most = threads.most.unwrap_or(u32::MAX).min(cores.profile.cores);
+        if is_paused || threads.is_waking || threads.ready.is_empty() || threads.running >= most {
             return;
         }
         threads.is_waking = true;

@@ -205,6 +205,21 @@ fn a_process_pauses_by_its_cpu_time_and_leaves_the_core_to_others() {
 }
 
 #[test]
+fn a_process_uses_no_more_cores_than_it_has_threads() {
+    for (threads, busy) in [(1, 1.0), (2, 2.0), (9, 3.0)] {
+        World::run(1, async |world| {
+            let env = start(&world, "a", "a", cores(3));
+            world.set_threads(world.host("a").unwrap(), threads);
+            for _ in 0..4 {
+                env.spawn_detached("spinning", spin(env.clone()));
+            }
+            world.sleep(Duration::from_secs(1)).await;
+            assert_near(account(&world, "a", "cpu").busy_ns as f64 / S as f64, busy, 0.01);
+        });
+    }
+}
+
+#[test]
 fn a_drive_stalls_by_the_time_of_its_fsyncs() {
     World::run(1, async |world| {
         let drive = DriveProfile {

@@ -28,7 +28,7 @@ pub(super) fn rows(
     counts.loads.iter().for_each(|load| all.0.add(load));
     let partitions: Vec<_> = gaps.values().map(|gaps| Waits::new(gaps.into(), &[], first.start_ns)).collect();
     let standstill_ns = partitions.iter().map(|waits| waits.standstill_ns).fold(OUTAGE_NS, u64::max);
-    let stalls = counts.readers.iter().flat_map(|reader| &reader.stalls);
+    let stalls = counts.readers.iter().flat_map(|reader| &reader.stalls).flat_map(|it| &it.gaps);
     let stalls: Vec<[Gap; 1]> = stalls.map(|(from, to)| [Gap { from_ns: origin + from, to_ns: origin + to }]).collect();
     let row = |(index, span): (usize, &FaultSpan)| {
         let (stop, stretch) = reach(faults, index, end_ns);

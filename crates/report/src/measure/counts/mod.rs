@@ -2,15 +2,17 @@
 
 mod faults;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use history::counts::{Counts, Histogram, SECOND_NS, SpanCounts};
+use audit::event::Stamped;
+use history::counts::{Counts, Histogram, PartitionGaps, SECOND_NS, SpanCounts};
 use protocol::TopicPartition;
 
 use crate::format::{count, duration};
 use crate::measure::Measured;
 use crate::measure::delivery::{Delivery, PhaseDelivery, ReaderRow};
 use crate::measure::gaps::Gap;
+use crate::measure::groups::{GroupRow, Stall, rebalances};
 use crate::measure::input::BIN_NS;
 use crate::measure::latency::Latency;
 use crate::measure::ramp::{RampRow, generator_limit};
@@ -36,8 +38,7 @@ pub struct Counted {
 
 /// Windows, faults and gauges are on the run's clock.
 pub fn measure(counts: &Counts, windows: &[Window], faults: &[FaultSpan], gauges: &[Gauge]) -> Counted {
-    let gaps =
-        counts.gaps.iter().map(|it| (TopicPartition::new(it.topic.as_str(), it.partition), on_clock(counts, &it.gaps)));
+    let gaps = counts.gaps.iter().map(|it| (it.name(), on_clock(counts, &it.gaps)));
     let gaps: BTreeMap<_, _> = gaps.collect();
     let bins = bins(counts, windows, gauges);
     let phases =
@@ -67,6 +68,27 @@ pub fn measure(counts: &Counts, windows: &[Window], faults: &[FaultSpan], gauges
         sentence: sentence(counts),
         limited,
     }
+}
+
+/// One row for each group. `milestones` are the events in which groups enter states.
+pub(crate) fn groups(counts: &Counts, milestones: &[Stamped]) -> Vec<GroupRow> {
+    let of_groups = || counts.readers.iter().filter(|reader| reader.is_group);
+    let longest = |stalls: &PartitionGaps| {
+        let (from, to) = stalls.gaps.iter().copied().max_by_key(|(from, to)| to - from).unwrap_or_default();
+        Stall { partition: stalls.name().to_string(), start_ns: counts.origin_ns + from, length_ns: to - from }
+    };
+    let row = |name: &String| {
+        let readers = || of_groups().filter(|reader| reader.name == *name);
+        let lag = |bin: u64| readers().filter_map(|reader| reader.lag_by_bin.get(bin as usize)).sum();
+        let stalls: BTreeMap<_, _> = readers().flat_map(|it| &it.stalls).map(|it| (it.name(), longest(it))).collect();
+        GroupRow {
+            group: name.clone(),
+            lag: (0..counts.end_ns.div_ceil(BIN_NS)).map(|bin| (counts.origin_ns + bin * BIN_NS, lag(bin))).collect(),
+            rebalances: rebalances(milestones, name, counts.origin_ns + counts.end_ns),
+            stalls: stalls.into_values().collect(),
+        }
+    };
+    BTreeSet::from_iter(of_groups().map(|reader| &reader.name)).into_iter().map(row).collect()
 }
 
 fn on_clock(counts: &Counts, times: &[(u64, u64)]) -> Vec<Gap> {

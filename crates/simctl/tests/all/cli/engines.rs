@@ -41,6 +41,7 @@ fn script(desk: &Desk, command: &str, code: i32, words: &str) {
         .args(arguments.split(' '))
         .current_dir(desk.path(""))
         .env("PATH", format!("{}:{}", desk.path("").display(), std::env::var("PATH").unwrap()))
+        .env("LEAD", "12")
         .env("SIMCTL", env!("CARGO_BIN_EXE_simctl"))
         .output()
         .unwrap();
@@ -75,4 +76,13 @@ fn kubernetes_ends_at_a_failed_job_and_with_the_code_of_the_merge() {
         desk.write("night-merge", end);
         script(&desk, sweep, code, "the summary");
     }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn slurm_shares_a_load_among_its_tasks() {
+    let desk = desk_with("sbatch", &SBATCH.replace(r#"sh "$@"; done"#, r#"sh "$@" & done; wait"#));
+    let (_broker, on) = super::targets::foreign(&desk);
+    desk.write("tasks", "1 3");
+    script(&desk, &format!("sweep-slurm 4 night run probe.toml {on}"), 4, "2 of 4 are added");
 }

@@ -23,7 +23,7 @@ expect.allow = [{{ what = "quorum-loss", why = "there may be one broker" }}]
 const SHORT: &str = r#"timeline.phases = [{ name = "work", for = "2s" }]"#;
 const GROUP: &str = r#"load.r = { consume = "orders", group = "billing", clients = 2 }"#;
 
-struct Process(Child);
+pub(super) struct Process(Child);
 
 impl Process {
     fn start(desk: &Desk, command: &str) -> Self {
@@ -50,7 +50,7 @@ fn wait_until(holds: impl Fn() -> bool) {
 }
 
 /// A broker, and the option that names it.
-fn foreign(desk: &Desk) -> (Process, String) {
+pub(super) fn foreign(desk: &Desk) -> (Process, String) {
     let free = [(); 2].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
     let [port, controller] = free.map(|listener| listener.local_addr().unwrap().port());
     let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}");
@@ -100,6 +100,45 @@ timeline.faults = [{ at = "work + 1s", wipe = "b1", restart_after = "100ms" }]
 expect.keep = "nothing""#;
     desk.write("t.toml", &scenario(1, wipe).replace("brokers = 1", "brokers = 1, controllers = 1"));
     desk.run("run t.toml --seed 1 --on local", 1, "an acknowledged record is gone");
+}
+
+#[test]
+fn a_loss_with_acks_one_is_excused_by_the_epoch_of_the_next_leader() {
+    let desk = Desk::new();
+    let wipe = r#"timeline.phases = [{ name = "work", for = "3s" }]
+timeline.faults = [{ at = "work + 2s", wipe = "b1", restart_after = "100ms" }]
+expect.keep = "nothing""#;
+    let text = scenario(1, wipe).replace("brokers = 1", "brokers = 1, controllers = 1");
+    desk.write("t.toml", &text.replace("record =", "acks = 1, record ="));
+    for generator in ["on", "off"] {
+        Process::start(&desk, &format!("run t.toml --on local --generator {generator}")).0.wait().unwrap();
+        let result = desk.json("results/runs/latest/result.json");
+        let check = result["checks"].as_array().unwrap().iter().find(|it| it["id"] == "C-ACK1").unwrap();
+        assert!(check["outcome"] != "violated" && result["measured"]["lost"] != 0, "{check}");
+        assert!(result["usage"]["excused"].to_string().contains("a later leader epoch"), "{}", result["usage"]);
+    }
+}
+
+#[test]
+fn the_generator_reports_a_paused_group_whose_records_expire_as_the_usual_clients_do() {
+    let desk = Desk::new();
+    let phases = r#"timeline.phases = [
+  { name = "away", for = "6s", pause = ["r"] },
+  { name = "back", for = "4s", resume = ["r"] },
+]"#;
+    let retention = r#"replicas = 1, config = { "retention.ms" = 1000, "segment.ms" = 300 }"#;
+    desk.write("t.toml", &scenario(1, &format!("{GROUP}\n{phases}")).replace("replicas = 1", retention));
+    let soon = "--set log.retention.check.interval.ms=200 --set log.initial.task.delay.ms=0";
+    for generator in ["on", "off"] {
+        let mut run = Process::start(&desk, &format!("run t.toml --on local --generator {generator} {soon}"));
+        assert!(matches!(run.0.wait().unwrap().code(), Some(0 | 4)));
+        let result = desk.json("results/runs/latest/result.json");
+        let (away, group) = (&result["measured"]["phases"][1], &result["measured"]["groups"][0]);
+        let number = |value: &serde_json::Value| value.as_u64().unwrap();
+        assert!(number(&away["e2e"]["censored"]) > 0 && number(&away["lag_max"]) < 1_100, "{generator}: {away}");
+        assert!(number(&group["stalls"][0]["start_ns"]) < number(&away["end_ns"]), "{generator}: {group}");
+        assert!(number(&group["rebalances"][0]["start_ns"]) > number(&away["start_ns"]) + 5_000_000_000, "{group}");
+    }
 }
 
 #[test]
@@ -164,8 +203,14 @@ timeline.faults = [{{ at = "work + 2s", pause = "b1" }}]"#
 #[test]
 fn shards_add_up_to_the_whole_run() {
     let desk = Desk::new();
-    let (_broker, on) = foreign(&desk);
-    desk.write("t.toml", &scenario(1, &format!("{SHORT}\nexpect.slo = [\"errors <= 0\"]")));
+    let (broker, on) = foreign(&desk);
+    let id = broker.0.id();
+    desk.write("hooks.toml", &format!(r#"pause = {{ begin = "kill -STOP {id}", end = "kill -CONT {id}" }}"#));
+    let on = format!("{on} --hooks hooks.toml");
+    let timeline = r#"timeline.phases = [{ name = "work", for = "5s" }]
+timeline.faults = [{ at = "work + 2s", pause = "b1", for = "1500ms" }]
+expect.slo = ["errors <= 0"]"#;
+    desk.write("t.toml", &scenario(1, &format!("{GROUP}\n{timeline}")));
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap().as_secs();
     let shard =
         |number| format!("run t.toml {on} --shard {number}/2 --run both --start-at {} --out s{number}", now + 12);
@@ -177,8 +222,15 @@ fn shards_add_up_to_the_whole_run() {
     desk.run("report merge s1 --out half", 4, "the shard 2/2 is missing");
     Process::start(&desk, "report merge s1 s2 --out whole").0.wait().unwrap();
     assert_eq!(acked("whole"), acked("s1").zip(acked("s2")).map(|(one, other)| one + other));
-    assert!(acked("whole") >= Some(398), "{:?}", acked("whole"));
-    assert_eq!(desk.json("whole/latest/result.json")["slo"][0]["verdict"], "met");
+    assert!(acked("whole") >= Some(998), "{:?}", acked("whole"));
+    let whole = desk.json("whole/latest/result.json");
+    assert_eq!(whole["slo"][0]["verdict"], "met");
+    assert!(whole["outages"].to_string().contains("and 1 more: led by b1, which was frozen"), "{}", whole["outages"]);
+    let group = &whole["measured"]["groups"][0];
+    assert!(group["group"] == "billing" && group["stalls"][3]["partition"] == "orders/3", "{group}");
+    assert!(group["rebalances"][0].is_object(), "{group}");
+    desk.run("report merge s1 s2 data", 2, "data has no shard.json");
+    desk.run("report merge s1 s2 s1", 2, "are the same shard");
 }
 
 #[test]
@@ -197,4 +249,14 @@ fn clean_deletes_no_topic_with_another_id() {
     desk.write(path, &manifest.to_string());
     desk.run("clean", 0, "0 topics and 0 groups deleted");
     desk.run(&format!("run t.toml {on} --run mine --dry-run"), 2, "already");
+}
+
+#[test]
+fn sigterm_ends_a_sweep_with_its_runs() {
+    let desk = Desk::new();
+    let mut sweep = Process::start(&desk, "sweep echo --seeds 100000");
+    let journal = || std::fs::read_to_string(desk.path("results/runs/echo/sweep.jsonl")).unwrap_or_default();
+    wait_until(|| journal().lines().count() > 1);
+    sweep.signal("-TERM");
+    assert_eq!(sweep.0.wait().unwrap().code(), Some(130));
 }

@@ -1,0 +1,104 @@
+//! C-ACK and C-ACK1: acknowledged records are in the final log.
+
+use std::collections::BTreeMap;
+
+use history::{Send, SendOutcome};
+use protocol::TopicPartition;
+
+use super::count::Count;
+use super::fate::{EXPIRED, Fate, fates};
+use super::model::{Log, Run, Seen};
+use crate::judge::{Findings, UNPROTECTED, is_missing};
+
+const ELECTED: &str = "a later leader epoch began at or below the record's offset";
+const NO_ACKS_ONE: &str = "no record that was acknowledged with acks=1 was read back";
+
+/// Adds both checks. Returns how many records are lost, even if no promise covers them.
+pub(super) fn judge(seen: &Seen, findings: &mut Findings) -> u64 {
+    let mut all = Count::default();
+    let mut one = Count::default();
+    let mut lost = 0;
+    for writer in &seen.writers {
+        let log = &seen.logs[writer.log];
+        let parts = writer.acked.iter().flat_map(|run| fates(run, log));
+        lost += if writer.is_durable {
+            of_writer(&mut all, parts, log, &[], &writer.name)
+        } else {
+            of_writer(&mut one, parts, log, &log.epoch_starts, &writer.name)
+        };
+    }
+    all.add_to(findings, "C-ACK", "no record that was acknowledged with acks=all was read back");
+    if seen.writers.iter().any(|writer| !writer.is_durable) {
+        one.add_to(findings, "C-ACK1", NO_ACKS_ONE);
+    }
+    lost
+}
+
+/// Adds C-ACK1 to the findings of a history, for which the leaders have said where their epochs began. Without that a
+/// loss with acks=1 can only be counted.
+pub fn judge_acks_one(
+    run: &history::Run<'_>,
+    epoch_starts: &BTreeMap<TopicPartition, Vec<u64>>,
+    findings: &mut Findings,
+) {
+    let mut sends: Vec<&Send> = run.history.sends.iter().filter(|send| send.acks == 1).collect();
+    sends.sort_by_key(|send| (&send.partition, send.client_id(), send.done_ns));
+    let mut count = Count::default();
+    for own in sends.chunk_by(|one, next| one.partition == next.partition && one.client_id() == next.client_id()) {
+        let Send { partition, load, client, .. } = own[0];
+        let Some(read) = run.read_back.partitions.get(partition) else { continue };
+        let Some(starts) = epoch_starts.get(partition) else {
+            findings.unread.push(partition.clone());
+            continue;
+        };
+        let parts = own.iter().filter_map(|send| {
+            let SendOutcome::Ok(offset) = send.outcome else { return None };
+            let is_there = read.at(offset) == Some(history::Value::Of(send.id));
+            let fate = if is_there { Fate::There } else { is_missing(run, send).then_some(Fate::Missing)? };
+            Some((Run::new(offset.0 as u64, 1, 0, send.id), fate))
+        });
+        of_writer(&mut count, parts, &Log::new(partition.clone()), starts, &run.history.client(*load, *client));
+    }
+    findings.excused.retain(|(.., why)| *why != UNPROTECTED);
+    count.add_to(findings, "C-ACK1", NO_ACKS_ONE);
+}
+
+/// Judges the records of one producer in one partition, in the order of their acknowledgements, and returns the number
+/// of the lost ones.
+///
+/// A new leader takes only the end of the former one's log. So the start of an epoch excuses a loss if it is not above
+/// the record, and no earlier record of this producer is in that epoch or a later one.
+fn of_writer(
+    count: &mut Count,
+    parts: impl Iterator<Item = (Run, Fate)>,
+    log: &Log,
+    epochs: &[u64],
+    name: &str,
+) -> u64 {
+    let who = ("acked to", name);
+    let mut kept: Vec<Run> = Vec::new();
+    let mut lost = 0;
+    for (run, fate) in parts {
+        let kept_end = kept.iter().rfind(|kept| kept.sequence < run.sequence).map_or(0, Run::end);
+        match fate {
+            Fate::There => {
+                count.tally.judged += run.count;
+                kept.push(run);
+            }
+            Fate::Expired => count.tally.excuse(run.count as usize, EXPIRED),
+            Fate::DeletedEarly => {
+                lost += run.count;
+                let claim = "an acknowledged record was deleted within the retention of its topic";
+                count.breach(run.count, claim, (log, run.offset), who);
+            }
+            Fate::Replaced | Fate::Missing => {
+                lost += run.count;
+                let began = epochs.iter().copied().filter(|start| *start >= kept_end).min();
+                let excused = began.map_or(0, |start| run.end().saturating_sub(start).min(run.count));
+                count.tally.excuse(excused as usize, ELECTED);
+                count.breach(run.count - excused, "an acknowledged record is gone", (log, run.offset), who);
+            }
+        }
+    }
+    lost
+}

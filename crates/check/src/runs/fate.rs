@@ -1,0 +1,63 @@
+//! What has become of the records of a run in the final log.
+
+use super::model::{Log, Mark, Run};
+
+pub(super) const EXPIRED: &str = "it was old enough, or had enough bytes behind it, when the log start had passed it";
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Fate {
+    There,
+    /// It is below the log start, and retention allows that.
+    Expired,
+    DeletedEarly,
+    /// The log has another record at its offset.
+    Replaced,
+    /// The log has none there.
+    Missing,
+}
+
+/// The parts of a run in order, each with its fate. What lies behind the read part of an incomplete log has none.
+pub(super) fn fates(run: &Run, log: &Log) -> Vec<(Run, Fate)> {
+    let end = if log.is_complete { run.end() } else { log.read.end.clamp(run.offset, run.end()) };
+    let mut parts = Vec::new();
+    let mut at = run.offset;
+    let mut up_to = |offset: u64, fate: Fate| {
+        let to = offset.clamp(at, end);
+        parts.extend((at < to).then(|| (run.part(at..to), fate)));
+        at = to;
+    };
+    let early = &log.deleted_early[log.deleted_early.partition_point(|early| early.end <= run.offset)..];
+    for early in early.iter().take_while(|early| early.start < end) {
+        up_to(early.start.min(log.read.start), Fate::Expired);
+        up_to(early.end.min(log.read.start), Fate::DeletedEarly);
+    }
+    up_to(log.seen_start.min(log.read.start), Fate::Expired);
+    let later = &log.runs[log.runs.partition_point(|there| there.end() <= run.offset)..];
+    for there in later.iter().take_while(|there| there.offset < end) {
+        up_to(there.offset, Fate::Missing);
+        up_to(there.end(), if there.agrees_with(run) { Fate::There } else { Fate::Replaced });
+    }
+    up_to(end, Fate::Missing);
+    parts
+}
+
+impl Log {
+    /// Judges a log start that a response has shown by `now_ns`. The log has got at most `sent_bytes` so far.
+    pub fn note_start(&mut self, start: u64, now_ns: u64, sent_bytes: u64) {
+        let deleted = self.seen_start..start;
+        if deleted.is_empty() {
+            return;
+        }
+        // Timestamps are whole milliseconds, so an age may look up to one longer.
+        let is_due = |mark: &Mark| {
+            self.retention.ms.is_some_and(|ms| now_ns.saturating_sub(mark.made_ns).div_ceil(1_000_000) >= ms)
+                || self.retention.bytes.is_some_and(|bytes| sent_bytes.saturating_sub(mark.bytes_before) >= bytes)
+        };
+        let passed = self.marks.partition_point(|mark| mark.offset < start);
+        let early = self.marks[..passed].iter().find(|mark| !is_due(mark));
+        self.deleted_early.extend(early.map(|mark| mark.offset.max(deleted.start)..start));
+        // The last one also stands for the records behind the start.
+        self.marks.drain(..passed - 1);
+        self.seen_start = start;
+    }
+}

@@ -1,0 +1,78 @@
+//! All real runs of a calibration, and the samples that they give the fit.
+
+use super::fit::Sample;
+use super::loads::{Load, Loads};
+use super::ramps::Measured;
+use super::runs::{self, Real, Run, median};
+use crate::answers::batch::CommandError;
+use crate::pool;
+use crate::terminal::Terminal;
+
+/// How often each ramp runs, and half of its capacity.
+const PASSES: [usize; 2] = [3, 2];
+/// More than any load writes in a ns of `--each`, with its warm-up, in bytes.
+const WRITTEN: u64 = 1;
+
+pub struct Seen {
+    pub ramps: Vec<Measured>,
+    pub bursts: Vec<(Load, Run)>,
+    pub steady: Vec<Run>,
+}
+
+impl Seen {
+    /// The ramps take turns, so that a slow minute of the machine affects all of them alike.
+    pub fn play(loads: Loads, is_trial: bool, real: &Real<'_>, terminal: &mut Terminal) -> Result<Self, CommandError> {
+        let mut progress =
+            |what: &str, index: usize| terminal.progress(&format!("  real brokers, {what} {}", index + 1));
+        let warm = WRITTEN * loads.each_ns;
+        // Brokers on another machine are refused before they get a heavy load.
+        real.run(&loads.bursts()[0].text, 0)?;
+        let mut ramps = Vec::new();
+        for ramp in loads.ramps().step_by(if is_trial { 4 } else { 1 }) {
+            progress("coarse ramp", ramps.len());
+            ramps.push(Measured::new(ramp, loads.each_ns, real)?);
+        }
+        let [of_ramps, of_halves] = if is_trial { [1; 2] } else { PASSES };
+        for pass in 1..=of_ramps + of_halves {
+            for (index, ramp) in ramps.iter_mut().enumerate() {
+                progress(&format!("pass {pass} of {}, load", of_ramps + of_halves), index);
+                if pass <= of_ramps { ramp.add_run(real)? } else { ramp.add_half(real)? }
+            }
+        }
+        let mut bursts = Vec::new();
+        for load in loads.bursts() {
+            progress("bursts", bursts.len());
+            let run = real.run(&load.text, warm)?;
+            bursts.push((load, run));
+        }
+        terminal.progress("  real brokers, pauses and stalls");
+        let steady = loads.steady().iter().map(|load| real.run(load, warm)).collect::<Result<_, _>>()?;
+        Ok(Self { ramps, bursts, steady })
+    }
+
+    /// Each real run of the ramps' loads with the simulated one.
+    pub fn pairs<'a>(&'a self, of: fn(&Measured) -> &[Run], simulated: &'a [Run]) -> Vec<(&'a Run, &'a Run)> {
+        self.ramps.iter().zip(simulated).flat_map(|(it, model)| of(it).iter().map(move |run| (run, model))).collect()
+    }
+
+    /// The work of each load with a profile, and the real CPU time for as many records.
+    pub fn samples(&self, profile: &str, with_ramps: bool) -> Result<Vec<Sample>, CommandError> {
+        let of = |real: &[Run], counted: &Run, weight: f64| {
+            [0, 1].map(|side| {
+                let cpu_ns = median(real.iter().map(|run| run.cpu_per_record()[side])) * counted.acked as f64;
+                Sample::of(counted.work_of(side..side + 1), cpu_ns, weight)
+            })
+        };
+        let mut samples = Vec::new();
+        let counted = runs::simulated(self.bursts.iter().map(|(load, _)| &load.text), profile)?;
+        for ((load, real), counted) in self.bursts.iter().zip(&counted) {
+            samples.extend(of(std::slice::from_ref(real), counted, load.weight));
+        }
+        let counted = runs::simulated(self.ramps.iter().filter(|_| with_ramps).map(Measured::text), profile)?;
+        for (ramp, counted) in self.ramps.iter().zip(&counted) {
+            samples.extend(of(&ramp.runs, counted, 1.0));
+            samples.extend(ramp.sample(counted, pool::jobs(None)));
+        }
+        Ok(samples)
+    }
+}

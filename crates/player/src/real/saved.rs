@@ -1,0 +1,73 @@
+//! What a shard has seen of the cluster, in the form that its file has.
+
+use audit::event::Stamped;
+use protocol::{LeaderEpoch, NodeId, TopicPartition, Uuid};
+use report::gauges::PartitionState;
+use runtime::Observation;
+use runtime::observation::ProcessEnd;
+use serde::{Deserialize, Serialize};
+
+use super::seen::Seen;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) enum SavedEvent {
+    Partition { topic: String, partition: i32, leader: i32, epoch: i32, isr: Vec<i32>, replicas: Vec<i32> },
+    Controller { leader: i32, epoch: i32 },
+    Group { name: String, is_stable: bool, generation: i32, members: u32 },
+    Started { host: String },
+    Ended { host: String, is_killed: bool, why: String },
+}
+
+impl SavedEvent {
+    pub fn of(event: &Stamped) -> Option<Self> {
+        let host = event.host.to_string();
+        let ids = |nodes: &[NodeId]| nodes.iter().map(|node| node.0).collect();
+        Some(match &event.what {
+            Observation::PartitionCommitted { partition, leader, leader_epoch, isr, replicas, .. } => Self::Partition {
+                topic: partition.topic.to_string(),
+                partition: partition.partition,
+                leader: leader.0,
+                epoch: leader_epoch.0,
+                isr: ids(isr),
+                replicas: ids(replicas),
+            },
+            Observation::QuorumState { leader, epoch, .. } => Self::Controller { leader: leader.0, epoch: epoch.0 },
+            Observation::GroupState { group, state, generation, members, .. } => Self::Group {
+                name: group.to_string(),
+                is_stable: *state == "Stable",
+                generation: *generation,
+                members: *members,
+            },
+            Observation::ProcessStarted => Self::Started { host },
+            Observation::ProcessEnded { how, why } => {
+                Self::Ended { host, is_killed: *how == ProcessEnd::Killed, why: why.clone() }
+            }
+            _ => return None,
+        })
+    }
+
+    pub fn replay(self, at_ns: u64, seen: &mut Seen) {
+        let nodes = |ids: Vec<i32>| ids.into_iter().map(NodeId).collect();
+        match self {
+            Self::Partition { topic, partition, leader, epoch, isr, replicas } => {
+                let state = PartitionState {
+                    leader: NodeId(leader),
+                    leader_epoch: LeaderEpoch(epoch),
+                    partition_epoch: 0,
+                    isr: nodes(isr),
+                    replicas: nodes(replicas),
+                };
+                seen.set_partition(at_ns, TopicPartition::new(topic.as_str(), partition), Uuid::default(), state);
+            }
+            Self::Controller { leader, epoch } => seen.set_controller(at_ns, NodeId(leader), LeaderEpoch(epoch)),
+            Self::Group { name, is_stable, generation, members } => {
+                seen.set_group(at_ns, &name, is_stable, generation, members);
+            }
+            Self::Started { host } => seen.event(at_ns, &host, Observation::ProcessStarted),
+            Self::Ended { host, is_killed, why } => {
+                let how = if is_killed { ProcessEnd::Killed } else { ProcessEnd::Exited };
+                seen.event(at_ns, &host, Observation::ProcessEnded { how, why });
+            }
+        }
+    }
+}
