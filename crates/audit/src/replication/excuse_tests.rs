@@ -143,6 +143,29 @@ fn a_takeover_excuses_only_the_batches_that_its_disk_had_in_another_epoch() {
 }
 
 #[test]
+fn a_wrong_batch_that_both_disks_had_fails_after_a_takeover() {
+    let with_original_of = |epoch: i32| {
+        let mut fixture = with_a_commit(StreamFixture::new(Keep::Committed));
+        fixture.append(1, 1, 1, 0xbb);
+        fixture.high_watermark(1, ReplicaRole::Leader, 1, 2, &[1]);
+        fixture.emit(2, Observation::ProcessStarted);
+        fixture.append(2, 1, epoch, 0xbb);
+        let (base, leader_epoch) = (Offset(1), LeaderEpoch(2));
+        let wrong =
+            Observation::Appended { partition: orders(), base, last: base, leader_epoch, crc: 0xbb, producer: None };
+        for what in [Observation::ProcessStarted, wrong] {
+            let event = Stamped { id: 99, at_ns: 99, host: Arc::from("b2-twin"), node: NodeId(2), cause: 0, what };
+            fixture.checkers.iter_mut().for_each(|checker| checker.observe(&event));
+        }
+        fixture.emit(2, Observation::ProcessStarted);
+        fixture.append(2, 2, epoch, 0xcc);
+        fixture.high_watermark(2, ReplicaRole::Follower, 1, 2, &[]);
+        excuses(fixture, "C-LOGMATCH")
+    };
+    assert_eq!([1, 2].map(with_original_of), [Some(vec![OTHER_DISK]), None]);
+}
+
+#[test]
 fn only_a_twin_hides_commits() {
     let replaced = |host: &str| {
         uncommitted(|fixture| {
