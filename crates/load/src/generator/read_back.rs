@@ -109,10 +109,8 @@ pub(super) async fn read_back(
     }
     let mut ledger = shared.ledger();
     for (partition, (index, mut log, _)) in logs {
-        // Without its epochs a loss cannot be judged, so such a log stays unread.
-        if let Some(starts) = epochs.remove(&partition) {
-            log.epoch_starts = starts;
-            ledger.seen.logs[index] = log;
-        }
+        // A leader that does not name its epochs gives no excuse for a loss.
+        log.epoch_starts = epochs.remove(&partition).unwrap_or_default();
+        ledger.seen.logs[index] = log;
     }
 }
