@@ -18,10 +18,19 @@ use crate::judgement::{Judgement, Violation};
 use crate::lost::taken;
 use crate::tally::Tally;
 
+fn is_promised_once(run: &Run<'_>, send: &Send) -> bool {
+    send.acks == 0 || run.history.loads.get(usize::from(send.load)).is_some_and(|load| load.idempotent)
+}
+
+/// The number of copies in the logs that no promise forbids.
+pub(crate) fn unprotected_copies(run: &Run<'_>) -> u64 {
+    let mut is_seen = vec![false; run.history.sends.len()];
+    let sends = run.logs().flat_map(|(_, records)| records).filter_map(|(_, value)| run.history.index_of(*value));
+    let unprotected = sends.filter(|index| !is_promised_once(run, &run.history.sends[*index]));
+    unprotected.filter(|index| std::mem::replace(&mut is_seen[*index], true)).count() as u64
+}
+
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
-    let once = |send: &&Send| {
-        send.acks == 0 || run.history.loads.get(usize::from(send.load)).is_some_and(|load| load.idempotent)
-    };
     let forgotten = Forgotten::new(run);
     let excuse = |send: &Send, partition: &TopicPartition, first: Offset, second: Offset| {
         let read = run.read_back.partitions.get(partition);
@@ -30,15 +39,23 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             [first, second].into_iter().filter(is_gone).find_map(|at| taken(run, partition, at..=at, send.sent_ns));
         lost.or_else(|| forgotten.between(send, partition, first, second).filter(|_| send.acks != 0))
     };
-    let mut places: BTreeMap<&TopicPartition, BTreeMap<u64, Offset>> = BTreeMap::new();
+    // By send: where it was first seen. Few are seen in another partition, too.
+    let mut places: Vec<Option<(&TopicPartition, Offset)>> = vec![None; run.history.sends.len()];
+    let mut elsewhere: BTreeMap<(&TopicPartition, usize), Option<_>> = BTreeMap::new();
     // The first place of a record, with each other one.
     let mut further: BTreeMap<_, BTreeSet<(Offset, Offset)>> = BTreeMap::new();
     let mut see = |partition, offset: Offset, value: Value| {
-        let Some(send) = run.history.send_of(value).filter(once) else { return };
-        let known = *places.entry(partition).or_default().entry(send.id).or_insert_with(|| {
-            tally.judged += 1;
-            offset
-        });
+        let Some(index) = run.history.index_of(value) else { return };
+        let send = &run.history.sends[index];
+        if !is_promised_once(run, send) {
+            return;
+        }
+        let place = match places[index] {
+            Some((first, _)) if first != partition => elsewhere.entry((partition, index)).or_default(),
+            _ => &mut places[index],
+        };
+        tally.judged += u64::from(place.is_none());
+        let (_, known) = *place.get_or_insert((partition, offset));
         if known != offset {
             further.entry((partition, send.id)).or_default().insert((known.min(offset), known.max(offset)));
         }
@@ -138,6 +155,11 @@ mod tests {
     fn without_idempotence_records_may_be_duplicated() {
         let change = |fixture: &mut Fixture| fixture.run.history.to_mut().loads[0].idempotent = false;
         assert_eq!(judge(Keep::Committed, &[0, 1, 0], change), None);
+        judge(Keep::Committed, &[0, 1, 0], |fixture| {
+            assert_eq!(unprotected_copies(&fixture.run), 0);
+            change(fixture);
+            assert_eq!(unprotected_copies(&fixture.run), 1);
+        });
     }
 
     #[test]

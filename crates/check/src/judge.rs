@@ -74,6 +74,7 @@ impl Findings {
 }
 
 pub(crate) const UNPROTECTED: &str = "a record that is acknowledged with acks=1 may be lost with its leader";
+const NOT_IDEMPOTENT: &str = "a producer without idempotence may write a record again";
 
 /// Runs all black-box checks on a history.
 pub fn judge(run: &Run<'_>) -> Findings {
@@ -91,12 +92,14 @@ pub fn judge(run: &Run<'_>) -> Findings {
     }
     let unprotected = run.history.sends.iter().filter(|send| send.acks != -1 && is_missing(run, send)).count() as u64;
     findings.excused.extend((unprotected > 0).then_some(("acked-durable", unprotected, UNPROTECTED)));
+    let copies = duplicates::unprotected_copies(run);
+    findings.excused.extend((copies > 0).then_some(("no-duplicate", copies, NOT_IDEMPOTENT)));
     findings
 }
 
 /// Whether the read-back lacks a record at the offset of its acknowledgement, although neither retention nor compaction
 /// can have taken it.
-pub(crate) fn is_missing(run: &Run<'_>, send: &Send) -> bool {
+fn is_missing(run: &Run<'_>, send: &Send) -> bool {
     let SendOutcome::Ok(offset) = send.outcome else { return false };
     let read =
         run.read_back.partitions.get(&send.partition).filter(|read| read.incomplete.is_none() && read.start <= offset);

@@ -17,7 +17,7 @@ pub struct Keyed<'a> {
     by_key: BTreeMap<(TopicPartition, u64), Vec<&'a Send>>,
     /// Records that were acknowledged with acks=all.
     acknowledged: BTreeMap<&'a TopicPartition, BTreeMap<Offset, &'a Send>>,
-    /// By send: the index of its transaction.
+    /// By send: the index of its transaction. Empty without transactions.
     transactions: Vec<Option<usize>>,
     /// By transaction. One that was upset may have either outcome in the logs.
     upsets: Vec<Option<UpsetBy>>,
@@ -29,13 +29,18 @@ impl<'a> Keyed<'a> {
             run,
             by_key: BTreeMap::new(),
             acknowledged: BTreeMap::new(),
-            transactions: run.history.transaction_of_sends(),
+            transactions: if run.history.transactions.is_empty() {
+                Vec::new()
+            } else {
+                run.history.transaction_of_sends()
+            },
             upsets: run.upset_transactions(),
         };
         if run.setup.compacted.is_empty() {
             return keyed;
         }
-        for send in run.history.sends.iter().filter(|send| run.setup.compacted(&send.partition).is_some()) {
+        let by_topic = run.history.sends.chunk_by(|one, next| one.partition.topic == next.partition.topic);
+        for send in by_topic.filter(|sends| run.setup.compacted(&sends[0].partition).is_some()).flatten() {
             // An aborted record replaces no other.
             if keyed.transaction(send).is_some_and(|(it, is_upset)| it.asked_ns.is_none() && !is_upset) {
                 continue;

@@ -34,13 +34,44 @@ fn logs<'a>(run: &'a Run<'_>) -> impl Iterator<Item = (&'a TopicPartition, &'a [
     run.logs().chain(run.read_back.committed.iter().map(|(partition, read)| (partition, &read.records[..])))
 }
 
+/// Visits each place at which a record was acknowledged with acks=all, read, or read back.
+fn sightings<'a>(run: &'a Run<'_>, mut visit: impl FnMut(&'a TopicPartition, Offset, Value, Sighting)) {
+    for send in &run.history.sends {
+        if let SendOutcome::Ok(offset) = send.outcome
+            && offset >= Offset::ZERO
+            && send.acks == -1
+        {
+            visit(&send.partition, offset, Value::Of(send.id), Sighting::Acknowledged);
+        }
+    }
+    for read in &run.history.reads {
+        visit(run.history.partition_of(read), read.offset, read.value, Sighting::Read { at_ns: read.at_ns });
+    }
+    for (partition, records) in logs(run) {
+        for (offset, value) in records {
+            visit(partition, *offset, *value, Sighting::ReadBack);
+        }
+    }
+}
+
 /// C-OFF: each offset of a partition has one value for ever, whichever client reads it. An acknowledgement with
 /// acks=1 is no proof of a commit: after a change of leaders another record may have its offset (C-ACK1 judges when).
 pub fn one_value_per_offset(run: &Run<'_>, tally: &mut Tally) -> Judgement {
-    let mut seen: BTreeMap<&TopicPartition, BTreeMap<Offset, (Value, Sighting)>> = BTreeMap::new();
-    let mut look = |partition, offset: Offset, value: Value, source: Sighting| {
+    // Sightings that agree with the log agree with each other. Only the other places need their first one remembered.
+    let mut doubtful: BTreeMap<(Offset, &TopicPartition), Option<(Value, Sighting)>> = BTreeMap::new();
+    let mut log: Option<(&TopicPartition, Option<&PartitionRead>)> = None;
+    sightings(run, |partition, offset, value, _| {
         tally.judged += 1;
-        let first = seen.entry(partition).or_default().entry(offset).or_insert((value, source));
+        log.take_if(|(of, _)| *of != partition);
+        let (_, read) = log.get_or_insert_with(|| (partition, run.read_back.partitions.get(partition)));
+        let found = read.and_then(|read| read.at(offset)).or_else(|| run.log_facts.of(partition).deleted_at(offset));
+        if found != Some(value) {
+            doubtful.insert((offset, partition), None);
+        }
+    });
+    sightings(run, |partition, offset, value, source| {
+        let Some(first) = doubtful.get_mut(&(offset, partition)) else { return };
+        let first = first.get_or_insert((value, source));
         let (known, where_from) = *first;
         if known != value {
             let lost = |value| taken(run, partition, offset..=offset, run.history.sent_ns(value));
@@ -57,23 +88,7 @@ pub fn one_value_per_offset(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                 violation
             });
         }
-    };
-    for send in &run.history.sends {
-        if let SendOutcome::Ok(offset) = send.outcome
-            && offset >= Offset::ZERO
-            && send.acks == -1
-        {
-            look(&send.partition, offset, Value::Of(send.id), Sighting::Acknowledged);
-        }
-    }
-    for read in &run.history.reads {
-        look(run.history.partition_of(read), read.offset, read.value, Sighting::Read { at_ns: read.at_ns });
-    }
-    for (partition, records) in logs(run) {
-        for (offset, value) in records {
-            look(partition, *offset, *value, Sighting::ReadBack);
-        }
-    }
+    });
     tally.verdict("nothing was acknowledged or read")
 }
 
@@ -85,8 +100,21 @@ pub fn no_gap_no_step_back(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     // A consumer has one position for all topics of a name. A broker with old metadata may still serve a deleted
     // one.
     let mut last_of_name: BTreeMap<(ClientId, &str, i32), u32> = BTreeMap::new();
-    for (index, read) in run.history.reads.iter().enumerate() {
+    let reads = &run.history.reads;
+    let continues = |index: usize| {
+        let Some([last, read]) = reads.get(index.saturating_sub(1)..=index) else { return false };
+        last.reader() == read.reader() && last.offset.plus(1) == read.offset && !run.seeks.contains(&index)
+    };
+    for (index, read) in reads.iter().enumerate() {
         let reader = read.reader();
+        // Of a run of consecutive offsets only the ends matter.
+        if continues(index) {
+            tally.judged += 1;
+            if !continues(index + 1) {
+                positions.insert(reader, (read.offset, read.value));
+            }
+            continue;
+        }
         let TopicPartition { topic, partition } = run.history.partition_of(read);
         let last = last_of_name.insert((read.client_id(), name_of(topic), *partition), read.partition);
         if last != Some(read.partition) || run.seeks.contains(&index) {

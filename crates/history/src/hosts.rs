@@ -17,11 +17,13 @@ pub const DEVICE: &str = "data";
 
 /// The node id of a host of the cluster: b2 is 2, c1 is 101. Clients have none.
 pub fn node_id(host: &str) -> NodeId {
-    // `c-1` is a client of the load `c`.
-    let number = |text: &str| text.parse::<i32>().ok().filter(|_| !text.starts_with('-'));
-    match (host.strip_prefix('b').and_then(number), host.strip_prefix('c').and_then(number)) {
-        (Some(broker), _) => NodeId(broker),
-        (_, Some(controller)) => NodeId(CONTROLLERS_FROM + controller),
+    let number = |digits: &[u8]| {
+        let add = |sum: i32, digit: &u8| sum.checked_mul(10)?.checked_add(char::from(*digit).to_digit(10)? as i32);
+        digits.iter().try_fold(0, add).filter(|_| !digits.is_empty())
+    };
+    match host.as_bytes() {
+        [b'b', digits @ ..] => number(digits).map_or(NodeId::NONE, NodeId),
+        [b'c', digits @ ..] => number(digits).map_or(NodeId::NONE, |number| NodeId(CONTROLLERS_FROM + number)),
         _ => NodeId::NONE,
     }
 }

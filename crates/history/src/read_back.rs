@@ -68,6 +68,11 @@ pub struct ReadBack {
 }
 
 impl ReadBack {
+    /// Whether each of these partitions was read to its end.
+    pub fn has_all(&self, partitions: &[TopicPartition]) -> bool {
+        partitions.iter().all(|it| self.partitions.get(it).is_some_and(|read| read.incomplete.is_none()))
+    }
+
     /// Each reading, with `read_committed` or without.
     pub fn all(&self) -> impl Iterator<Item = (&TopicPartition, &PartitionRead)> {
         self.partitions.iter().chain(&self.committed)

@@ -101,6 +101,7 @@ impl Setup {
     }
 
     /// `delete.retention.ms` if the topic is compacted.
+    #[inline]
     pub fn compacted(&self, partition: &TopicPartition) -> Option<u64> {
         self.compacted.get(name_of(&partition.topic)).copied()
     }

@@ -9,9 +9,10 @@ use protocol::{Str, TopicPartition, Uuid};
 pub const AGAIN: char = '~';
 
 /// The name that clients use for a topic.
+#[inline]
 pub fn name_of(topic: &str) -> &str {
     // Most names do not end with a number, and need no search.
-    if !topic.ends_with(|last: char| last.is_ascii_digit()) {
+    if !topic.as_bytes().last().is_some_and(u8::is_ascii_digit) {
         return topic;
     }
     topic.split_once(AGAIN).map_or(topic, |(name, _)| name)

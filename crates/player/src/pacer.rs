@@ -25,6 +25,17 @@ pub struct Pacer<'a> {
     pub generator: Option<Generator>,
 }
 
+/// Pauses and resumes the loads that a phase names.
+pub(crate) fn pause_loads(scenario: &Scenario, phase: &Phase, recorder: &Recorder) {
+    for (list, paused) in [(&phase.pause, true), (&phase.resume, false)] {
+        for load in list {
+            if let Some(index) = scenario.loads.iter().position(|known| known.name.value == load.value) {
+                recorder.set_paused(index, paused);
+            }
+        }
+    }
+}
+
 impl<'a> Pacer<'a> {
     pub fn new(scenario: &'a Scenario, recorder: Recorder) -> Self {
         let loads =
@@ -43,13 +54,7 @@ impl<'a> Pacer<'a> {
     }
 
     pub fn begin(&mut self, phase: &Phase, now: u64) {
-        for (list, paused) in [(&phase.pause, true), (&phase.resume, false)] {
-            for load in list {
-                if let Some(index) = self.scenario.loads.iter().position(|known| known.name.value == load.value) {
-                    self.recorder.set_paused(index, paused);
-                }
-            }
-        }
+        pause_loads(self.scenario, phase, &self.recorder);
         match phase.pacing.rate.as_ref().map(|rate| rate.value) {
             Some(PhaseRate::Fixed(rate)) => self.set(now, rate, phase.length),
             Some(PhaseRate::OfCapacity(hundredths)) => {

@@ -6,9 +6,10 @@ use history::{Send, SendOutcome};
 use protocol::TopicPartition;
 
 use super::count::Count;
-use super::fate::{EXPIRED, Fate, fates};
+use super::fate::{Fate, fates};
 use super::model::{Log, Run, Seen};
-use crate::judge::{Findings, UNPROTECTED, is_missing};
+use crate::fate::{self, Fates};
+use crate::judge::{Findings, UNPROTECTED};
 
 const ELECTED: &str = "a later leader epoch began at or below the record's offset";
 const NO_ACKS_ONE: &str = "no record that was acknowledged with acks=1 was read back";
@@ -34,8 +35,8 @@ pub(super) fn judge(seen: &Seen, findings: &mut Findings) -> u64 {
     lost
 }
 
-/// Adds C-ACK1 to the findings of a history, for which the leaders have said where their epochs began. Without that a
-/// loss with acks=1 can only be counted.
+/// Adds C-ACK1 to the findings of a history, for which the leaders have said where their epochs began. A leader that
+/// has not said it gives no excuse for a loss.
 pub fn judge_acks_one(
     run: &history::Run<'_>,
     epoch_starts: &BTreeMap<TopicPartition, Vec<u64>>,
@@ -43,18 +44,19 @@ pub fn judge_acks_one(
 ) {
     let mut sends: Vec<&Send> = run.history.sends.iter().filter(|send| send.acks == 1).collect();
     sends.sort_by_key(|send| (&send.partition, send.client_id(), send.done_ns));
+    let fates = Fates::new(run);
     let mut count = Count::default();
     for own in sends.chunk_by(|one, next| one.partition == next.partition && one.client_id() == next.client_id()) {
         let Send { partition, load, client, .. } = own[0];
-        let Some(read) = run.read_back.partitions.get(partition) else { continue };
-        let Some(starts) = epoch_starts.get(partition) else {
-            findings.unread.push(partition.clone());
-            continue;
-        };
+        let starts = epoch_starts.get(partition).map_or(&[][..], Vec::as_slice);
         let parts = own.iter().filter_map(|send| {
             let SendOutcome::Ok(offset) = send.outcome else { return None };
-            let is_there = read.at(offset) == Some(history::Value::Of(send.id));
-            let fate = if is_there { Fate::There } else { is_missing(run, send).then_some(Fate::Missing)? };
+            let fate = match fates.of(send, offset) {
+                fate::Fate::There => Fate::There,
+                fate::Fate::Excused(why) => Fate::Excused(why),
+                fate::Fate::DeletedEarly(_) => Fate::DeletedEarly,
+                fate::Fate::Gone(_) => Fate::Missing,
+            };
             Some((Run::new(offset.0 as u64, 1, 0, send.id), fate))
         });
         of_writer(&mut count, parts, &Log::new(partition.clone()), starts, &run.history.client(*load, *client));
@@ -85,7 +87,7 @@ fn of_writer(
                 count.tally.judged += run.count;
                 kept.push(run);
             }
-            Fate::Expired => count.tally.excuse(run.count as usize, EXPIRED),
+            Fate::Excused(why) => count.tally.excuse(run.count as usize, why),
             Fate::DeletedEarly => {
                 lost += run.count;
                 let claim = "an acknowledged record was deleted within the retention of its topic";

@@ -2,13 +2,13 @@
 
 use super::model::{Log, Mark, Run};
 
-pub(super) const EXPIRED: &str = "it was old enough, or had enough bytes behind it, when the log start had passed it";
+const EXPIRED: &str = "it was old enough, or had enough bytes behind it, when the log start had passed it";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Fate {
     There,
-    /// It is below the log start, and retention allows that.
-    Expired,
+    /// It need not be there, for this reason.
+    Excused(&'static str),
     DeletedEarly,
     /// The log has another record at its offset.
     Replaced,
@@ -28,10 +28,10 @@ pub(super) fn fates(run: &Run, log: &Log) -> Vec<(Run, Fate)> {
     };
     let early = &log.deleted_early[log.deleted_early.partition_point(|early| early.end <= run.offset)..];
     for early in early.iter().take_while(|early| early.start < end) {
-        up_to(early.start.min(log.read.start), Fate::Expired);
+        up_to(early.start.min(log.read.start), Fate::Excused(EXPIRED));
         up_to(early.end.min(log.read.start), Fate::DeletedEarly);
     }
-    up_to(log.seen_start.min(log.read.start), Fate::Expired);
+    up_to(log.seen_start.min(log.read.start), Fate::Excused(EXPIRED));
     let later = &log.runs[log.runs.partition_point(|there| there.end() <= run.offset)..];
     for there in later.iter().take_while(|there| there.offset < end) {
         up_to(there.offset, Fate::Missing);

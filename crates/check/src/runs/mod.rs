@@ -10,7 +10,7 @@ mod tests;
 
 use crate::judge::Findings;
 use count::Count;
-use fate::{EXPIRED, Fate, fates};
+use fate::{Fate, fates};
 use numbers::Numbers;
 
 pub use acknowledged::judge_acks_one;
@@ -52,7 +52,7 @@ fn reads(seen: &Seen) -> (Count, Count) {
             committed.tally.judged += count;
             match fate {
                 Fate::There => one_value.tally.judged += count,
-                Fate::Expired => one_value.tally.excuse(count as usize, EXPIRED),
+                Fate::Excused(why) => one_value.tally.excuse(count as usize, why),
                 Fate::Replaced => {
                     one_value.breach(count, "an offset has had two different records", (log, offset), who)
                 }
@@ -61,11 +61,13 @@ fn reads(seen: &Seen) -> (Count, Count) {
                 }
             }
         }
-        // Each new leader excuses one response.
-        let mut epochs = log.epoch_starts.iter();
-        for early in &reading.above_high_watermark {
+        // Each new leader excuses one response, if the log can have reached its epoch by then.
+        let mut epochs = log.epoch_starts.iter().peekable();
+        for (early, sent) in &reading.above_high_watermark {
             let count = early.end - early.start;
-            if epochs.any(|start| *start >= early.end) {
+            while epochs.next_if(|start| **start < early.end).is_some() {}
+            if epochs.next_if(|start| *start <= sent).is_some() {
+                committed.tally.judged = committed.tally.judged.saturating_sub(count);
                 committed.tally.excuse(count as usize, NEW_LEADER);
             } else {
                 committed.breach(

@@ -143,17 +143,17 @@ pub struct Reading {
     /// The index in [`Seen::logs`].
     pub log: usize,
     pub runs: Vec<Run>,
-    /// Offsets that it had read when a later response showed them as not committed.
-    pub(super) above_high_watermark: Vec<Range<u64>>,
+    /// Offsets that it had read when a later response showed them as not committed, each with the `sent` of then.
+    pub(super) above_high_watermark: Vec<(Range<u64>, u64)>,
 }
 
 impl Reading {
     /// Adds the records of a Fetch response. Its high watermark judges only the earlier ones, since Kafka takes it
-    /// before it reads the log.
-    pub fn add(&mut self, runs: &[Run], high_watermark: u64) {
+    /// before it reads the log. The log has got at most `sent` records so far.
+    pub fn add(&mut self, runs: &[Run], high_watermark: u64, sent: u64) {
         let end = self.runs.last().map_or(0, Run::end);
-        let from = high_watermark.max(self.above_high_watermark.last().map_or(0, |last| last.end));
-        self.above_high_watermark.extend((from < end).then_some(from..end));
+        let from = high_watermark.max(self.above_high_watermark.last().map_or(0, |(last, _)| last.end));
+        self.above_high_watermark.extend((from < end).then_some((from..end, sent)));
         runs.iter().for_each(|run| run.append_to(&mut self.runs));
     }
 }

@@ -96,7 +96,7 @@ fn a_later_response_shows_a_read_above_the_high_watermark() {
         found(|seen| {
             seen.readings[0].runs.clear();
             for (offset, high_watermark) in [0, 30, 60].into_iter().zip(high_watermarks) {
-                seen.readings[0].add(&[Run::new(offset, 30, 0, offset)], high_watermark);
+                seen.readings[0].add(&[Run::new(offset, 30, 0, offset)], high_watermark, offset + 35);
             }
             seen.logs[0].epoch_starts = epoch_starts.to_vec();
         })
@@ -104,7 +104,8 @@ fn a_later_response_shows_a_read_above_the_high_watermark() {
     assert_eq!(read([0, 30, 60], &[]), (vec![], 0));
     assert_eq!(read([0, 29, 60], &[29]), (vec![("C-READ-HW", 1)], 0));
     assert_eq!(read([0, 29, 60], &[30]), (vec![], 1));
-    assert_eq!(read([0, 29, 58], &[90]), (vec![("C-READ-HW", 2)], 1));
+    assert_eq!(read([0, 29, 60], &[66]), (vec![("C-READ-HW", 1)], 0), "that epoch had not begun");
+    assert_eq!(read([0, 29, 58], &[65]), (vec![("C-READ-HW", 2)], 1));
 }
 
 #[test]
@@ -177,5 +178,16 @@ fn a_history_with_epochs_has_its_losses_with_acks_one_judged() {
     };
     assert_eq!(judged(Some(vec![2])), (true, 0, 1));
     assert_eq!(judged(Some(vec![1])), (false, 1, 0));
-    assert_eq!(judged(None), (false, 0, 0));
+    assert_eq!(judged(None), (false, 1, 0), "its leader has not named its epochs");
+}
+
+#[test]
+fn a_record_with_acks_one_must_not_be_deleted_before_it_is_due() {
+    let mut fixture = crate::tests::Fixture::new(history::Keep::Committed);
+    fixture.sent(0, 1, history::SendOutcome::Ok(protocol::Offset(0)));
+    let behind = history::PartitionRead::new(protocol::Offset(1), protocol::Offset(1));
+    fixture.run.read_back.to_mut().partitions.insert(history::sample::orders(), behind);
+    let mut findings = Findings::default();
+    judge_acks_one(&fixture.run, &[(history::sample::orders(), vec![0])].into(), &mut findings);
+    assert_eq!(findings.broken().count(), 1);
 }

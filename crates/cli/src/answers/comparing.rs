@@ -28,7 +28,7 @@ pub fn changed_lines(plans: [&str; 2]) -> Option<Table> {
         lines[side]
             .difference(&lines[1 - side])
             .take(20)
-            .map(move |(table, line)| format!("{}  {table} {line:.400}", SIDES[side]))
+            .map(move |(table, line)| format!("{}  {table} {line}", SIDES[side]))
     };
     let below: Vec<String> = (0..2).flat_map(only).collect();
     (!below.is_empty()).then(|| Table { below, ..Table::new("", "What the scenarios differ in", 0, &[]) })

@@ -126,6 +126,8 @@ pub struct ReaderCounts {
     /// The acknowledged records of the topic when the loads ended, and how many of them were still to be read.
     pub acked: u64,
     pub lag: u64,
+    /// The records that it has got, acknowledged or not.
+    pub read: u64,
     pub repeated: u64,
     /// By span: the records that had left their log when the reader came to them.
     pub expired: Vec<u64>,
@@ -266,6 +268,7 @@ impl ReaderCounts {
     fn add(&mut self, other: &Self) {
         self.acked += other.acked;
         self.lag += other.lag;
+        self.read += other.read;
         self.repeated += other.repeated;
         self.stalls.extend_from_slice(&other.stalls);
         add_each(&mut self.expired, &other.expired, |own, other| *own += other);

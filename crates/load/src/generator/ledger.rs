@@ -38,6 +38,8 @@ struct Partition {
     last_offsets: BTreeMap<u32, u64>,
     acked: u64,
     acked_at: u64,
+    /// The records of all attempts.
+    sent: u64,
     /// The [`Batch::bytes`] of all attempts, and of the acknowledged batches.
     sent_bytes: u64,
     acked_bytes: u64,
@@ -114,6 +116,7 @@ impl Ledger {
         self.bytes += count * size as u64;
         self.seen.writers[batch.writer as usize].sent += count;
         self.partition_of(batch.writer).waiting.insert((first, batch.writer, batch.sequence));
+        self.partition_of(batch.writer).sent += count;
         self.partition_of(batch.writer).sent_bytes += batch.bytes;
         self.in_bin(load, batch.made).sent += count;
         for (intended, count) in batch.records.slices_by_span(&self.counts) {
@@ -135,6 +138,7 @@ impl Ledger {
         let Records { count, size, .. } = records;
         let known = &mut self.seen.writers[writer as usize];
         let partition = &mut self.partitions[known.log];
+        partition.sent += u64::from(attempts.saturating_sub(1)) * count;
         partition.sent_bytes += u64::from(attempts.saturating_sub(1)) * batch.bytes;
         if attempts > 1 || outcome.is_none() {
             known.repeated.push(sequence..sequence + count);
@@ -220,6 +224,11 @@ impl Ledger {
         self.partitions[log].end
     }
 
+    /// The most records that a log can have got.
+    pub(super) fn sent_records(&self, log: usize) -> u64 {
+        self.partitions[log].sent
+    }
+
     /// The most bytes that a log can have got.
     pub(super) fn sent_bytes(&self, log: usize) -> u64 {
         self.partitions[log].sent_bytes
@@ -250,7 +259,9 @@ impl Ledger {
 
     /// Records of a load have arrived at a reader for the first time, or had not by `now` if they are censored.
     pub(super) fn arrived(&mut self, reader: usize, load: usize, records: Records, now: u64, is_censored: bool) {
-        self.in_bin(load, now).consumed += if is_censored { 0 } else { records.count };
+        let read = if is_censored { 0 } else { records.count };
+        self.in_bin(load, now).consumed += read;
+        self.counts.readers[reader].read += read;
         for (intended, count) in records.slices() {
             // No check covers the time in a value, so it may be anything.
             let intended = intended.min(now);

@@ -119,6 +119,7 @@ impl Consuming {
                 if ledger.closed_at.is_some() {
                     return;
                 }
+                let sent = ledger.sent_records(log);
                 let readings = &mut ledger.seen.readings;
                 let index = *self.readings.entry(log).or_insert_with(|| {
                     let mut reading = Reading::default();
@@ -126,7 +127,7 @@ impl Consuming {
                     readings.push(reading);
                     readings.len() - 1
                 });
-                readings[index].add(&runs, high_watermark.0.max(0) as u64);
+                readings[index].add(&runs, high_watermark.0.max(0) as u64, sent);
                 ledger.counts.readers[self.reader].repeated += repeated as u64;
                 ledger.advance(self.reader, log, end, now);
                 arrivals.into_iter().for_each(|(load, records)| ledger.arrived(self.reader, load, records, now, false));

@@ -32,6 +32,7 @@ use super::seen::Seen;
 use super::site::Site;
 use super::target::{Acting, Halt, Real};
 use crate::faults::{self, TICK};
+use crate::pacer::pause_loads;
 use crate::phases;
 use crate::target::Target;
 use crate::timeline::Timeline;
@@ -224,6 +225,10 @@ impl Real<'_> {
                 )
             },
         };
+        // The clients run on other threads, and may begin before the first phase does.
+        if let Some(first) = self.plan.phases.first() {
+            pause_loads(self.plan, first, &self.recorder);
+        }
         let generator = self
             .site
             .is_generated
@@ -360,8 +365,7 @@ impl Real<'_> {
                 break;
             }
         }
-        let is_read = partitions.iter().all(|it| back.partitions.get(it).is_some_and(|read| read.incomplete.is_none()));
-        if is_whole && is_settled && is_read {
+        if is_whole && is_settled && back.has_all(&partitions) {
             // Waiting for the rest of the bound could show nothing more.
             recovery.bound_ns = recovery.bound_ns.min(self.now() - recovery.healed_ns);
         }

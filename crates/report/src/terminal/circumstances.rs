@@ -42,14 +42,8 @@ pub(super) fn outages(out: &mut String, result: &RunResult, style: Style) {
         let from = seconds(outage.from_ns);
         let to = seconds(outage.to_ns);
         let partitions = outage.partitions;
-        let of = outage.of;
-        push(
-            out,
-            &format!(
-                "  outage   {from} to {to}  {partitions} of {of} partitions, up to {}",
-                duration(outage.longest_ns)
-            ),
-        );
+        let of = history::counted(outage.of, "partition");
+        push(out, &format!("  outage   {from} to {to}  {partitions} of {of}, up to {}", duration(outage.longest_ns)));
         let most = if style.verbose { usize::MAX } else { CAUSES };
         for cause in outage.causes.iter().take(most) {
             wrap("           ", &words_of(cause), " ", WIDTH).iter().for_each(|line| push(out, line));

@@ -25,7 +25,12 @@ impl Lint<'_> {
 
     pub(super) fn no_such_host(&mut self, host: &str, span: Range<usize>) {
         let hosts = self.scenario.cluster.hosts();
-        let problem = self.problems.error(code::NO_SUCH_HOST, span, format!("there is no host `{host}`"));
+        let title = if self.scenario.program_on(host).is_some() {
+            format!("`{host}` is the host of a program, which cannot be named here")
+        } else {
+            format!("there is no host `{host}`")
+        };
+        let problem = self.problems.error(code::NO_SUCH_HOST, span, title);
         problem.suggest("", "hosts", hosts.iter().map(String::as_str));
     }
 

@@ -111,7 +111,11 @@ impl Lint<'_> {
                     .error(
                         code::TOO_FEW_BROKERS,
                         topic.replicas.span.clone(),
-                        format!("topic `{}` has {replicas} replicas, the cluster {brokers} brokers", topic.name.value),
+                        format!(
+                            "topic `{}` has {replicas} replicas, the cluster {}",
+                            topic.name.value,
+                            history::counted(brokers, "broker")
+                        ),
                     )
                     .label("each replica needs a broker of its own")
                     .notes

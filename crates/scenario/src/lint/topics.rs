@@ -27,7 +27,10 @@ impl Lint<'_> {
                 self.problems.error(
                     code::TOO_FEW_BROKERS,
                     span,
-                    format!("topic `{name}` has {replicas} replicas, the cluster {brokers} brokers"),
+                    format!(
+                        "topic `{name}` has {replicas} replicas, the cluster {}",
+                        history::counted(brokers, "broker")
+                    ),
                 );
             }
             TopicOrder::Create { .. } => {}

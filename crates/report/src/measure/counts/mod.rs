@@ -180,11 +180,14 @@ impl Phases<'_> {
         let reader = &self.counts.readers[index];
         let phases = self.rows(Some(index));
         let expired = reader.expired.iter().sum();
+        let passed = reader.acked.saturating_sub(reader.lag + expired);
+        let lost = passed.saturating_sub(reader.read).min(self.counts.lost);
         ReaderRow {
             reader: reader.name.clone(),
             topic: reader.topic.clone(),
             acked: reader.acked,
-            read: reader.acked.saturating_sub(reader.lag + expired),
+            read: passed - lost,
+            lost,
             expired,
             lag: reader.lag,
             repeated: reader.repeated,
