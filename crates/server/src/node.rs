@@ -50,6 +50,7 @@ enum StopRequest {
 
 async fn live(program: &Program, arguments: &Arguments, settings: Settings, env: Env) -> ExitCode {
     if let Env::Os(process) = &env {
+        process.connect_to_itself_in_memory();
         // A panic ends the process, as it does in the simulated world.
         process.on_panic(|panic| {
             tracing::error!(task = panic.task, "{}", panic.message);

@@ -12,6 +12,7 @@ mod apart;
 mod blocks;
 mod clock;
 mod disk;
+mod inside;
 mod lock;
 mod net;
 mod own_thread;

@@ -15,10 +15,12 @@ use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpSocket;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
+use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::task::JoinHandle;
 
 use super::blocks::{BLOCK, Blocks};
 use super::disk::Shared;
+use super::inside::OwnListeners;
 use crate::net::{Address, Connection, RawListener, RawReader, RawWriter, ReadHalf, WriteHalf};
 
 /// The most pieces in one vectored write.
@@ -34,9 +36,12 @@ const SENT_MAX: usize = 1 << 20;
 const BACKLOG: u32 = 1024;
 
 /// Connects to the first address of the name that accepts the connection.
-pub(super) async fn connect(to: &Address, blocks: &Arc<Blocks>) -> io::Result<Connection> {
+pub(super) async fn connect(to: &Address, blocks: &Arc<Blocks>, own: Option<&OwnListeners>) -> io::Result<Connection> {
     let mut refusal = None;
     for address in look_up(to).await? {
+        if let Some(connection) = own.and_then(|own| own.connect(address)) {
+            return Ok(connection);
+        }
         match socket(address)?.connect(address).await {
             Ok(stream) => {
                 let local = stream.local_addr()?;
@@ -51,11 +56,16 @@ pub(super) async fn connect(to: &Address, blocks: &Arc<Blocks>) -> io::Result<Co
 
 /// Listens at every address of this machine that the name has. If the host is empty, `0.0.0.0` or `::`, it listens at
 /// every interface by IPv6 and IPv4, as Java does.
-pub(super) async fn listen(at: &Address, blocks: &Arc<Blocks>) -> io::Result<Box<dyn RawListener>> {
+pub(super) async fn listen(
+    at: &Address,
+    blocks: &Arc<Blocks>,
+    own: Option<&OwnListeners>,
+) -> io::Result<Box<dyn RawListener>> {
     let listeners =
         if at.is_every_interface() { vec![listen_everywhere(at.port)?] } else { listen_at_each(at).await? };
     let local = seam_address(listeners[0].local_addr()?);
-    Ok(Box::new(OsListener { listeners, next: 0, local, blocks: Arc::clone(blocks) }))
+    let inside = own.map(|own| own.add(listeners.iter().filter_map(|listener| listener.local_addr().ok())));
+    Ok(Box::new(OsListener { listeners, inside, next: 0, local, blocks: Arc::clone(blocks) }))
 }
 
 /// A socket for IPv6 and IPv4, or for IPv4 alone if the machine has no IPv6.
@@ -315,6 +325,8 @@ impl RawWriter for OsWriter {
 struct OsListener {
     /// One listener for each address. Invariant: not empty.
     listeners: Vec<tokio::net::TcpListener>,
+    /// The connections from this process itself.
+    inside: Option<UnboundedReceiver<Connection>>,
     /// The listener to ask first, so that none keeps the others waiting.
     next: usize,
     local: Address,
@@ -323,6 +335,9 @@ struct OsListener {
 
 impl RawListener for OsListener {
     fn poll_accept(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Connection>> {
+        if let Some(Poll::Ready(Some(connection))) = self.inside.as_mut().map(|inside| inside.poll_recv(cx)) {
+            return Poll::Ready(Ok(connection));
+        }
         for _ in 0..self.listeners.len() {
             let listener = &self.listeners[self.next];
             self.next = (self.next + 1) % self.listeners.len();

@@ -9,7 +9,7 @@ use std::io;
 use std::panic::AssertUnwindSafe;
 use std::path::PathBuf;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use futures_util::FutureExt;
 use protocol::hash::fnv1a;
@@ -22,6 +22,7 @@ use super::apart::{Apart, BACKGROUND_THREADS, COMPUTE_THREADS};
 use super::blocks::Blocks;
 use super::clock::{MonotonicClock, wall};
 use super::disk::OsDisk;
+use super::inside::OwnListeners;
 use super::net;
 use super::part::{Guard, Part};
 use super::timer::Sleep;
@@ -65,6 +66,8 @@ pub struct Process {
     guard: Option<Guard>,
     /// Where a connection to an address goes instead.
     routes: Arc<BTreeMap<Address, Address>>,
+    /// Set if connections to its own listeners go through memory.
+    own: OnceLock<OwnListeners>,
 }
 
 impl fmt::Debug for Process {
@@ -93,6 +96,7 @@ impl Process {
             on_panic: Mutex::new(None),
             guard: None,
             routes: Arc::default(),
+            own: OnceLock::new(),
         })
     }
 
@@ -113,6 +117,7 @@ impl Process {
             on_panic: Mutex::new(lock(&self.on_panic).clone()),
             guard: Some(guard),
             routes,
+            own: OnceLock::new(),
         };
         (Arc::new(process), part)
     }
@@ -120,6 +125,11 @@ impl Process {
     /// Calls `hook` after each panic of a task, on the thread of that task.
     pub fn on_panic(&self, hook: impl Fn(&TaskPanic) + Send + Sync + 'static) {
         *lock(&self.on_panic) = Some(Arc::new(hook));
+    }
+
+    /// Connections to the listeners that this process opens from now on use no socket. They cannot send from files.
+    pub fn connect_to_itself_in_memory(&self) {
+        self.own.get_or_init(OwnListeners::default);
     }
 
     /// The tasks that panicked so far.
@@ -159,11 +169,11 @@ impl Process {
     }
 
     pub(crate) async fn connect(&self, to: Address) -> io::Result<Connection> {
-        net::connect(self.routes.get(&to).unwrap_or(&to), &self.blocks).await
+        net::connect(self.routes.get(&to).unwrap_or(&to), &self.blocks, self.own.get()).await
     }
 
     pub(crate) async fn listen(&self, at: Address) -> io::Result<Box<dyn RawListener>> {
-        net::listen(&at, &self.blocks).await
+        net::listen(&at, &self.blocks, self.own.get()).await
     }
 
     /// The directory `dir` below the root, or anywhere if it is absolute. It is made if it does not exist.
