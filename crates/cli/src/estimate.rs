@@ -28,6 +28,9 @@ const BATCH_PARTITION: Price = Price(0.0, 2e-6);
 const RECORD: Price = Price(350.0, 2e-6);
 const RECORD_READ: Price = Price(100.0, 1.3e-6);
 const BYTE: Price = Price(1.1, 1.5e-9);
+/// A byte of a random value, which disks pack once a run has written much.
+const PACKED_BYTE: Price = Price(0.05, 3e-9);
+const PACKED_FROM: f64 = 400e6;
 
 /// The limits of this process. Without any, every scenario is taken.
 static LIMITS: OnceLock<Limits> = OnceLock::new();
@@ -204,7 +207,10 @@ fn of_load(plan: &Scenario, load: &Load, stretches: &[Stretch<'_>]) -> Estimate 
     let readers = readers(plan, topic).count() as f64;
     let paced = plan.loads.iter().filter(|load| load.habits.shape.rate == RateSource::Phases).count().max(1);
     let of_bursts = shape.bursts.map_or(0.0, |(records, every)| records as f64 / seconds(every));
-    let cost = |step: RateStep, nanos: u64| {
+    let is_packed =
+        matches!(shape.content, scenario::Values::Random) && load.habits.compression == protocol::batch::Codec::None;
+    let mut unpacked = if is_packed { PACKED_FROM } else { f64::INFINITY };
+    let mut cost = |step: RateStep, nanos: u64| {
         let rate = step.rate as f64 / 1e3 + of_bursts;
         let records = rate * seconds(nanos);
         let size = step.record.unwrap_or(record) as f64;
@@ -213,7 +219,10 @@ fn of_load(plan: &Scenario, load: &Load, stretches: &[Stretch<'_>]) -> Estimate 
             (load.habits.burst as f64 + waiting).min(produce.batch as f64 / size).max(1.0)
         });
         let batches = records / in_a_batch;
-        let of_records = Estimate { records, ..Estimate::default() }.with(RECORD, records).with(BYTE, records * size);
+        let plain = (records * size).min(unpacked);
+        unpacked -= plain;
+        let of_bytes = Estimate::default().with(BYTE, plain).with(PACKED_BYTE, records * size - plain);
+        let of_records = Estimate { records, ..of_bytes }.with(RECORD, records);
         of_records.with(RECORD_READ, records * readers).with(BATCH, batches).with(BATCH_PARTITION, batches * partitions)
     };
     let mut sum = Estimate::default();

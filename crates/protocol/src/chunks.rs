@@ -99,6 +99,21 @@ impl Chunks {
         (self.list.into_iter(), files)
     }
 
+    /// The same bytes, with what `read` returns in place of each part of a file.
+    #[must_use]
+    pub fn with_parts_read(self, read: impl Fn(&FilePart) -> Self) -> Self {
+        if !self.has_files() {
+            return self;
+        }
+        let (pieces, runs) = self.into_runs();
+        let mut all: Self = pieces.collect();
+        for (part, pieces) in runs {
+            all.append(read(&part));
+            pieces.into_iter().for_each(|piece| all.push(piece));
+        }
+        all
+    }
+
     /// Asserts that all bytes are in memory, which the caller is about to read.
     fn assert_in_memory(&self) {
         assert!(self.files.is_none(), "bytes in a file are only sent, not looked at");

@@ -8,13 +8,24 @@ use crate::spare;
 
 /// Pieces in order, none of them empty. The first two have fields of their own: most ropes have no more, because a
 /// batch in a log is a prefix of its own and the shared rest. They then need no list on the heap.
-#[derive(Clone, Default)]
+#[derive(Default)]
 pub(crate) struct Pieces {
     /// Invariant: `None` only if there are no pieces.
     first: Option<Bytes>,
     /// Invariant: `None` only if there are no others.
     second: Option<Bytes>,
     others: Option<spare::List>,
+}
+
+impl Clone for Pieces {
+    fn clone(&self) -> Self {
+        let others = self.others.as_ref().filter(|others| !others.is_empty()).map(|others| {
+            let mut list = spare::list();
+            list.extend(others.iter().cloned());
+            list
+        });
+        Self { first: self.first.clone(), second: self.second.clone(), others }
+    }
 }
 
 impl Drop for Pieces {
@@ -112,6 +123,7 @@ pub struct IntoPieces(Pieces);
 impl Iterator for IntoPieces {
     type Item = Bytes;
 
+    #[inline]
     fn next(&mut self) -> Option<Bytes> {
         self.0.pop_front()
     }

@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 /// Text from the wire. Clones are cheap, and the text shares the frame that it came in. Keep long-lived copies with
 /// [`Str::detached`], because one topic name would otherwise keep a whole frame in memory.
-#[derive(Clone, PartialEq, Eq, Hash, Default)]
+#[derive(Clone, Eq, Default)]
 pub struct Str {
     /// Invariant: valid UTF-8.
     bytes: Bytes,
@@ -47,6 +47,20 @@ impl Str {
     /// The bytes of the text, shared.
     pub fn as_bytes(&self) -> &Bytes {
         &self.bytes
+    }
+}
+
+impl PartialEq for Str {
+    #[inline]
+    fn eq(&self, other: &Self) -> bool {
+        let (ours, theirs): (&[u8], &[u8]) = (&self.bytes, &other.bytes);
+        ours.len() == theirs.len() && (ours.as_ptr() == theirs.as_ptr() || ours == theirs)
+    }
+}
+
+impl std::hash::Hash for Str {
+    fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
+        self.bytes.hash(state);
     }
 }
 

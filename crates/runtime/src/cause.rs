@@ -19,11 +19,13 @@ thread_local! {
 }
 
 /// The cause of the code that runs now.
+#[inline]
 pub fn current() -> Cause {
     CURRENT.get()
 }
 
 /// Makes `cause` the cause of everything that follows on this thread. Returns the previous one.
+#[inline]
 pub fn set(cause: Cause) -> Cause {
     CURRENT.replace(cause)
 }

@@ -117,6 +117,12 @@ impl World {
         self.with(|inner| inner.host(host).devices.get(device).map(|it| it.contents(wanted)).unwrap_or_default())
     }
 
+    /// Like [`Self::files_where`], but large files may have parts that [`runtime::Packed`] must unpack.
+    #[doc(hidden)]
+    pub fn packed_files(&self, host: HostId, device: &str, wanted: impl Fn(&str) -> bool) -> BTreeMap<String, Chunks> {
+        self.with(|inner| inner.host(host).devices.get(device).map(|it| it.packed_contents(wanted)).unwrap_or_default())
+    }
+
     /// Every file of a disk, as it would be after a power loss that takes everything that is not durable.
     pub fn durable_files(&self, host: HostId, device: &str) -> BTreeMap<String, Chunks> {
         self.with(|inner| inner.host(host).devices.get(device).map(Device::durable).unwrap_or_default())

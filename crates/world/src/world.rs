@@ -1,5 +1,6 @@
 //! The handle of a world, through which tests and scenarios run it.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::future::{Future, poll_fn};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -78,6 +79,11 @@ struct Shared {
     has_later: AtomicBool,
     stalled: AtomicBool,
     main: Mutex<Option<Waker>>,
+}
+
+thread_local! {
+    /// Empty lists whose memory is used again.
+    static SPARE: Cell<Option<Box<Out>>> = const { Cell::new(None) };
 }
 
 impl std::fmt::Debug for World {
@@ -378,9 +384,14 @@ impl World {
     /// Releases the lock, and runs what was left in [`Out`]. It is a function of its own so that it is compiled once.
     #[inline(never)]
     fn release(&self, mut inner: MutexGuard<'_, Inner>) {
-        let mut out = std::mem::take(&mut inner.out);
+        let mut out = SPARE.try_with(Cell::take).ok().flatten().unwrap_or_default();
+        std::mem::swap(&mut inner.out, &mut *out);
         drop(inner);
         self.flush(&mut out);
+        if out.is_empty() {
+            // A thread that is ending keeps nothing.
+            let _ending = SPARE.try_with(|spare| spare.set(Some(out)));
+        }
     }
 
     /// Moves time until an event wakes a task or completes an operation. `out` is empty and only provides its memory.

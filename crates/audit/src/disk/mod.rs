@@ -14,6 +14,7 @@
 //! it gets behind the damage depends on what it reads: no CRC covers a base offset, and a corrupt one reads as a valid
 //! batch after a gap in the offsets, so no bound follows from it.
 
+mod cursor;
 pub mod epochs;
 pub mod producers;
 pub mod reader;

@@ -15,6 +15,7 @@ use history::hosts::partition_of;
 use protocol::topics::{METADATA_TOPIC, OFFSETS_TOPIC};
 use protocol::{Chunks, LeaderEpoch, Offset, TopicPartition};
 
+use crate::disk::cursor::Cursor;
 use crate::disk::producers::{Numbered, Producers};
 
 /// A batch on a disk.
@@ -100,12 +101,8 @@ impl ReplicaLog {
     ) -> impl Iterator<Item = (&'a DiskBatch, Chunks)> {
         self.segments.iter().enumerate().flat_map(|(number, (base, first))| {
             let last = self.segments.get(number + 1).map_or(self.batches.len(), |next| next.1);
-            let mut rest = files[&self.file_of(*base)].clone();
-            self.batches[*first..last].iter().map(move |batch| {
-                let bytes = rest.slice(0, batch.size);
-                rest.advance(batch.size);
-                (batch, bytes)
-            })
+            let mut rest = Cursor::new(&files[&self.file_of(*base)]);
+            self.batches[*first..last].iter().map(move |batch| (batch, rest.ahead(batch.size).split_to(batch.size)))
         })
     }
 
@@ -131,12 +128,12 @@ impl Segments<'_> {
     fn swap(&mut self) -> BTreeSet<Offset> {
         let mut swapped = BTreeSet::new();
         for (base, content) in std::mem::take(&mut self.swaps) {
-            let mut rest = content.clone();
+            let mut rest = Cursor::new(content);
             let mut end = base + 1;
             while let Some((batch, _)) = batch(&mut rest) {
                 end = batch.last.0 + 1;
             }
-            let is_damaged = !rest.is_empty() && self.plain.contains_key(&base);
+            let is_damaged = rest.len() > 0 && self.plain.contains_key(&base);
             if is_damaged || self.cleaned.is_some_and(|cleaned| cleaned <= base) {
                 continue;
             }
@@ -259,12 +256,12 @@ fn segment<'a>(
     log: &mut ReplicaLog,
     snapshots: &mut Peekable<impl Iterator<Item = (Offset, &'a Chunks)>>,
 ) -> usize {
-    let mut rest = content.clone();
+    let mut rest = Cursor::new(content);
     let mut epoch = log.batches.last().map_or(LeaderEpoch::NONE, |last| last.epoch);
     while let Some((mut batch, numbered)) = batch(&mut rest) {
         if batch.base != log.end {
             let last = Offset(log.end.0 + batch.last.0 - batch.base.0);
-            match stated_base(&rest).or(next) {
+            match stated_base(&mut rest).or(next) {
                 Some(next) if next == last.0 + 1 => (batch.base, batch.last) = (log.end, last),
                 None if !log.compacted => return content.len() - rest.len() - batch.size,
                 _ => {}
@@ -287,14 +284,14 @@ fn segment<'a>(
 }
 
 /// The bytes of the header at the beginning of `rest`, if it is plausible.
-fn header(rest: &Chunks) -> Option<[u8; 61]> {
+fn header(rest: &mut Cursor) -> Option<[u8; 61]> {
     let mut header = [0u8; 61];
-    let filled = rest.copy_to(&mut header);
+    let filled = rest.ahead(header.len()).copy_to(&mut header);
     (filled == header.len() && header[16] == 2).then_some(header)
 }
 
 /// The base offset in the next header, whether the batch is whole or not.
-fn stated_base(rest: &Chunks) -> Option<i64> {
+fn stated_base(rest: &mut Cursor) -> Option<i64> {
     let header = header(rest)?;
     let base = i64::from_be_bytes(header[..8].try_into().expect("eight bytes"));
     let number = |at: usize| i32::from_be_bytes([header[at], header[at + 1], header[at + 2], header[at + 3]]);
@@ -302,10 +299,11 @@ fn stated_base(rest: &Chunks) -> Option<i64> {
 }
 
 /// Takes the batch at the beginning of `rest`. Leaves `rest` as it is if there is no valid batch.
-fn batch(rest: &mut Chunks) -> Option<(DiskBatch, Numbered)> {
+fn batch(rest: &mut Cursor) -> Option<(DiskBatch, Numbered)> {
     let header = header(rest)?;
     let number = |at: usize| i32::from_be_bytes([header[at], header[at + 1], header[at + 2], header[at + 3]]);
     let size = usize::try_from(number(8)).ok()?.checked_add(12).filter(|size| (61..=rest.len()).contains(size))?;
+    let rest = rest.ahead(size);
     let mut crc = 0;
     let mut at = 0;
     for piece in rest.iter() {
@@ -340,6 +338,8 @@ fn batch(rest: &mut Chunks) -> Option<(DiskBatch, Numbered)> {
 /// cannot be checked, since the file may still be written.
 fn time_entries(base: i64, bytes: &[u8], batches: &[DiskBatch], wrong: &mut Vec<String>) {
     let mut last = -1;
+    // Invariant: the batches before this index are older than `last`.
+    let mut from = 0;
     for (number, entry) in bytes.chunks(12).enumerate() {
         let Some((time, relative)) = entry.split_first_chunk::<8>() else {
             wrong.push(format!("segment {base}: {} bytes at the end of its time index", entry.len()));
@@ -351,7 +351,9 @@ fn time_entries(base: i64, bytes: &[u8], batches: &[DiskBatch], wrong: &mut Vec<
         };
         let time = i64::from_be_bytes(*time);
         let offset = base + i64::from(u32::from_be_bytes(relative));
-        let first = batches.iter().find(|batch| batch.newest >= time);
+        from = if time < last { 0 } else { from };
+        from += batches[from..].iter().take_while(|batch| batch.newest < time).count();
+        let first = batches.get(from);
         if time <= last || first.is_none_or(|first| first.newest != time || first.last.0 != offset) {
             wrong.push(format!("segment {base}, time entry {number}: {time} at offset {offset}"));
         }

@@ -21,7 +21,7 @@ impl Recorder {
             state.pending += 1;
             state.bytes += u64::from(send.size);
             state.has_acks_0[usize::from(send.load)] |= send.acks == 0;
-            state.history.sends.push(Send { id, ..send });
+            push(&mut state.history.sends, Send { id, ..send });
             id
         })
     }
@@ -66,7 +66,7 @@ impl Recorder {
     pub fn read(&self, load: u16, client: u16, partition: u32, offset: Offset, bytes: &[u8], at_ns: u64) {
         self.with(|state| {
             let value = state.value_of(bytes);
-            state.history.reads.push(Read { load, client, partition, offset, value, at_ns });
+            push(&mut state.history.reads, Read { load, client, partition, offset, value, at_ns });
             let position = &mut state.positions[state.reads_as[usize::from(load)]][partition as usize];
             *position = (*position).max(offset.0 + 1);
         });
@@ -110,6 +110,15 @@ impl Recorder {
     pub fn reserve(&self, records: usize) {
         self.with(|state| drop(state.history.sends.try_reserve(records).and(state.history.reads.try_reserve(records))));
     }
+}
+
+/// A list that moves takes twice its memory, so a long one moves seldom. Its unused part takes only addresses.
+fn push<T>(list: &mut Vec<T>, item: T) {
+    const LONG: usize = 1 << 18;
+    if list.len() == list.capacity() && list.len() >= LONG {
+        drop(list.try_reserve_exact(7 * list.len()));
+    }
+    list.push(item);
 }
 
 impl RecorderState {

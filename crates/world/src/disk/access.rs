@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 use protocol::FilePart;
-use runtime::{Completion, DiskOp, DiskOutput, Observation, OpenFile, OpenMode, RawDisk, Work, cause::Cause};
+use runtime::{Chunks, Completion, DiskOp, DiskOutput, Observation, OpenFile, OpenMode, RawDisk, Work, cause::Cause};
 
 use crate::disk::device::Device;
 use crate::disk::event::{DiskEvent, Synced};
@@ -18,6 +18,9 @@ use crate::ids::{FaultId, HostId};
 use crate::inner::{Garbage, Inner};
 use crate::words::Kind;
 use crate::world::World;
+
+/// Packing takes time, so files are packed only once all disks of a world together have got so many bytes.
+const PACKS_FROM: u64 = 384 << 20;
 
 /// The most bytes of an fsync for which its task pays. Another thread does a real fsync, so a long one stops no task.
 const SYNC_CHARGED: u64 = 1 << 20;
@@ -115,6 +118,15 @@ impl Inner {
         let is_meant = |files: &Glob| paths(&op).into_iter().flatten().any(|path| files.matches(path));
         let of_files = self.faults.of_files.iter().map(|(fault, files)| (*fault, is_meant(files))).collect();
         let descriptor = if matches!(op, DiskOp::Open { .. }) { self.check_descriptors(disk.host) } else { Ok(()) };
+        let packs = self.counters.bytes_written > PACKS_FROM;
+        let write = |device: &mut Device, id: u64, at: u64, data: Chunks| {
+            let end = at + data.len() as u64;
+            let result = device.write(id, at, data);
+            if packs {
+                device.file(id).pack(end);
+            }
+            result
+        };
         let device = self.device_mut(disk.host, &disk.device);
         device.troubles.of_files = of_files;
         let mut file = None;
@@ -147,12 +159,12 @@ impl Inner {
                 let (id, sim) = open_file(&mut file, open);
                 let at = device.file(id).len;
                 (position, bytes) = (at, data.len() as u64);
-                (2, Cost::Write, check_writable(&sim).and_then(|()| device.write(id, at, data)))
+                (2, Cost::Write, check_writable(&sim).and_then(|()| write(device, id, at, data)))
             }
             DiskOp::WriteAt { file: open, at, data } => {
                 let (id, sim) = open_file(&mut file, open);
                 (position, bytes) = (at, data.len() as u64);
-                (3, Cost::Write, check_writable(&sim).and_then(|()| device.write(id, at, data)))
+                (3, Cost::Write, check_writable(&sim).and_then(|()| write(device, id, at, data)))
             }
             DiskOp::ReadAt { file: open, at, len } => {
                 let (id, _) = open_file(&mut file, open);

@@ -1,7 +1,11 @@
 //! The bytes of a file, as shared pieces with holes between them.
 
+use std::ops::Range;
+use std::sync::Arc;
+
 use bytes::Bytes;
 use protocol::Chunks;
+use runtime::Packed;
 
 static ZEROS: [u8; 4096] = [0; 4096];
 
@@ -13,16 +17,31 @@ pub(crate) struct Extents(Vec<Extent>);
 #[derive(Clone)]
 struct Extent {
     at: u64,
-    bytes: Bytes,
+    bytes: Piece,
+}
+
+#[derive(Clone)]
+enum Piece {
+    Plain(Bytes),
+    Packed(Arc<Packed>, Range<usize>),
 }
 
 impl Extent {
     fn end(&self) -> u64 {
-        self.at + self.bytes.len() as u64
+        let len = match &self.bytes {
+            Piece::Plain(bytes) => bytes.len(),
+            Piece::Packed(_, range) => range.len(),
+        };
+        self.at + len as u64
     }
 
     fn slice(&self, from: u64, to: u64) -> Self {
-        Self { at: from, bytes: self.bytes.slice((from - self.at) as usize..(to - self.at) as usize) }
+        let (start, end) = ((from - self.at) as usize, (to - self.at) as usize);
+        let bytes = match &self.bytes {
+            Piece::Plain(bytes) => Piece::Plain(bytes.slice(start..end)),
+            Piece::Packed(packed, range) => Piece::Packed(Arc::clone(packed), range.start + start..range.start + end),
+        };
+        Self { at: from, bytes }
     }
 }
 
@@ -30,11 +49,20 @@ impl Extents {
     /// Writes `bytes` at `at`. A write that replaces whole pieces moves no other piece, so writing a log again piece by
     /// piece costs no more than writing it first.
     pub fn write(&mut self, at: u64, bytes: Bytes) {
-        if bytes.is_empty() {
-            return;
+        if !bytes.is_empty() {
+            self.put(Extent { at, bytes: Piece::Plain(bytes) });
         }
-        let end = at + bytes.len() as u64;
-        let new = Extent { at, bytes };
+    }
+
+    /// Keeps the bytes `from..to` in less memory, if that is possible.
+    pub fn pack(&mut self, from: u64, to: u64) {
+        if let Some(packed) = Packed::of(&self.read(from, to).into_contiguous()) {
+            self.put(Extent { at: from, bytes: Piece::Packed(packed, 0..(to - from) as usize) });
+        }
+    }
+
+    fn put(&mut self, new: Extent) {
+        let (at, end) = (new.at, new.end());
         if self.0.last().is_none_or(|last| last.end() <= at) {
             self.0.push(new);
             return;
@@ -96,6 +124,11 @@ impl Extents {
 
     /// The bytes `from..to`, with zeros for holes.
     pub fn read(&self, from: u64, to: u64) -> Chunks {
+        Packed::in_memory(self.read_packed(from, to))
+    }
+
+    /// The same, where packed bytes stay so.
+    pub fn read_packed(&self, from: u64, to: u64) -> Chunks {
         let inside = self.within(from, to);
         let mut out = Chunks::new();
         out.reserve(inside.len());
@@ -104,7 +137,10 @@ impl Extents {
             let start = extent.at.max(from);
             let end = extent.end().min(to);
             zeros(&mut out, start - at);
-            out.push(extent.slice(start, end).bytes);
+            match extent.slice(start, end).bytes {
+                Piece::Plain(bytes) => out.push(bytes),
+                Piece::Packed(packed, range) => out.push_file(packed.part(range)),
+            }
             at = end;
         }
         zeros(&mut out, to - at);
@@ -114,7 +150,7 @@ impl Extents {
     /// Writes all pieces of `other`.
     pub fn overlay(&mut self, other: Self) {
         for extent in other.0 {
-            self.write(extent.at, extent.bytes);
+            self.put(extent);
         }
     }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use protocol::Chunks;
 use rand_chacha::ChaCha8Rng;
 pub use runtime::Damage;
-use runtime::{DiskOutput, DiskSpace, OpenMode};
+use runtime::{DiskOutput, DiskSpace, OpenMode, Packed};
 
 use crate::disk::event::DiskEvent;
 use crate::disk::file::File;
@@ -331,7 +331,12 @@ impl Device {
 
     /// Every file, as a process would read it.
     pub fn contents(&self, wanted: impl Fn(&str) -> bool) -> BTreeMap<String, Chunks> {
-        let read = |id: u64| self.files.get(&id).map(|file| file.read(0, file.len)).unwrap_or_default();
+        self.packed_contents(wanted).into_iter().map(|(path, content)| (path, Packed::in_memory(content))).collect()
+    }
+
+    /// The same, where packed bytes stay so.
+    pub fn packed_contents(&self, wanted: impl Fn(&str) -> bool) -> BTreeMap<String, Chunks> {
+        let read = |id: u64| self.files.get(&id).map(|file| file.content.read_packed(0, file.len)).unwrap_or_default();
         let files = self.names.files().filter(|(path, _)| wanted(path));
         files.map(|(path, id)| (path.to_owned(), read(id))).collect()
     }

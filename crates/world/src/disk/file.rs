@@ -14,10 +14,16 @@ use crate::disk::content::{Extents, Ranges};
 /// The size of a page of the page cache in bytes.
 pub(crate) const PAGE: u64 = 4096;
 
+/// The least and the most bytes that are packed together.
+const PACKED_MIN: u64 = 64 << 10;
+const PACKED_MAX: u64 = 4 << 20;
+
 #[derive(Default)]
 pub(crate) struct File {
     pub content: Extents,
     pub len: u64,
+    /// Up to here the content is packed as far as it can be.
+    pub packed: u64,
     /// The writes that are not durable, with the oldest first. All layers but the last are sealed, since their fsync is
     /// in progress.
     pub layers: VecDeque<Layer>,
@@ -73,6 +79,7 @@ impl File {
             return;
         }
         self.dirty(at, end);
+        self.packed = self.packed.min(at);
         // If a process writes back corrupted bytes that it has read, they remain corrupted.
         let kept: Vec<_> =
             self.damage.iter().filter(|(from, to, _)| self.repeats(at, &data, *from, *to)).copied().collect();
@@ -86,6 +93,16 @@ impl File {
         self.clear_damage(at, end);
         for (from, to, word) in kept {
             self.damage.push((from.max(at), to.min(end), word));
+        }
+    }
+
+    /// Packs the content before `end`, once there is enough of it.
+    pub fn pack(&mut self, end: u64) {
+        let end = end.min(self.len);
+        while self.packed + PACKED_MIN <= end {
+            let to = end.min(self.packed + PACKED_MAX);
+            self.content.pack(self.packed, to);
+            self.packed = to;
         }
     }
 

@@ -46,11 +46,5 @@ pub(crate) fn to_send(part: &FilePart) -> io::Result<Chunks> {
 
 /// The same bytes, with pieces in place of the parts of files.
 pub(crate) fn in_memory(body: &Chunks) -> Chunks {
-    let (pieces, runs) = body.clone().into_runs();
-    let mut all: Chunks = pieces.collect();
-    for (part, pieces) in runs {
-        all.append(read(&part).1);
-        pieces.into_iter().for_each(|piece| all.push(piece));
-    }
-    all
+    body.clone().with_parts_read(|part| read(part).1)
 }
