@@ -49,6 +49,11 @@ pub trait Checker: Send {
         let _ = event;
     }
 
+    /// Takes an event of a process that is not its node, because another one with the same id has registered.
+    fn observe_superseded(&mut self, event: &Stamped) {
+        let _ = event;
+    }
+
     /// Whether [`Self::observe_fact`] needs the requests and responses, which are most of a run's facts.
     fn follows_messages(&self) -> bool {
         false

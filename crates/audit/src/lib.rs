@@ -6,6 +6,7 @@
 
 #![doc(hidden)]
 
+mod by_partition;
 mod checker;
 mod clocks;
 mod compaction;

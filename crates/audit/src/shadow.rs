@@ -13,8 +13,8 @@ use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::Observation;
 use runtime::observation::{ProcessEnd, ProducerBatch, ReplicaRole};
 
+use crate::by_partition::ByPartition;
 use crate::event::Stamped;
-use crate::known;
 
 /// A batch as a replica holds it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -238,7 +238,7 @@ impl Replica {
 
 #[derive(Default, Debug)]
 pub struct Shadow {
-    replicas: BTreeMap<TopicPartition, BTreeMap<NodeId, Replica>>,
+    replicas: ByPartition<BTreeMap<NodeId, Replica>>,
 }
 
 impl Shadow {
@@ -248,7 +248,7 @@ impl Shadow {
     }
 
     fn at(&mut self, partition: &TopicPartition, node: NodeId) -> &mut Replica {
-        known::of(&mut self.replicas, partition).entry(node).or_default()
+        self.replicas.of(partition).entry(node).or_default()
     }
 
     fn of_node(&mut self, node: NodeId) -> impl Iterator<Item = (&TopicPartition, &mut Replica)> {

@@ -22,7 +22,7 @@ pub fn load(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
 
 /// Like [`load`], but it may have programs.
 pub fn load_any(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
-    load_with(scenario::read_with, path, sets)
+    load_with(scenario::read_with, path, sets).and_then(within_limits)
 }
 
 fn without_programs(mut reading: Reading) -> Result<Reading, Box<Rejection>> {
@@ -70,16 +70,16 @@ fn load_with(read: Read, path: &Path, sets: &[String]) -> Result<Reading, Box<Re
         }
         _ => Rejection::unreadable(&name, format!("failed to read it: {error}"), None),
     })?;
-    read(&name, &bytes, sets, Some(&Beside(path))).and_then(within_limits)
+    read(&name, &bytes, sets, Some(&Beside(path)))
 }
 
 /// Reads a scenario that is in no file.
 pub fn of_text(name: &str, text: &str, sets: &[String]) -> Result<Reading, Box<Rejection>> {
-    read_text(scenario::read_with, name, text, sets).and_then(without_programs)
+    read_text(scenario::read_with, name, text, sets).and_then(within_limits).and_then(without_programs)
 }
 
 fn read_text(read: Read, name: &str, text: &str, sets: &[String]) -> Result<Reading, Box<Rejection>> {
-    read(name, text.as_bytes(), sets, Some(&Beside(Path::new("")))).and_then(within_limits)
+    read(name, text.as_bytes(), sets, Some(&Beside(Path::new(""))))
 }
 
 /// Reads a scenario of the project. A unit test has no shipped ones.

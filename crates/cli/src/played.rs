@@ -43,10 +43,9 @@ impl Played {
         progress: &mut dyn FnMut(u64),
     ) -> Result<Self, String> {
         let detail = extras.detail;
-        let sim::Finished { outcome, evidence, history, .. } =
+        let sim::Finished { plan, outcome, evidence, history, .. } =
             sim::carry_out_with(scenario, &options, extras, progress)
                 .map_err(|why| did_not_end(scenario, &options, &why))?;
-        let plan = scenario.derive(options.seed);
         Ok(Self { plan, outcome, evidence, history, transcript: Transcript::default(), journal: None, options, detail })
     }
 

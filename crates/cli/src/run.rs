@@ -106,9 +106,9 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
         build: build(),
         record: arguments.window.clone(),
     };
-    let total = Duration::from_nanos(longest_ns(&scenario.derive(seed))).as_secs_f64();
-    let meter = Meter::start();
     let show = loud && terminal.is_live();
+    let total = if show { Duration::from_nanos(longest_ns(&scenario.derive(seed))).as_secs_f64() } else { 0.0 };
+    let meter = Meter::start();
     let played = {
         let terminal = &mut *terminal;
         let mut last = 0;

@@ -129,7 +129,7 @@ pub fn read_with(
     read_checking(path, bytes, sets, files, true)
 }
 
-/// Like [`read_with`], for a file that was accepted before. It does not check each theme again, which takes long.
+/// Like [`read_with`], for a file that was accepted before. It does not check draws and themes, which takes long.
 pub fn read_again(
     path: &str,
     bytes: &[u8],
@@ -144,7 +144,7 @@ fn read_checking(
     bytes: &[u8],
     sets: &[String],
     files: Option<&dyn Files>,
-    checks_themes: bool,
+    checks_draws: bool,
 ) -> Result<Reading, Box<Rejection>> {
     let decoded = problem::decode(bytes)
         .map_err(|why| Rejection::unreadable(path, why, Some("a scenario is a TOML file".to_owned())))?;
@@ -179,8 +179,10 @@ fn read_checking(
     let mut scenario = interpret::interpret(&mut root, &changes, files, &source, &mut problems)
         .map_err(|file| Rejection { source: file.0, problems: file.1 })?;
     if let Some(scenario) = &mut scenario {
-        lint::lint(scenario, &root, &mut problems, &source);
-        if checks_themes && !problems.has_errors() {
+        if checks_draws || scenario.swarm.is_empty() {
+            lint::lint(scenario, &root, &mut problems, &source);
+        }
+        if checks_draws && !problems.has_errors() {
             themes::check(scenario, &themes, &changes, &source, &mut problems);
         }
         scenario.swarm.extend(themes.into_iter().map(|theme| theme.line));

@@ -40,6 +40,8 @@ pub struct SimulatedCluster {
     /// The instances of programs, by host.
     instances: BTreeMap<String, Instance>,
     before_start: Box<dyn FnMut(&HostDisk)>,
+    /// Whether those who get its disks can read [packed](runtime::Packed) files.
+    pub(crate) keeps_packed: bool,
 }
 
 impl ClientHosts for SimulatedCluster {
@@ -106,6 +108,7 @@ impl SimulatedCluster {
             clients_do: BTreeMap::new(),
             instances: BTreeMap::new(),
             before_start: Box::new(|_| {}),
+            keeps_packed: false,
         };
         cluster.hardware(scenario);
         cluster
@@ -289,7 +292,11 @@ impl SimulatedCluster {
     }
 
     fn disk(&self, host: &str, id: HostId) -> HostDisk {
-        let files = self.world.files(id, DEVICE);
+        let files = if self.keeps_packed {
+            self.world.packed_files(id, DEVICE, |_| true)
+        } else {
+            self.world.files(id, DEVICE)
+        };
         let damage = self.world.damage(id, DEVICE);
         HostDisk { host: host.into(), node: node_id(host), files, damage }
     }

@@ -58,18 +58,19 @@ pub(super) async fn replace_disks(
     }
 }
 
-/// Waits until `due`, or until the present process of every broker serves and all replicas are in sync. Returns whether
-/// they are.
+/// Whether the present process of every broker serves, and all replicas are in sync.
+pub(super) fn is_whole(watch: &Watch) -> bool {
+    watch.partitions.values().all(PartitionState::is_whole) && watch.budget.do_all_serve()
+}
+
+/// Waits until `due`, or until the cluster is whole. Returns whether it is.
 pub(super) async fn await_whole(
     world: &World,
     watch: &Arc<Mutex<Watch>>,
     driver: &mut timeline::Driver<'_>,
     due: u64,
 ) -> bool {
-    let is_whole = || {
-        let watch = lock(watch);
-        watch.partitions.values().all(PartitionState::is_whole) && watch.budget.do_all_serve()
-    };
+    let is_whole = || is_whole(&lock(watch));
     let mut was_whole = false;
     while world.now().0 < due {
         // The second look leaves the brokers time to hear of the last change.

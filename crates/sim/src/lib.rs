@@ -70,6 +70,8 @@ pub fn run_with_evidence(
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Finished {
+    /// The scenario with what the seed has drawn.
+    pub plan: scenario::Scenario,
     pub outcome: Outcome,
     pub evidence: Evidence,
     /// What the black-box checks have read, if it was asked for.
@@ -166,5 +168,5 @@ pub fn carry_out_with(
     collected.usage.themes = themes.flat_map(|(_, names)| names.split(", ")).map(str::to_owned).collect();
     collected.usage.is_plant_unreached = probe::is_unreached();
     let (outcome, evidence) = verdict::judge(scenario, options, collected);
-    Ok(Finished { outcome, evidence, history })
+    Ok(Finished { plan: plan.scenario, outcome, evidence, history })
 }

@@ -227,7 +227,7 @@ impl<'a> Stage<'a> {
                     let dir = format!("{}-{}/", partition.topic, partition.partition);
                     let behind = format!("{dir}{:020}", to.0);
                     let is_passed = |path: &str| path.starts_with(&dir) && path < &*behind && path.contains(".log");
-                    watch.before_deletion(host.0, world.files_where(host, DEVICE, is_passed));
+                    watch.before_deletion(host.0, world.packed_files(host, DEVICE, is_passed));
                 }
                 fail_fast.examine(&watch);
             }
@@ -248,6 +248,7 @@ impl<'a> Stage<'a> {
         let mut hosts = SimulatedCluster::new(world, scenario, program, &clients, |id, name, node| {
             watched().name_host(id.0, name, node);
         });
+        hosts.keeps_packed = true;
         hosts.before_start({
             let watch = Arc::clone(&watch);
             move |disk| lock(&watch).before_start(disk)
@@ -367,7 +368,7 @@ impl<'a> Stage<'a> {
         }
         let (core, core_row) = core.unzip();
         driver.heal_all().await;
-        let bound = timers::progress_bound(scenario, recorder.written(world.now().0));
+        let mut bound = timers::progress_bound(scenario, recorder.written(world.now().0));
         if core.is_some() || scenario.needs_cluster() && scenario.faults.iter().any(|fault| fault.within_budget) {
             ending::replace_disks(world, watch, driver, setup, &bound).await;
         }
@@ -382,13 +383,14 @@ impl<'a> Stage<'a> {
             judge::await_caught_up(world, scenario, watch, driver, &|| false).await;
         }
         let mut timeout = Duration::from_secs(60);
+        let due = healed_ns + bound.total_ns.min(RECOVERY_MAX_NS);
         if scenario.needs_cluster() && (scenario.early_end || bound.total_ns > RECOVERY_MAX_NS) {
-            if !ending::await_whole(world, watch, driver, healed_ns + bound.total_ns.min(RECOVERY_MAX_NS)).await {
+            if !ending::await_whole(world, watch, driver, due).await {
                 // A partition that has not recovered in all that time will not be read.
                 timeout = Duration::from_secs(2);
             }
         } else if scenario.needs_cluster() {
-            driver.wait_until(healed_ns + bound.total_ns).await;
+            driver.wait_until(due).await;
         }
         ending::settle(world, scenario, recorder, healed_ns).await;
         let mut read_back = ReadBack::default();
@@ -400,6 +402,12 @@ impl<'a> Stage<'a> {
             let began_ns = Some(world.now().0);
             read_back = read_back::read_back(scenario, &env, bootstrap, recorder, &partitions, timeout).await;
             read_back.began_ns = began_ns;
+            if ending::is_whole(&lock(watch)) && recorder.pending() == 0 && read_back.has_all(&partitions) {
+                // It has recovered, so C-LIVE needs no more than the time so far.
+                bound.total_ns = bound.total_ns.min(world.now().0 - healed_ns);
+            } else if world.now().0 < due {
+                driver.wait_until(due).await;
+            }
         }
         // The disks are looked at right after this, before a coordinator notices that the members are gone.
         let (groups, groups_ended_ns) = groups::end(world, scenario, driver, recorder).await;

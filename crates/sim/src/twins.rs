@@ -3,7 +3,7 @@
 //! The original is the node until its twin opens or removes a log or serves, which a broker does only after it has
 //! registered. From then on the twin is the node, with its own disk, until the original is started again and does the
 //! same. A process does not take over from one that has registered after it. Observations of the other process go into
-//! the trace, but to no checker.
+//! the trace, and no checker judges them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -323,6 +323,8 @@ impl Watch {
             self.removals.observe(&stamped);
             self.programs.event(&stamped);
             self.judge(&stamped);
+        } else {
+            self.checkers.iter_mut().for_each(|checker| checker.observe_superseded(&stamped));
         }
         if let Some((of, lines)) = &mut self.trace
             && match of {

@@ -18,7 +18,6 @@ use protocol::{LeaderEpoch, Offset, TopicPartition};
 use runtime::observation::ProducerBatch;
 
 use crate::event::{Stamped, StampedFact};
-use crate::known;
 use crate::replication::memory::{Expiry, Memory, PartitionMemory};
 use crate::shadow::Held;
 
@@ -42,7 +41,7 @@ impl Memory {
         batch: ProducerBatch,
         base: Offset,
     ) {
-        let known = known::of(&mut self.partitions, partition);
+        let known = self.partitions.of(partition);
         let leads = known.led.get(&epoch).is_some_and(|(leader, _)| *leader == event.node);
         let replica = self.shadow.replica(partition, event.node).filter(|_| leads && batch.base_sequence >= 0);
         let Some(replica) = replica else { return };
@@ -65,7 +64,7 @@ impl Memory {
         batch: ProducerBatch,
         next: Offset,
     ) {
-        let known = known::of(&mut self.partitions, partition);
+        let known = self.partitions.of(partition);
         let Some(replica) = self.shadow.replica(partition, event.node) else { return };
         let forgotten = replica.forgotten(batch.id, next);
         if let Some(forgotten) = forgotten {
@@ -105,7 +104,7 @@ impl Memory {
     /// Checks that each producer expired no sooner than the first record of its last batch was old enough.
     pub(super) fn judge_expiries(&mut self, run: &Run<'_>) {
         let mut by_batch: BTreeMap<(&TopicPartition, Offset), Vec<&Expiry>> = BTreeMap::new();
-        for (partition, known) in &self.partitions {
+        for (partition, known) in self.partitions.iter() {
             for expiry in &known.expiries {
                 let (base, batch) = expiry.last;
                 if known.lineage.epoch_at(base) == Some(batch.epoch)

@@ -13,7 +13,7 @@ use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use crate::event::Stamped;
-use crate::known::{self, Offset0};
+use crate::known::Offset0;
 use crate::replication::memory::{Memory, PartitionMemory};
 use crate::shadow::{Harm, Replica};
 
@@ -42,7 +42,7 @@ impl Memory {
         end: Offset,
         high_watermark: Offset,
     ) {
-        let known = known::of(&mut self.partitions, partition);
+        let known = self.partitions.of(partition);
         let Some(replica) = self.shadow.replica(partition, event.node) else { return };
         known.began.insert(epoch, (replica.last_epoch(), end));
         let owed = known.committed_end.max(known.acknowledged_end).0;

@@ -246,3 +246,31 @@ fn a_former_leader_commits_nothing_that_an_unclean_one_owes() {
     let taken: Vec<_> = elections.iter().map(|it| (it.leader_epoch, it.offsets.clone())).collect();
     assert_eq!(taken, [(LeaderEpoch(3), Offset(1)..Offset(3))]);
 }
+
+#[test]
+fn an_election_takes_what_a_superseded_leader_was_seen_to_commit_in_an_earlier_epoch() {
+    let committed_up_to = |to, epoch, role| {
+        let mut fixture = two_records(Setup::default(), true);
+        fixture.commit(3, 2, &[3]);
+        fixture.role(3, ReplicaRole::Leader, 3, 1);
+        let what = Observation::HighWatermark {
+            partition: orders(),
+            role,
+            leader_epoch: LeaderEpoch(epoch),
+            from: Offset(2),
+            to: Offset(to),
+            maximal_isr: Vec::new(),
+            committed_isr: Vec::new(),
+            min_isr: 1,
+        };
+        let event = Stamped { id: 99, at_ns: S, host: "b1".into(), node: NodeId::NONE, cause: 0, what };
+        fixture.checkers.iter_mut().for_each(|checker| checker.observe_superseded(&event));
+        fixture.acknowledged(2, 3);
+        fixture.read_back(&[0]);
+        excuses(fixture, "C-ACK")
+    };
+    assert_eq!(committed_up_to(4, 1, ReplicaRole::Leader), Some(vec![UNCLEAN]));
+    assert_eq!(committed_up_to(3, 1, ReplicaRole::Leader), None);
+    assert_eq!(committed_up_to(4, 3, ReplicaRole::Leader), None);
+    assert_eq!(committed_up_to(4, 1, ReplicaRole::Follower), None);
+}

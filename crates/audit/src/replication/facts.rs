@@ -12,14 +12,13 @@ use protocol::{Offset, TopicPartition};
 
 use crate::disk::{reader, records};
 use crate::event::Stamped;
-use crate::known;
 use crate::replication::memory::Memory;
 use crate::run_end::{HostDisk, RunEnd};
 
 impl Memory {
     /// A replica's log start has passed these offsets.
     pub(super) fn start_passed(&mut self, event: &Stamped, partition: &TopicPartition, offsets: Range<Offset>) {
-        let known = known::of(&mut self.partitions, partition);
+        let known = self.partitions.of(partition);
         let Some(replica) = self.shadow.replica(partition, event.node) else { return };
         let is_written = self.setup.topics.iter().any(|topic| topic.name == name_of(&partition.topic));
         if !is_written || offsets.is_empty() || known.replaced(replica.last_epoch(), offsets.end.plus(-1)).is_some() {
@@ -36,7 +35,7 @@ impl Memory {
     /// Reads the committed records that the last event has deleted.
     pub(super) fn read_deleted(&mut self, disk: &HostDisk) {
         let Some((partition, offsets)) = self.deleting.take() else { return };
-        let known = known::of(&mut self.partitions, &partition);
+        let known = self.partitions.of(&partition);
         for log in reader::logs(&disk.files, &self.setup) {
             for (batch, bytes) in log.contents(&disk.files) {
                 let is_passed = batch.last >= offsets.start && batch.base < offsets.end;
@@ -52,7 +51,7 @@ impl Memory {
         all.clocks = self.clocks.wrong();
         let clients = self.clients(run);
         let mut cleanings: BTreeMap<TopicPartition, Vec<(u64, Offset)>> = BTreeMap::new();
-        for (partition, known) in &mut self.partitions {
+        for (partition, known) in self.partitions.iter_mut() {
             let mut facts = std::mem::take(&mut known.facts);
             facts.elections.retain(|election| !election.offsets.is_empty());
             facts.deleted.retain(|(_, value)| run.history.send_of(*value).is_some());
@@ -75,6 +74,9 @@ impl Memory {
     /// The clients whose records were seen in the batches of each producer, in partitions with forgotten producers.
     fn clients(&self, run: &RunEnd) -> BTreeMap<i64, BTreeSet<ClientId>> {
         let mut clients: BTreeMap<i64, BTreeSet<ClientId>> = BTreeMap::new();
+        if self.partitions.iter().all(|(_, known)| known.forgotten.is_empty()) {
+            return clients;
+        }
         let history = &run.history;
         let mut see = |partition: &TopicPartition, offset: Offset, value: Value| {
             let known = self.partitions.get(partition).filter(|known| !known.forgotten.is_empty());

@@ -9,10 +9,11 @@ use protocol::{LeaderEpoch, NodeId, Offset, Str, TopicPartition};
 use runtime::Observation;
 use runtime::observation::{ProcessEnd, ReplicaRole};
 
+use crate::by_partition::ByPartition;
 use crate::clocks::Clocks;
 use crate::crashes::Crashes;
 use crate::event::Stamped;
-use crate::known::{self, Offset0};
+use crate::known::Offset0;
 use crate::replication::lineage::Lineage;
 use crate::replication::starts;
 use crate::shadow::{Held, HeldBatch, Replica, Shadow};
@@ -48,8 +49,8 @@ pub(super) struct PartitionMemory {
     pub(super) acknowledged_end: Offset0,
     /// The highest high watermark that any leader ever had, regardless of later losses.
     pub(super) readable_end: Offset0,
-    /// The last epoch whose leader was replaced by a twin. The former process may lead on, and its events reach no
-    /// check.
+    /// The last epoch whose leader was replaced by a twin. The former process may lead on, and no check judges its
+    /// events.
     pub(super) unwatched: Option<LeaderEpoch>,
     /// For a base offset and epoch: the first node with the batch, the batch's last offset and CRC, and the time.
     pub(super) first_seen: BTreeMap<(Offset, LeaderEpoch), (NodeId, Offset, u32, u64)>,
@@ -129,7 +130,7 @@ pub(super) const OTHER_DISK: &str = "a process took over whose disk had another 
 pub(super) struct Memory {
     pub(super) setup: Setup,
     pub(super) shadow: Shadow,
-    pub(super) partitions: BTreeMap<TopicPartition, PartitionMemory>,
+    pub(super) partitions: ByPartition<PartitionMemory>,
     /// Deleted topics. Their replicas remove their logs at different times.
     pub(super) deleted: BTreeSet<Str>,
     pub(super) starts: starts::Starts,
@@ -157,7 +158,7 @@ impl Memory {
         Self {
             setup,
             shadow: Shadow::default(),
-            partitions: BTreeMap::new(),
+            partitions: ByPartition::default(),
             deleted: BTreeSet::new(),
             starts: starts::Starts::default(),
             unclean,
@@ -178,7 +179,7 @@ impl Memory {
     }
 
     pub(super) fn partition(&mut self, partition: &TopicPartition) -> &mut PartitionMemory {
-        known::of(&mut self.partitions, partition)
+        self.partitions.of(partition)
     }
 
     pub(super) fn observe(&mut self, event: &Stamped) {
@@ -218,6 +219,15 @@ impl Memory {
         self.crashes.observe(event);
         self.shadow.fold(event);
         self.judge(event);
+    }
+
+    /// What a leader commits after its twin has taken over is lost in the same elections as its earlier records.
+    pub(super) fn observe_superseded(&mut self, event: &Stamped) {
+        if let Observation::HighWatermark { partition, role: ReplicaRole::Leader, leader_epoch, to, .. } = &event.what
+            && let Some(known) = self.partitions.get_mut(partition)
+        {
+            known.surviving(*leader_epoch, *to, event.at_ns);
+        }
     }
 
     /// Judges an event that the shadow has taken.
@@ -314,7 +324,7 @@ impl Memory {
 
     /// Takes the leader's batches below its high watermark as committed.
     pub(super) fn commit(&mut self, event: &Stamped, partition: &TopicPartition, epoch: LeaderEpoch, to: Offset) {
-        let known = known::of(&mut self.partitions, partition);
+        let known = self.partitions.of(partition);
         let Some(replica) = self.shadow.replica(partition, event.node) else { return };
         let end = known.surviving(epoch, to, event.at_ns);
         for (base, mark) in replica.batches(known.committed_end.0, end) {

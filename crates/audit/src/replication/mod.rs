@@ -133,6 +133,12 @@ impl Checker for PromiseChecker {
         }
     }
 
+    fn observe_superseded(&mut self, event: &Stamped) {
+        if self.feeds() {
+            self.memory().observe_superseded(event);
+        }
+    }
+
     fn follows_messages(&self) -> bool {
         self.feeds()
     }

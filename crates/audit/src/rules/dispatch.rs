@@ -11,7 +11,6 @@ use runtime::observation::ReplicaRole;
 use runtime::{Fact, Observation, WireMessage};
 
 use crate::event::{Stamped, StampedFact};
-use crate::known;
 use crate::rules::connections::Connections;
 use crate::rules::exchange::Exchange;
 use crate::rules::groups::classic::Classic;
@@ -146,8 +145,8 @@ impl Dispatcher {
     ) -> Option<()> {
         let header = &batch.header;
         let next = base.plus(i64::from(header.last_offset_delta) + 1);
-        let stamp = known::of(&mut self.cluster.logs, partition).lineage.submit(epoch, base, next, fact.at_ns);
-        let log = &self.cluster.logs[partition];
+        let stamp = self.cluster.logs.of(partition).lineage.submit(epoch, base, next, fact.at_ns);
+        let log = self.cluster.logs.get(partition)?;
         let view = log.lineage.view(epoch)?;
         let is_sound = self.cluster.replica(fact.node, partition).is_some_and(|replica| !replica.is_damaged);
         let judge = judge((&self.cluster, &self.tallies), fact.node, fact.at_ns, fact);

@@ -5,10 +5,11 @@ use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 use history::hosts::partition_of_file;
-use history::topics::{AGAIN, name_of};
+use history::topics::name_of;
 use protocol::{NodeId, Offset, Str, TopicPartition, Uuid};
 use runtime::{CoordinatorStep, Fact, Observation};
 
+use crate::by_partition::ByPartition;
 use crate::event::{Stamped, StampedFact, partition_of};
 use crate::known;
 use crate::rules::model::delays::Delays;
@@ -28,7 +29,7 @@ pub struct Node {
     pub started_ns: u64,
     pub limits: Option<Limits>,
     /// By the names that clients use.
-    pub replicas: BTreeMap<TopicPartition, Replica>,
+    pub replicas: ByPartition<Replica>,
     pub voter: Voter,
     /// The offset of its metadata image.
     pub image: Track<Offset>,
@@ -54,7 +55,7 @@ pub struct Cluster {
     pub voters: Vec<NodeId>,
     pub nodes: BTreeMap<NodeId, Node>,
     /// By the names that checkers use.
-    pub logs: BTreeMap<TopicPartition, Log>,
+    pub logs: ByPartition<Log>,
     /// The name that checkers use for each topic.
     pub topics: BTreeMap<Uuid, Str>,
     /// The ids of deleted topics.
@@ -72,7 +73,8 @@ pub struct Cluster {
 
 /// The name that clients use for a topic.
 pub fn client_topic(topic: &Str) -> Str {
-    if topic.contains(AGAIN) { name_of(topic).into() } else { topic.clone() }
+    let name = name_of(topic);
+    if name.len() < topic.len() { name.into() } else { topic.clone() }
 }
 
 /// The name that clients use for a partition.
@@ -137,7 +139,7 @@ impl Cluster {
                 self.broker_changed(*broker, epoch.0, *fenced, *offset);
             }
             Observation::PartitionCommitted { partition, topic_id, offset, leader_epoch, .. } => {
-                known::of(&mut self.logs, partition).leader_epochs.entry(*leader_epoch).or_insert(*offset);
+                self.logs.of(partition).leader_epochs.entry(*leader_epoch).or_insert(*offset);
                 self.topics.insert(*topic_id, partition.topic.clone());
                 if !self.deleted.contains(topic_id) {
                     self.replaced.entry(client_topic(&partition.topic)).and_modify(|at| *at = (*at).min(*offset));
@@ -163,7 +165,7 @@ impl Cluster {
             host: Arc::clone(&event.host),
             started_ns: 0,
             limits: self.limits.get(&event.node).copied(),
-            replicas: BTreeMap::new(),
+            replicas: ByPartition::default(),
             voter: Voter::default(),
             image: Track::new(Offset::ZERO),
             waiting: Waiting::default(),
@@ -171,13 +173,12 @@ impl Cluster {
             has_had_twin: false,
         });
         if let Some(partition) = partition_of(&event.what) {
-            let replica = node.replicas.entry(client_name(partition));
-            let replica = replica.or_insert_with(|| Replica::new(partition.clone()));
+            let replica = node.replicas.get_or_insert_with(&client_name(partition), || Replica::new(partition.clone()));
             if replica.partition != *partition {
                 replica.partition = partition.clone();
                 replica.lose_log();
             }
-            return replica.observe(event, known::of(&mut self.logs, partition));
+            return replica.observe(event, self.logs.of(partition));
         }
         match &event.what {
             Observation::ProcessStarted => {
@@ -199,7 +200,9 @@ impl Cluster {
             }
             Observation::DiskFault { path, .. } => match partition_of_file(path) {
                 Some(partition) => {
-                    node.replicas.entry(client_name(&partition)).and_modify(|replica| replica.is_damaged = true);
+                    if let Some(replica) = node.replicas.get_mut(&client_name(&partition)) {
+                        replica.is_damaged = true;
+                    }
                 }
                 None => node.has_damaged_checkpoint = true,
             },
@@ -212,7 +215,7 @@ impl Cluster {
             Fact::Hindered { by, begins } => known::of(&mut self.delays, &fact.host).hindered(*by, *begins, fact.at_ns),
             Fact::Busy { until_ns } => known::of(&mut self.delays, &fact.host).busy(*until_ns),
             Fact::ProducerExpired { partition, id, .. } => {
-                known::of(&mut self.logs, partition).expired.insert(*id, fact.at_ns);
+                self.logs.of(partition).expired.insert(*id, fact.at_ns);
             }
             Fact::Coordinator {
                 partition, step: step @ (CoordinatorStep::Serves | CoordinatorStep::Ended), ..

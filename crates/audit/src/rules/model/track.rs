@@ -8,6 +8,9 @@ use std::collections::VecDeque;
 /// The most changes that are kept. Before them everything is taken to be possible.
 const KEPT: usize = 4_096;
 
+/// Most windows have fewer changes, and need no search through all.
+const RECENT: usize = 8;
+
 pub struct Track<T> {
     /// Each value with the time at which it began. Invariant: not empty; the first time is 0 unless changes were
     /// dropped.
@@ -48,8 +51,8 @@ impl<T> Track<T> {
 
     /// The place of the value with which the instant began, if it is still known.
     fn place(&self, at_ns: u64) -> Option<usize> {
-        if self.since() < at_ns {
-            return Some(self.values.len() - 1);
+        if let Some(back) = self.values.iter().rev().take(RECENT).position(|(since, _)| *since < at_ns) {
+            return Some(self.values.len() - 1 - back);
         }
         self.values.partition_point(|(since, _)| *since < at_ns.max(1)).checked_sub(1)
     }

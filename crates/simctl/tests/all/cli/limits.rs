@@ -53,3 +53,24 @@ fn a_ramp_that_may_saturate_in_time_gets_a_warning() {
     let desk = desk_with(&SCENARIO.replace("100/s", "phase").replace("\"4s\"", ramp));
     desk.run("check large.toml", 0, "if no phase ends early, this run is too large");
 }
+
+#[test]
+fn a_large_run_takes_less_memory_than_its_values_and_has_its_disks_judged() {
+    let load = r#"rate = "500/s", record = "256KiB" }
+timeline.faults = [{ at = "steady + 3500ms", power_off = "b2", restart_after = "100ms" }]"#;
+    let fast = SCENARIO.replace("brokers = 3", r#"brokers = 3, timers = "fast""#);
+    let desk = desk_with(&fast.replace(r#"rate = "100/s" }"#, load));
+    desk.run("run large.toml --seed 1", 0, "PASS");
+    let result = desk.json("results/runs/latest/result.json");
+    assert!(result["checks"].as_array().unwrap().iter().any(|it| it["id"] == "C-DISK" && it["outcome"] == "held"));
+    let peak = desk.json("results/runs/latest/env.json")["peak_bytes"].as_u64().unwrap();
+    assert!(peak < (2_000 * 256) << 10, "{peak}");
+}
+
+#[test]
+fn a_run_that_ends_early_has_its_recovery_judged() {
+    let desk = desk_with(SCENARIO);
+    desk.run("run large.toml --seed 1 --set timeline.early_end=true", 0, "PASS");
+    let result = desk.json("results/runs/latest/result.json");
+    assert!(result["checks"].as_array().unwrap().iter().any(|it| it["id"] == "C-LIVE" && it["outcome"] == "held"));
+}
