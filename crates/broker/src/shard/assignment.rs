@@ -320,7 +320,7 @@ impl Shard {
                 self.gone += hosted.traffic;
                 hosted.run(&mut self.ctx, Event::Deleted);
                 hosted.forget_deletions();
-                hosted.refuse_reads();
+                hosted.refuse_reads(&mut self.ctx);
                 self.ctx.past.has_removal = true;
                 if let Some(source) = hosted.following.and_then(|from| self.sources.get_mut(&from)) {
                     source.step(self.ctx.now, FetcherEvent::Unfollow { partition: id });

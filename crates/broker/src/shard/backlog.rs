@@ -11,7 +11,7 @@ use protocol::TopicIdPartition;
 use runtime::{Env, Post, Turn};
 
 use super::requests::RequestId;
-use super::requests::fetch::{Fetch, FetchPart};
+use super::requests::fetch::{Fetch, FetchPart, ReplyTo};
 use super::requests::produce::{ProducePart, ProduceReply};
 
 /// The most partitions of requests in a slice, however fast the machine is.
@@ -49,7 +49,7 @@ pub type Append = (i16, ProducePart, Post<ProduceReply>);
 
 /// A fetch with the partitions that have not been read.
 pub struct Reading {
-    pub fetch: Fetch,
+    pub fetch: Fetch<ReplyTo>,
     pub parts: vec::IntoIter<FetchPart>,
     /// The bytes that they may return.
     pub left: usize,

@@ -9,6 +9,7 @@ use runtime::{Env, Fact, Inbox, Post, inbox};
 use storage::{Checkpoint, DiskError};
 use tokio::sync::oneshot;
 
+use super::mail::ShardPost;
 use super::message::ShardMessage;
 use super::opening::Storage;
 
@@ -39,9 +40,9 @@ pub struct Ends {
 pub enum Report {
     /// The offsets of a shard's logs. If they contain recovery points, the writer responds with
     /// [`ShardMessage::Checkpointed`].
-    Ends { ends: Vec<Ends>, shard: Post<ShardMessage> },
+    Ends { ends: Vec<Ends>, shard: ShardPost },
     /// New log starts. The writer responds to each with [`ShardMessage::StartStored`].
-    Starts { starts: Vec<LogStart>, shard: Post<ShardMessage> },
+    Starts { starts: Vec<LogStart>, shard: ShardPost },
     /// A log is about to be removed. The writer responds once the checkpoints no longer mention it (or the disk has no
     /// room to write them): an old entry must not apply to the next log of the same name.
     Gone(TopicPartition, oneshot::Sender<()>),

@@ -1,18 +1,21 @@
 //! What a shard lends to its partitions during a step.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use config::Config;
 use protocol::{BrokerEpoch, NodeId, Now, TopicIdPartition};
-use replication::{Effects, Token};
+use replication::{Effects, SessionEntry, Token};
+use runtime::cause::{self, Cause};
 use runtime::{Disk, Env, Inbox, Post};
 
 use super::allowance::Allowance;
 use super::checkpoint::LogStart;
 use super::conditions::Past;
-use super::message::ShardMessage;
+use super::mail::ShardPost;
 use super::partition::scan::Unfinished;
 use super::requests::RequestId;
+use super::requests::fetch::{FetchReply, FetchTicket, ReplyTo};
 use super::requests::markers::Markers;
 use super::requests::moves::Move;
 use super::requests::verification::Verify;
@@ -60,7 +63,12 @@ pub struct Context {
     pub node: NodeId,
     pub config: Arc<Config>,
     pub lifecycle: Arc<dyn Lifecycle>,
-    pub post: Post<ShardMessage>,
+    pub post: ShardPost,
+    /// The index of this shard in `shards`.
+    pub shard: usize,
+    pub shards: Arc<[ShardPost]>,
+    /// The replies of this shard's partitions to the fetches that it keeps.
+    pub replies: VecDeque<(Cause, FetchTicket, FetchReply)>,
     /// The disk of the log directory.
     pub disk: Disk,
     pub allowance: Allowance,
@@ -95,6 +103,23 @@ pub struct Context {
 }
 
 impl Context {
+    #[inline]
+    pub fn reply(&mut self, to: &ReplyTo, reply: FetchReply) {
+        match to {
+            ReplyTo::Keeper(ticket) if ticket.shard == self.shard => {
+                self.replies.push_back((cause::current(), *ticket, reply));
+            }
+            _ => to.post(&self.shards, reply),
+        }
+    }
+
+    /// Like [`Sessions::changed`].
+    pub fn session_changed(&mut self, place: SessionEntry, wakes: bool) {
+        if let Some(waiting) = self.sessions.mark(place, wakes) {
+            self.reply(&waiting, FetchReply::Changed);
+        }
+    }
+
     pub fn token(&mut self) -> Token {
         self.next_token += 1;
         Token(self.next_token)

@@ -1,14 +1,13 @@
 //! Passes requests to their partitions. A request waits if its partition is about to serve.
 
 use hooks::Scale;
-use protocol::{Chunks, ErrorCode, LeaderEpoch, NodeId, Offset, TopicIdPartition};
-use replication::{FetchEnd, PartRead};
+use protocol::{ErrorCode, LeaderEpoch, Offset, TopicIdPartition};
 use runtime::Post;
 
 use super::backlog::{LARGE_BATCH, PARTS_AT_ONCE, Reading};
 use super::requests::RequestId;
 use super::requests::deletions::{Deletion, DeletionReply};
-use super::requests::fetch::{Fetch, FetchPart, FetchReply, PartData};
+use super::requests::fetch::{Fetch, FetchPart, FetchReply, PartData, ReplyTo};
 use super::requests::offsets::{EpochEnd, EpochEndReply, ListOffset, OffsetReply};
 use super::requests::produce::{Produce, ProducePart, ProduceReply};
 use super::state::{Shard, Slot, Waiting};
@@ -49,7 +48,8 @@ impl Shard {
             Some(Slot::Opening { waiting, .. }) => {
                 return waiting.push(Waiting::Produce { acks, part, reply: reply.clone() });
             }
-            Some(Slot::Open(hosted, waiting)) if hosted.is_about_to_lead() => {
+            // Those that have waited go on only after the present messages, and must not be overtaken.
+            Some(Slot::Open(hosted, waiting)) if hosted.is_about_to_lead() || !waiting.is_empty() => {
                 return waiting.push(Waiting::Produce { acks, part, reply: reply.clone() });
             }
             Some(Slot::Open(hosted, _)) => return hosted.produce(&mut self.ctx, acks, part, reply),
@@ -75,7 +75,7 @@ impl Shard {
         }
     }
 
-    pub fn fetch(&mut self, mut fetch: Fetch) {
+    pub fn fetch(&mut self, mut fetch: Fetch<ReplyTo>) {
         if !fetch.arrives {
             self.unwatch(fetch.request);
         }
@@ -96,7 +96,7 @@ impl Shard {
         reading.left = reading.left.saturating_sub(taken);
     }
 
-    pub fn fetch_part(&mut self, fetch: &Fetch, part: &FetchPart, left: usize, min_one: bool) -> usize {
+    pub fn fetch_part(&mut self, fetch: &Fetch<ReplyTo>, part: &FetchPart, left: usize, min_one: bool) -> usize {
         match self.slots.get_mut(&part.partition) {
             _ if self.stopping.is_some() => {}
             Some(Slot::Opening { waiting, .. }) => {
@@ -118,19 +118,8 @@ impl Shard {
             }
             Some(Slot::Failed) | None => {}
         }
-        fetch.reply.post(FetchReply::Read(PartData {
-            part: part.part,
-            read: PartRead { end: FetchEnd::AtOnce, readable: 0 },
-            error: self.absent(part.partition),
-            high_watermark: Offset::NONE,
-            last_stable_offset: Offset::NONE,
-            log_start_offset: Offset::NONE,
-            aborted: None,
-            diverging: None,
-            preferred: NodeId::NONE,
-            records: Chunks::new(),
-            watched: false,
-        }));
+        let data = PartData { error: self.absent(part.partition), ..PartData::unread(part) };
+        self.ctx.reply(&fetch.reply, FetchReply::Read(data));
         0
     }
 

@@ -12,10 +12,12 @@ use super::allowance::Allowance;
 use super::checkpoint::{self, FatalCallback};
 use super::cleaning::cleaner::Cleaner;
 use super::context::Lifecycle;
+use super::mail::{Mail, ShardPost};
 use super::message::{ShardMessage, owner};
 use super::opening::Storage;
 use super::produce_order::ProduceOrder;
 use super::requests::RequestId;
+use super::requests::fetch::{FetchTicket, KeptFetch};
 use super::sessions::Sessions;
 use super::state::{Shard, Start};
 use super::vitals::CleanerVitals;
@@ -54,7 +56,7 @@ pub struct Shards {
 }
 
 struct Shared {
-    posts: Arc<[Post<ShardMessage>]>,
+    posts: Arc<[ShardPost]>,
     checkpoints: Post<checkpoint::Report>,
     requests: AtomicU64,
     look_ups: Semaphore,
@@ -88,14 +90,15 @@ impl Shards {
         let lifecycle: Arc<dyn Lifecycle> = Arc::new(lifecycle);
         let count = usize::try_from(config.numbers.shards).unwrap_or(1).max(1);
         let checkpoints = checkpoint::start(&env, &storage, Arc::clone(&fatal));
-        let slots = config.numbers.max_incremental_fetch_session_cache_slots;
-        let sessions = Sessions::new(usize::try_from(slots).unwrap_or(usize::MAX), env.rng("fetch-sessions"));
         let unready = Arc::new(AtomicUsize::new(count));
         // The inboxes need no bound: connections limit their requests in flight, and these limit completions and
         // responses.
         let (posts, inboxes): (Vec<_>, Vec<_>) = (0..count).map(|_| inbox(usize::MAX)).unzip();
+        let posts: Arc<[ShardPost]> = posts.into_iter().map(ShardPost).collect();
+        let slots = usize::try_from(config.numbers.max_incremental_fetch_session_cache_slots).unwrap_or(usize::MAX);
+        let sessions = Sessions::of_shards(slots, env.rng("fetch-sessions"), Arc::clone(&posts));
         let disk = storage.dir.disk().clone();
-        let cleaner = Arc::new(Cleaner::new(env.clone(), Arc::clone(&config), disk, posts.clone()));
+        let cleaner = Arc::new(Cleaner::new(env.clone(), Arc::clone(&config), disk, posts.to_vec()));
         let allowance = Allowance::new(FileBudget::of(&config), room, count, is_disk_full);
         // All shards take the descriptors of their logs before the first one gets an image.
         for (index, inbox) in inboxes.into_iter().enumerate() {
@@ -108,7 +111,7 @@ impl Shards {
                 storage: storage.clone(),
                 lifecycle: Arc::clone(&lifecycle),
                 fatal: Arc::clone(&fatal),
-                post: posts[index].clone(),
+                shards: Arc::clone(&posts),
                 checkpoints: checkpoints.clone(),
                 unready: Arc::clone(&unready),
                 sessions: sessions.clone(),
@@ -120,15 +123,8 @@ impl Shards {
         }
         let requests = AtomicU64::new(0);
         let look_ups = Semaphore::new(LOOK_UPS_MAX);
-        let shared = Shared {
-            posts: posts.into(),
-            checkpoints,
-            requests,
-            look_ups,
-            cleaner,
-            produce_order: Arc::default(),
-            allowance,
-        };
+        let shared =
+            Shared { posts, checkpoints, requests, look_ups, cleaner, produce_order: Arc::default(), allowance };
         Self { shared: Arc::new(shared), sessions }
     }
 
@@ -155,6 +151,16 @@ impl Shards {
     /// Sends a message to the shard with this index.
     pub fn post(&self, index: usize, message: ShardMessage) {
         self.shared.posts[index].post(message);
+    }
+
+    /// Gives a fetch to the shard of its ticket.
+    pub(crate) fn keep(&self, ticket: FetchTicket, fetch: Box<dyn KeptFetch>) {
+        self.shared.posts[ticket.shard].0.post(Mail::Keep(ticket, fetch));
+    }
+
+    /// Ends a kept fetch without a response.
+    pub(crate) fn abandon(&self, ticket: FetchTicket) {
+        self.shared.posts[ticket.shard].0.post(Mail::Abandon(ticket));
     }
 
     /// What the cleaner of compacted logs has done.

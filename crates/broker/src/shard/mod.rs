@@ -2,7 +2,7 @@
 //! the machines and logs of its partitions, one timer queue, and the fetchers of what it copies.
 //!
 //! [`Shards`] is the way to them: a request posts at most one message to each shard, and metadata comes through
-//! [`Shards::subscriber`]. A partition responds at once and keeps watches; the gathers of the handlers wait.
+//! [`Shards::subscriber`]. A partition responds at once and keeps watches; a shard keeps each waiting fetch.
 //!
 //! | file | has |
 //! |---|---|
@@ -11,6 +11,7 @@
 //! | `assignment` | partitions that the metadata assigns to this broker or takes from it |
 //! | `admission`, `stopping`, `allowance` | when logs open and close: a few at a time, within the limit of open files |
 //! | `dispatch`, `describe` | requests on the way to their partition |
+//! | `keeping` | fetches until their responses are due |
 //! | `backlog` | the rest of requests that are too large to be served at once |
 //! | `tails` | the memory that the newest batches of all logs take |
 //! | `upkeep` | what is due from time to time: retention, checkpoints |
@@ -21,7 +22,7 @@
 //! | `coordinator/` | the groups and transactional ids whose records are in a partition that this broker leads |
 //! | `opening`, `checkpoint` | tasks that wait for the disk |
 //! | `state`, `context` | the fields that these files work with |
-//! | `requests/` | the requests of the handlers, and the responses |
+//! | `mail`, `message`, `requests/` | the requests of the handlers, and the responses |
 //!
 //! Deliberately absent: locks on the state of a partition, a task for each partition, and any wait for a disk.
 
@@ -38,6 +39,8 @@ mod copying;
 mod describe;
 mod dispatch;
 mod handle;
+mod keeping;
+mod mail;
 mod message;
 mod opening;
 mod partition;

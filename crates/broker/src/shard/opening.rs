@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use protocol::{Offset, TopicIdPartition, TopicPartition, Uuid};
 use runtime::observation::ProducerEnd;
-use runtime::{Env, Observation, Post};
+use runtime::{Env, Observation};
 use storage::{DiskError, Log, LogConfig, LogDir, OpenError, OpenHow, Startup};
 use tokio::sync::oneshot;
 
 use super::allowance::Allowance;
+use super::mail::ShardPost;
 use super::message::{Opened, ShardMessage};
 
 /// The time between two attempts while there is no room.
@@ -37,7 +38,7 @@ pub struct Opening {
 
 impl Opening {
     /// Opens the log in a task of its own, which sends [`ShardMessage::Opened`] to the shard.
-    pub fn start(self, env: &Env, storage: &Storage, post: Post<ShardMessage>) {
+    pub fn start(self, env: &Env, storage: &Storage, post: ShardPost) {
         let env_ = env.clone();
         let storage = storage.clone();
         env.spawn_detached("open-log", async move {
@@ -48,12 +49,7 @@ impl Opening {
         });
     }
 
-    pub async fn open(
-        &self,
-        env: &Env,
-        storage: &Storage,
-        post: Post<ShardMessage>,
-    ) -> Result<(Log, Offset), OpenError> {
+    pub async fn open(&self, env: &Env, storage: &Storage, post: ShardPost) -> Result<(Log, Offset), OpenError> {
         // The names of what was found are durable by a clean shutdown, or else by the opening of the metadata log and
         // the recovery of this one.
         let dir = if self.is_named {
@@ -113,7 +109,7 @@ pub struct Removal {
 
 impl Removal {
     /// Removes the directory in a task of its own, which sends [`ShardMessage::Removed`] to the shard.
-    pub fn start(self, env: &Env, storage: &Storage, allowance: Allowance, post: Post<ShardMessage>) {
+    pub fn start(self, env: &Env, storage: &Storage, allowance: Allowance, post: ShardPost) {
         let Self { name, id, delay, forgotten } = self;
         let clock = env.clone();
         let dir = storage.dir.clone();

@@ -13,7 +13,8 @@ use rand_chacha::ChaCha8Rng;
 use replication::{Begun, Held, SessionCache, SessionEntry, SessionId, SessionRequest};
 use runtime::{Post, lock};
 
-use super::requests::fetch::FetchReply;
+use super::mail::ShardPost;
+use super::requests::fetch::{FetchReply, FetchTicket, ReplyTo};
 
 /// A partition as the client names it: by id (from version 13 on; the name is empty) or by name (the id is zero).
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -30,8 +31,10 @@ pub struct Sessions(Arc<Mutex<Inner>>);
 struct Inner {
     cache: SessionCache<SessionKey>,
     random: ChaCha8Rng,
-    /// The waiting fetch of each session, with the session epoch that follows it.
-    parked: BTreeMap<SessionId, (i32, Post<FetchReply>)>,
+    /// The fetch of each session that no change has woken, with the session epoch that follows it. It has no address
+    /// while it is on the way to its shard.
+    parked: BTreeMap<SessionId, (i32, Option<ReplyTo>)>,
+    shards: Arc<[ShardPost]>,
 }
 
 impl std::fmt::Debug for Sessions {
@@ -43,7 +46,11 @@ impl std::fmt::Debug for Sessions {
 impl Sessions {
     /// Makes a cache with room for `slots` sessions. Their ids come from `random`.
     pub fn new(slots: usize, random: ChaCha8Rng) -> Self {
-        Self(Arc::new(Mutex::new(Inner { cache: SessionCache::new(slots), random, parked: BTreeMap::new() })))
+        Self::of_shards(slots, random, Arc::default())
+    }
+
+    pub(super) fn of_shards(slots: usize, random: ChaCha8Rng, shards: Arc<[ShardPost]>) -> Self {
+        Self(Arc::new(Mutex::new(Inner { cache: SessionCache::new(slots), random, parked: BTreeMap::new(), shards })))
     }
 
     fn with<R>(&self, f: impl FnOnce(&mut Inner) -> R) -> R {
@@ -62,7 +69,23 @@ impl Sessions {
 
     /// Registers a waiting fetch. `reply` receives a message when one of its partitions has something to read.
     pub fn park(&self, held: Held, reply: Post<FetchReply>) {
-        self.with(|inner| inner.parked.insert(held.id, (held.next_epoch, reply)));
+        self.with(|inner| inner.parked.insert(held.id, (held.next_epoch, Some(ReplyTo::Inbox(reply)))));
+    }
+
+    /// Registers a fetch before it looks at its session, so that it misses no later change.
+    pub(crate) fn announce(&self, held: Held) {
+        self.with(|inner| inner.parked.insert(held.id, (held.next_epoch, None)));
+    }
+
+    /// An announced fetch has reached its shard. Returns whether a change has woken it on the way.
+    pub(crate) fn arrive(&self, held: Held, ticket: FetchTicket) -> bool {
+        self.with(|inner| {
+            let Some((epoch, to)) = inner.parked.get_mut(&held.id) else { return true };
+            if *epoch == held.next_epoch {
+                *to = Some(ReplyTo::Keeper(ticket));
+            }
+            false
+        })
     }
 
     /// Removes a fetch that no longer waits.
@@ -81,18 +104,45 @@ impl Sessions {
 
     /// Reports a change of a partition. `wakes` says whether the waiting fetch should end its wait.
     pub fn changed(&self, place: SessionEntry, wakes: bool) {
-        let parked = self.with(|inner| {
+        if let Some(waiting) = self.mark(place, wakes) {
+            waiting.post(&self.with(|inner| Arc::clone(&inner.shards)), FetchReply::Changed);
+        }
+    }
+
+    /// Notes a change, and returns the fetch that must learn of it.
+    pub(super) fn mark(&self, place: SessionEntry, wakes: bool) -> Option<ReplyTo> {
+        self.with(|inner| {
             inner.cache.mark(place);
             let is_forgotten = || inner.cache.last_asked(place).is_none() && inner.cache.len(place.session) > 0;
-            if wakes && !is_forgotten() { inner.parked.remove(&place.session) } else { None }
-        });
-        if let Some((_, reply)) = parked {
-            reply.post(FetchReply::Changed);
-        }
+            if wakes && !is_forgotten() { inner.parked.remove(&place.session)?.1 } else { None }
+        })
     }
 
     /// See [`SessionCache::last_asked`].
     pub fn last_asked(&self, place: SessionEntry) -> Option<(Monotonic, BrokerEpoch)> {
         self.with(|inner| inner.cache.last_asked(place))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rand::SeedableRng;
+
+    use super::*;
+    use crate::shard::requests::RequestId;
+
+    #[test]
+    fn a_change_wakes_a_fetch_before_and_after_it_has_reached_its_shard() {
+        let sessions = Sessions::new(8, ChaCha8Rng::seed_from_u64(1));
+        let (held, place) = (Held { id: 5, next_epoch: 1 }, SessionEntry { session: 5, rank: 0 });
+        let ticket = FetchTicket { deadline: Monotonic(9), request: RequestId(1), shard: 0 };
+        sessions.announce(held);
+        assert!(sessions.mark(place, true).is_none());
+        assert!(sessions.arrive(held, ticket));
+
+        sessions.announce(held);
+        assert!(sessions.mark(place, false).is_none());
+        assert!(!sessions.arrive(held, ticket));
+        assert!(matches!(sessions.mark(place, true), Some(ReplyTo::Keeper(woken)) if woken == ticket));
     }
 }

@@ -22,11 +22,11 @@ use super::cleaning::cleaner::Cleaner;
 use super::conditions::Past;
 use super::context::{Context, Lifecycle};
 use super::copying::source::{Source, SourceResponse};
-use super::message::ShardMessage;
+use super::mail::ShardPost;
 use super::opening::Storage;
 use super::partition::state::HostedPartition;
 use super::requests::RequestId;
-use super::requests::fetch::Fetch;
+use super::requests::fetch::{Fetch, FetchTicket, KeptFetch, Reads, ReplyTo};
 use super::requests::offsets::{ListOffset, OffsetReply};
 use super::requests::produce::{ProducePart, ProduceReply};
 use super::sessions::Sessions;
@@ -43,7 +43,7 @@ pub struct Start {
     pub storage: Storage,
     pub lifecycle: Arc<dyn Lifecycle>,
     pub fatal: FatalCallback,
-    pub post: Post<ShardMessage>,
+    pub shards: Arc<[ShardPost]>,
     pub checkpoints: Post<Report>,
     /// The number of shards that are not ready yet.
     pub unready: Arc<AtomicUsize>,
@@ -79,6 +79,11 @@ pub struct Shard {
     pub timers: BTreeSet<(Monotonic, TopicIdPartition)>,
     /// The watches of each waiting fetch.
     pub watching: BTreeMap<RequestId, SmallVec<[(TopicIdPartition, Token); 2]>>,
+    pub kept: BTreeMap<FetchTicket, Box<dyn KeptFetch>>,
+    /// Invariant: not after a deadline that a kept fetch waits for.
+    pub next_fetch_deadline: Monotonic,
+    /// A buffer for the reads of one step of a kept fetch; empty between steps.
+    pub reads: Reads,
     pub slice: Slice,
     pub backlog: Backlog,
     pub tails: Tails,
@@ -120,7 +125,7 @@ pub enum Slot {
 /// A request that waits until its partition serves.
 pub enum Waiting {
     Produce { acks: i16, part: ProducePart, reply: Post<ProduceReply> },
-    Fetch(Fetch),
+    Fetch(Fetch<ReplyTo>),
     ListOffset(ListOffset, Post<OffsetReply>),
 }
 
@@ -137,7 +142,10 @@ impl Shard {
                 node: start.node,
                 config: start.config,
                 lifecycle: start.lifecycle,
-                post: start.post,
+                post: start.shards[start.index].clone(),
+                shard: start.index,
+                shards: start.shards,
+                replies: VecDeque::new(),
                 disk: start.storage.dir.disk().clone(),
                 allowance: start.allowance.clone(),
                 now,
@@ -172,6 +180,9 @@ impl Shard {
             openings: 0,
             admission: Admission::new(start.allowance, &start.storage.startup, start.index, start.count),
             timers: BTreeSet::new(),
+            kept: BTreeMap::new(),
+            next_fetch_deadline: Monotonic::NEVER,
+            reads: Reads::new(),
             watching: BTreeMap::new(),
             sources: BTreeMap::new(),
             fetched: Vec::new(),

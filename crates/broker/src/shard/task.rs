@@ -10,15 +10,17 @@ use runtime::{Alarm, Elapsed, Inbox, Observation, Turn, Work};
 
 use super::backlog::Slice;
 use super::checkpoint::Report;
+use super::mail::Mail;
 use super::message::ShardMessage;
 use super::partition::waiting::UnverifiedCommit;
+use super::requests::fetch::FetchEvent;
 use super::state::{Shard, Slot};
 
 /// The largest number of messages before the shard looks after the partitions that changed.
 const BATCH: usize = 256;
 
 impl Shard {
-    pub async fn run(mut self, mut inbox: Inbox<ShardMessage>) {
+    pub async fn run(mut self, mut inbox: Inbox<Mail>) {
         self.next_high_watermarks = self.ctx.now.mono + self.high_watermark_interval();
         self.next_recovery_points = self.ctx.now.mono + self.first_recovery_points();
         self.next_expiry = self.ctx.now.mono + self.expiry_interval();
@@ -26,14 +28,15 @@ impl Shard {
         let mut alarm = Alarm::new(&self.ctx.env);
         let mut turn = Turn::begin(&self.ctx.env);
         loop {
-            let is_busy = inbox.waiting() > 0 || !self.backlog.is_empty();
+            let has_work = !self.backlog.is_empty() || !self.ctx.replies.is_empty();
+            let is_busy = has_work || inbox.waiting() > 0;
             if is_busy {
                 turn.proceed(&self.ctx.env).await;
             }
-            let first = if self.backlog.is_empty() {
-                alarm.timeout_at(self.deadline(), inbox.recv()).await
-            } else {
+            let first = if has_work {
                 inbox.try_recv().map(Some).ok_or(Elapsed)
+            } else {
+                alarm.timeout_at(self.deadline(), inbox.recv()).await
             };
             self.ctx.now = self.ctx.env.now();
             self.slice = Slice::begin(&self.ctx.env);
@@ -57,6 +60,7 @@ impl Shard {
                 self.work_off();
             }
             self.tick();
+            self.serve_fetches();
             self.close_logs();
             self.look_after();
         }
@@ -67,6 +71,7 @@ impl Shard {
         let sources = self.sources.values().filter_map(|source| source.fetcher.deadline()).min();
         partitions
             .min(sources.unwrap_or(Monotonic::NEVER))
+            .min(self.next_fetch_deadline)
             .min(self.next_high_watermarks)
             .min(self.next_recovery_points)
             .min(self.next_expiry)
@@ -75,10 +80,20 @@ impl Shard {
             .min(self.stopping.as_ref().map_or(Monotonic::NEVER, |stopping| stopping.patience_ends))
     }
 
-    pub fn take(&mut self, message: ShardMessage) {
+    fn take(&mut self, mail: Mail) {
+        match mail {
+            Mail::Message(message) => self.take_message(message),
+            Mail::Keep(ticket, fetch) => self.keep(ticket, fetch),
+            Mail::Abandon(ticket) => drop(self.kept.remove(&ticket)),
+            Mail::Read(fetch) => self.fetch(fetch),
+            Mail::Reply(ticket, reply) => self.step_fetch(ticket, FetchEvent::Reply(*reply)),
+        }
+    }
+
+    fn take_message(&mut self, message: ShardMessage) {
         match message {
             ShardMessage::Produce(produce) => self.produce(produce),
-            ShardMessage::Fetch(fetch) => self.fetch(fetch),
+            ShardMessage::Fetch(fetch) => self.fetch(fetch.addressed()),
             ShardMessage::Unwatch(request) => {
                 self.backlog.cancel(request);
                 self.unwatch(request);

@@ -260,3 +260,23 @@ fn a_fetch_that_waits_for_the_disk_is_answered_when_its_topic_is_deleted() {
         assert_eq!(parts(&waiting.await.unwrap()), [(0, 6, -1, false)]);
     });
 }
+
+#[test]
+fn a_waiting_fetch_gets_the_records_of_every_shard() {
+    in_the_world(|_, env| async move {
+        let cluster = Cluster::default();
+        cluster.start(&env, 1, "b1", &[("wavetank.shards", "3")]).await;
+        cluster.create_topic(&[1], 3, &[]);
+        let consumer = Connection::open(&env, cluster.address(1), &options()).await.unwrap();
+        let producer = Connection::open(&env, cluster.address(1), &options()).await.unwrap();
+        let mut offsets = [(0, 0), (1, 0), (2, 0)];
+        for (epoch, partition) in [0, -1].into_iter().flat_map(|epoch| [0, 1, 2].map(|partition| (epoch, partition))) {
+            let waiting = consumer.send(&request((0, epoch), &offsets, 600_000));
+            env.sleep(Duration::from_millis(200)).await;
+            assert_eq!(produce(&producer, partition, 1, &batch("x")).await.error_code, 0);
+            offsets[partition as usize].1 += 1;
+            let expected = offsets.map(|(number, end)| (number, 0, end, number == partition));
+            assert_eq!(parts(&waiting.await.unwrap()), expected);
+        }
+    });
+}

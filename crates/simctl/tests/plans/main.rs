@@ -1,6 +1,6 @@
 //! Plans of `swarm` that reach a rare order of events. Each scenario in this folder is what
 //! `simctl explain swarm --seed N` printed, and is named after its seed: `N.toml` or `N-WORD.toml`. Unlike the seed
-//! alone, it keeps its meaning when the swarm draws other plans.
+//! alone, it keeps its meaning when the swarm draws other plans. A plan may be replaced by a smaller, written one.
 //!
 //! The plans in `open/` raise an alarm that nobody has explained. Each begins with `# open: SLUG: what is known`.
 

@@ -4,29 +4,13 @@
 //! behind it are read again. Otherwise one unreadable log would keep a consumer from all others.
 
 use replication::FetchEnd;
-use runtime::inbox;
 
 use super::Fetching;
-use crate::shard::requests::fetch::{FetchPart, FetchReply, PartData};
+use crate::shard::requests::fetch::{FetchPart, PartData};
 
 impl Fetching {
-    /// Returns `None` if the shards have ended.
-    pub(super) async fn read_crowded_out(&mut self) -> Option<()> {
-        while self.select_crowded_out() {
-            let (reply, mut inbox) = inbox(usize::MAX);
-            self.post(&reply, false);
-            drop(reply);
-            for _ in 0..self.sent.len() {
-                if let FetchReply::Read(data) = inbox.recv().await? {
-                    self.keep(data);
-                }
-            }
-        }
-        Some(())
-    }
-
     /// Makes the requests for these partitions, if there are any. They are fewer than the last time.
-    fn select_crowded_out(&mut self) -> bool {
+    pub(super) fn select_crowded_out(&mut self) -> bool {
         if self.partitions.iter().flat_map(|part| &part.read).any(|read| !read.records.is_empty()) {
             return false;
         }

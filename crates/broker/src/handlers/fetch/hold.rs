@@ -5,6 +5,7 @@ use smallvec::SmallVec;
 
 use crate::handlers::HandlerContext;
 use crate::shard::requests::RequestId;
+use crate::shard::requests::fetch::FetchTicket;
 use crate::shard::{Sessions, ShardMessage, Shards};
 
 /// Some shards, in rising order.
@@ -16,6 +17,10 @@ impl ShardSet {
         if let Err(at) = self.0.binary_search(&shard) {
             self.0.insert(at, shard);
         }
+    }
+
+    pub(super) fn remove(&mut self, shard: usize) {
+        self.0.retain(|known| *known != shard);
     }
 
     pub(super) fn clear(&mut self) {
@@ -52,6 +57,31 @@ impl Drop for Watches {
         }
         for shard in &self.shards.0 {
             self.all.post(*shard, ShardMessage::Unwatch(self.request));
+        }
+    }
+}
+
+/// The place of a request at the shard that keeps it.
+pub(super) struct KeptHold {
+    shards: Shards,
+    ticket: Option<FetchTicket>,
+}
+
+impl KeptHold {
+    pub(super) const fn new(shards: Shards, ticket: FetchTicket) -> Self {
+        Self { shards, ticket: Some(ticket) }
+    }
+
+    /// The shard has given the request back.
+    pub(super) fn returned(mut self) {
+        self.ticket = None;
+    }
+}
+
+impl Drop for KeptHold {
+    fn drop(&mut self) {
+        if let Some(ticket) = self.ticket {
+            self.shards.abandon(ticket);
         }
     }
 }

@@ -6,6 +6,7 @@
 
 mod crowded;
 mod hold;
+mod kept;
 mod reply;
 
 use std::collections::BTreeMap;
@@ -15,21 +16,18 @@ use std::time::Duration;
 use ::metadata::Image;
 use protocol::messages::fetch_request::FetchPartition;
 use protocol::messages::{FetchRequest, FetchResponse};
-use protocol::{BrokerEpoch, Chunks, ErrorCode, LeaderEpoch, NodeId, Offset, Str, TopicIdPartition, Uuid};
+use protocol::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, Str, TopicIdPartition, Uuid};
 use replication::{
-    Begun, FINAL_EPOCH, FetchFrom, FetchGather, FetchGatherEffect, FetchGatherEvent, INITIAL_EPOCH, PartitionFetch,
-    SessionEntry, SessionId, SessionRequest,
+    Begun, FINAL_EPOCH, FetchFrom, INITIAL_EPOCH, PartitionFetch, SessionEntry, SessionId, SessionRequest,
 };
-use runtime::{Alarm, Inbox, Post, inbox};
 use smallvec::SmallVec;
-use storage::Log;
-use transport::server::{ENTRY_BYTES, Reply, RequestContext, RequestFrame, Reservation, ServiceResponse};
+use transport::server::{ENTRY_BYTES, RequestContext, RequestFrame, Reservation, ServiceResponse};
 
 use super::lookup::find;
 use super::scatter::ShardRequests;
 use super::{HandlerContext, READ_COMMITTED, read};
-use crate::shard::requests::fetch::{Fetch, FetchPart, FetchReply, PartData};
-use crate::shard::{SessionKey, ShardMessage};
+use crate::shard::SessionKey;
+use crate::shard::requests::fetch::{FetchPart, PartData};
 use hold::{SessionHold, Watches};
 
 /// No topic has a longer name.
@@ -40,7 +38,7 @@ const SCARCE_WAIT_MAX: Duration = Duration::from_millis(100);
 
 pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFrame) -> ServiceResponse {
     let Some(request) = read::<FetchRequest>(context, frame) else { return ServiceResponse::CLOSE };
-    let mut fetching = Fetching::new(broker.clone(), context.clone(), &request, frame);
+    let mut fetching = Box::new(Fetching::new(broker.clone(), context.clone(), &request, frame));
     if !fetching.replica.is_none() {
         frame.count_as_follower();
     }
@@ -50,15 +48,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFr
     if fetching.is_done() {
         return fetching.reply().into();
     }
-    let (reply, inbox) = inbox(usize::MAX);
-    fetching.park(&reply);
-    fetching.post(&reply, true);
-    ServiceResponse::later(async move {
-        if fetching.gather(inbox, reply).await.is_none() || fetching.read_crowded_out().await.is_none() {
-            return Reply::Close;
-        }
-        fetching.reply()
-    })
+    fetching.submit()
 }
 
 /// A fetch request that is being processed.
@@ -71,6 +61,8 @@ struct Fetching {
     sent: SmallVec<[usize; 4]>,
     /// The requests for each shard.
     requests: ShardRequests<FetchPart>,
+    /// The shard that keeps the request.
+    keeper: usize,
     max_wait: Duration,
     max_bytes: usize,
     /// Whether the request has a negative size limit.
@@ -126,6 +118,7 @@ impl Fetching {
             records: frame.reservation(),
             unlisted: frame.reservation(),
             session: None,
+            keeper: 0,
             requests: ShardRequests::new(&broker.shards),
             broker,
             context,
@@ -139,10 +132,6 @@ impl Fetching {
             replica,
             broker_epoch,
         }
-    }
-
-    fn deadline(&self) -> protocol::Monotonic {
-        self.context.arrival + self.max_wait
     }
 
     fn may_wait(&self) -> bool {
@@ -195,6 +184,9 @@ impl Fetching {
             Begun::Full(held) | Begun::Incremental(held) => {
                 let is_new = matches!(begun, Begun::Full(_));
                 self.session = Some(SessionHold::new(sessions, held, is_new));
+                if self.parked().is_some() {
+                    sessions.announce(held);
+                }
                 self.add_due();
                 if !is_new && self.replica.is_none() && self.unlisted.is_excessive() {
                     // The consumer lists its partitions again, and that request waits for room.
@@ -289,124 +281,9 @@ impl Fetching {
         !self.may_wait() || self.session.as_ref().is_none_or(|hold| hold.len() == self.partitions.len())
     }
 
-    /// Registers the request with its session, which sends `reply` a message when a partition changes.
-    fn park(&self, reply: &Post<FetchReply>) {
-        if let Some(hold) = self.session.as_ref().filter(|_| self.may_wait() && self.waits_for_session()) {
-            hold.sessions.park(hold.held, reply.clone());
-        }
-    }
-
-    /// Sends the requests to the shards. `arrives` is true the first time, and false for a repeated read.
-    fn post(&mut self, reply: &Post<FetchReply>, arrives: bool) {
-        let may_wait = self.may_wait();
-        let watches = !self.waits_for_session();
-        let max_bytes = self.reserve();
-        for (shard, parts) in self.requests.by_shard() {
-            if hooks::planted!(waiting_fetch_loses_isolation) && !arrives {
-                parts.iter_mut().for_each(|part| part.from.read_committed = false);
-            }
-            if arrives && may_wait && watches {
-                self.watches.requested.insert(shard);
-                self.watches.unread += parts.len();
-            }
-            let fetch = Fetch {
-                request: self.watches.request,
-                // Only a request with watches repeats the same requests.
-                parts: if arrives && watches { parts.clone() } else { std::mem::take(parts) },
-                max_bytes,
-                min_bytes: self.min_bytes,
-                near: Arc::clone(&self.near),
-                arrives,
-                may_wait,
-                reply: reply.clone(),
-            };
-            self.broker.shards.post(shard, ShardMessage::Fetch(fetch));
-        }
-    }
-
-    /// Reserves memory for the records of the next reads, and returns how many bytes each shard may read.
-    fn reserve(&mut self) -> usize {
-        let in_memory_max =
-            if self.broker.env.sends_from_files() { Log::SENT_FROM_MEMORY_MAX as usize } else { usize::MAX };
-        let mut wanted = 0;
-        let mut shards = 0;
-        for (_, parts) in self.requests.by_shard() {
-            wanted += parts.iter().map(|part| part.max_bytes.min(in_memory_max)).sum::<usize>().min(self.max_bytes);
-            shards += 1;
-        }
-        match self.records.for_records(wanted, !self.replica.is_none()) {
-            given if given == wanted => self.max_bytes,
-            given => self.max_bytes.min(given / shards),
-        }
-    }
-
-    /// Frees the records of a request that waits for more. It reads them again before it responds.
-    fn drop_records(&mut self) {
-        self.partitions.iter_mut().filter_map(|part| part.read.as_mut()).for_each(|read| read.records = Chunks::new());
-        self.records.set(0);
-    }
-
-    /// Waits until the response is due. Returns `None` if the shards have ended.
-    async fn gather(&mut self, mut inbox: Inbox<FetchReply>, reply: Post<FetchReply>) -> Option<()> {
-        let mut gather = FetchGather::new(self.sent.len(), self.min_bytes, self.deadline());
-        let mut alarm = Alarm::new(&self.broker.env);
-        loop {
-            let next = match gather.deadline() {
-                None => Ok(inbox.recv().await),
-                Some(at) => alarm.timeout_at(at, inbox.recv()).await,
-            };
-            let event = match next {
-                Ok(None) => return None,
-                Ok(Some(FetchReply::Read(data))) => {
-                    let part = data.part;
-                    let read = data.read;
-                    self.keep(data);
-                    FetchGatherEvent::Read { part, read }
-                }
-                Ok(Some(FetchReply::Moved { part, readable })) => FetchGatherEvent::Moved { part, readable },
-                Ok(Some(FetchReply::Changed)) => FetchGatherEvent::Changed,
-                Err(_) => FetchGatherEvent::Tick,
-            };
-            let was_waiting = gather.deadline().is_some();
-            match gather.step(self.broker.env.now(), event) {
-                None if !was_waiting && gather.deadline().is_some() => self.drop_records(),
-                None => {}
-                Some(FetchGatherEffect::ReadAnew) => {
-                    if self.waits_for_session() {
-                        // The response to a full Fetch has all its partitions, also if its session was evicted.
-                        if self.session.as_ref().is_some_and(|hold| hold.is_new && hold.len() == 0) {
-                            return Some(());
-                        }
-                        self.begin_anew();
-                        if self.sent.is_empty() {
-                            return Some(());
-                        }
-                        gather.read_others(self.sent.len());
-                    }
-                    self.post(&reply, false);
-                    // A repeated read ends the watches.
-                    self.watches.shards.clear();
-                }
-                Some(FetchGatherEffect::Answer) => return Some(()),
-            }
-        }
-    }
-
-    /// Determines again which partitions of the session have to be read. There may be more than before.
-    fn begin_anew(&mut self) {
-        self.partitions.clear();
-        self.sent.clear();
-        self.requests.clear();
-        self.add_due();
-    }
-
-    fn keep(&mut self, data: PartData) {
-        let index = self.sent[data.part];
-        self.watches.unread = self.watches.unread.saturating_sub(1);
-        if data.watched {
-            self.watches.shards.insert(self.partitions[index].shard);
-        }
-        self.partitions[index].read = Some(data);
+    /// The session that wakes the request when a partition changes.
+    fn parked(&self) -> Option<&SessionHold> {
+        self.session.as_ref().filter(|_| self.may_wait() && self.waits_for_session())
     }
 }
 

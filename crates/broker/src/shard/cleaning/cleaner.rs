@@ -10,13 +10,14 @@ use futures_util::future::select;
 use metadata::Image;
 use protocol::{Monotonic, TopicPartition};
 use rand::Rng;
-use runtime::{Disk, Env, Post, lock};
+use runtime::{Disk, Env, lock};
 use storage::{Cleaning, CleaningHow, CleaningStep, CleaningSummary, DiskError};
 use tokio::sync::{Notify, oneshot};
 
 use super::request::{Candidate, CleaningEnd, CleaningJob, CleaningRequest};
 use super::settings::Settings;
 use crate::shard::conditions::is_stepped;
+use crate::shard::mail::ShardPost;
 use crate::shard::message::{ShardMessage, owner};
 use crate::shard::vitals::CleanerVitals;
 
@@ -25,7 +26,7 @@ pub struct Cleaner {
     env: Env,
     config: Arc<Config>,
     disk: Disk,
-    shards: Vec<Post<ShardMessage>>,
+    shards: Vec<ShardPost>,
     /// Ends all waits when the settings change.
     changed: Notify,
     shared: Mutex<Shared>,
@@ -44,7 +45,7 @@ struct Shared {
 }
 
 impl Cleaner {
-    pub fn new(env: Env, config: Arc<Config>, disk: Disk, shards: Vec<Post<ShardMessage>>) -> Self {
+    pub fn new(env: Env, config: Arc<Config>, disk: Disk, shards: Vec<ShardPost>) -> Self {
         Self { env, config, disk, shards, changed: Notify::new(), shared: Mutex::default() }
     }
 

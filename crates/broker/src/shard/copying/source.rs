@@ -14,9 +14,10 @@ use replication::{
     BatchFacts, Diverging, FetchOrder, FetchOutcome, FetchPart, FetchPosition, Fetched, Fetcher, FetcherConfig,
     FetcherEffect, FetcherEvent,
 };
-use runtime::{Address, Env, Post, effect};
+use runtime::{Address, Env, effect};
 use transport::client::{Channel, ChannelOptions, ClientOptions, RpcError};
 
+use crate::shard::mail::ShardPost;
 use crate::shard::message::ShardMessage;
 use crate::shard::rules;
 
@@ -41,7 +42,7 @@ pub struct SourceContext<'a> {
     pub broker_epoch: protocol::BrokerEpoch,
     /// The metadata, which have the address of the source and the level of the cluster.
     pub image: &'a Image,
-    pub post: &'a Post<ShardMessage>,
+    pub post: &'a ShardPost,
     /// The name of a partition's topic.
     pub name: &'a dyn Fn(TopicIdPartition) -> Option<Str>,
 }

@@ -9,7 +9,7 @@ use storage::{ReadData, Reading, Ticket};
 use super::state::HostedPartition;
 use super::waiting::{FetchWait, Purpose, ReadWait, Waiter};
 use crate::shard::context::Context;
-use crate::shard::requests::fetch::{Fetch, FetchPart, FetchReply, PartData};
+use crate::shard::requests::fetch::{Fetch, FetchPart, FetchReply, PartData, ReplyTo};
 
 impl HostedPartition {
     /// Reads one partition of a request. Returns how many bytes of the request's budget the read may take, and the
@@ -17,14 +17,14 @@ impl HostedPartition {
     pub fn fetch(
         &mut self,
         ctx: &mut Context,
-        fetch: &Fetch,
+        fetch: &Fetch<ReplyTo>,
         part: &FetchPart,
         budget: usize,
         min_one: bool,
     ) -> (usize, Option<replication::Token>) {
-        let mut data = unread(part);
+        let mut data = PartData::unread(part);
         let Some((limit, kind)) = self.plan_read(ctx, fetch, part, &mut data) else {
-            fetch.reply.post(FetchReply::Read(data));
+            ctx.reply(&fetch.reply, FetchReply::Read(data));
             return (0, None);
         };
         let offset = part.from.offset;
@@ -35,7 +35,7 @@ impl HostedPartition {
             Err(error) => {
                 tracing::warn!(partition = %self.name, %error, "read failed");
                 data.error = ErrorCode::KafkaStorageError;
-                fetch.reply.post(FetchReply::Read(data));
+                ctx.reply(&fetch.reply, FetchReply::Read(data));
                 (0, false)
             }
             // The size of a pending read is not known, so the whole budget is reserved for it.
@@ -68,7 +68,7 @@ impl HostedPartition {
     fn plan_read(
         &mut self,
         ctx: &mut Context,
-        fetch: &Fetch,
+        fetch: &Fetch<ReplyTo>,
         part: &FetchPart,
         data: &mut PartData,
     ) -> Option<(Offset, WatchKind)> {
@@ -120,7 +120,7 @@ impl HostedPartition {
     /// Keeps `data` until the disk has completed the read. Returns whether the request needs a watch.
     fn await_read(
         &mut self,
-        fetch: &Fetch,
+        fetch: &Fetch<ReplyTo>,
         part: &FetchPart,
         mut data: PartData,
         limit: Offset,
@@ -145,7 +145,7 @@ impl HostedPartition {
     fn finish_read(
         &mut self,
         ctx: &mut Context,
-        fetch: &Fetch,
+        fetch: &Fetch<ReplyTo>,
         part: &FetchPart,
         mut data: PartData,
         kind: WatchKind,
@@ -159,12 +159,12 @@ impl HostedPartition {
             None => data.watched = fetch.may_wait && fetch.arrives && waits && data.read.readable < fetch.min_bytes,
         }
         let watched = data.watched;
-        fetch.reply.post(FetchReply::Read(data));
+        ctx.reply(&fetch.reply, FetchReply::Read(data));
         watched
     }
 
     /// Reports to the machine how far a follower has come, when its fetch arrives.
-    fn count_follower(&mut self, ctx: &mut Context, fetch: &Fetch, part: &FetchPart) {
+    fn count_follower(&mut self, ctx: &mut Context, fetch: &Fetch<ReplyTo>, part: &FetchPart) {
         let FetchFrom { replica, broker_epoch, offset, .. } = part.from;
         if fetch.arrives && !replica.is_none() {
             let follower = FollowerFetch { replica, broker_epoch, offset, log_start_offset: part.log_start_offset };
@@ -224,7 +224,7 @@ impl HostedPartition {
             _ => self.view.high_watermark,
         };
         if wait.min_bytes <= 1 {
-            wait.reply.post(FetchReply::Moved { part: wait.part, readable: 1 });
+            ctx.reply(&wait.reply, FetchReply::Moved { part: wait.part, readable: 1 });
             return;
         }
         // Records that have left memory are more than any fetch waits for.
@@ -232,7 +232,7 @@ impl HostedPartition {
             Some(read) if read.end >= limit => read.records.len(),
             _ => wait.min_bytes,
         };
-        wait.reply.post(FetchReply::Moved { part: wait.part, readable });
+        ctx.reply(&wait.reply, FetchReply::Moved { part: wait.part, readable });
         if readable < wait.min_bytes {
             let token = ctx.token();
             let kind = wait.kind;
@@ -252,6 +252,23 @@ const fn watch_kind(limit: ReadLimit) -> WatchKind {
 }
 
 impl PartData {
+    /// The result for a partition before anything is known of it.
+    pub(crate) fn unread(part: &FetchPart) -> Self {
+        Self {
+            part: part.part,
+            read: PartRead { end: FetchEnd::AtOnce, readable: 0 },
+            error: ErrorCode::None,
+            high_watermark: Offset::NONE,
+            last_stable_offset: Offset::NONE,
+            log_start_offset: Offset::NONE,
+            aborted: None,
+            diverging: None,
+            preferred: NodeId::NONE,
+            records: Chunks::new(),
+            watched: false,
+        }
+    }
+
     /// Takes the records of a read. If they end before the reader's limit (at a size limit or at the end of a segment),
     /// the request is answered at once, since waiting brings no more.
     fn filled(&mut self, read: ReadData, limit: Offset, max_bytes: usize) {
@@ -266,34 +283,17 @@ impl PartData {
 }
 
 impl ReadWait {
-    pub fn done(mut self, data: ReadData, aborted: Option<Vec<AbortedTransaction>>) {
+    pub fn done(mut self, ctx: &mut Context, data: ReadData, aborted: Option<Vec<AbortedTransaction>>) {
         self.data.aborted = aborted;
         self.data.filled(data, self.limit, self.max_bytes);
-        self.reply.post(FetchReply::Read(self.data));
+        ctx.reply(&self.reply, FetchReply::Read(self.data));
     }
 
-    pub fn failed(mut self, error: ErrorCode) {
+    pub fn failed(mut self, ctx: &mut Context, error: ErrorCode) {
         self.data.error = error;
         self.data.high_watermark = Offset::NONE;
         self.data.last_stable_offset = Offset::NONE;
         self.data.log_start_offset = Offset::NONE;
-        self.reply.post(FetchReply::Read(self.data));
-    }
-}
-
-/// The result for a partition before anything is known of it.
-fn unread(part: &FetchPart) -> PartData {
-    PartData {
-        part: part.part,
-        read: PartRead { end: FetchEnd::AtOnce, readable: 0 },
-        error: ErrorCode::None,
-        high_watermark: Offset::NONE,
-        last_stable_offset: Offset::NONE,
-        log_start_offset: Offset::NONE,
-        aborted: None,
-        diverging: None,
-        preferred: NodeId::NONE,
-        records: Chunks::new(),
-        watched: false,
+        ctx.reply(&self.reply, FetchReply::Read(self.data));
     }
 }

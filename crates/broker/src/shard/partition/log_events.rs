@@ -59,7 +59,7 @@ impl HostedPartition {
                 Some(Purpose::Read(read)) => {
                     self.served(ctx, &data, read.consumer, read.data.high_watermark);
                     let aborted = read.committed_from.map(|from| self.aborted(from, &data));
-                    read.done(data, aborted);
+                    read.done(ctx, data, aborted);
                 }
                 Some(Purpose::Scan(scan)) => self.scan_goes_on(ctx, *scan, data),
                 Some(Purpose::Load) => self.loaded(ctx, Ok(data)),
@@ -126,15 +126,18 @@ impl HostedPartition {
                 self.later(Event::AppendFailed { from });
             }
             Some(Purpose::Epoch(epoch)) => self.unassigned = Some(epoch),
-            Some(Purpose::Read(read)) => read.failed(match error {
-                LogError::Disk(error) if error.is_damage() => {
-                    tracing::error!(partition = %self.name, %error, "damaged records are not served");
-                    ErrorCode::CorruptMessage
-                }
-                LogError::Disk(_) | LogError::Busy(_) => ErrorCode::KafkaStorageError,
-                LogError::Truncated => ErrorCode::NotLeaderOrFollower,
-                LogError::OutOfRange { .. } => ErrorCode::OffsetOutOfRange,
-            }),
+            Some(Purpose::Read(read)) => read.failed(
+                ctx,
+                match error {
+                    LogError::Disk(error) if error.is_damage() => {
+                        tracing::error!(partition = %self.name, %error, "damaged records are not served");
+                        ErrorCode::CorruptMessage
+                    }
+                    LogError::Disk(_) | LogError::Busy(_) => ErrorCode::KafkaStorageError,
+                    LogError::Truncated => ErrorCode::NotLeaderOrFollower,
+                    LogError::OutOfRange { .. } => ErrorCode::OffsetOutOfRange,
+                },
+            ),
             Some(Purpose::Scan(scan)) => scan.respond(Err(ErrorCode::KafkaStorageError)),
             Some(Purpose::Load) => self.loaded(ctx, Err(error.to_string())),
             Some(Purpose::Close) => {
@@ -147,10 +150,10 @@ impl HostedPartition {
     }
 
     /// The replica is removed, so the reads that wait for its disk will not complete.
-    pub(crate) fn refuse_reads(&mut self) {
+    pub(crate) fn refuse_reads(&mut self, ctx: &mut Context) {
         for (_, purpose) in std::mem::take(&mut self.tickets) {
             match purpose {
-                Purpose::Read(read) => read.failed(ErrorCode::NotLeaderOrFollower),
+                Purpose::Read(read) => read.failed(ctx, ErrorCode::NotLeaderOrFollower),
                 Purpose::Scan(scan) => scan.respond(Err(ErrorCode::NotLeaderOrFollower)),
                 _ => {}
             }

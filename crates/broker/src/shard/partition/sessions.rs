@@ -61,7 +61,7 @@ impl HostedPartition {
     }
 
     /// Notifies the waiting sessions of a change. Sessions that now have something to read are no longer registered.
-    pub fn notify_sessions(&mut self, ctx: &Context, before: &View) {
+    pub fn notify_sessions(&mut self, ctx: &mut Context, before: &View) {
         if self.parked_sessions.is_empty() {
             return;
         }
@@ -82,7 +82,7 @@ impl HostedPartition {
                     WatchKind::HighWatermark | WatchKind::Replicated | WatchKind::LowWatermark => high_watermark,
                 };
             let is_deaf = hooks::planted!(fetch_sleeps_after_disk_error) && ctx.past.has_disk_error;
-            ctx.sessions.changed(parked.place, wakes && !is_deaf);
+            ctx.session_changed(parked.place, wakes && !is_deaf);
             !wakes
         });
     }

@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 use super::scan::Scan;
 use crate::shard::requests::RequestId;
 use crate::shard::requests::deletions::DeletionReply;
-use crate::shard::requests::fetch::{FetchReply, PartData};
+use crate::shard::requests::fetch::{PartData, ReplyTo};
 use crate::shard::requests::produce::{ProducePart, ProduceReply};
 
 /// The request that waits for a watch with some token.
@@ -41,7 +41,7 @@ pub struct FetchWait {
     pub max_bytes: usize,
     pub min_bytes: usize,
     pub kind: WatchKind,
-    pub reply: Post<FetchReply>,
+    pub reply: ReplyTo,
 }
 
 /// One partition of a DeleteRecords request that waits.
@@ -92,7 +92,7 @@ pub struct ReadWait {
     pub committed_from: Option<Offset>,
     pub limit: Offset,
     pub max_bytes: usize,
-    pub reply: Post<FetchReply>,
+    pub reply: ReplyTo,
 }
 
 /// What waits until the coordinator of a transaction has confirmed it.

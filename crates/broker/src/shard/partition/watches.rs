@@ -34,7 +34,7 @@ impl HostedPartition {
                 });
             }
             Some(Waiter::Fetch(wait)) if why == Fired::Reached => self.moved(ctx, wait),
-            Some(Waiter::Fetch(wait)) => wait.reply.post(FetchReply::Changed),
+            Some(Waiter::Fetch(wait)) => ctx.reply(&wait.reply, FetchReply::Changed),
             Some(wait @ Waiter::Deletion(_)) if why == Fired::Reached => {
                 self.waiters.insert(token, wait);
                 self.deleted(token);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use log::AbortedTransaction;
-use protocol::{Chunks, ErrorCode, NodeId, Offset, TopicIdPartition};
+use protocol::{Chunks, ErrorCode, Monotonic, NodeId, Now, Offset, TopicIdPartition};
 use replication::{Diverging, FetchFrom, PartRead, SessionEntry};
 use runtime::Post;
 
@@ -27,7 +27,7 @@ pub struct FetchPart {
 
 /// The partitions of a fetch request that one shard owns.
 #[derive(Clone, Debug)]
-pub struct Fetch {
+pub struct Fetch<R = Post<FetchReply>> {
     pub request: RequestId,
     pub parts: Vec<FetchPart>,
     /// The largest number of bytes from all partitions together. The first batch may be larger.
@@ -41,7 +41,49 @@ pub struct Fetch {
     pub arrives: bool,
     /// Whether the request may wait for more records.
     pub may_wait: bool,
-    pub reply: Post<FetchReply>,
+    pub reply: R,
+}
+
+/// The name of a fetch at the shard that keeps it. Tickets are ordered by their deadlines.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct FetchTicket {
+    pub deadline: Monotonic,
+    pub request: RequestId,
+    pub shard: usize,
+}
+
+/// Where the replies of partitions go.
+#[derive(Clone, Debug)]
+pub(crate) enum ReplyTo {
+    Keeper(FetchTicket),
+    /// That of a program which posts [`Fetch`] itself.
+    Inbox(Post<FetchReply>),
+}
+
+impl Fetch {
+    pub(crate) fn addressed(self) -> Fetch<ReplyTo> {
+        let Self { request, parts, max_bytes, min_bytes, near, arrives, may_wait, reply } = self;
+        Fetch { request, parts, max_bytes, min_bytes, near, arrives, may_wait, reply: ReplyTo::Inbox(reply) }
+    }
+}
+
+/// What to read, each with the index of its shard.
+pub(crate) type Reads = Vec<(usize, Fetch<ReplyTo>)>;
+
+/// What happens to a kept fetch.
+pub(crate) enum FetchEvent {
+    Arrived,
+    Reply(FetchReply),
+    Deadline,
+}
+
+/// A whole fetch request in the hands of a shard.
+pub(crate) trait KeptFetch: Send {
+    /// Returns whether the response is due.
+    fn step(&mut self, now: Now, event: FetchEvent, reads: &mut Reads) -> bool;
+
+    /// Hands the records to the connection. The keeper has ended its own watches for the request.
+    fn respond(self: Box<Self>);
 }
 
 #[derive(Debug)]

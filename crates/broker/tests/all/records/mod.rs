@@ -66,6 +66,7 @@ macro_rules! both_arms {
 
 // It uses the macro.
 mod expanding;
+mod order;
 
 /// Starts one broker that leads one partition, and connects to it.
 async fn single(env: &Env, host: &'static str, configs: &[(&str, &str)]) -> (Cluster, Connection) {

@@ -243,12 +243,13 @@ fn a_fault_takes_the_hosts_of_a_rack() {
 fn a_ramp_ends_where_its_client_falls_behind() {
     let desk = desk();
     let sets = r#"--set hardware.cpu.produce=100us --set load.writers.rate=phase --set load.writers.record=16B"#;
-    let ramp = r#""8k/s .. 20k/s step 1500/s every 250ms", stop_when = "saturated""#;
+    // A late client sends 25 ms of work at a time, which must be little of a step.
+    let ramp = r#""8k/s .. 20k/s step 1500/s every 500ms", stop_when = "saturated""#;
     desk.write(
         "small.toml",
         &desk
             .read("small.toml")
-            .replace(r#"for = "2s""#, &format!(r#"for = "2s", rate = {ramp}"#))
+            .replace(r#"for = "2s""#, &format!(r#"for = "3s", rate = {ramp}"#))
             .replace("measure =", r#"rate = "1k/s", measure ="#),
     );
     let printed = desk.run(&format!("bench small.toml --target sim --repeat 1 {sets}"), 0, "");

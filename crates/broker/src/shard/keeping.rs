@@ -1,0 +1,53 @@
+//! Keeps fetches until their responses are due.
+//!
+//! A fetch stays with one of its shards. That shard reads, waits and reads again, and the connection is woken once.
+//! Partitions of other shards send their replies to it.
+
+use protocol::Monotonic;
+use runtime::cause;
+
+use super::mail::Mail;
+use super::requests::fetch::{FetchEvent, FetchTicket, KeptFetch};
+use super::state::Shard;
+
+/// After so many replies the shard looks whether its turn is over.
+const REPLIES_AT_ONCE: usize = 64;
+
+impl Shard {
+    pub fn keep(&mut self, ticket: FetchTicket, fetch: Box<dyn KeptFetch>) {
+        self.kept.insert(ticket, fetch);
+        self.next_fetch_deadline = self.next_fetch_deadline.min(ticket.deadline);
+        self.step_fetch(ticket, FetchEvent::Arrived);
+    }
+
+    /// Gives the kept fetches their deadlines and the replies of partitions.
+    pub fn serve_fetches(&mut self) {
+        let now = self.ctx.now.mono;
+        if self.next_fetch_deadline <= now {
+            let due: Vec<_> = self.kept.keys().copied().take_while(|ticket| ticket.deadline <= now).collect();
+            self.next_fetch_deadline = self.kept.keys().nth(due.len()).map_or(Monotonic::NEVER, |next| next.deadline);
+            due.into_iter().for_each(|ticket| self.step_fetch(ticket, FetchEvent::Deadline));
+        }
+        let before = cause::current();
+        for count in 1.. {
+            let Some((cause, ticket, reply)) = self.ctx.replies.pop_front() else { break };
+            cause::set(cause);
+            self.step_fetch(ticket, FetchEvent::Reply(reply));
+            if count % REPLIES_AT_ONCE == 0 && self.slice.turn.is_over(&self.ctx.env) {
+                break;
+            }
+        }
+        cause::set(before);
+    }
+
+    pub fn step_fetch(&mut self, ticket: FetchTicket, event: FetchEvent) {
+        let Some(fetch) = self.kept.get_mut(&ticket) else { return };
+        if fetch.step(self.ctx.now, event, &mut self.reads) {
+            self.unwatch(ticket.request);
+            self.kept.remove(&ticket).expect("it was just there").respond();
+        }
+        while let Some((shard, read)) = self.reads.pop() {
+            if shard == self.index { self.fetch(read) } else { self.ctx.shards[shard].0.post(Mail::Read(read)) }
+        }
+    }
+}

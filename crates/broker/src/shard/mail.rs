@@ -1,0 +1,38 @@
+//! The inbox of a shard. It takes the released [`ShardMessage`], which cannot grow, and what concerns kept fetches.
+
+use runtime::Post;
+
+use super::message::ShardMessage;
+use super::requests::fetch::{Fetch, FetchReply, FetchTicket, KeptFetch, ReplyTo};
+
+pub enum Mail {
+    Message(ShardMessage),
+    /// A fetch that this shard is to keep until its response is due.
+    Keep(FetchTicket, Box<dyn KeptFetch>),
+    /// The connection of a kept fetch has ended.
+    Abandon(FetchTicket),
+    /// Partitions of a fetch that another shard keeps.
+    Read(Fetch<ReplyTo>),
+    /// What a partition of another shard has for a kept fetch.
+    Reply(FetchTicket, Box<FetchReply>),
+}
+
+/// Sends to one shard.
+#[derive(Clone, Debug)]
+pub struct ShardPost(pub Post<Mail>);
+
+impl ShardPost {
+    pub fn post(&self, message: ShardMessage) {
+        self.0.post(Mail::Message(message));
+    }
+}
+
+impl ReplyTo {
+    /// Sends a reply through an inbox. `shards` are all of the broker.
+    pub fn post(&self, shards: &[ShardPost], reply: FetchReply) {
+        match self {
+            Self::Keeper(ticket) => shards[ticket.shard].0.post(Mail::Reply(*ticket, Box::new(reply))),
+            Self::Inbox(post) => post.post(reply),
+        }
+    }
+}
