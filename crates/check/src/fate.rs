@@ -12,7 +12,7 @@ use protocol::Offset;
 
 use crate::age::{Due, WRONG_CLOCK, is_due};
 use crate::keyed::{COMPACTED, Keyed};
-use crate::lost::taken;
+use crate::lost::taken_acknowledged;
 use crate::sizes::Sizes;
 
 pub(crate) const TOPIC_DELETED: &str = "its topic was deleted";
@@ -56,7 +56,7 @@ impl<'a> Fates<'a> {
         let is_deleted = offset < read.start;
         let found = if is_deleted { run.log_facts.of(&send.partition).deleted_at(offset) } else { read.at(offset) };
         if found != Some(Value::Of(send.id)) {
-            if let Some(why) = taken(run, &send.partition, offset..=offset, send.sent_ns) {
+            if let Some(why) = taken_acknowledged(run, send, offset) {
                 return Fate::Excused(why);
             }
             if found.is_none() && self.keyed.may_be_gone(send, offset, run.ended_ns) {

@@ -7,7 +7,7 @@
 
 use std::ops::{Range, RangeInclusive};
 
-use history::{Keep, Loss, LossyElection, Run};
+use history::{Keep, Loss, LossyElection, Run, Send};
 use protocol::{Offset, TopicPartition};
 
 pub const UNCLEAN: &str = "an unclean election took the offset";
@@ -26,8 +26,16 @@ pub fn taken(
     offsets: RangeInclusive<Offset>,
     sent_ns: u64,
 ) -> Option<&'static str> {
-    let mut losses = losses(run, partition, sent_ns);
-    losses.find(|(lost, at_ns, _)| sent_ns <= *at_ns && meets(lost, &offsets)).map(|(.., why)| why)
+    first(losses(run, partition, sent_ns), &offsets, sent_ns)
+}
+
+/// Why a record may have been lost from the offset of its acknowledgement. What the elected leader has acknowledged is
+/// not excused by a later commit of a former leader at the same offset.
+pub(crate) fn taken_acknowledged(run: &Run<'_>, send: &Send, offset: Offset) -> Option<&'static str> {
+    // Without acks=all the outcome comes before the commit.
+    let in_flight_ns = send.sent_ns..=if send.acks == -1 { send.done_ns } else { u64::MAX };
+    let election = elections(run, &send.partition).find(|it| it.may_have_taken(offset, &in_flight_ns));
+    election.map(reason).or_else(|| first(copies(run, &send.partition, send.sent_ns), &(offset..=offset), send.sent_ns))
 }
 
 /// Whether this offset may have had two records, of which one was sent at `sent_ns`.
@@ -61,6 +69,14 @@ fn losses<'a>(
     elections(run, partition)
         .map(|it| (it.offsets.clone(), it.at_ns, reason(it)))
         .chain(copies(run, partition, sent_ns))
+}
+
+fn first(
+    mut losses: impl Iterator<Item = (Range<Offset>, u64, &'static str)>,
+    offsets: &RangeInclusive<Offset>,
+    sent_ns: u64,
+) -> Option<&'static str> {
+    losses.find(|(lost, at_ns, _)| sent_ns <= *at_ns && meets(lost, offsets)).map(|(.., why)| why)
 }
 
 fn meets(lost: &Range<Offset>, offsets: &RangeInclusive<Offset>) -> bool {

@@ -52,11 +52,35 @@ pub struct LossyElection {
     pub at_ns: u64,
     /// Whether the leader was not in sync. Otherwise it had lost the records from its disk.
     pub is_unclean: bool,
+    /// Each commit of a former leader after the election, with its time. Before them stands what was committed by the
+    /// election, with the time of that. Empty if there was no such commit.
+    pub commits: Vec<(Range<Offset>, u64)>,
 }
 
 impl LossyElection {
     pub const fn new(leader_epoch: LeaderEpoch, offsets: Range<Offset>, at_ns: u64, is_unclean: bool) -> Self {
-        Self { leader_epoch, offsets, at_ns, is_unclean }
+        Self { leader_epoch, offsets, at_ns, is_unclean, commits: Vec::new() }
+    }
+
+    /// A former leader commits these offsets, and with them all before.
+    pub fn add_late_commit(&mut self, offsets: Range<Offset>, at_ns: u64) {
+        if self.commits.is_empty() {
+            self.commits.push((Offset::ZERO..self.offsets.end, self.at_ns));
+        }
+        let from = offsets.start.min(self.offsets.end);
+        self.commits.extend((from < offsets.end).then_some((from..offsets.end, at_ns)));
+        self.offsets.end = self.offsets.end.max(offsets.end);
+        self.at_ns = at_ns;
+    }
+
+    /// Whether a former leader can have committed a record at this offset while its send had no outcome.
+    pub fn may_have_taken(&self, offset: Offset, in_flight_ns: &RangeInclusive<u64>) -> bool {
+        let was_sent = |at_ns: &u64| in_flight_ns.start() <= at_ns;
+        self.offsets.contains(&offset)
+            && self.commits.split_first().map_or(was_sent(&self.at_ns), |((before, elected_ns), late)| {
+                before.contains(&offset) && was_sent(elected_ns)
+                    || late.iter().any(|(offsets, at_ns)| offsets.contains(&offset) && in_flight_ns.contains(at_ns))
+            })
     }
 }
 

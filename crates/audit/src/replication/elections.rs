@@ -79,7 +79,7 @@ impl Memory {
             known.forget_from(from);
             // It serves records again that an earlier election had lost.
             if is_unclean && from < high_watermark {
-                self.commit(event, partition, epoch, high_watermark);
+                self.commit(event, partition, epoch, from..high_watermark);
             }
         }
     }

@@ -249,7 +249,7 @@ fn a_former_leader_commits_nothing_that_an_unclean_one_owes() {
 
 #[test]
 fn an_election_takes_what_a_superseded_leader_was_seen_to_commit_in_an_earlier_epoch() {
-    let sent_at = |sent_ns, to, epoch, role| {
+    let sent_at = |(sent_ns, done_ns), offset, to, epoch, role| {
         let mut fixture = two_records(Setup::default(), true);
         fixture.commit(3, 2, &[3]);
         fixture.role(3, ReplicaRole::Leader, 3, 1);
@@ -265,13 +265,16 @@ fn an_election_takes_what_a_superseded_leader_was_seen_to_commit_in_an_earlier_e
         };
         let event = Stamped { id: 99, at_ns: S, host: "b1".into(), node: NodeId::NONE, cause: 0, what };
         fixture.checkers.iter_mut().for_each(|checker| checker.observe_superseded(&event));
-        fixture.acknowledged(2, 3);
+        fixture.acknowledged(2, offset);
         fixture.run.history.sends[2].sent_ns = sent_ns;
+        fixture.run.history.sends[2].done_ns = done_ns;
         fixture.read_back(&[0]);
         excuses(fixture, "C-ACK")
     };
-    let committed_up_to = |to, epoch, role| sent_at(S, to, epoch, role);
-    assert_eq!(sent_at(S + 1, 4, 1, ReplicaRole::Leader), None, "it was sent after that commit");
+    let committed_up_to = |to, epoch, role| sent_at((S, S), 3, to, epoch, role);
+    assert_eq!(sent_at((S - 2, S - 1), 3, 4, 1, ReplicaRole::Leader), None, "the new leader had acknowledged it");
+    assert_eq!(sent_at((S, S), 1, 4, 1, ReplicaRole::Leader), None, "that commit was of other offsets");
+    assert_eq!(sent_at((S + 1, S + 2), 3, 4, 1, ReplicaRole::Leader), None, "it was sent after that commit");
     assert_eq!(committed_up_to(4, 1, ReplicaRole::Leader), Some(vec![UNCLEAN]));
     assert_eq!(committed_up_to(3, 1, ReplicaRole::Leader), None);
     assert_eq!(committed_up_to(4, 3, ReplicaRole::Leader), None);

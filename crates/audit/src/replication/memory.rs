@@ -94,12 +94,12 @@ impl PartitionMemory {
         self.losses_after(epoch).find(|election| election.offsets.start <= offset).map(check::lost::reason)
     }
 
-    /// A leader of this epoch commits all below `end`. Returns how much of that its successors have kept.
-    fn surviving(&mut self, epoch: LeaderEpoch, end: Offset, at_ns: u64) -> Offset {
+    /// A leader of this epoch commits these offsets. Returns up to where its successors have kept its log.
+    fn surviving(&mut self, epoch: LeaderEpoch, offsets: Range<Offset>, at_ns: u64) -> Offset {
+        let end = offsets.end;
         let mut kept = end;
         for election in self.facts.elections.iter_mut().filter(|it| it.leader_epoch > epoch && it.offsets.start < end) {
-            election.offsets.end = election.offsets.end.max(end);
-            election.at_ns = at_ns;
+            election.add_late_commit(offsets.clone(), at_ns);
             kept = kept.min(election.offsets.start);
         }
         kept
@@ -223,10 +223,11 @@ impl Memory {
 
     /// What a leader commits after its twin has taken over is lost in the same elections as its earlier records.
     pub(super) fn observe_superseded(&mut self, event: &Stamped) {
-        if let Observation::HighWatermark { partition, role: ReplicaRole::Leader, leader_epoch, to, .. } = &event.what
+        if let Observation::HighWatermark { partition, role: ReplicaRole::Leader, leader_epoch, from, to, .. } =
+            &event.what
             && let Some(known) = self.partitions.get_mut(partition)
         {
-            known.surviving(*leader_epoch, *to, event.at_ns);
+            known.surviving(*leader_epoch, *from..*to, event.at_ns);
         }
     }
 
@@ -245,7 +246,7 @@ impl Memory {
                     if to > from {
                         self.high_watermark_is_safe(event, partition, *leader_epoch, *to, maximal_isr, *min_isr);
                     }
-                    self.commit(event, partition, *leader_epoch, *to);
+                    self.commit(event, partition, *leader_epoch, *from..*to);
                 } else {
                     self.follower_matches(event, partition, *from, *to);
                 }
@@ -265,7 +266,7 @@ impl Memory {
             Observation::Acknowledged { partition, base, last, acks, leader_epoch } => match acks {
                 -1 => {
                     let known = self.partition(partition);
-                    let end = known.surviving(*leader_epoch, last.plus(1), event.at_ns);
+                    let end = known.surviving(*leader_epoch, *base..last.plus(1), event.at_ns);
                     known.acknowledged_end = known.acknowledged_end.max(Offset0(end));
                     known.shown.note(*leader_epoch, event.at_ns, last.plus(1));
                 }
@@ -323,10 +324,17 @@ impl Memory {
     }
 
     /// Takes the leader's batches below its high watermark as committed.
-    pub(super) fn commit(&mut self, event: &Stamped, partition: &TopicPartition, epoch: LeaderEpoch, to: Offset) {
+    pub(super) fn commit(
+        &mut self,
+        event: &Stamped,
+        partition: &TopicPartition,
+        epoch: LeaderEpoch,
+        offsets: Range<Offset>,
+    ) {
+        let to = offsets.end;
         let known = self.partitions.of(partition);
         let Some(replica) = self.shadow.replica(partition, event.node) else { return };
-        let end = known.surviving(epoch, to, event.at_ns);
+        let end = known.surviving(epoch, offsets, event.at_ns);
         for (base, mark) in replica.batches(known.committed_end.0, end) {
             known.lineage.add(base, mark);
             if base >= known.cleaned.0 {

@@ -294,6 +294,8 @@ impl Writer<'_> {
             for it in &facts.elections {
                 self.begin("election").partition(partition).field("leader_epoch", it.leader_epoch.0);
                 self.field("from", it.offsets.start.0).field("to", it.offsets.end.0).field("at_ns", it.at_ns);
+                let commits: Vec<_> = it.commits.iter().map(|(it, at_ns)| (it.start.0, it.end.0, at_ns)).collect();
+                self.maybe("commits", (!commits.is_empty()).then_some(commits));
                 self.flag("unclean", it.is_unclean).done()?;
             }
             for it in &facts.forgotten {

@@ -19,6 +19,11 @@ pub fn election(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
         offsets: fields.need("from")?.offset()?..fields.need("to")?.offset()?,
         at_ns: reader.time(fields.need("at_ns")?)?,
         is_unclean: fields.flag("unclean")?,
+        commits: fields
+            .maybe("commits", |it| {
+                it.rows("[from, to, at_ns]", |[from, to, at]| Ok((from.offset()?..to.offset()?, reader.time(at)?)))
+            })?
+            .unwrap_or_default(),
     };
     facts(reader, fields)?.elections.push(election);
     Ok(())
