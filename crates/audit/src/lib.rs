@@ -69,12 +69,14 @@ pub fn all_with(setup: &Setup, unclean: BTreeSet<String>, limits: BTreeMap<NodeI
     checkers.extend(metadata::checkers());
     let recovery_sound = disk::RecoverySound::new(setup);
     let epochs = recovery_sound.epochs();
+    let parsed = recovery_sound.parsed.clone();
     checkers.push(Box::new(recovery_sound));
     checkers.push(Box::new(epochs));
-    checkers.extend(compaction::checkers(setup));
+    checkers.extend(compaction::checkers(setup, parsed.clone()));
     checkers.push(Box::<progress::Progress>::default());
     checkers.extend(quorum::checkers(setup));
     let witness = Shared::new(setup);
+    witness.lock().disks = parsed;
     checkers.extend(groups::all(setup, &witness));
     checkers.extend(transactions::checkers(&witness));
     checkers.extend(rules::checkers(setup, limits));

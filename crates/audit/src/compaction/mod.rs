@@ -27,8 +27,9 @@ use protocol::{NodeId, Offset, TopicPartition};
 use runtime::{Observation, lock};
 
 use crate::checker::Checker;
-use crate::disk::reader::checkpointed;
-use crate::disk::{records, sound_logs};
+use crate::disk::parsed::{Logs, ParsedDisks};
+use crate::disk::reader::{ReplicaLog, checkpointed};
+use crate::disk::records;
 use crate::event::{self, Stamped};
 use crate::groups::log::batch_records;
 use crate::known::{self, Offset0};
@@ -42,8 +43,8 @@ mod tests;
 const CLEANED: &str = "cleaner-offset-checkpoint";
 
 /// The checkers. The first one feeds and judges both, so it must be the first to see events and to finish.
-pub fn checkers(setup: &Setup) -> [Box<dyn Checker>; 2] {
-    let memory = Memory { setup: setup.clone(), ..Memory::default() };
+pub(crate) fn checkers(setup: &Setup, disks: ParsedDisks) -> [Box<dyn Checker>; 2] {
+    let memory = Memory { setup: setup.clone(), disks, ..Memory::default() };
     let memory = Arc::new(Mutex::new(memory));
     [Box::new(KeepsLast(Arc::clone(&memory))), Box::new(Tombstones(memory))]
 }
@@ -58,6 +59,7 @@ type Got = BTreeMap<TopicPartition, Vec<(Offset, Offset, u64)>>;
 #[derive(Default)]
 struct Memory {
     setup: Setup,
+    disks: ParsedDisks,
     /// The highest high watermark of any replica.
     committed: BTreeMap<TopicPartition, Offset0>,
     /// The highest log start of any replica. No cleaning need read the keys below it.
@@ -134,11 +136,11 @@ impl Memory {
         let mut judge = Judge::new(&black_box, &mut self.keeps_last, &mut self.tombstones, &may_have_missed);
         judge.read_back();
         for disk in disks() {
-            for log in sound_logs(&compacted(disk, &run.setup), &run.setup) {
+            for log in compacted(&self.disks.get(disk, &run.setup), &run.setup) {
                 // A replica that lags may not have the later record of a key yet.
                 let read = run.read_back.partitions.get(&log.partition).filter(|read| log.end >= read.end);
                 let Some(read) = read else { continue };
-                let records = records::sends(&log, &disk.files);
+                let records = records::sends(log, &disk.files);
                 let partition = &log.partition;
                 let whose = format!("the disk of {}", disk.host);
                 let start = read.start.max(log.first);
@@ -154,7 +156,7 @@ impl Memory {
         if cleaned.is_empty() || disk.damage.iter().any(|damage| damage.path.starts_with(CLEANED)) {
             return;
         }
-        for log in sound_logs(&compacted(disk, &self.setup), &self.setup) {
+        for log in compacted(&self.disks.get(disk, &self.setup), &self.setup) {
             let Some(end) = cleaned.get(&named(&log.partition)) else { continue };
             let mut records = Vec::new();
             for (_, bytes) in log.contents(&disk.files) {
@@ -188,15 +190,9 @@ fn may_have_missed(got: &Got, run: &Run<'_>, tombstone: &Send, offset: Offset) -
     got.any(|(from, to, at_ns)| (*from..*to).contains(&offset) && is_over(*at_ns))
 }
 
-/// The disk with the logs of compacted topics only.
-fn compacted(disk: &HostDisk, setup: &Setup) -> HostDisk {
-    let is_compacted = |path: &str| {
-        let partition = history::hosts::partition_of_file(path);
-        partition.is_some_and(|partition| setup.compacted(&partition).is_some())
-    };
-    let files = disk.files.iter().filter(|(path, _)| is_compacted(path));
-    let files = files.map(|(path, content)| (path.clone(), content.clone())).collect();
-    HostDisk { host: Arc::clone(&disk.host), node: disk.node, files, damage: disk.damage.clone() }
+/// The sound logs of compacted topics.
+fn compacted<'a>(logs: &'a Logs, setup: &Setup) -> impl Iterator<Item = &'a ReplicaLog> {
+    logs.sound.iter().filter(|log| setup.compacted(&log.partition).is_some())
 }
 
 impl Checker for KeepsLast {
@@ -209,7 +205,10 @@ impl Checker for KeepsLast {
     }
 
     fn before_start(&mut self, disk: &HostDisk) {
-        lock(&self.0).judge_clean_parts(disk);
+        let mut memory = lock(&self.0);
+        memory.judge_clean_parts(disk);
+        // This is the last check that reads logs before a start.
+        memory.disks.clear();
     }
 
     fn observe(&mut self, event: &Stamped) {

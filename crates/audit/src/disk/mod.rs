@@ -16,6 +16,7 @@
 
 mod cursor;
 pub mod epochs;
+pub(crate) mod parsed;
 pub mod producers;
 pub mod reader;
 pub(crate) mod records;
@@ -27,12 +28,13 @@ use check::forgotten::reason;
 use check::{Excused, Judgement, Tally, Violation};
 use history::topics::named;
 use history::{Forgetting, Setup, hosts};
+use parsed::{Logs, ParsedDisks, damaged_partitions, unreported};
 use producers::{Expiries, Producers};
 use protocol::topics::OFFSETS_TOPIC;
 use protocol::{NodeId, Offset, TopicPartition};
 use reader::ReplicaLog;
 use runtime::observation::ProducerEnd;
-use runtime::{Damage, Fact, Observation, lock};
+use runtime::{Fact, Observation, lock};
 
 use crate::checker::Checker;
 use crate::event::{Stamped, StampedFact};
@@ -87,6 +89,7 @@ pub struct RecoverySound {
     tally: Tally,
     /// Gets what the disks hold, so that they are read only once.
     epochs: Arc<Mutex<epochs::Epochs>>,
+    pub(crate) parsed: ParsedDisks,
 }
 
 /// Whether a program has created the topic, so that the setup does not know its policy.
@@ -296,26 +299,9 @@ fn concerns_all_logs(path: &str) -> bool {
     !path.contains('/') && !others.iter().any(|other| path.starts_with(other))
 }
 
-/// The partitions with a damaged file. What a failed fsync dropped does not count: the broker knew of the error and
-/// must not have reported the data as durable.
-fn damaged_partitions(disk: &HostDisk) -> BTreeSet<TopicPartition> {
-    unreported(disk).filter_map(|damage| hosts::partition_of_file(&damage.path)).collect()
-}
-
-/// Damage that no error reported to the broker.
-fn unreported(disk: &HostDisk) -> impl Iterator<Item = &Damage> {
-    disk.damage.iter().filter(|damage| damage.word != "fsync_error")
-}
-
 /// The logs that no fault has damaged.
 pub fn sound_logs(disk: &HostDisk, setup: &Setup) -> Vec<ReplicaLog> {
-    sound(disk, reader::logs(&disk.files, setup))
-}
-
-fn sound(disk: &HostDisk, mut logs: Vec<ReplicaLog>) -> Vec<ReplicaLog> {
-    let damaged = damaged_partitions(disk);
-    logs.retain(|log| !damaged.contains(&log.partition));
-    logs
+    Logs::of(disk, reader::logs(&disk.files, setup)).sound
 }
 
 impl Checker for RecoverySound {
@@ -360,7 +346,7 @@ impl Checker for RecoverySound {
                 }
             }
         }
-        lock(&self.epochs).before_start(disk, &sound(disk, logs));
+        lock(&self.epochs).before_start(disk, &self.parsed.put(disk, logs).sound);
     }
 
     fn follows_records(&self) -> bool {
@@ -433,15 +419,15 @@ impl Checker for RecoverySound {
 
     fn finish(&mut self, run: &RunEnd) -> Judgement {
         let up = run.disks.iter().filter(|disk| !self.down.contains(&disk.node));
-        let logs: Vec<(&HostDisk, Vec<ReplicaLog>)> = up.map(|disk| (disk, sound(disk, self.logs(disk)))).collect();
+        let logs: Vec<_> = up.map(|disk| (disk, self.parsed.put(disk, self.logs(disk)))).collect();
         let mut replicas: BTreeMap<&TopicPartition, Vec<(&str, &ReplicaLog)>> = BTreeMap::new();
         for (disk, logs) in &logs {
             self.tally.excuse(damaged_partitions(disk).len(), DAMAGED);
-            for log in logs {
+            for log in &logs.sound {
                 self.whole(disk, log, run);
                 replicas.entry(&log.partition).or_default().push((&disk.host, log));
             }
-            lock(&self.epochs).at_end(disk, logs);
+            lock(&self.epochs).at_end(disk, &logs.sound);
         }
         for list in replicas.values() {
             for pair in list.windows(2) {

@@ -25,7 +25,6 @@ use protocol::{Bytes, LeaderEpoch, Offset, Str, TopicPartition, Uuid};
 use runtime::Observation;
 
 use crate::checker::Checker;
-use crate::disk::sound_logs;
 use crate::event::Stamped;
 use crate::groups::log::{LogRecord, records};
 use crate::groups::table::{Item, Key, Table, value};
@@ -164,15 +163,14 @@ impl CoordinatorState {
     fn logs(&mut self, run: &RunEnd) -> BTreeMap<TopicPartition, (bool, Vec<LogRecord>)> {
         let mut logs: BTreeMap<TopicPartition, (bool, Vec<LogRecord>)> = BTreeMap::new();
         for disk in &run.disks {
-            let mut disk = disk.clone();
-            disk.files.retain(|path, _| path.contains(OFFSETS_TOPIC));
-            for log in sound_logs(&disk, &run.setup).into_iter().filter(|log| log.partition.topic == OFFSETS_TOPIC) {
-                match records(&disk.files, &log) {
+            let parsed = self.witness.lock().disks.get(disk, &run.setup);
+            for log in parsed.sound.iter().filter(|log| log.partition.topic == OFFSETS_TOPIC) {
+                match records(&disk.files, log) {
                     Ok(found) => {
                         let found = (self.witness.lock().lost.leader(&log.partition) == Some(disk.node), found);
                         let rank =
                             |(leads, records): &(bool, Vec<LogRecord>)| (*leads, records.last().map(|it| it.offset));
-                        let known = logs.entry(log.partition).or_default();
+                        let known = logs.entry(log.partition.clone()).or_default();
                         if rank(&found) > rank(known) {
                             *known = found;
                         }

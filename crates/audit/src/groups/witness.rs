@@ -11,6 +11,7 @@ use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{Now, Offset, Str, TopicPartition};
 use runtime::{CoordinatorStep, Fact, Observation, lock};
 
+use crate::disk::parsed::ParsedDisks;
 use crate::event::{Stamped, StampedFact, partition_of};
 use crate::groups::coordinator::{Change, Coordinator, Step};
 use crate::groups::lost::{BatchId, Lost};
@@ -56,6 +57,7 @@ pub struct Witness {
     /// C-TXN-EXP.
     pub ids_expire: Tally,
     pub lost: Lost,
+    pub(crate) disks: ParsedDisks,
     /// When a replica of a partition forgot a producer.
     pub forgotten: BTreeMap<(TopicPartition, i64), Vec<u64>>,
     /// When an offset of each group, and each transactional id, last expired.

@@ -10,14 +10,12 @@ use check::Violation;
 use check::obstacle::obstacle;
 use check::transactions::{Check, Facts, Tallies};
 use history::Value;
-use history::hosts::partition_of_file;
 use history::topics::named;
 use protocol::messages::TransactionLogValue;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{Bytes, Offset, TopicPartition};
 
-use crate::disk::reader::{self, DiskBatch, ReplicaLog};
-use crate::disk::sound_logs;
+use crate::disk::reader::{DiskBatch, ReplicaLog};
 use crate::groups::log::{LogRecord, batch_records};
 use crate::groups::table::value;
 use crate::groups::witness::Witness;
@@ -27,20 +25,15 @@ use crate::run_end::{HostDisk, RunEnd};
 const DOWN: &str = "the replica's node cannot start, because its disk is damaged";
 
 pub fn judge(run: &RunEnd, witness: &Witness, facts: &Facts<'_>, tallies: &mut Tallies) {
+    let is_judged = |log: &&ReplicaLog| {
+        let it = &log.partition;
+        it.topic == TRANSACTIONS_TOPIC || it.topic == OFFSETS_TOPIC || run.read_back.committed.contains_key(it)
+    };
     for disk in &run.disks {
-        let mut disk = disk.clone();
-        disk.files.retain(|path, _| {
-            partition_of_file(path).is_some_and(|it| {
-                it.topic == TRANSACTIONS_TOPIC || it.topic == OFFSETS_TOPIC || run.read_back.committed.contains_key(&it)
-            })
-        });
-        let logs = sound_logs(&disk, &run.setup);
-        if !disk.damage.is_empty() {
-            let damaged = reader::logs(&disk.files, &run.setup).len() - logs.len();
-            tallies.of(Check::Stable).excuse(damaged, "a fault had damaged the log");
-        }
-        for log in &logs {
-            let replica = Replica { facts, witness, disk: &disk, log, is_down: run.spoilt.contains(&disk.node) };
+        let logs = witness.disks.get(disk, &run.setup);
+        tallies.of(Check::Stable).excuse(logs.damaged.iter().filter(is_judged).count(), "a fault had damaged the log");
+        for log in logs.sound.iter().filter(is_judged) {
+            let replica = Replica { facts, witness, disk, log, is_down: run.spoilt.contains(&disk.node) };
             if log.partition.topic == TRANSACTIONS_TOPIC {
                 replica.states(tallies);
             } else {
