@@ -399,9 +399,20 @@ impl<'a> Stage<'a> {
         {
             let partitions: Vec<TopicPartition> = setup.partitions().collect();
             let bootstrap = brokers::bootstrap(scenario);
-            let began_ns = Some(world.now().0);
-            read_back = read_back::read_back(scenario, &env, bootstrap, recorder, &partitions, timeout).await;
-            read_back.began_ns = began_ns;
+            let leader_epochs = || -> Vec<_> {
+                let watch = lock(watch);
+                partitions.iter().map(|it| watch.partitions.get(it).map(|state| state.leader_epoch)).collect()
+            };
+            // Replicas differ in what they have compacted, so all readings of a partition must be of one leader.
+            loop {
+                let (began_ns, before) = (Some(world.now().0), leader_epochs());
+                read_back =
+                    read_back::read_back(scenario, &env, bootstrap.clone(), recorder, &partitions, timeout).await;
+                read_back.began_ns = began_ns;
+                if leader_epochs() == before || began_ns >= Some(due) {
+                    break;
+                }
+            }
             if ending::is_whole(&lock(watch)) && recorder.pending() == 0 && read_back.has_all(&partitions) {
                 // It has recovered, so C-LIVE needs no more than the time so far.
                 bound.total_ns = bound.total_ns.min(world.now().0 - healed_ns);
@@ -501,6 +512,8 @@ impl<'a> Stage<'a> {
         let mut logs = watch.removals.logs(&end, &self.recorder.deleted_ns());
         logs.work_stopped_ns = self.recorder.work_stopped_ns();
         let history = keeps_history.then(|| audit::history_of(&end, &checkers).into_owned());
+        // The disks are judged, and the report needs their memory.
+        end.disks.clear();
         end.history.name();
         let reached = watch.goals.reached().map(|(reach, reached)| ReachRow {
             what: reach.text.value.clone(),
