@@ -148,6 +148,22 @@ fn waiting_fetches_of_many_partitions_take_turns() {
 }
 
 #[test]
+fn a_waiting_fetch_whose_client_has_left_frees_its_memory() {
+    World::run(1, |world| async move {
+        let node = Node::start(world, 200, &[("wavetank.queued.max.response.bytes", "6000000")]).await;
+        let request = FetchRequest { max_wait_ms: 60_000, min_bytes: 1, ..fetch_of(200) };
+        for round in 0..3 {
+            let host = node.world.add_host(&format!("leaver-{round}"));
+            let leaver = Node { client: node.world.start(host), world: node.world.clone(), host };
+            let fetches = (0..3).map(|_| node.client.timeout(Duration::from_secs(1), leaver.ask(&request, 12)));
+            assert_eq!(join_all(fetches).await.iter().flatten().count(), 1, "two have room to wait in round {round}");
+            node.world.apply(ProcessFault::Kill(host));
+            node.world.sleep(Duration::from_secs(2)).await;
+        }
+    });
+}
+
+#[test]
 fn a_session_ends_if_the_partitions_that_it_does_not_list_find_no_room() {
     World::run(1, |world| async move {
         let node = Node::start(world, 200, &[("wavetank.queued.max.response.bytes", "500000")]).await;

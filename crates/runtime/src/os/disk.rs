@@ -25,6 +25,9 @@ const PIECES_MAX: usize = 64;
 const PART_BYTES_MIN: u64 = 64 * 1024;
 /// The page cache nearly always holds either all or none of this many bytes.
 const PAGES_TOGETHER: usize = 64 * 1024;
+/// Logs are written, read and evicted in order, so a shorter hole in the page cache is rare. It blocks for one read.
+#[cfg(target_os = "linux")]
+const PROBED_EVERY: usize = 256 * 1024;
 
 pub(super) struct OsDisk {
     root: Arc<PathBuf>,
@@ -94,7 +97,7 @@ impl RawDisk for OsDisk {
 
 #[cfg(target_os = "linux")]
 impl Shared {
-    /// Looks at one byte in each stretch of [`PAGES_TOGETHER`].
+    /// Looks at one byte in each stretch of [`PROBED_EVERY`].
     pub(super) fn is_cached(&self, at: u64, len: usize) -> bool {
         use rustix::io::{ReadWriteFlags, preadv2};
 
@@ -103,7 +106,7 @@ impl Shared {
             preadv2(&self.file.file, &mut [io::IoSliceMut::new(&mut byte)], at, ReadWriteFlags::NOWAIT) == Ok(1)
         };
         let last = at + len as u64 - 1;
-        is_there(last) && (at..last).step_by(PAGES_TOGETHER).all(is_there)
+        is_there(last) && (at..last).step_by(PROBED_EVERY).all(is_there)
     }
 
     /// Brings bytes into the page cache, and waits for the device. An error occurs again when they are sent.
