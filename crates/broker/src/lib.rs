@@ -18,25 +18,31 @@
 //! 1. `start`, `released`: the order in which a node opens its parts, its listeners, and its end; old names of modules
 //! 2. `vitals`: the state of a node, for metrics
 //! 3. `service`: which handler answers which request
-//! 4. `handlers`: one file for each request of a client
-//! 5. `shard`: the partitions of this broker, their logs, and the copies from other brokers
-//! 6. `controller_link`: registration, heartbeats and requests to the active controller
-//! 7. `controller`: the controller of this node
-//! 8. `image`: this node's copy of the metadata
-//! 9. `quorum`: the metadata log and its elections
-//! 10. `authorizer`: what clients may do
-//! 11. `file_budget`: the shares of the limit of open files
-//! 12. `throttle`, `variant`: warnings that are logged once a minute; the names of events in spans
+//! 4. `door`, `guard`: what a connection and a request pass before their handler
+//! 5. `handlers`: one file for each request of a client
+//! 6. `shard`: the partitions of this broker, their logs, and the copies from other brokers
+//! 7. `controller_link`: registration, heartbeats and requests to the active controller
+//! 8. `controller`: the controller of this node
+//! 9. `access`: users, certificates, and what clients have used of their quotas
+//! 10. `image`: this node's copy of the metadata
+//! 11. `quorum`: the metadata log and its elections
+//! 12. `authorizer`, `refusal`: what clients may do, and the response if they may not
+//! 13. `file_budget`: the shares of the limit of open files
+//! 14. `throttle`, `variant`: warnings that are logged once a minute; the names of events in spans
 
 #![doc(hidden)]
 
+mod access;
 mod authorizer;
 pub mod controller;
 pub mod controller_link;
+mod door;
 mod file_budget;
+mod guard;
 pub mod handlers;
 pub mod image;
 pub mod quorum;
+mod refusal;
 mod released;
 mod service;
 pub mod shard;

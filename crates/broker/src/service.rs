@@ -5,22 +5,28 @@ use std::sync::Arc;
 use config::Config;
 use config::release::{Release, ServedApi};
 use config::values::BrokerValues;
+use coordinator::Viewer;
 use metadata::feature::KRAFT_VERSION;
 use protocol::messages::{
     AlterConfigsRequest, ApiVersionsRequest, DescribeClusterRequest, FindCoordinatorRequest,
     IncrementalAlterConfigsRequest, InitProducerIdRequest, MetadataRequest,
 };
 use protocol::{ApiKey, Request, Str};
+use security::quota::Key;
 use transport::ApiRanges;
-use transport::server::{RequestContext, RequestFrame, Service, ServiceResponse};
+use transport::server::{RequestContext, RequestFrame, ServiceResponse};
 
-use crate::handlers::{self, HandlerContext};
+use crate::authorizer::Rights;
+use crate::controller::envelope::{self, Elsewhere};
+use crate::door::{Checks, Handlers};
+use crate::guard::{self, Call, Role, metering, mutations};
+use crate::handlers::{self, HandlerContext, describe_access};
 use crate::image::ImageCell;
 use crate::shard::OFFSETS_TOPIC;
 use crate::{controller, controller_link, quorum};
 
 /// What both kinds of listeners use.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Common {
     pub release: Arc<Release>,
     pub cluster_id: Str,
@@ -28,6 +34,7 @@ pub struct Common {
     /// The quorum, which keeps the level of `kraft.version`.
     pub quorum: quorum::Handle,
     pub config: Arc<Config>,
+    pub checks: Checks,
 }
 
 impl Common {
@@ -38,11 +45,19 @@ impl Common {
 
     /// Responds to requests that both kinds of listeners respond in the same way; `None` for any other request.
     fn call(&self, apis: &[ServedApi], context: &RequestContext, frame: &RequestFrame) -> Option<ServiceResponse> {
+        let has_authorizer = self.checks.security.authorizer.is_some();
         match context.api_key {
             ApiKey::ApiVersions => Some(self.api_versions(apis, context, frame)),
             ApiKey::DescribeConfigs => Some(decoded(context, frame, |request| {
                 context.respond(&handlers::configs::describe::handle(&self.image.load(), &self.config, &request))
             })),
+            ApiKey::DescribeAcls if has_authorizer => Some(decoded(context, frame, |request| {
+                context.respond(&describe_access::acls(self.image.load().access(), request))
+            })),
+            ApiKey::DescribeUserScramCredentials => Some(decoded(context, frame, |request| {
+                context.respond(&describe_access::users(self.image.load().access(), &request))
+            })),
+            ApiKey::CreateAcls | ApiKey::DeleteAcls if has_authorizer => None,
             _ => handlers::absent::call(context, frame),
         }
     }
@@ -76,38 +91,26 @@ pub fn ranges(apis: &[ServedApi]) -> ApiRanges {
 }
 
 /// Responds to clients and followers.
-#[derive(Debug)]
 pub struct BrokerService {
     pub common: Common,
     pub broker: HandlerContext,
     pub link: controller_link::Handle,
 }
 
-/// Whether a client's name is one that the nodes of a cluster give themselves.
-fn is_node(client_id: &str) -> bool {
-    let mut rests =
-        ["replica-", "broker-", "raft-client-"].into_iter().filter_map(|start| client_id.strip_prefix(start));
-    rests.any(|rest| rest.starts_with(|first: char| first.is_ascii_digit()))
-}
-
-impl Service for BrokerService {
-    fn is_node(&self, client_id: &str) -> bool {
-        is_node(client_id)
-    }
-
-    fn call(&self, context: RequestContext, frame: RequestFrame) -> ServiceResponse {
-        if let Some(response) = self.common.call(&self.common.release.broker_apis, &context, &frame) {
+impl Handlers for BrokerService {
+    fn handle(&self, context: &RequestContext, frame: &RequestFrame, rights: &Rights) -> ServiceResponse {
+        if let Some(response) = self.common.call(&self.common.release.broker_apis, context, frame) {
             return response;
         }
         let broker = &self.broker;
         match context.api_key {
-            ApiKey::Produce => handlers::produce::call(broker, &context, &frame),
-            ApiKey::Fetch => handlers::fetch::call(broker, &context, &frame),
-            ApiKey::ListOffsets => handlers::list_offsets::call(broker, &context, &frame),
-            ApiKey::OffsetForLeaderEpoch => handlers::offset_for_leader_epoch::call(broker, &context, &frame),
-            ApiKey::Metadata => decoded(&context, &frame, |request| self.metadata(&context, &request)),
-            ApiKey::DescribeCluster => decoded(&context, &frame, |request| self.describe_cluster(&context, &request)),
-            ApiKey::FindCoordinator => decoded(&context, &frame, |request| self.find_coordinator(&context, &request)),
+            ApiKey::Produce => handlers::produce::call(broker, context, frame),
+            ApiKey::Fetch => handlers::fetch::call_as(broker, context, frame, rights, Some(&self.common.checks.quotas)),
+            ApiKey::ListOffsets => handlers::list_offsets::call(broker, context, frame),
+            ApiKey::OffsetForLeaderEpoch => handlers::offset_for_leader_epoch::call(broker, context, frame),
+            ApiKey::Metadata => decoded(context, frame, |request| self.metadata(context, &request, rights)),
+            ApiKey::DescribeCluster => decoded(context, frame, |request| self.describe_cluster(context, &request)),
+            ApiKey::FindCoordinator => decoded(context, frame, |request| self.find_coordinator(context, &request)),
             ApiKey::JoinGroup
             | ApiKey::SyncGroup
             | ApiKey::Heartbeat
@@ -119,34 +122,42 @@ impl Service for BrokerService {
             | ApiKey::DeleteGroups
             | ApiKey::ListGroups
             | ApiKey::DescribeGroups
-            | ApiKey::ConsumerGroupDescribe => self.groups(&context, &frame),
-            ApiKey::DescribeTopicPartitions => decoded(&context, &frame, |request| {
+            | ApiKey::ConsumerGroupDescribe => self.groups(context, frame, rights),
+            ApiKey::DescribeTopicPartitions => decoded(context, frame, |request| {
                 let limit = broker.config.numbers.max_request_partition_size_limit;
                 let limit = usize::try_from(limit).unwrap_or(usize::MAX);
                 let image = self.common.image.load();
                 let listener = &context.listener;
-                context.respond(&handlers::describe_topic_partitions::handle(&image, listener, limit, &request))
+                context
+                    .respond(&handlers::describe_topic_partitions::handle_as(&image, listener, limit, &request, rights))
             }),
-            ApiKey::ListConfigResources => decoded(&context, &frame, |request| {
+            ApiKey::ListConfigResources => decoded(context, frame, |request| {
                 let image = self.common.image.load();
                 let version = context.api_version;
                 context.respond(&handlers::configs::describe::list(&image, &context.listener, &request, version))
             }),
-            ApiKey::IncrementalAlterConfigs => self.alter::<IncrementalAlterConfigsRequest>(&context, &frame),
-            ApiKey::AlterConfigs => self.alter::<AlterConfigsRequest>(&context, &frame),
+            ApiKey::IncrementalAlterConfigs => self.alter::<IncrementalAlterConfigsRequest>(context, frame),
+            ApiKey::AlterConfigs => self.alter::<AlterConfigsRequest>(context, frame),
             ApiKey::DeleteRecords => {
-                decoded(&context, &frame, |request| handlers::delete_records::call(broker, &context, request))
+                decoded(context, frame, |request| handlers::delete_records::call(broker, context, request))
             }
             ApiKey::AlterReplicaLogDirs => {
-                decoded(&context, &frame, |request| handlers::alter_replica_log_dirs::call(broker, &context, request))
+                decoded(context, frame, |request| handlers::alter_replica_log_dirs::call(broker, context, request))
             }
             ApiKey::DescribeLogDirs => {
-                decoded(&context, &frame, |request| handlers::describe_log_dirs::call(broker, &context, request))
+                decoded(context, frame, |request| handlers::describe_log_dirs::call(broker, context, request))
             }
             ApiKey::DescribeProducers => {
-                decoded(&context, &frame, |request| handlers::describe_producers::call(broker, &context, &request))
+                decoded(context, frame, |request| handlers::describe_producers::call(broker, context, &request))
             }
+            ApiKey::DescribeClientQuotas => decoded(context, frame, |request| {
+                context.respond(&describe_access::quotas(broker.image.load().access(), &request))
+            }),
             ApiKey::CreateTopics
+            | ApiKey::CreateAcls
+            | ApiKey::DeleteAcls
+            | ApiKey::AlterClientQuotas
+            | ApiKey::AlterUserScramCredentials
             | ApiKey::DeleteTopics
             | ApiKey::CreatePartitions
             | ApiKey::ElectLeaders
@@ -154,17 +165,17 @@ impl Service for BrokerService {
             | ApiKey::ListPartitionReassignments
             | ApiKey::UnregisterBroker
             | ApiKey::UpdateFeatures
-            | ApiKey::DescribeQuorum => self.link.forward(&context, &frame),
+            | ApiKey::DescribeQuorum => self.link.forward(context, frame),
             ApiKey::AddPartitionsToTxn
             | ApiKey::AddOffsetsToTxn
             | ApiKey::EndTxn
             | ApiKey::TxnOffsetCommit
             | ApiKey::WriteTxnMarkers
             | ApiKey::DescribeTransactions
-            | ApiKey::ListTransactions => self.transactions(&context, &frame),
-            ApiKey::InitProducerId => decoded(&context, &frame, |request: InitProducerIdRequest| {
+            | ApiKey::ListTransactions => self.transactions(context, frame),
+            ApiKey::InitProducerId => decoded(context, frame, |request: InitProducerIdRequest| {
                 if broker.transactions && request.transactional_id.is_some() {
-                    return handlers::transactions::producers::init(broker, &context, request);
+                    return handlers::transactions::producers::init(broker, context, request);
                 }
                 context.respond(&handlers::init_producer_id::handle(&request, || self.link.take_producer_id()))
             }),
@@ -178,7 +189,7 @@ impl Service for BrokerService {
 
 impl BrokerService {
     /// Requests about groups and their offsets.
-    fn groups(&self, context: &RequestContext, frame: &RequestFrame) -> ServiceResponse {
+    fn groups(&self, context: &RequestContext, frame: &RequestFrame, rights: &Rights) -> ServiceResponse {
         use handlers::groups::{commit, delete, describe, fetch, members};
         let broker = &self.broker;
         match context.api_key {
@@ -186,9 +197,10 @@ impl BrokerService {
             ApiKey::SyncGroup => decoded(context, frame, |request| members::sync(broker, context, request)),
             ApiKey::Heartbeat => decoded(context, frame, |request| members::heartbeat(broker, context, request)),
             ApiKey::LeaveGroup => decoded(context, frame, |request| members::leave(broker, context, request)),
-            ApiKey::ConsumerGroupHeartbeat => {
-                decoded(context, frame, |request| members::consumer_heartbeat(broker, context, request))
-            }
+            ApiKey::ConsumerGroupHeartbeat => decoded(context, frame, |mut request| {
+                Viewer::name_in(&mut request, rights.viewer());
+                members::consumer_heartbeat(broker, context, request)
+            }),
             ApiKey::OffsetCommit => decoded(context, frame, |request| commit::call(broker, context, request)),
             ApiKey::OffsetFetch => decoded(context, frame, |request| fetch::call(broker, context, request)),
             ApiKey::OffsetDelete => decoded(context, frame, |request| delete::offsets(broker, context, request)),
@@ -247,7 +259,7 @@ impl BrokerService {
         self.link.create_topic_in_background(topic);
     }
 
-    fn metadata(&self, context: &RequestContext, request: &MetadataRequest) -> ServiceResponse {
+    fn metadata(&self, context: &RequestContext, request: &MetadataRequest, rights: &Rights) -> ServiceResponse {
         let requester = handlers::metadata::Requester {
             listener: &context.listener,
             cluster_id: &self.common.cluster_id,
@@ -255,7 +267,10 @@ impl BrokerService {
             draw: context.correlation_id.unsigned_abs(),
             version: context.api_version,
         };
-        let outcome = handlers::metadata::handle(&self.common.image.load(), requester, request);
+        let mut outcome = handlers::metadata::handle(&self.common.image.load(), requester, request);
+        if rights.are_restricted() {
+            guard::hide_topics(rights, request, &mut outcome);
+        }
         if !outcome.to_create.is_empty() {
             self.link.create_topics_in_background(outcome.to_create);
         }
@@ -270,7 +285,13 @@ impl BrokerService {
         decoded(context, frame, |request: R| {
             let image = self.common.image.load();
             let values = BrokerValues::new(&image, &self.broker.config);
-            handlers::configs::alter::call(&values, &self.link, context, request)
+            handlers::configs::alter::call_with(
+                &values,
+                &self.link,
+                context,
+                request,
+                Some(&self.common.checks.security),
+            )
         })
     }
 
@@ -288,25 +309,57 @@ impl BrokerService {
 }
 
 /// Responds to brokers and other controllers.
-#[derive(Debug)]
 pub struct ControllerService {
     pub common: Common,
     pub controller: controller::rpc::Rpc,
     pub quorum: quorum::Handle,
 }
 
-impl Service for ControllerService {
-    fn is_node(&self, client_id: &str) -> bool {
-        is_node(client_id)
+impl Handlers for ControllerService {
+    fn handle(&self, context: &RequestContext, frame: &RequestFrame, rights: &Rights) -> ServiceResponse {
+        match context.api_key {
+            ApiKey::Envelope => {
+                envelope::open(context, frame, &|context, frame, elsewhere| self.forwarded(context, frame, elsewhere))
+            }
+            _ => self.metered(context, frame, rights, None),
+        }
+    }
+}
+
+impl ControllerService {
+    /// The door has judged the broker. This judges its client.
+    fn forwarded(&self, context: &RequestContext, frame: &RequestFrame, elsewhere: &Elsewhere) -> ServiceResponse {
+        // The ACLs of a controller that does not lead may be old.
+        let leads = || self.quorum.status().leader == Some(self.common.config.node_id);
+        let Some(rights) = &self.common.checks.rights(context).filter(|it| !it.are_restricted() || leads()) else {
+            elsewhere.set(true);
+            return ServiceResponse::NO_RESPONSE;
+        };
+        let handler = &|frame: &RequestFrame| self.metered(context, frame, rights, Some(elsewhere));
+        guard::guarded(&Call { context, frame, rights, handler }, Role::Controller)
     }
 
-    fn call(&self, context: RequestContext, frame: RequestFrame) -> ServiceResponse {
-        if let Some(response) = self.common.call(&self.common.release.controller_apis, &context, &frame) {
-            return response;
-        }
-        match self.controller.call(&context, &frame) {
-            Some(response) => response,
-            None => self.quorum.call(context, frame),
+    fn metered(
+        &self,
+        context: &RequestContext,
+        frame: &RequestFrame,
+        rights: &Rights,
+        elsewhere: Option<&Elsewhere>,
+    ) -> ServiceResponse {
+        let Common { release, checks, image, config, .. } = &self.common;
+        let handler = &|frame: &RequestFrame| {
+            (self.common.call(&release.controller_apis, context, frame))
+                .or_else(|| self.controller.start(context, frame, elsewhere))
+                .unwrap_or_else(|| self.quorum.call(context.clone(), frame.clone()))
+        };
+        match metering::strict_from(context.api_key).and_then(|_| checks.quotas.of(Key::Mutations, context)) {
+            Some(quota) => mutations::metered(
+                &Call { context, frame, rights, handler },
+                &quota,
+                &image.load(),
+                config.numbers.num_partitions,
+            ),
+            None => handler(frame),
         }
     }
 }

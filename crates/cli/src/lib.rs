@@ -91,8 +91,8 @@ pub fn main(
             return ExitCode::from(code);
         }
     };
-    if let Command::Serve(ServeArguments { node, control: None, .. }) = &cli.command {
-        return server::serve(&SERVE, node);
+    if let Command::Serve(ServeArguments { node, security, control: None, .. }) = &cli.command {
+        return server::serve_with(&SERVE, node, security);
     }
     cli.command.expand_options();
     match &cli.command {

@@ -15,6 +15,7 @@ mod memory;
 pub mod names;
 mod numbers;
 pub mod release;
+pub mod secure;
 mod texts;
 pub mod values;
 
@@ -151,9 +152,13 @@ impl Config {
         "wavetank.queued.max.response.bytes",
         "wavetank.log.tail.total.bytes",
         DISK_RESERVE,
+        Self::THROTTLED_RATE,
         "wavetank.record.validation",
         Conduct::PROPERTY,
     ];
+
+    /// The rate of throttled replicas, at leaders and at followers, unless one is set while the node runs.
+    pub const THROTTLED_RATE: &'static str = "wavetank.replication.throttled.rate";
 
     /// Whether a node acts on this property.
     pub fn acts_on(name: &str) -> bool {
@@ -203,6 +208,11 @@ impl Config {
             && !number(DISK_RESERVE, value).is_ok_and(|bytes| bytes <= 1 << 30)
         {
             errors.push(invalid(DISK_RESERVE, value, "a number of bytes from 0 to 1073741824"));
+        }
+        if let Some(value) = texts.get(Self::THROTTLED_RATE)
+            && !number(Self::THROTTLED_RATE, value).is_ok_and(|rate| rate > 0)
+        {
+            errors.push(invalid(Self::THROTTLED_RATE, value, "a number of bytes a second, above 0"));
         }
         if numbers.shards == 0 {
             errors.push(invalid("wavetank.shards", "0", "at least one shard must own the partitions"));
@@ -293,10 +303,15 @@ impl Config {
         self.given.get(Conduct::PROPERTY).and_then(|word| Conduct::named(word)).unwrap_or_default()
     }
 
+    /// `wavetank.metadata.version`.
+    fn version_of_new(&self) -> MetadataVersion {
+        let version = i16::try_from(self.numbers.metadata_version).ok().and_then(MetadataVersion::from_level);
+        version.expect("checked when it was read")
+    }
+
     /// The feature levels of a new cluster that was not formatted by a tool.
     pub fn levels_of_new(&self) -> Vec<MetadataRecord> {
-        let version = i16::try_from(self.numbers.metadata_version).ok().and_then(MetadataVersion::from_level);
-        let version = version.expect("checked when it was read");
+        let version = self.version_of_new();
         let transactions = i16::try_from(self.numbers.transaction_version).expect("checked when it was read");
         let mut levels = bootstrap::levels_of_new(version, i16::from(self.numbers.elr_version > 0));
         levels.extend(bootstrap::transaction_level(version, transactions));

@@ -45,7 +45,9 @@ pub fn of_node(name: &str) -> Standing {
 /// What is known about the key of a topic.
 pub fn of_topic(name: &str) -> Standing {
     let inherited = topic_config(name).and_then(|config| config.broker_name);
-    standing(name, inherited.is_some_and(Config::acts_on), topic_config(name).is_some())
+    let is_known = topic_config(name).is_some();
+    let is_throttle = is_known && name.ends_with(".throttled.replicas");
+    standing(name, is_throttle || inherited.is_some_and(Config::acts_on), is_known)
 }
 
 /// All properties that a node acts on.

@@ -99,6 +99,10 @@ impl Release {
                 ApiKey::AlterPartitionReassignments,
                 ApiKey::ListPartitionReassignments,
                 ApiKey::OffsetDelete,
+                ApiKey::DescribeClientQuotas,
+                ApiKey::AlterClientQuotas,
+                ApiKey::DescribeUserScramCredentials,
+                ApiKey::AlterUserScramCredentials,
                 ApiKey::DescribeQuorum,
                 ApiKey::UpdateFeatures,
                 ApiKey::DescribeCluster,
@@ -130,6 +134,9 @@ impl Release {
                 ApiKey::IncrementalAlterConfigs,
                 ApiKey::AlterPartitionReassignments,
                 ApiKey::ListPartitionReassignments,
+                ApiKey::AlterClientQuotas,
+                ApiKey::DescribeUserScramCredentials,
+                ApiKey::AlterUserScramCredentials,
                 ApiKey::Vote,
                 ApiKey::BeginQuorumEpoch,
                 ApiKey::EndQuorumEpoch,
@@ -186,7 +193,6 @@ mod tests {
     fn listeners_serve_kafkas_requests_except_missing_functions() {
         use ApiKey::*;
         let not_built = [
-            vec![DescribeClientQuotas, AlterClientQuotas, DescribeUserScramCredentials, AlterUserScramCredentials],
             vec![CreateDelegationToken, RenewDelegationToken, ExpireDelegationToken, DescribeDelegationToken],
             vec![AssignReplicasToDirs],
             vec![GetTelemetrySubscriptions, PushTelemetry],

@@ -20,7 +20,7 @@
 //! 5. `state`: the tables that the records fill
 //! 6. `assignor/`: what each member of a consumer group should own
 //! 7. `journal`: the way of an operation into the log, and of its responses out of it; `pattern/`: regular expressions
-//! 8. `record`, `event`, `request`, `alarms`, `config`, `placement`: the types
+//! 8. `viewer`, `record`, `event`, `request`, `alarms`, `config`, `placement`: the types
 //!
 //! Deliberately absent: sockets, clocks and the log itself; share groups and streams groups, whose records are skipped.
 
@@ -46,6 +46,7 @@ mod record;
 mod request;
 mod state;
 pub mod transactions;
+mod viewer;
 
 pub use census::Census;
 pub use config::Config;
@@ -58,3 +59,4 @@ pub use placement::partition_of;
 pub use record::{MemberKey, OffsetKey, Record, RegexKey};
 pub use request::{Caller, Request, Response, TransactionEnd, commit_response};
 pub use state::{Committed, State};
+pub use viewer::Viewer;

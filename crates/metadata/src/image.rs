@@ -9,7 +9,7 @@ use crate::broker::{BrokerRegistration, ControllerRegistration};
 use crate::configs::Inherited;
 use crate::delta::{Change, Changed, Delta};
 use crate::feature::{KRAFT_VERSION, METADATA_VERSION};
-use crate::kept::Kept;
+use crate::kept::{Access, Kept};
 use crate::level::MetadataVersion;
 use crate::partition::PartitionRegistration;
 use crate::resource::{ConfigResource, Configs, ResourceKind};
@@ -37,7 +37,6 @@ pub struct Image {
     features: Arc<BTreeMap<Str, i16>>,
     /// The first producer id that was not given to a broker.
     next_producer_id: i64,
-    /// Records that this build only stores.
     kept: Arc<Kept>,
     /// The records of an open metadata transaction (KIP-868), which take effect when it ends.
     transaction: Option<Arc<Vec<Record>>>,
@@ -352,6 +351,16 @@ impl Image {
     /// The first producer id that was not given to a broker.
     pub const fn next_producer_id(&self) -> i64 {
         self.next_producer_id
+    }
+
+    /// The ACLs, the quotas and the users of SCRAM.
+    pub fn access(&self) -> &Access {
+        self.kept.access()
+    }
+
+    /// Costs nothing, even if [`Self::access`] has yet to be made.
+    pub fn has_quotas(&self) -> bool {
+        self.kept.has_quotas()
     }
 
     pub(crate) fn kept(&self) -> &Kept {

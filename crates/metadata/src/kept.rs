@@ -1,56 +1,111 @@
-//! Records that this build only stores: quotas, access control, SCRAM credentials, delegation tokens. The image keeps
-//! them unchanged, so that a snapshot of a log from Kafka loses nothing.
+//! Quotas, ACLs, SCRAM credentials and delegation tokens. They are kept as their records, so that a snapshot of a log
+//! from Kafka loses nothing.
 
 use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
 
 use protocol::{MetadataRecord as Record, Str, Uuid};
+use security::acl::Acls;
+use security::quota::{Entity, Quotas};
+use security::sasl::scram::Credential;
 
 /// What such a record is for. A newer record for the same subject replaces it.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-enum Subject {
-    /// The types and names of the entity, and the key of the quota.
-    Quota(Vec<(Str, Option<Str>)>, Str),
+pub(crate) enum Subject {
+    /// With the key of the quota.
+    Quota(Entity, Str),
     AccessControl(Uuid),
     /// The user and the mechanism.
     Scram(Str, i8),
     Token(Str),
 }
 
-/// The newest record for each subject.
-#[derive(Clone, PartialEq, Debug, Default)]
-pub(crate) struct Kept(BTreeMap<Subject, Record>);
+impl Subject {
+    /// The subject of a record of these kinds, and what is kept for it afterwards.
+    pub(crate) fn of(record: &Record) -> Option<(Self, Option<Arc<Record>>)> {
+        let scram = |name: &Str, mechanism| Self::Scram(name.detached(), mechanism);
+        let (subject, stays) = match record {
+            Record::ClientQuota(it) => {
+                let parts = it.entity.iter().map(|part| (&part.entity_type, &part.entity_name));
+                (Self::Quota(entity(parts), it.key.detached()), !it.remove)
+            }
+            Record::AccessControlEntry(it) => (Self::AccessControl(it.id), true),
+            Record::RemoveAccessControlEntry(it) => (Self::AccessControl(it.id), false),
+            Record::UserScramCredential(it) => (scram(&it.name, it.mechanism), true),
+            Record::RemoveUserScramCredential(it) => (scram(&it.name, it.mechanism), false),
+            Record::DelegationToken(it) => (Self::Token(it.token_id.detached()), true),
+            Record::RemoveDelegationToken(it) => (Self::Token(it.token_id.detached()), false),
+            _ => return None,
+        };
+        Some((subject, stays.then(|| Arc::new(detached(record)))))
+    }
+}
+
+pub(crate) fn entity<'a>(parts: impl Iterator<Item = (&'a Str, &'a Option<Str>)>) -> Entity {
+    let mut entity: Entity = parts.map(|(kind, name)| (kind.detached(), name.as_ref().map(Str::detached))).collect();
+    entity.sort_unstable();
+    entity
+}
+
+/// The same in the form in which requests look it up.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Access {
+    pub acls: Acls,
+    pub quotas: Quotas,
+    pub users: BTreeMap<Str, Vec<Credential>>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Kept {
+    /// The newest record for each subject.
+    records: BTreeMap<Subject, Arc<Record>>,
+    /// Made when it is first needed, so that a replay does not make it for each batch.
+    access: OnceLock<Arc<Access>>,
+}
+
+impl PartialEq for Kept {
+    fn eq(&self, other: &Self) -> bool {
+        self.records == other.records
+    }
+}
 
 impl Kept {
     /// Stores a record if it is one of these kinds.
     pub(crate) fn replay(&mut self, record: &Record) {
-        let scram = |name: &Str, mechanism| Subject::Scram(name.detached(), mechanism);
-        let (subject, stays) = match record {
-            Record::ClientQuota(it) => {
-                let name = |name: &Option<Str>| name.as_ref().map(Str::detached);
-                let part = |part: &protocol::messages::client_quota_record::EntityData| {
-                    (part.entity_type.detached(), name(&part.entity_name))
-                };
-                let mut entity: Vec<_> = it.entity.iter().map(part).collect();
-                entity.sort_unstable();
-                (Subject::Quota(entity, it.key.detached()), !it.remove)
-            }
-            Record::AccessControlEntry(it) => (Subject::AccessControl(it.id), true),
-            Record::RemoveAccessControlEntry(it) => (Subject::AccessControl(it.id), false),
-            Record::UserScramCredential(it) => (scram(&it.name, it.mechanism), true),
-            Record::RemoveUserScramCredential(it) => (scram(&it.name, it.mechanism), false),
-            Record::DelegationToken(it) => (Subject::Token(it.token_id.detached()), true),
-            Record::RemoveDelegationToken(it) => (Subject::Token(it.token_id.detached()), false),
-            _ => return,
-        };
-        if stays {
-            self.0.insert(subject, detached(record));
-        } else {
-            self.0.remove(&subject);
+        self.access.take();
+        match Subject::of(record) {
+            Some((subject, Some(record))) => drop(self.records.insert(subject, record)),
+            Some((subject, None)) => drop(self.records.remove(&subject)),
+            None => {}
         }
     }
 
     pub(crate) fn records(&self) -> impl Iterator<Item = &Record> {
-        self.0.values()
+        self.records.values().map(AsRef::as_ref)
+    }
+
+    pub(crate) fn has_quotas(&self) -> bool {
+        matches!(self.records.keys().next(), Some(Subject::Quota(..)))
+    }
+
+    pub(crate) fn access(&self) -> &Access {
+        self.access.get_or_init(|| {
+            let mut access = Access::default();
+            for (subject, record) in &self.records {
+                match (subject, &**record) {
+                    (Subject::Quota(entity, key), Record::ClientQuota(it)) => {
+                        access.quotas.set(entity.clone(), key.clone(), it.value)
+                    }
+                    (_, Record::AccessControlEntry(acl)) => access.acls.add(acl.clone()),
+                    (_, Record::UserScramCredential(it)) => {
+                        access.users.entry(it.name.clone()).or_default().push(it.clone())
+                    }
+                    _ => {}
+                }
+            }
+            Arc::new(access)
+        })
     }
 }
 

@@ -76,6 +76,11 @@ impl MetadataVersion {
         self.0 < 12
     }
 
+    /// Whether the log can have the users of SCRAM: from 3.5-IV2 on.
+    pub const fn has_scram(self) -> bool {
+        self.0 >= 11
+    }
+
     /// Whether a change can span several batches (KIP-868).
     pub const fn has_transactions(self) -> bool {
         self.0 >= 13

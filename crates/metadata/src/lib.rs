@@ -8,7 +8,7 @@
 //! cluster's level allows.
 //!
 //! Deliberately absent: sockets, clocks and the log itself (`broker::controller` and `broker::quorum` drive the
-//! machine), dynamic voters, ACLs, quotas. Records for absent features are read and stored for snapshots.
+//! machine), dynamic voters, delegation tokens. Records for absent features are read and stored for snapshots.
 
 #![doc(hidden)]
 
@@ -33,6 +33,7 @@ pub use controller::Controller;
 pub use delta::{Change, Changed, Delta};
 pub use digest::{Digest, Sampling};
 pub use image::{Image, TopicImage};
+pub use kept::Access;
 pub use level::MetadataVersion;
 pub use partition::{LeaderRecovery, PartitionRegistration};
 pub use resource::{ConfigResource, Configs, ResourceKind};

@@ -13,6 +13,7 @@ use crate::disk::Disk;
 use crate::effect::{EffectPoint, Side};
 use crate::fact::Fact;
 use crate::host::Host;
+use crate::locals::Locals;
 use crate::net::{Address, Connection, Listener};
 use crate::observation::Observation;
 use crate::os::process::Process;
@@ -148,6 +149,14 @@ impl Env {
         match self {
             Self::Os(process) => process.serials.next(purpose),
             Self::Sim(host) => host.serial(purpose),
+        }
+    }
+
+    /// The values of this process. A part of a process begins with those of the whole.
+    pub fn locals(&self) -> Option<&Locals> {
+        match self {
+            Self::Os(process) => Some(&process.locals),
+            Self::Sim(host) => host.locals(),
         }
     }
 

@@ -52,6 +52,8 @@ pub enum Fact {
     /// Reported by the world: the host's clocks were set. The wall clock was `before_ns` ahead of true time, and is
     /// `after_ns` ahead now. Between two such facts its error changes at a steady rate.
     ClockSet { before_ns: i64, after_ns: i64 },
+    /// A leader withholds records from this follower, because its throttle of replication is exceeded.
+    FollowerThrottled { partition: TopicPartition, follower: NodeId },
 }
 
 /// How a fault keeps a host from acting on time.
@@ -75,7 +77,7 @@ impl Fact {
     pub const fn partition_mut(&mut self) -> Option<&mut TopicPartition> {
         match self {
             Self::BatchWritten { partition, .. } | Self::ProducerExpired { partition, .. } => Some(partition),
-            Self::IsrProposed { partition, .. } => Some(partition),
+            Self::IsrProposed { partition, .. } | Self::FollowerThrottled { partition, .. } => Some(partition),
             _ => None,
         }
     }

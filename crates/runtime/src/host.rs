@@ -12,6 +12,7 @@ use rand_chacha::ChaCha8Rng;
 use crate::disk::RawDisk;
 use crate::effect::{EffectPoint, Side};
 use crate::fact::Fact;
+use crate::locals::Locals;
 use crate::net::{Address, Connection, RawListener};
 use crate::observation::Observation;
 use crate::task::TaskHandle;
@@ -58,6 +59,11 @@ pub trait Host: Send + Sync + 'static {
     /// The number of earlier calls with this purpose in this start of the process. The default does not count them.
     fn serial(&self, _purpose: &str) -> u32 {
         0
+    }
+
+    /// The values of this start of the process. The default keeps none.
+    fn locals(&self) -> Option<&Locals> {
+        None
     }
 
     /// Reports that something happened. The world adds time, host and cause.

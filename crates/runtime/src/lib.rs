@@ -23,6 +23,7 @@ mod env;
 mod fact;
 mod host;
 mod inbox;
+mod locals;
 mod net;
 pub mod observation;
 pub mod os;
@@ -43,8 +44,9 @@ pub use disk::{Completion, DirEntry, Disk, DiskOp, DiskOutput, DiskResult, DiskS
 pub use effect::{EffectPoint, Side};
 pub use env::Env;
 pub use fact::{Fact, Hindrance};
-pub use host::{Host, TimerId};
+pub use host::{BoxFuture, Host, TimerId};
 pub use inbox::{Closed, Full, Inbox, Post, inbox};
+pub use locals::Locals;
 pub use net::{Address, Connection, Listener, RawListener, RawReader, RawWriter, ReadHalf, WriteHalf};
 pub use observation::{Observation, ProcessEnd};
 pub use packed::Packed;

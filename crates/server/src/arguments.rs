@@ -2,9 +2,11 @@
 
 use std::path::PathBuf;
 
+use broker::config::secure;
 use clap::{Args, Parser};
 use problem::secret::{HIDDEN, hide_setting, is_secret};
 use runtime::Address;
+use security::Secret;
 
 use crate::{check, paths};
 
@@ -72,6 +74,17 @@ pub struct Arguments {
     pub one_of_many: bool,
 }
 
+#[derive(Args, Clone, Debug)]
+#[non_exhaustive]
+pub struct SecurityArguments {
+    /// TLS, SASL and ACLs with a throw-away authority and a user; prints the client's file
+    #[arg(long, conflicts_with = "config")]
+    pub secure: bool,
+    /// A user of a new cluster: 'SCRAM-SHA-256=[name=NAME,password=WORD]'
+    #[arg(long, value_name = "USER", value_parser = |text: &str| Ok::<_, String>(Secret::new(text)))]
+    pub add_scram: Vec<Secret>,
+}
+
 #[derive(clap::ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
 pub enum LogFormat {
     /// Lines for people.
@@ -95,10 +108,13 @@ pub fn parse_arguments<P: Parser>() -> Result<P, clap::Error> {
     })
 }
 
-/// A node uses no secret, so it keeps none, and passes none to the nodes that it starts.
+/// A node keeps only the secrets that it uses. Each setting is one line.
 fn setting(text: &str) -> Result<String, String> {
-    let is_used = text.split_once('=').is_some_and(|(name, _)| check::is_used(name.trim()));
-    Ok(if is_used { text.to_owned() } else { hide_setting(text) })
+    Ok(match text.split_once('=').map(|(name, _)| name.trim()) {
+        Some(name) if check::is_used(name) => text.to_owned(),
+        Some(name) if secure::acts_on(name) => text.replace(['\r', '\n'], " "),
+        _ => hide_setting(text),
+    })
 }
 
 fn host_and_port(text: &str) -> Result<Address, String> {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use broker::Config;
 use broker::config::names::{self, Removed, Standing};
+use broker::config::secure::{self, AUTHORIZER};
 use metadata::broker_configs::{ConfigType, broker_config, broker_configs};
 use metadata::config_value::is_true;
 use metadata::configs::topic_config;
@@ -27,7 +28,7 @@ const GUARDS: &[&str] = &["alter.config.policy.class.name", "authorizer.class.na
 pub enum Fate {
     /// A node acts on it.
     Acted,
-    /// No node acts on it, but DescribeConfigs shows it.
+    /// It is only in [`Config::given`], where DescribeConfigs and the quotas find it.
     Reported,
     /// It is left out.
     Dropped,
@@ -55,10 +56,14 @@ pub fn check_property(property: &Property, given: &BTreeMap<String, Property>, p
         problems.error(value_at(), title).label(problem);
         return Fate::Dropped;
     }
-    if GUARDS.contains(&name) && !property.value.is_empty() {
+    if GUARDS.contains(&name)
+        && !property.value.is_empty()
+        && (name, &*property.value) != ("authorizer.class.name", AUTHORIZER)
+    {
         let title = format!("property `{name}` names a Java class, and Java classes do not run here");
         let problem = problems.error(value_at(), title);
         problem.label("requests that it refuses would be accepted; leave it out if that is intended");
+        problem.notes.extend(secure::acts_on(name).then(|| format!("{AUTHORIZER} is built in")));
         return Fate::Dropped;
     }
     if name == "remote.log.storage.system.enable" && is_true(&property.value) {
@@ -74,6 +79,9 @@ pub fn check_property(property: &Property, given: &BTreeMap<String, Property>, p
             doubt(property, problems);
         }
         return Fate::Acted;
+    }
+    if secure::acts_on(name) {
+        return Fate::Reported;
     }
     let name_at = Some(property.name_at.clone());
     match names::of_node(name) {
@@ -115,7 +123,7 @@ fn unknown(property: &Property, given: &BTreeMap<String, Property>, problems: &m
     let name = property.name.as_str();
     let place = Some(property.name_at.clone());
     let known = broker_configs().iter().map(|config| config.name);
-    let best = closest(name, known.chain(names::acted_of_node()));
+    let best = closest(name, known.chain(names::acted_of_node()).chain(secure::NAMES.iter().copied()));
     if best.is_none() && topic_config(name).is_none() && given.values().any(names_plug_in) {
         problems.warning(
             place,

@@ -12,6 +12,7 @@ use std::process::{ExitCode, ExitStatus, Stdio};
 use std::sync::Arc;
 
 use futures_util::future::{Either, select};
+use problem::secret::hide_setting;
 use protocol::{Monotonic, Uuid};
 use rand::Rng as _;
 use runtime::os::{self, StopSignals};
@@ -291,7 +292,7 @@ impl Cluster {
 
     fn command(&self, index: usize) -> String {
         let words = std::iter::once(self.plan.executable.display().to_string());
-        let words = words.chain(self.plan.arguments[index].iter().cloned());
+        let words = words.chain(self.plan.arguments[index].iter().map(|word| hide_setting(word)));
         words.collect::<Vec<_>>().join(" ")
     }
 

@@ -23,8 +23,11 @@ pub mod paths;
 pub mod problems;
 mod program;
 pub mod properties;
+mod secrets;
 pub mod settings;
+mod throwaway;
 
-pub use arguments::{Arguments, LogFormat, Program, parse_arguments};
+pub use arguments::{Arguments, LogFormat, Program, SecurityArguments, parse_arguments};
 pub use problem::secret;
-pub use program::serve;
+pub use program::{serve, serve_with};
+pub use secrets::client_credentials;

@@ -5,6 +5,7 @@ use std::pin::pin;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use broker::config::secure::{NodeSecurity, Protocol};
 use broker::{Broker, Config, IdentityError, Release, StartError};
 use futures_util::future::{Either, select};
 use protocol::Uuid;
@@ -25,7 +26,7 @@ pub const ONE_REQUEST: Duration = Duration::from_secs(1);
 pub const READY: &str = "ready";
 
 /// Runs a node until it is asked to stop.
-pub fn run(program: &Program, arguments: &Arguments, settings: Settings) -> ExitCode {
+pub fn run(program: &Program, arguments: &Arguments, settings: Settings, security: NodeSecurity) -> ExitCode {
     // The lock is kept until the end, so that no other process uses the directory.
     let lock = DirLock::take(&settings.data());
     let lock = match lock {
@@ -35,7 +36,7 @@ pub fn run(program: &Program, arguments: &Arguments, settings: Settings) -> Exit
             return ExitCode::FAILURE;
         }
     };
-    let code = os::run(".", None, |env| live(program, arguments, settings, env));
+    let code = os::run(".", None, |env| live(program, arguments, settings, security, env));
     drop(lock);
     code
 }
@@ -48,7 +49,13 @@ enum StopRequest {
     Failed(String),
 }
 
-async fn live(program: &Program, arguments: &Arguments, settings: Settings, env: Env) -> ExitCode {
+async fn live(
+    program: &Program,
+    arguments: &Arguments,
+    settings: Settings,
+    security: NodeSecurity,
+    env: Env,
+) -> ExitCode {
     if let Env::Os(process) = &env {
         process.connect_to_itself_in_memory();
         // A panic ends the process, as it does in the simulated world.
@@ -70,7 +77,7 @@ async fn live(program: &Program, arguments: &Arguments, settings: Settings, env:
             return ExitCode::FAILURE;
         }
     };
-    let starting = Broker::start(env.clone(), config.clone(), Release::current());
+    let starting = Broker::start_secured(env.clone(), config.clone(), Release::current(), security);
     let mut broker = match select(pin!(ends.asked()), pin!(starting)).await {
         Either::Left((by, _)) => {
             tracing::info!(by, "stopped before it had started");
@@ -152,8 +159,9 @@ fn introduction(program: &Program, config: &Config, broker: &Broker) -> String {
     match client.filter(|_| config.is_broker) {
         Some(client) => format!(
             "{name} {version}: node {node} of cluster {cluster}, data in {data}\n\
-             connect with bootstrap.servers={0}   (for example: kcat -b {0} -L)",
-            client.address
+             connect with bootstrap.servers={0}   (for example: kcat {1}-b {0} -L)",
+            client.address,
+            if Protocol::of(config, &client.name) == Some(Protocol::Plaintext) { "" } else { "-F FILE " }
         ),
         None => format!("{name} {version}: controller {node} of cluster {cluster}, data in {data}"),
     }

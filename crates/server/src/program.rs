@@ -3,9 +3,12 @@
 use std::io::Write as _;
 use std::process::ExitCode;
 
-use crate::arguments::{Arguments, LogFormat, Program};
-use crate::console::{USAGE, print_error, styled};
-use crate::{cluster, logging, node, settings};
+use broker::config::secure::FIRST_USERS;
+use security::Secret;
+
+use crate::arguments::{Arguments, LogFormat, Program, SecurityArguments};
+use crate::console::{USAGE, print_error, print_line, styled};
+use crate::{cluster, logging, node, settings, throwaway};
 
 /// Runs one node or several until they are asked to stop. Exit codes: 0 for a stop in good order, 1 if a node could not
 /// start, continue or stop cleanly, or was killed, 2 for wrong usage.
@@ -20,8 +23,25 @@ pub fn serve(program: &Program, arguments: &Arguments) -> ExitCode {
     }
 }
 
+/// Like [`serve`], with the options that stand for properties of security.
+pub fn serve_with(program: &Program, arguments: &Arguments, security: &SecurityArguments) -> ExitCode {
+    let mut arguments = arguments.clone();
+    if security.secure {
+        let Ok((sets, told)) = throwaway::prepare(&arguments).inspect_err(|problem| print_error(problem)) else {
+            return ExitCode::FAILURE;
+        };
+        print_line(&told);
+        arguments.sets.splice(..0, sets);
+    }
+    if !security.add_scram.is_empty() {
+        let users: String = security.add_scram.iter().map(Secret::expose).collect();
+        arguments.sets.push(format!("{FIRST_USERS}={}", users.replace('\n', " ")));
+    }
+    serve(program, &arguments)
+}
+
 fn one(program: &Program, arguments: &Arguments) -> ExitCode {
-    let read = match settings::read(arguments) {
+    let (read, security) = match settings::read_secured(arguments) {
         Ok(read) => read,
         Err(problem) => {
             print_error(&problem);
@@ -34,8 +54,8 @@ fn one(program: &Program, arguments: &Arguments) -> ExitCode {
     } else {
         drop(write!(std::io::stderr(), "{reported}"));
     }
-    match read.settings {
-        Some(settings) => node::run(program, arguments, settings),
+    match read.settings.zip(security) {
+        Some((settings, security)) => node::run(program, arguments, settings, security),
         None => {
             print_error("nothing was started");
             ExitCode::from(USAGE)

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use broker::config::secure::{NodeSecurity, Protocol};
 use broker::{Config, ConfigError};
 use metadata::configs::inherited_from_file;
 use problem::secret::{HIDDEN, is_secret};
@@ -15,11 +16,11 @@ use runtime::{Address, os};
 
 use crate::arguments::Arguments;
 use crate::check::{Fate, check_property, is_needed};
-use crate::paths;
 use crate::problems::{Problems, Source};
 use crate::properties::java::spelt;
 use crate::properties::placeholders::Providers;
 use crate::properties::{self, DIRECTORIES, Property};
+use crate::{paths, secrets};
 
 /// The distance between the port for clients and the port of the controller, if the latter is not configured.
 pub const CONTROLLER_PORTS: u16 = 10_000;
@@ -29,6 +30,9 @@ pub const LISTEN: (&str, u16) = ("127.0.0.1", 9092);
 const CONTROLLER: &str = "CONTROLLER";
 /// The default directory for data.
 pub const DATA: &str = "data";
+
+const PROTOCOLS: &str = "listener.security.protocol.map";
+const BETWEEN_BROKERS: &str = "security.inter.broker.protocol";
 
 /// Properties that have a second name, which counts only without the first: (second, first).
 const SECOND_NAMES: [(&str, &str); 2] = [("broker.id", "node.id"), ("log.dir", "log.dirs")];
@@ -62,6 +66,11 @@ type File = (String, Decoded);
 
 /// Reads the file and the command line. Fails if the file cannot be read.
 pub fn read(arguments: &Arguments) -> Result<Read, String> {
+    Ok(read_secured(arguments)?.0)
+}
+
+/// The same with what has secrets.
+pub(crate) fn read_secured(arguments: &Arguments) -> Result<(Read, Option<NodeSecurity>), String> {
     Ok(settle_file(file(arguments)?, &command_line(arguments)))
 }
 
@@ -105,22 +114,34 @@ fn command_line(arguments: &Arguments) -> String {
 /// Combines the properties of a file with those of the command line.
 pub fn settle(file: Option<Source>, command_line: &str) -> Read {
     let file = file.map(|it| (it.path, Decoded { text: it.text, guessed: Vec::new() }));
-    settle_file(file, command_line)
+    settle_file(file, command_line).0
 }
 
-fn settle_file(file: Option<File>, command_line: &str) -> Read {
+fn settle_file(file: Option<File>, command_line: &str) -> (Read, Option<NodeSecurity>) {
     let mut problems = Problems::default();
     let (mut given, sources) = gather(file, command_line, &mut problems);
     let resolved = resolve(&mut given, &mut problems);
     let mut settling = Settling { given, reported: Vec::new(), problems };
     let settings = settling.settle();
+    let security = settings
+        .as_ref()
+        .filter(|_| !settling.problems.has_errors())
+        .and_then(|it| secrets::of_node(&it.config, with_secrets(&sources), &mut settling.problems));
     let settings = settings.filter(|_| !settling.problems.has_errors());
     // What a placeholder stands for may be a secret.
     for property in resolved {
         let about = settling.problems.list.iter_mut().filter(|it| it.place.as_ref() == Some(&property.value_at));
         about.for_each(|problem| problem.hide(&property.value));
     }
-    Read { sources, problems: settling.problems, settings }
+    (Read { sources, problems: settling.problems, settings }, security)
+}
+
+/// Reads the file and the command line once more. Their problems are known already.
+fn with_secrets(sources: &[Source]) -> Vec<Property> {
+    let (command_line, files) = sources.split_last().expect("there is always a command line");
+    let of_files =
+        files.iter().flat_map(|it| properties::read_with_secrets(&it.path, &it.text, 0, &mut Problems::default()));
+    of_files.chain(typed(&command_line.text, files.len(), &mut Problems::default())).collect()
 }
 
 /// Replaces placeholders, and returns the properties that had some. A property whose value is not found is removed.
@@ -169,7 +190,10 @@ fn gather(
         }
         sources.push(Source { path, text: decoded.text });
     }
-    for property in typed(command_line, sources.len(), problems) {
+    for mut property in typed(command_line, sources.len(), problems) {
+        if is_secret(&property.name) {
+            property.value = HIDDEN.to_owned();
+        }
         given.insert(property.name.clone(), property);
     }
     sources.push(Source { path: "the command line".to_owned(), text: command_line.to_owned() });
@@ -185,7 +209,7 @@ fn typed(text: &str, source: usize, problems: &mut Problems) -> Vec<Property> {
         match line.split_once('=') {
             Some((name, value)) => list.push(Property {
                 name: name.trim().to_owned(),
-                value: if is_secret(name) { HIDDEN } else { value.trim() }.to_owned(),
+                value: value.trim().to_owned(),
                 name_at: place(0, name.len()),
                 value_at: place(name.len() + 1, line.len()),
                 backslashes: None,
@@ -231,6 +255,9 @@ impl Settling {
                 values.insert(name.clone(), if boolean { word } else { property.value.clone() });
             }
         }
+        if let Some(protocol) = self.text(BETWEEN_BROKERS).filter(|protocol| *protocol != "PLAINTEXT") {
+            values.entry("inter.broker.listener.name".to_owned()).or_insert_with(|| protocol.to_owned());
+        }
         self.complete(&mut values);
         let pairs = values.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let mut config = match Config::from_properties(pairs) {
@@ -240,6 +267,11 @@ impl Settling {
                 return None;
             }
         };
+        config.given.extend(
+            [PROTOCOLS, BETWEEN_BROKERS]
+                .into_iter()
+                .filter_map(|name| Some((name.to_owned(), self.text(name)?.to_owned()))),
+        );
         config.given.extend(std::mem::take(&mut self.reported));
         config.topic_defaults = inherited_from_file(|name| config.given.get(name).map(String::as_str));
         self.listeners(&mut config);
@@ -267,10 +299,9 @@ impl Settling {
                     };
                     property.value.split(',').map(named).collect::<Vec<_>>().join(",")
                 }
-                "controller.listener.names"
-                | "inter.broker.listener.name"
-                | "listener.security.protocol.map"
-                | "security.inter.broker.protocol" => property.value.to_uppercase(),
+                "controller.listener.names" | "inter.broker.listener.name" | PROTOCOLS | BETWEEN_BROKERS => {
+                    property.value.to_uppercase()
+                }
                 _ => continue,
             };
             if upper != property.value {
@@ -417,33 +448,25 @@ impl Settling {
             let problem = self.problems.error(self.at("listeners"), "no listener for the controller");
             problem.label(format!("add `{name}://host:port`, as in `controller.quorum.voters`"));
         }
-        let map = self.text("listener.security.protocol.map").unwrap_or_default().to_owned();
-        for listener in config.listeners.iter() {
-            let name = listener.name.as_str();
-            let mapped = map.split(',').filter_map(|pair| pair.split_once(':')).find(|(it, _)| it.trim() == name);
-            let protocol = match mapped {
-                Some((_, protocol)) => protocol.trim(),
-                None if config.is_for_controllers(name) => "PLAINTEXT",
-                None => name,
-            };
-            match protocol {
-                "PLAINTEXT" => {}
-                "SSL" | "SASL_PLAINTEXT" | "SASL_SSL" => {
-                    let place = self.at("listener.security.protocol.map").or(self.at("listeners"));
-                    let problem = self.problems.error(place, format!("listener `{name}` wants {protocol}"));
-                    problem.label("this version serves PLAINTEXT only");
-                }
-                _ => {
-                    let problem =
-                        self.problems.error(self.at("listeners"), format!("listener `{name}` has no protocol"));
-                    problem.label(format!("add `listener.security.protocol.map={name}:PLAINTEXT`"));
-                }
-            }
+        let of_controllers = Some(&config.controller_listener_name).filter(|_| !config.is_controller);
+        for name in config
+            .listeners
+            .iter()
+            .map(|it| &it.name)
+            .chain(of_controllers)
+            .filter(|it| Protocol::of(config, it).is_none())
+        {
+            let problem = self.problems.error(self.at("listeners"), format!("listener `{name}` has no protocol"));
+            problem.label(format!("add `{PROTOCOLS}={name}:PLAINTEXT`, or SSL, SASL_PLAINTEXT or SASL_SSL"));
         }
-        if self.text("security.inter.broker.protocol").is_some_and(|protocol| protocol != "PLAINTEXT") {
-            let problem =
-                self.problems.error(self.at("security.inter.broker.protocol"), "brokers talk in PLAINTEXT only");
-            problem.label("others come with a later version");
+        let own = &config.broker_listener_name;
+        if config.is_broker
+            && self.text(BETWEEN_BROKERS).is_some_and(|it| Protocol::named(it) != Protocol::of(config, own))
+        {
+            let problem = self
+                .problems
+                .error(self.at(BETWEEN_BROKERS), format!("the brokers' listener `{own}` has another protocol"));
+            problem.label("leave this out: `inter.broker.listener.name` is enough");
         }
         for listener in &mut config.advertised_listeners {
             if !clients.contains(&listener.name) {

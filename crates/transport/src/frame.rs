@@ -49,6 +49,11 @@ impl FrameDecoder {
         Self { received: Chunks::new(), size: None, max }
     }
 
+    /// The same stream with another limit.
+    pub(crate) fn with_max(self, max: usize) -> Self {
+        Self { max, ..self }
+    }
+
     /// Adds bytes that have arrived. If a sender sends many small pieces, they are copied into one, because each piece
     /// costs more memory than its bytes.
     pub fn push(&mut self, piece: Bytes) {

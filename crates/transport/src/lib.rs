@@ -5,17 +5,19 @@
 //! to one node alive. A frame is a rope of pieces from the socket to the log and back ([`frame`]), so that records are
 //! never copied.
 //!
-//! Each end has one task for each connection and none for a request. This crate deliberately has no TLS and no SASL
-//! (the principal is always `User:ANONYMOUS`), and does not know what requests mean.
+//! Each end has one task for each connection and none for a request. This crate does not know what requests mean,
+//! except those of SASL.
 
 #![doc(hidden)]
 
 pub mod client;
+mod encryption;
 pub mod frame;
 pub mod header;
 mod ranges;
 pub mod server;
 
+pub use encryption::{Encryption, Platform, Side, Tls};
 pub use frame::{FRAME_BYTES_MAX, FrameDecoder, FrameError};
 pub use header::{HeaderError, RequestHeader};
 pub use ranges::{ApiRanges, VersionRange};

@@ -10,8 +10,8 @@ use protocol::{Monotonic, Now};
 use rand_chacha::ChaCha8Rng;
 use runtime::cause::Cause;
 use runtime::{
-    Address, Connection, EffectPoint, Env, Fact, Host, Observation, RawDisk, RawListener, Serials, Side, TaskHandle,
-    TimerId, Work,
+    Address, Connection, EffectPoint, Env, Fact, Host, Locals, Observation, RawDisk, RawListener, Serials, Side,
+    TaskHandle, TimerId, Work,
 };
 
 use crate::clock::HostClock;
@@ -33,6 +33,7 @@ pub(crate) struct Process {
     /// Whether a `crash_at` waits for an effect of this process.
     armed: Arc<AtomicBool>,
     serials: Serials,
+    locals: Locals,
     node: Arc<Node>,
     clock: Arc<HostClock>,
     on_panic: Arc<Crash>,
@@ -85,6 +86,7 @@ impl Process {
             alive,
             armed,
             serials: Serials::default(),
+            locals: Locals::default(),
             node,
             clock,
             on_panic,
@@ -170,6 +172,10 @@ impl Host for Process {
     fn rng(&self, purpose: &str) -> ChaCha8Rng {
         self.world
             .with(|inner| inner.streams.get(&format!("host/{}/{}/{purpose}", inner.host(self.host).name, self.start)))
+    }
+
+    fn locals(&self) -> Option<&Locals> {
+        Some(&self.locals)
     }
 
     fn serial(&self, purpose: &str) -> u32 {

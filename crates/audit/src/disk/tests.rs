@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use protocol::{Chunks, LeaderEpoch};
-use runtime::Observation;
 use runtime::observation::ProducerBatch;
+use runtime::{Damage, Observation};
 
 use super::*;
 use crate::run_end::HostDisk;

@@ -5,6 +5,7 @@
 //! ([`metadata::controller::Replies`] is the only place that applies this rule). [`rpc`] decodes the requests from the
 //! controller listener. Deliberately absent: any state except the responses that wait.
 
+pub(crate) mod envelope;
 mod features;
 pub mod principal;
 pub mod rpc;

@@ -6,22 +6,21 @@
 use std::pin::Pin;
 
 use config::Voter;
-use metadata::controller::{Request, Response};
+use metadata::controller::{AccessChange, Request, Response};
 use protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use protocol::messages::{
-    DescribeClusterRequest, DescribeClusterResponse, DescribeQuorumRequest, EnvelopeRequest, EnvelopeResponse,
-    ResponseHeader,
+    AlterClientQuotasRequest, AlterUserScramCredentialsRequest, CreateAclsRequest, DeleteAclsRequest,
+    DescribeClusterRequest, DescribeClusterResponse, DescribeQuorumRequest,
 };
-use protocol::{ApiKey, Chunks, Decoder, EncodeError, Encoder, ErrorCode, Message, NodeId, Str};
+use protocol::{ApiKey, Decoder, ErrorCode, NodeId, Str};
 use runtime::Env;
-use transport::RequestHeader;
-use transport::server::{Reply, RequestContext, RequestFrame, ServiceResponse, response_body};
+use transport::server::{Reply, RequestContext, RequestFrame, ServiceResponse};
 
+use super::envelope::{self, Elsewhere};
 use super::features;
-use super::principal::read_principal;
 use super::task::Handle;
 use crate::authorizer::CLUSTER_OPERATIONS;
-use crate::quorum;
+use crate::{quorum, refusal};
 
 /// Responds to requests on the controller listener. Clones are cheap.
 #[derive(Clone, Debug)]
@@ -39,11 +38,30 @@ pub struct Rpc {
 impl Rpc {
     /// Starts to process a request, in the order of arrival. `None` if the request is not for the controller.
     pub fn call(&self, context: &RequestContext, frame: &RequestFrame) -> Option<ServiceResponse> {
+        if context.api_key != ApiKey::Envelope {
+            return self.start(context, frame, None);
+        }
+        Some(envelope::open(context, frame, &|context, frame, elsewhere| {
+            self.start(context, frame, Some(elsewhere)).unwrap_or(ServiceResponse::CLOSE)
+        }))
+    }
+
+    /// The same for a request without an envelope. It has `elsewhere` if it came in one.
+    pub(crate) fn start(
+        &self,
+        context: &RequestContext,
+        frame: &RequestFrame,
+        elsewhere: Option<&Elsewhere>,
+    ) -> Option<ServiceResponse> {
+        let elsewhere = elsewhere.cloned();
         Some(match context.api_key {
-            ApiKey::Envelope => match frame.decode::<EnvelopeRequest>(context.api_version) {
-                Ok(envelope) => self.envelope(context, envelope),
-                Err(_) => ServiceResponse::CLOSE,
-            },
+            ApiKey::DescribeQuorum => self.describe_quorum(context, frame, elsewhere?),
+            ApiKey::CreateAcls => self.change::<CreateAclsRequest>(context, frame, elsewhere),
+            ApiKey::DeleteAcls => self.change::<DeleteAclsRequest>(context, frame, elsewhere),
+            ApiKey::AlterClientQuotas => self.change::<AlterClientQuotasRequest>(context, frame, elsewhere),
+            ApiKey::AlterUserScramCredentials => {
+                self.change::<AlterUserScramCredentialsRequest>(context, frame, elsewhere)
+            }
             ApiKey::DescribeCluster => match frame.decode::<DescribeClusterRequest>(context.api_version) {
                 Ok(request) => context.respond(&self.describe_cluster(&request, context.api_version)),
                 Err(_) => ServiceResponse::CLOSE,
@@ -53,10 +71,9 @@ impl Rpc {
                     let context = context.clone();
                     let requested = self.ask(request);
                     ServiceResponse::later(async move {
-                        match requested.await {
-                            Some(response) => reply(&context, &response),
-                            None => Reply::Close,
-                        }
+                        let Some(response) = requested.await else { return Reply::Close };
+                        elsewhere.inspect(|it| it.set(response.is_not_controller()));
+                        context.reply_with(|out| response.encode(out, context.api_version))
                     })
                 }
                 Err(error) => {
@@ -90,50 +107,33 @@ impl Rpc {
         }
     }
 
-    /// A client's request that a broker forwards. The response contains the errors of the client's request. If that
-    /// request cannot be read or is not for the controller, the envelope itself gets the error.
-    fn envelope(&self, context: &RequestContext, envelope: EnvelopeRequest) -> ServiceResponse {
-        let failed = |code| context.respond(&envelope_failed(code));
-        let frame = Chunks::from(envelope.request_data);
-        let Ok((header, body_at)) = RequestHeader::parse(&frame) else {
-            return failed(ErrorCode::UnsupportedVersion);
-        };
-        if !header.api_key.is_forwardable() {
-            return failed(ErrorCode::InvalidRequest);
-        }
-        if read_principal(envelope.request_principal.as_ref()).is_none() {
-            return failed(ErrorCode::PrincipalDeserializationFailure);
-        }
-        let body = frame.slice(body_at, frame.len());
-        if header.api_key == ApiKey::DescribeQuorum {
-            return self.describe_quorum(context, header, body);
-        }
-        let Some(request) = Request::decode(header.api_key, &mut Decoder::new(body), header.api_version) else {
-            // The request may be forwarded, but this release does not have it.
-            return failed(ErrorCode::UnsupportedVersion);
-        };
-        let Ok(request) = request else { return failed(ErrorCode::UnsupportedVersion) };
-        let context = context.clone();
-        let requested = self.ask(request);
+    fn change<R: AccessChange>(
+        &self,
+        context: &RequestContext,
+        frame: &RequestFrame,
+        elsewhere: Option<Elsewhere>,
+    ) -> ServiceResponse {
+        let Ok(request) = frame.decode::<R>(context.api_version) else { return ServiceResponse::CLOSE };
+        let (context, body, committed) = (context.clone(), frame.body(), self.controller.change_access(request));
         ServiceResponse::later(async move {
-            let Some(response) = requested.await else { return Reply::Close };
-            let elsewhere = response.is_not_controller();
-            enveloped(&context, &header, elsewhere, |out| response.encode(out, header.api_version))
+            let response = committed.await;
+            elsewhere.inspect(|it| it.set(response.is_none()));
+            response.map_or_else(|| refusal::reply(&context, body, ErrorCode::NotController), |it| context.reply(&it))
         })
     }
 
     /// The quorum responds to this request. If this node does not lead, its response says so at the partition.
-    fn describe_quorum(&self, context: &RequestContext, header: RequestHeader, body: Chunks) -> ServiceResponse {
-        let Ok(request) = DescribeQuorumRequest::decode(&mut Decoder::new(body), header.api_version) else {
-            return context.respond(&envelope_failed(ErrorCode::UnsupportedVersion));
+    fn describe_quorum(&self, context: &RequestContext, frame: &RequestFrame, elsewhere: Elsewhere) -> ServiceResponse {
+        let Ok(request) = frame.decode::<DescribeQuorumRequest>(context.api_version) else {
+            return ServiceResponse::CLOSE;
         };
         let context = context.clone();
-        let requested = self.quorum.describe(&request, header.api_version);
+        let requested = self.quorum.describe(&request, context.api_version);
         ServiceResponse::later(async move {
             let Some(response) = requested.await else { return Reply::Close };
             let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
-            let elsewhere = partitions.any(|it| it.error_code == ErrorCode::NotLeaderOrFollower.code());
-            enveloped(&context, &header, elsewhere, |out| response.encode(out, header.api_version))
+            elsewhere.set(partitions.any(|it| it.error_code == ErrorCode::NotLeaderOrFollower.code()));
+            context.reply(&response)
         })
     }
 
@@ -175,37 +175,4 @@ impl Rpc {
             ..Default::default()
         }
     }
-}
-
-/// The response in the version of the request.
-fn reply(context: &RequestContext, response: &Response) -> Reply {
-    context.reply_with(|out| response.encode(out, context.api_version))
-}
-
-fn envelope_failed(code: ErrorCode) -> EnvelopeResponse {
-    EnvelopeResponse { error_code: code.code(), response_data: None, ..Default::default() }
-}
-
-/// The response to an envelope. It contains the client's response, unless the active controller is `elsewhere`.
-fn enveloped(
-    context: &RequestContext,
-    header: &RequestHeader,
-    elsewhere: bool,
-    response: impl Fn(&mut Encoder) -> Result<(), EncodeError>,
-) -> Reply {
-    if elsewhere {
-        return context.reply(&envelope_failed(ErrorCode::NotController));
-    }
-    context.reply(&match inner(header, response) {
-        Some(data) => EnvelopeResponse { response_data: Some(data), ..Default::default() },
-        None => envelope_failed(ErrorCode::UnknownServerError),
-    })
-}
-
-/// The client's response as the envelope contains it: header and body.
-fn inner(header: &RequestHeader, response: impl Fn(&mut Encoder) -> Result<(), EncodeError>) -> Option<bytes::Bytes> {
-    let mut out = Encoder::new();
-    ResponseHeader::new(header.correlation_id).encode_for(&mut out, header.api_key, header.api_version).ok()?;
-    out.share_rope(response_body(header.api_key, header.api_version, response)?);
-    Some(out.finish().into_contiguous())
 }

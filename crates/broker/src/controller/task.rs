@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use config::Config;
-use metadata::controller::{self as machine, Effect, Effects, Event, Replies, Request, RequestId, Response, bootstrap};
+use metadata::controller::{
+    self as machine, AccessChange, Draft, Effect, Effects, Event, Replies, Request, RequestId, Response, bootstrap,
+};
 use metadata::{Controller, Sampling};
 use protocol::{ErrorCode, MetadataRecord, Monotonic, Str, Uuid};
 use runtime::{Env, Inbox, Observation, Post, effect, inbox};
@@ -35,12 +37,24 @@ impl Handle {
         self.0.post(Message::Request { request, reply });
         response
     }
+
+    /// Like [`Self::ask`]. There is no response if this node does not lead until the change is committed.
+    pub(crate) fn change_access<R: AccessChange>(
+        &self,
+        request: R,
+    ) -> impl Future<Output = Option<R::Response>> + use<R> {
+        let ((reply, response), (committed, is_committed)) = (oneshot::channel(), oneshot::channel());
+        self.0
+            .post(Message::Access { change: Box::new(move |draft| drop(reply.send(request.apply(draft)))), committed });
+        async move { is_committed.await.and(response.await).ok() }
+    }
 }
 
 enum Message {
     Quorum(quorum::Handle),
     Disk(Arc<AtomicBool>),
     Host(HostEvent),
+    Access { change: Box<dyn FnOnce(&mut Draft<'_>) + Send>, committed: oneshot::Sender<()> },
     Request { request: Request, reply: oneshot::Sender<Response> },
 }
 
@@ -99,6 +113,7 @@ pub fn start_with(env: &Env, config: &Config, cluster_id: Str, found: Found) -> 
         requesters: BTreeMap::new(),
         next_id: 0,
         replies: Replies::default(),
+        access_changes: Replies::default(),
         effects: Effects::new(),
         changed: false,
         sampling: Sampling::default(),
@@ -118,6 +133,7 @@ struct Driver {
     requesters: BTreeMap<RequestId, oneshot::Sender<Response>>,
     next_id: u64,
     replies: Replies<(RequestId, Response)>,
+    access_changes: Replies<oneshot::Sender<()>>,
     effects: Effects,
     /// Whether the state has changed since observers were told of it.
     changed: bool,
@@ -166,6 +182,13 @@ impl Driver {
                 self.requesters.insert(id, reply);
                 self.step(Event::Request { id, request });
             }
+            Message::Access { change, committed } => {
+                if let Some(last) = self.machine.change_access(self.env.now(), change, &mut self.effects) {
+                    self.carry_out();
+                    self.access_changes.push(last, committed);
+                    self.confirm_access_changes();
+                }
+            }
             Message::Disk(is_full) => self.is_disk_full = is_full,
             Message::Host(event) => self.news(event),
         }
@@ -194,6 +217,7 @@ impl Driver {
             HostEvent::Committed { offset } => {
                 self.step(Event::Committed { offset });
                 self.report_state();
+                self.confirm_access_changes();
                 for (id, response) in self.replies.committed(offset) {
                     self.respond(id, response);
                 }
@@ -201,6 +225,7 @@ impl Driver {
             HostEvent::Lost { epoch } => {
                 self.step(Event::Lost { epoch });
                 // The next leader may commit these records or not, so the senders must repeat their requests.
+                self.access_changes.lost();
                 for (id, response) in self.replies.lost() {
                     self.respond(id, response.refused(ErrorCode::NotController));
                 }
@@ -213,6 +238,17 @@ impl Driver {
     fn step(&mut self, event: Event) {
         let _span = tracing::trace_span!("controller", event = %Variant(&event)).entered();
         self.machine.step(self.env.now(), event, &mut self.effects);
+        self.carry_out();
+    }
+
+    fn confirm_access_changes(&mut self) {
+        if !self.access_changes.is_empty() {
+            let committed = self.access_changes.committed(self.machine.view().committed.plus(1));
+            committed.into_iter().for_each(|requester| requester.send(()).unwrap_or_default());
+        }
+    }
+
+    fn carry_out(&mut self) {
         if self.effects.is_empty() {
             return;
         }

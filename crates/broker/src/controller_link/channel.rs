@@ -10,7 +10,7 @@ use std::time::Duration;
 use config::{Config, Voter};
 use protocol::{Monotonic, NodeId, Request, Str};
 use runtime::{Address, Env};
-use transport::client::{Channel, ChannelOptions, ClientOptions, RpcError};
+use transport::client::{Channel, ChannelOptions, ClientOptions, Peer, RpcError};
 
 use crate::quorum;
 
@@ -163,7 +163,7 @@ impl ControllerChannel {
         if let Some((_, former)) = self.current.take() {
             former.disconnect();
         }
-        let channel = Channel::new(&self.env, address, options);
+        let channel = Channel::to(Peer::Controller, &self.env, address, options);
         self.current = Some((leader, channel.clone()));
         Some(channel)
     }

@@ -7,9 +7,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use hooks::Scale;
-use metadata::controller::Request;
 use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
-use protocol::messages::{DescribeQuorumResponse, EnvelopeRequest, ResponseHeader};
+use protocol::messages::{EnvelopeRequest, ResponseHeader};
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ApiKey, Chunks, Decoder, ErrorCode, Monotonic, Str};
 use runtime::{Env, Inbox, lock};
@@ -18,6 +17,7 @@ use transport::server::{Reply, RequestContext, RequestFrame};
 
 use super::channel::{ChannelError, ControllerChannel};
 use crate::controller::principal::write_principal;
+use crate::refusal;
 use crate::throttle::Throttle;
 
 /// Kafka stops trying after a minute as well.
@@ -225,17 +225,10 @@ async fn create(
 
 /// The response for the client.
 pub fn reply(context: &RequestContext, frame: &RequestFrame, result: Result<Chunks, ForwardError>) -> Reply {
-    let code = match result {
-        Ok(body) => return Reply::Response(body),
-        Err(ForwardError::UnsupportedVersion) => return Reply::Close,
-        Err(error) => error.code(),
-    };
-    if context.api_key == ApiKey::DescribeQuorum {
-        return context.reply(&DescribeQuorumResponse { error_code: code.code(), ..Default::default() });
-    }
-    match Request::decode(context.api_key, &mut Decoder::new(frame.body()), context.api_version) {
-        Some(Ok(request)) => context.reply_with(|out| request.refused(code).encode(out, context.api_version)),
-        _ => Reply::Close,
+    match result {
+        Ok(body) => Reply::Response(body),
+        Err(ForwardError::UnsupportedVersion) => Reply::Close,
+        Err(error) => refusal::reply(context, frame.body(), error.code()),
     }
 }
 

@@ -23,6 +23,7 @@ use std::time::Duration;
 
 use config::Config;
 use config::release::Release;
+use config::secure::Protocol;
 use metadata::controller::ReplicaLimit;
 use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use protocol::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
@@ -132,7 +133,7 @@ impl Life {
                     name: Str::from(listener.name.as_str()),
                     host: Str::from(&*listener.address.host),
                     port: listener.address.port,
-                    security_protocol: 0,
+                    security_protocol: Protocol::of(config, &listener.name).unwrap_or_default() as i16,
                     ..Default::default()
                 })
                 .collect(),

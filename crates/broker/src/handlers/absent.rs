@@ -1,5 +1,5 @@
-//! Responds to requests for functions that this version does not have, as Kafka responds to them without those
-//! functions: an authorizer, SASL, and changes of the quorum's voters.
+//! Responds to requests for functions that a node or a listener does not have, as Kafka responds to them without
+//! those: an authorizer, SASL, and changes of the quorum's voters.
 
 use protocol::messages::create_acls_response::AclCreationResult;
 use protocol::messages::delete_acls_response::DeleteAclsFilterResult;
@@ -44,23 +44,20 @@ pub fn call(context: &RequestContext, frame: &RequestFrame) -> Option<ServiceRes
             context.respond(&DeleteAclsResponse { filter_results, ..Default::default() })
         }),
         ApiKey::SaslHandshake => read::<SaslHandshakeRequest>(context, frame).map(|requested| {
-            let listener = &context.listener;
-let peer = &context.peer;
-let mechanism = &requested.mechanism;
-            tracing::warn!(%listener, %peer, %mechanism, "a client tried SASL, but this listener has no authentication: the client's security.protocol must be PLAINTEXT");
+            let RequestContext { listener, peer, .. } = context;
+            let cause = "the listener has no SASL (see the client's security.protocol), or no further login is due";
+            tracing::warn!(%listener, %peer, mechanism = &*requested.mechanism, "a client tried SASL, but {cause}");
             let error_code = ErrorCode::IllegalSaslState.code();
             context.respond(&SaslHandshakeResponse { error_code, ..Default::default() })
         }),
         ApiKey::SaslAuthenticate => read::<SaslAuthenticateRequest>(context, frame).map(|_| {
             context.respond(&SaslAuthenticateResponse {
                 error_code: ErrorCode::IllegalSaslState.code(),
-                error_message: Some(Str::from_static("this listener has no authentication")),
+                error_message: Some(Str::from_static("this connection expects no login")),
                 ..Default::default()
             })
         }),
-        ApiKey::AddRaftVoter => {
-            read::<AddRaftVoterRequest>(context, frame).map(|_| context.respond(&add_voter()))
-        }
+        ApiKey::AddRaftVoter => read::<AddRaftVoterRequest>(context, frame).map(|_| context.respond(&add_voter())),
         ApiKey::RemoveRaftVoter => {
             read::<RemoveRaftVoterRequest>(context, frame).map(|_| context.respond(&remove_voter()))
         }

@@ -8,9 +8,10 @@ use protocol::messages::describe_topic_partitions_response::{
 };
 use protocol::messages::{DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse};
 use protocol::{ErrorCode, NodeId, Str, Uuid};
+use security::acl::{Operation, Resource};
 
 use super::metadata::{INTERNAL, is_topic_name};
-use crate::authorizer::TOPIC_OPERATIONS;
+use crate::authorizer::{Rights, TOPIC_OPERATIONS};
 
 /// Responds from `image`; `limit` is `max.request.partition.size.limit`.
 pub fn handle(
@@ -19,11 +20,28 @@ pub fn handle(
     limit: usize,
     request: &DescribeTopicPartitionsRequest,
 ) -> DescribeTopicPartitionsResponse {
+    handle_as(image, listener, limit, request, &Rights::ALL)
+}
+
+/// Each topic needs Describe.
+pub(crate) fn handle_as(
+    image: &Image,
+    listener: &str,
+    limit: usize,
+    request: &DescribeTopicPartitionsRequest,
+    rights: &Rights,
+) -> DescribeTopicPartitionsResponse {
     let all = request.topics.is_empty();
     let from = request.cursor.as_ref();
     let at_or_behind = |name: &&Str| from.is_none_or(|cursor| **name >= cursor.topic_name);
     let names: BTreeSet<Str> = if all {
-        image.topics().map(|topic| &topic.name).filter(at_or_behind).cloned().collect()
+        image
+            .topics()
+            .map(|topic| &topic.name)
+            .filter(at_or_behind)
+            .filter(|name| rights.sees_topic(name))
+            .cloned()
+            .collect()
     } else {
         request.topics.iter().map(|topic| &topic.name).filter(at_or_behind).cloned().collect()
     };
@@ -36,6 +54,14 @@ pub fn handle(
     let mut left = limit.min(requested).max(1);
     let mut response = DescribeTopicPartitionsResponse::default();
     for name in names {
+        if let Err(code) = rights.need(Operation::Describe, Resource::Topic, &name) {
+            response.topics.push(DescribeTopicPartitionsResponseTopic {
+                error_code: code.code(),
+                name: Some(name),
+                ..Default::default()
+            });
+            continue;
+        }
         let first = from.filter(|cursor| cursor.topic_name == name).map_or(0, |cursor| cursor.partition_index);
         let Some(topic) = image.topic_named(&name) else {
             let code = if is_topic_name(&name) {
@@ -59,6 +85,13 @@ pub fn handle(
             response.next_cursor = Some(Cursor { topic_name: name, partition_index, ..Default::default() });
             break;
         }
+    }
+    for topic in &mut response.topics {
+        rights.limit(
+            &mut topic.topic_authorized_operations,
+            Resource::Topic,
+            topic.name.as_deref().unwrap_or_default(),
+        );
     }
     response
 }

@@ -8,6 +8,7 @@ pub(crate) mod alter_replica_log_dirs;
 pub mod api_versions;
 pub mod configs;
 pub mod delete_records;
+pub(crate) mod describe_access;
 pub mod describe_cluster;
 pub mod describe_log_dirs;
 pub mod describe_producers;

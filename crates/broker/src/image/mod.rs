@@ -36,6 +36,8 @@ struct Cell {
     image: Arc<Image>,
     /// The offset of the newest image, published or not; `None` before there is one.
     applied: Option<Offset>,
+    /// The newest image, published or not, once the node has reached a high watermark.
+    caught_up: Option<Arc<Image>>,
     held_back: bool,
     publisher: Option<Post<Message>>,
 }
@@ -62,6 +64,11 @@ impl ImageCell {
 
     pub fn load(&self) -> Arc<Image> {
         self.with(|cell| Arc::clone(&cell.image))
+    }
+
+    /// The image that has the ACLs and users. A controller needs them before the broker beside it has registered.
+    pub(crate) fn caught_up(&self) -> Option<Arc<Image>> {
+        self.with(|cell| cell.caught_up.clone())
     }
 
     /// The offset up to which this node has applied the metadata, published or not.
@@ -176,7 +183,13 @@ impl Publisher {
             while let Some(next) = inbox.try_recv() {
                 self.on_message(next);
             }
-            self.cell.with(|cell| cell.applied = Some(self.image.offset()));
+            let offset = self.image.offset();
+            self.cell.with(|cell| {
+                cell.applied = Some(offset);
+                if cell.caught_up.is_some() || !offset.is_none() && offset >= self.high_watermark.plus(-1) {
+                    cell.caught_up = Some(Arc::clone(&self.image));
+                }
+            });
             self.publish();
         }
     }

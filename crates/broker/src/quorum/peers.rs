@@ -7,7 +7,7 @@ use std::time::Duration;
 use protocol::NodeId;
 use raft::{Correlation, Failure, Request, Response};
 use runtime::{Address, Env, Post};
-use transport::client::{Channel, ChannelOptions, ClientOptions, RpcError};
+use transport::client::{Channel, ChannelOptions, ClientOptions, Peer, RpcError};
 
 use super::message::Message;
 use super::wire::{Identity, learn_endpoints};
@@ -47,7 +47,7 @@ impl Peers {
         {
             return Some(channel.clone());
         }
-        let channel = Channel::new(&self.env, address.clone(), self.options.clone());
+        let channel = Channel::to(Peer::Controller, &self.env, address.clone(), self.options.clone());
         if let Some((_, former)) = self.channels.insert(node, (address, channel.clone())) {
             former.disconnect();
         }

@@ -37,6 +37,15 @@ impl Shard {
         if changed.delta.changes.iter().any(|changed| matches!(changed.change, Change::Config { .. })) {
             self.configs_changed(&image);
         }
+        if changed
+            .delta
+            .changes
+            .iter()
+            .any(|it| matches!(it.change, Change::Config { .. } | Change::Partition { old: None, .. }))
+        {
+            self.ctx.leader_throttle.configure(&image, &self.ctx.config);
+            self.ctx.follower_throttle.configure(&image, &self.ctx.config);
+        }
         for (topic_id, name, partitions) in changed.delta.removed_topics() {
             for partition in partitions.keys() {
                 self.remove(TopicIdPartition { topic_id, partition: *partition }, name);

@@ -20,6 +20,7 @@ use super::requests::markers::Markers;
 use super::requests::moves::Move;
 use super::requests::verification::Verify;
 use super::sessions::Sessions;
+use super::throttles::ReplicationThrottle;
 use crate::controller_link::{self, IsrChange};
 
 /// What shards need from the broker's link to the controller.
@@ -95,6 +96,8 @@ pub struct Context {
     /// The reason why the broker must stop, if there is one.
     pub fatal: Option<String>,
     pub sessions: Sessions,
+    pub leader_throttle: ReplicationThrottle,
+    pub follower_throttle: ReplicationThrottle,
     /// How many times a leader of this shard removed a member from its ISR.
     pub isr_shrinks: u64,
     /// How many times a leader of this shard added a member to its ISR.

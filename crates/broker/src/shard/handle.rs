@@ -20,6 +20,7 @@ use super::requests::RequestId;
 use super::requests::fetch::{FetchTicket, KeptFetch};
 use super::sessions::Sessions;
 use super::state::{Shard, Start};
+use super::throttles::ReplicationThrottle;
 use super::vitals::CleanerVitals;
 use crate::controller_link;
 use crate::file_budget::FileBudget;
@@ -100,6 +101,7 @@ impl Shards {
         let disk = storage.dir.disk().clone();
         let cleaner = Arc::new(Cleaner::new(env.clone(), Arc::clone(&config), disk, posts.to_vec()));
         let allowance = Allowance::new(FileBudget::of(&config), room, count, is_disk_full);
+        let [leader, follower] = ["leader", "follower"].map(|side| ReplicationThrottle::new(&config, side));
         // All shards take the descriptors of their logs before the first one gets an image.
         for (index, inbox) in inboxes.into_iter().enumerate() {
             let shard = Shard::new(Start {
@@ -115,6 +117,8 @@ impl Shards {
                 checkpoints: checkpoints.clone(),
                 unready: Arc::clone(&unready),
                 sessions: sessions.clone(),
+                leader_throttle: leader.clone(),
+                follower_throttle: follower.clone(),
                 cleaner: Arc::clone(&cleaner),
                 transactions,
                 allowance: allowance.clone(),

@@ -14,6 +14,7 @@
 //! | `keeping` | fetches until their responses are due |
 //! | `backlog` | the rest of requests that are too large to be served at once |
 //! | `tails` | the memory that the newest batches of all logs take |
+//! | `throttles` | the rates at which replicas outside the ISR are copied |
 //! | `upkeep` | what is due from time to time: retention, checkpoints |
 //! | `conditions` | when some planted bugs act |
 //! | `copying/` | what is copied from other brokers |
@@ -53,6 +54,7 @@ mod state;
 mod stopping;
 mod tails;
 mod task;
+mod throttles;
 mod upkeep;
 pub mod vitals;
 

@@ -31,6 +31,7 @@ use super::requests::offsets::{ListOffset, OffsetReply};
 use super::requests::produce::{ProducePart, ProduceReply};
 use super::sessions::Sessions;
 use super::tails::Tails;
+use super::throttles::ReplicationThrottle;
 use super::vitals::Traffic;
 
 /// What a shard is started with.
@@ -48,6 +49,8 @@ pub struct Start {
     /// The number of shards that are not ready yet.
     pub unready: Arc<AtomicUsize>,
     pub sessions: Sessions,
+    pub leader_throttle: ReplicationThrottle,
+    pub follower_throttle: ReplicationThrottle,
     pub cleaner: Arc<Cleaner>,
     pub transactions: bool,
     pub allowance: Allowance,
@@ -161,6 +164,8 @@ impl Shard {
                 verifications: Vec::new(),
                 fatal: None,
                 sessions: start.sessions,
+                leader_throttle: start.leader_throttle,
+                follower_throttle: start.follower_throttle,
                 isr_shrinks: 0,
                 isr_expands: 0,
                 past: Past::default(),

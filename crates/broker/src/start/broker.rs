@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use config::Config;
 use config::release::Release;
+use config::secure::NodeSecurity;
 use protocol::{NodeId, Str};
-use runtime::{Env, Inbox, Observation, inbox};
+use runtime::{Address, Env, Inbox, Observation, inbox};
 use storage::{LogDir, MetaProperties};
 use transport::server::Server;
 
@@ -16,6 +17,8 @@ use super::identity::Identity;
 use super::listeners::{Quotas, Signal, signal_when_unfenced};
 use super::reserve::Reserve;
 use super::subscribers::{names_directories, names_idle_features, names_single_replicas, unless_superseded};
+use crate::access::{ClientQuotas, stores};
+use crate::door::Checks;
 use crate::file_budget::FileBudget;
 use crate::handlers::configs::names_idle_values;
 use crate::image::{self, ImageCell};
@@ -62,6 +65,24 @@ impl std::fmt::Debug for Broker {
 impl Broker {
     /// Starts a node. Controllers can reach it when this returns; clients can when it is [ready](Self::ready).
     pub async fn start(env: Env, config: Config, release: Release) -> Result<Self, StartError> {
+        // A configuration has no secrets and no stores. If it needs some, no listener is opened without them.
+        let security =
+            NodeSecurity::read(&config, config.given.iter().collect(), Arc::new(())).map_err(|mistakes| {
+                let address = config.listeners.first().map_or(Address::new("", 0), |it| it.address.clone());
+                StartError::Listen { address, error: std::io::Error::other(mistakes[0].to_string()) }
+            })?;
+        Self::start_secured(env, config, release, security).await
+    }
+
+    /// The same with TLS, SASL or an authorizer. All clients on this `Env` get the credentials of the node.
+    pub async fn start_secured(
+        env: Env,
+        config: Config,
+        release: Release,
+        security: NodeSecurity,
+    ) -> Result<Self, StartError> {
+        security.install(&env);
+        let security = Arc::new(security);
         let config = Arc::new(config);
         let release = Arc::new(release);
         let node = config.node_id;
@@ -81,7 +102,14 @@ impl Broker {
         let quorum = opened.handle();
         // A broker applies no image that is older than its own registration.
         let cell = if config.is_broker { ImageCell::held_back() } else { ImageCell::new() };
+        let client_quotas = ClientQuotas::new(&env, &config, cell.clone());
         let common = Common {
+            checks: Checks {
+                config: Arc::clone(&config),
+                image: cell.clone(),
+                security: Arc::clone(&security),
+                quotas: Arc::clone(&client_quotas),
+            },
             release: Arc::clone(&release),
             cluster_id: identity.cluster_id.clone(),
             image: cell.clone(),
@@ -100,6 +128,7 @@ impl Broker {
         };
         let mut subscribers =
             vec![names_idle_features(node, Arc::clone(&release)), names_idle_values(node), parts.quotas.subscriber()];
+        subscribers.extend([client_quotas.subscriber(), stores::subscriber(node, Arc::clone(&security))]);
         let mut clients = Vec::new();
         if let Some((lifecycle, shards)) = &broker {
             let (says, unfenced) = signal_when_unfenced(node, lifecycle.incarnation());
@@ -116,10 +145,12 @@ impl Broker {
         let mut host = None;
         let mut controllers = Vec::new();
         if config.is_controller {
+            let mut first = opened.take_formatted().unwrap_or_else(|| config.levels_of_new());
+            first.extend(security.first_users(&env).into_iter().map(Into::into));
             let found = controller::Found {
                 incarnation: broker.as_ref().map(|(lifecycle, _)| lifecycle.incarnation()),
                 is_alone: quorum.voters().len() == 1,
-                formatted: opened.take_formatted(),
+                formatted: Some(first),
             };
             let (callback, unopened) = parts.controller(&common, quorum.clone(), found)?;
             (host, controllers) = (Some(callback), unopened);

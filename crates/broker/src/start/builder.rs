@@ -14,6 +14,8 @@ use super::error::StartError;
 use super::identity::Identity;
 use super::listeners::{Quotas, Unopened};
 use super::reserve::Reserve;
+use crate::door::Door;
+use crate::guard::Role;
 use crate::handlers::HandlerContext;
 use crate::image::ImageCell;
 use crate::service::{BrokerService, Common, ControllerService};
@@ -86,7 +88,9 @@ impl Builder<'_> {
             cluster_id: common.cluster_id.clone(),
             voters: self.config.voters.clone(),
         };
-        let service: Arc<dyn Service> = Arc::new(ControllerService { common: common.clone(), controller: rpc, quorum });
+        let handlers = Box::new(ControllerService { common: common.clone(), controller: rpc, quorum });
+        let service: Arc<dyn Service> =
+            Arc::new(Door { checks: common.checks.clone(), role: Role::Controller, handlers });
         let apis = &common.release.controller_apis;
         let listeners = self.config.listeners.iter().filter(|it| self.config.is_for_controllers(&it.name));
         let unopened = |it| Unopened::new(self.config, it, apis, self.quotas.of(it), Arc::clone(&service));
@@ -104,7 +108,8 @@ impl Builder<'_> {
         let env = self.env.clone();
         let config = Arc::clone(self.config);
         let broker = HandlerContext { env, config, image, shards, transactions };
-        let service: Arc<dyn Service> = Arc::new(BrokerService { common: common.clone(), broker, link: lifecycle });
+        let handlers = Box::new(BrokerService { common: common.clone(), broker, link: lifecycle });
+        let service: Arc<dyn Service> = Arc::new(Door { checks: common.checks.clone(), role: Role::Broker, handlers });
         let apis = &common.release.broker_apis;
         let unopened = |it| Unopened::new(self.config, it, apis, self.quotas.of(it), Arc::clone(&service));
         let listeners: Vec<_> = self.config.client_listeners().map(unopened).collect();

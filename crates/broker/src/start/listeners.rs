@@ -2,6 +2,8 @@
 //! in Kafka. If clients could connect earlier, the metadata of a cluster with one node would contain no brokers, and
 //! librdkafka would not ask again for half a minute.
 
+use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use config::release::ServedApi;
@@ -141,6 +143,11 @@ impl Quotas {
         let quotas = self.clone();
         Box::new(move |changed| {
             let values = BrokerValues::new(&changed.image, &quotas.config);
+            let overrides = overrides(values.value("max.connections.per.ip.overrides").unwrap_or_default());
+            [&quotas.clients, &quotas.controllers]
+                .into_iter()
+                .chain(&quotas.brokers)
+                .for_each(|it| it.set_overrides(overrides.clone()));
             quotas.limit(values.number("max.connections"), values.number("max.connections.per.ip"));
         })
     }
@@ -156,6 +163,16 @@ impl Quotas {
             set(brokers, i64::MAX, 1);
         }
     }
+}
+
+/// Reads `address:number,…`. Of names only `localhost` is known.
+fn overrides(text: &str) -> BTreeMap<String, usize> {
+    let read = |entry: &str| {
+        let (host, most) = entry.rsplit_once(':')?;
+        let host = host.trim_matches([' ', '[', ']']).replace("localhost", "127.0.0.1");
+        Some((host.parse().map_or(host, |address: IpAddr| address.to_string()), most.trim().parse().ok()?))
+    };
+    text.split(',').filter_map(read).collect()
 }
 
 fn count(number: i64) -> usize {

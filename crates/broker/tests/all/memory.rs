@@ -148,10 +148,10 @@ fn waiting_fetches_of_many_partitions_take_turns() {
 }
 
 #[test]
-fn a_waiting_fetch_whose_client_has_left_frees_its_memory() {
+fn a_waiting_fetch_whose_client_has_left_frees_its_memory_when_its_wait_is_over() {
     World::run(1, |world| async move {
         let node = Node::start(world, 200, &[("wavetank.queued.max.response.bytes", "6000000")]).await;
-        let request = FetchRequest { max_wait_ms: 60_000, min_bytes: 1, ..fetch_of(200) };
+        let request = FetchRequest { max_wait_ms: 2_500, min_bytes: 1, ..fetch_of(200) };
         for round in 0..3 {
             let host = node.world.add_host(&format!("leaver-{round}"));
             let leaver = Node { client: node.world.start(host), world: node.world.clone(), host };

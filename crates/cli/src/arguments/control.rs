@@ -16,10 +16,12 @@ const HEADING: &str = "A simulated cluster with a control port";
 pub struct ServeArguments {
     #[command(flatten)]
     pub node: server::Arguments,
+    #[command(flatten)]
+    pub security: server::SecurityArguments,
     /// Serve a simulated cluster in memory that takes faults by HTTP; by default three brokers
     #[arg(long, help_heading = HEADING, value_name = "SCENARIO", value_parser = typed())]
     #[arg(num_args = 0..=1, default_missing_value = DEFAULT_SCENARIO)]
-    #[arg(conflicts_with_all = ["listen", "data", "log", "log_format", "metrics"])]
+    #[arg(conflicts_with_all = ["listen", "data", "log", "log_format", "metrics", "secure", "add_scram"])]
     pub control: Option<PathBuf>,
     /// End when standard input does, and so with the parent process
     #[arg(long, help_heading = HEADING, requires = "control")]
@@ -41,7 +43,7 @@ impl ServeArguments {
     pub fn sets(&self) -> Vec<String> {
         let server::Arguments { config, brokers, sets, .. } = &self.node;
         let cluster = ClusterOptions { config: config.clone(), brokers: brokers.map(u32::from), profile: None };
-        [cluster.sets(), sets.clone()].concat()
+        cluster.sets().into_iter().chain(sets.iter().map(|set| server::secret::hide_setting(set))).collect()
     }
 }
 

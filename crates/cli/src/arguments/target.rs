@@ -63,6 +63,9 @@ pub struct TargetArguments {
     /// The commands that begin and end faults on a cluster of `--on kafka:`
     #[arg(long, value_name = "FILE", value_parser = typed(), requires = "on", help_heading = HEADING)]
     pub hooks: Option<PathBuf>,
+    /// TLS and SASL for `--on kafka:`, in a client.properties of Kafka
+    #[arg(long, value_name = "FILE", value_parser = typed(), requires = "on", help_heading = HEADING)]
+    pub command_config: Option<PathBuf>,
     /// The most bytes of records that a run writes [default: 1GiB on kafka:]
     #[arg(long, value_name = "SIZE", value_parser = size, requires = "on", help_heading = HEADING)]
     pub max_bytes: Option<u64>,

@@ -10,6 +10,7 @@ use runtime::{Address, Env};
 
 use super::foreign::Foreign;
 use super::hooks::Hooks;
+use super::login::log_in;
 use super::manifest::{Entries, Manifest};
 use crate::arguments::CleanArguments;
 use crate::exit::UNFIT;
@@ -94,6 +95,7 @@ async fn delete_on_cluster(env: &Env, entries: &Entries) -> Result<String, Strin
         return Err(format!("`{prefix}` is no prefix of a run"));
     }
     let bootstrap: Vec<Address> = entries.bootstrap.iter().filter_map(|address| Address::parse(address)).collect();
+    log_in(env, entries.command_config.as_deref())?;
     let found = survey(env, &bootstrap).await?.cluster_id;
     if found != *cluster_id {
         return Err(format!(

@@ -27,6 +27,8 @@ pub struct Call {
 pub struct Entries {
     /// `HOST:PORT` of the brokers; empty for a local cluster.
     pub bootstrap: Vec<String>,
+    /// The file with the credentials.
+    pub command_config: Option<PathBuf>,
     pub cluster_id: String,
     /// The beginning of the names of its topics, groups and transactional ids.
     pub prefix: String,

@@ -8,6 +8,7 @@ use player::local::RealRun;
 use player::real::survey;
 use scenario::Scenario;
 
+use super::login::log_in;
 use super::order::Order;
 use super::play::{How, play};
 use crate::answers::batch::CommandError;
@@ -48,6 +49,9 @@ fn figures(target: &TargetArguments, plan: &Scenario, how: &How<'_>) -> Result<(
 /// The number of brokers of a cluster that others run; `None` for a local one.
 pub fn brokers(target: &TargetArguments) -> Result<Option<u32>, String> {
     let Some(bootstrap) = target.foreign() else { return Ok(None) };
-    let found = runtime::os::run(".", None, async |env| survey(&env, bootstrap).await)?;
+    let found = runtime::os::run(".", None, async |env| {
+        log_in(&env, target.command_config.as_deref())?;
+        survey(&env, bootstrap).await
+    })?;
     Ok(Some(found.nodes.iter().filter(|node| is_broker(&node.host)).count() as u32))
 }

@@ -6,6 +6,7 @@ mod adapt;
 mod clean;
 mod foreign;
 mod hooks;
+mod login;
 mod manifest;
 mod measure;
 mod order;

@@ -1,6 +1,6 @@
 //! What a run on real brokers is going to do. Everything that can be refused is refused here, before anything starts.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use history::counted;
 use player::real::{self, Abilities, Means, Names, Node, Survey, VISIBLE_GOALS};
@@ -12,6 +12,7 @@ use scenario::{Action, At, Heal, Scenario, Target, When};
 use super::adapt::adapt;
 use super::clean::PREFIX;
 use super::hooks::Hooks;
+use super::login::log_in;
 use super::processes;
 use crate::answers::batch::CommandError::{self, Unfit, Usage};
 use crate::arguments::{Generator, RealArguments};
@@ -39,6 +40,7 @@ pub struct Order {
     pub hooks: Hooks,
     /// `None` for a local cluster.
     pub survey: Option<Survey>,
+    pub command_config: Option<PathBuf>,
     pub max_bytes: Option<u64>,
     pub is_generated: bool,
     /// For the report, each with its name.
@@ -49,6 +51,9 @@ pub struct Order {
 pub fn abilities(arguments: &RealArguments) -> Result<(Abilities, Hooks), String> {
     match (arguments.target.foreign(), &arguments.target.hooks) {
         (None, Some(_)) => Err("--hooks is for --on kafka:HOST:PORT".to_owned()),
+        (None, _) if arguments.target.command_config.is_some() => {
+            Err("--command-config is for --on kafka:HOST:PORT".to_owned())
+        }
         (None, None) => Ok((Abilities::new(processes::WORDS.map(str::to_owned).into(), false), Hooks::default())),
         (Some(_), file) => {
             let hooks = file.as_ref().map_or(Ok(Hooks::default()), |file| Hooks::read(file, Path::new(".")))?;
@@ -79,6 +84,8 @@ impl Order {
         let id = arguments.run.clone().unwrap_or_else(|| format!("{:09}", crate::run::random_seed()));
         let (shard, shards) = arguments.shard.map_or((1, 1), |shard| (shard.number, shard.of));
         let name = if shards > 1 { format!("{id}-{shard}") } else { id };
+        let command_config = arguments.target.command_config.as_ref().and_then(|file| std::path::absolute(file).ok());
+        log_in(env, command_config.as_deref()).map_err(Usage)?;
         let mut survey = None;
         let mut prefix = String::new();
         if let Some(bootstrap) = arguments.target.foreign() {
@@ -119,7 +126,7 @@ impl Order {
         let plan = names.share(&whole).map_err(Usage)?;
         let max_bytes = arguments.target.max_bytes.or(survey.is_some().then_some(MAX_BYTES));
         let is_generated = is_generated(arguments, &plan).map_err(Usage)?;
-        Ok(Self { whole, plan, name, names, abilities, hooks, survey, max_bytes, is_generated, notes })
+        Ok(Self { whole, plan, name, names, abilities, hooks, survey, command_config, max_bytes, is_generated, notes })
     }
 
     /// Refuses loads that certainly write more than they may.

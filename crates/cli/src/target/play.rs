@@ -8,6 +8,7 @@ use runtime::Env;
 
 use super::clean::delete;
 use super::foreign::Foreign;
+use super::login::log_in;
 use super::manifest::{Entries, Manifest};
 use super::order::Order;
 use super::processes::Processes;
@@ -33,11 +34,14 @@ pub async fn play(env: &Env, order: &Order, how: &How<'_>) -> (Result<Finished, 
         bootstrap: order.nodes().iter().filter_map(|node| Some(node.address.as_ref()?.to_string())).collect(),
         cluster_id: order.survey.as_ref().map(|survey| survey.cluster_id.clone()).unwrap_or_default(),
         prefix: order.names.prefix().to_owned(),
+        command_config: order.command_config.clone(),
         hooks: order.hooks.place.clone(),
         scratch: scratch.filter(|_| order.survey.is_none()),
         ..Entries::default()
     };
-    let mut manifest = match Manifest::create(how.out, &order.name, entries) {
+    let mut manifest = match log_in(env, order.command_config.as_deref())
+        .and_then(|()| Manifest::create(how.out, &order.name, entries))
+    {
         Ok(manifest) => manifest,
         Err(why) => return (Err(why), Ok(String::new())),
     };

@@ -30,10 +30,13 @@ use crate::{folder, interrupt};
 pub fn is_real(RunArguments { real, .. }: &RunArguments) -> bool {
     let RealArguments { target, skip_faults, dry_run, generator, run, start_at, .. } = real;
     let has_option = *skip_faults || *dry_run || generator.is_some() || run.is_some() || start_at.is_some();
-    target
-        .on
-        .as_ref()
-        .is_some_and(|on| *on != On::Sim || has_option || target.hooks.is_some() || target.max_bytes.is_some())
+    target.on.as_ref().is_some_and(|on| {
+        *on != On::Sim
+            || has_option
+            || target.hooks.is_some()
+            || target.command_config.is_some()
+            || target.max_bytes.is_some()
+    })
 }
 
 /// Runs the command.
@@ -115,7 +118,9 @@ fn possible(mut reading: Reading, seed: u64, arguments: &RealArguments) -> Resul
 fn options(arguments: &RealArguments) -> String {
     let target = &arguments.target;
     let mut words = Vec::from_iter(target.on.as_ref().map(|on| format!(" --on {}", shell_word(&on.to_string()))));
-    words.extend(target.hooks.as_ref().map(|file| format!(" --hooks {}", shell_word(&file.display().to_string()))));
+    for (option, file) in [("hooks", &target.hooks), ("command-config", &target.command_config)] {
+        words.extend(file.as_ref().map(|file| format!(" --{option} {}", shell_word(&file.display().to_string()))));
+    }
     words.extend(target.max_bytes.map(|most| format!(" --max-bytes {}", show_size(most))));
     words.extend(arguments.skip_faults.then(|| " --skip-faults".to_owned()));
     words.extend(arguments.generator.map(|it| format!(" --generator {it:?}").to_lowercase()));

@@ -12,6 +12,7 @@ use crate::classic;
 use crate::core::Core;
 use crate::pattern::Pattern;
 use crate::record::{Record, RegexKey};
+use crate::viewer::Viewer;
 
 /// See the module's documentation.
 #[derive(Clone, Debug, Default)]
@@ -70,9 +71,10 @@ impl Groups {
         classic: &mut BTreeMap<Str, classic::Group>,
         name: &Str,
         compiled: Option<(Str, Pattern)>,
+        viewer: Option<Viewer>,
     ) {
         let Some(group) = self.all.get(name).filter(|_| !self.resolver.is_resolving(name)) else { return };
-        let resolution = Resolution::new(core, group, &mut self.topics, compiled);
+        let resolution = Resolution::new(core, group, &mut self.topics, compiled, viewer);
         if let Some(complete) = self.resolver.begin(core, resolution) {
             self.end_resolution(core, classic, complete);
         }

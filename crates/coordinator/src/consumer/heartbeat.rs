@@ -22,6 +22,7 @@ use crate::core::Core;
 use crate::event::Token;
 use crate::pattern::{Alphabet, Pattern};
 use crate::request::{Caller, Response as Reply};
+use crate::viewer::Viewer;
 
 /// The epoch with which a member joins.
 const JOINS: i32 = 0;
@@ -60,7 +61,7 @@ impl Groups {
         };
         self.end(core, classic, &request.group_id);
         if must_resolve {
-            self.begin_resolution(core, classic, &request.group_id, compiled);
+            self.begin_resolution(core, classic, &request.group_id, compiled, Viewer::of(request, caller));
         }
     }
 

@@ -17,6 +17,7 @@ use crate::alarms::Alarm;
 use crate::core::Core;
 use crate::pattern::{Alphabet, PAUSE, Pattern, TURN};
 use crate::record::RegexKey;
+use crate::viewer::Viewer;
 
 /// The shortest time between two resolutions, in milliseconds.
 const AT_MOST_EVERY: i64 = 10_000;
@@ -35,11 +36,19 @@ pub struct Resolution {
     matched: BTreeMap<Str, Vec<Str>>,
     /// Expressions that are compiled already.
     compiled: BTreeMap<Str, Pattern>,
+    /// The member whose heartbeat began it, if ACLs apply to that.
+    viewer: Option<Viewer>,
 }
 
 impl Resolution {
     /// `compiled` is the expression of a heartbeat, if that was compiled to check it.
-    pub fn new(core: &Core, group: &Group, topics: &mut Topics, compiled: Option<(Str, Pattern)>) -> Self {
+    pub fn new(
+        core: &Core,
+        group: &Group,
+        topics: &mut Topics,
+        compiled: Option<(Str, Pattern)>,
+        viewer: Option<Viewer>,
+    ) -> Self {
         Self {
             group: group.name.clone(),
             names: topics.names(&core.image),
@@ -48,6 +57,7 @@ impl Resolution {
             tried: 0,
             matched: BTreeMap::new(),
             compiled: compiled.into_iter().collect(),
+            viewer,
         }
     }
 
@@ -157,10 +167,11 @@ impl Group {
     /// Writes the topics of the expressions that the group still has. Another result begins a new epoch of the group.
     pub fn resolve(&mut self, core: &mut Core, topics: &mut Topics, resolution: Resolution) {
         hooks::sometimes!("topic_regex_resolved");
-        let Resolution { mut matched, version, .. } = resolution;
+        let Resolution { mut matched, version, viewer, .. } = resolution;
         matched.retain(|regex, _| self.index.regexes.contains_key(regex));
         let mut has_changed = false;
-        for (regex, names) in matched {
+        for (regex, mut names) in matched {
+            names.retain(|name| viewer.as_ref().is_none_or(|viewer| viewer.sees(&core.image, name)));
             has_changed |= self.resolved(core, &regex).map_or(!names.is_empty(), |before| before.topics != names);
             let timestamp = core.now.wall.0;
             self.write_regex(core, &regex, Some(Resolved { topics: names, version, timestamp, ..Default::default() }));

@@ -9,6 +9,7 @@
 //! | `cluster`, `session` | brokers: registration, heartbeats, sessions, fencing, controlled shutdown |
 //! | `topics`, `placement` | CreateTopics |
 //! | `deletion`, `partitions`, `alter_configs` | DeleteTopics, CreatePartitions, changes of configurations |
+//! | `access` | changes of ACLs, quotas and users |
 //! | `room`, `replica_limit` | the limits of brokers for their replicas |
 //! | `alter_partition` | changes of the ISR, which leaders ask for |
 //! | `reassignment`, `assignment` | partitions that move to other replicas |
@@ -21,6 +22,7 @@
 //! Soft state (sessions, periodic tasks) is created with the election and dropped with its loss. At a new controller
 //! every unfenced broker starts with a new session.
 
+mod access;
 mod alter_configs;
 mod alter_partition;
 mod assignment;
@@ -54,6 +56,7 @@ use protocol::messages::no_op_record::NoOpRecord;
 use protocol::{ErrorCode, LeaderEpoch, MetadataRecord as Record, Monotonic, NodeId, Now, Offset, Str};
 use rand_chacha::ChaCha8Rng;
 
+pub use access::{AccessChange, Draft};
 pub use event::{AppendId, Config, Effect, Effects, Event, RequestId, View};
 pub use replica_limit::ReplicaLimit;
 pub use replies::Replies;
@@ -177,6 +180,22 @@ impl Controller {
                 }
             }
         }
+    }
+
+    /// Writes what `change` puts into the draft. Returns the offset up to which everything must be committed before its
+    /// response is sent, or `None` if this controller does not lead.
+    pub fn change_access(
+        &mut self,
+        now: Now,
+        change: impl FnOnce(&mut Draft<'_>),
+        out: &mut Effects,
+    ) -> Option<Offset> {
+        let mut work = self.work(now)?;
+        let mut draft = Draft::new(work.state, work.rng);
+        change(&mut draft);
+        draft.records.into_iter().for_each(|record| work.push(record));
+        work.finish(None, out);
+        Some(work.active.next_offset.plus(-1))
     }
 
     fn elected(&mut self, now: Now, epoch: LeaderEpoch, start: Offset, out: &mut Effects) {

@@ -224,11 +224,12 @@ code_for_each! {
         AlterConfigsResourceResponse {
             resource_type: it.resource_type,
             resource_name: it.resource_name.clone(),
-            error_code: code.code(),
+error_message: None,            error_code: code.code(),
             ..Default::default()
         }
     };
     AlterConfigsRequest, resources => AlterConfigsResponse, responses: |it, code| LegacyResult {
+error_message: None,
         resource_type: it.resource_type,
         resource_name: it.resource_name.clone(),
         error_code: code.code(),

@@ -10,6 +10,7 @@ use crate::broker::{BrokerRegistration, ControllerRegistration};
 use crate::configs::Inherited;
 use crate::digest::Digest;
 use crate::feature::{ELR_VERSION, KRAFT_VERSION, METADATA_VERSION};
+use crate::kept::Subject;
 use crate::level::MetadataVersion;
 use crate::partition::PartitionRegistration;
 use crate::resource::{ConfigResource, Configs, ResourceKind};
@@ -26,6 +27,8 @@ pub(super) struct State {
     pub(super) partitions: TimelineMap<TopicIdPartition, Arc<PartitionRegistration>>,
     pub(super) configs: TimelineMap<ConfigResource, Arc<Configs>>,
     pub(super) features: TimelineMap<Str, i16>,
+    /// ACLs, quotas and users.
+    pub(super) kept: TimelineMap<Subject, Arc<Record>>,
     /// The first producer id that was not given to a broker.
     pub(super) next_producer_id: TimelineValue<i64>,
     /// The records of an open metadata transaction, which take effect when it ends.
@@ -47,6 +50,7 @@ impl State {
             partitions: TimelineMap::new(),
             configs: TimelineMap::new(),
             features: TimelineMap::new(),
+            kept: TimelineMap::new(),
             next_producer_id: TimelineValue::new(0),
             transaction: TimelineValue::new(None),
             committed: Offset::NONE,
@@ -82,6 +86,7 @@ impl State {
             self.partitions.commit(offset);
             self.configs.commit(offset);
             self.features.commit(offset);
+            self.kept.commit(offset);
             self.next_producer_id.commit(offset);
             self.transaction.commit(offset);
         }
@@ -98,6 +103,7 @@ impl State {
         self.partitions.revert(to);
         self.configs.revert(to);
         self.features.revert(to);
+        self.kept.revert(to);
         self.next_producer_id.revert(to);
         self.transaction.revert(to);
     }
@@ -231,7 +237,11 @@ impl State {
                 assert!(record.next_producer_id > before, "offset {offset}: producer ids go back from {before}");
                 self.next_producer_id.set(offset, record.next_producer_id);
             }
-            _ => {}
+            _ => match Subject::of(record) {
+                Some((subject, Some(record))) => self.kept.insert(offset, subject, record),
+                Some((subject, None)) => self.kept.remove(offset, subject),
+                None => {}
+            },
         }
     }
 

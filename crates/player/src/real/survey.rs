@@ -8,7 +8,7 @@ use protocol::NodeId;
 use protocol::messages::describe_configs_request::DescribeConfigsResource;
 use protocol::messages::{DescribeConfigsRequest, MetadataRequest};
 use runtime::{Address, Env};
-use transport::client::{ClientOptions, Connection};
+use transport::client::{ClientOptions, Connection, Credentials, Peer};
 
 use super::machines::Node;
 use super::observer::quorum_request;
@@ -59,7 +59,10 @@ async fn connect(env: &Env, address: &Address) -> Result<Connection, String> {
     let options = ClientOptions { connect_timeout: TIMEOUT, request_timeout: TIMEOUT, ..ClientOptions::new(CLIENT_ID) };
     match env.timeout(TIMEOUT, env.connect(address.clone())).await {
         Ok(Ok(_)) => Connection::open(env, address.clone(), &options).await.map_err(|error| {
-            format!("{address} does not answer in Kafka's plain protocol ({error}); simctl does not speak TLS yet")
+            match Credentials::installed(env, Peer::Broker).and_then(|it| it.last_failure()) {
+                Some(why) => format!("no secure connection to {address}: {why}"),
+                None => format!("{address} does not answer ({error}); TLS and certificates need --command-config FILE"),
+            }
         }),
         Ok(Err(error)) => Err(format!("cannot connect to {address}: {error}")),
         Err(_) => Err(format!("cannot connect to {address} within 5s")),
@@ -69,7 +72,7 @@ async fn connect(env: &Env, address: &Address) -> Result<Connection, String> {
 async fn ask(env: &Env, address: &Address) -> Result<Survey, String> {
     let all = MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
     let mut metadata = connect(env, address).await?.send(&all).await.map_err(|error| {
-        format!("{address} gives no metadata ({error}); it may demand SASL, which simctl does not speak yet")
+        format!("{address} gives no metadata ({error}); it may demand SASL, which needs --command-config FILE")
     })?;
     metadata.brokers.sort_by_key(|broker| broker.node_id);
     let mut nodes = Vec::new();

@@ -94,6 +94,11 @@ pub(super) const PLANTS: &[Plant] = &[
         about: "after a change of the ISR was refused, a leader no longer looks for followers that lag",
     },
     Plant {
+        name: "throttle_holds_isr",
+        source: "the excuse for a throttled follower",
+        about: "a throttle of replication also withholds records from members of the ISR",
+    },
+    Plant {
         name: "held_fetch_never_wakes",
         source: "the excuse for a replica that is not ready",
         about: "records do not wake a Fetch that has waited for its leader to begin an epoch",

@@ -189,18 +189,20 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
                     }
                 });
             }
-            FetcherEvent::Rest { partition } => {
-                let until = now.mono + self.config.backoff;
-                self.change(partition, |followed| {
-                    if followed.state == State::Fetching {
-                        followed.state = State::RestingUntil(until);
-                    }
-                });
-            }
+            FetcherEvent::Rest { partition } => self.rest_until(partition, now.mono + self.config.backoff),
             FetcherEvent::Mistrusted { partition } => self.change(partition, |followed| followed.state = State::Failed),
             FetcherEvent::Tick => {}
         }
         self.maybe_send(now, out);
+    }
+
+    /// Leaves a partition out of the requests before this time.
+    pub fn rest_until(&mut self, partition: K, until: Monotonic) {
+        self.change(partition, |followed| {
+            if followed.state == State::Fetching {
+                followed.state = State::RestingUntil(until);
+            }
+        });
     }
 
     /// Whether a Fetch is in flight. Until its end a [`FetcherEvent::Tick`] changes nothing.

@@ -14,6 +14,7 @@ use protocol::{Chunks, FilePart};
 use tokio::runtime::Handle;
 
 use crate::disk::{Completion, DirEntry, DiskOp, DiskOutput, DiskResult, DiskSpace, OpenFile, OpenMode, RawDisk};
+use crate::host::BoxFuture;
 use crate::sync::lock;
 
 #[expect(clippy::disallowed_types, reason = "this is where the seam's files come from")]
@@ -123,13 +124,31 @@ impl Shared {
     pub(super) fn send(&self, to: impl std::os::fd::AsFd, mut at: u64, len: usize) -> io::Result<usize> {
         let cuts = self.file.cuts();
         if *cuts != self.cuts {
-            return Err(io::Error::new(ErrorKind::InvalidData, "the file was cut before all of a response was sent"));
+            return Err(was_cut());
         }
         match rustix::fs::sendfile(to, &self.file.file, Some(&mut at), len)? {
             0 => Err(ErrorKind::UnexpectedEof.into()),
             sent => Ok(sent),
         }
     }
+}
+
+/// Reads up to `max` bytes from the beginning of a part, for a connection that cannot send from files.
+pub fn read_part(part: &FilePart, max: usize) -> BoxFuture<io::Result<Chunks>> {
+    let shared = Arc::clone(&part.file).downcast::<Shared>().expect("a part that this arm's disk gave");
+    let (at, len) = (part.at, part.len.min(max));
+    Box::pin(async move {
+        let file = Arc::clone(&shared.file);
+        let bytes = match read_cached(&file.file, at, len as u64) {
+            Some(cached) => cached?,
+            None => tokio::task::spawn_blocking(move || read(&file.file, at, len as u64)).await??,
+        };
+        if *shared.file.cuts() == shared.cuts && bytes.len() == len { Ok(bytes) } else { Err(was_cut()) }
+    })
+}
+
+fn was_cut() -> io::Error {
+    io::Error::new(ErrorKind::InvalidData, "the file was cut before all of a response was sent")
 }
 
 fn os_file(file: &OpenFile) -> Arc<OsFile> {
@@ -251,7 +270,6 @@ impl Job {
 }
 
 impl OsFile {
-    #[cfg(target_os = "linux")]
     fn cuts(&self) -> std::sync::RwLockReadGuard<'_, u64> {
         self.cuts.read().unwrap_or_else(PoisonError::into_inner)
     }

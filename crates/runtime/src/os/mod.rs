@@ -23,6 +23,7 @@ mod run;
 mod signal;
 pub(crate) mod timer;
 
+pub use disk::read_part;
 pub use lock::{DirLock, LockError};
 pub use net::host_name;
 pub use own_thread::OwnThread;

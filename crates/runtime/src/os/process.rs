@@ -27,6 +27,7 @@ use super::net;
 use super::part::{Guard, Part};
 use super::timer::Sleep;
 use crate::disk::RawDisk;
+use crate::locals::Locals;
 use crate::net::{Address, Connection, RawListener};
 use crate::serials::Serials;
 use crate::sync::lock;
@@ -60,6 +61,7 @@ pub struct Process {
     /// The threads of [`Env::in_background`](crate::Env::in_background).
     pub(crate) background: Apart,
     pub(crate) serials: Serials,
+    pub(crate) locals: Locals,
     panics: Mutex<Vec<TaskPanic>>,
     on_panic: Mutex<Option<PanicHook>>,
     /// If this is a part of a process.
@@ -95,6 +97,7 @@ impl Process {
             panics: Mutex::new(Vec::new()),
             on_panic: Mutex::new(None),
             guard: None,
+            locals: Locals::default(),
             routes: Arc::default(),
             own: OnceLock::new(),
         })
@@ -116,6 +119,7 @@ impl Process {
             panics: Mutex::new(Vec::new()),
             on_panic: Mutex::new(lock(&self.on_panic).clone()),
             guard: Some(guard),
+            locals: self.locals.clone(),
             routes,
             own: OnceLock::new(),
         };
@@ -185,7 +189,7 @@ impl Process {
     pub(super) fn on_this_runtime(self: Arc<Self>) -> Arc<Self> {
         let new = Arc::into_inner(Self::new(self.root.clone(), None)).expect("nobody else has it");
         let (guard, routes) = (self.guard.clone(), Arc::clone(&self.routes));
-        let process = Self { started: self.started, key: self.key, guard, routes, ..new };
+        let process = Self { started: self.started, key: self.key, guard, routes, locals: self.locals.clone(), ..new };
         process.on_panic(move |panic| self.panicked(panic.clone()));
         Arc::new(process)
     }

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use clap::Parser;
-use server::{Arguments, Program};
+use server::{Arguments, Program, SecurityArguments};
 
 const PROGRAM: Program = Program { name: "wavetank-broker", version: env!("CARGO_PKG_VERSION"), words: &[] };
 
@@ -13,9 +13,11 @@ const PROGRAM: Program = Program { name: "wavetank-broker", version: env!("CARGO
 struct Cli {
     #[command(flatten)]
     arguments: Arguments,
+    #[command(flatten)]
+    security: SecurityArguments,
 }
 
 fn main() -> ExitCode {
     let cli: Cli = server::parse_arguments().unwrap_or_else(|error| error.exit());
-    server::serve(&PROGRAM, &cli.arguments)
+    server::serve_with(&PROGRAM, &cli.arguments, &cli.security)
 }

@@ -37,7 +37,10 @@ pub fn read(text: &str, source: usize, problems: &mut Problems) -> Vec<Property>
         let value_at = end - value.len();
         let place = Place::at(source, begin..end);
         if behind.is_none() && value.is_empty() {
-            problems.error(Some(place), "a property without a value").label("the form is `name=value`");
+            let is_in_pem = list.last().is_some_and(|last| last.value.starts_with("-----BEGIN"));
+            let cure =
+                if is_in_pem { "end each line of a PEM but the last with ` \\`" } else { "the form is `name=value`" };
+            problems.error(Some(place), "a property without a value").label(cure);
             continue;
         }
         let value_at = value_at..value_at + value.trim_end().len();

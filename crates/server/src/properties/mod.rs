@@ -15,11 +15,10 @@ use crate::problems::Problems;
 
 pub use property::{Backslashes, DIRECTORIES, Property};
 
-/// Reads a file in the format of its extension: `.toml` is TOML, and everything else is Java's format. Nothing here
-/// uses a secret, so [`HIDDEN`] takes the place of each, and cannot reach a message or a report later.
+/// Reads a file in the format of its extension: `.toml` is TOML, and everything else is Java's format. [`HIDDEN`]
+/// takes the place of each secret, so that none can reach a message or a report later.
 pub fn read(path: &str, text: &str, source: usize, problems: &mut Problems) -> Vec<Property> {
-    let toml = path.rsplit_once('.').is_some_and(|(_, extension)| extension.eq_ignore_ascii_case("toml"));
-    let mut properties = if toml { table::read(text, source, problems) } else { java::read(text, source, problems) };
+    let mut properties = read_with_secrets(path, text, source, problems);
     let secrets = Secrets::of(text);
     for property in &mut properties {
         // If a secret of several lines lacks a backslash, its rest is read as a property.
@@ -36,4 +35,9 @@ pub fn read(path: &str, text: &str, source: usize, problems: &mut Problems) -> V
         }
     }
     properties
+}
+
+pub(crate) fn read_with_secrets(path: &str, text: &str, source: usize, problems: &mut Problems) -> Vec<Property> {
+    let toml = path.rsplit_once('.').is_some_and(|(_, extension)| extension.eq_ignore_ascii_case("toml"));
+    if toml { table::read(text, source, problems) } else { java::read(text, source, problems) }
 }

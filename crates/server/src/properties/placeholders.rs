@@ -73,6 +73,23 @@ impl Providers {
         Ok(had_any)
     }
 
+    /// The same for a secret. What looks like a placeholder of no provider may be a part of it, and is not quoted.
+    pub(crate) fn resolve_secret(&self, property: &mut Property) -> Result<bool, Box<Problem>> {
+        let inner = property.value.split("${").skip(1).filter_map(|rest| Some(rest.split_once('}')?.0));
+        if inner.clone().all(|it| it.split_once(':').is_some_and(|(name, _)| self.lists(name))) {
+            return self.resolve(property);
+        }
+        if !inner.clone().any(|it| it.contains(':')) {
+            return Ok(false);
+        }
+        let title = format!("property `{}` has a placeholder whose provider is not in `{PROVIDERS}`", property.name);
+        Err(Box::new(Problem::new((), Severity::Error, Some(property.value_at.clone()), title)))
+    }
+
+    fn lists(&self, provider: &str) -> bool {
+        self.setting(PROVIDERS).unwrap_or_default().split(',').any(|listed| listed.trim() == provider)
+    }
+
     fn setting(&self, name: &str) -> Option<&str> {
         self.settings.get(name).map(String::as_str)
     }
@@ -91,7 +108,7 @@ impl Providers {
             _ => "File",
         };
         let class_line = format!("`{class_property}={PACKAGE}{likely}ConfigProvider`");
-        if !self.setting(PROVIDERS).unwrap_or_default().split(',').any(|listed| listed.trim() == name) {
+        if !self.lists(name) {
             let advice = format!("list it there, and set {class_line}");
             return Err(unresolved(format!("`{PROVIDERS}` does not list `{name}`"), advice));
         }

@@ -8,4 +8,5 @@ mod open_files;
 mod placeholders;
 mod program;
 mod secrets;
+mod security;
 mod settings;

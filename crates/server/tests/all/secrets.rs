@@ -31,7 +31,7 @@ fn neither_messages_nor_debug_output_show_a_secret() {
         ("a.properties", "ssl.key.password=\ntulip\n", ""),
         ("a.properties", "num.partitions=3 ssl.key.password=tulip\n", ""),
         ("a.properties", "password.encoder.secret=tulip # old\n", ""),
-        ("a.properties", "sasl.oauthbearer.jwks.endpoint.url=https://u:tulip@localhost/x\n", ""),
+        ("a.properties", "sasl.oauthbearer.jwks.endpoint.uri=https://u:tulip@localhost/x\n", ""),
         ("a.toml", "ssl = { key.password = \"tulip\", nonsense = 1 }\n", ""),
         ("a.toml", "[ssl.key]\npassword = \"tulip\\q\n", ""),
         ("a.toml", "ssl.key.password = tulip\nssl.keystore.password \"tulip\"\n", ""),

@@ -55,7 +55,7 @@ fn a_node_must_fit_its_quorum() {
     let text = "process.roles=controller
 listeners=PLAINTEXT://127.0.0.1:9092
 controller.quorum.voters=2@b2:9093,3@b3:9093
-listener.security.protocol.map=PLAINTEXT:SSL
+listener.security.protocol.map=PLAINTEXT:TLS
 ";
     insta::assert_snapshot!(said("server.properties", text, "node.id=1"));
     insta::assert_snapshot!(said("server.properties", "process.roles=broker\nlisteners=PLAINTEXT://h:9092\n", ""));
@@ -149,7 +149,7 @@ log.retention.check.interval.ms=300000
 
 #[test]
 fn a_class_that_refuses_requests_is_not_ignored() {
-    let text = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+    let text = "authorizer.class.name=com.example.Rights
 create.topic.policy.class.name=com.example.Names
 alter.config.policy.class.name=com.example.Values
 ";

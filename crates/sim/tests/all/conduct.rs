@@ -163,3 +163,29 @@ fn a_request_is_repeated_after_its_timeout() {
     let [short, long] = ["load.writers.request_timeout=200ms", "load.writers.request_timeout=2s"].map(slowest);
     assert!(short < 600 && long > 1_900, "{short} and {long} ms");
 }
+
+#[test]
+fn a_new_replica_is_copied_at_the_throttled_rate() {
+    // The log has 2 MB, and three seconds allow 1.5 MB.
+    for (leader, follower, expected) in [("*", "", 1_500_000), ("", "*", 1_500_000), ("", "", 2_070_000)] {
+        let sets = [
+            "cluster.brokers=2",
+            "cluster.config.wavetank.replication.throttled.rate=500000",
+            "cluster.config.replica.fetch.max.bytes=50000",
+            "cluster.config.replica.fetch.wait.max.ms=50",
+            "hardware.nic.mbit_s=1000",
+            "topics.orders.replicas=1",
+            &format!("topics.orders.config.leader.replication.throttled.replicas={leader:?}"),
+            &format!("topics.orders.config.follower.replication.throttled.replicas={follower:?}"),
+            "load.writers.record=40KiB",
+            r#"timeline.phases=[{ name = "fill", for = "1s" }, { name = "copy", for = "3s", pause = ["writers"] }]"#,
+            r#"timeline.faults=[{ at = "copy", reassign = "orders", replicas = 2 }]"#,
+        ];
+        let copied = |result: &RunResult| {
+            let rows = result.usage.resources.iter().filter(|row| row.phase == "copy" && row.resource == "nic-in");
+            rows.map(|row| row.bytes).max().expect("a NIC")
+        };
+        let bytes = both(&sets, copied);
+        assert!(bytes.iter().all(|it| it.abs_diff(expected) < 100_000), "{leader:?}, {follower:?}: {bytes:?}");
+    }
+}

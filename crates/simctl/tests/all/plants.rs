@@ -243,3 +243,8 @@ fn the_swarm_finds_bugs_of_each_part() {
     let output = command.output().expect("the program was built");
     assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stdout));
 }
+
+#[test]
+fn a_throttle_excuses_nothing_for_members_of_the_isr() {
+    finds("throttle_holds_isr", "throttled-reassignment", "1", "answered-in-time");
+}

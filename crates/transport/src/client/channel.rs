@@ -16,6 +16,7 @@ use runtime::{Address, Env, lock};
 use tokio::sync::oneshot;
 
 use super::connection::Connection;
+use super::credentials::{Credentials, Peer};
 use super::error::{Reason, RpcError};
 use super::options::ClientOptions;
 
@@ -86,10 +87,16 @@ impl Drop for Handle {
 impl Channel {
     /// Makes a channel to the node at `address`. It connects with the first request.
     pub fn new(env: &Env, address: Address, options: ChannelOptions) -> Self {
+        Self::to(Peer::Broker, env, address, options)
+    }
+
+    /// The same with the credentials that the process has for this kind of peer.
+    pub fn to(peer: Peer, env: &Env, address: Address, options: ChannelOptions) -> Self {
         let state =
             State { address: address.clone(), connection: None, waiting: VecDeque::new(), task: None, open: true };
         let shared = Arc::new(Mutex::new(state));
         let reconnect = Reconnect {
+            peer,
             env: env.clone(),
             random: env.rng(&format!("reconnect {address}")),
             backoff: options.backoff,
@@ -198,6 +205,7 @@ impl Channel {
 
 /// The channel's task, which connects when requests wait.
 struct Reconnect {
+    peer: Peer,
     env: Env,
     options: ChannelOptions,
     random: ChaCha8Rng,
@@ -212,7 +220,9 @@ impl Reconnect {
         while needed(&shared).await {
             self.env.sleep_until(self.not_before).await;
             let address = with(&shared, |state| state.address.clone());
-            let outcome = Connection::open(&self.env, address.clone(), &self.options.connection).await;
+            let credentials = Credentials::installed(&self.env, self.peer);
+            let outcome =
+                Connection::open_with(&self.env, address.clone(), &self.options.connection, credentials).await;
             self.not_before = self.env.mono() + self.rest(outcome.is_ok());
             let callbacks: Vec<_> = with(&shared, |state| {
                 if state.address != address && outcome.is_ok() {

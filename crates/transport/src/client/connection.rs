@@ -1,14 +1,15 @@
 //! One connection to a node, and its handle.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use protocol::{ApiKey, Chunks, Message, Monotonic, Request};
-use runtime::{Address, Env, Post, inbox};
+use runtime::{Address, Env, Post, inbox, lock};
 
-use super::driver::{self, Driver, InFlightQueue, Order};
+use super::credentials::{Credentials, Peer};
+use super::driver::{self, Driver, Hold, InFlightQueue, Order};
 use super::error::{Reason, RpcError};
 use super::negotiate;
 use super::options::ClientOptions;
@@ -32,6 +33,14 @@ struct Shared {
     /// The versions that the other end supports.
     peer_speaks: ApiRanges,
     closed: Arc<AtomicBool>,
+    session: Option<Arc<Session>>,
+}
+
+/// A login that runs out.
+struct Session {
+    env: Env,
+    credentials: Arc<Credentials>,
+    renew_at: Mutex<Monotonic>,
 }
 
 impl std::fmt::Debug for Connection {
@@ -43,12 +52,29 @@ impl std::fmt::Debug for Connection {
 impl Connection {
     /// Connects to a node, and asks which versions it supports unless the options say so.
     pub async fn open(env: &Env, address: Address, options: &ClientOptions) -> Result<Self, RpcError> {
+        Self::open_with(env, address, options, Credentials::installed(env, Peer::Broker)).await
+    }
+
+    /// The same with other credentials than those of the process.
+    pub async fn open_with(
+        env: &Env,
+        address: Address,
+        options: &ClientOptions,
+        credentials: Option<Arc<Credentials>>,
+    ) -> Result<Self, RpcError> {
         let failed = |reason| RpcError::Connect { address: address.clone(), reason };
-        let stream = match env.timeout(options.connect_timeout, env.connect(address.clone())).await {
+        let mut stream = match env.timeout(options.connect_timeout, env.connect(address.clone())).await {
             Ok(Ok(stream)) => stream,
             Ok(Err(error)) => return Err(failed(error.into())),
             Err(_) => return Err(failed(Reason::Timeout)),
         };
+        if let Some(credentials) = &credentials
+            && let Some(encryption) = &credentials.encryption
+        {
+            let handshake = env.timeout(options.connect_timeout, encryption.current().connect(stream, &address.host));
+            let secured = handshake.await.map_err(|_| failed(Reason::Timeout))?;
+            stream = secured.map_err(|error| failed(credentials.failed(&address, error.to_string())))?;
+        }
         // The inbox has no bound, because callers bound their requests in flight.
         let (orders, inbox) = inbox(usize::MAX);
         let closed = Arc::new(AtomicBool::new(false));
@@ -66,6 +92,7 @@ impl Connection {
             next_correlation: 0,
             in_flight: InFlightQueue::default(),
             timer: None,
+            hold: Hold::default(),
             closed: Arc::clone(&closed),
         };
         env.spawn_detached("rpc-connection", driver.run());
@@ -76,6 +103,7 @@ impl Connection {
             speaks: options.speaks.clone(),
             peer_speaks: ApiRanges::new(),
             closed,
+            session: None,
         };
         shared.peer_speaks = match &options.peer_speaks {
             Some(ranges) => ranges.clone(),
@@ -87,6 +115,12 @@ impl Connection {
                 })?
             }
         };
+        if let Some(credentials) = credentials {
+            let login = credentials.log_in(env, &orders, options.request_timeout).await;
+            let renew_at = login.map_err(|why| failed(credentials.failed(&address, why)))?;
+            let session = || Arc::new(Session { env: env.clone(), credentials, renew_at: Mutex::new(renew_at) });
+            shared.session = (renew_at != Monotonic::NEVER).then(session);
+        }
         Ok(Self { orders, shared: Arc::new(shared) })
     }
 
@@ -154,6 +188,7 @@ impl Connection {
 
     /// Sends an encoded request and returns the body of the response.
     pub async fn send_encoded(&self, request: EncodedRequest) -> Result<Chunks, RpcError> {
+        self.renew_session();
         driver::ask(&self.orders, request, self.shared.request_timeout).await
     }
 
@@ -198,6 +233,32 @@ impl Connection {
     }
 
     fn post(&self, request: EncodedRequest, timeout: Duration, done: Done) {
+        self.renew_session();
         self.orders.post(Order::Send { request, timeout, done });
+    }
+
+    /// Logs in again if that is due. Later requests wait for it.
+    fn renew_session(&self) {
+        let Some(session) = &self.shared.session else { return };
+        let mut renew_at = lock(&session.renew_at);
+        if session.env.mono() < *renew_at {
+            return;
+        }
+        *renew_at = Monotonic::NEVER;
+        self.orders.post(Order::LoggingIn(true));
+        session.env.spawn_detached("login", self.clone().log_in_again(Arc::clone(session)));
+    }
+
+    async fn log_in_again(self, session: Arc<Session>) {
+        match session.credentials.log_in(&session.env, &self.orders, self.shared.request_timeout).await {
+            Ok(next) => {
+                self.orders.post(Order::LoggingIn(false));
+                *lock(&session.renew_at) = next;
+            }
+            Err(why) => {
+                session.credentials.failed(&self.shared.address, why);
+                self.close();
+            }
+        }
     }
 }

@@ -15,6 +15,7 @@ use tokio::sync::oneshot;
 
 use super::error::{Reason, RpcError};
 use super::request::{Done, EncodedRequest};
+use super::throttle::wait_in;
 use crate::frame::{FrameDecoder, take};
 use crate::header::{RequestHeader, response_is_flexible, take_response_tags};
 
@@ -23,7 +24,13 @@ const READ_MAX: usize = 256 * 1024;
 
 /// A message from the handles of a connection to its task.
 pub(super) enum Order {
-    Send { request: EncodedRequest, timeout: Duration, done: Done },
+    Send {
+        request: EncodedRequest,
+        timeout: Duration,
+        done: Done,
+    },
+    /// Whether only the requests of SASL may be sent.
+    LoggingIn(bool),
     Close,
 }
 
@@ -64,6 +71,21 @@ pub(super) struct Driver {
     /// Invariant: wakes no later than the first deadline of `in_flight`.
     pub(super) timer: Option<(Monotonic, Sleep)>,
     pub(super) closed: Arc<AtomicBool>,
+    pub(super) hold: Hold,
+}
+
+/// Why requests are not sent yet, and these requests.
+#[derive(Default)]
+pub(super) struct Hold {
+    is_logging_in: bool,
+    throttled: Option<Sleep>,
+    requests: VecDeque<(EncodedRequest, Duration, Done)>,
+}
+
+impl Hold {
+    const fn is_on(&self) -> bool {
+        self.is_logging_in || self.throttled.is_some()
+    }
 }
 
 /// Requests in the order in which they were sent.
@@ -92,14 +114,28 @@ impl Driver {
                     Poll::Pending => break,
                     Poll::Ready(None) => self.open = false,
                     Poll::Ready(Some(Order::Close)) => return Ok(Poll::Ready(())),
-                    Poll::Ready(Some(Order::Send { request, timeout, done })) => self.send(request, timeout, done),
+                    Poll::Ready(Some(Order::LoggingIn(is_so))) => self.hold.is_logging_in = is_so,
+                    Poll::Ready(Some(Order::Send { request, timeout, done })) => {
+                        let is_sasl = matches!(request.api_key, ApiKey::SaslHandshake | ApiKey::SaslAuthenticate);
+                        if is_sasl || !self.hold.is_on() && self.hold.requests.is_empty() {
+                            self.send(request, timeout, done);
+                        } else {
+                            self.hold.requests.push_back((request, timeout, done));
+                        }
+                    }
                 }
+            }
+            self.hold.throttled.take_if(|wait| Pin::new(wait).poll(cx).is_ready());
+            while !self.hold.is_on()
+                && let Some((request, timeout, done)) = self.hold.requests.pop_front()
+            {
+                self.send(request, timeout, done);
             }
             if !self.out.is_empty() {
                 // What is left stays in `out`, and the stream wakes this task when it has room.
                 let _ = self.writer.0.poll_write(cx, &mut self.out)?;
             }
-            if !self.open && self.in_flight.0.is_empty() && self.out.is_empty() {
+            if !self.open && self.in_flight.0.is_empty() && self.out.is_empty() && self.hold.requests.is_empty() {
                 return Ok(Poll::Ready(()));
             }
             match self.reader.0.poll_read(cx, &mut self.pieces, READ_MAX)? {
@@ -162,6 +198,10 @@ impl Driver {
             take_response_tags(&mut frame)?;
         }
         let request = self.in_flight.0.pop_front().expect("the front was there");
+        if let Some(wait) = wait_in(request.api_key, request.api_version, &frame) {
+            self.hold.throttled = Some(self.env.sleep(wait));
+            self.in_flight.0.iter_mut().for_each(|later| later.deadline = later.deadline + wait);
+        }
         request.done.call(Ok(frame));
         Ok(())
     }
@@ -193,6 +233,7 @@ impl Driver {
             let sent = request.begins < written;
             request.done.call(Err(if sent { RpcError::Lost(reason) } else { RpcError::NotSent(reason) }));
         }
+        self.hold.requests.into_iter().for_each(|(.., done)| done.call(Err(RpcError::NotSent(reason))));
         while let Some(order) = self.orders.try_recv() {
             if let Order::Send { done, .. } = order {
                 done.call(Err(RpcError::NotSent(reason)));

@@ -8,14 +8,17 @@
 
 mod channel;
 mod connection;
+mod credentials;
 mod driver;
 mod error;
 mod negotiate;
 mod options;
 mod request;
+mod throttle;
 
 pub use channel::{Channel, ChannelOptions};
 pub use connection::Connection;
+pub use credentials::{Credentials, Logins, Peer};
 pub use error::{Reason, RpcError};
 pub use options::ClientOptions;
 pub use request::{EncodedRequest, Response};

@@ -6,18 +6,19 @@ use std::future::{Future, poll_fn};
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 
-use bytes::{BufMut, Bytes, BytesMut};
-use protocol::{ApiKey, Chunks, ErrorCode, Monotonic};
+use protocol::{ApiKey, Chunks, Monotonic, Str};
 use runtime::{Address, Sleep, Turn, Work};
+use security::sasl::{Session, Step};
 use tokio::sync::oneshot;
 
 use super::budget::{ALLOWANCE, Lease, ORDINARY_MAX, PATIENCE, PROGRESS, Reservation};
 use super::intake::{Intake, Next, Request, Share};
+use super::login::{Admitted, reply_of};
 use super::output::Output;
-use super::service::{ConnectionId, Reply, RequestContext, RequestFrame, ServiceResponse};
+use super::service::{ConnectionId, Feedback, Reply, RequestContext, RequestFrame, ServiceResponse};
 use super::shared::Shared;
 use crate::header::RequestHeader;
 
@@ -28,20 +29,19 @@ const WRITE_MAX: usize = 1 << 20;
 const INLINE_MAX: usize = 8 << 20;
 
 /// Serves a connection until it ends.
-pub(super) async fn run(
-    shared: &Arc<Shared>,
-    id: ConnectionId,
-    connection: runtime::Connection,
-    stopped: oneshot::Receiver<()>,
-) {
+pub(super) async fn run(shared: &Arc<Shared>, id: ConnectionId, connection: Admitted, stopped: oneshot::Receiver<()>) {
     let now = shared.env.mono();
     let peer = connection.peer.clone();
+    let (session, begun) = connection.session.unzip();
     let mut task = ConnectionTask {
         id,
-        intake: Intake::new(connection.reader, shared.config.frame_bytes_max),
-        output: Output::new(connection.writer),
+        intake: Intake::new(connection.reader, shared.config.frame_bytes_max, begun),
+        output: connection.output,
+        principal: connection.principal,
+        session,
+        muted: None,
         peer: connection.peer,
-        is_follower: Arc::default(),
+        feedback: Arc::default(),
         slots: VecDeque::new(),
         ready_bytes: 0,
         listings: 0,
@@ -155,8 +155,11 @@ struct ConnectionTask {
     shared: Arc<Shared>,
     id: ConnectionId,
     peer: Address,
-    /// The service sets it if the one Fetch in flight is of a follower.
-    is_follower: Arc<AtomicBool>,
+    principal: Str,
+    session: Option<Session>,
+    feedback: Arc<Feedback>,
+    /// The wait that a quota has caused.
+    muted: Option<Sleep>,
     intake: Intake,
     output: Output,
     /// Requests without a response, in their order.
@@ -264,7 +267,7 @@ impl ConnectionTask {
         let took = self.shared.env.mono().since(slot.arrival);
         self.shared.counters.response(slot.api_key, bytes, took);
         if slot.api_key == ApiKey::Fetch {
-            let is_follower = self.is_follower.swap(false, Ordering::Relaxed);
+            let is_follower = self.feedback.is_follower.swap(false, Ordering::Relaxed);
             self.shared.counters.fetched(is_follower, slot.share.bytes, bytes, took);
         }
         self.shared.env.charge_for(Work::Response, 0, bytes);
@@ -299,10 +302,26 @@ impl ConnectionTask {
             && (response_bytes < ALLOWANCE || response_bytes < WRITE_MAX && !self.responses.is_scarce())
     }
 
+    fn is_muted(&mut self, cx: &mut Context<'_>) -> bool {
+        loop {
+            if let Some(wait) = &mut self.muted {
+                if Pin::new(wait).poll(cx).is_pending() {
+                    return true;
+                }
+                self.muted = None;
+            }
+            if self.feedback.muted_until.load(Ordering::Relaxed) == 0 {
+                return false;
+            }
+            let end = Monotonic(self.feedback.muted_until.swap(0, Ordering::Relaxed));
+            self.muted = Some(self.shared.env.sleep_until(end));
+        }
+    }
+
     /// Passes complete requests to the service. Returns whether there were any, and whether the next one lacks bytes.
     fn take_requests(&mut self, cx: &mut Context<'_>, turn: Turn) -> (bool, bool) {
         let mut progress = false;
-        while self.may_take() {
+        while self.may_take() && !self.is_muted(cx) {
             match self.intake.poll_next(cx, &self.shared) {
                 Ok(Next::Request(request)) => self.take_request(request),
                 Ok(Next::Incomplete) => return (progress, true),
@@ -321,30 +340,22 @@ impl ConnectionTask {
         let Request { header, frame, body_at, share } = request;
         let Shared { env, config, service, counters, .. } = &*self.shared;
         let is_large = (share.bytes > INLINE_MAX || share.cost > ORDINARY_MAX) && !self.shared.is_node(&header);
-        let RequestHeader { api_key, mut api_version, correlation_id, client_id } = header;
-        let arrival = env.mono();
+        let RequestHeader { api_key, mut api_version, correlation_id, .. } = header;
+        let context = self.shared.context(self.id, header, self.principal.clone(), &self.peer);
+        let arrival = context.arrival;
         let response = if config.apis.contains(api_key, api_version) {
             counters.request(api_key, frame.len());
             env.charge_for(Work::Request, 0, frame.len());
-            let context = RequestContext {
-                connection: self.id,
-                listener: config.listener.clone(),
-                principal: RequestContext::ANONYMOUS,
-                client_id: client_id.unwrap_or_default(),
-                api_key,
-                api_version,
-                correlation_id,
-                peer: self.peer.clone(),
-                arrival,
-                deadline: None,
-            };
-            let mut frame = RequestFrame::new(frame, body_at, Arc::clone(&config.quota.budget), share.is_scarce());
-            frame.is_follower = (api_key == ApiKey::Fetch).then(|| Arc::clone(&self.is_follower));
-            if is_large { call_apart(&self.shared, context, frame) } else { service.call(context, frame) }
+            let budget = Arc::clone(&config.quota.budget);
+            let frame = RequestFrame::new(frame, body_at, budget, share.is_scarce(), Arc::clone(&self.feedback));
+            match self.session.as_mut().map(|it| it.request(env.now(), api_key, api_version, || frame.body())) {
+                None | Some(Step::Serve) if is_large => call_apart(&self.shared, context, frame),
+                None | Some(Step::Serve) => service.call(context, frame),
+                Some(step) => self.renew_login(step, &context, &frame),
+            }
         } else {
             api_version = 0;
-            let range = config.apis.get(api_key).expect("the intake refuses all others than ApiVersions");
-            Reply::Response(unsupported_version(range).into()).into()
+            Reply::Response(self.shared.unsupported_version().expect("the intake refuses all other APIs")).into()
         };
         let slot = Slot { api_key, api_version, correlation_id, share, is_large, arrival, response };
         self.ready_bytes += slot.ready_bytes();
@@ -352,6 +363,18 @@ impl ConnectionTask {
         self.listings += usize::from(slot.is_listing());
         self.slots.push_back(slot);
         self.stall = None;
+    }
+
+    fn renew_login(&mut self, step: Step, context: &RequestContext, frame: &RequestFrame) -> ServiceResponse {
+        let (reply, failure) = reply_of(&self.shared, step, context, frame);
+        let Some(why) = failure else { return reply.into() };
+        self.shared.authentication_failed(&self.peer, &why);
+        self.reading = false;
+        let delay = self.shared.env.sleep(self.shared.authentication.as_ref().expect("it has a session").failure_delay);
+        ServiceResponse::later(async move {
+            delay.await;
+            reply
+        })
     }
 
     /// Reads no further requests. The connection ends when the requests before are answered.
@@ -414,22 +437,5 @@ impl ConnectionTask {
 fn call_apart(shared: &Shared, context: RequestContext, frame: RequestFrame) -> ServiceResponse {
     let env = shared.env.clone();
     let service = Arc::clone(&shared.service);
-    ServiceResponse::later(async move {
-        match env.compute(move || service.call(context, frame)).await {
-            ServiceResponse::Now(reply) => reply,
-            ServiceResponse::Later(reply) => reply.await,
-        }
-    })
-}
-
-/// The response to ApiVersions in an unknown version. It is encoded in version 0 and has one entry, ApiVersions itself
-/// (KIP-511).
-fn unsupported_version((first, last): (i16, i16)) -> Bytes {
-    let mut body = BytesMut::with_capacity(12);
-    body.put_i16(ErrorCode::UnsupportedVersion as i16);
-    body.put_i32(1);
-    body.put_i16(ApiKey::ApiVersions.code());
-    body.put_i16(first);
-    body.put_i16(last);
-    body.freeze()
+    ServiceResponse::later(async move { env.compute(move || service.call(context, frame)).await.reply().await })
 }

@@ -97,11 +97,12 @@ pub(super) struct Intake {
 }
 
 impl Intake {
-    pub fn new(reader: ReadHalf, frame_bytes_max: usize) -> Self {
+    /// `begun` has the rest of a stream whose first frames were taken.
+    pub fn new(reader: ReadHalf, frame_bytes_max: usize, begun: Option<FrameDecoder>) -> Self {
         Self {
             reader,
-            opening: Some(Opening::default()),
-            frames: FrameDecoder::new(frame_bytes_max),
+            opening: begun.is_none().then(Opening::default),
+            frames: begun.unwrap_or(FrameDecoder::new(0)).with_max(frame_bytes_max),
             pieces: VecDeque::new(),
             arriving: None,
             awaited: 0,

@@ -7,12 +7,14 @@
 //!
 //! Invalid bytes from a peer end only that peer's connection, and a [`Budget`] bounds the memory of all of them.
 
+mod authentication;
 mod budget;
 mod config;
 mod connection;
 mod counters;
 mod intake;
 mod latencies;
+mod login;
 mod output;
 mod quota;
 mod service;
@@ -29,6 +31,7 @@ use protocol::{Monotonic, Str};
 use runtime::{Address, Env, Listener, Task, TaskHandle};
 use tokio::sync::{Semaphore, oneshot};
 
+pub use authentication::{Admission, Authentication};
 pub use budget::{Budget, ENTRY_BYTES, Reservation};
 pub use config::ServerConfig;
 pub use counters::{Counters, RequestCounters};
@@ -36,9 +39,12 @@ pub use latencies::{LATENCY_BUCKETS, Latencies, latency_bound};
 pub use quota::{Quota, TooMany};
 #[doc(hidden)]
 pub use service::ServiceResponse as Answer;
-pub use service::{ConnectionId, Reply, RequestContext, RequestFrame, Service, ServiceResponse, response_body};
+pub use service::{
+    ConnectionId, Feedback, Reply, RequestContext, RequestFrame, Service, ServiceResponse, response_body,
+};
 pub use stranger::other_protocol;
 
+use self::login::Admitted;
 use self::quota::Taken;
 use self::shared::{Entry, Shared};
 
@@ -47,6 +53,12 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// How many busy connections may wait for a thread at a time.
 const BUSY_MAX: usize = 4;
+
+/// How many large frames are read at a time from connections that have not logged in.
+const LARGE_LOGINS_MAX: usize = 16;
+
+/// A connection that has not authenticated in this time gives way to a new one for which there is no room.
+const UNKNOWN_KEPT: Duration = Duration::from_secs(1);
 
 /// The least time between two warnings about too many connections.
 const TOO_MANY_LOGGED: Duration = Duration::from_secs(60);
@@ -68,7 +80,18 @@ pub fn serve_later(
     let counters = Arc::default();
     let connections = Mutex::default();
     let gate = Semaphore::new(BUSY_MAX);
-    let shared = Arc::new(Shared { env: env.clone(), config, service, counters, connections, gate });
+    let authentication = service.authentication(&config.listener);
+    let large_logins = Semaphore::new(LARGE_LOGINS_MAX);
+    let shared = Arc::new(Shared {
+        env: env.clone(),
+        config,
+        service,
+        counters,
+        connections,
+        gate,
+        authentication,
+        large_logins,
+    });
     let (stop, stopped) = oneshot::channel();
     let accepting = env.spawn("accept", accept(Arc::clone(&shared), opening, stopped));
     Server { shared, local, stop, accepting }
@@ -153,9 +176,9 @@ async fn accept(shared: Arc<Shared>, opening: impl Future<Output = Option<Listen
             accepted = listener.accept() => accepted,
         };
         match accepted {
-            Ok(connection) => match shared.config.quota.take(&connection.peer.host) {
+            Ok(connection) => match room(&shared, &connection.peer).await {
                 Ok(taken) => {
-                    open(&shared, ConnectionId(next), connection, taken);
+                    admit(&shared, ConnectionId(next), connection, taken).await;
                     next += 1;
                 }
                 Err(why) => crowd.closed(&shared, &connection.peer, why),
@@ -165,6 +188,64 @@ async fn accept(shared: Arc<Shared>, opening: impl Future<Output = Option<Listen
                 shared.env.sleep(ACCEPT_BACKOFF).await;
             }
         }
+    }
+}
+
+/// The place of a new connection, if need be that of the oldest one that does not authenticate.
+async fn room(shared: &Shared, peer: &Address) -> Result<Taken, TooMany> {
+    loop {
+        let full = match shared.config.quota.take(&peer.host) {
+            Err(full @ TooMany::Connections(_)) => full,
+            other => return other,
+        };
+        let oldest = shared.with(|connections| {
+            let oldest =
+                connections.unknown.first_entry().filter(|it| *it.get() + UNKNOWN_KEPT <= shared.env.mono())?;
+            connections.open.get_mut(&oldest.remove_entry().0)?.stop.take()
+        });
+        drop(oldest.ok_or(full)?);
+        // Its task ends meanwhile.
+        shared.env.sleep(Duration::from_millis(1)).await;
+    }
+}
+
+async fn admit(shared: &Arc<Shared>, id: ConnectionId, connection: runtime::Connection, taken: Taken) {
+    let others = shared.with(|connections| connections.open.len());
+    let Admission { pause, refusal } = shared.service.admit(&shared.config.listener, &connection.peer, others);
+    if !pause.is_zero() {
+        shared.env.sleep(pause).await;
+    }
+    let Some(wait) = refusal else { return open(shared, id, connection, taken) };
+    shared.counters.refused();
+    let wait = shared.env.sleep(wait);
+    shared.env.spawn_detached("refused-connection", async move {
+        wait.await;
+        drop((connection, taken));
+    });
+}
+
+/// Lets a connection authenticate, and serves it.
+async fn live(
+    shared: &Arc<Shared>,
+    id: ConnectionId,
+    connection: runtime::Connection,
+    mut stopped: oneshot::Receiver<()>,
+) {
+    let admitted = match &shared.authentication {
+        None => Some(Admitted::anonymous(connection)),
+        Some(demands) => {
+            shared.with(|connections| connections.unknown.insert(id, shared.env.mono()));
+            let admitted = tokio::select! {
+                biased;
+                _ = &mut stopped => None,
+                admitted = Box::pin(login::run(shared, demands, id, connection)) => admitted,
+            };
+            shared.with(|connections| connections.unknown.remove(&id));
+            admitted
+        }
+    };
+    if let Some(admitted) = admitted {
+        connection::run(shared, id, admitted, stopped).await;
     }
 }
 
@@ -201,7 +282,7 @@ fn open(shared: &Arc<Shared>, id: ConnectionId, connection: runtime::Connection,
         async move {
             let closing = closing;
             let taken = taken;
-            connection::run(&shared, id, connection, stopped).await;
+            live(&shared, id, connection, stopped).await;
             drop(taken);
             drop(closing);
         }

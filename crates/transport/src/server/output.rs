@@ -8,6 +8,7 @@ use bytes::Bytes;
 use protocol::{ApiKey, Chunks, FileRun};
 use runtime::{Frame, Outgoing, WriteHalf};
 
+use crate::frame::size_of;
 use crate::header::{begin_response, response_len};
 
 /// What was added to an [`Output`] since it was last empty.
@@ -54,6 +55,13 @@ impl Output {
             self.files.extend(files);
         }
         bytes
+    }
+
+    /// Adds a frame without a header.
+    pub fn push_bare(&mut self, body: Chunks) {
+        self.pieces.push_back(Bytes::copy_from_slice(&size_of(body.len())));
+        self.pieces.extend(body);
+        self.unwritten.responses += 1;
     }
 
     /// Writes as much as the connection takes, and returns whether it took anything.

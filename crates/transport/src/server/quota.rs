@@ -22,6 +22,8 @@ pub struct Quota {
 struct Open {
     max: usize,
     max_per_host: usize,
+    /// `max.connections.per.ip.overrides`.
+    overrides: BTreeMap<String, usize>,
     all: usize,
     /// The connections that have a shared descriptor.
     borrowing: usize,
@@ -62,6 +64,11 @@ impl Quota {
         self.with(|open| (open.max, open.max_per_host) = (max, max_per_host));
     }
 
+    /// Gives these hosts limits of their own.
+    pub fn set_overrides(&self, overrides: BTreeMap<String, usize>) {
+        self.with(|open| open.overrides = overrides);
+    }
+
     fn with<R>(&self, f: impl FnOnce(&mut Open) -> R) -> R {
         f(&mut lock(&self.open))
     }
@@ -73,8 +80,9 @@ impl Quota {
             if open.all >= open.max {
                 return Err(TooMany::Connections(open.max));
             }
-            if of_host >= open.max_per_host {
-                return Err(TooMany::OfOneHost(open.max_per_host));
+            let max_of_host = open.overrides.get(&**host).copied().unwrap_or(open.max_per_host);
+            if of_host >= max_of_host {
+                return Err(TooMany::OfOneHost(max_of_host));
             }
             let shared = self.shared.as_ref().filter(|(own, _)| open.all - open.borrowing >= *own);
             let permit = shared.map(|(_, descriptors)| Arc::clone(descriptors).try_acquire_owned());

@@ -3,13 +3,14 @@
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use protocol::{
     ApiKey, Chunks, DecodeError, Decoder, EncodeError, Encoder, ErrorCode, Message, Monotonic, Request, Str,
 };
 use runtime::Address;
 
+use super::authentication::{Admission, Authentication};
 use super::budget::{Budget, Reservation};
 
 /// Responds to the requests of a server's connections.
@@ -23,6 +24,37 @@ pub trait Service: Send + Sync + 'static {
     /// that clients hold.
     fn is_node(&self, _client_id: &str) -> bool {
         false
+    }
+
+    /// What a listener demands. `None` if it is plain.
+    fn authentication(&self, _listener: &str) -> Option<Authentication> {
+        None
+    }
+
+    /// Decides on a new connection of a listener that has so many others.
+    fn admit(&self, _listener: &str, _peer: &Address, _others: usize) -> Admission {
+        Admission::default()
+    }
+
+    /// The reply that refuses all of a request.
+    fn refuse(&self, _context: &RequestContext, _request: &RequestFrame, _code: ErrorCode) -> Reply {
+        Reply::Close
+    }
+}
+
+/// What a service tells the connection of its requests.
+#[derive(Default, Debug)]
+pub struct Feedback {
+    /// Whether the one Fetch in flight is of a follower.
+    pub(super) is_follower: AtomicBool,
+    /// 0 if it is not muted.
+    pub(super) muted_until: AtomicU64,
+}
+
+impl Feedback {
+    /// The connection begins no further request before this time.
+    pub fn mute_until(&self, end: Monotonic) {
+        self.muted_until.fetch_max(end.0, Ordering::Relaxed);
     }
 }
 
@@ -121,15 +153,38 @@ pub struct RequestFrame {
     body_at: usize,
     budget: Arc<Budget>,
     is_scarce: bool,
-    /// For a Fetch: where its connection learns that a follower has sent it.
-    pub(super) is_follower: Option<Arc<AtomicBool>>,
+    feedback: Arc<Feedback>,
 }
 
 impl RequestFrame {
     /// A frame whose first `body_at` bytes are its header.
-    pub(crate) fn new(frame: Chunks, body_at: usize, budget: Arc<Budget>, is_scarce: bool) -> Self {
+    pub(crate) fn new(
+        frame: Chunks,
+        body_at: usize,
+        budget: Arc<Budget>,
+        is_scarce: bool,
+        feedback: Arc<Feedback>,
+    ) -> Self {
         assert!(body_at <= frame.len(), "a header of {body_at} bytes in a frame of {}", frame.len());
-        Self { frame, body_at, budget, is_scarce, is_follower: None }
+        Self { frame, body_at, budget, is_scarce, feedback }
+    }
+
+    /// A request that takes the place of this one.
+    #[must_use]
+    pub fn instead(&self, frame: Chunks, body_at: usize) -> Self {
+        Self::new(frame, body_at, Arc::clone(&self.budget), self.is_scarce, Arc::clone(&self.feedback))
+    }
+
+    /// The same header with another body.
+    #[must_use]
+    pub fn with_body(&self, body: Chunks) -> Self {
+        let mut frame = self.frame.slice(0, self.body_at);
+        frame.append(body);
+        self.instead(frame, self.body_at)
+    }
+
+    pub const fn feedback(&self) -> &Arc<Feedback> {
+        &self.feedback
     }
 
     /// Whether the request holds memory that other requests may soon need. It should not wait for long then.
@@ -139,9 +194,7 @@ impl RequestFrame {
 
     /// Has this Fetch counted as a follower's.
     pub fn count_as_follower(&self) {
-        if let Some(is_follower) = &self.is_follower {
-            is_follower.store(true, Ordering::Relaxed);
-        }
+        self.feedback.is_follower.store(true, Ordering::Relaxed);
     }
 
     /// A reservation of nothing yet, for what the response needs while it is made. Once it is made, the connection
@@ -184,6 +237,23 @@ impl ServiceResponse {
     /// A response whose reply comes later.
     pub fn later(reply: impl Future<Output = Reply> + Send + 'static) -> Self {
         Self::Later(Box::pin(reply))
+    }
+
+    /// Waits for the reply.
+    pub async fn reply(self) -> Reply {
+        match self {
+            Self::Now(reply) => reply,
+            Self::Later(reply) => reply.await,
+        }
+    }
+
+    /// The response with a changed reply.
+    #[must_use]
+    pub fn map(self, change: Box<dyn FnOnce(Reply) -> Reply + Send>) -> Self {
+        match self {
+            Self::Now(reply) => Self::Now(change(reply)),
+            Self::Later(reply) => Self::later(async move { change(reply.await) }),
+        }
     }
 }
 

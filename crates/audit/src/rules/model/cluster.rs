@@ -210,6 +210,10 @@ impl Cluster {
         }
     }
 
+    fn replica_mut(&mut self, node: NodeId, partition: &TopicPartition) -> Option<&mut Replica> {
+        self.nodes.get_mut(&node)?.replicas.get_mut(&client_name(partition))
+    }
+
     pub fn observe_fact(&mut self, fact: &StampedFact) {
         match &fact.what {
             Fact::Hindered { by, begins } => known::of(&mut self.delays, &fact.host).hindered(*by, *begins, fact.at_ns),
@@ -220,9 +224,15 @@ impl Cluster {
             Fact::Coordinator {
                 partition, step: step @ (CoordinatorStep::Serves | CoordinatorStep::Ended), ..
             } => {
-                let node = self.nodes.get_mut(&fact.node);
-                if let Some(replica) = node.and_then(|node| node.replicas.get_mut(&client_name(partition))) {
+                if let Some(replica) = self.replica_mut(fact.node, partition) {
                     replica.loaded_ns = matches!(step, CoordinatorStep::Serves).then_some(fact.at_ns);
+                }
+            }
+            Fact::FollowerThrottled { partition, follower } => {
+                if let Some(leader) =
+                    self.replica_mut(fact.node, partition).filter(|it| !it.isr.now().contains(follower))
+                {
+                    leader.throttled_ns.insert(*follower, fact.at_ns);
                 }
             }
             _ => {}

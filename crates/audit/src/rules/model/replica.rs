@@ -1,5 +1,7 @@
 //! The replica that a node has under one name, through its processes and through the topics of that name.
 
+use std::collections::BTreeMap;
+
 use protocol::{LeaderEpoch, NodeId, Offset, Str, TopicPartition};
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
@@ -53,6 +55,8 @@ pub struct Replica {
     pub is_damaged: bool,
     /// When its coordinator of groups or transactions had loaded the log, while it has one.
     pub loaded_ns: Option<u64>,
+    /// When it last throttled each follower that was outside the ISR.
+    pub throttled_ns: BTreeMap<NodeId, u64>,
     /// The epoch of its last role.
     role_epoch: LeaderEpoch,
 }
@@ -72,6 +76,7 @@ impl Replica {
             cut_ns: 0,
             is_damaged: false,
             loaded_ns: None,
+            throttled_ns: BTreeMap::new(),
             role_epoch: LeaderEpoch::NONE,
         }
     }

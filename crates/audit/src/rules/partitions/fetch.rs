@@ -166,7 +166,7 @@ impl Part<'_> {
             return x.require_unless(
                 Promise::State,
                 !has_records || !is_plain(data) || is_crowded_out(),
-                replica.is_damaged.then_some(DAMAGED),
+                replica.is_damaged.then_some(DAMAGED).or(reader.throttled(replica, x.read_ns)),
                 "a Fetch got no batch although there were records to read",
                 format_args!("at offset {offset}, with high watermark {}", data.high_watermark),
             );
@@ -212,6 +212,8 @@ impl Part<'_> {
             && let Some(since_ns) = reader.has_records_since(replica, x.free_ns, asked.offset, data.last_stable_offset)
         {
             let claim = "a waiting Fetch was not answered when its records came";
+            let throttled = reader.throttled(replica, x.read_ns);
+            let held = held.max(throttled.map(|why| (x.free_ns + nanos(request.max_wait_ms), why)));
             x.within_unless(since_ns, 0, held, claim, format_args!("at offset {}", asked.offset));
         }
     }

@@ -39,6 +39,12 @@ impl Reader {
         Demand { epoch: asked.epoch, needs_leader: self.needs_leader, may_refuse: !self.replica.is_none() }
     }
 
+    /// The excuse, if the replica has withheld records from it since this time.
+    pub fn throttled(self, replica: &Replica, from_ns: u64) -> Option<&'static str> {
+        let is_throttled = replica.throttled_ns.get(&self.replica).is_some_and(|at_ns| *at_ns >= from_ns);
+        is_throttled.then_some("the leader throttled this Fetch of a follower outside the ISR")
+    }
+
     /// Since when, within a window, there have certainly been records for it at an offset. `last_stable` is the last
     /// stable offset of the response, if it has one.
     pub fn has_records_since(self, replica: &Replica, from_ns: u64, offset: Offset, last_stable: i64) -> Option<u64> {
@@ -235,10 +241,13 @@ impl Session {
             let judge = x.judge.on(&replica.partition);
             let offset = entry.asked.offset;
             let waits = reader.has_records_since(replica, x.read_ns - 1, offset, -1) == Some(x.read_ns - 1);
+            let throttled = reader.throttled(replica, x.read_ns).filter(|_| waits);
+            let waits = waits && throttled.is_none();
             entry.passed_over = if waits && has_records { entry.passed_over + 1 } else { 0 };
-            judge.require(
+            judge.require_unless(
                 Promise::Session,
-                entry.passed_over <= 2 * partitions + 2,
+                throttled.is_none() && entry.passed_over <= 2 * partitions + 2,
+                throttled,
                 "a partition of a fetch session starves while others get records",
                 format_args!("{} responses had nothing of offset {offset}", entry.passed_over),
             );

@@ -3,7 +3,7 @@
 use protocol::messages::fetch_request::FetchPartition;
 use protocol::messages::fetch_response::PartitionData;
 use protocol::messages::{FetchRequest, FetchResponse};
-use protocol::{Chunks, ErrorCode, LeaderEpoch, Offset, Uuid};
+use protocol::{Chunks, ErrorCode, LeaderEpoch, NodeId, Offset, Uuid};
 use runtime::observation::ReplicaRole;
 use runtime::{Fact, Hindrance, Observation};
 
@@ -309,4 +309,24 @@ fn a_fetch_waits_for_a_replica_only_until_it_is_ready() {
     };
     excused(claim, why, |lab, wrong| play(lab, ReplicaRole::Leader, pick(wrong, 51, 49)));
     excused(claim, why, |lab, wrong| play(lab, pick(wrong, ReplicaRole::Follower, ReplicaRole::Leader), 0));
+}
+
+#[test]
+fn a_throttle_excuses_only_its_own_fetch_of_a_follower_outside_the_isr() {
+    for outside in [(&[1, 2][..], 2, 0), (&[1], 3, 0), (&[1], 2, 1)] {
+        excused("a Fetch got no batch although there were records to read", "the leader throttled", |lab, wrong| {
+            let (isr, follower, earlier_ms) = pick(wrong, outside, (&[1], 2, 0));
+            lab.orders(2);
+            lab.isr(ORDERS, 0, isr, isr);
+            let throttled = Fact::FollowerThrottled { partition: partition(ORDERS), follower: NodeId(follower) };
+            let mut fetch = Fetch::new(|asked, _| asked.fetch_offset = 0);
+            fetch.request.replica_state.replica_id = 2;
+            if earlier_ms == 0 {
+                return lab.serve(&fetch.request, |lab| lab.fact(throttled), &fetch.response);
+            }
+            lab.fact(throttled);
+            lab.wait(earlier_ms);
+            fetch.play(lab);
+        });
+    }
 }

@@ -3,7 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use config::secure::{NodeSecurity, Protocol, is_of_stores, without_prefix};
 use config::values::BrokerValues;
+use metadata::Configs;
 use metadata::broker_configs::{BrokerConfig, ConfigType, UpdateMode, broker_config};
 use metadata::config_value::trimmed;
 use metadata::configs::group::check_bounds;
@@ -51,6 +53,11 @@ pub trait Alter: Request + Clone {
     fn judge(config: &config::Config, resource: &Self::Resource) -> Result<(), Refusal> {
         Self::check(&BrokerValues::new(&metadata::Image::new(), config), resource)
     }
+    /// The values of a resource after the request, as far as it sets and deletes them.
+    fn changed(_resource: &Self::Resource, before: Configs) -> Configs {
+        before
+    }
+
     /// The response with an outcome for each resource.
     fn respond(outcomes: Vec<(ResourceId, Outcome)>) -> Self::Response;
     /// The outcomes in a response.
@@ -82,6 +89,18 @@ macro_rules! alter {
                     value: $config.value.as_ref(),
                 });
                 check(values, resource.resource_type, &resource.resource_name, &changes.collect::<Vec<_>>())
+            }
+
+            fn changed(resource: &Self::Resource, before: Configs) -> Configs {
+                let is_incremental = Self::KEY == IncrementalAlterConfigsRequest::KEY;
+                let mut values = if is_incremental { before } else { Configs::new() };
+                for $config in &resource.configs {
+                    match $config.value.clone().filter(|_| $operation != Some(Operation::Delete)) {
+                        Some(value) => values.insert($config.name.clone(), value),
+                        None => values.remove(&$config.name),
+                    };
+                }
+                values
             }
 
             fn respond(outcomes: Vec<(ResourceId, Outcome)>) -> $response {
@@ -124,7 +143,18 @@ pub fn call<R: Alter>(
     values: &BrokerValues<'_>,
     link: &controller_link::Handle,
     context: &RequestContext,
+    request: R,
+) -> ServiceResponse {
+    call_with(values, link, context, request, None)
+}
+
+/// The same at a node whose stores may change.
+pub(crate) fn call_with<R: Alter>(
+    values: &BrokerValues<'_>,
+    link: &controller_link::Handle,
+    context: &RequestContext,
     mut request: R,
+    security: Option<&NodeSecurity>,
 ) -> ServiceResponse {
     let resources = request.take();
     let ids: Vec<ResourceId> = resources.iter().map(R::id).collect();
@@ -138,6 +168,10 @@ pub fn call<R: Alter>(
             BROKER_LOGGER if !R::KNOWS_LOGGERS => {
                 Err((ErrorCode::InvalidRequest, "unknown resource type 8".to_owned()))
             }
+            BROKER if !id.1.is_empty() => R::check(values, &resource).and_then(|()| {
+                let after = R::changed(&resource, values.own.cloned().unwrap_or_default());
+                security.map_or(Ok(()), |security| check_stores(security, &after))
+            }),
             _ => R::check(values, &resource),
         };
         match checked {
@@ -166,6 +200,22 @@ pub fn call<R: Alter>(
         }
         context.reply(&respond(outcomes))
     })
+}
+
+/// Whether each listener could take the stores that it has with these values.
+fn check_stores(security: &NodeSecurity, set: &Configs) -> Result<(), Refusal> {
+    let has_own =
+        |listener: &&str| set.keys().any(|name| listener_of(name).is_some_and(|it| it.eq_ignore_ascii_case(listener)));
+    let checked = security
+        .encrypted()
+        .into_iter()
+        .filter(has_own)
+        .try_for_each(|listener| security.reread(listener, set).map(drop));
+    checked.map_err(|mistake| (ErrorCode::InvalidRequest, mistake.to_string()))
+}
+
+fn listener_of(name: &str) -> Option<&str> {
+    Some(name.strip_prefix("listener.name.")?.split_once('.')?.0)
 }
 
 /// Refuses all resources that the request names more than once.
@@ -217,6 +267,17 @@ fn check_broker_key(values: &BrokerValues<'_>, for_all: bool, change: &Change<'_
     let name = change.name;
     if matches!(operation, Operation::Append | Operation::Subtract) && !is_broker_list(name) {
         return Err((ErrorCode::InvalidConfig, format!("{name} is not a list: nothing can be added or taken away")));
+    }
+    let is_security = ["ssl.", "sasl."].iter().any(|start| without_prefix(name).starts_with(start));
+    if is_security && operation != Operation::Delete && !Protocol::is_all_plain(values.config) {
+        let has_tls = listener_of(name).and_then(|it| Protocol::of(values.config, it)).is_some_and(Protocol::has_tls);
+        return match (is_of_stores(name), has_tls && !for_all) {
+            (true, true) => Ok(()),
+            (true, false) => {
+                invalid(format!("{name} needs a broker's id, and `listener.name.NAME.` of a listener with TLS"))
+            }
+            (false, _) => invalid(format!("{name} cannot be changed while a broker runs")),
+        };
     }
     // A listener's own property has the name of the common one at its end.
     let ends = name.match_indices('.').map(|(at, _)| &name[at + 1..]).filter(|_| name.starts_with("listener.name."));

@@ -1,8 +1,9 @@
 //! DescribeConfigs and ListConfigResources: the values that are set, the value in force, and its source.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use config::Config;
+use config::secure::without_prefix;
 use config::values::{BrokerValues, Synonym};
 use metadata::broker_configs::{BrokerConfig, ConfigType, UpdateMode, broker_config, broker_configs};
 use metadata::config_value::printed;
@@ -148,7 +149,23 @@ impl Describe<'_> {
                 let value = values.value(config.name).map(|value| printed(config.kind, value));
                 self.broker_key(config, value, &values.synonyms(config.name))
             })
+            .chain(self.of_listeners(&values).filter(|it| wanted(&it.name)))
             .collect()
+    }
+
+    /// The properties that have the prefix of a listener.
+    fn of_listeners<'a>(&'a self, values: &'a BrokerValues<'_>) -> impl Iterator<Item = DescribeConfigsResourceResult> {
+        let given = self.config.given.iter().map(|(name, value)| (name.as_str(), (value.as_str(), Source::File)));
+        let set = values.own.into_iter().flatten().map(|(name, value)| (&**name, (&**value, Source::DynamicBroker)));
+        let all: BTreeMap<_, _> = given.chain(set).filter(|(name, _)| without_prefix(name) != *name).collect();
+        all.into_iter().filter_map(|(name, (value, source))| {
+            let common = broker_config(without_prefix(name))?;
+            let own = Synonym { name: common.name, value: value.to_owned(), source };
+            let mut key = self.broker_key(common, Some(value.to_owned()), &[own]);
+            key.name = name.into();
+            key.synonyms.iter_mut().for_each(|own| own.name = name.into());
+            Some(key)
+        })
     }
 
     /// Only the dynamic values that apply to all brokers.

@@ -5,7 +5,7 @@
 pub mod alter;
 pub mod describe;
 
-use config::Config;
+use config::{Config, secure};
 use metadata::broker_configs::{ConfigType, UpdateMode, broker_config};
 use metadata::{Change, ConfigResource};
 use protocol::{ErrorCode, NodeId};
@@ -29,7 +29,10 @@ const GROUP: i8 = 32;
 /// Whether a broker applies a new value of this key while it runs. It does so for every property that it acts on and
 /// that Kafka can change for the whole cluster.
 fn counts_at_once(name: &str) -> bool {
-    Config::acts_on(name) && broker_config(name).is_some_and(|config| config.update == UpdateMode::ClusterWide)
+    let is_dynamic = broker_config(secure::without_prefix(name)).is_some_and(|it| it.update == UpdateMode::ClusterWide);
+    (Config::acts_on(name) || secure::acts_on(name)) && is_dynamic
+        || secure::is_of_stores(name)
+        || name.ends_with(".replication.throttled.rate")
 }
 
 /// Logs a warning for each new value for this broker that it does not apply while it runs. The reader of a

@@ -7,6 +7,7 @@
 mod crowded;
 mod hold;
 mod kept;
+mod limits;
 mod reply;
 
 use std::collections::BTreeMap;
@@ -26,9 +27,12 @@ use transport::server::{ENTRY_BYTES, RequestContext, RequestFrame, Reservation, 
 use super::lookup::find;
 use super::scatter::ShardRequests;
 use super::{HandlerContext, READ_COMMITTED, read};
+use crate::access::ClientQuotas;
+use crate::authorizer::Rights;
 use crate::shard::SessionKey;
 use crate::shard::requests::fetch::{FetchPart, PartData};
 use hold::{SessionHold, Watches};
+use limits::Limits;
 
 /// No topic has a longer name.
 const NAME_BYTES_MAX: usize = 249;
@@ -37,9 +41,28 @@ const NAME_BYTES_MAX: usize = 249;
 const SCARCE_WAIT_MAX: Duration = Duration::from_millis(100);
 
 pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFrame) -> ServiceResponse {
-    let Some(request) = read::<FetchRequest>(context, frame) else { return ServiceResponse::CLOSE };
+    call_as(broker, context, frame, &Rights::ALL, None)
+}
+
+/// A consumer needs Read on each topic, and a follower ClusterAction.
+pub(crate) fn call_as(
+    broker: &HandlerContext,
+    context: &RequestContext,
+    frame: &RequestFrame,
+    rights: &Rights,
+    quotas: Option<&Arc<ClientQuotas>>,
+) -> ServiceResponse {
+    let Some(mut request) = read::<FetchRequest>(context, frame) else { return ServiceResponse::CLOSE };
     let mut fetching = Box::new(Fetching::new(broker.clone(), context.clone(), &request, frame));
-    if !fetching.replica.is_none() {
+    fetching.limits = Limits::of(context, frame, !fetching.replica.is_none(), rights, quotas);
+    if let Some(limits) = &fetching.limits {
+        fetching.max_bytes = fetching.max_bytes.min(limits.max_bytes());
+        fetching.min_bytes = fetching.min_bytes.min(fetching.max_bytes);
+        if limits.is_false_follower {
+            // It must not keep a real follower's session alive, or evict others.
+            (request.session_id, request.session_epoch) = (0, FINAL_EPOCH);
+        }
+    } else if !fetching.replica.is_none() {
         frame.count_as_follower();
     }
     if let Err(error) = fetching.begin(&request) {
@@ -55,6 +78,7 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, frame: &RequestFr
 struct Fetching {
     broker: HandlerContext,
     context: RequestContext,
+    limits: Option<Box<Limits>>,
     session: Option<SessionHold>,
     partitions: SmallVec<[FetchedPartition; 2]>,
     /// For each request to a shard, the index of its partition in `partitions`.
@@ -118,6 +142,7 @@ impl Fetching {
             records: frame.reservation(),
             unlisted: frame.reservation(),
             session: None,
+            limits: None,
             keeper: 0,
             requests: ShardRequests::new(&broker.shards),
             broker,
@@ -213,7 +238,9 @@ impl Fetching {
         let Some(hold) = &self.session else { return };
         let id = hold.held.id;
         // Before version 11 only a leader responds, also for partitions that a newer version has left quiet.
-        let all = self.min_bytes > 1 || self.context.api_version <= 10;
+        // A right may have been revoked since the last request.
+        let is_restricted = self.limits.as_ref().is_some_and(|limits| limits.rights.are_restricted());
+        let all = self.min_bytes > 1 || self.context.api_version <= 10 || is_restricted;
         let mut due = SmallVec::<[_; 2]>::new();
         hold.sessions.cache(|cache| cache.visit(id, all, |part| due.push(part)));
         if due.is_empty() {
@@ -233,7 +260,8 @@ impl Fetching {
     fn add(&mut self, image: &Image, key: SessionKey, requested: &PartitionFetch, place: Option<SessionEntry>) {
         let version = self.context.api_version;
         let waits_for_session = self.waits_for_session();
-        let found = find(image, version >= 13, &key.topic, key.topic_id, key.partition);
+        let allowed = self.limits.as_ref().map_or(Ok(()), |limits| limits.may_read(image, &key, version >= 13));
+        let found = allowed.and_then(|()| find(image, version >= 13, &key.topic, key.topic_id, key.partition));
         let mut part = FetchedPartition {
             key,
             place,

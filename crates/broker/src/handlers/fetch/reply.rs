@@ -17,6 +17,9 @@ use crate::shard::SessionKey;
 
 impl Fetching {
     pub(super) fn reply(&mut self) -> Reply {
+        if let Some(empty) = self.throttled() {
+            return self.context.reply(&empty);
+        }
         let response = match self.session.as_ref().map(|hold| (hold.sessions.clone(), hold.held)) {
             None => self.response(None),
             Some((sessions, held)) => sessions.cache(|cache| match cache.check(held) {
@@ -25,6 +28,19 @@ impl Fetching {
             }),
         };
         self.context.reply(&response)
+    }
+
+    /// The response to a client that has to wait. A session learns nothing by it, and a new one is not kept.
+    fn throttled(&self) -> Option<FetchResponse> {
+        let mut room = ResponseRoom::new(self.max_bytes);
+        let wait =
+            self.limits.as_ref()?.wait(&self.broker.env, self.partitions.iter().map(|part| part.take(&mut room)));
+        let session_id = self.session.as_ref().filter(|hold| !hold.is_new).map_or(0, |hold| hold.held.id);
+        (!wait.is_zero()).then(|| FetchResponse {
+            throttle_time_ms: wait.as_millis() as i32,
+            session_id,
+            ..Default::default()
+        })
     }
 
     /// Builds the response. A request with a session needs the `cache`, which stays locked for all its partitions.
@@ -41,9 +57,7 @@ impl Fetching {
         let mut left = self.partitions.len();
         for part in &mut self.partitions {
             left -= 1;
-            let records = part.read.as_ref().map(|read| &read.records).filter(|records| !records.is_empty());
-            let given =
-                records.map_or(0, |records| room.give(records.len(), first_batch_size(records), part.max_bytes));
+            let given = part.take(&mut room);
             let mut result = part.partition_data(given, version);
             // The session records what the client is told of every partition. Only an incremental response omits
             // partitions without news.
@@ -79,6 +93,12 @@ impl Fetching {
 }
 
 impl FetchedPartition {
+    /// How many bytes of its records the response has room for.
+    fn take(&self, room: &mut ResponseRoom) -> usize {
+        let records = self.read.as_ref().map(|read| &read.records).filter(|records| !records.is_empty());
+        records.map_or(0, |records| room.give(records.len(), first_batch_size(records), self.max_bytes))
+    }
+
     /// Names the leader if the client asked the wrong broker (KIP-951).
     fn add_leader(
         &self,

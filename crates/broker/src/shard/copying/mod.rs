@@ -63,7 +63,11 @@ impl Shard {
             _ => 0,
         };
         hooks::disorder(&mut parts, |(id, _)| *id, |(id, _)| address(id));
+        let mut counts = false;
         for (partition, part) in parts.drain(..) {
+            if let SourceResponse::Fetched { records, .. } = &part {
+                counts |= self.ctx.follower_throttle.add(self.ctx.now.mono, partition, records.len());
+            }
             let mut outcome = part.summary();
             if let (SourceResponse::Fetched { fetched, records }, Some(Slot::Open(hosted, _))) =
                 (part, self.slots.get_mut(&partition))
@@ -77,9 +81,21 @@ impl Shard {
         // The fetchers get the new positions first. Otherwise a partition whose log is busy would be fetched again from
         // its old one.
         self.follow_touched();
+        if counts {
+            self.throttle(from);
+        }
         if let Some(source) = self.sources.get_mut(&from) {
             source.step(self.ctx.now, FetcherEvent::Answered { session, answers });
         }
+    }
+
+    /// If a response has exceeded the rate, the listed replicas outside the ISR rest.
+    fn throttle(&mut self, from: NodeId) {
+        let throttle = &self.ctx.follower_throttle;
+        let Some(until) = throttle.exceeded_until(self.ctx.now.mono) else { return };
+        let (Some(source), Some(image)) = (self.sources.get_mut(&from), &self.image) else { return };
+        let lags = |id: &&TopicIdPartition| image.partition(**id).is_some_and(|it| !it.isr.contains(&self.ctx.node));
+        throttle.listed.iter().filter(lags).for_each(|partition| source.fetcher.rest_until(*partition, until));
     }
 
     /// Takes the start or the end of a leader's log, as the leader answered it.

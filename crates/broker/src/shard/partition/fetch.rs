@@ -3,7 +3,7 @@
 use log::AbortedTransaction;
 use protocol::{Chunks, ErrorCode, NodeId, Offset};
 use replication::{Event, FetchEnd, FetchFrom, FetchPlan, FollowerFetch, PartRead, ReadLimit, WatchKind};
-use runtime::{Observation, Work};
+use runtime::{Fact, Observation, Work};
 use storage::{ReadData, Reading, Ticket};
 
 use super::state::HostedPartition;
@@ -112,9 +112,24 @@ impl HostedPartition {
                     data.preferred = preferred;
                     return None;
                 }
+                if offset < limit && self.is_throttled(ctx, part.from.replica) {
+                    ctx.env
+                        .report(Fact::FollowerThrottled { partition: self.name.clone(), follower: part.from.replica });
+                    // Nothing wakes the request for this partition. It is read again when the wait is over.
+                    data.read.end = FetchEnd::Waits;
+                    self.count_follower(ctx, fetch, part);
+                    return None;
+                }
                 Some((limit, watch_kind(kind)))
             }
         }
+    }
+
+    fn is_throttled(&self, ctx: &Context, replica: NodeId) -> bool {
+        let is_listed = !replica.is_none() && ctx.leader_throttle.listed.contains(&self.id);
+        is_listed
+            && (!self.view.isr.contains(&replica) || hooks::planted!(throttle_holds_isr))
+            && ctx.leader_throttle.exceeded_until(ctx.now.mono).is_some()
     }
 
     /// Keeps `data` until the disk has completed the read. Returns whether the request needs a watch.
@@ -188,6 +203,7 @@ impl HostedPartition {
         let bytes = read.records.len() as u64;
         if !consumer {
             self.traffic.replication_bytes_out += bytes;
+            ctx.leader_throttle.add(ctx.now.mono, self.id, read.records.len());
             return;
         }
         self.traffic.bytes_out += bytes;

@@ -147,6 +147,10 @@ fn every_api_is_answered_in_every_version() {
                 ..Default::default()
             })
             .await;
+        requester.each(&[1], |_| protocol::messages::DescribeClientQuotasRequest::default()).await;
+        requester.each(&[1], |_| protocol::messages::AlterClientQuotasRequest::default()).await;
+        requester.each(&[1], |_| protocol::messages::DescribeUserScramCredentialsRequest::default()).await;
+        requester.each(&[1], |_| protocol::messages::AlterUserScramCredentialsRequest::default()).await;
         requester.each(&[1], |_| SaslHandshakeRequest { mechanism: "PLAIN".into(), ..Default::default() }).await;
         requester.each(&[1], |_| SaslAuthenticateRequest::default()).await;
         requester

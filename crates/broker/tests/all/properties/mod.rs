@@ -60,6 +60,17 @@ const ELSEWHERE: &[(&str, &[Test])] = &[
         "broker/tests/all/room.rs",
         &[("a_node_starts_and_stops_on_a_full_disk_again_and_again", &["wavetank.disk.reserve.bytes"])],
     ),
+    (
+        "sim/tests/all/conduct.rs",
+        &[(
+            "a_new_replica_is_copied_at_the_throttled_rate",
+            &[
+                "wavetank.replication.throttled.rate",
+                "leader.replication.throttled.replicas",
+                "follower.replication.throttled.replicas",
+            ],
+        )],
+    ),
     ("sim/tests/all/conduct.rs", &[("a_restart_after_a_clean_stop_waits_for_the_session", &["wavetank.conduct"])]),
 ];
 

@@ -1,0 +1,75 @@
+//! [`Door`]: the service of a listener. It lets connections in, and passes their requests by the guard to the handlers.
+
+use std::sync::Arc;
+
+use config::Config;
+use config::secure::NodeSecurity;
+use protocol::{ApiKey, ErrorCode};
+use runtime::Address;
+use transport::server::{Admission, Authentication, Reply, RequestContext, RequestFrame, Service, ServiceResponse};
+
+use crate::access::{self, ClientQuotas};
+use crate::authorizer::Rights;
+use crate::guard::{Call, Role, metering};
+use crate::image::ImageCell;
+use crate::refusal;
+
+/// What the doors of a node share.
+#[derive(Clone)]
+pub struct Checks {
+    pub config: Arc<Config>,
+    pub image: ImageCell,
+    pub security: Arc<NodeSecurity>,
+    pub quotas: Arc<ClientQuotas>,
+}
+
+impl Checks {
+    /// `None` if the node has yet to load the ACLs that decide.
+    pub fn rights(&self, context: &RequestContext) -> Option<Rights> {
+        let authorizer = self.security.authorizer.as_ref().filter(|_| context.api_key != ApiKey::ApiVersions);
+        Rights::of(authorizer, context, || self.image.caught_up())
+    }
+}
+
+/// The handlers of a kind of listener.
+pub trait Handlers: Send + Sync + 'static {
+    fn handle(&self, context: &RequestContext, frame: &RequestFrame, rights: &Rights) -> ServiceResponse;
+}
+
+pub struct Door {
+    pub checks: Checks,
+    pub role: Role,
+    pub handlers: Box<dyn Handlers>,
+}
+
+impl Service for Door {
+    fn call(&self, context: RequestContext, frame: RequestFrame) -> ServiceResponse {
+        let Some(rights) = &self.checks.rights(&context) else {
+            let (principal, api) = (&*context.principal, context.api_key);
+            tracing::info!(principal, %api, "denied: the ACLs are not loaded yet; controllers must be in super.users");
+            return ServiceResponse::CLOSE;
+        };
+        let handler = &|frame: &RequestFrame| self.handlers.handle(&context, frame, rights);
+        metering::metered(&Call { context: &context, frame: &frame, rights, handler }, self.role, &self.checks.quotas)
+    }
+
+    fn is_node(&self, client_id: &str) -> bool {
+        let mut rests =
+            ["replica-", "broker-", "raft-client-"].into_iter().filter_map(|start| client_id.strip_prefix(start));
+        rests.any(|rest| rest.starts_with(|first: char| first.is_ascii_digit()))
+    }
+
+    fn authentication(&self, listener: &str) -> Option<Authentication> {
+        let Checks { security, quotas, image, .. } = &self.checks;
+        Some(access::users::authentication(&quotas.env, listener, security.listeners.get(listener)?, image))
+    }
+
+    fn admit(&self, listener: &str, peer: &Address, others: usize) -> Admission {
+        let Checks { config, quotas, image, .. } = &self.checks;
+        access::admission(quotas, &image.load(), config, listener, &peer.host, others)
+    }
+
+    fn refuse(&self, context: &RequestContext, frame: &RequestFrame, code: ErrorCode) -> Reply {
+        refusal::reply(context, frame.body(), code)
+    }
+}

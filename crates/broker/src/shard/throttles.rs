@@ -1,0 +1,73 @@
+//! Throttles of replication (KIP-73). All bytes of the listed replicas count, but only those outside the ISR wait.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
+
+use config::Config;
+use config::values::BrokerValues;
+use metadata::{Image, ResourceKind};
+use protocol::{Monotonic, TopicIdPartition};
+use runtime::lock;
+use security::quota::{Rate, Window};
+
+use crate::access::window;
+
+/// One direction. Each shard has a clone, and they share the count.
+#[derive(Clone)]
+pub struct ReplicationThrottle {
+    /// `leader` or `follower`.
+    side: &'static str,
+    window: Window,
+    used: Arc<Mutex<Rate>>,
+    rate: f64,
+    /// Empty without a rate.
+    pub listed: BTreeSet<TopicIdPartition>,
+}
+
+impl ReplicationThrottle {
+    pub fn new(config: &Config, side: &'static str) -> Self {
+        Self {
+            side,
+            window: window(config, "replication.quota"),
+            used: Arc::default(),
+            rate: 0.0,
+            listed: BTreeSet::new(),
+        }
+    }
+
+    pub fn configure(&mut self, image: &Image, config: &Config) {
+        self.listed.clear();
+        // As in Kafka, this name has no effect in a file.
+        let name = format!("{}.replication.throttled.rate", self.side);
+        let values = BrokerValues::new(image, config);
+        let set = [values.own, values.cluster].into_iter().flatten().find_map(|it| it.get(name.as_str()));
+        let rate = set.map(|it| &**it).or(config.given.get(Config::THROTTLED_RATE).map(String::as_str));
+        let Some(rate) = rate.and_then(|it| it.trim().parse().ok()).filter(|rate: &i64| *rate < i64::MAX) else {
+            return;
+        };
+        self.rate = rate as f64;
+        let key = format!("{}.replication.throttled.replicas", self.side);
+        for (resource, values) in image.all_configs().iter().filter(|(it, _)| it.kind == ResourceKind::Topic) {
+            let Some((topic, list)) = image.topic_named(&resource.name).zip(values.get(key.as_str())) else { continue };
+            let pairs = list.split(',').filter_map(|pair| pair.trim().split_once(':'));
+            let own = pairs.filter(|(_, node)| node.parse() == Ok(config.node_id.0)).filter_map(|it| it.0.parse().ok());
+            let all = topic.partitions.keys().copied().filter(|_| list.trim() == "*");
+            self.listed.extend(own.chain(all).map(|partition| TopicIdPartition { topic_id: topic.id, partition }));
+        }
+    }
+
+    /// Returns whether the bytes count.
+    pub fn add(&self, now: Monotonic, partition: TopicIdPartition, bytes: usize) -> bool {
+        let counts = bytes > 0 && self.listed.contains(&partition);
+        if counts {
+            lock(&self.used).add(now, self.window, bytes as f64);
+        }
+        counts
+    }
+
+    /// Until when the rate is exceeded.
+    pub fn exceeded_until(&self, now: Monotonic) -> Option<Monotonic> {
+        let wait = lock(&self.used).wait_of_replicas(now, self.window, self.rate);
+        (!wait.is_zero()).then(|| now + wait)
+    }
+}

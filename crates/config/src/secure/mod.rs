@@ -1,0 +1,16 @@
+//! The properties of TLS, SASL and the authorizer, for nodes and for clients.
+//!
+//! They are read apart from [`Config`](crate::Config), which is printed and compared, and so has no secret.
+
+mod client;
+mod listener;
+mod modules;
+mod names;
+mod node;
+mod protocol;
+
+pub use client::credentials;
+pub use listener::{Bearer, ListenerSecurity};
+pub use names::{AUTHORIZER, FIRST_USERS, JAAS_FILE, NAMES, acts_on, is_of_stores, without_prefix};
+pub use node::{Authorizer, NodeSecurity};
+pub use protocol::Protocol;

@@ -1,0 +1,201 @@
+//! Everything that makes a node secure.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use metadata::Configs;
+use rand::RngExt as _;
+use runtime::Env;
+use security::sasl::Mechanism;
+use security::sasl::scram::{Credential, first_users};
+use security::{Mistake, Properties, Scope};
+use transport::client::{Credentials, Peer};
+use transport::{Encryption, Platform, Side, Tls};
+
+use super::client;
+use super::listener::ListenerSecurity;
+use super::modules::refuse_classes;
+use super::names::{AUTHORIZER, FIRST_USERS, is_of_stores, without_prefix};
+use super::protocol::Protocol;
+use crate::Config;
+
+/// New TLS for the place where it will be used.
+type Reloaded<'a> = (&'a Encryption, Arc<dyn Tls>);
+
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Authorizer {
+    pub super_users: BTreeSet<String>,
+    /// `allow.everyone.if.no.acl.found`.
+    pub allows_unlisted: bool,
+}
+
+pub struct NodeSecurity {
+    /// Those that are not plain.
+    pub listeners: BTreeMap<String, Arc<ListenerSecurity>>,
+    pub authorizer: Option<Authorizer>,
+    /// Each with the name of the listener that it is for.
+    credentials: Vec<(Peer, String, Arc<Credentials>)>,
+    properties: Properties,
+    platform: Arc<dyn Platform>,
+}
+
+impl NodeSecurity {
+    /// Reads the stores too. `properties` are all of the node's, with their secrets.
+    pub fn read(config: &Config, properties: Properties, platform: Arc<dyn Platform>) -> Result<Self, Vec<Mistake>> {
+        let mut node =
+            Self { listeners: BTreeMap::new(), authorizer: None, credentials: Vec::new(), properties, platform };
+        let mut outcomes: Vec<_> = config.listeners.iter().map(|it| node.add_listener(config, &it.name)).collect();
+        outcomes.push(node.add_credentials(config, Peer::Controller, &config.controller_listener_name));
+        outcomes.push(node.add_credentials(config, Peer::Broker, &config.broker_listener_name));
+        outcomes.push(authorizer(&node.properties.common()).map(|it| node.authorizer = it));
+        outcomes.push(node.check_first_users(config));
+        // A broker connects to its own listeners too.
+        for listener in node.encrypted().into_iter().filter(|_| config.is_broker) {
+            let ends = node.ends().filter(|it| it.0 == listener).map(|(.., place)| (place, place.current()));
+            outcomes.push(trusts_itself(&node.properties.of_listener(listener), &Vec::from_iter(ends)));
+        }
+        let mut mistakes: Vec<_> = outcomes.into_iter().filter_map(Result::err).collect();
+        mistakes.sort_by(|a, b| a.property.cmp(&b.property));
+        mistakes.dedup();
+        if mistakes.is_empty() { Ok(node) } else { Err(mistakes) }
+    }
+
+    fn add_listener(&mut self, config: &Config, name: &str) -> Result<(), Mistake> {
+        let protocol = Protocol::of(config, name).unwrap_or_default();
+        if protocol != Protocol::Plaintext {
+            let listener = ListenerSecurity::read(&self.properties.of_listener(name), name, protocol, &self.platform)?;
+            self.listeners.insert(name.to_owned(), Arc::new(listener));
+        }
+        Ok(())
+    }
+
+    fn add_credentials(&mut self, config: &Config, peer: Peer, listener: &str) -> Result<(), Mistake> {
+        let scope = self.properties.of_listener(listener);
+        let protocol = Protocol::of(config, listener).unwrap_or_default();
+        let property = if peer == Peer::Broker {
+            "sasl.mechanism.inter.broker.protocol"
+        } else {
+            "sasl.mechanism.controller.protocol"
+        };
+        if let Some(own) = self.listeners.get(listener).filter(|_| protocol.has_sasl())
+            && let Some(mechanism) = scope.text(property).and_then(Mechanism::named)
+        {
+            if own.offers.iter().all(|(offered, _)| *offered != mechanism) {
+                return Err(scope.mistake(
+                    property,
+                    format!("the listener {listener} lacks it"),
+                    "add it to sasl.enabled.mechanisms",
+                ));
+            }
+            if peer == Peer::Controller && matches!(mechanism, Mechanism::Scram(_)) && config.voters.len() != 1 {
+                let cause = "controllers know the users of SCRAM only after they have elected a leader";
+                return Err(scope.mistake(property, cause, "use PLAIN, OAUTHBEARER or certificates between them"));
+            }
+        }
+        let credentials = client::read(&scope, protocol, property, Some(listener), &self.platform)?;
+        self.credentials.extend(credentials.map(|it| (peer, listener.to_owned(), it)));
+        Ok(())
+    }
+
+    fn check_first_users(&self, config: &Config) -> Result<(), Mistake> {
+        let scope = self.properties.common();
+        let Some(text) = scope.text(FIRST_USERS) else { return Ok(()) };
+        if !config.version_of_new().has_scram() {
+            return Err(scope.mistake(
+                FIRST_USERS,
+                "SCRAM needs the metadata of 3.5-IV2",
+                "raise wavetank.metadata.version",
+            ));
+        }
+        first_users(text, Vec::new)
+            .map(drop)
+            .map_err(|why| scope.mistake(FIRST_USERS, why, "write each as for `kafka-storage format --add-scram`"))
+    }
+
+    /// The users with which a new cluster begins.
+    pub fn first_users(&self, env: &Env) -> Vec<Credential> {
+        let Some(text) = self.properties.common().text(FIRST_USERS) else { return Vec::new() };
+        let mut rng = env.rng("salts");
+        first_users(text, || rng.random::<[u8; 24]>().into()).expect("checked when it was read")
+    }
+
+    /// Gives the process what it shows to other nodes.
+    pub fn install(&self, env: &Env) {
+        self.credentials.iter().for_each(|(peer, _, credentials)| Arc::clone(credentials).install(env, *peer));
+    }
+
+    /// The listeners that it serves or connects to by TLS.
+    pub fn encrypted(&self) -> BTreeSet<&str> {
+        self.ends().map(|(listener, ..)| listener).collect()
+    }
+
+    fn ends(&self) -> impl Iterator<Item = (&str, Side, &Encryption)> {
+        let accepting =
+            self.listeners.iter().filter_map(|(name, it)| Some((&**name, it.side, &it.authentication.tls.as_ref()?.0)));
+        accepting
+            .chain(self.credentials.iter().filter_map(|(_, name, it)| Some((&**name, Side::Client, it.encryption()?))))
+    }
+
+    /// Reads the stores of a listener again (KIP-226), with the values that were `set` for this node while it ran.
+    pub fn reread(&self, listener: &str, set: &Configs) -> Result<Vec<Reloaded<'_>>, Mistake> {
+        let mut properties = self.properties.clone();
+        set.iter()
+            .filter(|(name, _)| is_of_stores(name) && **name != without_prefix(name))
+            .for_each(|(name, value)| properties.set(name, value));
+        let scope = properties.of_listener(listener);
+        let ends = self.ends().filter(|(name, ..)| *name == listener);
+        let ends = ends.map(|(_, side, place)| {
+            let new = self.platform.tls(&scope, side)?;
+            let ((subject, hosts), (new_subject, new_hosts)) = (place.current().names(), new.names());
+            for (is_changed, what, unless) in [
+                (subject != new_subject, "another subject", "ssl.allow.dn.changes"),
+                (!hosts.is_subset(&new_hosts), "fewer host names", "ssl.allow.san.changes"),
+            ] {
+                if is_changed && !scope.flag(unless)? {
+                    return Err(scope.mistake(
+                        "ssl.keystore.location",
+                        format!("the new certificate has {what}"),
+                        format!("that needs {unless}"),
+                    ));
+                }
+            }
+            Ok((place, new))
+        });
+        let ends = ends.collect::<Result<Vec<_>, _>>()?;
+        trusts_itself(&scope, &ends).map(|()| ends)
+    }
+}
+
+/// Where a node has both ends of a listener, each must trust their certificate, or it would lock itself out.
+fn trusts_itself(scope: &Scope<'_>, ends: &[Reloaded<'_>]) -> Result<(), Mistake> {
+    let [(_, server), (_, client)] = ends else { return Ok(()) };
+    let trusted = client.trusts(&server.chain()).and_then(|()| server.trusts(&client.chain()));
+    trusted
+        .map_err(|why| scope.mistake("ssl.keystore.location", "nodes would refuse this certificate", why.to_string()))
+}
+
+fn authorizer(scope: &Scope<'_>) -> Result<Option<Authorizer>, Mistake> {
+    let property = "authorizer.class.name";
+    let Some(class) = scope.text(property) else { return Ok(None) };
+    if class != AUTHORIZER {
+        return Err(scope.mistake(
+            property,
+            "it names a Java class, and Java classes do not run here",
+            format!("{AUTHORIZER} is built in"),
+        ));
+    }
+    refuse_classes(scope)?;
+    let users = scope.text("super.users").unwrap_or_default().split(';').map(str::trim).filter(|it| !it.is_empty());
+    if users.clone().any(|it| !it.contains(':') || it.replace(' ', "").contains(",User:")) {
+        return Err(scope.mistake(
+            "super.users",
+            "it is not a list of principals",
+            "separate them by semicolons: User:ann;User:bob",
+        ));
+    }
+    Ok(Some(Authorizer {
+        super_users: users.map(str::to_owned).collect(),
+        allows_unlisted: scope.flag("allow.everyone.if.no.acl.found")?,
+    }))
+}

@@ -1,0 +1,7 @@
+//! ACLs, as Kafka's StandardAuthorizer evaluates them.
+
+mod entry;
+mod table;
+
+pub use entry::{ALLOW, Acl, CLUSTER, DENY, Filter, LITERAL, Operation, PREFIXED, Resource, problem_of};
+pub use table::{Acls, Identity};

@@ -1,0 +1,153 @@
+//! JAAS: `CLASS required key=value …;` as a property, and sections of such entries in a file.
+//!
+//! An error names a position and never quotes the text, which has passwords.
+
+use std::collections::BTreeMap;
+
+use crate::properties::Secret;
+
+/// One entry.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Module {
+    pub class: String,
+    pub options: BTreeMap<String, Secret>,
+}
+
+/// Reads the value of `sasl.jaas.config`.
+pub fn module(text: &str) -> Result<Module, String> {
+    let mut parser = Parser { text, rest: text };
+    let module = parser.module()?;
+    if parser.is_at_end() { Ok(module) } else { Err(parser.expected("nothing more")) }
+}
+
+/// Reads the sections of a file.
+pub fn sections(text: &str) -> Result<BTreeMap<String, Vec<Module>>, String> {
+    let mut parser = Parser { text, rest: text };
+    let mut all = BTreeMap::<String, Vec<Module>>::new();
+    while !parser.is_at_end() {
+        let modules = all.entry(parser.word("the name of a section")?).or_default();
+        parser.need('{')?;
+        while !parser.take('}') {
+            modules.push(parser.module()?);
+        }
+        parser.take(';');
+    }
+    Ok(all)
+}
+
+struct Parser<'a> {
+    text: &'a str,
+    rest: &'a str,
+}
+
+impl Parser<'_> {
+    fn module(&mut self) -> Result<Module, String> {
+        let class = self.word("the class of a login module")?;
+        self.skip();
+        let at_flag = Parser { ..*self };
+        if !["required", "requisite", "sufficient", "optional"].contains(&&*self.word("`required`")?.to_lowercase()) {
+            return Err(at_flag.expected("`required`"));
+        }
+        let mut options = BTreeMap::new();
+        while !self.take(';') {
+            let name = self.word("an option or `;`")?;
+            self.need('=').map_err(|why| why + ", or `;` before that word")?;
+            options.insert(name, Secret::new(self.word("a value in straight quotation marks")?));
+        }
+        Ok(Module { class, options })
+    }
+
+    /// Skips blanks and comments.
+    fn skip(&mut self) {
+        loop {
+            self.rest = self.rest.trim_start();
+            let end = match self.rest.as_bytes() {
+                [b'/', b'/', ..] => "\n",
+                [b'/', b'*', ..] => "*/",
+                _ => return,
+            };
+            self.rest = self.rest[2..].split_once(end).map_or("", |(_, behind)| behind);
+        }
+    }
+
+    fn is_at_end(&mut self) -> bool {
+        self.skip();
+        self.rest.is_empty()
+    }
+
+    fn take(&mut self, sign: char) -> bool {
+        self.skip();
+        self.rest.strip_prefix(sign).map(|behind| self.rest = behind).is_some()
+    }
+
+    fn need(&mut self, sign: char) -> Result<(), String> {
+        if self.take(sign) { Ok(()) } else { Err(self.expected(&format!("`{sign}`"))) }
+    }
+
+    fn word(&mut self, what: &str) -> Result<String, String> {
+        if let Some(quote) = ['"', '\''].into_iter().find(|quote| self.take(*quote)) {
+            return self.quoted(quote);
+        }
+        let behind = self.rest.trim_start_matches(|it: char| it.is_alphanumeric() || "._-$*@".contains(it));
+        let word = &self.rest[..self.rest.len() - behind.len()];
+        self.rest = behind;
+        if word.is_empty() { Err(self.expected(what)) } else { Ok(word.to_owned()) }
+    }
+
+    fn quoted(&mut self, quote: char) -> Result<String, String> {
+        const ESCAPES: [(char, char); 7] =
+            [('a', '\x07'), ('b', '\x08'), ('f', '\x0c'), ('n', '\n'), ('r', '\r'), ('t', '\t'), ('v', '\x0b')];
+        let mut word = String::new();
+        let mut letters = self.rest.chars();
+        loop {
+            match letters.next() {
+                None | Some('\n') => return Err(self.expected("a text with a closing quotation mark")),
+                Some(letter) if letter == quote => break,
+                Some('\\') => {
+                    let behind = letters.as_str();
+                    let digits = behind.bytes().take(3).take_while(|it| (b'0'..b'8').contains(it)).count();
+                    let octal = |len: usize| Some((len, u8::from_str_radix(&behind[..len], 8).ok()?));
+                    if let Some((len, code)) = (1..=digits).rev().find_map(octal) {
+                        word.push(code.into());
+                        letters = behind[len..].chars();
+                    } else if let Some(letter) = letters.next() {
+                        word.push(ESCAPES.iter().find(|it| it.0 == letter).map_or(letter, |it| it.1));
+                    }
+                }
+                Some(letter) => word.push(letter),
+            }
+        }
+        self.rest = letters.as_str();
+        Ok(word)
+    }
+
+    fn expected(&self, what: &str) -> String {
+        let before = &self.text[..self.text.len() - self.rest.len()];
+        let column = before.chars().rev().take_while(|letter| *letter != '\n').count() + 1;
+        format!("{what} is expected in line {}, column {column} of the JAAS text", before.split('\n').count())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_may_be_words_or_quoted_with_escapes() {
+        let read =
+            module("a.B REQUIRED /* c */ a=b-1 // d\n \"user_x y\" = 'p\"; //' c=\"\\\"\\\\\\101\\t\";").unwrap();
+        let options: Vec<_> = read.options.iter().map(|(name, value)| (&**name, value.expose())).collect();
+        assert_eq!(options, [("a", "b-1"), ("c", "\"\\A\t"), ("user_x y", "p\"; //")]);
+        let file = sections("KafkaServer { A required; B optional x=y; };\r\nin.KafkaServer { C required; };").unwrap();
+        assert_eq!(file.values().map(Vec::len).collect::<Vec<_>>(), [2, 1]);
+    }
+
+    #[test]
+    fn an_error_has_the_position_and_nothing_of_the_text() {
+        for (text, column) in [("A required p=tulip", 19), ("A tulip;", 3), ("A required p=“tulip”;", 14)] {
+            let error = module(text).unwrap_err();
+            assert!(error.contains(&format!("column {column} ")) && !error.contains("tulip"), "{error}");
+        }
+    }
+}

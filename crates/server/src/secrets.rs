@@ -1,0 +1,109 @@
+//! The only place where properties keep their secrets: on their way into the settings of TLS and SASL.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::Arc;
+
+use broker::Config;
+use broker::config::secure::{self, FIRST_USERS, JAAS_FILE, NodeSecurity, Protocol};
+use problem::secret::is_secret;
+use security::{Mistake, Properties};
+use transport::Platform;
+use transport::client::Credentials;
+
+use crate::problems::{Problems, Source};
+use crate::properties::placeholders::Providers;
+use crate::properties::{Property, read_with_secrets};
+
+/// The properties of librdkafka, and what Java has instead.
+const OF_LIBRDKAFKA: [(&str, &str); 4] = [
+    ("sasl.mechanisms", "sasl.mechanism"),
+    ("sasl.username", "sasl.jaas.config"),
+    ("ssl.ca.location", "ssl.truststore.location"),
+    ("ssl.key.location", "ssl.keystore.location"),
+];
+
+/// The last property of each name.
+struct Given(BTreeMap<String, Property>);
+
+impl Given {
+    fn new(all: Vec<Property>) -> Self {
+        Self(all.into_iter().map(|it| (it.name.clone(), it)).collect())
+    }
+
+    /// The values, with those resolved that are `used`. `None` if that fails.
+    fn resolved(&mut self, is_used: impl Fn(&str) -> bool, problems: &mut Problems) -> Option<Properties> {
+        let providers = Providers::of(self.0.values());
+        let resolve =
+            |it: &mut Property| if is_secret(&it.name) { providers.resolve_secret(it) } else { providers.resolve(it) };
+        let errors: Vec<_> =
+            self.0.values_mut().filter(|it| is_used(&it.name)).filter_map(|it| resolve(it).err()).collect();
+        let values = self.0.values().map(|it| (it.name.as_str(), it.value.clone()));
+        let values =
+            errors.is_empty().then(|| jaas_file().map(|path| (JAAS_FILE, path)).into_iter().chain(values).collect());
+        for error in errors {
+            problems.list.retain(|warning| warning.title != error.title);
+            problems.list.push(*error);
+        }
+        values
+    }
+
+    fn report(&self, Mistake { property, cause, cure, .. }: Mistake, problems: &mut Problems) {
+        let place = self.0.get(&property).map(|it| it.value_at.clone());
+        problems.error(place, format!("property `{property}`: {cause}")).label(cure);
+    }
+}
+
+/// The file that Kafka's scripts would pass to Java.
+#[expect(clippy::disallowed_methods, reason = "it is a part of the configuration")]
+fn jaas_file() -> Option<String> {
+    let options = std::env::var("KAFKA_OPTS").ok()?;
+    options.split_whitespace().rev().find_map(|it| Some(it.strip_prefix(&format!("-D{JAAS_FILE}="))?.to_owned()))
+}
+
+pub fn of_node(config: &Config, all: Vec<Property>, problems: &mut Problems) -> Option<NodeSecurity> {
+    let mut given = Given::new(all);
+    let is_plain = Protocol::is_all_plain(config);
+    let has_authorizer = given.0.contains_key("authorizer.class.name");
+    let is_used = |name: &str| match secure::without_prefix(name).split('.').next() {
+        Some("ssl" | "sasl") => !is_plain && secure::acts_on(name),
+        _ => name == FIRST_USERS || (has_authorizer || !is_plain) && secure::acts_on(name),
+    };
+    let listeners = config.listeners.iter().map(|it| &it.name);
+    let listeners = listeners.chain([&config.controller_listener_name, &config.broker_listener_name]);
+    let prefixes: BTreeSet<_> = listeners.map(|name| format!("listener.name.{}.", name.to_lowercase())).collect();
+    for property in given.0.values().filter(|it| it.name.starts_with("listener.name.") && secure::acts_on(&it.name)) {
+        if !prefixes.iter().any(|prefix| property.name.starts_with(prefix)) {
+            let title = format!("property `{}` has no effect: this node has no such listener", property.name);
+            let all = Vec::from_iter(prefixes.iter().cloned()).join("`, `");
+            problems.warning(Some(property.name_at.clone()), title).label(format!("the prefixes are `{all}`"));
+        }
+    }
+    let read = NodeSecurity::read(config, given.resolved(is_used, problems)?, Arc::new(tls::Os));
+    read.map_err(|mistakes| mistakes.into_iter().for_each(|it| given.report(it, problems))).ok()
+}
+
+/// Reads TLS and SASL from a `client.properties` of Kafka's tools. The error shows the lines that are wrong.
+pub fn client_credentials(file: &Path) -> Result<Option<Arc<Credentials>>, String> {
+    let (path, platform): (_, Arc<dyn Platform>) = (file.display().to_string(), Arc::new(tls::Os));
+    let text = platform.read_text(&path).map_err(|why| format!("failed to read {path}: {why}"))?;
+    let mut problems = Problems::default();
+    let mut given = Given::new(read_with_secrets(&path, &text, 0, &mut problems));
+    for (property, instead) in OF_LIBRDKAFKA
+        .iter()
+        .filter(|it| !given.0.contains_key(it.1))
+        .filter_map(|(name, instead)| Some((given.0.get(*name)?, instead)))
+    {
+        problems
+            .error(Some(property.name_at.clone()), "this is a property of librdkafka")
+            .label(format!("Kafka's own clients have `{instead}`"));
+    }
+    let is_used = |name: &str| ["security.", "ssl.", "sasl."].iter().any(|start| name.starts_with(start));
+    if let Some(properties) = given.resolved(is_used, &mut problems).filter(|_| !problems.has_errors()) {
+        match secure::credentials(&properties, &platform) {
+            Ok(credentials) => return Ok(credentials),
+            Err(mistake) => given.report(mistake, &mut problems),
+        }
+    }
+    Err(problems.render(&[Source { path, text }], false).trim_start_matches("error: ").trim_end().to_owned())
+}

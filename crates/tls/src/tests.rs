@@ -1,0 +1,99 @@
+//! Handshakes with the stores that `stores/make` has written.
+
+use futures_util::future::join;
+use rand::{RngExt as _, SeedableRng as _};
+use runtime::{Address, os};
+use security::Properties;
+
+use super::*;
+
+const KEY_STORES: [&str; 5] = ["aes.pem", "des.pem", "aes.p12", "legacy.p12", "node.jks"];
+
+fn end(keys: &str, trusted: &str, password: &str, side: Side) -> Result<Arc<dyn Tls>, Mistake> {
+    let mut properties = Properties::default();
+    for (store, file) in [("keystore", keys), ("truststore", trusted)].into_iter().filter(|it| !it.1.is_empty()) {
+        properties.set(&format!("ssl.{store}.location"), &format!("stores/{file}"));
+        properties.set(&format!("ssl.{store}.password"), password);
+    }
+    Os.tls(&properties.common(), side)
+}
+
+/// The subject that a server sees of a client with these `keys`, or why either end has refused.
+fn handshake(keys: &str, trusted: &str, host: &str) -> Result<String, String> {
+    let server = end("aes.pem", trusted, "changeit", Side::Mutual { is_required: true }).expect("a server");
+    let client = end(keys, "authority.pem", "changeit", Side::Client).expect("a client");
+    os::run(".", None, async |env| {
+        let mut listener = env.listen(Address::new("127.0.0.1", 0)).await.expect("a port");
+        let near = env.connect(listener.local()).await.expect("a connection");
+        let far = listener.accept().await.expect("its other end");
+        match join(server.accept(far), client.connect(near, host)).await {
+            (Ok((_, subject)), Ok(_)) => Ok(subject.expect("it is required")),
+            (far, near) => Err(format!("{:?} {:?}", far.err(), near.err())),
+        }
+    })
+}
+
+#[test]
+fn each_format_gives_the_same_subject() {
+    for (keys, trusted) in KEY_STORES.into_iter().zip(["authority.pem", "trust.jks", "trust.p12"].into_iter().cycle()) {
+        assert_eq!(handshake(keys, trusted, "localhost").as_deref(), Ok(r"CN=localhost,O=Waves\, Inc."), "{keys}");
+    }
+    assert_eq!(handshake("namesake.pem", "namesake.pem", "localhost").as_deref(), Ok("CN=authority"));
+}
+
+#[test]
+fn a_refusal_names_its_cure() {
+    for (keys, trusted, host, cure) in [
+        ("", "authority.pem", "localhost", "needs a key store"),
+        ("expired.pem", "authority.pem", "localhost", "renew it"),
+        ("sha1.pem", "authority.pem", "localhost", "SHA-256"),
+        ("namesake.pem", "authority.pem", "localhost", "TLS: invalid peer certificate"),
+        ("aes.pem", "namesake.pem", "localhost", "authority"),
+        ("aes.pem", "authority.pem", "another", "subjectAltName"),
+    ] {
+        let outcome = handshake(keys, trusted, host);
+        assert!(outcome.as_ref().is_err_and(|why| why.contains(cure)), "{keys} {trusted}: {outcome:?}");
+    }
+}
+
+#[test]
+fn an_end_tells_beforehand_whether_it_trusts_a_chain() {
+    for side in [Side::Client, Side::Mutual { is_required: false }] {
+        for (keys, is_trusted) in [("node.jks", true), ("expired.pem", false), ("namesake.pem", false)] {
+            let own = end(keys, "authority.pem", "changeit", side).expect("it is read");
+            assert_eq!(own.trusts(&own.chain()).is_ok(), is_trusted, "{keys}");
+        }
+    }
+}
+
+#[test]
+fn a_wrong_password_is_named_and_not_shown() {
+    for keys in KEY_STORES {
+        let mistake = end(keys, "", "tulip", Side::Server).err().expect("it is refused");
+        assert!(mistake.property.ends_with(".password") && !mistake.to_string().contains("tulip"), "{keys}: {mistake}");
+    }
+}
+
+#[test]
+fn damaged_stores_are_read_or_refused() {
+    let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(1);
+    for name in KEY_STORES {
+        let whole = store::read(&format!("stores/{name}")).expect("a file");
+        let refused = (0..1_000).filter(|round| {
+            let mut bytes = whole.clone();
+            let at = rng.random_range(0..bytes.len());
+            match round % 4 {
+                0 => bytes.truncate(at),
+                _ => bytes[at] ^= 1 << rng.random_range(0..8),
+            }
+            // Without its password nothing of a JKS is verified.
+            let password = Some("changeit").filter(|_| name != "node.jks");
+            let Ok(content) = store::content(&bytes, password, Some("changeit")) else { return true };
+            for parsed in content.certificates.iter().filter_map(|der| certificate::parse(der).ok()) {
+                drop((certificate::subject(&parsed), certificate::hosts(&parsed)));
+            }
+            false
+        });
+        assert!(refused.count() > 200, "{name}");
+    }
+}

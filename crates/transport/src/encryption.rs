@@ -1,0 +1,79 @@
+//! TLS as both ends see it. The crate `tls` has it for the operating system.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::{Arc, Mutex};
+
+use runtime::{BoxFuture, Connection, lock};
+use security::{Mistake, Scope};
+
+/// One end of TLS, with its certificate and the authorities that it trusts.
+pub trait Tls: Send + Sync {
+    /// Makes the server's handshake. Also returns the subject of the client's certificate, if it has shown one.
+    fn accept(&self, connection: Connection) -> BoxFuture<io::Result<(Connection, Option<String>)>>;
+
+    /// Makes the client's handshake with the host of this name.
+    fn connect(&self, connection: Connection, host: &str) -> BoxFuture<io::Result<Connection>>;
+
+    /// The subject and the host names of its own certificate.
+    fn names(&self) -> (String, BTreeSet<String>);
+
+    /// Its own certificate and those of its authorities, in DER.
+    fn chain(&self) -> Vec<&[u8]>;
+
+    /// Whether it would trust a peer with this chain now, whatever its host. The error has cause and cure.
+    fn trusts(&self, chain: &[&[u8]]) -> io::Result<()>;
+}
+
+/// TLS whose stores can be replaced. Open connections keep theirs. Clones share it.
+#[derive(Clone)]
+pub struct Encryption(Arc<Mutex<Arc<dyn Tls>>>);
+
+impl Encryption {
+    pub fn new(tls: Arc<dyn Tls>) -> Self {
+        Self(Arc::new(Mutex::new(tls)))
+    }
+
+    pub fn current(&self) -> Arc<dyn Tls> {
+        Arc::clone(&lock(&self.0))
+    }
+
+    pub fn replace(&self, tls: Arc<dyn Tls>) {
+        *lock(&self.0) = tls;
+    }
+}
+
+/// Which end of connections TLS is for.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Side {
+    Client,
+    /// A listener that asks for no certificate.
+    Server,
+    /// A listener that asks for one.
+    Mutual {
+        is_required: bool,
+    },
+}
+
+/// Where stores, keys and tokens come from. Its calls may block.
+pub trait Platform: Send + Sync {
+    /// TLS by the properties `ssl.*`.
+    fn tls(&self, scope: &Scope<'_>, _side: Side) -> Result<Arc<dyn Tls>, Mistake> {
+        Err(scope.mistake("ssl.keystore.location", NO_FILES, "start it with `simctl serve`"))
+    }
+
+    fn read_text(&self, _path: &str) -> Result<String, String> {
+        Err(NO_FILES.to_owned())
+    }
+
+    /// The body at a URL. `scope` may name a trust store. `grant` asks for a token: a client's id, secret and scope.
+    fn download(&self, _url: &str, _scope: &Scope<'_>, _grant: Option<[&str; 3]>) -> Result<Vec<u8>, String> {
+        Err(NO_FILES.to_owned())
+    }
+}
+
+/// The platform that has nothing.
+impl Platform for () {}
+
+const NO_FILES: &str = "this node has no access to stores and keys";
