@@ -1,5 +1,6 @@
 // Apache Kafka's own Java client. See scripts/interop.
 import java.nio.charset.StandardCharsets;
+import java.nio.file.*;
 import java.time.Duration;
 import java.util.*;
 import java.util.concurrent.*;
@@ -8,6 +9,8 @@ import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.config.ConfigResource;
+import org.apache.kafka.common.errors.SaslAuthenticationException;
+import org.apache.kafka.common.errors.TopicAuthorizationException;
 import org.apache.kafka.common.header.Header;
 import org.apache.kafka.common.serialization.*;
 
@@ -17,6 +20,7 @@ public class Interop {
     static String bootstrap;
     static int nodes;
     static Admin admin;
+    static final Properties login = new Properties();
 
     interface Work { Object run() throws Exception; }
 
@@ -37,6 +41,7 @@ public class Interop {
 
     static Map<String, Object> with(String... more) {
         Map<String, Object> config = new HashMap<>(Map.of("bootstrap.servers", bootstrap));
+        login.forEach((name, value) -> config.put((String) name, value));
         for (int at = 0; at < more.length; at += 2) config.put(more[at], more[at + 1]);
         return config;
     }
@@ -123,9 +128,10 @@ public class Interop {
     }
 
     public static void main(String[] arguments) throws Exception {
-        boolean read = arguments[0].equals("read");
-        bootstrap = arguments[read ? 1 : 0];
-        nodes = read ? 1 : Integer.parseInt(arguments[1]);
+        boolean read = arguments[0].equals("read"), secure = arguments[0].equals("secure");
+        bootstrap = arguments[read || secure ? 1 : 0];
+        nodes = read ? 1 : Integer.parseInt(arguments[secure ? 2 : 1]);
+        if (secure) become("admin");
         admin = Admin.create(with());
         if (read) {
             for (String writer : arguments[2].split(","))
@@ -133,10 +139,45 @@ public class Interop {
                     for (String codec : CODECS) same("x-" + writer + "-" + codec, COUNT);
                     return null;
                 });
+        } else if (secure) {
+            step("secure", Interop::secure);
         } else {
             judge();
         }
         admin.close();
+    }
+
+    /** Sets the login of the clients that are made from now on. */
+    static void become(String who) throws Exception {
+        try (var file = Files.newInputStream(Path.of(System.getenv("NODES_DIR"), who + ".java.properties"))) {
+            login.load(file);
+        }
+    }
+
+    static void refused(Class<?> expected, Work work) {
+        Throwable cause = null;
+        try {
+            work.run();
+        } catch (Exception error) {
+            cause = error instanceof ExecutionException ? error.getCause() : error;
+        }
+        check(expected.isInstance(cause), "expected " + expected.getSimpleName() + ", got " + cause);
+    }
+
+    static Object secure() throws Exception {
+        String topic = "java-secure";
+        create(topic, 1, Map.of());
+        produce(values(topic, COUNT));
+        same(topic, COUNT);
+        become("guest");
+        refused(TopicAuthorizationException.class, () -> same(topic, COUNT));
+        refused(TopicAuthorizationException.class, () -> {
+            produce(values(topic, 1), "enable.idempotence", "false"); // or it is denied a producer id first
+            return null;
+        });
+        become("wrong");
+        refused(SaslAuthenticationException.class, () -> same(topic, COUNT));
+        return null;
     }
 
     static void judge() {

@@ -2,15 +2,15 @@
 
 import time
 
-from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import (
     AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions, NewTopic, OffsetSpec, ResourceType,
 )
 
-from steps import BOOTSTRAP, CODECS, COUNT, REST, RF, ask, go, until, values
+from steps import BOOTSTRAP, CODECS, COUNT, REST, RF, SECURE, ask, go, login, refused, until, values
 
 BASE = {"bootstrap.servers": BOOTSTRAP, "broker.address.family": "v4", "log_level": 3}
-admin = AdminClient(BASE)
+admin = AdminClient(BASE | login("admin") if SECURE else BASE)
 
 
 def wait(futures):
@@ -297,6 +297,22 @@ def read(writer):
 
 def compressed(topic, codec):
     there_and_back(topic, {"compression.type": codec})
+
+
+def secure() -> None:
+    topic = "confluent-secure"
+    create(topic)
+    produce(topic, values(topic), login("admin") | {"enable.idempotence": True})
+    back = [message.value() for message in consume(topic, COUNT, config=login("admin"))]
+    assert back == values(topic), f"other values came back, {back[0]} first"
+    refused("TOPIC_AUTHORIZATION_FAILED", lambda: produce(topic, [b"refused"], login("guest")))
+    # librdkafka tries a login again and again, and reports the failures only to this callback.
+    codes = []
+    wrong = Producer(BASE | login("wrong") | {"error_cb": lambda error: codes.append(error.code())})
+    end = time.monotonic() + 30
+    while KafkaError._AUTHENTICATION not in codes:
+        assert time.monotonic() < end, f"expected an authentication error, got {codes}"
+        wrong.poll(0.1)
 
 
 go("confluent", globals())

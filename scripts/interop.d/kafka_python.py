@@ -1,15 +1,31 @@
 """kafka-python, which implements the protocol in Python. See scripts/interop."""
 
+import io
+import logging
 import time
+from functools import partial
 
 from kafka import KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.errors import KafkaError
 from kafka.admin import ConfigResource, ConfigResourceType, KafkaAdminClient, NewPartitions, NewTopic
 
-from steps import BOOTSTRAP, CODECS, COUNT, REST, RF, ask, go, until, values
+from steps import BOOTSTRAP, CODECS, COUNT, REST, RF, SECURE, ask, go, login, refused, until, values
 
 SERVERS = BOOTSTRAP.split(",")
-admin = KafkaAdminClient(bootstrap_servers=SERVERS, request_timeout_ms=30_000)
+
+
+def credentials(who: str) -> dict[str, str]:
+    properties = login(who)
+    return {
+        "security_protocol": properties["security.protocol"],
+        "ssl_cafile": properties["ssl.ca.location"],
+        "sasl_mechanism": properties["sasl.mechanism"],
+        "sasl_plain_username": properties["sasl.username"],
+        "sasl_plain_password": properties["sasl.password"],
+    }
+
+
+admin = KafkaAdminClient(bootstrap_servers=SERVERS, request_timeout_ms=30_000, **(credentials("admin") if SECURE else {}))
 
 
 def create(topic, partitions=1, config=None):
@@ -238,6 +254,23 @@ def read(writer):
 
 def compressed(topic, codec):
     there_and_back(topic, compression_type=codec)
+
+
+def secure() -> None:
+    topic = "kafka-python-secure"
+    create(topic)
+    produce(topic, values(topic), enable_idempotence=True, **credentials("admin"))
+    back = [message.value for message in consume(topic, COUNT, **credentials("admin"))]
+    assert back == values(topic), f"other values came back, {back[0]} first"
+    refused("TopicAuthorizationFailedError", lambda: produce(topic, [b"refused"], **credentials("guest")))
+    # kafka-python tries a login until its time is over, and only logs the cause. A slow machine gets more time.
+    log = io.StringIO()
+    logging.getLogger("kafka").addHandler(logging.StreamHandler(log))
+    for limit in (1_000, 20_000):
+        refused("KafkaTimeoutError", partial(produce, topic, [], bootstrap_timeout_ms=limit, **credentials("wrong")))
+        if "SaslAuthenticationFailedError" in log.getvalue():
+            return
+    raise AssertionError(f"expected an authentication error, got {log.getvalue()}")
 
 
 go("kafka-python", globals())

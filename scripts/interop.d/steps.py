@@ -1,10 +1,14 @@
 """The common parts of the Python clients: their arguments, their output, and the steps. See scripts/interop."""
 
+import os
+import pathlib
 import sys
 import time
+from collections.abc import Callable
 
 READ = sys.argv[1] == "read"
-BOOTSTRAP, REST = (sys.argv[2], sys.argv[3].split(",")) if READ else (sys.argv[1], sys.argv[2])
+SECURE = sys.argv[1] == "secure"
+BOOTSTRAP, REST = (sys.argv[2], sys.argv[3].split(",")) if READ else (sys.argv[-2], sys.argv[-1])
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 COUNT = 50
 RF = 1 if READ else min(3, int(REST))
@@ -96,11 +100,30 @@ def coordinator_killed(name, client):
     return f"{count} records, {len(seen) - count} came twice"
 
 
+def login(who: str) -> dict[str, str]:
+    """The properties of a login, by librdkafka's names."""
+    text = pathlib.Path(os.environ["NODES_DIR"], f"{who}.librdkafka.properties").read_text()
+    return dict(line.split("=", 1) for line in text.splitlines())
+
+
+def refused(expected: str, work: Callable[[], object]) -> None:
+    try:
+        work()
+    except Exception as error:
+        if expected not in repr(error):
+            raise AssertionError(f"expected {expected}, got {error!r}") from error
+    else:
+        raise AssertionError(f"expected {expected}, got no error")
+
+
 def go(name, client):
     """Takes all steps, or reads what other clients have written. `client` has a function for each step (globals())."""
     if READ:
         for writer in REST:
             step(writer, lambda writer=writer: client["read"](writer))
+        return
+    if SECURE:
+        step("secure", client["secure"])
         return
     plain = f"x-{name}-none"
     step("metadata", client["metadata"])

@@ -24,6 +24,7 @@ const count = 50
 var (
 	seeds   []string
 	nodes   int
+	login   []kgo.Opt
 	admin   *kadm.Client
 	patient context.Context // of the current step
 	answers = bufio.NewReader(os.Stdin)
@@ -46,7 +47,7 @@ func step(feature string, work func() error) {
 }
 
 func client(options ...kgo.Opt) *kgo.Client {
-	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(seeds...)}, options...)...)
+	c, err := kgo.NewClient(slices.Concat([]kgo.Opt{kgo.SeedBrokers(seeds...)}, login, options)...)
 	if err != nil {
 		panic(err)
 	}
@@ -499,8 +500,8 @@ func coordinatorKilled() error {
 
 func main() {
 	arguments := os.Args[1:]
-	read := arguments[0] == "read"
-	if read {
+	read, secured := arguments[0] == "read", arguments[0] == "secure"
+	if read || secured {
 		arguments = arguments[1:]
 	}
 	seeds = strings.Split(arguments[0], ",")
@@ -518,6 +519,10 @@ func main() {
 		return
 	}
 	nodes, _ = strconv.Atoi(arguments[1])
+	if secured {
+		step("secure", secure)
+		return
+	}
 	plain := kgo.ProducerBatchCompression(kgo.NoCompression())
 	step("metadata", metadata)
 	step("topics", topics)
