@@ -19,6 +19,8 @@ use crate::rules::parts::{Key, Partitioned};
 /// How many of the partitions that a response leaves out are examined. They take turns.
 const EXAMINED: usize = 16;
 
+const THROTTLED: &str = "the leader throttled this Fetch of a follower outside the ISR";
+
 /// Who fetches.
 #[derive(Clone, Copy)]
 pub struct Reader {
@@ -42,7 +44,7 @@ impl Reader {
     /// The excuse, if the replica has withheld records from it since this time.
     pub fn throttled(self, replica: &Replica, from_ns: u64) -> Option<&'static str> {
         let is_throttled = replica.throttled_ns.get(&self.replica).is_some_and(|at_ns| *at_ns >= from_ns);
-        is_throttled.then_some("the leader throttled this Fetch of a follower outside the ISR")
+        is_throttled.then_some(THROTTLED)
     }
 
     /// Since when, within a window, there have certainly been records for it at an offset. `last_stable` is the last
@@ -105,6 +107,8 @@ struct Entry {
     answered: u64,
     /// How many responses in a row had records of others, but none of those that this partition has.
     passed_over: usize,
+    /// For how many of these the leader had throttled the partition.
+    throttled: usize,
 }
 
 #[derive(Default)]
@@ -202,7 +206,7 @@ impl Session {
         for (key, part) in request.parts() {
             let asked = Asked::of(part);
             let entry = self.entries.entry(Key { name: key.name.detached(), ..key });
-            entry.or_insert(Entry { asked, known: None, answered: 0, passed_over: 0 }).asked = asked;
+            entry.or_insert(Entry { asked, known: None, answered: 0, passed_over: 0, throttled: 0 }).asked = asked;
         }
         for topic in request.forgotten_topics_data.iter().filter(|_| self.responses > 1) {
             for partition in &topic.partitions {
@@ -220,7 +224,7 @@ impl Session {
             entry.known =
                 (data.error_code == 0).then_some((Offset(data.high_watermark), Offset(data.log_start_offset)));
             if size(data) > 0 || data.error_code != 0 {
-                entry.passed_over = 0;
+                (entry.passed_over, entry.throttled) = (0, 0);
             }
             fetched.answered.push((key, entry.asked, data));
         }
@@ -242,12 +246,17 @@ impl Session {
             let offset = entry.asked.offset;
             let waits = reader.has_records_since(replica, x.read_ns - 1, offset, -1) == Some(x.read_ns - 1);
             let throttled = reader.throttled(replica, x.read_ns).filter(|_| waits);
-            let waits = waits && throttled.is_none();
-            entry.passed_over = if waits && has_records { entry.passed_over + 1 } else { 0 };
+            if waits && has_records {
+                entry.passed_over += 1;
+                entry.throttled += usize::from(throttled.is_some());
+            } else if throttled.is_none() {
+                (entry.passed_over, entry.throttled) = (0, 0);
+            }
+            let most = 2 * partitions + 2;
             judge.require_unless(
                 Promise::Session,
-                throttled.is_none() && entry.passed_over <= 2 * partitions + 2,
-                throttled,
+                !has_records || entry.passed_over <= most,
+                (entry.passed_over - entry.throttled <= most).then_some(THROTTLED),
                 "a partition of a fetch session starves while others get records",
                 format_args!("{} responses had nothing of offset {offset}", entry.passed_over),
             );
@@ -261,7 +270,9 @@ impl Session {
             });
             let is_served = replica.role.ever(x.read_ns, |role| reader.demand(&entry.asked).is_met_by(role));
             let diverges = diverges(x, replica, LeaderEpoch(entry.asked.last_epoch), offset);
-            if !is_known || !is_served || diverges || waits && !has_records {
+            let has_other_news = !is_known || !is_served || diverges;
+            if has_other_news || waits && !has_records {
+                let claim = "a fetch session left out a partition that had news";
                 let detail = format_args!(
                     "the fetch is at offset {offset} in epoch {} and knows high watermark and start {:?}; the replica \
                      is {:?} with start {}, high watermark {} and end {}",
@@ -272,7 +283,10 @@ impl Session {
                     replica.high_watermark.now(),
                     replica.end.now()
                 );
-                self.suspected = Some(judge.violation("a fetch session left out a partition that had news", detail));
+                match throttled.filter(|_| !has_other_news) {
+                    None => self.suspected = Some(judge.violation(claim, detail)),
+                    excuse => judge.require_unless(Promise::Session, false, excuse, claim, detail),
+                }
             }
         }
     }

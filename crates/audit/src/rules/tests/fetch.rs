@@ -279,18 +279,21 @@ fn a_session_reports_the_changes_of_its_partitions() {
     });
     rule("a partition of a fetch session starves while others get records", |lab, wrong| {
         begin(lab);
-        for epoch in 1..=pick(wrong, 7, 6) {
-            let mut fetch = Fetch::new(|asked, _| asked.fetch_offset = 0);
-            fetch.request.session_id = 5;
-            fetch.request.session_epoch = epoch;
-            let topic_id = Uuid::from_halves(9, 9);
-            let partitions = vec![Default::default()];
-            fetch.request.topics.push(m!(fetch_request::FetchTopic { topic_id, partitions }));
-            let partitions = vec![m!(fetch_response::PartitionData { records: records(&[0]) })];
-            fetch.response.responses.push(m!(fetch_response::FetchableTopicResponse { topic_id, partitions }));
-            fetch.play(lab);
-        }
+        (1..=pick(wrong, 7, 6)).for_each(|epoch| crowded_out(epoch).play(lab));
     });
+}
+
+/// A Fetch of session 5 at offset 0, in which only another topic gets records.
+fn crowded_out(epoch: i32) -> Fetch {
+    let mut fetch = Fetch::new(|asked, _| asked.fetch_offset = 0);
+    fetch.request.session_id = 5;
+    fetch.request.session_epoch = epoch;
+    let topic_id = Uuid::from_halves(9, 9);
+    let partitions = vec![Default::default()];
+    fetch.request.topics.push(m!(fetch_request::FetchTopic { topic_id, partitions }));
+    let partitions = vec![m!(fetch_response::PartitionData { records: records(&[0]) })];
+    fetch.response.responses.push(m!(fetch_response::FetchableTopicResponse { topic_id, partitions }));
+    fetch
 }
 
 #[test]
@@ -327,6 +330,59 @@ fn a_throttle_excuses_only_its_own_fetch_of_a_follower_outside_the_isr() {
             lab.fact(throttled);
             lab.wait(earlier_ms);
             fetch.play(lab);
+        });
+    }
+}
+
+/// Follower 2, which is outside the ISR, gets its response after so many ms.
+fn follow(lab: &mut Lab, mut fetch: Fetch, is_throttled: bool, ms: u64) {
+    lab.isr(ORDERS, 0, &[1], &[1]);
+    fetch.request.replica_state.replica_id = 2;
+    let meanwhile = |lab: &mut Lab| {
+        if is_throttled {
+            lab.fact(Fact::FollowerThrottled { partition: partition(ORDERS), follower: NodeId(2) });
+        }
+        lab.wait(ms);
+    };
+    lab.serve(&fetch.request, meanwhile, &fetch.response);
+}
+
+#[test]
+fn a_throttle_excuses_late_records_until_the_wait_is_over() {
+    for outside in [(true, 551), (false, 549)] {
+        excused("a waiting Fetch was not answered when its records came", "the leader throttled", |lab, wrong| {
+            let (is_throttled, ms) = pick(wrong, outside, (true, 549));
+            lab.orders(2);
+            let mut fetch = Fetch::new(|asked, data| (asked.fetch_offset, data.records) = (0, records(&[0])));
+            fetch.request.max_wait_ms = 500;
+            follow(lab, fetch, is_throttled, ms);
+        });
+    }
+}
+
+#[test]
+fn a_throttled_response_forgives_no_other_one_of_its_session() {
+    excused("a partition of a fetch session starves while others get records", "the leader throttled", |lab, wrong| {
+        begin(lab);
+        for epoch in 1..=pick(wrong, 9, 8) {
+            let fetch = if epoch == 5 { next(5, epoch) } else { crowded_out(epoch) };
+            follow(lab, fetch, matches!(epoch, 4 | 5), 0);
+        }
+    });
+}
+
+#[test]
+fn a_throttle_excuses_a_session_for_records_and_for_no_other_news() {
+    for outside in [(false, false), (true, true)] {
+        excused("a fetch session left out a partition that had news", "the leader throttled", |lab, wrong| {
+            let (is_throttled, commits) = pick(wrong, outside, (true, false));
+            begin(lab);
+            lab.append(ORDERS, batch(0, 2, false));
+            if commits {
+                lab.commit(ORDERS);
+            }
+            follow(lab, next(5, 1), is_throttled, 0);
+            follow(lab, next(5, 2), true, 0);
         });
     }
 }
