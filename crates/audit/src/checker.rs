@@ -1,10 +1,25 @@
 //! The trait of a check that follows a simulated run.
 
+use std::collections::BTreeMap;
+
 use check::{Check, Excused, Judgement, Violation};
 use history::{LogFacts, Run};
+use protocol::Str;
 
 use crate::event::{Stamped, StampedFact};
 use crate::run_end::{HostDisk, RunEnd};
+
+/// How often a user was held up.
+#[derive(Clone, Copy, Default, Debug)]
+#[non_exhaustive]
+pub struct Hindered {
+    pub failed_logins: u64,
+    /// Requests with a denial.
+    pub denied: u64,
+    /// Requests with a wait, and the sum of these.
+    pub throttled: u64,
+    pub throttled_ns: u64,
+}
 
 /// A checker judges one promise.
 pub trait Checker: Send {
@@ -83,6 +98,11 @@ pub trait Checker: Send {
 
     /// Judges the whole run. This is called once.
     fn finish(&mut self, run: &RunEnd) -> Judgement;
+
+    /// What logins, ACLs and quotas have done to each user.
+    fn users(&self) -> BTreeMap<Str, Hindered> {
+        BTreeMap::new()
+    }
 
     /// What was excused. It is complete after [`Self::finish`].
     fn excused(&self) -> Excused {

@@ -39,12 +39,12 @@ use check::{Finding, Judgement};
 use history::{LogFacts, Run, Setup};
 use protocol::NodeId;
 
-pub use checker::Checker;
+pub use checker::{Checker, Hindered};
 pub use crashes::Crashes;
 pub use program_records::ProgramRecords;
 #[doc(hidden)]
 pub use released::Today;
-pub use rules::Limits;
+pub use rules::{Limits, Policy};
 pub use run_end::{HostDisk, RunEnd};
 
 use crate::groups::witness::Shared;
@@ -55,12 +55,17 @@ mod tests;
 
 /// Every checker, in the order of the report.
 pub fn all(setup: &Setup) -> Vec<Box<dyn Checker>> {
-    all_with(setup, BTreeSet::new(), BTreeMap::new())
+    all_with(setup, BTreeSet::new(), BTreeMap::new(), Policy::default())
 }
 
 /// The same for a cluster in which these topics allow unclean elections. Rules that need the limits of a node are
 /// judged for the nodes that have some.
-pub fn all_with(setup: &Setup, unclean: BTreeSet<String>, limits: BTreeMap<NodeId, Limits>) -> Vec<Box<dyn Checker>> {
+pub fn all_with(
+    setup: &Setup,
+    unclean: BTreeSet<String>,
+    limits: BTreeMap<NodeId, Limits>,
+    policy: Policy,
+) -> Vec<Box<dyn Checker>> {
     let mut checkers: Vec<Box<dyn Checker>> = vec![Box::<Acknowledged>::default()];
     checkers.extend(["C-OFF", "C-CONT", "C-PHANTOM", "C-ORD"].map(OfClients::boxed));
     checkers.push(Box::<producer_id::ProducerIdUnique>::default());
@@ -79,7 +84,7 @@ pub fn all_with(setup: &Setup, unclean: BTreeSet<String>, limits: BTreeMap<NodeI
     witness.lock().disks = parsed;
     checkers.extend(groups::all(setup, &witness));
     checkers.extend(transactions::checkers(&witness));
-    checkers.extend(rules::checkers(setup, limits));
+    checkers.extend(rules::checkers(setup, limits, policy));
     checkers.push(Box::new(conduct::ApiConduct::new(&witness)));
     checkers
 }

@@ -40,7 +40,12 @@ impl StreamFixture {
         let setup = Setup { topics: vec![sample::topic()], ..setup };
         let run = RunEnd { setup: setup.clone(), history: sample::history(), ended_ns: 100, ..RunEnd::default() };
         Self {
-            checkers: all_with(&setup, is_unclean.then(|| "orders".to_owned()).into_iter().collect(), BTreeMap::new()),
+            checkers: all_with(
+                &setup,
+                is_unclean.then(|| "orders".to_owned()).into_iter().collect(),
+                BTreeMap::new(),
+                crate::Policy::default(),
+            ),
             run,
             next: 1,
         }

@@ -52,7 +52,7 @@ impl Refusal {
             AddOffsetsToTxnRequest AddRaftVoterRequest ApiVersionsRequest BeginQuorumEpochRequest
             ConsumerGroupHeartbeatRequest DescribeAclsRequest DescribeClusterRequest DescribeLogDirsRequest
             DescribeQuorumRequest EndQuorumEpochRequest EndTxnRequest EnvelopeRequest FetchRequest FetchSnapshotRequest
-            HeartbeatRequest JoinGroupRequest LeaveGroupRequest ListConfigResourcesRequest ListGroupsRequest
+            HeartbeatRequest LeaveGroupRequest ListConfigResourcesRequest ListGroupsRequest
             ListTransactionsRequest RemoveRaftVoterRequest SaslHandshakeRequest SyncGroupRequest UpdateRaftVoterRequest
             VoteRequest
         );
@@ -104,6 +104,10 @@ impl Refusal {
                 mirror!(out.coordinators, it.coordinator_keys, |out, it|
                     out.key = it; out.node_id = -1; out.port = -1; out.error_message = None);
             }),
+            ApiKey::JoinGroup => {
+                let name = (self.version < 7).then(Default::default);
+                self.with(|out, _: m::JoinGroupRequest| out.protocol_name = name)
+            }
             ApiKey::OffsetCommit => self.with(|out, it: m::OffsetCommitRequest| {
                 mirror!(out.topics, it.topics, |out, it| out.name = it.name; out.topic_id = it.topic_id;
                     mirror!(out.partitions, it.partitions, |out, it| out.partition_index = it.partition_index));

@@ -335,6 +335,7 @@ impl ControllerService {
             elsewhere.set(true);
             return ServiceResponse::NO_RESPONSE;
         };
+        let rights = if hooks::planted!(envelope_has_all_rights) { &Rights::ALL } else { rights };
         let handler = &|frame: &RequestFrame| self.metered(context, frame, rights, Some(elsewhere));
         guard::guarded(&Call { context, frame, rights, handler }, Role::Controller)
     }

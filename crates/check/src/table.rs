@@ -100,6 +100,9 @@ pub const CHECKS: &[Check] = &[
     check("C-PROMPT", "answered-in-time", "deadlines", &[Messages, Events]),
     check("C-SESSION", "fetch-sessions", "requests and partitions of fetch sessions", &[Messages, Events]),
     check("C-STATE", "responses-match-state", "fields of responses", &[Messages, Events]),
+    check("C-ACL", "authorized", "decisions on rights", &[Messages, MetadataLog]),
+    check("C-LOGIN", "authenticated", "logins and requests", &[Messages, MetadataLog]),
+    check("C-QUOTA", "quotas-kept", "waits", &[Messages, MetadataLog]),
     check("C-API", "api-conduct", "expectations of unusual clients", &[Clients, Events]),
 ];
 

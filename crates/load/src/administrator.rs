@@ -6,6 +6,7 @@ use std::time::Duration;
 use client::{Admin, AdminError, NewTopic, OffsetSpec};
 use protocol::{ErrorCode, NodeId, Offset, Str, TopicPartition, Uuid};
 
+use crate::access::Change;
 use crate::record::Recorder;
 
 /// A request with everything that it needs.
@@ -23,6 +24,7 @@ pub enum TopicRequest {
     /// To this number of partitions.
     Grow(i32),
     Upgrade(i16),
+    Access(Change),
 }
 
 /// Carries out requests one after the other, and repeats each until it succeeds. `Err` says what was refused for
@@ -50,6 +52,7 @@ pub async fn carry_out(
                 TopicRequest::Wait(time) => break admin.cluster().env().sleep(*time).await,
                 TopicRequest::Cancel(partitions) => admin.cancel_reassignments(topic, partitions).await,
                 TopicRequest::Grow(count) => admin.grow_topic(topic, *count).await,
+                TopicRequest::Access(change) => change.make(admin).await,
                 TopicRequest::Upgrade(level) => admin.upgrade_feature(topic, *level).await,
             };
             match result {

@@ -5,6 +5,7 @@
 
 #![doc(hidden)]
 
+pub mod access;
 pub mod administrator;
 pub mod config;
 mod consumer;

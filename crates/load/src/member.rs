@@ -8,7 +8,7 @@ use std::time::Duration;
 use client::{Assignor, ClientConfig, CommitOutcome, ConsumerEvent, GroupConsumer, GroupEvent, GroupProtocol};
 use history::{ClientId, GroupAct, GroupInfo, GroupStep, Input};
 use protocol::batch::Record;
-use protocol::{Monotonic, Offset, Str, TopicPartition, Uuid};
+use protocol::{ErrorCode, Monotonic, Offset, Str, TopicPartition, Uuid};
 use rand_chacha::ChaCha8Rng;
 use runtime::Env;
 use scenario::{CommitAt, Conduct, Group, GroupAssignor, Scenario, timers};
@@ -66,6 +66,8 @@ pub struct Member {
     /// consumer to records that are copied already.
     reset_at: BTreeMap<TopicPartition, Offset>,
 }
+
+const DENIALS: [ErrorCode; 2] = [ErrorCode::GroupAuthorizationFailed, ErrorCode::TopicAuthorizationFailed];
 
 impl Member {
     pub fn new(
@@ -146,7 +148,11 @@ impl Member {
                         self.work(first, &mut member, &env, &recorder, &mut rng).await;
                     }
                     Ok(event) => {
+                        let is_denied = matches!(event, GroupEvent::Failed { error } if DENIALS.contains(&error));
                         if !self.take(event, member.heard(), &env, &recorder) {
+                            if is_denied {
+                                env.sleep(self.config.retry_backoff).await;
+                            }
                             break;
                         }
                     }

@@ -12,6 +12,7 @@ const LIMITS: &[Limit] = &[
     (ErrorCode::MessageTooLarge, "max.message.bytes of the topic, or message.max.bytes"),
     (ErrorCode::RecordListTooLarge, "segment.bytes of the topic, or log.segment.bytes"),
     (ErrorCode::InvalidTimestamp, "log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms"),
+    (ErrorCode::TopicAuthorizationFailed, "the ACLs of the topic"),
 ];
 
 /// A sentence for each load that had no record acknowledged, and some refused because of a limit.

@@ -172,6 +172,10 @@ impl Bridge {
         self.state().commands.pop_front()
     }
 
+    pub fn set_expired(&self, hosts: std::collections::BTreeSet<String>) {
+        self.state().outputs.push(Output::Expired { hosts });
+    }
+
     pub fn reply(&self, id: u64, text: String, is_last: bool) {
         self.state().outputs.push(Output::Reply { id, text, is_last });
     }

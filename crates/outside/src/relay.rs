@@ -11,6 +11,7 @@ use protocol::messages::ProduceRequest;
 use protocol::{ApiKey, Bytes, Chunks, Decoder, Message};
 use runtime::{Address, Connection, Env, Frame, Outgoing, ReadHalf, WriteHalf, lock};
 use tokio::sync::mpsc::UnboundedReceiver;
+use transport::client::{Credentials, Peer};
 use transport::frame::SIZE_LEN;
 use transport::{FRAME_BYTES_MAX, FrameDecoder, RequestHeader};
 use world::World;
@@ -73,8 +74,13 @@ struct Link {
 }
 
 impl Link {
-    async fn carry(mut self, env: Env, to: Address, bytes: UnboundedReceiver<Bytes>) {
-        let Ok(Connection { reader, writer, .. }) = env.connect(to).await else { return };
+    async fn carry(mut self, env: Env, to: Address, mut bytes: UnboundedReceiver<Bytes>) {
+        let Connection { reader, writer, .. } = match connect(&env, to).await {
+            Ok(connection) => connection,
+            // The program has got an expired certificate too, and is to find that out itself.
+            Err(error) if error.kind() == std::io::ErrorKind::InvalidData => return drop(bytes.recv().await),
+            Err(_) => return,
+        };
         let ended = match select(pin!(self.responses(reader)), pin!(self.requests(bytes, writer))).await {
             Either::Left((is_closed, _)) => Ok(is_closed),
             Either::Right((sent, _)) => sent.map(|()| false),
@@ -116,6 +122,7 @@ impl Link {
         let produce = || ProduceRequest::decode(&mut Decoder::from(body.clone()), version);
         let mut outgoing = Outgoing::new(Frame { api, is_answer: false, bytes }, version, correlation_id, body);
         outgoing.expects_response = api != ApiKey::Produce || !produce().is_ok_and(|request| request.acks == 0);
+        outgoing.client_id = header.client_id.as_ref();
         lock(&self.asked).extend(outgoing.expects_response.then_some((api, version)));
         writer.0.announce_message(&outgoing);
         self.bridge.note_request(&self.host);
@@ -149,6 +156,15 @@ impl Drop for Link {
         if state.connections.remove(&self.connection).is_some() {
             state.outputs.push(Output::Close { connection: self.connection, reset: self.reset });
         }
+    }
+}
+
+/// The real TLS of a program ends outside the world, so the relay makes that of the world. SASL passes through.
+async fn connect(env: &Env, to: Address) -> std::io::Result<Connection> {
+    let connection = env.connect(to.clone()).await?;
+    match Credentials::installed(env, Peer::Broker).and_then(|it| Some(it.encryption()?.current())) {
+        Some(tls) => tls.connect(connection, &to.host).await,
+        None => Ok(connection),
     }
 }
 

@@ -121,6 +121,10 @@ pub enum Output {
         connection: u64,
         reset: bool,
     },
+    /// From now on exactly these hosts have certificates that have expired.
+    Expired {
+        hosts: std::collections::BTreeSet<String>,
+    },
     /// The answer to a command, or a part of it.
     Reply {
         id: u64,

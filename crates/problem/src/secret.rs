@@ -19,7 +19,8 @@ pub fn is_secret(name: &str) -> bool {
     const MISSPELLED: &[(&str, usize)] = &[("password", 2), ("passphrase", 2), ("secret", 1)];
     let name = name.to_lowercase().replace(['"', '\''], "");
     let name = without_own_names(name.trim());
-    if name.ends_with("ssl.client.auth") {
+    // The fault names a user.
+    if name.ends_with("ssl.client.auth") || name.rsplit('.').next() == Some("change_password") {
         return false;
     }
     let words = || name.split(|letter: char| !letter.is_ascii_alphabetic()).filter(|word| !word.is_empty());

@@ -155,6 +155,11 @@ impl OverloadRow {
         text.extend(self.resource.as_ref().map(|row| format!("; busiest: {row}")));
         text
     }
+
+    /// The sentence if a quota has held producers back.
+    pub(crate) fn by_quota(&self) -> String {
+        format!("throttled by a quota: {} offered, {} acknowledged", rate(self.offered_per_s), rate(self.acked_per_s))
+    }
 }
 
 /// What became of a load's records that were sent with acks=0 or acks=1.

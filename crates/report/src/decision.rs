@@ -47,6 +47,10 @@ pub(crate) fn decide(result: &mut RunResult, misses: Vec<String>) {
     let met = of(SloVerdict::Met);
     let unreached = result.reached.iter().filter(|row| row.times == 0).count();
     let mut why = Vec::new();
+    let is_throttled = result.usage.users.iter().any(|user| user.produces && user.throttled > 0)
+        && result.overload.as_ref().is_some_and(|row| !row.is_certain());
+    let overload =
+        result.overload.as_ref().map(if is_throttled { OverloadRow::by_quota } else { OverloadRow::sentence });
     let plural = |number: usize, one: &str, many: &str| format!("{number} {}", if number == 1 { one } else { many });
     if broken > 0 {
         why.push(plural(broken, "promise broken", "promises broken"));
@@ -58,7 +62,7 @@ pub(crate) fn decide(result: &mut RunResult, misses: Vec<String>) {
         result.verdict = Verdict::Safety;
     } else if missed > 0 {
         why.push(plural(missed, "objective missed", "objectives missed"));
-        why.extend(result.overload.as_ref().map(OverloadRow::sentence));
+        why.extend(overload);
         result.verdict = Verdict::Slo;
     } else {
         if unsampled > 0 {
@@ -71,15 +75,15 @@ pub(crate) fn decide(result: &mut RunResult, misses: Vec<String>) {
             why.push("nothing was judged".to_owned());
         }
         why.extend(misses);
-        // If an objective was met, figures were judged nevertheless. A ramp is meant to overload.
-        let may_overload = met > 0 || !result.measured.ramps.is_empty();
-        why.extend(result.overload.as_ref().filter(|_| !may_overload).map(OverloadRow::sentence));
+        // If an objective was met, figures were judged nevertheless. A ramp or a quota is meant to do this.
+        let may_overload = met > 0 || is_throttled || !result.measured.ramps.is_empty();
+        why.extend(overload.clone().filter(|_| !may_overload));
         if why.is_empty() {
             why.extend(without_objectives(result));
         } else {
             result.verdict = Verdict::Inconclusive;
         }
-        why.extend(result.overload.as_ref().filter(|_| may_overload).map(OverloadRow::sentence));
+        why.extend(overload.filter(|_| may_overload));
     }
     let mut classes: Vec<&str> = result.stuck.iter().filter(|row| row.allowed).map(|row| row.class.as_str()).collect();
     classes.dedup();

@@ -31,6 +31,7 @@ mod story;
 pub mod svg;
 mod terminal;
 mod usage;
+pub mod users;
 mod whose;
 
 pub use circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};

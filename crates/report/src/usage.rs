@@ -10,6 +10,7 @@ use crate::command::command_places;
 use crate::format::duration;
 use crate::measure::Delivery;
 use crate::programs::ProgramRow;
+use crate::users::UserRow;
 use crate::whose::Whose;
 
 /// Counts and times that are exact for a seed.
@@ -45,6 +46,8 @@ pub struct Usage {
     /// The checks that have excused items: the slug, the number of items, and the event that excuses each.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub excused: Vec<(&'static str, u64, &'static str)>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub users: Vec<UserRow>,
     /// The themes that the seed has drawn.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub themes: Vec<String>,

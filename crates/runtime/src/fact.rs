@@ -6,9 +6,10 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use protocol::batch::Batch;
-use protocol::{LeaderEpoch, NodeId, Now, Offset, TopicPartition};
+use protocol::{ApiKey, Bytes, LeaderEpoch, NodeId, Now, Offset, Str, TopicPartition};
 
 use crate::coordinator::CoordinatorStep;
 use crate::surprise::Surprise;
@@ -54,6 +55,11 @@ pub enum Fact {
     ClockSet { before_ns: i64, after_ns: i64 },
     /// A leader withholds records from this follower, because its throttle of replication is exceeded.
     FollowerThrottled { partition: TopicPartition, follower: NodeId },
+    /// A quota mutes a connection for this time, because of a request of this API.
+    Muted { principal: Str, api: ApiKey, wait: Duration },
+    /// The metadata of the process have the committed log up to `last`. `records` are the values of the batch that ends
+    /// there; a snapshot has none. A process begins with [`Offset::NONE`].
+    MetadataApplied { last: Offset, records: Vec<Bytes> },
 }
 
 /// How a fault keeps a host from acting on time.

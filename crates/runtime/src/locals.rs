@@ -24,6 +24,11 @@ impl Locals {
         all.push(Arc::new(value));
     }
 
+    /// Drops all values.
+    pub fn clear(&self) {
+        lock(&self.0).clear();
+    }
+
     /// The value of this type.
     pub fn get<T: Any + Send + Sync>(&self) -> Option<Arc<T>> {
         lock(&self.0).iter().find_map(|known| Arc::clone(known).downcast().ok())

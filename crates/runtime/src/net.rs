@@ -88,6 +88,9 @@ pub trait RawWriter: Send {
         self.announce(outgoing.frame);
     }
 
+    /// Says that so many bytes will be written next which are no request and no response.
+    fn announce_bytes(&mut self, _bytes: usize) {}
+
     /// Ends the stream: the peer reads what was written before, then the end (FIN).
     fn shutdown(&mut self);
 }

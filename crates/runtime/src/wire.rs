@@ -3,7 +3,7 @@
 use std::any::Any;
 use std::sync::{Arc, OnceLock};
 
-use protocol::{ApiKey, Chunks, Decoder, Message};
+use protocol::{ApiKey, Chunks, Decoder, Message, Str};
 
 /// A frame of Kafka's protocol that is about to be written.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -30,12 +30,14 @@ pub struct Outgoing<'a> {
     pub body: &'a Chunks,
     /// Whether a response is to follow.
     pub expects_response: bool,
+    /// That of a request's header.
+    pub client_id: Option<&'a Str>,
 }
 
 impl<'a> Outgoing<'a> {
     /// A message to which no response is to follow, unless that is set afterwards.
     pub const fn new(frame: Frame, version: i16, correlation_id: i32, body: &'a Chunks) -> Self {
-        Self { frame, version, correlation_id, body, expects_response: false }
+        Self { frame, version, correlation_id, body, expects_response: false, client_id: None }
     }
 }
 
@@ -65,6 +67,8 @@ pub struct WireMessage {
     pub correlation_id: i32,
     /// The message without its header.
     pub body: Chunks,
+    /// That of a request's header.
+    pub client_id: Option<Str>,
     /// Its connection.
     pub route: Route,
     /// When it was written, in true time.
@@ -84,6 +88,7 @@ impl WireMessage {
             version: outgoing.version,
             correlation_id: outgoing.correlation_id,
             body: outgoing.body.clone(),
+            client_id: outgoing.client_id.cloned(),
             route,
             written_ns,
             read_ns: OnceLock::new(),

@@ -45,6 +45,10 @@ pub enum Work {
     File,
     /// An fsync of a file or a directory.
     Sync,
+    /// One end makes a handshake of TLS.
+    Handshake,
+    /// TLS encrypts what is written, or decrypts what was read.
+    Encrypt,
 }
 
 impl Work {
@@ -70,6 +74,8 @@ impl Work {
         ("receive", Self::Receive),
         ("file", Self::File),
         ("sync", Self::Sync),
+        ("handshake", Self::Handshake),
+        ("encrypt", Self::Encrypt),
     ];
 }
 

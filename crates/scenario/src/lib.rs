@@ -30,8 +30,10 @@ mod property;
 pub mod reach;
 mod reader;
 mod resolved;
+mod rights;
 mod schema;
 mod scope;
+mod secure;
 mod set;
 pub mod setup;
 pub mod slo;
@@ -49,8 +51,8 @@ pub use diagnostic::{Problem, Problems, Severity, Source, Spanned, closest, code
 pub use effective::Effective;
 pub use fault::{
     Action, At, Awaited, ClientAction, ClockAction, Content, Details, DiskAction, ELR_FEATURE, FaultLine, ForcedError,
-    Heal, MessageTerm, NetworkAction, ProcessAction, Slower, Target, TopicAction, TopicOrder, Trigger, TriggerEvent,
-    Until, Upgrade, forced_errors, is_here as fault_is_here, words as fault_words,
+    Heal, MessageTerm, NetworkAction, ProcessAction, SecurityFault, Slower, Target, TopicAction, TopicOrder, Trigger,
+    TriggerEvent, Until, Upgrade, forced_errors, is_here as fault_is_here, words as fault_words,
 };
 pub use formula::show_price;
 pub use hardware::prices;
@@ -64,6 +66,7 @@ pub use model::load_options::LoadOptions;
 pub use model::load_options::LoadOptions as Habits;
 pub use model::program::{Copies, Identity, Life, Pattern, Program, Promise, Says};
 pub use model::program_checks::{PROGRAM_CHECKS, ProgramCheck};
+pub use model::security::{Right, Security};
 pub use model::shape::{Pacing, PhaseRate, Ramp, RateSource, RateStep, Rise, Shape, Unusual};
 pub use model::swarm::SwarmLine;
 pub use model::{

@@ -63,8 +63,10 @@ pub fn properties(scenario: &Scenario, host: &str) -> BTreeMap<String, String> {
     }
     let replicas = scenario.cluster.brokers.min(OFFSETS_REPLICAS);
     let has = |kind| scenario.unusual().any(|unusual| unusual == kind);
-    let transacts =
-        scenario.transacting().next().is_some() || has(Unusual::Transactions) || !scenario.programs().is_empty();
+    let transacts = scenario.transacting().next().is_some()
+        || has(Unusual::Transactions)
+        || has(Unusual::Access)
+        || !scenario.programs().is_empty();
     if transacts {
         for (name, value) in
             [("num.partitions", TRANSACTION_PARTITIONS), ("replication.factor", replicas), ("min.isr", replicas.min(2))]
@@ -144,6 +146,8 @@ pub fn node_properties(
     }
     let voters: Vec<String> =
         voters.iter().map(|voter| format!("{}@{}", node_id(voter), address(voter, CONTROLLER_PORT))).collect();
+    let of_security = scenario.security().into_iter().flat_map(|security| security.properties(scenario));
+    properties.extend(of_security.map(|(name, value)| (name.to_owned(), value)));
     let mut set = |name: &str, value: String| properties.insert(name.to_owned(), value);
     set("node.id", node_id(host).to_string());
     set("cluster.id", CLUSTER_ID.to_owned());
@@ -159,7 +163,7 @@ pub fn node_properties(
 pub fn config(scenario: &Scenario, host: &str) -> Result<Config, String> {
     let properties = node_properties(scenario, host, &|host, port| Address::new(host, port));
     let pairs = properties.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-    let config = Config::from_properties(pairs)
+    let config = config::secure::config_of(&Vec::from_iter(pairs))
         .map_err(|errors| errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))?;
     let descriptors_max = scenario.hardware.costs.kernel.open_files.unwrap_or(config.descriptors_max);
     Ok(Config { descriptors_max, ..config })

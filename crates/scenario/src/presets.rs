@@ -33,6 +33,8 @@ send = "6us + 150ns/KiB"
 receive = "2us + 150ns/KiB"
 file = "3us + 3us/record + 200ns/KiB"
 sync = "30us + 300ns/KiB"
+handshake = "500us"
+encrypt = "1us + 400ns/KiB"
 "#;
 
 /// Each preset with what it has in place of the values of the first one and of [`SERVER`].

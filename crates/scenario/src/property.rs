@@ -25,6 +25,19 @@ pub(super) const OURS: &[&str] = &[
     "security.inter.broker.protocol",
 ];
 
+/// The properties of security and quotas that a scenario sets as numbers, each with its least and its greatest value.
+const OF_SECURITY: &[(&str, u64, u64)] = &[
+    ("connections.max.reauth.ms", 0, u64::MAX / 2),
+    ("connection.failed.authentication.delay.ms", 0, i32::MAX as u64),
+    ("quota.window.num", 1, 3_600),
+    ("quota.window.size.seconds", 1, 3_600),
+    ("controller.quota.window.num", 1, 3_600),
+    ("controller.quota.window.size.seconds", 1, 3_600),
+    ("replication.quota.window.num", 1, 3_600),
+    ("replication.quota.window.size.seconds", 1, 3_600),
+];
+pub(super) const ALLOWS_UNLISTED: &str = "allow.everyone.if.no.acl.found";
+
 /// What a property belongs to.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PropertyOf {
@@ -52,7 +65,8 @@ pub(super) fn names(of: PropertyOf) -> Vec<&'static str> {
     match of {
         PropertyOf::Node => {
             let of_worlds = Scale::ALL.iter().map(|(_, name, _)| *name);
-            names::acted_of_node().filter(|name| !OURS.contains(name)).chain(of_worlds).collect()
+            let of_security = OF_SECURITY.iter().map(|(name, ..)| *name).chain([ALLOWS_UNLISTED]);
+            names::acted_of_node().filter(|name| !OURS.contains(name)).chain(of_worlds).chain(of_security).collect()
         }
         PropertyOf::Topic => names::acted_of_topic().collect(),
     }
@@ -61,6 +75,26 @@ pub(super) fn names(of: PropertyOf) -> Vec<&'static str> {
 /// The range of a property that no node has, but only a simulated world as a whole.
 pub(super) fn range_in_worlds(name: &str) -> Option<&'static RangeInclusive<u32>> {
     Scale::ALL.iter().find(|(_, known, _)| *known == name).map(|(.., range)| range)
+}
+
+/// `None` for a property of something else.
+fn check_of_security(name: &str, value: &str) -> Option<Result<(), PropertyProblem>> {
+    let (is_valid, wanted) = match OF_SECURITY.iter().find(|(known, ..)| *known == name) {
+        Some((_, from, to)) => {
+            (value.parse().is_ok_and(|it| (*from..=*to).contains(&it)), format!("a whole number from {from} to {to}"))
+        }
+        None if name == ALLOWS_UNLISTED => (value.to_lowercase().parse::<bool>().is_ok(), "true or false".to_owned()),
+        None => return is_of_security_table(name).then(|| Err(PropertyProblem::Idle(SECURITY_TABLE.to_owned()))),
+    };
+    Some(if is_valid { Ok(()) } else { Err(PropertyProblem::Value(wanted)) })
+}
+
+pub(super) const SECURITY_TABLE: &str = "a world has TLS, SASL and ACLs by [security]: `security.protocol=SASL_SSL`, \
+    `security.mechanism=SCRAM-SHA-512`, `security.acls=['needed']`";
+
+/// Whether `[security]` takes the place of a property.
+pub(super) fn is_of_security_table(name: &str) -> bool {
+    config::secure::acts_on(name) && !name.contains("max.connection")
 }
 
 /// Whether `name = value` may be set.
@@ -74,6 +108,11 @@ pub(super) fn check(of: PropertyOf, name: &str, value: &str) -> Result<(), Prope
         let is_valid = value.trim().parse().is_ok_and(|value| range.contains(&value));
         let wanted = || PropertyProblem::Value(format!("a whole number from {} to {}", range.start(), range.end()));
         return is_valid.then_some(()).ok_or_else(wanted);
+    }
+    if of == PropertyOf::Node
+        && let Some(checked) = check_of_security(name, value.trim())
+    {
+        return checked;
     }
     let standing = if of == PropertyOf::Node { names::of_node(name) } else { names::of_topic(name) };
     match standing {

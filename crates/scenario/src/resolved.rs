@@ -9,6 +9,7 @@ use crate::formula::{show_distribution, show_factor, show_phase_rate, show_price
 use crate::load_options;
 use crate::model::costs::{Figure, IDEAL};
 use crate::model::program::{Copies, Life, Program};
+use crate::model::security::{NEEDED, Security};
 use crate::model::shape::{RateSource, Shape};
 use crate::model::{Arrivals, DiskSpec, GROUP_PROTOCOLS, Keys, LinkSpec, Load, Pace, Phase, Scenario, Work};
 use crate::toml_text::{key, list, properties, quoted, table};
@@ -70,6 +71,9 @@ impl Scenario {
             hardware(out, link, disk, costs.hosts.get(host).map_or(&[], Vec::as_slice))?;
         }
 
+        if let Some(security) = self.security() {
+            write_security(out, security)?;
+        }
         for topic in &self.topics {
             writeln!(out, "\n[topics.{}]", key(&topic.name.value))?;
             writeln!(out, "partitions = {}", topic.partitions)?;
@@ -116,8 +120,9 @@ impl Scenario {
             writeln!(out, "service = \"{}\"", show_share(chaos.service))?;
             writeln!(out, "max_concurrent = {}", chaos.max_concurrent)?;
             writeln!(out, "heal_at_end = {}", chaos.heal_at_end)?;
-            let menu: Vec<String> =
-                chaos.menu.iter().map(|(word, weight)| format!("{} = {weight}", word.word())).collect();
+            let menu =
+                chaos.menu.iter().map(|(word, weight)| (word.word(), *weight)).chain(costs.security_menu.clone());
+            let menu = Vec::from_iter(menu.map(|(word, weight)| format!("{word} = {weight}")));
             writeln!(out, "menu = {}", table(&menu))?;
         }
         if !self.swarm.is_empty() {
@@ -140,6 +145,24 @@ impl Scenario {
         let allow = allow.map(|allow| format!("{{ what = {}, why = {} }}", quoted(&allow.what), quoted(&allow.why)));
         writeln!(out, "allow = {}", list(allow))
     }
+}
+
+fn write_security(out: &mut String, security: &Security) -> std::fmt::Result {
+    writeln!(out, "\n[security]")?;
+    writeln!(out, "protocol = \"{}\"\nmechanism = \"{}\"", security.protocol.name(), security.mechanism.name())?;
+    for (user, clients) in &security.users {
+        writeln!(out, "users.{} = {}", key(user), list(clients.iter().map(|client| quoted(&client.value))))?;
+    }
+    if let Some(acls) = &security.acls {
+        let acls = acls.iter().map(|it| format!("{} {}", if it.value.1 { "allow" } else { "deny" }, it.value.0));
+        let needed = security.grants_needed.then(|| NEEDED.to_owned());
+        writeln!(out, "acls = {}", list(needed.into_iter().chain(acls).map(|acl| quoted(&acl))))?;
+    }
+    for (user, quotas) in &security.quotas {
+        let quotas = quotas.iter().map(|(kind, value)| format!("{} = {}", kind.name(), *value as f64 / 1e3));
+        writeln!(out, "quotas.{} = {}", key(&user.value), table(&Vec::from_iter(quotas)))?;
+    }
+    Ok(())
 }
 
 fn write_program(out: &mut String, program: &Program) -> std::fmt::Result {
@@ -302,7 +325,10 @@ fn fault_line(fault: &FaultLine, details: &Details) -> String {
     };
     let mut fields = vec![format!("at = {}", quoted(&at))];
     fields.extend(fault.on.iter().flat_map(Trigger::arguments));
-    fields.extend(action_fields(&fault.action));
+    match &details.security {
+        Some(security) => fields.push(format!("{} = {}", fault.action.word(), security.value())),
+        None => fields.extend(action_fields(&fault.action)),
+    }
     fields.extend(details.arguments());
     fields.extend(fault.lasts.map(|lasts| format!("for = \"{}\"", show_duration(lasts))));
     fields.extend(fault.restart_after.map(|after| format!("restart_after = \"{}\"", show_duration(after))));

@@ -9,7 +9,6 @@ use crate::asked::{Asked, Expected, Listener};
 use crate::client_properties::PROPERTIES;
 use crate::diagnostic::{Problems, Source};
 use crate::document::{self, Entry, TomlNode, TomlValue};
-use crate::model::chaos::ChaosWord;
 use crate::model::swarm::{Key, PLACES};
 use crate::property::{self, PropertyOf};
 use crate::set::TABLES;
@@ -139,7 +138,7 @@ fn of_names(path: &[&str]) -> Option<Value> {
         ["cluster", "config"] => properties(PropertyOf::Node),
         ["topics", ANY, "config"] | ["timeline", "faults", ANY, "config"] => properties(PropertyOf::Topic),
         ["load", ANY, "config"] => closed(PROPERTIES.iter().map(|(name, ..)| (*name, json!({})))),
-        ["chaos", "menu"] => closed(ChaosWord::ALL.iter().map(|it| (it.word(), json!({ "type": "integer" })))),
+        ["chaos", "menu"] => closed(reader::chaos::words().map(|word| (word, json!({ "type": "integer" })))),
         ["swarm"] => of_draws(PLACES),
         ["themes"] => {
             let tables = TABLES.into_iter().filter(|table| *table != "themes");

@@ -14,8 +14,20 @@ use crate::document::{self, Entry, TomlNode, TomlValue};
 use crate::model::swarm::PLACES;
 use crate::{toml_text, tree};
 
-pub(super) const TABLES: [&str; 10] =
-    ["cluster", "hardware", "topics", "load", "program", "timeline", "expect", "chaos", "swarm", "themes"];
+pub(super) const TABLES: [&str; 11] =
+    ["cluster", "hardware", "security", "topics", "load", "program", "timeline", "expect", "chaos", "swarm", "themes"];
+
+/// Kafka's properties that a scenario has at another place.
+const MOVED: &[(&str, &str)] = &[
+    ("security.inter.broker.protocol", "security.protocol"),
+    ("sasl.mechanism", "security.mechanism"),
+    ("leader.replication.throttled.rate", config::Config::THROTTLED_RATE),
+    ("follower.replication.throttled.rate", config::Config::THROTTLED_RATE),
+    ("producer_byte_rate", "security.quotas.default.producer_byte_rate"),
+    ("consumer_byte_rate", "security.quotas.default.consumer_byte_rate"),
+    ("request_percentage", "security.quotas.default.request_percentage"),
+    ("controller_mutation_rate", "security.quotas.default.controller_mutation_rate"),
+];
 
 /// One value that the command line has set.
 #[derive(Debug)]
@@ -65,6 +77,9 @@ fn read(root: &[Entry], line: &str, at: usize, problems: &mut Problems) -> Optio
     };
     let span = at..at + key.len();
     let mut keys = keys(key, at, problems)?;
+    if let Some((_, path)) = MOVED.iter().find(|(name, _)| *name == joined(&keys).value) {
+        keys = path.split('.').map(|key| Spanned::new(key.to_owned(), span.clone())).collect();
+    }
     let name = joined(&keys).value;
     if let Some(places) = meant(root, &name) {
         problems
@@ -74,7 +89,7 @@ fn read(root: &[Entry], line: &str, at: usize, problems: &mut Problems) -> Optio
     }
     let first = keys[0].value.as_str();
     let is_name = name.contains('.')
-        && !TABLES.contains(&first)
+        && (!TABLES.contains(&first) || name == "security.providers")
         && (names::of_node(&name) != Standing::Unknown || closest(first, &TABLES).is_none());
     if is_name {
         keys.splice(..0, ["cluster", "config"].map(|key| Spanned::new(key.to_owned(), span.clone())));

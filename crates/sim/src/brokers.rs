@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use audit::Limits;
 use broker::{Broker, Config, Release};
+use config::secure::NodeSecurity;
 use futures_util::future::{Either, select};
 use history::Setup;
 use history::hosts::original_of;
@@ -16,9 +17,11 @@ use protocol::NodeId;
 use runtime::{Address, Env, Observation};
 use scenario::Scenario;
 use scenario::node::{self, PORT};
+use security::Properties;
 use tokio::sync::Notify;
 
 use crate::cluster::Program;
+use crate::secure;
 
 /// How often a process reports how many requests it has answered.
 const REPORT_EVERY: Duration = Duration::from_secs(1);
@@ -33,7 +36,7 @@ struct Process {
 }
 
 pub struct Brokers {
-    configs: BTreeMap<String, Config>,
+    configs: BTreeMap<String, (Config, Properties)>,
     processes: BTreeMap<String, Arc<Process>>,
     /// Requests that were answered by processes that have ended.
     before: u64,
@@ -47,19 +50,20 @@ impl Brokers {
         let mut configs = BTreeMap::new();
         for host in scenario.cluster.hosts() {
             let config = node::config(scenario, &host).map_err(|why| format!("the configuration of {host}: {why}"))?;
-            configs.insert(host, config);
+            let properties = node::node_properties(scenario, &host, &|host, port| Address::new(host, port));
+            configs.insert(host, (config, Properties::from_iter(properties)));
         }
         Ok(Self { configs, processes: BTreeMap::new(), before: 0, failures: Arc::default() })
     }
 
     /// The configuration of a host. A twin has that of its original, except for the address.
-    fn config_of(&self, host: &str) -> Option<Config> {
+    fn config_of(&self, host: &str) -> Option<(Config, Properties)> {
         let Some(original) = original_of(host) else { return self.configs.get(host).cloned() };
-        let mut config = self.configs.get(original)?.clone();
+        let (mut config, properties) = self.configs.get(original)?.clone();
         for listener in config.listeners.iter_mut().chain(&mut config.advertised_listeners) {
             listener.address.host = host.into();
         }
-        Some(config)
+        Some((config, properties))
     }
 }
 
@@ -72,21 +76,24 @@ pub fn bootstrap(scenario: &Scenario) -> Vec<Address> {
 pub fn limits(scenario: &Scenario, setup: &Setup) -> BTreeMap<NodeId, Limits> {
     let of = |host: &str| {
         let properties = node::properties(scenario, host);
-        let verification = properties.get("transaction.partition.verification.enable");
-        let verifies = verification.is_none_or(|value| !value.trim().eq_ignore_ascii_case("false"));
-        Limits::new(|name| node::number(&properties, name), verifies)
+        let is = |name: &str, word: &str| properties.get(name).is_some_and(|it| it.trim().eq_ignore_ascii_case(word));
+        let verifies = !is("transaction.partition.verification.enable", "false");
+        let mut limits = Limits::new(|name| node::number(&properties, name), verifies);
+        limits.allows_unlisted = is("allow.everyone.if.no.acl.found", "true");
+        limits
     };
     setup.nodes.iter().map(|node| (node.id, of(&node.host))).collect()
 }
 
 impl Program for Brokers {
     fn start(&mut self, host: &str, env: Env) {
-        let Some(config) = self.config_of(host) else { return };
+        let Some((config, properties)) = self.config_of(host) else { return };
+        let security = NodeSecurity::read(&config, properties, secure::platform(&env)).expect("a scenario's are valid");
         let process = Arc::new(Process::default());
         if let Some(old) = self.processes.insert(host.to_owned(), Arc::clone(&process)) {
             self.before += old.responses.load(Relaxed);
         }
-        env.spawn_detached("main", main(env.clone(), config, process, Arc::clone(&self.failures)));
+        env.spawn_detached("main", main(env.clone(), config, security, process, Arc::clone(&self.failures)));
     }
 
     fn stop(&mut self, host: &str) {
@@ -113,8 +120,8 @@ impl Program for Brokers {
 }
 
 /// The main task of a process: it serves until it is asked to stop or cannot go on.
-async fn main(env: Env, config: Config, process: Arc<Process>, failures: Arc<Notify>) {
-    let mut broker = match Broker::start(env.clone(), config, Release::current()).await {
+async fn main(env: Env, config: Config, security: NodeSecurity, process: Arc<Process>, failures: Arc<Notify>) {
+    let mut broker = match Broker::start_secured(env.clone(), config, Release::current(), security).await {
         Ok(broker) => broker,
         Err(error) => {
             env.observe(Observation::Fatal { why: error.to_string() });

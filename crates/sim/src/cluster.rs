@@ -18,6 +18,8 @@ use scenario::hardware::{client_threads, disk_of, link, machine_of, pauses_of, s
 use tokio::sync::Notify;
 use world::{HostId, LinkProfile, World};
 
+use crate::secure::Secure;
+
 pub use load::start::ClientProgram;
 pub use scenario::hardware::world_config;
 
@@ -42,6 +44,18 @@ pub struct SimulatedCluster {
     before_start: Box<dyn FnMut(&HostDisk)>,
     /// Whether those who get its disks can read [packed](runtime::Packed) files.
     pub(crate) keeps_packed: bool,
+    pub(crate) secure: Option<Secure>,
+}
+
+impl Drop for SimulatedCluster {
+    fn drop(&mut self) {
+        self.envs.values().for_each(release);
+    }
+}
+
+/// A process that has ended and its credentials would keep each other in memory.
+fn release(env: &Env) {
+    env.locals().into_iter().for_each(runtime::Locals::clear);
 }
 
 impl ClientHosts for SimulatedCluster {
@@ -109,6 +123,7 @@ impl SimulatedCluster {
             instances: BTreeMap::new(),
             before_start: Box::new(|_| {}),
             keeps_packed: false,
+            secure: Secure::of(scenario),
         };
         cluster.hardware(scenario);
         cluster
@@ -200,7 +215,8 @@ impl SimulatedCluster {
             (self.before_start)(&disk);
         }
         let env = self.world.start(id);
-        self.envs.insert(host.to_owned(), env.clone());
+        self.secure.iter().for_each(|secure| secure.equip(host, &env));
+        self.envs.insert(host.to_owned(), env.clone()).iter().for_each(release);
         if serves {
             self.program.start(host, env);
         } else if let Some(program) = self.clients_do.get(host) {

@@ -1,19 +1,26 @@
 //! The end of consumer groups: they get the time that a rebalance may take, their members end, and then the
 //! coordinators are asked what they know.
 
+use std::sync::Mutex;
+
 use history::GroupEnd;
 use load::groups::{WRITTEN, describe};
 use load::record::Recorder;
 use load::start::READER;
+use protocol::ApiKey;
+use runtime::lock;
 use scenario::{Scenario, timers};
 use world::World;
 
+use crate::ending::RECOVERY_MAX_NS;
+use crate::watch::Watch;
 use crate::{brokers, timeline};
 
 /// The responses about each group, and when the members had ended.
 pub(super) async fn end(
     world: &World,
     scenario: &Scenario,
+    watch: &Mutex<Watch>,
     driver: &mut timeline::Driver<'_>,
     recorder: &Recorder,
 ) -> (Vec<GroupEnd>, u64) {
@@ -25,9 +32,12 @@ pub(super) async fn end(
         recorder.stop_work(world.now().0);
         driver.wait_until(world.now().0 + timers::SECOND / 2).await;
     }
-    let due = world.now().0 + timers::group_bound(scenario);
-    while world.now().0 < due && !recorder.are_groups_whole(world.now().0) {
-        driver.wait_until(due.min(world.now().0 + timers::SECOND / 2)).await;
+    // The search for a coordinator may wait behind a Fetch that is throttled.
+    let (began, bound) = (world.now().0, timers::group_bound(scenario));
+    let unmuted = || lock(watch).muted_until.get(&ApiKey::Fetch).copied().unwrap_or(0);
+    let due = || unmuted().clamp(began, began + RECOVERY_MAX_NS) + bound;
+    while world.now().0 < due() && !recorder.are_groups_whole(world.now().0) {
+        driver.wait_until(due().min(world.now().0 + timers::SECOND / 2)).await;
     }
     recorder.end_groups();
     let ended_ns = world.now().0;

@@ -31,6 +31,7 @@ use crate::budget::{self, Budget};
 use crate::cluster::{EchoServers, Program, SimulatedCluster};
 use crate::control::Function;
 use crate::control::desk::Desk;
+use crate::ending::RECOVERY_MAX_NS;
 use crate::evidence::{self, Detail, Evidence};
 use crate::fail_fast::FailFast;
 use crate::outcome::{Options, Recorded};
@@ -39,10 +40,7 @@ use crate::programs::judge::{self, Judged};
 use crate::programs::{Programs, until_over};
 use crate::timeline::Driver;
 use crate::watch::Watch;
-use crate::{core, ending, groups, start, stuck};
-
-/// The longest time that a run waits for a recovery. With timeouts that allow more, it ends when the cluster is whole.
-const RECOVERY_MAX_NS: u64 = 3_600 * SECOND;
+use crate::{core, ending, groups, secure, start, stuck};
 
 /// What the world's part of a run leaves behind.
 pub(super) struct Collected {
@@ -192,7 +190,12 @@ impl<'a> Stage<'a> {
             world.record(window.clone());
         }
         let setup = setup::setup(scenario);
-        let mut checkers = audit::all_with(&setup, setup::unclean_topics(scenario), brokers::limits(scenario, &setup));
+        let mut checkers = audit::all_with(
+            &setup,
+            setup::unclean_topics(scenario),
+            brokers::limits(scenario, &setup),
+            secure::policy(scenario),
+        );
         // Without unusual clients their check has nothing to judge. It is left out unless the scenario names it.
         let is_named = |slug: &str| scenario.expect.safety.iter().any(|wanted| wanted == slug);
         checkers.retain(|it| it.id() != "C-API" || scenario.unusual().next().is_some() || is_named(it.slug()));
@@ -249,6 +252,7 @@ impl<'a> Stage<'a> {
             watched().name_host(id.0, name, node);
         });
         hosts.keeps_packed = true;
+        hosts.secure.iter_mut().for_each(|secure| secure.bridge.clone_from(&bridge));
         hosts.before_start({
             let watch = Arc::clone(&watch);
             move |disk| lock(&watch).before_start(disk)
@@ -393,6 +397,7 @@ impl<'a> Stage<'a> {
             driver.wait_until(due).await;
         }
         ending::settle(world, scenario, recorder, healed_ns).await;
+        ending::await_unmuted(world, watch, driver).await;
         let mut read_back = ReadBack::default();
         if scenario.needs_cluster()
             && let Some(env) = driver.cluster().env(READER).cloned()
@@ -421,7 +426,7 @@ impl<'a> Stage<'a> {
             }
         }
         // The disks are looked at right after this, before a coordinator notices that the members are gone.
-        let (groups, groups_ended_ns) = groups::end(world, scenario, driver, recorder).await;
+        let (groups, groups_ended_ns) = groups::end(world, scenario, watch, driver, recorder).await;
         let watch = lock(watch);
         let stuck = stuck::at_the_end(scenario, setup, &watch, &driver.up(), &read_back);
         Ended {
@@ -496,6 +501,7 @@ impl<'a> Stage<'a> {
             checkers if stopped => audit::judge_stopped(checkers),
             checkers => audit::judge(checkers, &end),
         };
+        driver.usage.users = report::users::UserRow::all(scenario, &checkers);
         driver.usage.excused = audit::excused(&checkers);
         driver.usage.excused.retain(|(slug, ..)| report::is_wanted(&scenario.expect.safety, slug));
         // Without groups their checks have nothing to judge. The report leaves them out unless the scenario names them.
@@ -507,6 +513,10 @@ impl<'a> Stage<'a> {
         });
         findings.retain(|it| {
             !self.setup.transacted.is_empty() || !check::transactions::is_of_transactions(it.id) || asked(it.slug)
+        });
+        findings.retain(|it| {
+            let has_judged = !matches!(it.judgement, Judgement::NothingToJudge { .. });
+            has_judged || !matches!(it.id, "C-ACL" | "C-LOGIN" | "C-QUOTA") || asked(it.slug)
         });
         let programs = judge::judge(scenario, &watch, &faults, &findings, ended.is_cut_short);
         let mut logs = watch.removals.logs(&end, &self.recorder.deleted_ns());

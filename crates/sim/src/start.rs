@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use history::Setup;
 use history::hosts::original_of;
+use load::access::Change;
 use load::start::READER;
 use load::topics::create_topics;
 use runtime::lock;
@@ -61,6 +62,14 @@ pub(super) async fn form(
         driver.report_progress();
     }
     let env = driver.cluster().env(READER).cloned().ok_or("no host for the admin client")?;
+    if let Some(security) = scenario.security() {
+        let admin = client::Admin::new(&env, load::config::config(scenario, "admin", brokers::bootstrap(scenario)));
+        for change in Change::first(scenario, security) {
+            change.make(&admin).await.map_err(|error| format!("[security] cannot be set up: {error}"))?;
+        }
+        // The other brokers hear of the last change.
+        world.sleep(Duration::from_millis(500)).await;
+    }
     if !scenario.topics.is_empty() {
         create_topics(scenario, &env, brokers::bootstrap(scenario)).await?;
     }

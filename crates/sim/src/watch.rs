@@ -14,7 +14,7 @@ use history::hosts::{partition_of_file, twin_of};
 use history::{Loss, Setup};
 use player::{Placement, Roles};
 use protocol::topics::METADATA_TOPIC;
-use protocol::{Chunks, LeaderEpoch, NodeId, Offset, Str, TopicPartition};
+use protocol::{ApiKey, Chunks, LeaderEpoch, NodeId, Offset, Str, TopicPartition};
 use report::controllers::ActiveControllers;
 use report::gauges::{Gauges, PartitionState};
 use report::removals::Removals;
@@ -99,6 +99,8 @@ pub struct Watch {
     /// Gets the facts of a run that is played again.
     pub transcript: Option<transcript::Recorder>,
     pub(crate) programs: Observed,
+    /// By API: when the last wait for a quota ends.
+    pub(crate) muted_until: BTreeMap<ApiKey, u64>,
     /// Processes that ended by themselves.
     pub crashes: Vec<Crash>,
     /// Processes that stopped because their disk failed, as they should.
@@ -132,6 +134,7 @@ impl Watch {
     pub fn new(checkers: Vec<Box<dyn Checker>>, budget: Budget, reach: &[Reach], trace: Option<TraceOf>) -> Self {
         Self {
             next_id: 0,
+            muted_until: BTreeMap::new(),
             hosts: BTreeMap::new(),
             world_name: Arc::from("world"),
             following: (0..checkers.len()).filter(|index| checkers[*index].follows_records()).collect(),
@@ -347,6 +350,10 @@ impl Watch {
         if let (Some(log), Fact::MessageWritten(message)) = (&mut self.log, &fact.what) {
             log.offsets.written(message);
         }
+        if let Fact::Muted { api, wait, .. } = fact.what {
+            let until = self.muted_until.entry(api).or_default();
+            *until = (*until).max((fact.at + wait).0);
+        }
         let Some((host, node)) = self.hosts.get(&fact.host.0).cloned() else { return };
         self.transcript.iter().for_each(|recorder| recorder.fact(fact.at.0, &host, &fact.what));
         self.twins.fact(&fact.what);
@@ -549,6 +556,14 @@ impl Watch {
             Observation::FaultStruck { label, .. } => self.triggers.struck(label, at_ns),
             _ => {}
         }
+    }
+
+    /// Whether the in-sync replicas have all records of their leaders. With acks=1 they may be far behind.
+    pub(crate) fn is_all_copied(&self) -> bool {
+        self.partitions.iter().filter(|(partition, _)| !partition.topic.starts_with("__")).all(|(partition, state)| {
+            let end = |node: NodeId| self.ends.get(&(node, partition.clone()));
+            state.isr.iter().all(|node| end(*node) >= end(state.leader))
+        })
     }
 
     /// A process has given up. That is a crash unless a fault of its disk explains it.

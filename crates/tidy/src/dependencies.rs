@@ -46,8 +46,11 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("check", &["protocol", "history"]),
     ("audit", &["protocol", "hooks", "runtime", "history", "check"]),
     ("transcript", &["protocol", "runtime", "history"]),
-    ("scenario", &["protocol", "probe", "problem", "runtime", "world", "client", "config", "history", "check"]),
-    ("load", &["protocol", "runtime", "transport", "client", "history", "check", "scenario"]),
+    (
+        "scenario",
+        &["protocol", "security", "probe", "problem", "runtime", "world", "client", "config", "history", "check"],
+    ),
+    ("load", &["protocol", "security", "runtime", "transport", "client", "history", "check", "scenario"]),
     ("report", &["protocol", "probe", "runtime", "world", "config", "history", "check", "audit", "scenario"]),
     ("traffic", &["protocol", "runtime", "history", "check", "scenario", "report", "outside"]),
     (
@@ -69,6 +72,9 @@ const MAY_USE: &[(&str, &[&str])] = &[
     (
         "sim",
         &[
+            "security",
+            "config",
+            "transport",
             "protocol",
             "probe",
             "runtime",
@@ -93,12 +99,13 @@ const MAY_USE: &[(&str, &[&str])] = &[
         "wavetank",
         &[
             "protocol", "runtime", "world", "client", "broker", "server", "probe", "history", "check", "scenario",
-            "report", "sim", "outside",
+            "report", "sim", "outside", "tls",
         ],
     ),
     (
         "cli",
         &[
+            "tls",
             "protocol",
             "hooks",
             "probe",

@@ -21,8 +21,18 @@ impl Authority {
 
     /// A key store of the type PEM.
     pub fn issue(&self, name: &str, hosts: Vec<String>) -> Result<String, rcgen::Error> {
-        let key = KeyPair::generate()?;
+        self.sign(named(name, hosts)?)
+    }
+
+    /// The same with a certificate whose time is over.
+    pub fn issue_expired(&self, name: &str, hosts: Vec<String>) -> Result<String, rcgen::Error> {
         let mut new = named(name, hosts)?;
+        new.not_after = rcgen::date_time_ymd(2000, 1, 1);
+        self.sign(new)
+    }
+
+    fn sign(&self, mut new: CertificateParams) -> Result<String, rcgen::Error> {
+        let key = KeyPair::generate()?;
         new.use_authority_key_identifier_extension = true;
         Ok(key.serialize_pem() + &new.signed_by(&key, &self.0)?.pem())
     }

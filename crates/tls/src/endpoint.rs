@@ -103,6 +103,11 @@ impl Endpoint {
         };
         Ok(Self { config, chain, trust: kept })
     }
+
+    pub fn accepted(&self) -> io::Result<ServerConnection> {
+        let Config::Server(config) = &self.config else { unreachable!("a client's TLS at a listener") };
+        ServerConnection::new(Arc::clone(config)).map_err(io::Error::other)
+    }
 }
 
 #[expect(deprecated, reason = "ring has no post-quantum key exchange, but it is small and links statically")]
@@ -131,8 +136,7 @@ fn versions(scope: &Scope<'_>) -> Result<Vec<&'static SupportedProtocolVersion>,
 
 impl Tls for Endpoint {
     fn accept(&self, connection: Connection) -> BoxFuture<io::Result<(Connection, Option<String>)>> {
-        let Config::Server(config) = &self.config else { unreachable!("a client's TLS at a listener") };
-        let session = ServerConnection::new(Arc::clone(config)).map_err(io::Error::other);
+        let session = self.accepted();
         Box::pin(async move {
             let (connection, leaf) = stream::handshake(session?.into(), connection).await?;
             let subject = leaf.map(|der| parse(&der).map(|it| subject(&it))).transpose();

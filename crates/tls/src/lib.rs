@@ -5,6 +5,7 @@
 #![doc(hidden)]
 
 mod authority;
+mod buffered;
 mod causes;
 mod certificate;
 mod content;
@@ -24,6 +25,7 @@ use security::{Mistake, Scope};
 use transport::{Platform, Side, Tls};
 
 pub use authority::{Authority, random_password};
+pub use buffered::{Acceptor, Session};
 
 /// The files and the network of this machine.
 #[derive(Clone, Copy, Debug)]

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use runtime::{BoxFuture, Connection, lock};
 use security::{Mistake, Scope};
 
-/// One end of TLS, with its certificate and the authorities that it trusts.
+/// One end of TLS, with its certificate and the authorities that it trusts. The defaults are for a model without stores.
 pub trait Tls: Send + Sync {
     /// Makes the server's handshake. Also returns the subject of the client's certificate, if it has shown one.
     fn accept(&self, connection: Connection) -> BoxFuture<io::Result<(Connection, Option<String>)>>;
@@ -16,13 +16,19 @@ pub trait Tls: Send + Sync {
     fn connect(&self, connection: Connection, host: &str) -> BoxFuture<io::Result<Connection>>;
 
     /// The subject and the host names of its own certificate.
-    fn names(&self) -> (String, BTreeSet<String>);
+    fn names(&self) -> (String, BTreeSet<String>) {
+        Default::default()
+    }
 
     /// Its own certificate and those of its authorities, in DER.
-    fn chain(&self) -> Vec<&[u8]>;
+    fn chain(&self) -> Vec<&[u8]> {
+        Vec::new()
+    }
 
     /// Whether it would trust a peer with this chain now, whatever its host. The error has cause and cure.
-    fn trusts(&self, chain: &[&[u8]]) -> io::Result<()>;
+    fn trusts(&self, _chain: &[&[u8]]) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// TLS whose stores can be replaced. Open connections keep theirs. Clones share it.

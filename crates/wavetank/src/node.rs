@@ -1,8 +1,10 @@
 //! One node of a cluster.
 
 use std::pin::pin;
+use std::sync::Arc;
 
-use broker::{Config, Release};
+use broker::Release;
+use broker::config::secure::{self, NodeSecurity};
 use futures_util::future::{Either, select};
 use runtime::Env;
 
@@ -20,6 +22,9 @@ impl Broker {
     /// Starts a node with Kafka's properties. It needs `node.id`, `listeners` and `controller.quorum.voters`. The nodes
     /// of a larger cluster also need the same `cluster.id`.
     ///
+    /// It may have SASL and an authorizer, and on the operating system TLS. Clients on the same `Env` then connect with
+    /// the node's credentials.
+    ///
     /// Clients can reach it when it is [ready](Self::ready). That needs a majority of the controllers, so start them
     /// all before you wait.
     ///
@@ -27,9 +32,15 @@ impl Broker {
     /// [`Error::Properties`]; [`Error::Broker`] if its log directory or the listener of its controller cannot be
     /// opened, or if a node of this id was started on this `Env` before. An `Env` is one start of a process.
     pub async fn start(env: &Env, properties: &[(&str, &str)]) -> Result<Self, Error> {
-        let config = Config::from_properties(properties.iter().copied()).map_err(|errors| {
+        let config = secure::config_of(properties).map_err(|errors| {
             Error::Properties(errors.iter().map(|error| server::secret::hide(&error.to_string())).collect())
         })?;
+        let all = properties.iter().copied().collect();
+        let security = match env {
+            Env::Os(_) => NodeSecurity::read(&config, all, Arc::new(tls::Os)),
+            Env::Sim(_) => NodeSecurity::read(&config, all, Arc::new(())),
+        };
+        let security = security.map_err(|all| Error::Properties(all.iter().map(ToString::to_string).collect()))?;
         let id = config.node_id;
         if env.serial(&format!("node {id}")) > 0 {
             let why = format!(
@@ -38,7 +49,7 @@ impl Broker {
             return Err(Error::Broker(why.into()));
         }
         let lacks_cluster_id = config.cluster_id.is_none() && config.voters.iter().any(|voter| voter.id != id);
-        let node = broker::Broker::start(env.clone(), config, Release::current()).await;
+        let node = broker::Broker::start_secured(env.clone(), config, Release::current(), security).await;
         Ok(Self { node: node.map_err(|error| Error::Broker(error.into()))?, lacks_cluster_id })
     }
 

@@ -11,6 +11,7 @@ use runtime::observation::ReplicaRole;
 use runtime::{Fact, Observation, WireMessage};
 
 use crate::event::{Stamped, StampedFact};
+use crate::rules::access::Access;
 use crate::rules::connections::Connections;
 use crate::rules::exchange::Exchange;
 use crate::rules::groups::classic::Classic;
@@ -39,6 +40,7 @@ const TICK: u64 = SECOND / 4;
 pub struct Dispatcher {
     pub cluster: Cluster,
     pub tallies: Tallies,
+    pub access: Access,
     rules: Rules,
     connections: Connections,
     next_tick_ns: u64,
@@ -101,7 +103,11 @@ impl Dispatcher {
             Fact::RequestAbandoned(request) => {
                 let judge = judge((&self.cluster, &self.tallies), fact.node, fact.at_ns, fact);
                 if let Some((judge, free_ns)) = judge.zip(self.connections.free_since(request)) {
-                    unanswered::judge(&judge.answering(request), request, free_ns);
+                    unanswered::judge(
+                        &judge.answering(request),
+                        request,
+                        free_ns.max(self.access.muted_until(request)),
+                    );
                 }
             }
             Fact::BatchWritten { partition, base, leader_epoch, batch } => {
@@ -111,7 +117,9 @@ impl Dispatcher {
         }
         if let Some(judge) = judge((&self.cluster, &self.tallies), fact.node, fact.at_ns, fact) {
             self.rules.observe_fact(&judge, &fact.what);
+            self.access.judge_fact(&judge, &fact.what);
         }
+        self.access.observe_fact(fact);
     }
 
     /// A forced response is not the node's, but those behind it on its connection wait for it all the same.
@@ -133,7 +141,10 @@ impl Dispatcher {
         let judge = judge((&self.cluster, &self.tallies), fact.node, fact.at_ns, fact)?.answering(request);
         // A twin may have read the request before it became the node.
         let read_ns = request.read_ns.get().copied().filter(|read_ns| *read_ns >= judge.node.started_ns)?;
-        self.rules.answered(&Exchange { judge, request, response, read_ns, free_ns: free_ns.max(read_ns) })
+        let free_ns = free_ns.max(read_ns).max(self.access.muted_until(request).min(fact.at_ns));
+        let exchange = Exchange { judge, request, response, read_ns, free_ns };
+        self.access.answered(&exchange);
+        self.rules.answered(&exchange)
     }
 
     fn submitted(

@@ -27,10 +27,13 @@ pub enum Promise {
     Prompt,
     Session,
     State,
+    Acl,
+    Login,
+    Quota,
 }
 
 /// By [`Promise`].
-pub type Tallies = RefCell<[Tally; 7]>;
+pub type Tallies = RefCell<[Tally; 10]>;
 
 /// Judges one step of one node. It knows what the step is about, so a rule gives only its claim and its figures.
 #[derive(Clone, Copy)]

@@ -3,13 +3,14 @@
 //! | module | has |
 //! |---|---|
 //! | `dispatch` | which rule gets which event, fact or message |
-//! | `partitions`, `quorum`, `groups`, `transactions`, `unanswered` | the rules |
+//! | `partitions`, `quorum`, `groups`, `transactions`, `access`, `unanswered` | the rules |
 //! | `exchange`, `write`, `parts`, `connections` | a request with its response; a record of a coordinator |
 //! | `judge` | the counts, and the description of a breach |
 //! | `model` | what is known of nodes and logs |
 //!
 //! A function of a rule that returns `Option<()>` ends with `None` where there is nothing to judge.
 
+mod access;
 mod connections;
 mod dispatch;
 mod exchange;
@@ -31,18 +32,19 @@ use std::sync::{Arc, Mutex};
 
 use check::{Excused, Judgement, Tally, Violation};
 use history::Setup;
-use protocol::NodeId;
+use protocol::{NodeId, Str};
 use runtime::lock;
 
-use crate::checker::Checker;
+use crate::checker::{Checker, Hindered};
 use crate::event::{Stamped, StampedFact};
 use crate::run_end::RunEnd;
+pub use access::Policy;
 use dispatch::Dispatcher;
 use judge::Promise;
 pub use model::limits::Limits;
 
 /// Each check with its id, and with why it may have nothing to judge.
-const CHECKS: [(Promise, &str, &str); 7] = [
+const CHECKS: [(Promise, &str, &str); 10] = [
     (Promise::Fence, "C-FENCE", "no node accepted a request"),
     (Promise::Valid, "C-VALID", "no node answered a request"),
     (Promise::Early, "C-EARLY", "no node confirmed anything"),
@@ -50,12 +52,16 @@ const CHECKS: [(Promise, &str, &str); 7] = [
     (Promise::Prompt, "C-PROMPT", "nothing waited"),
     (Promise::Session, "C-SESSION", "no broker began a fetch session"),
     (Promise::State, "C-STATE", "no replica or coordinator answered a request"),
+    (Promise::Acl, "C-ACL", "no ordinary user made a request to an authorizer"),
+    (Promise::Login, "C-LOGIN", "no listener has SASL"),
+    (Promise::Quota, "C-QUOTA", "no client had a quota"),
 ];
 
 /// The checkers. They share one dispatcher, which the first of them feeds.
-pub fn checkers(setup: &Setup, limits: BTreeMap<NodeId, Limits>) -> Vec<Box<dyn Checker>> {
+pub fn checkers(setup: &Setup, limits: BTreeMap<NodeId, Limits>, policy: Policy) -> Vec<Box<dyn Checker>> {
     let mut dispatcher = Dispatcher::default();
     dispatcher.cluster.limits = limits;
+    dispatcher.access.policy = policy;
     dispatcher.cluster.voters = setup.nodes.iter().filter(|node| node.controller).map(|node| node.id).collect();
     let dispatcher = Arc::new(Mutex::new(dispatcher));
     let checker = |(promise, id, nothing)| {
@@ -112,6 +118,10 @@ impl Checker for RuleChecker {
 
     fn finish(&mut self, _run: &RunEnd) -> Judgement {
         self.tally(|tally| tally.verdict(self.nothing))
+    }
+
+    fn users(&self) -> BTreeMap<Str, Hindered> {
+        if self.feeds() { lock(&self.dispatcher).access.users.clone() } else { BTreeMap::new() }
     }
 
     fn excused(&self) -> Excused {

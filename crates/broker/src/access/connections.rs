@@ -7,8 +7,9 @@ use config::Config;
 use config::values::BrokerValues;
 use metadata::Image;
 use protocol::Str;
+use runtime::{Env, Fact};
 use security::quota::Key;
-use transport::server::Admission;
+use transport::server::{Admission, Feedback, RequestContext};
 
 use super::quotas::ClientQuotas;
 
@@ -45,4 +46,12 @@ pub fn admission(
         admission.pause = waits.max().unwrap_or_default().min(span);
     }
     admission
+}
+
+/// Nothing more is read from a connection until the wait for its request is over.
+pub fn mute(env: &Env, feedback: &Feedback, context: &RequestContext, wait: Duration) {
+    if !wait.is_zero() {
+        feedback.mute_until(env.mono() + wait);
+        env.report(Fact::Muted { principal: context.principal.clone(), api: context.api_key, wait });
+    }
 }

@@ -5,5 +5,5 @@ mod quotas;
 pub mod stores;
 pub mod users;
 
-pub use connections::admission;
+pub use connections::{admission, mute};
 pub use quotas::{ClientQuotas, Quota, window};

@@ -71,6 +71,8 @@ impl ClientQuotas {
         let image = self.exist().then(|| self.image.load())?;
         let user = Str::from(context.principal.split_once(':')?.1);
         let (limit, (user, id)) = image.access().quotas.of_client(key, &user, &context.client_id)?;
+        let user = user.filter(|_| !hooks::planted!(default_quota_shared));
+        let id = id.or_else(|| hooks::planted!(quota_per_client_id).then(|| context.client_id.clone()));
         Some(self.quota(key, (user, id.map(|id| format!("{:.ID_LETTERS_MAX$}", &*id).into())), limit))
     }
 

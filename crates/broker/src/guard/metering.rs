@@ -10,7 +10,7 @@ use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use super::call::Call;
 use super::table::{Needs, Role, guarded, needs};
-use crate::access::ClientQuotas;
+use crate::access::{ClientQuotas, mute};
 
 /// The version from which on a client is refused while it is in debt. `None` for other APIs than the three.
 pub const fn strict_from(api: ApiKey) -> Option<i16> {
@@ -38,10 +38,11 @@ pub fn metered(call: &Call<'_>, role: Role, quotas: &Arc<ClientQuotas>) -> Servi
         return response;
     }
     let (context, feedback, env) = (context.clone(), Arc::clone(call.frame.feedback()), quotas.env.clone());
+    let feedback = if hooks::planted!(throttle_without_mute) { Arc::default() } else { feedback };
     feedback.mute_until(env.mono() + wait);
     response.map(Box::new(move |reply| {
         let (reply, wait) = with_wait(&context, reply, wait);
-        feedback.mute_until(env.mono() + wait);
+        mute(&env, &feedback, &context, wait);
         reply
     }))
 }

@@ -21,6 +21,9 @@ use crate::handlers::metadata::Outcome;
 pub fn produce(call: &Call<'_>) -> Guarded {
     let request: ProduceRequest = call.read()?;
     let acks = request.acks;
+    if acks == 0 && hooks::planted!(acks_zero_unchecked) {
+        return Ok(call.pass());
+    }
     let mut batches = request.topic_data.iter().flat_map(|it| &it.partition_data).filter_map(|it| it.records.clone());
     let is_transactional =
         |it: Chunks| single(it, call.context.api_version).is_ok_and(|it| it.header.attributes.is_transactional());
@@ -65,9 +68,8 @@ pub fn hide_topics(rights: &Rights, request: &MetadataRequest, Outcome { respons
     let named = request.topics.as_deref().unwrap_or_default();
     let by_id = named.iter().any(|it| !it.topic_id.is_zero());
     let missing: BTreeSet<_> = to_create.drain(..).collect();
-    response
-        .topics
-        .retain(|topic| !named.is_empty() || topic.name.as_ref().is_some_and(|name| rights.sees_topic(name)));
+    let keeps_all = !named.is_empty() || hooks::planted!(metadata_lists_hidden);
+    response.topics.retain(|topic| keeps_all || topic.name.as_ref().is_some_and(|name| rights.sees_topic(name)));
     for topic in &mut response.topics {
         // By id, an entry with an error repeats only the request.
         let Some(name) = topic.name.clone().filter(|_| !by_id || topic.error_code == 0) else { continue };

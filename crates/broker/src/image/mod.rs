@@ -23,7 +23,7 @@ use std::sync::{Arc, Mutex};
 
 use metadata::{Change, Changed, Delta, Digest, Image, Sampling};
 use protocol::{MetadataRecord as Record, NodeId, Offset, Timestamp, TopicPartition};
-use runtime::{Env, Inbox, Observation, Post, inbox, lock};
+use runtime::{Env, Fact, Inbox, Observation, Post, inbox, lock};
 
 use crate::quorum::{self, CommittedBatch, ImageCallback, ImageEvent, State, StateWriter, decode_record};
 
@@ -123,6 +123,7 @@ pub fn start(env: &Env, node: NodeId, cell: ImageCell, subscribers: Vec<Subscrib
         high_watermark: Offset::ZERO,
         sampling: Sampling::default(),
     };
+    publisher.report(&[]);
     env.spawn_detached("image", publisher.run(inbox));
     // Whether this node leads is decided when the high watermark advances, since all other nodes learn of that from the
     // leader.
@@ -217,17 +218,35 @@ impl Publisher {
     fn load(&mut self, state: &State, leads: bool) {
         let id = state.snapshot.id;
         let last = id.end.plus(-1);
-        let image = Image::load(last, id.epoch, state.records.iter().map(|value| decode_record(last, value)));
+        let former = hooks::planted!(snapshot_keeps_acls).then(|| self.image.records());
+        let former = former.into_iter().flatten().filter(|it| matches!(it, Record::AccessControlEntry(_)));
+        let records = state.records.iter().map(|value| decode_record(last, value)).filter(|record| match record {
+            Record::AccessControlEntry(acl) => {
+                !(hooks::planted!(start_forgets_denials) && acl.permission_type == security::acl::DENY)
+            }
+            Record::UserScramCredential(_) => !hooks::planted!(start_forgets_users),
+            _ => true,
+        });
+        let image = Image::load(last, id.epoch, records.chain(former));
         let image = if hooks::planted!(snapshot_removes_nothing) { with_leftovers(&image, &self.image) } else { image };
         let delta = image.since(&self.image);
         self.changed(image, delta, leads);
         self.timestamp = state.snapshot.timestamp;
+        self.report(&[]);
     }
 
     fn take(&mut self, batch: &CommittedBatch, leads: bool) {
         let (image, delta) = apply(&self.image, batch);
         self.changed(image, delta, leads);
         self.timestamp = batch.timestamp;
+        self.report(&batch.records);
+    }
+
+    fn report(&self, records: &[(Offset, bytes::Bytes)]) {
+        if self.env.observed() {
+            let records = records.iter().map(|(_, value)| value.clone()).collect();
+            self.env.report(Fact::MetadataApplied { last: self.image.offset(), records });
+        }
     }
 
     fn changed(&mut self, image: Image, delta: Delta, leads: bool) {

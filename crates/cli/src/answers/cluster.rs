@@ -101,7 +101,8 @@ pub fn describe(scenario: &Scenario) -> String {
         0 => "which are the controllers".to_owned(),
         own => counted(own, "controller"),
     };
-    format!("{}, {controllers}{}", counted(cluster.brokers, "broker"), topics.collect::<String>())
+    let protocol = scenario.security().map_or(String::new(), |security| format!("; {}", security.protocol.name()));
+    format!("{}, {controllers}{protocol}{}", counted(cluster.brokers, "broker"), topics.collect::<String>())
 }
 
 /// The cluster, topics and loads of a scenario with another timeline: a warm-up, and a phase `hurt` of `length_ms` with

@@ -176,7 +176,9 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
     if !own_faults {
         refuse_staged(sets, |_| false)?;
     }
-    let sides = [cluster.read(&[])?.scenario, batch::warned(cluster.read(sets)?, terminal)];
+    let before = Vec::from_iter(cluster.options.config.iter().map(|_| "cluster.takes_security=true".to_owned()));
+    let sides =
+        [cluster.read(&before)?.scenario, batch::warned(cluster.read(&[&before[..], sets].concat())?, terminal)];
     if sides[0].resolved() == sides[1].resolved() {
         return Err(CommandError::Usage(
             "this changes nothing: the value is set already, or the property has no effect here".to_owned(),

@@ -9,6 +9,9 @@ use outside::Input;
 use protocol::{Bytes, Chunks};
 use rustix::event::PollFlags;
 use socket2::Socket;
+use tls::Session;
+
+use super::passwords::Filter;
 
 /// Nothing is read while the relay has not taken so many bytes, or the program has not read so many.
 const WINDOW: usize = 1 << 20;
@@ -24,11 +27,25 @@ pub struct Connection {
     untaken: usize,
     /// It is closed once everything is sent.
     is_closing: bool,
+    tls: Option<Session>,
+    passwords: Option<Filter>,
 }
 
 impl Connection {
     pub fn new(socket: Socket, host: &str) -> Self {
-        Self { socket, host: host.into(), unsent: Chunks::new(), untaken: 0, is_closing: false }
+        Self {
+            socket,
+            host: host.into(),
+            unsent: Chunks::new(),
+            untaken: 0,
+            is_closing: false,
+            tls: None,
+            passwords: None,
+        }
+    }
+
+    pub fn secure(&mut self, tls: Option<Session>) {
+        (self.tls, self.passwords) = (tls, Some(Filter::new()));
     }
 
     pub fn host(&self) -> Rc<str> {
@@ -43,7 +60,10 @@ impl Connection {
     }
 
     pub fn send(&mut self, frame: Chunks) {
-        self.unsent.append(frame);
+        self.unsent.append(match &mut self.tls {
+            Some(tls) => tls.encrypt(&frame.into_contiguous()).into(),
+            None => frame,
+        });
         self.write();
     }
 
@@ -61,25 +81,38 @@ impl Connection {
         reset || self.unsent.is_empty()
     }
 
-    /// Writes and reads what it can. Returns whether the connection lives.
-    pub fn go_on(&mut self, connection: u64, inputs: &mut Vec<Input>) -> bool {
+    /// Writes and reads what it can. Returns whether the connection lives. `Err` is a failure of TLS, which ends it.
+    pub fn go_on(&mut self, connection: u64, inputs: &mut Vec<Input>) -> io::Result<bool> {
         self.write();
         if !self.wants().contains(PollFlags::IN) {
-            return !self.is_closing || !self.unsent.is_empty();
+            return Ok(!self.is_closing || !self.unsent.is_empty());
         }
         let mut buffer = [0; READ_MAX];
         match self.socket.read(&mut buffer) {
             Ok(length @ 1..) => {
-                self.untaken += length;
-                inputs.push(Input::Bytes { connection, bytes: Bytes::copy_from_slice(&buffer[..length]) });
+                let bytes = self.plain(&buffer[..length]).inspect_err(|_| inputs.push(Input::Closed { connection }))?;
+                self.untaken += bytes.len();
+                inputs.extend((!bytes.is_empty()).then_some(Input::Bytes { connection, bytes }));
             }
             Err(error) if is_for_now(&error) => {}
             Ok(0) | Err(_) => {
                 inputs.push(Input::Closed { connection });
-                return false;
+                return Ok(false);
             }
         }
-        true
+        Ok(true)
+    }
+
+    /// What the world gets of these bytes.
+    fn plain(&mut self, received: &[u8]) -> io::Result<Bytes> {
+        let plain = self.tls.as_mut().map_or_else(|| Ok(received.to_vec()), |tls| tls.decrypt(received));
+        // TLS may have to answer.
+        self.send(Chunks::new());
+        let plain = Bytes::from(plain?);
+        Ok(match &mut self.passwords {
+            Some(filter) if !plain.is_empty() => filter.pass(plain),
+            _ => plain,
+        })
     }
 
     fn write(&mut self) {

@@ -8,8 +8,10 @@ mod connection;
 pub mod keeper;
 mod limits;
 mod log;
+mod passwords;
 mod port;
 mod process;
+mod secure;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -29,6 +31,7 @@ pub use log::Log;
 use port::Port;
 pub use process::Launch;
 use process::Process;
+pub use secure::Secure;
 
 /// Ctrl-C is noticed within this time.
 const LONGEST_SLEEP: u64 = 50_000_000;
@@ -56,6 +59,7 @@ pub struct Gateway {
     last_connection: u64,
     processes: Vec<Process>,
     control: Option<Link>,
+    secure: Option<Secure>,
     /// What has come and was not taken yet.
     inputs: VecDeque<(Time, Input)>,
     /// A moment on both clocks.
@@ -70,7 +74,7 @@ pub struct Gateway {
 }
 
 impl Gateway {
-    pub fn new(launches: BTreeMap<String, Launch>) -> Self {
+    pub fn new(launches: BTreeMap<String, Launch>, secure: Option<Secure>) -> Self {
         Self {
             launches,
             ports: BTreeMap::new(),
@@ -78,6 +82,7 @@ impl Gateway {
             last_connection: 0,
             processes: Vec::new(),
             control: None,
+            secure,
             inputs: VecDeque::new(),
             origin: None,
             looked: Time(0),
@@ -176,8 +181,23 @@ impl Gateway {
         }
         self.last_connection += 1;
         let connection = self.last_connection;
-        self.connections.insert(connection, Connection::new(socket, host));
+        let mut new = Connection::new(socket, host);
+        if let Some(secure) = &self.secure {
+            new.secure(secure.accept(server).map_err(|error| format!("failed to begin TLS: {error}"))?);
+        }
+        self.connections.insert(connection, new);
         Ok(Some(Input::Connected { connection, host: host.clone(), server: server.clone() }))
+    }
+
+    fn serve(&mut self, id: u64, inputs: &mut Vec<Input>) {
+        let Some(connection) = self.connections.get_mut(&id) else { return };
+        let lives = connection.go_on(id, inputs);
+        if let (Err(error), Some(launch)) = (&lives, self.launches.get(&*connection.host())) {
+            launch.log.borrow_mut().add(format!("[simctl] TLS failed: {error}\n").as_bytes());
+        }
+        if !lives.unwrap_or(false) {
+            self.connections.remove(&id);
+        }
     }
 
     /// Waits for at most `timeout`, and queues what has come.
@@ -189,11 +209,7 @@ impl Gateway {
                     Ok(input) => inputs.extend(input),
                     Err(why) => self.give_up(why),
                 },
-                Source::Connection(id) => {
-                    if !self.connections.get_mut(&id).is_some_and(|connection| connection.go_on(id, &mut inputs)) {
-                        self.connections.remove(&id);
-                    }
-                }
+                Source::Connection(id) => self.serve(id, &mut inputs),
                 Source::Control => self.control.iter_mut().for_each(|link| link.read(&mut inputs)),
                 Source::Process(index, which) => self.processes[index].read(which, &mut inputs),
             }
@@ -287,6 +303,7 @@ impl Outside for Gateway {
             Output::Taken { connection, bytes } => {
                 self.connections.entry(connection).and_modify(|it| it.taken(bytes));
             }
+            Output::Expired { hosts } => self.secure.iter_mut().for_each(|it| it.expired.clone_from(&hosts)),
             Output::Close { connection, reset } => self.close(connection, reset),
             Output::Reply { id, text, .. } => {
                 let bootstraps = self.ports.keys().map(|(host, _)| (host.clone(), self.bootstrap(host))).collect();

@@ -16,7 +16,7 @@ use crate::control::link::Link;
 use crate::control::port::{Port, VARIABLE};
 use crate::diagnosis::Diagnosis;
 use crate::exit::{BUG, INTERRUPTED};
-use crate::gateway::{Gateway, Launch, Log};
+use crate::gateway::{Gateway, Launch, Log, Secure};
 use crate::journal::{self, Journal};
 use crate::line::Line;
 use crate::machine::Meter;
@@ -66,7 +66,7 @@ impl Test<'_> {
         unfinished.iter().try_for_each(std::fs::create_dir_all)?;
         let meter = Meter::start();
         let mut errors = Vec::new();
-        let gateway = self.gateway(unfinished.as_deref(), port, link)?;
+        let gateway = self.gateway(unfinished.as_deref(), port, link, terminal)?;
         let mut played = self.play(gateway, unfinished.as_deref(), &mut errors, terminal)?;
         let cost = meter.cost();
         let has_folder = !no_report && (keep || !one_of_many || played.outcome.result.verdict != Verdict::Pass);
@@ -134,12 +134,18 @@ impl Test<'_> {
         played.map_err(io::Error::other)
     }
 
-    fn gateway(&self, folder: Option<&Path>, port: &Port, link: Link) -> io::Result<Gateway> {
+    fn gateway(&self, folder: Option<&Path>, port: &Port, link: Link, terminal: &mut Terminal) -> io::Result<Gateway> {
+        let plan = self.scenario.derive(self.arguments.seed);
+        let secure = plan.security().map(|security| Secure::new(&plan, security)).transpose()?;
+        if let Some(secure) = secure.as_ref().filter(|_| self.commands.len() < plan.programs().len()) {
+            terminal.error(&format!("the settings of clients are in {}", secure.folder().display()));
+        }
         let mut launches = BTreeMap::new();
         for program @ Program { name, env, says, .. } in self.scenario.programs() {
             let Some(command) = self.commands.get(&name.value) else { continue };
             let mut env = env.clone();
             env.insert(VARIABLE.to_owned(), port.url());
+            secure.iter().for_each(|secure| secure.extend(&name.value, &mut env));
             for host in program.hosts() {
                 let file = folder.map(|folder| folder.join(format!("{host}.log")));
                 let log = Rc::new(RefCell::new(Log::new(&host, file.as_deref(), self.arguments.show_output)?));
@@ -147,7 +153,7 @@ impl Test<'_> {
                 launches.insert(host, Launch { command, env: env.clone(), says: says.clone(), secret, log });
             }
         }
-        let mut gateway = Gateway::new(launches);
+        let mut gateway = Gateway::new(launches, secure);
         gateway.take_commands(link);
         gateway.limit_memory(self.arguments.commands.memory);
         Ok(gateway)

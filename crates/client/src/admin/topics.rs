@@ -194,7 +194,8 @@ impl Admin {
 
     /// Repeats a request until its response is success or a final error. `done` lists the codes that mean that an
     /// earlier attempt has succeeded.
-    async fn until_done<R: Request + Clone>(
+    #[doc(hidden)]
+    pub async fn until_done<R: Request + Clone>(
         &self,
         request: &R,
         result_of: impl Fn(&R::Response) -> Option<(i16, Option<Str>)>,

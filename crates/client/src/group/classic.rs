@@ -130,6 +130,11 @@ impl GroupConsumer {
 
     /// The leader knows the numbers of partitions: it assigns, or looks whether it must assign anew.
     pub(super) fn assign(&mut self, metadata: &Metadata) {
+        // An assignment without a hidden topic would stay when the right is back.
+        let denial = ErrorCode::TopicAuthorizationFailed;
+        if self.subscribed().iter().any(|topic| metadata.topics.get(topic).is_some_and(|it| it.error == denial)) {
+            return self.fail(denial);
+        }
         let count = |topic: Str| {
             let known = metadata.topics.get(&topic).filter(|known| known.error.is_ok())?;
             Some((topic, i32::try_from(known.partitions.len()).unwrap_or(i32::MAX)))

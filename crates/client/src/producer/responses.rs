@@ -33,6 +33,7 @@ impl Sender {
                 }
             }
             Ok(Produced::Response(response)) => {
+                self.was_throttled |= response.throttle_time_ms > 0;
                 let endpoints: BTreeMap<NodeId, _> = response
                     .node_endpoints
                     .iter()

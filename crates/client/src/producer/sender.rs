@@ -99,6 +99,8 @@ pub(super) struct Sender {
     next_request: u64,
     /// The number of requests in flight to each node.
     pub(super) busy: BTreeMap<NodeId, usize>,
+    /// Whether a request may wait for a quota, which its own timeout does not limit.
+    pub(super) was_throttled: bool,
     flushes: Vec<oneshot::Sender<()>>,
     pub(super) refresh: Refresh,
     pub(super) identity: Identity,
@@ -136,6 +138,7 @@ impl Sender {
             in_flight: BTreeMap::new(),
             next_request: 0,
             busy: BTreeMap::new(),
+            was_throttled: false,
             flushes: Vec::new(),
             refresh: Refresh::default(),
             identity: Identity::default(),
@@ -203,7 +206,7 @@ impl Sender {
                 break again;
             }
         };
-        if is_like_java {
+        if is_like_java || self.was_throttled {
             again = again.min(self.expire_in_flight(now));
         }
         again = again.min(with(&self.shared, |accumulator| accumulator.blocked_until()).unwrap_or(Monotonic::NEVER));

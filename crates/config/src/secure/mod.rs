@@ -12,5 +12,5 @@ mod protocol;
 pub use client::credentials;
 pub use listener::{Bearer, ListenerSecurity};
 pub use names::{AUTHORIZER, FIRST_USERS, JAAS_FILE, NAMES, acts_on, is_of_stores, without_prefix};
-pub use node::{Authorizer, NodeSecurity};
+pub use node::{Authorizer, NodeSecurity, config_of};
 pub use protocol::Protocol;

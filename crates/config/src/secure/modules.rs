@@ -26,7 +26,8 @@ pub fn module(
 ) -> Result<Module, Mistake> {
     let class = mechanism.login_module();
     let cure = format!(
-        "an entry is `CLASS required NAME=\"VALUE\" …;`, in a file within `SECTION {{ … }};`. CLASS is {class}"
+        "an entry is `CLASS required NAME=\"VALUE\" …;`, in a file within `SECTION {{ … }};`. CLASS is {class}. \
+         In a property, each line but the last ends with ` \\`"
     );
     let own = scope.own();
     let (source, property, modules) = match (own.text(JAAS), scope.text(JAAS_FILE)) {

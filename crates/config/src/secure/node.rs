@@ -15,9 +15,9 @@ use transport::{Encryption, Platform, Side, Tls};
 use super::client;
 use super::listener::ListenerSecurity;
 use super::modules::refuse_classes;
-use super::names::{AUTHORIZER, FIRST_USERS, is_of_stores, without_prefix};
+use super::names::{AUTHORIZER, FIRST_USERS, acts_on, is_of_stores, without_prefix};
 use super::protocol::Protocol;
-use crate::Config;
+use crate::{Config, ConfigError};
 
 /// New TLS for the place where it will be used.
 type Reloaded<'a> = (&'a Encryption, Arc<dyn Tls>);
@@ -198,4 +198,16 @@ fn authorizer(scope: &Scope<'_>) -> Result<Option<Authorizer>, Mistake> {
         super_users: users.map(str::to_owned).collect(),
         allows_unlisted: scope.flag("allow.everyone.if.no.acl.found")?,
     }))
+}
+
+/// The configuration of a node whose properties may be those of security too. It leaves out their secrets.
+pub fn config_of(properties: &[(&str, &str)]) -> Result<Config, Vec<ConfigError>> {
+    // Only the reader of a file turns that protocol into the name of a listener.
+    let is_secure = |name| acts_on(name) && !Config::acts_on(name) && name != "security.inter.broker.protocol";
+    let (secure, others): (Vec<_>, Vec<_>) = properties.iter().copied().partition(|(name, _)| is_secure(name));
+    let mut config = Config::from_properties(others)?;
+    let is_open = |name| name != FIRST_USERS && !is_of_stores(name) && !without_prefix(name).starts_with("sasl.");
+    let open = secure.into_iter().filter(|(name, _)| is_open(*name));
+    config.given.extend(open.map(|(name, value)| (name.to_owned(), value.trim().to_owned())));
+    Ok(config)
 }

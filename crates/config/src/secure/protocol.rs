@@ -14,14 +14,20 @@ pub enum Protocol {
 }
 
 impl Protocol {
+    /// In the order of the variants.
+    pub const WORDS: &[(&str, Self)] = &[
+        ("PLAINTEXT", Self::Plaintext),
+        ("SSL", Self::Ssl),
+        ("SASL_PLAINTEXT", Self::SaslPlaintext),
+        ("SASL_SSL", Self::SaslSsl),
+    ];
+
     pub fn named(name: &str) -> Option<Self> {
-        match &*name.trim().to_uppercase() {
-            "PLAINTEXT" => Some(Self::Plaintext),
-            "SSL" => Some(Self::Ssl),
-            "SASL_PLAINTEXT" => Some(Self::SaslPlaintext),
-            "SASL_SSL" => Some(Self::SaslSsl),
-            _ => None,
-        }
+        Self::WORDS.iter().find(|(word, _)| word.eq_ignore_ascii_case(name.trim())).map(|it| it.1)
+    }
+
+    pub const fn name(self) -> &'static str {
+        Self::WORDS[self as usize].0
     }
 
     /// By `listener.security.protocol.map`, or else by the listener's name. Controllers need neither on a node whose

@@ -5,6 +5,7 @@
 //! are pure: `offsets/book`, `groups/roster`, `records/log`, `transactions/ledger` and `admin/model`. After a response
 //! that its model does not permit, a client begins again with a new model.
 
+mod access;
 mod admin;
 mod batches;
 mod caller;
@@ -33,6 +34,7 @@ pub fn start(env: &Env, scenario: &Scenario, recorder: &Recorder, id: ClientId, 
         Unusual::Groups => env.spawn_detached("unusual members", groups::run(caller)),
         Unusual::Records => env.spawn_detached("unusual records", records::run(caller)),
         Unusual::Transactions => env.spawn_detached("unusual transactions", transactions::run(caller)),
+        Unusual::Access => env.spawn_detached("unusual access", access::run(caller)),
         _ => env.spawn_detached("unusual administrator", admin::run(caller)),
     };
 }

@@ -116,6 +116,8 @@ pub fn obstacle(plan: &Scenario) -> Option<String> {
         "an echo load"
     } else if plan.unusual().next().is_some() {
         "an unusual load, which changes more than its own topics,"
+    } else if plan.security().is_some() {
+        return Some("[security] needs the simulation; --command-config has the login for a real cluster".to_owned());
     } else if plan.core_first {
         "`core_first`"
     } else if plan.loads.iter().all(|load| load.written().is_none()) {

@@ -10,6 +10,7 @@ mod logs;
 mod nondeterminism;
 mod replication;
 mod row;
+mod security;
 mod transactions;
 mod unseen;
 
@@ -27,6 +28,7 @@ const PARTS: &[&[Plant]] = &[
     excused_groups::PLANTS,
     excused_records::PLANTS,
     delayed::PLANTS,
+    security::PLANTS,
     nondeterminism::PLANTS,
 ];
 

@@ -1,5 +1,5 @@
 //! Sentences that keep a run from being misread: figures of a measured phase that have their cause outside of it,
-//! lower bounds, and a planted bug that had no part in the run.
+//! lower bounds, users that were held up, and a planted bug that had no part in the run.
 
 use history::{Seconds, counted};
 use scenario::Statistic;
@@ -16,6 +16,7 @@ pub(super) fn of(result: &RunResult) -> Vec<String> {
     let mut warnings: Vec<String> = plant
         .map(|plant| format!("the code of the planted bug {plant} never ran, so this run says nothing about it"))
         .collect();
+    warnings.extend(result.usage.users.iter().map(ToString::to_string));
     let rows = &result.measured.phases;
     let several = rows.iter().any(|row| row.load != rows[0].load);
     for window in result.windows.iter().filter(|window| window.measured) {

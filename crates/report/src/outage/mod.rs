@@ -272,7 +272,9 @@ impl<'a> RunPast<'a> {
         if let Some((other, label)) = others.find_map(|other| Some((other.clone(), self.cut(&leader, &other, at)?))) {
             return Some(format!("led by {leader}, which waited for its ISR: {other} was cut off ({label})"));
         }
-        let fault = self.acting(at).filter(|(_, span)| span.hits > 0 && span.hosts.contains(&leader)).last();
+        // A reset only makes an expired certificate matter.
+        let faults = self.acting(at).filter(|(_, span)| span.hits > 0 && span.hosts.contains(&leader));
+        let fault = faults.max_by_key(|(_, span)| span.kind == "expire_certificate");
         fault.map(|(_, span)| format!("led by {leader}, which had a fault ({})", span.label))
     }
 

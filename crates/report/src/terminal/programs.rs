@@ -34,6 +34,9 @@ pub(super) fn findings(out: &mut String, result: &RunResult, style: Style) {
         out.push('\n');
         row(out, program, style);
     }
+    for user in result.usage.users.iter().filter(|_| !result.usage.programs.is_empty()) {
+        say(out, "  warning  ", &user.to_string());
+    }
 }
 
 fn evidence(out: &mut String, violation: &ViolationRow, with_story: bool, style: Style) {

@@ -16,6 +16,7 @@ mod files;
 mod messages;
 mod plan;
 mod rules;
+mod security;
 mod service;
 pub(super) mod swarm;
 mod targets;

@@ -4,7 +4,7 @@ use crate::chaos::chains::{self, Step};
 use crate::chaos::dice::Dice;
 use crate::chaos::drawn::{DrawnFault, MS, S, at_once};
 use crate::chaos::targets::Targets;
-use crate::chaos::{events, service, swarm};
+use crate::chaos::{events, security, service, swarm};
 use crate::diagnostic::Spanned;
 use crate::fault::{Action, At, Details, FaultLine, Heal, Trigger, TriggerEvent, Upgrade};
 use crate::model::Scenario;
@@ -68,13 +68,15 @@ fn strike(plan: &mut Plan, chaos: &Chaos, seed: u64) {
         let times = if chaos.swarm { dice(&format!("weight/{name}")).log(250, 4_000) } else { 1_000 };
         weights.push(u64::from(*weight) * times);
     }
+    let of_security = &std::mem::take(&mut plan.scenario.hardware.costs.security_menu);
+    weights.extend(of_security.iter().map(|(_, weight)| u64::from(*weight) * 1_000));
     if chaos.swarm {
         plan.pace = dice("pace").log(333, 3_000);
     }
     let index = plan.scenario.phases.iter().position(|phase| phase.name.value == chaos.window.value);
     let Some(index) = index else { return };
     let length = plan.scenario.phases[index].length;
-    let mut lines = Lines { chaos, length, drawn: Vec::new() };
+    let mut lines = Lines { chaos, of_security, length, drawn: Vec::new() };
     if dice("out/service").share(chaos.service) {
         lines.add_steps(0, service::draw(&mut plan.scenario, length, &mut dice("service")));
     } else {
@@ -110,6 +112,7 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
     let mut when = dice("when");
     let mut which = dice("which");
     let mut of_events = dice("event");
+    let mut of_security = dice("security");
     let mut of_chains = dice("chain");
     let mut of_words: Vec<Dice> = plan.taken.iter().map(|word| dice(&format!("word/{}", word.word()))).collect();
     let targets = Targets::new(&plan.scenario);
@@ -142,13 +145,19 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
             continue;
         }
         let Some(chosen) = which.weighted(weights) else { break };
-        let word = plan.taken[chosen];
+        let Some(&word) = plan.taken.get(chosen) else {
+            let (word, _) = lines.of_security[chosen - plan.taken.len()];
+            if let Some(hit) = security::draw(word, &plan.scenario, &targets, &mut of_security) {
+                lines.add(at, None, hit);
+            }
+            continue;
+        };
         let Some(mut hit) = word.draw(&targets, &mut of_words[chosen]) else { continue };
         assert_eq!(ChaosWord::of(&hit.action), Some(word), "the rule of a word draws that word");
         let next = word.followed_by(&hit, &mut of_words[chosen]);
         let on = (next.is_empty() && of_events.share(on_event))
             .then(|| events::follow(&mut hit.action, length - at, &mut of_events));
-        let crash = events::crash_after(&hit, &lines.next_label(word), length - at, &mut of_words[chosen]);
+        let crash = events::crash_after(&hit, &lines.next_label(word.word()), length - at, &mut of_words[chosen]);
         lines.add(at, on, hit);
         next.into_iter().for_each(|(after, hit)| lines.add(at + after, None, hit));
         if let Some((hit, on)) = crash {
@@ -171,14 +180,16 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
 /// The faults of a plan.
 struct Lines<'a> {
     chaos: &'a Chaos,
+    /// The further words of the menu. No seed leaves them out.
+    of_security: &'a [(&'static str, u32)],
     /// The length of the window, in ns.
     length: u64,
     drawn: Vec<(FaultLine, Details)>,
 }
 
 impl Lines<'_> {
-    fn next_label(&self, word: ChaosWord) -> String {
-        format!("chaos-{:02}-{}", self.drawn.len() + 1, word.word())
+    fn next_label(&self, word: &str) -> String {
+        format!("chaos-{:02}-{word}", self.drawn.len() + 1)
     }
 
     /// In some seeds the metadata log begins to name the voters. Then a voter is known by its directory, and would be
@@ -211,8 +222,9 @@ impl Lines<'_> {
     /// Adds a fault if it lies in the window and the menu has its word. A fault that belongs to another one is added
     /// even if this seed leaves out its word.
     fn add(&mut self, at: u64, on: Option<Trigger>, hit: DrawnFault) {
-        let word = ChaosWord::of(&hit.action).expect("a drawn fault has a word");
-        if at >= self.length || self.chaos.menu.iter().all(|(known, _)| *known != word) {
+        let word = hit.action.word();
+        let is_listed = hit.details.security.is_some() || self.chaos.menu.iter().any(|(known, _)| known.word() == word);
+        if at >= self.length || !is_listed {
             return;
         }
         let line = FaultLine {

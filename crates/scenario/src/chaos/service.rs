@@ -41,6 +41,8 @@ pub(super) fn draw(scenario: &mut Scenario, length: u64, dice: &mut Dice) -> Vec
 /// Gives the scenario topics that can spare a replica, or two if a fault stays.
 fn owe(scenario: &mut Scenario, has_standing: bool) {
     scenario.expect.keep = Keep::Service;
+    // A quota may hold records back for longer than a failover.
+    scenario.hardware.costs.security.iter_mut().for_each(|security| security.quotas.clear());
     let spare = 1 + u32::from(has_standing);
     for topic in &mut scenario.topics {
         let replicas = topic.replicas.value.max(2 + spare).min(scenario.cluster.brokers);

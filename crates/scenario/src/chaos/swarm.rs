@@ -122,6 +122,7 @@ fn fit(scenario: &mut Scenario) {
     }
     // A load without clients is left out.
     for load in scenario.loads.extract_if(.., |load| load.clients == 0) {
+        scenario.hardware.costs.security.iter_mut().for_each(|security| security.forget(&load.name.value));
         for names in scenario.phases.iter_mut().flat_map(|phase| [&mut phase.pause, &mut phase.resume]) {
             names.retain(|name| name.value != load.name.value);
         }
@@ -166,6 +167,8 @@ pub fn put(scenario: &mut Scenario, line: &SwarmLine, drawn: &Drawn) -> Option<(
         Key::NodeProperty => {
             cluster.config.insert(last, property());
         }
+        Key::SecurityProtocol => hardware.costs.security.as_mut()?.protocol = config::secure::Protocol::named(word)?,
+        Key::Mechanism => hardware.costs.security.as_mut()?.mechanism = security::sasl::Mechanism::named(word)?,
         Key::LinkLatency => hardware.link.latency = Some(number),
         Key::LinkJitter => hardware.link.jitter = Some(number),
         Key::LinkMbit => hardware.link.mbit_s = Some(number),

@@ -160,7 +160,7 @@ fn half_of_the_seeds_leave_out_a_word() {
 #[test]
 fn every_fault_word_may_be_drawn_or_is_excused() {
     for word in fault_words().filter(|word| fault_is_here(word)) {
-        let named = ChaosWord::named(word).is_some();
+        let named = crate::reader::chaos::words().any(|known| known == word);
         let excused = NOT_RANDOM.iter().any(|(known, _)| *known == word);
         assert!(named != excused, "`{word}` needs a rule of chaos or a reason to have none");
     }

@@ -8,6 +8,7 @@ use crate::fault::content::{Content, WITH_PARTITIONS};
 use crate::fault::disk;
 use crate::fault::forced::{self, ForcedError};
 use crate::fault::message::MessageTerm;
+use crate::fault::security::{self, SecurityFault};
 use crate::fault::until::{self, Until};
 use crate::term;
 use crate::toml_text::quoted;
@@ -29,15 +30,18 @@ pub struct Details {
     pub unclean: bool,
     /// `code` and `times` of `force_error`.
     pub forced: Option<ForcedError>,
+    /// What `expire_certificate`, `change_password` or `revoke` names.
+    pub security: Option<SecurityFault>,
 }
 
 impl Details {
-    pub(crate) const NONE: Self = Self { with: None, of: None, until: None, files: None, unclean: false, forced: None };
+    pub(crate) const NONE: Self =
+        Self { with: None, of: None, until: None, files: None, unclean: false, forced: None, security: None };
 
     /// Only the keys without which the fault would be another one.
     #[must_use]
     pub fn essential(&self) -> Self {
-        Self { forced: self.forced, ..Self::NONE }
+        Self { forced: self.forced, security: self.security.clone(), ..Self::NONE }
     }
 
     /// The keys in the form of a scenario.
@@ -57,7 +61,7 @@ impl Details {
 
 /// Reads the keys that the fault with this word takes. `messages` are those that it strikes.
 pub(super) fn read(
-    word: &str,
+    word: &'static str,
     messages: Option<&MessageTerm>,
     fields: &mut Fields<'_>,
     problems: &mut Problems,
@@ -86,6 +90,7 @@ pub(super) fn read(
             details.files = fields.read("files", problems, source, disk::glob).map(|files| files.value);
         }
         "elect_leaders" => details.unclean = fields.boolean("unclean", problems).is_some_and(|found| found.value),
+        _ if security::WORDS.contains(&word) => details.security = security::read(word, fields, problems, source),
         _ => {}
     }
     details

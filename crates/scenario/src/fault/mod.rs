@@ -14,6 +14,7 @@ mod forced;
 mod message;
 mod network;
 mod process;
+pub(crate) mod security;
 mod target;
 mod topic;
 mod trigger;
@@ -38,6 +39,7 @@ pub use forced::ForcedError;
 pub use message::MessageTerm;
 pub use network::NetworkAction;
 pub use process::ProcessAction;
+pub use security::SecurityFault;
 pub use target::Target;
 pub use topic::{TopicAction, TopicOrder};
 pub(crate) use trigger::event;
@@ -63,6 +65,7 @@ pub fn is_here(word: &str) -> bool {
         clock::WORDS,
         topic::WORDS,
         client::WORDS,
+        security::WORDS,
         &["heal", upgrade::WORD],
     ];
     families.iter().any(|family| family.contains(&word))
@@ -108,7 +111,7 @@ pub enum Action {
     Client(ClientAction),
     /// Ends other faults.
     Heal(Heal),
-    /// An administrator raises the level of a feature.
+    /// An administrator raises the level of a feature. It also stands for the faults that [`Details::security`] has.
     Upgrade(Upgrade),
 }
 
@@ -170,6 +173,7 @@ impl Action {
             Self::Topic(action) => action.word(),
             Self::Client(action) => action.word(),
             Self::Heal(_) => "heal",
+            Self::Upgrade(Upgrade { feature: word, level: security::NO_LEVEL }) => word,
             Self::Upgrade(_) => upgrade::WORD,
         }
     }
@@ -184,6 +188,16 @@ impl Action {
             Self::Client(action) => action.target(),
             Self::Heal(Heal::Link(link)) => Target::Link(link),
             Self::Heal(_) | Self::Topic(_) | Self::Upgrade(_) => Target::Nobody,
+        }
+    }
+
+    /// The action that says which hosts the fault hits, and how hard at worst. A host with an expired certificate may
+    /// become as unreachable as one that hangs.
+    #[must_use]
+    pub fn at_worst(&self, details: &Details) -> Self {
+        match &details.security {
+            Some(SecurityFault::ExpireCertificate(hosts)) => NetworkAction::Hang(hosts.clone()).into(),
+            _ => self.clone(),
         }
     }
 
@@ -224,7 +238,8 @@ impl Action {
             Self::Clock(action) => action.has_length(),
             Self::Topic(action) => action.has_length(),
             Self::Client(action) => action.has_length(),
-            Self::Heal(_) | Self::Upgrade(_) => false,
+            Self::Upgrade(upgrade) => upgrade.level == security::NO_LEVEL,
+            Self::Heal(_) => false,
         }
     }
 
@@ -335,6 +350,9 @@ fn read_action(
     }
     if topic::WORDS.contains(&name) {
         return topic::read(name, fields, problems, source).map(Action::Topic);
+    }
+    if security::WORDS.contains(&name) {
+        return Some(Action::Upgrade(security::carrier(name)));
     }
     if name == upgrade::WORD {
         return upgrade::read(fields, problems).map(Action::Upgrade);

@@ -2,11 +2,14 @@
 //! and a warning says so.
 
 use config::inheritance;
+use config::secure::Protocol;
+use security::sasl::Mechanism;
 
 use super::files::Setting;
 use crate::configs::read_properties;
 use crate::diagnostic::{Problems, closest, code};
 use crate::document::{Entry, TomlNode, TomlValue};
+use crate::model::security::NEEDED;
 use crate::property::{self, PropertyOf, PropertyProblem};
 use crate::set::Change;
 use crate::tree::{self, entry};
@@ -14,7 +17,7 @@ use crate::tree::{self, entry};
 /// The number of brokers, of controllers and of racks, if nothing says more.
 const USUAL: i64 = 3;
 
-/// The entries of `[cluster]` by a file's settings. `root` is the scenario, whose own values win.
+/// The tables `[cluster]` and `[security]` by a file's settings. `root` is the scenario, whose own values win.
 pub(super) fn describe(
     root: &[Entry],
     changes: &[Change],
@@ -27,6 +30,7 @@ pub(super) fn describe(
         vec![entry("brokers", TomlValue::Integer(brokers)), entry("controllers", TomlValue::Integer(controllers))];
     entries.extend(file.racks(brokers, controllers));
     entries.push(entry("config", TomlValue::Table(file.config(problems))));
+    let tables = [entry("cluster", TomlValue::Table(entries))].into_iter().chain(file.security()).collect();
     for (code, title, notes) in [
         (code::ASSUMED, "this file does not describe the whole cluster, so the rest is assumed", file.assumed),
         (code::REPLACED, "the cluster is not as this file says, since other values win", file.replaced),
@@ -35,7 +39,7 @@ pub(super) fn describe(
             problems.warning(code, 0..0, title).notes = notes;
         }
     }
-    entries
+    tables
 }
 
 /// The name under which the scenario has a value in place of a file's: the same one, or a weaker synonym.
@@ -148,6 +152,35 @@ impl<'a> Description<'a> {
         Some(entry("racks", TomlValue::Table(racks)))
     }
 
+    fn takes_security(&self) -> bool {
+        self.own(&["cluster", "takes_security"]) == Some(&TomlValue::Boolean(true))
+    }
+
+    /// `[security]`, by the first listener that is secure.
+    fn security(&mut self) -> Option<Entry> {
+        let items = |name| self.value(name).unwrap_or_default().split(',').map(str::trim);
+        let listeners = items("listeners").filter_map(|it| Some(it.split_once(':')?.0));
+        let mut protocols = listeners.filter(|_| self.takes_security()).filter_map(|name| {
+            let mut map = items("listener.security.protocol.map").filter_map(|it| it.split_once(':'));
+            Protocol::named(map.find(|it| it.0.trim().eq_ignore_ascii_case(name)).map_or(name, |it| it.1))
+        });
+        let protocol = protocols.find(|it| *it != Protocol::Plaintext)?;
+        let enabled = self.settings.iter().filter(|(name, _)| name.value.ends_with("sasl.enabled.mechanisms"));
+        let mut mechanisms =
+            enabled.flat_map(|(_, it)| it.value.split(',')).filter_map(|it| Mechanism::named(it.trim()));
+        let mechanism = mechanisms.find(|it| *it != Mechanism::Bearer).unwrap_or(Mechanism::Plain);
+        let text = |text: &str| TomlValue::Text(text.to_owned());
+        let mut entries = vec![entry("protocol", text(protocol.name())), entry("mechanism", text(mechanism.name()))];
+        if self.value("authorizer.class.name").is_some()
+            && self.own(&["security", "protocol"]) != Some(&text("PLAINTEXT"))
+        {
+            entries.push(entry("acls", TomlValue::List(vec![TomlNode { span: 0..0, value: text(NEEDED) }])));
+        }
+        self.assumed
+            .push(format!("all listeners are {}, and loads have their rights; see [security]", protocol.name()));
+        Some(entry("security", TomlValue::Table(entries)))
+    }
+
     /// Whether the scenario has a value in place of the file's.
     fn is_replaced(&mut self, name: &str, value: &str) -> bool {
         let Some(own) = replacement(self.root, name) else { return false };
@@ -169,6 +202,8 @@ impl<'a> Description<'a> {
         for (name, value) in self.settings.iter().filter(|(name, _)| name.value != "broker.rack").cloned() {
             match property::check(PropertyOf::Node, &name.value, &value.value) {
                 Err(PropertyProblem::Ours) => {}
+                Err(PropertyProblem::Idle(_))
+                    if self.takes_security() && property::is_of_security_table(&name.value) => {}
                 Err(PropertyProblem::Idle(_)) => idle.push(name),
                 Err(PropertyProblem::Name) => {
                     let best = closest(&name.value, &property::names(PropertyOf::Node));
@@ -190,7 +225,11 @@ impl<'a> Description<'a> {
             let names: Vec<&str> = idle.iter().map(|name| name.value.as_str()).collect();
             problems
                 .warning(code::UNKNOWN_PROPERTY, first.span.clone(), "these properties have no effect here")
-                .note(names.join(", "));
+                .note(names.join(", "))
+                .notes
+                .extend(
+                    names.into_iter().any(property::is_of_security_table).then(|| property::SECURITY_TABLE.to_owned()),
+                );
         }
         read_properties(&entries, PropertyOf::Node, problems);
         entries

@@ -209,7 +209,7 @@ impl Includer<'_> {
             placeholders::hide_resolved(&settings, source, problems);
             entries
         })?;
-        put_below(root, vec![entry("cluster", TomlValue::Table(entries.unwrap_or_default()))], &span);
+        put_below(root, entries.unwrap_or_default(), &span);
         Ok(())
     }
 }

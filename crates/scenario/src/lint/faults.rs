@@ -74,6 +74,7 @@ impl Lint<'_> {
         self.follows(fault);
         self.details(fault);
         self.forced(fault);
+        self.security_fault(fault);
         self.identity(fault);
         self.administered(fault);
     }

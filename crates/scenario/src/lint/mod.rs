@@ -11,6 +11,7 @@ mod obstacles;
 mod pacing;
 mod properties;
 mod quorum;
+mod security;
 mod seeded;
 mod slo;
 mod topics;
@@ -65,6 +66,7 @@ fn once(scenario: &Scenario, problems: &mut Problems, source: &Source) {
     lint.loads();
     scenario.loads.iter().for_each(|load| lint.clients(load));
     lint.programs();
+    lint.security();
     lint.nothing_to_read();
     lint.phases();
     lint.pacing();

@@ -45,6 +45,10 @@ pub(super) fn check_swarm(scenario: &Scenario, problems: &mut Problems) {
             continue;
         }
         let what = line.path[0].as_str();
+        if what == "security" {
+            problems.error(code::NOT_TOGETHER, line.span.clone(), "there is no [security] to draw for").label("add it");
+            continue;
+        }
         let owner = line.owner();
         let key = line.path[2].as_str();
         let topics: Vec<&str> = scenario.topics.iter().map(|topic| topic.name.value.as_str()).collect();

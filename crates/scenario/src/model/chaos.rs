@@ -164,6 +164,8 @@ impl ChaosWord {
                 TopicOrder::Reassign | TopicOrder::ReassignWith { .. } => Self::Reassign,
                 TopicOrder::AddPartitions(_) => Self::AddPartitions,
             },
+            // These have their rules in `chaos::security`.
+            Action::Upgrade(upgrade) if upgrade.level == crate::fault::security::NO_LEVEL => return None,
             Action::Upgrade(_) => Self::Upgrade,
             Action::Client(ClientAction::Rest(_)) => Self::Rest,
             // `heal_at_end` decides when faults are healed.

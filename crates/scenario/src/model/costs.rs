@@ -7,6 +7,7 @@ use world::{Kernel, Price, Quantiles};
 use crate::diagnostic::Spanned;
 use crate::fault::Details;
 use crate::model::program::Program;
+use crate::model::security::Security;
 
 /// The profile without costs.
 pub const IDEAL: &str = "ideal";
@@ -37,6 +38,10 @@ pub struct Costs {
     pub(crate) details_of_faults: BTreeMap<String, Details>,
     /// What `Scenario::programs` gives, here for the same reason.
     pub(crate) programs: Vec<Program>,
+    /// The same for `Scenario::security`.
+    pub(crate) security: Option<Security>,
+    /// The words of `menu` in `[chaos]` that a `ChaosWord` cannot name, with their weights.
+    pub(crate) security_menu: Vec<(&'static str, u32)>,
 }
 
 /// The figures that are set, each with its table and its key.

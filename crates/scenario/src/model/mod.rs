@@ -10,6 +10,7 @@ pub mod handling;
 pub mod load_options;
 pub mod program;
 pub mod program_checks;
+pub mod security;
 pub mod shape;
 pub mod swarm;
 
@@ -526,6 +527,16 @@ impl Scenario {
     /// The groups of all loads.
     pub fn groups(&self) -> impl Iterator<Item = &Group> {
         self.loads.iter().filter_map(|load| load.group())
+    }
+
+    /// `None` if the listeners are plain.
+    pub const fn security(&self) -> Option<&security::Security> {
+        self.hardware.costs.security.as_ref()
+    }
+
+    /// The names of loads and programs.
+    pub(crate) fn client_names(&self) -> impl Iterator<Item = &Spanned<String>> {
+        self.loads.iter().map(|load| &load.name).chain(self.programs().iter().map(|program| &program.name))
     }
 
     pub fn topic(&self, name: &str) -> Option<&Topic> {

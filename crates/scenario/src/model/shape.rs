@@ -69,6 +69,7 @@ pub enum Unusual {
     Records,
     Transactions,
     Admin,
+    Access,
 }
 
 impl Unusual {
@@ -78,6 +79,7 @@ impl Unusual {
         ("records", Self::Records),
         ("transactions", Self::Transactions),
         ("admin", Self::Admin),
+        ("access", Self::Access),
     ];
 
     /// The word in a scenario file.

@@ -75,6 +75,8 @@ pub enum Key {
     Protocol,
     Assignor,
     Static,
+    SecurityProtocol,
+    Mechanism,
     LoadOption(LoadOption),
     /// Whether the seed has a theme.
     Theme,
@@ -86,6 +88,8 @@ pub const PLACES: &[(&[&str], Key)] = &[
     (&["cluster", "controllers"], Key::Controllers),
     (&["cluster", "timers"], Key::Timers),
     (&["cluster", "config", "*"], Key::NodeProperty),
+    (&["security", "protocol"], Key::SecurityProtocol),
+    (&["security", "mechanism"], Key::Mechanism),
     (&["hardware", "link", "latency"], Key::LinkLatency),
     (&["hardware", "link", "jitter"], Key::LinkJitter),
     (&["hardware", "link", "mbit_s"], Key::LinkMbit),
@@ -177,6 +181,8 @@ impl Key {
             Self::Idempotent | Self::Static | Self::Theme => Kind::Word(&["true", "false"]),
             Self::Protocol => Kind::Word(&["classic", "consumer"]),
             Self::Assignor => Kind::Word(&["range", "cooperative-sticky", "uniform"]),
+            Self::SecurityProtocol => Kind::Word(&["SSL", "SASL_PLAINTEXT", "SASL_SSL"]),
+            Self::Mechanism => Kind::Word(&["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]),
             Self::InFlight => Kind::Count(1..=100),
             Self::LoadOption(option) => match option {
                 LoadOption::Partitions | LoadOption::Burst | LoadOption::Transaction => Kind::Count(1..=10_000),

@@ -8,6 +8,7 @@ mod handling;
 pub(super) mod hardware;
 mod load;
 mod program;
+mod security;
 mod swarm;
 mod timeline;
 
@@ -47,10 +48,12 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
 
     let cluster = top.table("cluster", cx.problems).map(|(entry, entries)| cluster(entry, entries, timers, &mut cx));
     let cluster = top.require("cluster", cluster, cx.problems);
-    let hardware = match top.table("hardware", cx.problems) {
+    let mut hardware = match top.table("hardware", cx.problems) {
         Some((entry, entries)) => hardware::read(entry.key_span.clone(), entries, cx.problems, source),
         None => Hardware::default(),
     };
+    hardware.costs.security =
+        top.table("security", cx.problems).and_then(|(entry, entries)| security::read(entry, entries, &mut cx));
     let topics = match top.table("topics", cx.problems) {
         Some((_, entries)) => entries.iter().filter_map(|entry| topic(entry, root, &mut cx)).collect(),
         None => Vec::new(),
@@ -67,7 +70,7 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
     let timeline = top.table("timeline", cx.problems).map(|(entry, entries)| timeline(entry, entries, &mut cx));
     let timeline = top.require("timeline", timeline, cx.problems);
     let (chaos, chaos_keep) = match top.table("chaos", cx.problems) {
-        Some((entry, entries)) => chaos::read(entry, entries, cx.problems, source),
+        Some((entry, entries)) => chaos::read(entry, entries, &mut hardware.costs.security_menu, cx.problems, source),
         None => (None, None),
     };
     let swarm = match top.table("swarm", cx.problems) {
@@ -136,6 +139,7 @@ fn cluster(entry: &Entry, entries: &[Entry], default: Timers, cx: &mut Context<'
     }
     // What the file has is in `config` by now.
     fields.text("properties", cx.problems);
+    fields.boolean("takes_security", cx.problems);
     let mut host_config = BTreeMap::new();
     let is_host_config = |key: &str| key.strip_prefix("config_").is_some_and(term::is_host);
     for extra in fields.rest(is_host_config) {

@@ -84,6 +84,7 @@ fn env(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> BTreeMap<String, String
             _ if key.is_empty() || key.contains(['=', '\0']) => {
                 refuse(format!("`{key}` is no name of an environment variable"), "like `KAFKA_BROKERS`");
             }
+            Some(value) if value == "{password}" => drop(env.insert(key.clone(), value)),
             _ if problem::secret::is_secret(key) => refuse(
                 format!("`{key}` may be a secret, and every report has the scenario"),
                 "export it in the shell: programs inherit the environment of simctl",

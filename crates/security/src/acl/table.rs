@@ -42,7 +42,8 @@ impl Patterns {
     /// The ACLs for all names that begin so.
     fn covering(&self, beginning: &str) -> impl Iterator<Item = &Acl> {
         let prefixed = self.prefix_lengths.iter().filter_map(|len| self.prefixed.get(beginning.get(..*len)?));
-        self.literal.get("*").into_iter().chain(prefixed).flatten()
+        let most = if hooks::planted!(acl_longest_prefix_only) { 1 } else { usize::MAX };
+        self.literal.get("*").into_iter().chain(prefixed.rev().take(most)).flatten()
     }
 
     fn matching(&self, name: &str) -> impl Iterator<Item = &Acl> {
@@ -96,13 +97,14 @@ fn decide<'a>(matching: impl Iterator<Item = &'a Acl>, who: Identity<'_>, operat
         _ => &[],
     };
     let mut decision = None;
-    for acl in matching {
+    for acl in matching.filter(|acl| !hooks::planted!(unlisted_means_own_acls) || who.is_named_by(acl)) {
         let is_allowed = decision.get_or_insert(false);
         if !who.is_named_by(acl) {
             continue;
         }
         let names = |operations: &[Operation]| operations.iter().any(|it| *it as i8 == acl.operation);
         match acl.permission_type {
+            _ if *is_allowed && hooks::planted!(acl_first_allow_wins) => {}
             DENY if names(&[operation, All]) => return Some(false),
             ALLOW => *is_allowed |= names(&[operation, All]) || names(implying),
             _ => {}

@@ -60,11 +60,11 @@ impl Rate {
         self.0.is_empty()
     }
 
-    /// How long a client waits until its rate is the quota.
+    /// How long a client waits until its rate is the quota. It is whole ms, so that a response can tell it.
     pub fn wait(&self, now: Monotonic, window: Window, quota: f64) -> Duration {
         let age = self.age(now);
         let missing = window.least().saturating_sub(age).div_duration_f64(window.span).ceil();
-        self.time_at(quota).saturating_sub(age + window.span.mul_f64(missing))
+        seconds(self.time_at(quota).saturating_sub(age + window.span.mul_f64(missing)).as_secs_f64())
     }
 
     /// The same for replication, whose rate is taken over at least one span.

@@ -4,4 +4,4 @@ mod meter;
 mod table;
 
 pub use meter::{Bucket, Rate, Window};
-pub use table::{Account, CLIENT_ID, Entity, IP, Key, Quotas, USER};
+pub use table::{Account, CLIENT_ID, Entity, IP, Key, Quotas, USER, address_of};

@@ -39,6 +39,11 @@ impl Key {
     }
 }
 
+/// The address in the name of an `ip`. Kafka looks names up; only `localhost` is the same on every node.
+pub fn address_of(name: &str) -> Option<IpAddr> {
+    if name == "localhost" { "127.0.0.1" } else { name }.parse().ok()
+}
+
 #[derive(Clone, Debug, Default)]
 pub struct Quotas {
     all: BTreeMap<Entity, BTreeMap<Str, f64>>,
@@ -51,7 +56,7 @@ impl Quotas {
         if let [(_, Some(name))] = &entity[..]
             && key == Key::Connections.name()
         {
-            self.by_address.extend(name.parse().map(|address: IpAddr| (address, value)));
+            self.by_address.extend(address_of(name).map(|address| (address, value)));
         }
         self.all.entry(entity).or_default().insert(key, value);
     }

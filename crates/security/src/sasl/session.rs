@@ -92,12 +92,13 @@ impl Session {
                 self.may_renew_at = now.mono + AGAIN_AFTER;
                 self.handshake(body(), version)
             }
-            (State::Done { until }, _) if now.mono <= *until => Step::Serve,
+            (State::Done { until }, _) if now.mono <= *until || hooks::planted!(session_never_ends) => Step::Serve,
             (State::Done { .. }, _) => Step::Fail(None, "its session has ended, and it has not authenticated again"),
             (State::Start { knows_versions: knows @ false }, ApiKey::ApiVersions) => {
                 *knows = true;
                 Step::Serve
             }
+            (State::Start { .. }, ApiKey::ListGroups) if hooks::planted!(serves_before_login) => Step::Serve,
             (State::Start { .. }, ApiKey::SaslHandshake) => self.handshake(body(), version),
             (State::Start { .. } | State::Failed, _) => {
                 Step::Fail(None, "it has sent a request before its login: its security.protocol needs SASL")

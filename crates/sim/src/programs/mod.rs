@@ -83,8 +83,9 @@ impl<'a> Programs<'a> {
     pub fn silent(&self) -> Option<String> {
         let awaited = self.of(&[Life::Service, Life::Once]).filter(|(program, _)| program.startup > 0);
         let (program, instance) = { awaited }.find(|(_, instance)| !instance.status().has_sent_request)?;
+        let secure = self.scenario.security().map_or("", |_| ", as [security] demands; its log says why TLS failed");
         Some(format!(
-            "{} sent no request within {}: it must connect to $KAFKA_BOOTSTRAP_SERVERS (see `env` and `startup`)",
+            "{} sent no request within {}: it must connect to $KAFKA_BOOTSTRAP_SERVERS (see `env` and `startup`){secure}",
             instance.host(),
             duration(program.startup)
         ))

@@ -37,6 +37,8 @@ impl Driver<'_> {
             Action::Process(action) => self.process(action, line, hosts, index, &mut down),
             Action::Disk(action) => self.disk(action, hosts),
             Action::Clock(action) => self.clock(action, hosts),
+            // These begin once the timeline has them.
+            Action::Upgrade(_) if self.timeline.grown.details(&line.label).security.is_some() => Vec::new(),
             Action::Upgrade(upgrade) => {
                 self.upgrade(index, line, *upgrade);
                 Vec::new()

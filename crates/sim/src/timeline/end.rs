@@ -25,6 +25,10 @@ impl Driver<'_> {
             self.set_clock_right(&host);
             self.cluster.start(&host);
         }
+        // A request that changed a password or a right may have arrived after the one that undid it.
+        for index in 0..self.timeline.faults.len() {
+            self.enforce(index);
+        }
         self.await_topics(1_200).await;
         self.note("everything is healed".to_owned());
     }

@@ -10,6 +10,7 @@ mod end;
 mod freeze;
 mod messages;
 mod process;
+mod security;
 mod state;
 mod status;
 mod target;

@@ -110,12 +110,13 @@ pub(super) enum JobKind {
     AddPartitions(u32),
     /// To this level.
     Upgrade(i16),
+    Access(load::access::Change),
 }
 
 pub(super) struct Job {
     /// The index of the fault. `None` for an order that undoes one.
     pub(super) index: Option<usize>,
-    /// The topic, or the feature of an upgrade.
+    /// The topic, the feature of an upgrade, or the user or right that changes.
     pub(super) topic: String,
     pub(super) order: JobKind,
     /// The result, once the job has begun.

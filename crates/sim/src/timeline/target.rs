@@ -49,7 +49,8 @@ impl<'a> Target<'a> for Driver<'a> {
 
     fn begin(&mut self, fault: &Fault<'_>) -> Result<Begun, Refusal> {
         let Fault { index, line, hosts, sides, involved, .. } = *fault;
-        let impact = Impact::of(&line.action, hosts, sides, &self.scenario.cluster);
+        let action = line.action.at_worst(self.timeline.grown.details(&line.label));
+        let impact = Impact::of(&action, hosts, sides, &self.scenario.cluster);
         if line.within_budget {
             self.admit(line, hosts, &impact)?;
         }
@@ -80,6 +81,7 @@ impl<'a> Target<'a> for Driver<'a> {
     fn after_begin(&mut self, index: usize) {
         self.update_resting();
         self.processes_begin(index);
+        self.security_changed(index);
         self.topics_go_on();
     }
 
@@ -87,6 +89,7 @@ impl<'a> Target<'a> for Driver<'a> {
         self.update_resting();
         self.processes_end(index);
         self.topics_end(index);
+        self.security_changed(index);
         for id in &self.applied[index].ids {
             self.world.heal(*id);
         }

@@ -179,6 +179,7 @@ impl Driver<'_> {
             JobKind::DeleteRecords(leave) => vec![TopicRequest::DeleteRecords(partitions(), *leave)],
             JobKind::Elect { unclean: false } => vec![TopicRequest::Elect(partitions())],
             JobKind::Elect { unclean: true } => vec![TopicRequest::ElectUnclean(partitions())],
+            JobKind::Access(change) => vec![TopicRequest::Access(change.clone())],
             JobKind::Upgrade(level) => vec![TopicRequest::Upgrade(*level)],
             JobKind::AddPartitions(more) => {
                 let is_guarded = job.index.is_some_and(|index| self.timeline.active[index].within_budget);

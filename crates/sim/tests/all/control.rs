@@ -23,11 +23,17 @@ expect = { safety = "all", keep = "nothing" }
 "#;
 
 fn commanded(function: impl AsyncFnOnce(Control)) -> RunResult {
+    commanded_with("", function)
+}
+
+/// The same with a further line of the scenario.
+fn commanded_with(line: &str, function: impl AsyncFnOnce(Control)) -> RunResult {
+    let scenario = scenario::good(&format!("{SCENARIO}{line}"));
     let build = Build { version: String::new(), commit: String::new(), profile: "test".to_owned() };
     let options = Options { path: String::new(), sets: Vec::new(), seed: 1, trace: None, build, record: None };
     let mut extras = Extras::default();
     extras.function = Some(Box::new(|control| Box::pin(function(control))));
-    sim::carry_out_with(&scenario::good(SCENARIO), &options, extras, &mut |_| {}).expect("a run").outcome.result
+    sim::carry_out_with(&scenario, &options, extras, &mut |_| {}).expect("a run").outcome.result
 }
 
 async fn failover(control: Control) {
@@ -141,7 +147,13 @@ fn every_fault_word_works_as_a_command() {
     let examples = examples();
     for word in scenario::fault_words().filter(|word| scenario::fault_is_here(word)) {
         let keys = examples.iter().find(|keys| keys.starts_with(&format!("{word} = "))).expect(word);
-        let result = commanded(async |control| {
+        let security = match word {
+            "expire_certificate" => "security.protocol = 'SSL'",
+            "change_password" => "security.mechanism = 'SCRAM-SHA-256'",
+            "revoke" => "security.acls = ['needed']",
+            _ => "",
+        };
+        let result = commanded_with(security, async |control| {
             control.wait("rebalancing + 1s", Since::Event(0), PATIENCE).await.expect("the group forms");
             let fault = control.fault(keys).await.expect(keys);
             control.wait("phases_ended", Since::Now, PATIENCE).await.expect("the phases end");

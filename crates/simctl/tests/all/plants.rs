@@ -248,3 +248,13 @@ fn the_swarm_finds_bugs_of_each_part() {
 fn a_throttle_excuses_nothing_for_members_of_the_isr() {
     finds("throttle_holds_isr", "throttled-reassignment", "1", "answered-in-time");
 }
+
+#[test]
+fn the_swarm_finds_bugs_of_rights_logins_and_quotas() {
+    let out = tempfile::tempdir().expect("a folder");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));
+    command.args(["hunt", "--set", "themes.secure.share=100%", "--seeds", "30", "--finds", "1", "--out"]);
+    command.arg(out.path()).args(["envelope_has_all_rights", "session_never_ends", "default_quota_shared"]);
+    let output = command.output().expect("the program was built");
+    assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stdout));
+}

@@ -1,7 +1,7 @@
 //! One connection to a node, and its handle.
 
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -41,6 +41,8 @@ struct Session {
     env: Env,
     credentials: Arc<Credentials>,
     renew_at: Mutex<Monotonic>,
+    /// No request leaves before this time.
+    throttled_until: Arc<AtomicU64>,
 }
 
 impl std::fmt::Debug for Connection {
@@ -95,6 +97,7 @@ impl Connection {
             hold: Hold::default(),
             closed: Arc::clone(&closed),
         };
+        let throttled_until = Arc::clone(&driver.hold.throttled_until);
         env.spawn_detached("rpc-connection", driver.run());
         let mut shared = Shared {
             address: address.clone(),
@@ -118,7 +121,8 @@ impl Connection {
         if let Some(credentials) = credentials {
             let login = credentials.log_in(env, &orders, options.request_timeout).await;
             let renew_at = login.map_err(|why| failed(credentials.failed(&address, why)))?;
-            let session = || Arc::new(Session { env: env.clone(), credentials, renew_at: Mutex::new(renew_at) });
+            let session =
+                || Arc::new(Session { env: env.clone(), credentials, renew_at: Mutex::new(renew_at), throttled_until });
             shared.session = (renew_at != Monotonic::NEVER).then(session);
         }
         Ok(Self { orders, shared: Arc::new(shared) })
@@ -241,7 +245,7 @@ impl Connection {
     fn renew_session(&self) {
         let Some(session) = &self.shared.session else { return };
         let mut renew_at = lock(&session.renew_at);
-        if session.env.mono() < *renew_at {
+        if session.env.mono().max(Monotonic(session.throttled_until.load(Ordering::Relaxed))) < *renew_at {
             return;
         }
         *renew_at = Monotonic::NEVER;

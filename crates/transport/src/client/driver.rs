@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -79,13 +79,19 @@ pub(super) struct Driver {
 pub(super) struct Hold {
     is_logging_in: bool,
     throttled: Option<Sleep>,
+    /// When the last such wait ends.
+    pub(super) throttled_until: Arc<AtomicU64>,
     requests: VecDeque<(EncodedRequest, Duration, Done)>,
 }
 
 impl Hold {
-    const fn is_on(&self) -> bool {
-        self.is_logging_in || self.throttled.is_some()
+    const fn lets_pass(&self, request: &EncodedRequest) -> bool {
+        self.throttled.is_none() && (!self.is_logging_in || is_sasl(request))
     }
+}
+
+const fn is_sasl(request: &EncodedRequest) -> bool {
+    matches!(request.api_key, ApiKey::SaslHandshake | ApiKey::SaslAuthenticate)
 }
 
 /// Requests in the order in which they were sent.
@@ -116,9 +122,10 @@ impl Driver {
                     Poll::Ready(Some(Order::Close)) => return Ok(Poll::Ready(())),
                     Poll::Ready(Some(Order::LoggingIn(is_so))) => self.hold.is_logging_in = is_so,
                     Poll::Ready(Some(Order::Send { request, timeout, done })) => {
-                        let is_sasl = matches!(request.api_key, ApiKey::SaslHandshake | ApiKey::SaslAuthenticate);
-                        if is_sasl || !self.hold.is_on() && self.hold.requests.is_empty() {
+                        if self.hold.requests.is_empty() && self.hold.lets_pass(&request) {
                             self.send(request, timeout, done);
+                        } else if is_sasl(&request) {
+                            self.hold.requests.push_front((request, timeout, done));
                         } else {
                             self.hold.requests.push_back((request, timeout, done));
                         }
@@ -126,7 +133,7 @@ impl Driver {
                 }
             }
             self.hold.throttled.take_if(|wait| Pin::new(wait).poll(cx).is_ready());
-            while !self.hold.is_on()
+            while self.hold.requests.front().is_some_and(|(request, ..)| self.hold.lets_pass(request))
                 && let Some((request, timeout, done)) = self.hold.requests.pop_front()
             {
                 self.send(request, timeout, done);
@@ -166,6 +173,7 @@ impl Driver {
         let frame = Frame { api: api_key, is_answer: false, bytes };
         let mut outgoing = Outgoing::new(frame, api_version, correlation_id, &body);
         outgoing.expects_response = answered;
+        outgoing.client_id = header.client_id.as_ref();
         self.writer.0.announce_message(&outgoing);
         let mut pieces = body.into_iter();
         let first = pieces.next().unwrap_or_default();
@@ -200,6 +208,7 @@ impl Driver {
         let request = self.in_flight.0.pop_front().expect("the front was there");
         if let Some(wait) = wait_in(request.api_key, request.api_version, &frame) {
             self.hold.throttled = Some(self.env.sleep(wait));
+            self.hold.throttled_until.store((self.env.mono() + wait).0, Ordering::Relaxed);
             self.in_flight.0.iter_mut().for_each(|later| later.deadline = later.deadline + wait);
         }
         request.done.call(Ok(frame));

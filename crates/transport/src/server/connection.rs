@@ -370,6 +370,9 @@ impl ConnectionTask {
         let Some(why) = failure else { return reply.into() };
         self.shared.authentication_failed(&self.peer, &why);
         self.reading = false;
+        if matches!(reply, Reply::Close) {
+            return reply.into();
+        }
         let delay = self.shared.env.sleep(self.shared.authentication.as_ref().expect("it has a session").failure_delay);
         ServiceResponse::later(async move {
             delay.await;

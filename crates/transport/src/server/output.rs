@@ -59,6 +59,7 @@ impl Output {
 
     /// Adds a frame without a header.
     pub fn push_bare(&mut self, body: Chunks) {
+        self.writer.0.announce_bytes(crate::frame::SIZE_LEN + body.len());
         self.pieces.push_back(Bytes::copy_from_slice(&size_of(body.len())));
         self.pieces.extend(body);
         self.unwritten.responses += 1;

@@ -94,6 +94,10 @@ impl Host for Scope {
         self.host.now()
     }
 
+    fn locals(&self) -> Option<&runtime::Locals> {
+        self.host.locals()
+    }
+
     fn mono(&self) -> Monotonic {
         self.host.mono()
     }

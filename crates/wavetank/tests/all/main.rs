@@ -14,5 +14,7 @@ mod nodes;
 #[path = "../../../../examples/rust/tests/pipeline/main.rs"]
 mod pipeline;
 mod programs;
+#[cfg(not(madsim))]
+mod secure;
 mod seeds;
 mod support;

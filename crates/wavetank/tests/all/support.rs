@@ -8,6 +8,11 @@ use wavetank::{Exit, Process, Scenario, Test};
 
 /// `program` has the keys of `[program.app]`, `faults` the lines of that list.
 pub fn scenario(program: &str, faults: &str) -> Scenario {
+    scenario_with(program, faults, "")
+}
+
+/// The same with a further line.
+pub fn scenario_with(program: &str, faults: &str, line: &str) -> Scenario {
     let text = format!(
         r#"schema = 2
 name = "app"
@@ -18,6 +23,7 @@ topics.invoices = {{ partitions = 1, replicas = 3 }}
 load.writers = {{ produce = "orders", rate = "10/s" }}
 program.app = {{ {program} }}
 timeline = {{ phases = [{{ name = "steady", for = "6s" }}], faults = [{faults}] }}
+{line}
 expect.safety = "all""#
     );
     Scenario::parse(&text, &[]).unwrap_or_else(|error| panic!("{error}"))

@@ -76,4 +76,7 @@ pub const VOCABULARY: &[Word] = &[
     word("add_partitions", By::Administrator),
     word("upgrade", By::Administrator),
     word("force_error", By::World),
+    word("expire_certificate", By::Administrator),
+    word("change_password", By::Administrator),
+    word("revoke", By::Administrator),
 ];

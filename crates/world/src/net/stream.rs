@@ -86,6 +86,10 @@ impl RawWriter for Writer {
         self.announced = self.world.with(|inner| inner.message_written(self.pipe, &outgoing, self.announced));
     }
 
+    fn announce_bytes(&mut self, bytes: usize) {
+        self.announced += bytes as u64;
+    }
+
     fn shutdown(&mut self) {
         self.world.with(|inner| inner.shutdown(self.pipe));
     }

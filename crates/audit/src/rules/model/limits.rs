@@ -15,12 +15,25 @@ pub struct Limits {
     pub(crate) verifies_transactions: bool,
     /// The most members of a classic group.
     pub(crate) group_size: usize,
+    /// The life of a login; 0 is for ever.
+    pub(crate) login: u64,
+    /// The length of a sample of a quota, and that of all samples.
+    pub(crate) quota_span: u64,
+    pub(crate) quota_window: u64,
+    /// `allow.everyone.if.no.acl.found`.
+    pub allows_unlisted: bool,
 }
 
 impl Limits {
     /// `number` gives the value of a property. `verifies_transactions` is `transaction.partition.verification.enable`.
     pub fn new(number: impl Fn(&str) -> i64, verifies_transactions: bool) -> Self {
+        let or = |name, default| Some(number(name).unsigned_abs()).filter(|it| *it > 0).unwrap_or(default);
+        let quota_span = or("quota.window.size.seconds", 1) * SECOND;
         Self {
+            login: nanos(number("connections.max.reauth.ms")),
+            quota_span,
+            quota_window: quota_span * or("quota.window.num", 11),
+            allows_unlisted: false,
             broker_session: nanos(number("broker.session.timeout.ms")),
             replica_lag: nanos(number("replica.lag.time.max.ms")),
             quorum_fetch: nanos(number("controller.quorum.fetch.timeout.ms")),

@@ -13,7 +13,7 @@ use crate::rules::model::limits::{MILLISECOND, nanos};
 use crate::rules::model::replica::Replica;
 use crate::rules::partitions::offsets::{diverges, epoch_end, judge_epoch_end, judge_last_stable};
 use crate::rules::partitions::roles::Roles;
-use crate::rules::partitions::sessions::{Asked, Fetched, Reader, is_plain, size};
+use crate::rules::partitions::sessions::{Asked, DAMAGED, Fetched, Reader, is_plain, size};
 
 /// A broker that is short of memory lets no Fetch wait longer.
 const SCARCE_WAIT: u64 = 100 * MILLISECOND;
@@ -219,5 +219,4 @@ impl Part<'_> {
     }
 }
 
-const DAMAGED: &str = "a fault had damaged the log";
 const NOT_READY: &str = "a replica that the Fetch names was opening its log or beginning its epoch";

@@ -59,7 +59,7 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
     Some(())
 }
 
-fn header(part: &PartitionProduceData) -> Option<BatchHeader> {
+pub fn header(part: &PartitionProduceData) -> Option<BatchHeader> {
     let mut bytes = [0; HEADER_SIZE];
     let length = part.records.as_ref()?.copy_to(&mut bytes);
     BatchHeader::parse(&bytes[..length]).ok()

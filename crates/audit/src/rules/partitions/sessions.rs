@@ -19,6 +19,7 @@ use crate::rules::parts::{Key, Partitioned};
 /// How many of the partitions that a response leaves out are examined. They take turns.
 const EXAMINED: usize = 16;
 
+pub const DAMAGED: &str = "a fault had damaged the log";
 const THROTTLED: &str = "the leader throttled this Fetch of a follower outside the ISR";
 
 /// Who fetches.
@@ -95,6 +96,11 @@ pub const fn is_plain(data: &PartitionData) -> bool {
     data.error_code == 0 && data.diverging_epoch.epoch < 0 && data.preferred_read_replica < 0
 }
 
+/// Whether the client has got a wait in place of its partitions. C-QUOTA judges that it was due.
+const fn is_withheld(response: &FetchResponse) -> bool {
+    response.throttle_time_ms > 0 && response.responses.is_empty()
+}
+
 pub fn size(data: &PartitionData) -> usize {
     data.records.as_ref().map_or(0, protocol::Chunks::len)
 }
@@ -155,7 +161,7 @@ impl Sessions {
     ) -> Option<Fetched<'a>> {
         let error = ErrorCode::from_code(response.error_code);
         if matches!(request.session_epoch, -1 | 0) {
-            return error.is_ok().then(|| self.full(x, request, response));
+            return (error.is_ok() && !is_withheld(response)).then(|| self.full(x, request, response));
         }
         let session = self.0.get_mut(&(x.node.id, request.session_id));
         let expected = session.as_ref().map(|session| session.epoch);
@@ -183,7 +189,7 @@ impl Sessions {
         if let Some(violation) = session.suspected.take() {
             x.breach(Promise::Session, violation);
         }
-        Some(session.advance(x, request, response))
+        Some(session.advance(x, request, response)).filter(|_| !is_withheld(response))
     }
 
     fn full<'a>(&mut self, x: &Exchange<'a>, request: &'a FetchRequest, response: &'a FetchResponse) -> Fetched<'a> {
@@ -228,7 +234,9 @@ impl Session {
             }
             fetched.answered.push((key, entry.asked, data));
         }
-        self.examine(x, Reader::of(request, x.request.version), has_records, &mut fetched);
+        if !is_withheld(response) {
+            self.examine(x, Reader::of(request, x.request.version), has_records, &mut fetched);
+        }
         fetched
     }
 
@@ -283,7 +291,7 @@ impl Session {
                     replica.high_watermark.now(),
                     replica.end.now()
                 );
-                match throttled.filter(|_| !has_other_news) {
+                match throttled.or(replica.is_damaged.then_some(DAMAGED)).filter(|_| !has_other_news) {
                     None => self.suspected = Some(judge.violation(claim, detail)),
                     excuse => judge.require_unless(Promise::Session, false, excuse, claim, detail),
                 }

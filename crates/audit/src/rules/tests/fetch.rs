@@ -386,3 +386,19 @@ fn a_throttle_excuses_a_session_for_records_and_for_no_other_news() {
         });
     }
 }
+
+#[test]
+fn damage_excuses_a_session_for_the_records_of_that_log_and_for_no_other_news() {
+    for outside in [("orders-1", false), ("orders-0", true)] {
+        excused("a fetch session left out a partition that had news", "a fault had damaged", |lab, wrong| {
+            let (log, commits) = pick(wrong, outside, ("orders-0", false));
+            begin(lab);
+            lab.append(ORDERS, batch(0, 2, false));
+            lab.event(Observation::DiskFault { fault: "bit_rot".into(), path: format!("{log}/0.log"), error: false });
+            if commits {
+                lab.commit(ORDERS);
+            }
+            (1..=2).for_each(|epoch| follow(lab, next(5, epoch), false, 0));
+        });
+    }
+}

@@ -84,7 +84,7 @@ pub fn value<M: Message>(value: &M) -> Bytes {
 
 /// Each step takes a microsecond.
 pub struct Lab {
-    dispatcher: Dispatcher,
+    pub dispatcher: Dispatcher,
     now_ns: u64,
     /// The node whose steps are played.
     pub node: i32,
@@ -92,6 +92,8 @@ pub struct Lab {
     pub version: Option<i16>,
     /// Whether a fault forces its responses.
     pub is_forced: bool,
+    /// That of its messages. Without it each has its own.
+    pub connection: Option<u64>,
 }
 
 impl Lab {
@@ -100,12 +102,19 @@ impl Lab {
         let mut dispatcher = Dispatcher::default();
         dispatcher.cluster.voters = ids(&[1, 2, 3]);
         let number = |name: &str| match name {
-            "controller.quorum.append.linger.ms" => 0,
+            "controller.quorum.append.linger.ms" | "quota.window.num" | "quota.window.size.seconds" => 0,
             "group.max.size" => 2,
             _ => TIMEOUT.cast_signed(),
         };
         dispatcher.cluster.limits.insert(NodeId(1), Limits::new(number, true));
-        let mut lab = Self { dispatcher, now_ns: 10_000 * MILLISECOND, node: 1, version: None, is_forced: false };
+        let mut lab = Self {
+            dispatcher,
+            now_ns: 10_000 * MILLISECOND,
+            node: 1,
+            version: None,
+            is_forced: false,
+            connection: None,
+        };
         lab.event(Observation::ProcessStarted);
         lab.event(Observation::ReplicaAssigned { partition: partition(ORDERS), topic_id: ORDERS_ID });
         lab
@@ -170,7 +179,7 @@ impl Lab {
         let body = body.to_chunks(version).unwrap();
         let frame = Frame { api: R::KEY, is_answer: request.is_some(), bytes: body.len() };
         let mut route = Route::default();
-        route.connection = self.now_ns;
+        route.connection = self.connection.unwrap_or(self.now_ns);
         let mut message = WireMessage::new(&Outgoing::new(frame, version, 1, &body), route, self.now_ns);
         message.request = request.cloned();
         Arc::new(message)
@@ -179,8 +188,8 @@ impl Lab {
     /// The node reads a request.
     pub fn read<R: Request>(&mut self, request: &R) -> Arc<WireMessage> {
         let message = self.message::<R>(request, None);
+        message.read_ns.set(self.now_ns + 1_000).unwrap();
         self.fact(Fact::MessageRead(Arc::clone(&message)));
-        message.read_ns.set(self.now_ns).unwrap();
         message
     }
 

@@ -7,6 +7,7 @@ macro_rules! m {
     };
 }
 
+mod access;
 mod classic;
 mod consumer;
 mod fetch;

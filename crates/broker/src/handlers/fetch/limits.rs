@@ -9,7 +9,7 @@ use security::acl::{Operation, Resource};
 use security::quota::Key;
 use transport::server::{Feedback, RequestContext, RequestFrame};
 
-use crate::access::{ClientQuotas, Quota};
+use crate::access::{ClientQuotas, Quota, mute};
 use crate::authorizer::{Decision, Rights};
 use crate::shard::SessionKey;
 
@@ -38,7 +38,7 @@ impl Limits {
     ) -> Option<Box<Self>> {
         let quotas = quotas.filter(|quotas| quotas.exist());
         let has_none = if is_follower {
-            rights.need_on_cluster(Operation::ClusterAction).is_ok()
+            hooks::planted!(fetch_trusts_replica_id) || rights.need_on_cluster(Operation::ClusterAction).is_ok()
         } else {
             quotas.is_none() && !rights.are_restricted()
         };
@@ -67,14 +67,12 @@ impl Limits {
     }
 
     /// Counts a response with these records of its partitions. If the client has to wait, it gets nothing instead.
-    pub fn wait(&self, env: &runtime::Env, records: impl Iterator<Item = usize>) -> Duration {
+    pub fn wait(&self, env: &runtime::Env, context: &RequestContext, records: impl Iterator<Item = usize>) -> Duration {
         let count = |quota: &Quota| {
             quota.try_add(OVERHEAD + records.filter(|bytes| *bytes > 0).map(|bytes| OVERHEAD + bytes).sum::<usize>())
         };
         let wait = self.bytes.as_ref().filter(|_| self.wait.is_zero()).map_or(self.wait, count);
-        if !wait.is_zero() {
-            self.feedback.mute_until(env.mono() + wait);
-        }
+        mute(env, &self.feedback, context, wait);
         wait
     }
 }

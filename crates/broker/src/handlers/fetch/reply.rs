@@ -33,8 +33,8 @@ impl Fetching {
     /// The response to a client that has to wait. A session learns nothing by it, and a new one is not kept.
     fn throttled(&self) -> Option<FetchResponse> {
         let mut room = ResponseRoom::new(self.max_bytes);
-        let wait =
-            self.limits.as_ref()?.wait(&self.broker.env, self.partitions.iter().map(|part| part.take(&mut room)));
+        let records = self.partitions.iter().map(|part| part.take(&mut room));
+        let wait = self.limits.as_ref()?.wait(&self.broker.env, &self.context, records);
         let session_id = self.session.as_ref().filter(|hold| !hold.is_new).map_or(0, |hold| hold.held.id);
         (!wait.is_zero()).then(|| FetchResponse {
             throttle_time_ms: wait.as_millis() as i32,

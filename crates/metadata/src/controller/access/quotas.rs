@@ -1,25 +1,29 @@
 //! AlterClientQuotas (KIP-546). The changes of one entity are atomic.
 
-use std::collections::BTreeSet;
-use std::net::IpAddr;
+use std::collections::BTreeMap;
 
 use protocol::MetadataRecord as Record;
 use protocol::messages::alter_client_quotas_request::OpData;
 use protocol::messages::alter_client_quotas_response::{EntityData, EntryData};
 use protocol::messages::client_quota_record::{self, ClientQuotaRecord};
 use protocol::messages::{AlterClientQuotasRequest, AlterClientQuotasResponse};
-use security::quota::{CLIENT_ID, Entity, IP, Key, USER};
+use security::quota::{CLIENT_ID, Entity, IP, Key, USER, address_of};
 
 use super::draft::{AccessChange, Draft, invalid, outcome};
 use crate::kept::{Subject, entity};
 
 impl AccessChange for AlterClientQuotasRequest {
     fn apply(&self, draft: &mut Draft<'_>) -> AlterClientQuotasResponse {
-        let mut seen = BTreeSet::new();
-        let entries = self.entries.iter().map(|entry| {
+        let mut named = BTreeMap::<Entity, Vec<&[OpData]>>::new();
+        let mut in_order = Vec::new();
+        for entry in &self.entries {
             let entity = entity(entry.entity.iter().map(|part| (&part.entity_type, &part.entity_name)));
-            let records = if seen.insert(entity.clone()) {
-                records(draft, &entity, &entry.ops)
+            in_order.extend((!named.contains_key(&entity)).then(|| entity.clone()));
+            named.entry(entity).or_default().push(&entry.ops);
+        }
+        let entries = in_order.into_iter().map(|entity| {
+            let records = if let [changes] = named[&entity][..] {
+                records(draft, &entity, changes)
             } else {
                 Err("the entity is named twice")
             };
@@ -76,7 +80,7 @@ fn check(key: Key, value: f64, entity: &Entity) -> Result<(), &'static str> {
         _ if !value.is_finite() || value <= 0.0 => Err("a quota must be a finite number above 0"),
         _ if names.clone().any(|name| name.is_empty()) => Err("a name is empty"),
         Key::RequestTime | Key::Mutations => Ok(()),
-        Key::Connections if names.any(|name| name.parse::<IpAddr>().is_err()) => Err("the name is not an IP address"),
+        Key::Connections if names.any(|name| address_of(name).is_none()) => Err("the name is not an IP address"),
         _ if value.fract() != 0.0 || value > most => Err("this quota must be a whole number that fits its type"),
         _ => Ok(()),
     }

@@ -13,6 +13,7 @@ mod limits;
 mod loads;
 mod network;
 mod process;
+mod security;
 mod support;
 mod topics;
 mod two_phases;

@@ -55,6 +55,7 @@ const KEYS: &[(&str, &str)] = &[
     ("Link", "[hardware.link]"),
     ("Disk", "[hardware.disk]"),
     ("CPU", "[hardware.cpu]"),
+    ("Security", "[security]"),
     ("Topics", "[topics.extra]"),
     ("A load that produces", "[load.writers]\ntransaction = 5"),
     ("A load that consumes", "[load.readers]\ngroup = \"billing\""),
@@ -408,7 +409,11 @@ fn objectives_and_events_are_the_readers() {
 fn what_seeds_draw_has_its_rows() {
     let page = sections(PAGE);
     let drawn = first_column(&section(&page, "What each fault draws").tables[0]);
-    assert_same("drawn faults", drawn, ChaosWord::ALL.iter().map(|word| word.word()));
+    assert_same(
+        "drawn faults",
+        drawn,
+        ChaosWord::ALL.iter().map(|word| word.word()).chain(["expire_certificate", "change_password", "revoke"]),
+    );
     let known = |path: &str| {
         let nonsense = toml(&format!("[swarm]\n{path}{IMPOSSIBLE} = [1, 2]"));
         named(&nonsense, "what can be drawn here").expect("the reader names what can be drawn")

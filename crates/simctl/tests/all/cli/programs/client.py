@@ -3,6 +3,7 @@
 import itertools
 import os
 import socket
+import ssl
 import struct
 import sys
 import time
@@ -18,8 +19,9 @@ def frame(api: int, version: int, body: bytes) -> bytes:
 
 def ask(connection: socket.socket, api: int, version: int, body: bytes) -> bytes:
     connection.sendall(frame(api, version, body))
-    (size,) = struct.unpack(">i", connection.recv(4, socket.MSG_WAITALL))
-    return connection.recv(size, socket.MSG_WAITALL)
+    with connection.makefile("rb") as response:
+        (size,) = struct.unpack(">i", response.read(4))
+        return response.read(size)
 
 
 def crc32c(data: bytes) -> int:
@@ -59,7 +61,26 @@ def write() -> None:
         print("wrote", number)
 
 
+def write_securely() -> None:
+    """Each record has a connection of its own. The first login has a wrong password."""
+    context = ssl.create_default_context(cafile=os.environ["KAFKA_SSL_CA_LOCATION"])
+    for number in itertools.count(-1):
+        password = "hunter2" if number < 0 else os.environ["KAFKA_SASL_PASSWORD"]
+        login = f"\0{os.environ['KAFKA_SASL_USERNAME']}\0{password}".encode()
+        try:
+            with context.wrap_socket(socket.create_connection(BROKERS[0]), server_hostname="127.0.0.1") as connection:
+                ask(connection, 17, 1, b"\0\5PLAIN")
+                print("login", ask(connection, 36, 1, struct.pack(">i", len(login)) + login)[5])
+                ask(connection, 0, 3, produce(str(number).encode()))
+                print("wrote", number)
+        except (OSError, struct.error) as error:
+            print(error)
+        time.sleep(0.05)
+
+
 def main() -> None:
+    if sys.argv[1] == "secure":
+        write_securely()
     mode, first = sys.argv[1], socket.create_connection(BROKERS[0])
     ask(first, *METADATA)
     if mode == "write":

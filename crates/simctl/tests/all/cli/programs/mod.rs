@@ -118,3 +118,20 @@ fn the_manual_has_the_keys_of_a_program() {
     let told: BTreeSet<&str> = rows.map_while(|row| row.split('`').nth(1)).collect();
     assert_eq!(told, keys.split(", ").collect());
 }
+
+#[test]
+fn a_program_meets_real_tls_and_its_own_password_reaches_no_file() {
+    let desk = desk("", r#"{ at = "1s", expire_certificate = "b1", for = "1s" }"#);
+    let printed =
+        desk.run("test s.toml --set security.protocol=SASL_SSL -- python3 client.py secure", 0, "1 login failed");
+    let run = folder(&printed);
+    let log = desk.read(&format!("{run}/app-1.log"));
+    assert!(
+        log.contains("login 58\n") && log.contains("wrote 0\n") && log.contains("certificate has expired"),
+        "{log}"
+    );
+    let journal =
+        String::from_utf8_lossy(&std::fs::read(desk.path(&format!("{run}/journal.bin"))).unwrap()).into_owned();
+    assert!(journal.contains("\0app\0*******") && !journal.contains("hunter2"));
+    desk.run(&format!("replay {run}"), 0, "which did not run");
+}

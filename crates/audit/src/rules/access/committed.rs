@@ -1,0 +1,169 @@
+//! The ACLs, quotas and users of the committed metadata, in every version that they have had.
+
+use std::collections::BTreeMap;
+
+use protocol::messages::AccessControlEntryRecord as Acl;
+use protocol::{Bytes, MetadataRecord as Record, Offset, Str, Uuid};
+
+/// The number of batches that have changed them.
+pub type Version = usize;
+
+/// A user, a client id, or both.
+pub type Account = (Option<Str>, Option<Str>);
+
+/// A part of a quota's entity: it is missing, the default, or a name.
+type Part = Option<Option<Str>>;
+
+/// The numbers are those of Kafka's records.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Operation {
+    All = 2,
+    Read,
+    Write,
+    Create,
+    Delete,
+    Alter,
+    Describe,
+    ClusterAction,
+    DescribeConfigs,
+    AlterConfigs,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Resource<'a> {
+    Topic(&'a str),
+    Group(&'a str),
+    Cluster,
+    TransactionalId(&'a str),
+}
+
+const PREFIXED: i8 = 4;
+const DENY: i8 = 2;
+
+/// Each value by the version from which on it holds.
+type Values<T> = BTreeMap<Version, Option<T>>;
+
+fn at<T>(values: Option<&Values<T>>, version: Version) -> Option<&T> {
+    values?.range(..=version).next_back()?.1.as_ref()
+}
+
+#[derive(Default)]
+pub struct Committed {
+    /// The offset behind the last batch that any node has applied.
+    next: i64,
+    /// The last offset of each batch that has made a version.
+    changes: Vec<Offset>,
+    /// By the name of the resource: the ids of its ACLs.
+    named: BTreeMap<Str, Values<Vec<Uuid>>>,
+    acls: BTreeMap<Uuid, Acl>,
+    /// By key, user and client id.
+    quotas: BTreeMap<(Str, Part, Part), Values<f64>>,
+    /// By user and mechanism.
+    salts: BTreeMap<(Str, i8), Values<Bytes>>,
+}
+
+impl Committed {
+    /// Takes a batch, unless it is known. Returns the version with it.
+    pub fn apply(&mut self, last: Offset, records: &[Bytes]) -> Version {
+        if last.0 >= self.next {
+            self.next = last.0 + 1;
+            let records = records.iter().filter_map(|value| Record::decode_framed(value.clone()).ok());
+            if records.filter_map(|(record, _)| self.change(record)).count() > 0 {
+                self.changes.push(last);
+            }
+        }
+        self.changes.partition_point(|change| *change <= last)
+    }
+
+    /// `None` for a record of something else.
+    fn change(&mut self, record: Record) -> Option<()> {
+        let version = self.newest() + 1;
+        match record {
+            Record::AccessControlEntry(acl) => {
+                self.next_acls(acl.resource_name.clone()).push(acl.id);
+                self.acls.insert(acl.id, acl);
+            }
+            Record::RemoveAccessControlEntry(it) => {
+                self.next_acls(self.acls.get(&it.id)?.resource_name.clone()).retain(|id| *id != it.id);
+            }
+            Record::ClientQuota(it) => {
+                let part = |kind| it.entity.iter().find(|it| it.entity_type == kind).map(|it| it.entity_name.clone());
+                let values = self.quotas.entry((it.key.clone(), part("user"), part("client-id"))).or_default();
+                values.insert(version, Some(it.value).filter(|_| !it.remove));
+            }
+            Record::UserScramCredential(it) => {
+                self.salts.entry((it.name, it.mechanism)).or_default().insert(version, Some(it.salt));
+            }
+            Record::RemoveUserScramCredential(it) => {
+                self.salts.entry((it.name, it.mechanism)).or_default().insert(version, None);
+            }
+            _ => return None,
+        }
+        Some(())
+    }
+
+    /// The ACLs of a name in the version that is being made.
+    fn next_acls(&mut self, name: Str) -> &mut Vec<Uuid> {
+        let version = self.newest() + 1;
+        let values = self.named.entry(name).or_default();
+        let present = at(Some(values), version).cloned();
+        values.entry(version).or_insert(present).get_or_insert_default()
+    }
+
+    pub const fn newest(&self) -> Version {
+        self.changes.len()
+    }
+
+    pub fn has_had_quotas(&self) -> bool {
+        !self.quotas.is_empty()
+    }
+
+    pub fn salt(&self, version: Version, user: &Str, mechanism: i8) -> Option<&Bytes> {
+        at(self.salts.get(&(user.clone(), mechanism)), version)
+    }
+
+    /// The quota that applies to a client, and who shares it.
+    pub fn quota(&self, version: Version, key: &'static str, user: &Str, id: &Str) -> Option<(f64, Account)> {
+        let parts = |name: &Str| [Some(Some(name.clone())), Some(None), None];
+        let mut entities = parts(user).into_iter().flat_map(|of_user| parts(id).map(|of_id| (of_user.clone(), of_id)));
+        entities.find_map(|(of_user, of_id)| {
+            let entity = (Str::from_static(key), of_user, of_id);
+            let quota = at(self.quotas.get(&entity), version)?;
+            Some((*quota, (entity.1.map(|_| user.clone()), entity.2.map(|_| id.clone()))))
+        })
+    }
+
+    /// Whether a user on a host may do something. `None` if no ACL of anybody matches the resource.
+    pub fn allows(
+        &self,
+        version: Version,
+        [user, host]: [&str; 2],
+        asked: Operation,
+        on: Resource<'_>,
+    ) -> Option<bool> {
+        use Operation::*;
+        let (kind, name) = match on {
+            Resource::Topic(name) => (2, name),
+            Resource::Group(name) => (3, name),
+            Resource::Cluster => (4, "kafka-cluster"),
+            Resource::TransactionalId(name) => (5, name),
+        };
+        let names = (1..=name.len()).filter_map(|len| name.get(..len)).chain(["*"]);
+        let acls = names.filter_map(|name| at(self.named.get(name), version)).flatten().map(|id| &self.acls[id]);
+        let mut matching = Vec::from_iter(acls.filter(|acl| match acl.pattern_type {
+            _ if acl.resource_type != kind => false,
+            PREFIXED => name.starts_with(&*acl.resource_name),
+            _ => [name, "*"].contains(&&*acl.resource_name),
+        }));
+        matching.first()?;
+        matching.retain(|acl| [Some(user), Some("*")].contains(&acl.principal.strip_prefix("User:")));
+        matching.retain(|acl| [host, "*"].contains(&&*acl.host));
+        let has = |denies: bool, operations: &[Operation]| {
+            let mut acls = matching.iter().filter(|acl| (acl.permission_type == DENY) == denies);
+            acls.any(|acl| operations.iter().any(|it| *it as i8 == acl.operation))
+        };
+        let is_implied = asked == Describe && has(false, &[Read, Write, Delete, Alter])
+            || asked == DescribeConfigs && has(false, &[AlterConfigs]);
+        Some(!has(true, &[asked, All]) && (has(false, &[asked, All]) || is_implied))
+    }
+}

@@ -1,0 +1,107 @@
+//! C-LOGIN: a connection is served only during a session, and SCRAM uses the credentials of the node's metadata.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use history::Seconds;
+use protocol::messages::{
+    SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
+};
+use protocol::{ApiKey, Str};
+use runtime::WireMessage;
+
+use crate::rules::access::client::Client;
+use crate::rules::exchange::Exchange;
+use crate::rules::judge::{Promise, SLACK};
+
+/// SASL on one connection, as its messages show it.
+#[derive(Default)]
+pub struct Login {
+    /// The user, and when it has last logged in.
+    pub session: Option<(Str, u64)>,
+    /// During an exchange: the number of SCRAM's mechanism, or 0 for PLAIN.
+    mechanism: Option<i8>,
+    /// The user of an exchange of SCRAM that has got its challenge.
+    challenged: Option<Str>,
+}
+
+/// A field of a message of SCRAM.
+fn field<'a>(message: &'a [u8], name: &str) -> Option<&'a str> {
+    str::from_utf8(message).ok()?.split(',').find_map(|field| field.strip_prefix(name))
+}
+
+fn scram_user(first: &[u8]) -> Option<Str> {
+    Some(field(first, "n=")?.replace("=2C", ",").replace("=3D", "=").into())
+}
+
+impl Login {
+    /// Takes a response of SASL. Returns the user whose login it refuses.
+    pub fn written(&mut self, request: &WireMessage, response: &WireMessage) -> Option<Str> {
+        if request.frame.api == ApiKey::SaslHandshake {
+            response.decode::<SaslHandshakeResponse>().filter(|it| it.error_code == 0)?;
+            self.mechanism = Some(match &*request.decode::<SaslHandshakeRequest>()?.mechanism {
+                "SCRAM-SHA-256" => 1,
+                "SCRAM-SHA-512" => 2,
+                _ => 0,
+            });
+            return None;
+        }
+        let (mechanism, challenged) = (self.mechanism.take()?, self.challenged.take());
+        let message = &request.decode::<SaslAuthenticateRequest>()?.auth_bytes;
+        let (user, is_last) = match challenged {
+            Some(user) => (user, true),
+            None if mechanism > 0 => (scram_user(message)?, false),
+            None => (str::from_utf8(message).ok()?.split('\0').nth(1)?.into(), true),
+        };
+        if response.decode::<SaslAuthenticateResponse>()?.error_code != 0 {
+            self.session = None;
+            return Some(user);
+        }
+        if is_last {
+            self.session = Some((user, response.written_ns));
+        } else {
+            (self.mechanism, self.challenged) = (Some(mechanism), Some(user));
+        }
+        None
+    }
+
+    /// Judges a response before it is taken.
+    pub fn judge(&self, x: &Exchange<'_>, client: &Client<'_>) -> Option<()> {
+        match (x.request.frame.api, &self.session) {
+            (ApiKey::SaslAuthenticate, _) => self.judge_challenge(x, client)?,
+            (ApiKey::ApiVersions | ApiKey::SaslHandshake, _) => {}
+            // A request in the middle of an exchange gets ILLEGAL_SASL_STATE.
+            _ if self.mechanism.is_some() => {}
+            (_, None) => {
+                x.require(
+                    Promise::Login,
+                    false,
+                    "a node served a connection without a login",
+                    format_args!("it has no user"),
+                );
+            }
+            (_, Some((user, since_ns))) => x.about("user", user).require_unless(
+                Promise::Login,
+                client.limits.login == 0 || x.read_ns <= since_ns + client.limits.login + SLACK,
+                x.why_early(*since_ns),
+                "a node served a connection after the end of its session",
+                format_args!("its last login was at {}, for {}", Seconds(*since_ns), Seconds(client.limits.login)),
+            ),
+        }
+        Some(())
+    }
+
+    fn judge_challenge(&self, x: &Exchange<'_>, client: &Client<'_>) -> Option<()> {
+        let mechanism = self.mechanism.filter(|it| *it > 0 && self.challenged.is_none())?;
+        let (request, response) = x.decode::<SaslAuthenticateRequest>()?;
+        let user = scram_user(request.auth_bytes.strip_prefix(b"n,,")?)?;
+        let salt = field(&response.auth_bytes, "s=").and_then(|salt| STANDARD.decode(salt).ok());
+        let mut known = client.versions.clone().map(|version| client.committed.salt(version, &user, mechanism));
+        x.about("user", &user).require(
+            Promise::Login,
+            known.any(|known| known.map(|it| &it[..]) == salt.as_deref()),
+            "a node has another credential of a user than its metadata",
+            format_args!("{}", if salt.is_some() { "its challenge has another salt" } else { "it refused the user" }),
+        );
+        Some(())
+    }
+}

@@ -1,0 +1,241 @@
+//! The rules of logins, ACLs and quotas. They follow who is on each connection, and which metadata each process has.
+
+mod client;
+mod committed;
+mod logins;
+mod needs;
+mod quotas;
+mod rights;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use history::Seconds;
+use history::topics::name_of;
+use protocol::messages::{BrokerRegistrationResponse, ProduceRequest};
+use protocol::{ApiKey, Offset, Str};
+use runtime::{Fact, WireMessage};
+
+use crate::checker::Hindered;
+use crate::event::StampedFact;
+use crate::known;
+use crate::rules::exchange::Exchange;
+use crate::rules::judge::{Judge, Promise};
+use crate::rules::model::track::Track;
+use crate::rules::partitions::produce::header;
+use crate::rules::parts::Partitioned;
+use client::Client;
+use committed::{Committed, Operation, Resource, Version};
+use logins::Login;
+use quotas::{Ledger, wait_in};
+
+type UserOn = Box<dyn Fn(&str) -> Str + Send>;
+
+/// How a cluster is secured. By default it is not.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct Policy {
+    pub needs_login: bool,
+    /// Without a login: the user in the certificate of a host.
+    pub user_on: Option<UserOn>,
+    /// `None` without an authorizer.
+    pub super_users: Option<BTreeSet<Str>>,
+}
+
+#[derive(Default)]
+pub struct Access {
+    pub policy: Policy,
+    pub users: BTreeMap<Str, Hindered>,
+    committed: Committed,
+    newest: Track<Version>,
+    /// By host.
+    processes: BTreeMap<Arc<str>, Process>,
+    ledgers: BTreeMap<Arc<str>, Ledger>,
+    /// By connection.
+    logins: BTreeMap<u64, Login>,
+    /// By connection: when its last wait ends, at the earliest and at the latest.
+    muted: BTreeMap<u64, RangeInclusive<u64>>,
+}
+
+#[derive(Default)]
+struct Process {
+    version: Track<Version>,
+    applied: Option<Offset>,
+    /// The offset of its first registration.
+    registered: Option<Offset>,
+    /// When it has last answered a request that was forwarded to it.
+    enveloped_ns: u64,
+    /// By the CRCs of their batches: the requests with acks=0 that lacked their right when they were read.
+    denied: BTreeMap<u32, Arc<WireMessage>>,
+}
+
+impl Process {
+    /// The version that it had when a window began.
+    fn version_at(&self, at_ns: u64) -> Version {
+        self.version.at(at_ns).copied().unwrap_or(0)
+    }
+}
+
+impl Access {
+    /// Until when a quota may have held this request up.
+    pub fn muted_until(&self, request: &WireMessage) -> u64 {
+        self.muted.get(&request.route.connection).map_or(0, |end| *end.end())
+    }
+
+    fn user(&self, request: &WireMessage) -> Str {
+        let user = if self.policy.needs_login {
+            self.logins.get(&request.route.connection).and_then(|login| Some(login.session.as_ref()?.0.clone()))
+        } else {
+            self.policy.user_on.as_ref().map(|user_on| user_on(&request.route.from))
+        };
+        user.unwrap_or(Str::from_static("ANONYMOUS"))
+    }
+
+    fn is_restricted(&self, user: &Str) -> bool {
+        self.policy.super_users.as_ref().is_some_and(|all| !all.contains(user))
+    }
+
+    /// Takes a fact of any process, after it was judged.
+    pub fn observe_fact(&mut self, fact: &StampedFact) -> Option<()> {
+        match &fact.what {
+            Fact::MetadataApplied { last, .. } if last.is_none() => {
+                self.ledgers.remove(&fact.host);
+                let process = known::of(&mut self.processes, &fact.host);
+                process.version.set(fact.at_ns, 0);
+                (process.applied, process.registered) = (None, None);
+            }
+            Fact::MetadataApplied { last, records } => {
+                let process = known::of(&mut self.processes, &fact.host);
+                process.version.set(fact.at_ns, self.committed.apply(*last, records));
+                process.applied = Some(*last);
+                self.newest.set(fact.at_ns, self.committed.newest());
+            }
+            Fact::Muted { principal, wait, .. } => {
+                let hindered = self.users.entry(principal.strip_prefix("User:")?.into()).or_default();
+                hindered.throttled += 1;
+                hindered.throttled_ns = hindered.throttled_ns.saturating_add(wait.as_nanos() as u64);
+            }
+            Fact::MessageRead(response) if response.frame.is_answer => {
+                let registration = Some(response).filter(|it| it.frame.api == ApiKey::BrokerRegistration)?;
+                let accepted = registration.decode::<BrokerRegistrationResponse>().filter(|it| it.error_code == 0)?;
+                self.processes.get_mut(&fact.host)?.registered.get_or_insert(Offset(accepted.broker_epoch));
+            }
+            Fact::MessageRead(request) if self.committed.has_had_quotas() => {
+                let user = self.user(request);
+                known::of(&mut self.ledgers, &fact.host).take(&user, request);
+            }
+            Fact::MessageWritten(response) => self.responded(&fact.host, response.request.as_ref()?, response)?,
+            _ => {}
+        }
+        Some(())
+    }
+
+    fn responded(&mut self, host: &Arc<str>, request: &WireMessage, response: &WireMessage) -> Option<()> {
+        let connection = request.route.connection;
+        match request.frame.api {
+            ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => {
+                let refused = self.logins.entry(connection).or_default().written(request, response)?;
+                self.users.entry(refused).or_default().failed_logins += 1;
+            }
+            ApiKey::Envelope => self.processes.get_mut(host)?.enveloped_ns = response.written_ns,
+            _ if self.committed.has_had_quotas() => {
+                let user = self.user(request);
+                known::of(&mut self.ledgers, host).take(&user, response);
+                let wait_ns = wait_in(response).filter(|wait_ns| *wait_ns > 0)?;
+                let latest = self.muted_until(request).max(response.written_ns + wait_ns);
+                self.muted.insert(connection, request.read_ns.get()? + wait_ns..=latest);
+            }
+            _ => {}
+        }
+        Some(())
+    }
+
+    /// The versions by which a request may have been judged. Those of a controller count for a forwarded one.
+    fn versions(&self, judge: &Judge<'_>, request: &WireMessage) -> Option<RangeInclusive<Version>> {
+        let (own, read_ns) = (self.processes.get(&judge.node.host)?, *request.read_ns.get()?);
+        if !request.frame.api.is_forwardable() {
+            return Some(own.version_at(read_ns)..=*own.version.now());
+        }
+        let deciding = self.processes.values().filter(|it| it.enveloped_ns >= read_ns).chain([own]);
+        Some(deciding.map(|it| it.version_at(read_ns)).min()?..=self.committed.newest())
+    }
+
+    pub fn answered(&mut self, x: &Exchange<'_>) -> Option<()> {
+        let (request, api) = (x.request, x.request.frame.api);
+        let wait_ns = if matches!(api, ApiKey::Produce | ApiKey::Fetch) { wait_in(x.response)? } else { 0 };
+        let counts = wait_ns > 0 || self.committed.has_had_quotas();
+        if !counts && self.policy.user_on.is_none() {
+            return None;
+        }
+        let (user, versions) = (self.user(request), self.versions(x, request)?);
+        let client = Client { user, request, limits: x.node.limits?, committed: &self.committed, versions };
+        if self.policy.needs_login {
+            self.logins.entry(request.route.connection).or_default().judge(x, &client);
+        }
+        if counts {
+            known::of(&mut self.ledgers, &x.node.host).judge(x, &client, wait_ns);
+        }
+        if let Some(end_ns) = self.muted.get(&request.route.connection).map(|end| *end.start()) {
+            let (claim, detail) = ("a throttled connection was served before its wait was over", Seconds(end_ns));
+            let excuse = x.why_early(request.written_ns);
+            x.require_unless(Promise::Quota, x.now_ns >= end_ns, excuse, claim, format_args!("it ends at {detail}"));
+        }
+        if self.is_restricted(&client.user) {
+            let in_force = self.newest.at(x.read_ns).copied().unwrap_or(0);
+            let Process { applied, registered, .. } = self.processes.get(&x.node.host)?;
+            let mut is_denied = false;
+            needs::parts(x, &mut |rights, code| {
+                if registered.is_none() || applied < registered {
+                    let claim = "a broker served a client before it had the ACLs of its start";
+                    let detail =
+                        format_args!("its metadata end at {applied:?}, and its registration is {registered:?}");
+                    x.require(Promise::Acl, false, claim, detail);
+                }
+                client.judge_part(x, in_force, rights, code);
+                is_denied |= rights::is_denial(code);
+            });
+            if is_denied {
+                self.users.entry(client.user).or_default().denied += 1;
+            }
+        }
+        Some(())
+    }
+
+    /// A request with acks=0 has no response, so its batches are judged when they are written.
+    pub fn judge_fact(&mut self, judge: &Judge<'_>, fact: &Fact) -> Option<()> {
+        self.policy.super_users.as_ref()?;
+        match fact {
+            Fact::MessageRead(request) if request.frame.api == ApiKey::Produce && !request.frame.is_answer => {
+                let mut is_denied = false;
+                for (key, part) in request.decode::<ProduceRequest>().filter(|it| it.acks == 0)?.parts() {
+                    if !self.may_write(judge, request, needs::topic(judge, &key.name, key.id)?)? {
+                        self.processes.get_mut(&judge.node.host)?.denied.insert(header(part)?.crc, Arc::clone(request));
+                        is_denied = true;
+                    }
+                }
+                if is_denied {
+                    self.users.entry(self.user(request)).or_default().denied += 1;
+                }
+            }
+            Fact::BatchWritten { partition, batch, .. } => {
+                let request = self.processes.get_mut(&judge.node.host)?.denied.remove(&batch.header.crc)?;
+                judge.on(partition).about("user", &self.user(&request)).require(
+                    Promise::Acl,
+                    self.may_write(judge, &request, Resource::Topic(name_of(&partition.topic)))?,
+                    "a leader appended a batch that the ACLs forbid",
+                    format_args!("it came with acks=0 from {}", request.route.from),
+                );
+            }
+            _ => {}
+        }
+        Some(())
+    }
+
+    fn may_write(&self, judge: &Judge<'_>, request: &WireMessage, topic: Resource<'_>) -> Option<bool> {
+        let (user, versions) = (self.user(request), self.versions(judge, request)?);
+        let client = Client { user, request, limits: judge.node.limits?, committed: &self.committed, versions };
+        let right = needs::on(Operation::Write, topic);
+        Some(!self.is_restricted(&client.user) || client.versions.clone().any(|it| client.has(it, &right)))
+    }
+}

@@ -1,0 +1,242 @@
+//! The rights that each part of a response needs, as Kafka has them.
+
+use history::topics::name_of;
+use protocol::{ApiKey, ErrorCode, Str, Uuid, messages as m};
+
+use crate::rules::access::committed::Operation::{self, *};
+use crate::rules::access::committed::Resource::{self, *};
+use crate::rules::exchange::Exchange;
+use crate::rules::judge::Judge;
+use crate::rules::partitions::sessions::Reader;
+
+/// An operation on a resource, and the operation on the cluster that may take its place.
+#[derive(Clone, Copy, Debug)]
+pub struct Right<'a>(pub Operation, pub Resource<'a>, pub Option<Operation>);
+
+pub const fn on(operation: Operation, resource: Resource<'_>) -> Right<'_> {
+    Right(operation, resource, None)
+}
+
+/// Takes all rights that a part needs, and its error code.
+type Part<'p> = &'p mut dyn FnMut(&[Right<'_>], i16);
+
+/// `None` for an id that no topic is known to have.
+pub fn topic<'a>(judge: &Judge<'a>, name: &'a str, id: Uuid) -> Option<Resource<'a>> {
+    Some(Topic(if name.is_empty() { name_of(judge.cluster.topics.get(&id)?) } else { name }))
+}
+
+/// Passes the partitions of a list of topics. Each needs an operation on its topic, after some other rights.
+macro_rules! partitions {
+    ($x:ident, $part:ident, $topics:expr, $name:ident $($id:ident)?, $parts:ident, [$($before:expr),*] $operation:expr) => {
+        for it in &$topics {
+            let Some(topic) = topic($x, &it.$name, None$(.or(Some(it.$id)))?.unwrap_or(Uuid::ZERO)) else { continue };
+            it.$parts.iter().for_each(|it| $part(&[$($before,)* on($operation, topic)], it.error_code));
+        }
+    };
+}
+
+/// Passes each entry of a list in the response, which needs one right.
+macro_rules! each {
+    ($x:ident, $part:ident, $response:ident . $list:ident, |$it:ident| $right:expr) => {
+        $x.response.decode::<m::$response>()?.$list.iter().for_each(|$it| $part(&[$right], $it.error_code))
+    };
+}
+
+/// Passes a response with one code, for the rights that its request needs.
+macro_rules! whole {
+    ($x:ident, $part:ident, $request:ident, |$it:pat_param| $rights:expr) => {{
+        let ($it, response) = $x.decode::<m::$request>()?;
+        $part(&$rights, response.error_code);
+    }};
+}
+
+pub fn parts(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
+    match x.request.frame.api {
+        ApiKey::Produce => {
+            let (request, response) = x.decode::<m::ProduceRequest>()?;
+            let topics = &response.responses;
+            match request.transactional_id.as_deref().map(|id| on(Write, TransactionalId(id))) {
+                Some(id) => partitions!(x, part, *topics, name topic_id, partition_responses, [id] Write),
+                None => partitions!(x, part, *topics, name topic_id, partition_responses, [] Write),
+            }
+        }
+        ApiKey::Fetch => {
+            let (request, response) = x.decode::<m::FetchRequest>()?;
+            if Reader::of(request, x.request.version).replica.is_none() {
+                partitions!(x, part, response.responses, topic topic_id, partitions, [] Read);
+            } else {
+                let all = response.responses.iter().flat_map(|it| &it.partitions);
+                all.for_each(|it| part(&[on(ClusterAction, Cluster)], it.error_code));
+            }
+        }
+        ApiKey::ListOffsets => {
+            partitions!(x, part, x.response.decode::<m::ListOffsetsResponse>()?.topics, name, partitions, [] Describe);
+        }
+        ApiKey::DeleteRecords => {
+            partitions!(x, part, x.response.decode::<m::DeleteRecordsResponse>()?.topics, name, partitions, [] Delete);
+        }
+        ApiKey::DescribeProducers => {
+            let response: &m::DescribeProducersResponse = x.response.decode()?;
+            partitions!(x, part, response.topics, name, partitions, [] Read);
+        }
+        ApiKey::OffsetForLeaderEpoch => {
+            for topic in &x.response.decode::<m::OffsetForLeaderEpochResponse>()?.topics {
+                let right = Right(Describe, Topic(&topic.topic), Some(ClusterAction));
+                topic.partitions.iter().for_each(|it| part(&[right], it.error_code));
+            }
+        }
+        ApiKey::Metadata => {
+            let (request, response) = x.decode::<m::MetadataRequest>()?;
+            for it in &response.topics {
+                let Some(topic) = topic(x, text(it.name.as_ref()), it.topic_id) else { continue };
+                // Whatever its code is, an entry with more than its request has describes the topic.
+                let tells = !it.partitions.is_empty() || it.name.is_some() && !it.topic_id.is_zero();
+                let code = if tells || request.topics.is_none() { 0 } else { it.error_code };
+                let may_create =
+                    request.allow_auto_topic_creation && code == ErrorCode::TopicAuthorizationFailed.code();
+                part(&[on(Describe, topic), Right(Create, topic, Some(Create))][..=usize::from(may_create)], code);
+            }
+        }
+        ApiKey::DescribeTopicPartitions => {
+            each!(x, part, DescribeTopicPartitionsResponse.topics, |it| on(Describe, Topic(text(it.name.as_ref()))));
+        }
+        _ => return of_groups(x, part),
+    }
+    Some(())
+}
+
+fn text(name: Option<&Str>) -> &str {
+    name.map_or("", |name| name)
+}
+
+fn of_groups(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
+    match x.request.frame.api {
+        ApiKey::FindCoordinator => {
+            let (request, response) = x.decode::<m::FindCoordinatorRequest>()?;
+            let kind = *[Group, TransactionalId].get(usize::try_from(request.key_type).ok()?)?;
+            let only = (x.request.version < 4).then_some((&request.key, response.error_code));
+            for (key, code) in response.coordinators.iter().map(|it| (&it.key, it.error_code)).chain(only) {
+                part(&[on(Describe, kind(key))], code);
+            }
+        }
+        ApiKey::JoinGroup => whole!(x, part, JoinGroupRequest, |it| [on(Read, Group(&it.group_id))]),
+        ApiKey::SyncGroup => whole!(x, part, SyncGroupRequest, |it| [on(Read, Group(&it.group_id))]),
+        ApiKey::Heartbeat => whole!(x, part, HeartbeatRequest, |it| [on(Read, Group(&it.group_id))]),
+        ApiKey::LeaveGroup => whole!(x, part, LeaveGroupRequest, |it| [on(Read, Group(&it.group_id))]),
+        ApiKey::ConsumerGroupHeartbeat => whole!(x, part, ConsumerGroupHeartbeatRequest, |it| {
+            let topics = it.subscribed_topic_names.iter().flatten().map(|name| on(Describe, Topic(name)));
+            Vec::from_iter(topics.chain([on(Read, Group(&it.group_id))]))
+        }),
+        ApiKey::OffsetCommit => {
+            let (request, response) = x.decode::<m::OffsetCommitRequest>()?;
+            partitions!(x, part, response.topics, name topic_id, partitions, [on(Read, Group(&request.group_id))] Read);
+        }
+        ApiKey::OffsetDelete => {
+            let (request, response) = x.decode::<m::OffsetDeleteRequest>()?;
+            part(&[on(Delete, Group(&request.group_id))], response.error_code);
+            partitions!(x, part, response.topics, name, partitions, [] Read);
+        }
+        ApiKey::OffsetFetch => {
+            let (request, response) = x.decode::<m::OffsetFetchRequest>()?;
+            let only = on(Describe, Group(&request.group_id));
+            if (2..8).contains(&x.request.version) {
+                part(&[only], response.error_code);
+            }
+            partitions!(x, part, response.topics, name, partitions, [only] Describe);
+            for group in &response.groups {
+                part(&[on(Describe, Group(&group.group_id))], group.error_code);
+                partitions!(x, part, group.topics, name topic_id, partitions, [] Describe);
+            }
+        }
+        ApiKey::DescribeGroups => each!(x, part, DescribeGroupsResponse.groups, |it| on(Describe, Group(&it.group_id))),
+        ApiKey::ConsumerGroupDescribe => {
+            each!(x, part, ConsumerGroupDescribeResponse.groups, |it| on(Describe, Group(&it.group_id)));
+        }
+        ApiKey::DeleteGroups => each!(x, part, DeleteGroupsResponse.results, |it| on(Delete, Group(&it.group_id))),
+        ApiKey::ListGroups => {
+            for it in &x.response.decode::<m::ListGroupsResponse>()?.groups {
+                part(&[Right(Describe, Group(&it.group_id), Some(Describe))], 0);
+            }
+        }
+        _ => return of_transactions(x, part),
+    }
+    Some(())
+}
+
+fn of_transactions(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
+    let writes = |id| on(Write, TransactionalId(id));
+    match x.request.frame.api {
+        ApiKey::InitProducerId => whole!(x, part, InitProducerIdRequest, |it| [writes(it.transactional_id.as_ref()?)]),
+        ApiKey::EndTxn => whole!(x, part, EndTxnRequest, |it| [writes(&it.transactional_id)]),
+        ApiKey::AddOffsetsToTxn => {
+            whole!(x, part, AddOffsetsToTxnRequest, |it| [writes(&it.transactional_id), on(Read, Group(&it.group_id))]);
+        }
+        ApiKey::AddPartitionsToTxn if x.request.version >= 4 => {
+            whole!(x, part, AddPartitionsToTxnRequest, |_| [on(ClusterAction, Cluster)]);
+        }
+        ApiKey::AddPartitionsToTxn => {
+            let (request, response) = x.decode::<m::AddPartitionsToTxnRequest>()?;
+            for topic in &response.results_by_topic_v3_and_below {
+                let rights = [writes(&request.v3_and_below_transactional_id), on(Write, Topic(&topic.name))];
+                topic.results_by_partition.iter().for_each(|it| part(&rights, it.partition_error_code));
+            }
+        }
+        ApiKey::TxnOffsetCommit => {
+            let (request, response) = x.decode::<m::TxnOffsetCommitRequest>()?;
+            let (id, group) = (writes(&request.transactional_id), on(Read, Group(&request.group_id)));
+            partitions!(x, part, response.topics, name, partitions, [id, group] Read);
+        }
+        ApiKey::DescribeTransactions => {
+            for it in &x.response.decode::<m::DescribeTransactionsResponse>()?.transaction_states {
+                part(&[on(Describe, TransactionalId(&it.transactional_id))], it.error_code);
+                it.topics.iter().for_each(|it| part(&[on(Describe, Topic(&it.topic))], 0));
+            }
+        }
+        ApiKey::ListTransactions => {
+            for it in &x.response.decode::<m::ListTransactionsResponse>()?.transaction_states {
+                part(&[on(Describe, TransactionalId(&it.transactional_id))], 0);
+            }
+        }
+        _ => return of_administration(x, part),
+    }
+    Some(())
+}
+
+fn of_administration(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
+    let config = |operation, kind: i8, name| match kind {
+        2 => on(operation, Topic(name)),
+        32 => on(operation, Group(name)),
+        _ => on(operation, Cluster),
+    };
+    match x.request.frame.api {
+        ApiKey::CreateTopics => {
+            each!(x, part, CreateTopicsResponse.topics, |it| Right(Create, Topic(&it.name), Some(Create)));
+        }
+        ApiKey::CreatePartitions => each!(x, part, CreatePartitionsResponse.results, |it| on(Alter, Topic(&it.name))),
+        ApiKey::DeleteTopics => {
+            for it in &x.response.decode::<m::DeleteTopicsResponse>()?.responses {
+                let Some(topic) = topic(x, text(it.name.as_ref()), it.topic_id) else { continue };
+                let exists = it.error_code != ErrorCode::UnknownTopicOrPartition.code();
+                let rights = [Describe, Delete].map(|operation| Right(operation, topic, Some(Delete)));
+                part(&rights[..=usize::from(exists)], it.error_code);
+            }
+        }
+        ApiKey::DescribeConfigs => each!(x, part, DescribeConfigsResponse.results, |it| {
+            config(DescribeConfigs, it.resource_type, &it.resource_name)
+        }),
+        ApiKey::AlterConfigs => each!(x, part, AlterConfigsResponse.responses, |it| {
+            config(AlterConfigs, it.resource_type, &it.resource_name)
+        }),
+        ApiKey::IncrementalAlterConfigs => each!(x, part, IncrementalAlterConfigsResponse.responses, |it| {
+            config(AlterConfigs, it.resource_type, &it.resource_name)
+        }),
+        ApiKey::CreateAcls => each!(x, part, CreateAclsResponse.results, |it| on(Alter, Cluster)),
+        ApiKey::DeleteAcls => each!(x, part, DeleteAclsResponse.filter_results, |it| on(Alter, Cluster)),
+        ApiKey::AlterClientQuotas => each!(x, part, AlterClientQuotasResponse.entries, |it| on(AlterConfigs, Cluster)),
+        ApiKey::AlterUserScramCredentials => {
+            each!(x, part, AlterUserScramCredentialsResponse.results, |it| on(Alter, Cluster));
+        }
+        _ => {}
+    }
+    Some(())
+}

@@ -1,0 +1,163 @@
+//! C-QUOTA: a client waits when it is above its quota, and no longer than its own bytes demand.
+//!
+//! A node counts a request at some moment before its response. So there are two sums: what it has certainly counted,
+//! and what it may have.
+
+use std::collections::BTreeMap;
+
+use history::Seconds;
+use protocol::{ApiKey, Request, Str, messages as m};
+use runtime::WireMessage;
+
+use crate::rules::access::client::Client;
+use crate::rules::access::committed::Account;
+use crate::rules::exchange::Exchange;
+use crate::rules::judge::Promise;
+use crate::rules::model::limits::{MILLISECOND, SECOND, nanos};
+use crate::rules::partitions::sessions::{Reader, size};
+use crate::rules::parts::Partitioned;
+
+const PRODUCE: &str = "producer_byte_rate";
+const FETCH: &str = "consumer_byte_rate";
+/// What a node may count for a response to Fetch beside the records: once, and for each partition.
+const OVERHEAD: usize = 64;
+/// Times are rounded to this, to the side that raises no alarm.
+const STEP: u64 = SECOND / 10;
+
+/// The wait in a response, in ns.
+pub fn wait_in(response: &WireMessage) -> Option<u64> {
+    macro_rules! of {
+        ($($request:ident)*) => {
+            match response.frame.api {
+                $(m::$request::KEY => response.decode::<<m::$request as Request>::Response>()?.throttle_time_ms,)*
+                _ => return None,
+            }
+        };
+    }
+    Some(nanos(of!(
+        ProduceRequest FetchRequest ListOffsetsRequest OffsetForLeaderEpochRequest MetadataRequest
+        FindCoordinatorRequest JoinGroupRequest SyncGroupRequest HeartbeatRequest ConsumerGroupHeartbeatRequest
+        OffsetCommitRequest OffsetFetchRequest InitProducerIdRequest AddPartitionsToTxnRequest AddOffsetsToTxnRequest
+        TxnOffsetCommitRequest EndTxnRequest
+    )))
+}
+
+/// Bytes by the step of their time.
+#[derive(Default)]
+struct Sums(BTreeMap<u64, usize>);
+
+impl Sums {
+    fn add(&mut self, at_ns: u64, bytes: usize) {
+        *self.0.entry(at_ns / STEP).or_default() += bytes;
+    }
+
+    /// It may have some bytes of the step before the time.
+    fn since(&self, from_ns: u64) -> usize {
+        self.0.range(from_ns / STEP..).map(|(_, bytes)| bytes).sum()
+    }
+}
+
+#[derive(Default)]
+struct Used {
+    /// By the time at which the request was read.
+    certainly: Sums,
+    /// By the time of the response.
+    possibly: Sums,
+    /// Produce requests that were read, and have got no response.
+    unanswered: usize,
+}
+
+/// What one process has counted, by the key of the quota.
+#[derive(Default)]
+pub struct Ledger(BTreeMap<(&'static str, Account), Used>);
+
+impl Ledger {
+    /// Changes each account in which a request could count.
+    fn each(&mut self, key: &'static str, user: &Str, request: &WireMessage, change: impl Fn(&mut Used)) {
+        let (user, id) = (Some(user.clone()), Some(request.client_id.clone().unwrap_or_default()));
+        for account in [(user.clone(), None), (None, id.clone()), (user, id)] {
+            change(self.0.entry((key, account)).or_default());
+        }
+    }
+
+    /// Takes a Produce request that was read, or a response to Produce or Fetch that was written.
+    pub fn take(&mut self, user: &Str, message: &WireMessage) -> Option<()> {
+        match (&message.request, message.frame.api) {
+            (None, ApiKey::Produce) => self.each(PRODUCE, user, message, |it| it.unanswered += message.frame.bytes),
+            (Some(request), ApiKey::Produce) => self.each(PRODUCE, user, request, |it| {
+                it.unanswered = it.unanswered.saturating_sub(request.frame.bytes);
+                it.possibly.add(message.written_ns, request.frame.bytes);
+            }),
+            (Some(request), ApiKey::Fetch) => {
+                let parts = message.decode::<m::FetchResponse>()?.parts();
+                let bytes = OVERHEAD + parts.map(|(_, data)| OVERHEAD + size(data)).sum::<usize>();
+                self.each(FETCH, user, request, |it| it.possibly.add(message.written_ns, bytes));
+            }
+            _ => {}
+        }
+        Some(())
+    }
+
+    /// Judges a response with this wait, before it is taken.
+    pub fn judge(&mut self, x: &Exchange<'_>, client: &Client<'_>, wait_ns: u64) -> Option<()> {
+        let (key, bytes) = match x.request.frame.api {
+            ApiKey::Produce => (PRODUCE, x.request.body.len()),
+            ApiKey::Fetch => {
+                let (request, response) = x.decode::<m::FetchRequest>()?;
+                let is_consumer = Reader::of(request, x.request.version).replica.is_none();
+                (FETCH, response.parts().filter(|_| is_consumer).map(|(_, data)| size(data)).sum())
+            }
+            _ => return None,
+        };
+        if bytes == 0 && wait_ns == 0 {
+            return None;
+        }
+        let x = &x.about("user", &client.user);
+        let id = &x.request.client_id.clone().unwrap_or_default();
+        let quotas = |key| client.versions.clone().map(move |it| client.committed.quota(it, key, &client.user, id));
+        let (span, window) = (client.limits.quota_span, client.limits.quota_window);
+        let least = (window - span).max(span);
+        let time = |bytes: usize, quota: f64| (bytes as f64 / quota * SECOND as f64) as u64;
+        let oldest_ns = x.read_ns.saturating_sub(window + span);
+
+        if wait_ns > 0 {
+            let waits = quotas(key).flatten().map(|(quota, account)| {
+                let used = self.0.entry((key, account)).or_default();
+                let all = time(used.possibly.since(oldest_ns) + used.unanswered.max(bytes), quota);
+                // The records that a Fetch did not get count as well, and may be worth `least`.
+                if key == FETCH { all } else { all.saturating_sub(least) }
+            });
+            let most = waits.chain(quotas("request_percentage").flatten().map(|_| span)).max();
+            x.require_unless(
+                Promise::Quota,
+                most.is_some_and(|most| wait_ns <= most.saturating_add(MILLISECOND)),
+                most.and(x.why_early(oldest_ns)),
+                "a client was throttled for more than it had used",
+                format_args!("it waits {}, and owes at most {}", Seconds(wait_ns), Seconds(most.unwrap_or(0))),
+            );
+        }
+
+        let applying = quotas(key).next()?.filter(|first| quotas(key).all(|it| it.as_ref() == Some(first)));
+        let (quota, account) = applying.filter(|_| bytes > 0)?;
+        let used = self.0.entry((key, account)).or_default();
+        // What was answered after this request was read may have been counted after it.
+        let before = used.certainly.since(x.now_ns.saturating_sub(window) + STEP);
+        let before = before.saturating_sub(used.possibly.since(x.read_ns));
+        // A batch that is worth more than `least` passes, or it never would.
+        let own = time(bytes, quota).min(if key == FETCH { least } else { u64::MAX });
+        used.certainly.add(x.read_ns, bytes);
+        x.require_unless(
+            Promise::Quota,
+            time(before, quota).saturating_add(own) <= window + span + wait_ns || wait_ns == nanos(i32::MAX),
+            x.why_early(oldest_ns),
+            "a client above its quota was not throttled enough",
+            format_args!(
+                "{} bytes in {} at a {key} of {quota}, and it waits {}",
+                before + bytes,
+                Seconds(window),
+                Seconds(wait_ns)
+            ),
+        );
+        Some(())
+    }
+}

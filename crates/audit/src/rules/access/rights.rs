@@ -1,0 +1,70 @@
+//! C-ACL: what a node serves and what it denies agrees with ACLs that it had meanwhile.
+
+use protocol::ErrorCode;
+
+use crate::rules::access::client::Client;
+use crate::rules::access::committed::{Resource, Version};
+use crate::rules::access::needs::Right;
+use crate::rules::judge::{Judge, Promise};
+
+const BEHIND: &str = "the node had not yet applied the change of the ACLs";
+
+/// Codes that a request may get before its rights are looked at, and that tell nothing of a resource.
+const UNDECIDED: &[ErrorCode] = &[
+    ErrorCode::UnknownTopicId,
+    ErrorCode::InvalidRequest,
+    ErrorCode::UnsupportedVersion,
+    ErrorCode::IllegalSaslState,
+    ErrorCode::NotController,
+];
+
+const fn denial(resource: Resource<'_>) -> ErrorCode {
+    match resource {
+        Resource::Topic(_) => ErrorCode::TopicAuthorizationFailed,
+        Resource::Group(_) => ErrorCode::GroupAuthorizationFailed,
+        Resource::Cluster => ErrorCode::ClusterAuthorizationFailed,
+        Resource::TransactionalId(_) => ErrorCode::TransactionalIdAuthorizationFailed,
+    }
+}
+
+pub fn is_denial(code: i16) -> bool {
+    ErrorCode::from_code(code).name().ends_with("_AUTHORIZATION_FAILED")
+}
+
+impl Client<'_> {
+    pub fn has(&self, version: Version, &Right(operation, resource, instead): &Right<'_>) -> bool {
+        let who = [&*self.user, &*self.request.route.from];
+        let allows = |operation, resource| {
+            self.committed.allows(version, who, operation, resource).unwrap_or(self.limits.allows_unlisted)
+        };
+        allows(operation, resource) || instead.is_some_and(|operation| allows(operation, Resource::Cluster))
+    }
+
+    /// Judges a part of a response. `in_force` is the version that was committed when the request was read.
+    pub fn judge_part(&self, judge: &Judge<'_>, in_force: Version, rights: &[Right<'_>], code: i16) {
+        let (judge, code) = (judge.about("user", &self.user), ErrorCode::from_code(code));
+        let is_unanswered = code == ErrorCode::RequestTimedOut && self.request.frame.api.is_forwardable();
+        if is_denial(code.code()) {
+            let mut meant = rights.iter().filter(|right| denial(right.1) == code).peekable();
+            let Some(Right(operation, resource, _)) = meant.peek().copied() else { return };
+            judge.require(
+                Promise::Acl,
+                meant.any(|right| self.versions.clone().any(|version| !self.has(version, right))),
+                "a node denied what its ACLs allow",
+                format_args!("{code}, but the user has {operation:?} on {resource:?}"),
+            );
+        } else if !UNDECIDED.contains(&code) && !is_unanswered {
+            for right @ Right(operation, resource, _) in rights {
+                let is_allowed_here = self.versions.clone().any(|version| self.has(version, right));
+                let is_allowed = || (in_force..=self.committed.newest()).any(|version| self.has(version, right));
+                judge.require_unless(
+                    Promise::Acl,
+                    is_allowed_here && (*self.versions.start() >= in_force || is_allowed()),
+                    is_allowed_here.then_some(BEHIND),
+                    "a node served what the ACLs forbid",
+                    format_args!("the code is {code}, but the user lacks {operation:?} on {resource:?}"),
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,55 @@
+//! What logins, ACLs and quotas have done to the users of a simulated run.
+
+use std::fmt;
+
+use audit::{Checker, Hindered};
+use history::counted;
+use scenario::Scenario;
+use serde::Serialize;
+
+use crate::format::duration;
+
+/// A user that was held up at some time of the run.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[non_exhaustive]
+pub struct UserRow {
+    pub user: String,
+    pub failed_logins: u64,
+    /// Requests with a denial.
+    pub denied: u64,
+    /// Requests with a wait.
+    pub throttled: u64,
+    pub mean_wait_ns: u64,
+    /// Whether it is the user of a load that writes.
+    #[serde(skip)]
+    pub(crate) produces: bool,
+}
+
+impl UserRow {
+    pub fn all(scenario: &Scenario, checkers: &[Box<dyn Checker>]) -> Vec<Self> {
+        let users = checkers.iter().flat_map(|checker| checker.users());
+        let rows = users.map(|(user, Hindered { failed_logins, denied, throttled, throttled_ns, .. })| {
+            let mut writers = scenario.loads.iter().filter(|load| load.written().is_some());
+            let produces =
+                scenario.security().is_some_and(|it| writers.any(|load| user == it.user_of(&load.name.value)));
+            // A program chooses the name with which it tries to log in.
+            let user = format!("{:.80}", user.escape_debug().to_string());
+            Self { user, produces, failed_logins, denied, throttled, mean_wait_ns: throttled_ns / throttled.max(1) }
+        });
+        rows.collect()
+    }
+}
+
+impl fmt::Display for UserRow {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let waits = format!("throttled by a quota, for {} on average", duration(self.mean_wait_ns));
+        let parts = [
+            (self.failed_logins, "login", "failed"),
+            (self.denied, "request", "denied"),
+            (self.throttled, "request", &waits),
+        ];
+        let parts =
+            parts.iter().filter(|it| it.0 > 0).map(|(count, what, how)| format!("{} {how}", counted(*count, what)));
+        write!(f, "user {}: {}", self.user, Vec::from_iter(parts).join("; "))
+    }
+}

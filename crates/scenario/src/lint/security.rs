@@ -1,0 +1,161 @@
+//! Users that do not exist, rights that a load lacks, and faults that the cluster's security does not allow.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use security::acl::{Operation, Resource};
+
+use crate::diagnostic::{Suggest, code};
+use crate::fault::security::precondition;
+use crate::fault::{FaultLine, SecurityFault};
+use crate::lint::context::Lint;
+use crate::model::security::{Right, Security};
+use crate::model::shape::Unusual;
+use crate::node;
+use crate::property::ALLOWS_UNLISTED;
+
+/// The metadata of 3.5-IV2.
+const SCRAM_LEVEL: i64 = 11;
+
+impl Lint<'_> {
+    pub(super) fn security(&mut self) {
+        let scenario = self.scenario;
+        for load in scenario.loads.iter().filter(|it| matches!(it.habits.shape.unusual, Some((Unusual::Access, _)))) {
+            self.needs(|it| it.grants_needed, &load.name.span, "`acls = [\"needed\"]`");
+        }
+        for (word, _) in &scenario.hardware.costs.security_menu {
+            let (has, what) = precondition(word);
+            if !scenario.security().is_some_and(has) {
+                let title = format!("`{word}` is drawn only with {what} in [security]");
+                self.problems.warning(code::IN_VAIN, self.find(word), title);
+            }
+        }
+        let Some(security) = scenario.security() else { return };
+        if !scenario.needs_cluster() {
+            self.problems.error(code::NOT_TOGETHER, self.find("security"), "this needs a cluster, an echo has none");
+        }
+        let is_old = || node::numbers(scenario, "wavetank.metadata.version").any(|level| level < SCRAM_LEVEL);
+        if security.has_scram() && is_old() {
+            let title = format!("SCRAM needs `wavetank.metadata.version` {SCRAM_LEVEL} or later");
+            self.problems.error(code::NOT_TOGETHER, self.find(security.mechanism.name()), title);
+        }
+        self.user_names(security);
+        let users = &security.users(scenario) - &security.super_users(scenario);
+        for (user, _) in security.quotas.iter().filter(|(user, _)| user.value != Security::DEFAULT) {
+            self.user(&users, &user.value, &user.span);
+        }
+        for acl in security.acls.iter().flatten() {
+            self.right(&users, &acl.value.0, &acl.span);
+        }
+        self.missing_rights(security);
+    }
+
+    fn user_names(&mut self, security: &Security) {
+        let clients = BTreeSet::from_iter(self.scenario.client_names().map(|name| &*name.value));
+        for client in security.users.iter().flat_map(|(_, it)| it).filter(|it| !clients.contains(&*it.value)) {
+            self.problems
+                .error(
+                    code::NO_SUCH_LOAD,
+                    client.span.clone(),
+                    format!("there is no load or program `{}`", client.value),
+                )
+                .suggest(&client.value, "loads and programs", clients.iter().copied());
+        }
+        for client in self.scenario.client_names() {
+            let user = security.user_of(&client.value);
+            let is_plain = user.len() <= 80 && user.chars().all(|it| it.is_ascii_alphanumeric() || "._-".contains(it));
+            if !is_plain || ["", Security::NODE, Security::ADMIN, Security::DEFAULT].contains(&user) {
+                self.problems
+                    .error(code::OUT_OF_RANGE, client.span.clone(), format!("`{user}` cannot be the name of its user"))
+                    .label("give it another one by `users` of [security]");
+            }
+        }
+    }
+
+    /// A load that is never let in would make a run that says nothing.
+    fn missing_rights(&mut self, security: &Security) {
+        let Some(acls) = security.acls.as_ref().filter(|_| !self.problems.has_errors()) else { return };
+        let unlisted = self.scenario.cluster.config.get(ALLOWS_UNLISTED);
+        let allows_unlisted = unlisted.is_some_and(|it| it.trim().eq_ignore_ascii_case("true"));
+        for load in &self.scenario.loads {
+            for needed in security.needed_by(load) {
+                let has_name =
+                    |name: &str| name.strip_suffix('*').map_or(name == needed.name, |it| needed.name.starts_with(it));
+                let listed = acls.iter().map(|it| &it.value);
+                let listed = listed.filter(|(it, _)| it.resource == needed.resource && has_name(&it.name));
+                let is_open = security.grants_needed || allows_unlisted && listed.clone().next().is_none();
+                let own = listed.filter(|(it, allows)| {
+                    let hides = !allows && it.operation == Operation::Describe;
+                    [&*needed.user, "*"].contains(&&*it.user)
+                        && (hides || [needed.operation, Operation::All].contains(&it.operation))
+                });
+                if !own.map(|(_, allows)| *allows).min().unwrap_or(is_open) {
+                    self.problems
+                        .error(code::CANNOT_WORK, load.name.span.clone(), format!("`acls` do not allow `{needed}`"))
+                        .label("this load could never work; the fault `revoke` shows what a denial does");
+                }
+            }
+        }
+    }
+
+    pub(super) fn security_fault(&mut self, line: &FaultLine) {
+        let scenario = self.scenario;
+        let Some(fault) = &scenario.details(&line.label).security else { return };
+        let (has, what) = precondition(line.action.word());
+        self.needs(has, &line.span, what);
+        match fault {
+            SecurityFault::ExpireCertificate(hosts) => {
+                let clients = scenario.client_hosts();
+                for host in hosts {
+                    self.term(&host.value, host.span.clone(), clients.clone());
+                    if clients.contains(&host.value.to_string()) {
+                        self.needs(
+                            |it| it.sasl().is_none(),
+                            &host.span,
+                            "the protocol SSL, by which clients have certificates,",
+                        );
+                    }
+                }
+            }
+            SecurityFault::ChangePassword(user) => {
+                scenario.security().inspect(|it| self.user(&it.users(scenario), &user.value, &user.span));
+            }
+            SecurityFault::Revoke(right) => {
+                let users = scenario.security().map(|it| &it.users(scenario) - &it.super_users(scenario));
+                users.inspect(|users| self.right(users, &right.value, &right.span));
+            }
+        }
+    }
+
+    fn needs(&mut self, has: impl Fn(&Security) -> bool, span: &Range<usize>, what: &str) {
+        if !self.scenario.security().is_some_and(has) {
+            self.problems.error(code::NOT_TOGETHER, span.clone(), format!("this needs {what} in [security]"));
+        }
+    }
+
+    fn user(&mut self, users: &BTreeSet<&str>, user: &str, span: &Range<usize>) {
+        if !users.contains(user) {
+            self.problems
+                .error(code::NO_SUCH_LOAD, self.inside(span, user), format!("there is no ordinary user `{user}`"))
+                .suggest(user, "users", users.iter().copied());
+        }
+    }
+
+    fn right(&mut self, users: &BTreeSet<&str>, right: &Right, span: &Range<usize>) {
+        let (scenario, name) = (self.scenario, &*right.name);
+        if right.user != "*" {
+            self.user(users, &right.user, span);
+        }
+        // The names that a program uses are known only when it runs.
+        let known: Vec<&str> = match right.resource {
+            _ if name.ends_with('*') || !scenario.programs().is_empty() => return,
+            Resource::Topic => scenario.topics.iter().map(|topic| &*topic.name.value).collect(),
+            Resource::Group => scenario.groups().map(|group| &*group.name).collect(),
+            _ => return,
+        };
+        if !known.contains(&name) {
+            let title = format!("no load uses `{name}`");
+            self.problems.warning(code::IN_VAIN, self.inside(span, name), title).suggest(name, "names", known);
+        }
+    }
+}

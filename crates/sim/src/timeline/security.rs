@@ -1,0 +1,63 @@
+//! Faults of certificates, passwords and rights. Each lasts as long as any fault with the same subject does.
+
+use load::access::Change;
+use runtime::Observation;
+use scenario::{Security, SecurityFault};
+use security::sasl::Mechanism;
+
+use crate::timeline::driver::Driver;
+use crate::timeline::state::{Job, JobKind};
+
+impl Driver<'_> {
+    /// The fault with this index has begun or ended.
+    pub(super) fn security_changed(&mut self, index: usize) {
+        if self.security_fault(index).is_none() {
+            return;
+        }
+        let fault = &self.timeline.faults[index];
+        let (label, what) = (fault.label.clone(), fault.what.clone());
+        let has_ended = self.timeline.active[index].ended;
+        let event = if has_ended { Observation::FaultEnded { label } } else { Observation::FaultBegan { label, what } };
+        self.world.observe(None, event);
+        self.enforce(index);
+    }
+
+    /// Brings about what the faults that last now mean for the subject of this one.
+    pub(super) fn enforce(&mut self, index: usize) -> Option<()> {
+        let (security, fault) = (self.scenario.security()?, self.security_fault(index)?);
+        let subject = fault.subject();
+        let is_alike = |other: &usize| self.security_fault(*other).is_some_and(|it| it.subject() == subject);
+        let lasting = (0..self.timeline.active.len()).filter(|it| !self.timeline.active[*it].ended).filter(is_alike);
+        let lasts = lasting.clone().next().is_some();
+        let change = match (fault, security.mechanism) {
+            (SecurityFault::ChangePassword(user), Mechanism::Scram(hash)) => {
+                Change::password(hash, &user.value, if lasts { "changed" } else { Security::PASSWORD })
+            }
+            (SecurityFault::Revoke(right), _) => {
+                let is_denied_anyway = security.acls(self.scenario).contains(&(right.value.clone(), false));
+                Change::denial(&right.value, lasts || is_denied_anyway)
+            }
+            (SecurityFault::ExpireCertificate(_), _) => {
+                let hosts = lasting.flat_map(|it| self.timeline.faults[it].hosts.clone());
+                self.cluster.secure.as_ref()?.set_expired(hosts.collect());
+                let fault = &mut self.timeline.faults[index];
+                fault.hits = fault.hosts.len() as u64;
+                return Some(());
+            }
+            _ => return None,
+        };
+        let index = Some(index).filter(|it| !self.timeline.active[*it].ended);
+        self.topics.jobs.push(Job {
+            index,
+            topic: format!("User:{}", subject?),
+            order: JobKind::Access(change),
+            begun: None,
+        });
+        self.topics_go_on();
+        Some(())
+    }
+
+    fn security_fault(&self, index: usize) -> Option<&SecurityFault> {
+        self.timeline.grown.details(&self.timeline.faults[index].label).security.as_ref()
+    }
+}
