@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use runtime::{BoxFuture, Connection, lock};
 use security::{Mistake, Scope};
 
-/// One end of TLS, with its certificate and the authorities that it trusts. The defaults are for a model without stores.
+/// One end of TLS, with its certificate and the authorities that it trusts. The defaults are for a model.
 pub trait Tls: Send + Sync {
     /// Makes the server's handshake. Also returns the subject of the client's certificate, if it has shown one.
     fn accept(&self, connection: Connection) -> BoxFuture<io::Result<(Connection, Option<String>)>>;
