@@ -134,11 +134,14 @@ fn connections_that_never_log_in_keep_nobody_out() {
         let admin = node.admin(&env).await;
         // The test keeps more than the node can, and fewer than a process may have open.
         let mut silent = std::collections::VecDeque::new();
-        for _ in 0..1_000 {
+        for count in 1..=1_000 {
             silent.push_front(env.connect(node.address.clone()).await.expect("it accepts"));
             silent.truncate(400);
+            // The first guest comes when the node has just become full.
+            if count % 250 == 0 {
+                assert!(node.guest(&env, PASSWORD).await.is_some(), "behind {count} connections");
+            }
         }
-        assert!(node.guest(&env, PASSWORD).await.is_some());
         assert_eq!(fetch(&admin, -1).await.1.map(|it| it.high_watermark), Some(1));
     });
 }

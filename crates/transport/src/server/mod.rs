@@ -191,20 +191,19 @@ async fn accept(shared: Arc<Shared>, opening: impl Future<Output = Option<Listen
     }
 }
 
-/// The place of a new connection, if need be that of the oldest one that does not authenticate.
+/// The place of a new connection. If need be, it waits for that of the oldest one that does not authenticate.
 async fn room(shared: &Shared, peer: &Address) -> Result<Taken, TooMany> {
     loop {
+        // A connection frees its place before it leaves this list, so the list is read first.
+        let oldest = shared.with(|connections| connections.unknown.first_key_value().map(|(id, since)| (*id, *since)));
         let full = match shared.config.quota.take(&peer.host) {
             Err(full @ TooMany::Connections(_)) => full,
             other => return other,
         };
-        let oldest = shared.with(|connections| {
-            let oldest =
-                connections.unknown.first_entry().filter(|it| *it.get() + UNKNOWN_KEPT <= shared.env.mono())?;
-            connections.open.get_mut(&oldest.remove_entry().0)?.stop.take()
-        });
-        drop(oldest.ok_or(full)?);
-        // Its task ends meanwhile.
+        let (id, since) = oldest.ok_or(full)?;
+        if since + UNKNOWN_KEPT <= shared.env.mono() {
+            drop(shared.with(|it| it.open.get_mut(&id).filter(|_| it.unknown.contains_key(&id))?.stop.take()));
+        }
         shared.env.sleep(Duration::from_millis(1)).await;
     }
 }
@@ -233,18 +232,14 @@ async fn live(
 ) {
     let admitted = match &shared.authentication {
         None => Some(Admitted::anonymous(connection)),
-        Some(demands) => {
-            shared.with(|connections| connections.unknown.insert(id, shared.env.mono()));
-            let admitted = tokio::select! {
-                biased;
-                _ = &mut stopped => None,
-                admitted = Box::pin(login::run(shared, demands, id, connection)) => admitted,
-            };
-            shared.with(|connections| connections.unknown.remove(&id));
-            admitted
-        }
+        Some(demands) => tokio::select! {
+            biased;
+            _ = &mut stopped => None,
+            admitted = Box::pin(login::run(shared, demands, id, connection)) => admitted,
+        },
     };
     if let Some(admitted) = admitted {
+        shared.with(|connections| connections.unknown.remove(&id));
         connection::run(shared, id, admitted, stopped).await;
     }
 }
@@ -274,6 +269,7 @@ fn open(shared: &Arc<Shared>, id: ConnectionId, connection: runtime::Connection,
     let (stop, stopped) = oneshot::channel();
     shared.with(|connections| {
         connections.open.insert(id, Entry { stop: (!connections.stopping).then_some(stop), task: None });
+        connections.unknown.extend(shared.authentication.is_some().then(|| (id, shared.env.mono())));
     });
     shared.counters.connection_opened();
     let closing = Closing { shared: Arc::clone(shared), id };
@@ -304,6 +300,7 @@ impl Drop for Closing {
     fn drop(&mut self) {
         self.shared.counters.connection_closed();
         let (entry, drained) = self.shared.with(|connections| {
+            connections.unknown.remove(&self.id);
             let entry = connections.open.remove(&self.id);
             (entry, if connections.open.is_empty() { connections.drained.take() } else { None })
         });
