@@ -67,7 +67,9 @@ impl Reserve {
     pub async fn open(env: &Env, config: &Config, disk: Disk) -> Self {
         let is_real = disk.0.root().is_some();
         let state = Arc::<State>::default();
-        let Some(bytes) = config.disk_reserve_bytes().or(is_real.then_some(DEFAULT_BYTES)) else {
+        let bytes = config.disk_reserve_bytes().or(is_real.then_some(DEFAULT_BYTES));
+        // Kafka ends when an append fails, so a reserve would end the node while its disk has room.
+        let Some(bytes) = bytes.filter(|_| !config.conduct().is_kafka()) else {
             return Self { disk, state, keeper: None };
         };
         let bytes = bytes.min(disk.space().await.map_or(0, |space| space.total / 16));
