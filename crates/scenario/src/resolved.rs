@@ -149,7 +149,8 @@ impl Scenario {
 
 fn write_security(out: &mut String, security: &Security) -> std::fmt::Result {
     writeln!(out, "\n[security]")?;
-    writeln!(out, "protocol = \"{}\"\nmechanism = \"{}\"", security.protocol.name(), security.mechanism.name())?;
+    writeln!(out, "protocol = \"{}\"", security.protocol.name())?;
+    security.sasl().map_or(Ok(()), |it| writeln!(out, "mechanism = \"{}\"", it.name()))?;
     for (user, clients) in &security.users {
         writeln!(out, "users.{} = {}", key(user), list(clients.iter().map(|client| quoted(&client.value))))?;
     }

@@ -354,7 +354,7 @@ fn consecutive_faults_are_no_contradiction() {
 }
 
 #[test]
-fn an_objective_that_says_little_is_a_warning() {
+fn what_says_or_does_little_is_a_warning() {
     let table: &[(&str, &str, &str, &str)] = &[
         (
             "produce.p99 in steady <= 25ms",
@@ -362,6 +362,8 @@ fn an_objective_that_says_little_is_a_warning() {
             code::NEVER_MET,
             "a link takes 200us one way",
         ),
+        ("[expect]", "[security]\nprotocol = 'SSL'\nmechanism = 'PLAIN'\n[expect]", code::IN_VAIN, "has no mechanism"),
+        ("[expect]", "[security]\nquotas.readers.producer_byte_rate = 9\n[expect]", code::IN_VAIN, "limits no load"),
         ("throughput in steady >= 98% of steady", "throughput >= 4k/s", code::NEVER_MET, "the loads offer 2k/s"),
         (
             "consume = \"orders\"",

@@ -170,7 +170,8 @@ impl<'a> Description<'a> {
             enabled.flat_map(|(_, it)| it.value.split(',')).filter_map(|it| Mechanism::named(it.trim()));
         let mechanism = mechanisms.find(|it| *it != Mechanism::Bearer).unwrap_or(Mechanism::Plain);
         let text = |text: &str| TomlValue::Text(text.to_owned());
-        let mut entries = vec![entry("protocol", text(protocol.name())), entry("mechanism", text(mechanism.name()))];
+        let mut entries = vec![entry("protocol", text(protocol.name()))];
+        entries.extend(protocol.has_sasl().then(|| entry("mechanism", text(mechanism.name()))));
         if self.value("authorizer.class.name").is_some()
             && self.own(&["security", "protocol"]) != Some(&text("PLAINTEXT"))
         {

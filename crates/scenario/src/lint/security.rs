@@ -4,11 +4,14 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use security::acl::{Operation, Resource};
+use security::quota::Key;
 
+use crate::diagnostic::Spanned;
 use crate::diagnostic::{Suggest, code};
 use crate::fault::security::precondition;
 use crate::fault::{FaultLine, SecurityFault};
 use crate::lint::context::Lint;
+use crate::model::Load;
 use crate::model::security::{Right, Security};
 use crate::model::shape::Unusual;
 use crate::node;
@@ -41,13 +44,30 @@ impl Lint<'_> {
         }
         self.user_names(security);
         let users = &security.users(scenario) - &security.super_users(scenario);
-        for (user, _) in security.quotas.iter().filter(|(user, _)| user.value != Security::DEFAULT) {
+        for (user, quotas) in security.quotas.iter().filter(|(user, _)| user.value != Security::DEFAULT) {
             self.user(&users, &user.value, &user.span);
+            quotas.keys().for_each(|key| self.quota(security, user, *key));
         }
         for acl in security.acls.iter().flatten() {
             self.right(&users, &acl.value.0, &acl.span);
         }
         self.missing_rights(security);
+    }
+
+    /// A quota of bytes needs a client that moves them in its direction.
+    fn quota(&mut self, security: &Security, user: &Spanned<String>, key: Key) {
+        let is_apart = |load: &Load| match key {
+            Key::Produce => load.consumed().is_some() && load.written().is_none(),
+            Key::Fetch => load.written().is_some() && load.consumed().is_none(),
+            _ => false,
+        };
+        let clients = self.scenario.client_names().filter(|name| security.user_of(&name.value) == user.value);
+        let apart =
+            clients.map(|name| self.scenario.loads.iter().any(|it| it.name.value == name.value && is_apart(it)));
+        if apart.min() == Some(true) {
+            let title = format!("`{}` limits no load of `{}`", key.name(), user.value);
+            self.problems.warning(code::IN_VAIN, user.span.clone(), title);
+        }
     }
 
     fn user_names(&mut self, security: &Security) {

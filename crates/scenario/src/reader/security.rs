@@ -38,6 +38,13 @@ pub(super) fn read(entry: &Entry, entries: &[Entry], cx: &mut Context<'_>) -> Op
     let quotas = fields.table("quotas", cx.problems).map_or(&[][..], |(_, entries)| entries);
     let quotas = Vec::from_iter(quotas.iter().filter_map(|entry| quotas_of(entry, cx)));
     fields.finish(cx.problems);
+    if let Some(mechanism) =
+        mechanism.as_ref().filter(|_| protocol.as_ref().is_some_and(|it| it.value == Protocol::Ssl))
+    {
+        cx.problems
+            .warning(code::IN_VAIN, mechanism.span.clone(), "the protocol SSL has no mechanism")
+            .label("SASL_SSL has TLS and a login");
+    }
     if let Some(plain) = protocol.as_ref().filter(|it| it.value == Protocol::Plaintext) {
         if acls.is_some() || !quotas.is_empty() {
             cx.problems
