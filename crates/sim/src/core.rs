@@ -75,7 +75,7 @@ pub(super) async fn phase(
         }
         let node = replaceable(&mut watched(), world.now().0, &core);
         if let Some(node) = node {
-            let leads = watched().controller.is_some_and(|(_, leader)| leader == node);
+            let leads = watched().cluster.controller.is_some_and(|(_, leader)| leader == node);
             if leads && setup.voters() > 1 && driver.up().contains(&host_of(node)) {
                 // The other nodes must not believe that a node leads which has lost its log.
                 driver.take_down(&host_of(node));
@@ -120,12 +120,12 @@ pub(super) async fn phase(
 }
 
 fn leads_in(watch: &Watch, core: &BTreeSet<NodeId>, partition: &TopicPartition) -> bool {
-    watch.leader(partition).is_some_and(|leader| core.contains(&leader))
+    watch.cluster.leader(partition).is_some_and(|leader| core.contains(&leader))
 }
 
 fn is_well(watch: &Watch, core: &BTreeSet<NodeId>, partitions: &[TopicPartition], fresh: &FreshSends) -> bool {
     // Nodes that are only controllers have no broker session.
-    let counted_in = core.iter().all(|id| watch.unfenced.get(id).copied().unwrap_or(!is_broker(&host_of(*id))));
+    let counted_in = core.iter().all(|id| watch.cluster.unfenced.get(id).copied().unwrap_or(!is_broker(&host_of(*id))));
     counted_in
         && partitions.iter().all(|partition| leads_in(watch, core, partition) && fresh.is_acknowledged(partition))
 }

@@ -39,7 +39,7 @@ pub(super) async fn replace_disks(
         let now = world.now().0;
         let next = left.iter().position(|node| watched().budget.may_replace(now, *node));
         // The other nodes must not believe that a node leads which has lost its log.
-        let leads = |node: NodeId| watched().controller.is_some_and(|(_, leader)| leader == node);
+        let leads = |node: NodeId| watched().cluster.controller.is_some_and(|(_, leader)| leader == node);
         match next {
             Some(index) if several && leads(left[index]) => {
                 driver.take_down(&host_of(left[index]));
@@ -63,7 +63,7 @@ pub(super) async fn replace_disks(
 
 /// Whether the present process of every broker serves, and all replicas are in sync.
 pub(super) fn is_whole(watch: &Watch) -> bool {
-    watch.partitions.values().all(PartitionState::is_whole) && watch.budget.do_all_serve()
+    watch.cluster.partitions.values().all(PartitionState::is_whole) && watch.budget.do_all_serve()
 }
 
 /// Waits until `due`, or until the cluster is whole. Returns whether it is.
@@ -74,10 +74,11 @@ pub(super) async fn await_whole(
     due: u64,
 ) -> bool {
     let is_whole = || is_whole(&lock(watch));
+    let is_all_copied = |watch: &Watch| watch.ends.is_all_copied(&watch.cluster);
     let mut was_whole = false;
     while world.now().0 < due {
         // The second look leaves the brokers time to hear of the last change.
-        match (was_whole, is_whole() && lock(watch).is_all_copied()) {
+        match (was_whole, is_whole() && is_all_copied(&lock(watch))) {
             (true, true) => return true,
             (_, is_whole) => was_whole = is_whole,
         }

@@ -33,7 +33,7 @@ impl FailFast {
     pub fn examine(&self, watch: &Watch) {
         let Some(checkers) = &self.checkers else { return };
         let is_broken = |index: &usize| watch.checkers().get(*index).is_some_and(|it| it.breach().is_some());
-        if !watch.crashes.is_empty() || checkers.iter().any(is_broken) {
+        if !watch.processes.crashes.is_empty() || checkers.iter().any(is_broken) {
             self.failed.notify_one();
         }
     }

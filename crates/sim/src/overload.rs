@@ -103,7 +103,7 @@ fn users(history: &History, watch: &Watch) -> BTreeMap<TopicPartition, Users> {
     let producers = history.sends.iter().map(|send| (&send.partition, send.client_id(), true));
     let consumers = history.reads.iter().map(|read| (history.partition_of(read), read.client_id(), false));
     let members = history.groups.iter().filter_map(|step| {
-        Some((watch.groups.get(history.group_of(step.load)?.name.as_str())?, step.client_id(), false))
+        Some((watch.cluster.groups.get(history.group_of(step.load)?.name.as_str())?, step.client_id(), false))
     });
     let mut known = BTreeSet::new();
     for (partition, client, produces) in producers.chain(consumers).chain(members).filter(|it| known.insert(*it)) {

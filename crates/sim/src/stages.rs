@@ -206,7 +206,7 @@ impl<'a> Stage<'a> {
             options.trace.clone(),
         )));
         let watched = || lock(&watch);
-        watched().ends_when_full = scenario.cluster.conduct().is_kafka();
+        watched().processes.ends_when_full = scenario.cluster.conduct().is_kafka();
         if !scenario.programs().is_empty() {
             let own = start::client_hosts(scenario).into_iter().filter(|host| scenario.program_on(host).is_none());
             watched().programs.records = Some(ProgramRecords::new(own.collect()));
@@ -327,7 +327,7 @@ impl<'a> Stage<'a> {
             }
             Err(message) => {
                 let crash = Crash { at_ns: origin, host: "cluster".to_owned(), message };
-                lock(&self.watch).crashes.push(crash);
+                lock(&self.watch).processes.crashes.push(crash);
             }
         }
         if let Some(desk) = self.driver.desk.take() {
@@ -353,7 +353,8 @@ impl<'a> Stage<'a> {
             [(OFFSETS_TOPIC, "min.insync.replicas"), (TRANSACTIONS_TOPIC, "transaction.state.log.min.isr")]
         {
             let least = usize::try_from(timers::number(self.scenario, least)).unwrap_or(1);
-            for (partition, state) in watch.partitions.iter().filter(|(partition, _)| partition.topic == topic) {
+            for (partition, state) in watch.cluster.partitions.iter().filter(|(partition, _)| partition.topic == topic)
+            {
                 let is_whole = state.isr.len() >= least.min(state.replicas.len())
                     && state.isr.iter().all(|node| up.contains(&host_of(*node)));
                 stopped.extend((state.leader.is_none() || !is_whole).then(|| partition.to_string()));
@@ -406,7 +407,7 @@ impl<'a> Stage<'a> {
             let bootstrap = brokers::bootstrap(scenario);
             let leader_epochs = || -> Vec<_> {
                 let watch = lock(watch);
-                partitions.iter().map(|it| watch.partitions.get(it).map(|state| state.leader_epoch)).collect()
+                partitions.iter().map(|it| watch.cluster.partitions.get(it).map(|state| state.leader_epoch)).collect()
             };
             // Replicas differ in what they have compacted, so all readings of a partition must be of one leader.
             loop {
@@ -475,9 +476,9 @@ impl<'a> Stage<'a> {
             topics: watch.topics(),
             history,
             read_back,
-            losses: watch.losses.clone(),
+            losses: watch.ends.losses.clone(),
             crashes: std::mem::take(&mut watch.fallen),
-            spoilt: watch.given_up_by_disk.iter().copied().collect(),
+            spoilt: watch.processes.given_up_by_disk.iter().copied().collect(),
             disks,
             healed_ns,
             progress_bound_ns: bound.total_ns,
@@ -536,7 +537,7 @@ impl<'a> Stage<'a> {
             faults,
             controller_lost: std::mem::take(&mut driver.controller_lost),
             sides: std::mem::take(&mut driver.timeline.sides),
-            active_controllers: std::mem::take(&mut watch.active_controllers),
+            active_controllers: std::mem::take(&mut watch.cluster.active_controllers),
             overload,
             misses: std::mem::take(&mut driver.timeline.misses),
             skipped: std::mem::take(&mut driver.timeline.skipped),
@@ -547,9 +548,9 @@ impl<'a> Stage<'a> {
             pending: self.recorder.pending(),
             trace_hash: world.trace_hash().to_string(),
             events: world.counters().events,
-            gauges: watch.gauges.over_time().to_vec(),
-            elections: watch.elections.clone(),
-            candidacies: watch.candidacies.clone(),
+            gauges: watch.cluster.gauges.over_time().to_vec(),
+            elections: watch.cluster.elections.clone(),
+            candidacies: watch.cluster.candidacies.clone(),
             evidence: Evidence {
                 milestones: std::mem::take(&mut watch.milestones),
                 traffic: watch.traffic.take(),
@@ -557,8 +558,8 @@ impl<'a> Stage<'a> {
                 hosts: watch.hosts.clone(),
                 ..Evidence::default()
             },
-            crashes: watch.crashes.clone(),
-            stops: watch.stops.clone(),
+            crashes: watch.processes.crashes.clone(),
+            stops: watch.processes.stops.clone(),
             reached,
             findings,
             programs,

@@ -13,7 +13,7 @@ use scenario::Scenario;
 use scenario::timers::SECOND;
 use world::World;
 
-use crate::watch::{self, TraceOf};
+use crate::watch::TraceOf;
 use crate::{brokers, timeline};
 
 /// The names of all client hosts.
@@ -53,7 +53,7 @@ pub(super) async fn form(
     }
     let watched = || lock(watch);
     let brokers = usize::try_from(scenario.cluster.brokers).unwrap_or(0);
-    let serving = || watched().unfenced.values().filter(|unfenced| **unfenced).count();
+    let serving = || watched().cluster.unfenced.values().filter(|unfenced| **unfenced).count();
     while serving() < brokers {
         if world.now().0 > FORM_NS {
             return Err(format!("no cluster within 60s: {} of {brokers} brokers serve", serving()));
@@ -73,7 +73,7 @@ pub(super) async fn form(
     if !scenario.topics.is_empty() {
         create_topics(scenario, &env, brokers::bootstrap(scenario)).await?;
     }
-    while !watch::is_whole(&watched(), setup) {
+    while !watched().cluster.is_whole(setup) {
         if world.now().0 > FORM_NS {
             return Err("the topics were not whole within 60s".to_owned());
         }

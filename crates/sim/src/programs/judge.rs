@@ -107,7 +107,7 @@ pub(crate) fn judge(
     ending.is_cut_short = is_cut_short;
     let broken = findings.iter().find(|finding| matches!(finding.judgement, Judgement::Violated(_)));
     let breach = broken.map(|finding| format!("{} is broken", finding.slug));
-    let breach = breach.or_else(|| Some(format!("{} has crashed", watch.crashes.first()?.host)));
+    let breach = breach.or_else(|| Some(format!("{} has crashed", watch.processes.crashes.first()?.host)));
     let mut verdict = traffic::judge(&traffic, ending, watch.programs.standing.as_ref(), breach.as_deref());
     // What has cut the run short is its obstacle.
     verdict.obstacles.retain(|_| !is_cut_short);

@@ -53,7 +53,7 @@ impl StuckFacts<'_> {
     pub fn not_counted_in(&self, place: HealPhase) -> Stuck {
         let (class, why) = self.no_quorum().unwrap_or_else(|| {
             let out = self.setup.nodes.iter().filter(|node| node.broker && self.acts(node.id));
-            let out = out.filter(|node| !self.watch.unfenced.get(&node.id).copied().unwrap_or(false));
+            let out = out.filter(|node| !self.watch.cluster.unfenced.get(&node.id).copied().unwrap_or(false));
             let out: Vec<String> = out.map(|node| node.host.to_string()).collect();
             let dead: Vec<&str> =
                 self.within.iter().filter(|host| !self.up.contains(*host)).map(String::as_str).collect();
@@ -108,7 +108,9 @@ impl StuckFacts<'_> {
             ));
         }
         let sound = acting.iter().filter(|node| !self.watch.budget.is_forgetful(node.id)).count();
-        if sound < self.watch.budget.majority() && self.watch.controller.is_none_or(|(_, leader)| !self.acts(leader)) {
+        if sound < self.watch.budget.majority()
+            && self.watch.cluster.controller.is_none_or(|(_, leader)| !self.acts(leader))
+        {
             return Some((StuckClass::NoQuorum, "too many controllers have forgotten what was committed".to_owned()));
         }
         None
@@ -132,15 +134,15 @@ impl StuckFacts<'_> {
     fn of_partition(&self, partition: &TopicPartition) -> Option<(StuckClass, String)> {
         let budget = &self.watch.budget;
         let isr = budget.electable(partition);
-        let leader = self.watch.leader(partition).filter(|leader| self.acts(*leader));
+        let leader = self.watch.cluster.leader(partition).filter(|leader| self.acts(*leader));
         if let Some(leader) = leader {
             // Followers that stop because of damaged data cannot return to the ISR either.
-            let state = self.watch.partitions.get(partition)?;
+            let state = self.watch.cluster.partitions.get(partition)?;
             let corrupt: Vec<String> = state
                 .replicas
                 .iter()
                 .filter(|id| (**id == leader || !isr.contains(id) || !self.acts(**id)) && self.is_corrupt(**id))
-                .filter(|id| !self.acts(**id) || self.watch.is_damaged(**id, partition))
+                .filter(|id| !self.acts(**id) || self.watch.processes.is_damaged(**id, partition))
                 .map(|id| host_of(*id))
                 .collect();
             return (!corrupt.is_empty()).then(|| {
@@ -186,11 +188,11 @@ pub(super) fn at_the_end(
     up: &BTreeSet<String>,
     read_back: &ReadBack,
 ) -> Vec<Stuck> {
-    let unbootable = &watch.given_up_by_disk;
+    let unbootable = &watch.processes.given_up_by_disk;
     let all: BTreeSet<String> = setup.nodes.iter().map(|node| node.host.to_string()).collect();
     let scene = StuckFacts { scenario, setup, watch, within: &all, up };
     let is_well = |partition: &TopicPartition| {
-        let whole = watch.partitions.get(partition).is_some_and(|state| {
+        let whole = watch.cluster.partitions.get(partition).is_some_and(|state| {
             let back = |id: &NodeId| state.isr.contains(id) || unbootable.contains(id);
             !state.leader.is_none() && state.replicas.iter().all(back)
         });

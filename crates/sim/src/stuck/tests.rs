@@ -79,7 +79,7 @@ impl Facts {
         };
         let event = Stamped { id: 1, at_ns: 1, host: "b1".into(), node: NodeId(1), cause: 0, what };
         watch.budget.observe(&event);
-        watch.partitions.insert(orders(), state);
+        watch.cluster.partitions.insert(orders(), state);
         let hosts: BTreeSet<String> = setup.nodes.iter().map(|node| node.host.to_string()).collect();
         Self { scenario, setup, watch, within: hosts.clone(), up: hosts }
     }
@@ -105,7 +105,7 @@ impl Facts {
     /// A bit of this file rots.
     fn rotten(mut self, node: i32, path: &str) -> Self {
         let what = Observation::DiskFault { fault: "bit_rot".to_owned(), path: path.to_owned(), error: false };
-        self.watch.follow_processes(&Stamped {
+        self.watch.processes.observe(&Stamped {
             id: 2,
             at_ns: 2,
             host: "b1".into(),
@@ -117,7 +117,7 @@ impl Facts {
     }
 
     fn counted_in(mut self, nodes: &[i32]) -> Self {
-        self.watch.unfenced.extend(nodes.iter().map(|node| (NodeId(*node), true)));
+        self.watch.cluster.unfenced.extend(nodes.iter().map(|node| (NodeId(*node), true)));
         self
     }
 

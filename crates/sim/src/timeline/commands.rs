@@ -156,7 +156,7 @@ impl Driver<'_> {
     fn learn_topics(&mut self) {
         let mut sizes: BTreeMap<String, (u32, usize)> = BTreeMap::new();
         self.with_watch(|watch| {
-            for (partition, state) in &watch.partitions {
+            for (partition, state) in &watch.cluster.partitions {
                 sizes.entry(partition.topic.to_string()).or_insert((0, state.replicas.len())).0 += 1;
             }
         });

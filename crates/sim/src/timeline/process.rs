@@ -103,7 +103,7 @@ impl Driver<'_> {
             // The process crashed, or another fault stopped it, which is not the concern of this one.
             RollStep::Starting(host, _) if !self.cluster.is_up(host) => roll.step = RollStep::Resting(now),
             RollStep::Starting(host, since) => {
-                if self.with_watch(|watch| watch.serves_since(node_id(host), is_broker(host), *since)) {
+                if self.with_watch(|watch| watch.cluster.serves_since(node_id(host), is_broker(host), *since)) {
                     roll.step = RollStep::Resting(now.saturating_add(roll.pause));
                 }
             }

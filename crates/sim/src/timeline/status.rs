@@ -29,7 +29,7 @@ impl Driver<'_> {
                 at_ns: self.now(),
                 last_event: log.last(),
                 whole: self.is_whole(watch),
-                controller: watch.controller().map(host_of),
+                controller: watch.cluster.controller().map(host_of),
                 hosts: hosts.map(|name| self.host_status(name, watch)).collect(),
                 partitions: partitions(watch, log),
                 groups: groups(watch, log),
@@ -41,7 +41,7 @@ impl Driver<'_> {
     /// Whether every node serves, every replica is in sync, and no fault is halfway through a change.
     pub(super) fn is_whole(&self, watch: &Watch) -> bool {
         let is_changing = !self.stopping.is_empty() || !self.processes.rolls.is_empty() || self.topics.are_busy();
-        !is_changing && watch.budget.do_all_serve() && watch.partitions.values().all(PartitionState::is_whole)
+        !is_changing && watch.budget.do_all_serve() && watch.cluster.partitions.values().all(PartitionState::is_whole)
     }
 
     fn host_status(&self, name: String, watch: &Watch) -> HostStatus {
@@ -55,7 +55,7 @@ impl Driver<'_> {
             HostState::Down
         } else if self.cluster.id(&name).is_some_and(|id| self.world.is_paused(id)) {
             HostState::Paused
-        } else if is_node && watch.unfenced.get(&node_id(&name)) == Some(&false) {
+        } else if is_node && watch.cluster.unfenced.get(&node_id(&name)) == Some(&false) {
             HostState::Fenced
         } else {
             HostState::Up
@@ -108,12 +108,12 @@ impl Driver<'_> {
 
 fn partitions(watch: &Watch, log: &Log) -> Vec<PartitionStatus> {
     let hosts = |nodes: &[NodeId]| nodes.iter().copied().map(host_of).collect();
-    let rows = watch.partitions.iter().map(|(partition, state)| {
+    let rows = watch.cluster.partitions.iter().map(|(partition, state)| {
         let traffic = log.traffic.get(partition).copied().unwrap_or_default();
         PartitionStatus {
             topic: partition.topic.to_string(),
             partition: partition.partition,
-            leader: watch.leader(partition).map(host_of),
+            leader: watch.cluster.leader(partition).map(host_of),
             leader_epoch: state.leader_epoch.0,
             replicas: hosts(&state.replicas),
             isr: hosts(&state.isr),
@@ -138,7 +138,13 @@ fn groups(watch: &Watch, log: &Log) -> Vec<GroupStatus> {
                 .map(|(partition, offset)| end(partition).saturating_sub((*offset).max(0)).max(0).cast_unsigned())
                 .sum()
         });
-        GroupStatus { coordinator: watch.coordinator(&name).map(host_of), name: name.to_string(), state, members, lag }
+        GroupStatus {
+            coordinator: watch.cluster.coordinator(&name).map(host_of),
+            name: name.to_string(),
+            state,
+            members,
+            lag,
+        }
     });
     rows.collect()
 }

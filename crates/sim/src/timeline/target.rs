@@ -44,7 +44,7 @@ impl<'a> Target<'a> for Driver<'a> {
     }
 
     async fn with_roles<R>(&mut self, look: impl FnOnce(&dyn Roles) -> R) -> R {
-        look(&*lock(&self.watch))
+        look(&lock(&self.watch).cluster)
     }
 
     fn begin(&mut self, fault: &Fault<'_>) -> Result<Begun, Refusal> {
@@ -55,7 +55,7 @@ impl<'a> Target<'a> for Driver<'a> {
             self.admit(line, hosts, &impact)?;
         }
         let start = self.now();
-        let controller = self.with_watch(|watch| watch.controller());
+        let controller = self.with_watch(|watch| watch.cluster.controller());
         self.controller_lost.push(involved.iter().any(|host| Some(node_id(host)) == controller));
         self.busy_before.get_or_insert_with(|| Busy::now(&self.world, self.scenario));
         self.with_watch(|watch| watch.log.iter_mut().for_each(|log| log.begins(&line.label)));
@@ -100,7 +100,7 @@ impl<'a> Target<'a> for Driver<'a> {
 
     fn after_end(&mut self, index: usize) {
         let fault = &self.timeline.faults[index];
-        let lacked_room = |host: &String| self.with_watch(|watch| watch.has_lacked_room(node_id(host)));
+        let lacked_room = |host: &String| self.with_watch(|watch| watch.processes.has_lacked_room(node_id(host)));
         if fault.kind == "disk_full"
             && (self.scenario.cluster.conduct().is_kafka() || fault.hosts.iter().any(lacked_room))
         {

@@ -187,8 +187,8 @@ impl Driver<'_> {
                     end(Err("a new partition might have no replica on a sound disk".to_owned()));
                     return ended;
                 }
-                let present =
-                    self.with_watch(|watch| watch.partitions.keys().filter(|it| it.topic == *job.topic).count());
+                let present = self
+                    .with_watch(|watch| watch.cluster.partitions.keys().filter(|it| it.topic == *job.topic).count());
                 vec![TopicRequest::Grow(i32::try_from(present + *more as usize).unwrap_or(i32::MAX))]
             }
             JobKind::Reassign { replicas, cancel_after } => {
@@ -255,7 +255,7 @@ impl Driver<'_> {
         for number in 0..topic.partitions.cast_signed() {
             let partition = TopicPartition::new(name, number);
             self.with_watch(|watch| {
-                let Some(state) = watch.partitions.get(&partition) else { return };
+                let Some(state) = watch.cluster.partitions.get(&partition) else { return };
                 let may = brokers.iter().filter(|id| watch.budget.may_hold(&partition, **id));
                 let mut nodes: Vec<(u32, NodeId)> = may.map(|id| (rng.random(), *id)).collect();
                 nodes.sort_unstable();

@@ -1,0 +1,165 @@
+//! The state of partitions, brokers, the quorum and groups, as the nodes have reported it.
+
+use std::collections::BTreeMap;
+
+use audit::event::Stamped;
+use history::Setup;
+use player::{Placement, Roles};
+use protocol::{LeaderEpoch, NodeId, Offset, Str, TopicPartition};
+use report::controllers::ActiveControllers;
+use report::gauges::{Gauges, PartitionState};
+use runtime::Observation;
+use runtime::observation::QuorumRole;
+use scenario::ReachKind;
+
+#[derive(Default)]
+pub struct ClusterState {
+    /// Every partition that the controller has committed.
+    pub partitions: BTreeMap<TopicPartition, PartitionState>,
+    /// The partition of `__consumer_offsets` that has the records of each group.
+    pub groups: BTreeMap<Str, TopicPartition>,
+    /// The quorum's leader with the highest epoch seen.
+    pub controller: Option<(LeaderEpoch, NodeId)>,
+    /// Whether each broker is unfenced, as committed last.
+    pub unfenced: BTreeMap<NodeId, bool>,
+    /// When each broker was last unfenced, and when each node of the quorum last found a leader or became one.
+    serves: BTreeMap<(NodeId, bool), u64>,
+    /// The offset of the last metadata record about each broker.
+    broker_offsets: BTreeMap<NodeId, Offset>,
+    /// The time of each election in the quorum.
+    pub elections: Vec<u64>,
+    pub active_controllers: ActiveControllers,
+    /// The time of each candidacy, to recognize split votes.
+    pub candidacies: Vec<u64>,
+    pub gauges: Gauges,
+}
+
+impl ClusterState {
+    /// Whether every partition has a leader and a full ISR.
+    pub fn is_whole(&self, setup: &Setup) -> bool {
+        setup.partitions().all(|partition| self.partitions.get(&partition).is_some_and(PartitionState::is_whole))
+    }
+
+    /// The leader of a partition, if it has one.
+    pub fn leader(&self, partition: &TopicPartition) -> Option<NodeId> {
+        self.partitions.get(partition).map(|state| state.leader).filter(|leader| !leader.is_none())
+    }
+
+    /// Whether a node has begun to serve since then: a broker was unfenced, another node has a leader of the quorum.
+    pub fn serves_since(&self, node: NodeId, broker: bool, since_ns: u64) -> bool {
+        let since = self.serves.get(&(node, broker)).is_some_and(|at| *at >= since_ns);
+        since && (!broker || self.unfenced.get(&node).copied().unwrap_or(false))
+    }
+
+    /// Adds what the event has changed to `changes`, each with its node.
+    pub fn observe(&mut self, event: &Stamped, changes: &mut Vec<(ReachKind, NodeId)>) {
+        self.active_controllers.observe(event);
+        let at_ns = event.at_ns;
+        match &event.what {
+            Observation::PartitionCommitted {
+                partition, leader, leader_epoch, partition_epoch, isr, replicas, ..
+            } => {
+                let state = PartitionState {
+                    leader: *leader,
+                    leader_epoch: *leader_epoch,
+                    partition_epoch: partition_epoch.0,
+                    isr: isr.clone(),
+                    replicas: replicas.clone(),
+                };
+                self.partition_committed(partition, state, at_ns, changes);
+            }
+            Observation::BrokerCommitted { broker, fenced, offset, .. } => {
+                // A restarted leader of the quorum reports the past again.
+                let known = self.broker_offsets.entry(*broker).or_insert(Offset::NONE);
+                if *offset <= *known {
+                    return;
+                }
+                *known = *offset;
+                let was_unfenced = self.unfenced.insert(*broker, !*fenced).unwrap_or(false);
+                if *fenced && was_unfenced {
+                    changes.push((ReachKind::Fenced, *broker));
+                }
+            }
+            Observation::BrokerRunning { .. } => {
+                self.serves.insert((event.node, true), at_ns);
+            }
+            Observation::QuorumState { role: QuorumRole::Follower, .. } => {
+                self.serves.insert((event.node, false), at_ns);
+            }
+            Observation::QuorumState { role, epoch, .. } => match role {
+                QuorumRole::Leader if self.controller.is_none_or(|(known, _)| *epoch > known) => {
+                    if self.controller.is_some_and(|(_, node)| node != event.node) {
+                        changes.push((ReachKind::ControllerChanged, event.node));
+                    }
+                    self.controller = Some((*epoch, event.node));
+                    self.serves.insert((event.node, false), at_ns);
+                    self.elections.push(at_ns);
+                }
+                QuorumRole::Candidate => self.candidacies.push(at_ns),
+                _ => {}
+            },
+            Observation::GroupState { partition, group, .. } if !self.groups.contains_key(group) => {
+                self.groups.insert(group.clone(), partition.clone());
+            }
+            _ => {}
+        }
+    }
+
+    fn partition_committed(
+        &mut self,
+        partition: &TopicPartition,
+        state: PartitionState,
+        at_ns: u64,
+        changes: &mut Vec<(ReachKind, NodeId)>,
+    ) {
+        let old = self.partitions.get(partition);
+        if old.is_some_and(|old| old.partition_epoch >= state.partition_epoch) {
+            return;
+        }
+        let (changed, shrunk, expanded) = match old {
+            None => (None, None, None),
+            Some(old) => (
+                Some(state.leader).filter(|leader| old.leader != *leader && !leader.is_none()),
+                old.isr.iter().find(|node| !state.isr.contains(node)).copied(),
+                state.isr.iter().find(|node| !old.isr.contains(node)).copied(),
+            ),
+        };
+        for (kind, node) in
+            [(ReachKind::LeaderChanged, changed), (ReachKind::IsrShrunk, shrunk), (ReachKind::IsrExpanded, expanded)]
+        {
+            if let Some(node) = node {
+                changes.push((kind, node));
+            }
+        }
+        self.gauges.change(at_ns, self.partitions.get(partition), Some(&state));
+        self.partitions.insert(partition.clone(), state);
+    }
+
+    pub fn forget(&mut self, topic: &str, at_ns: u64) {
+        for (partition, state) in &self.partitions {
+            if partition.topic == topic {
+                self.gauges.change(at_ns, Some(state), None);
+            }
+        }
+        self.partitions.retain(|partition, _| partition.topic != topic);
+    }
+}
+
+impl Roles for ClusterState {
+    fn partition(&self, partition: &TopicPartition) -> Option<Placement<'_>> {
+        let state = self.partitions.get(partition)?;
+        Some(Placement { leader: state.leader, isr: &state.isr, replicas: &state.replicas })
+    }
+
+    fn leaders(&self) -> Vec<NodeId> {
+        self.partitions.values().map(|state| state.leader).collect()
+    }
+
+    fn coordinator(&self, group: &str) -> Option<NodeId> {
+        self.leader(self.groups.get(group)?)
+    }
+
+    fn controller(&self) -> Option<NodeId> {
+        self.controller.map(|(_, node)| node)
+    }
+}

@@ -1,0 +1,312 @@
+//! [`Watch`] receives every event of the world, gives it a number, and passes it on: to the checkers, and to
+//! what faults, reports and stories need. It never looks into a process.
+
+mod cluster;
+mod logs;
+mod processes;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use audit::event::{Stamped, StampedFact, is_milestone, is_of_records, partition_of};
+use audit::topics::{PresentEvent, Topics};
+use audit::{Checker, Crashes, HostDisk};
+use history::hosts::twin_of;
+use protocol::{ApiKey, Chunks, NodeId, TopicPartition};
+use report::removals::Removals;
+use report::trace_line;
+use runtime::cause::Cause;
+use runtime::observation::ProcessEnd;
+use runtime::{Damage, Fact, Observation};
+use scenario::{Reach, ReachKind};
+
+use crate::budget::Budget;
+use crate::control::log::Log;
+use crate::delayed_plants;
+use crate::goals::Goals;
+use crate::programs::observed::Observed;
+use crate::triggers::{Triggers, event_of};
+use crate::twins::{Origin, Twins};
+use cluster::ClusterState;
+use logs::LogEnds;
+use processes::Processes;
+
+/// The hosts whose events go into the trace.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum TraceOf {
+    All,
+    Hosts(Vec<String>),
+}
+
+pub struct Watch {
+    /// The number of the next event.
+    next_id: u64,
+    /// Names and node ids of hosts, by the world's number.
+    pub hosts: BTreeMap<u32, (Arc<str>, NodeId)>,
+    world_name: Arc<str>,
+    checkers: Vec<Box<dyn Checker>>,
+    /// The indexes of those that follow records.
+    following: Vec<usize>,
+    /// The indexes of those that follow messages.
+    following_messages: Vec<usize>,
+    /// Names of topics. Checkers get all events with these names; the runner uses the present topic of each name.
+    topics: Topics,
+    /// Which faults are still allowed.
+    pub budget: Budget,
+    pub cluster: ClusterState,
+    pub processes: Processes,
+    pub ends: LogEnds,
+    twins: Twins,
+    pub removals: Removals,
+    pub goals: Goals,
+    /// Faults that wait for an event.
+    pub triggers: Triggers,
+    /// What commands read, if the run takes any.
+    pub(crate) log: Option<Log>,
+    /// Rare events, for the stories.
+    pub milestones: Vec<Stamped>,
+    /// The last of the other events.
+    pub traffic: world::Tape<Stamped>,
+    /// Gets the facts of a run that is played again.
+    pub transcript: Option<transcript::Recorder>,
+    pub(crate) programs: Observed,
+    /// By API: when the last wait for a quota ends.
+    pub(crate) muted_until: BTreeMap<ApiKey, u64>,
+    /// Nodes that did not stop cleanly.
+    pub fallen: Crashes,
+    /// The lines of the trace, if one is wanted.
+    trace: Option<(TraceOf, Vec<String>)>,
+}
+
+impl Watch {
+    /// A watch without hosts.
+    pub fn new(checkers: Vec<Box<dyn Checker>>, budget: Budget, reach: &[Reach], trace: Option<TraceOf>) -> Self {
+        Self {
+            next_id: 0,
+            muted_until: BTreeMap::new(),
+            hosts: BTreeMap::new(),
+            world_name: Arc::from("world"),
+            following: (0..checkers.len()).filter(|index| checkers[*index].follows_records()).collect(),
+            following_messages: (0..checkers.len()).filter(|index| checkers[*index].follows_messages()).collect(),
+            checkers,
+            topics: Topics::default(),
+            budget,
+            cluster: ClusterState::default(),
+            processes: Processes::default(),
+            ends: LogEnds::default(),
+            twins: Twins::default(),
+            removals: Removals::default(),
+            goals: Goals::new(reach),
+            triggers: Triggers::default(),
+            log: None,
+            milestones: Vec::new(),
+            traffic: world::Tape::default(),
+            transcript: None,
+            programs: Observed::default(),
+            fallen: Crashes::default(),
+            trace: trace.map(|of| (of, Vec::new())),
+        }
+    }
+
+    pub fn topics(&self) -> Topics {
+        self.topics.clone()
+    }
+
+    /// Sets the name and the node id of a host.
+    pub fn name_host(&mut self, number: u32, name: &str, node: NodeId) {
+        self.hosts.insert(number, (Arc::from(name), node));
+    }
+
+    /// A process is about to start on this disk.
+    pub fn before_start(&mut self, disk: &HostDisk) {
+        if !self.twins.starts(disk) {
+            return;
+        }
+        let named = self.topics.rename_disk(disk);
+        let disk = named.as_ref().unwrap_or(disk);
+        self.checkers.iter_mut().for_each(|checker| checker.before_start(disk));
+    }
+
+    /// The host with this number is about to delete the beginning of its metadata log.
+    pub fn before_trim(&mut self, number: u32, files: BTreeMap<String, Chunks>, damage: Vec<Damage>) {
+        let Some((host, node)) = self.hosts.get(&number).cloned() else { return };
+        let disk = HostDisk { host, node, files, damage };
+        self.checkers.iter_mut().for_each(|checker| checker.before_trim(&disk));
+    }
+
+    /// The host with this number has moved the start of a log, of which `files` are the segments below.
+    pub(crate) fn before_deletion(&mut self, number: u32, files: BTreeMap<String, Chunks>) {
+        let Some((host, node)) = self.hosts.get(&number).cloned() else { return };
+        let disk = HostDisk { host, node, files, damage: Vec::new() };
+        self.checkers.iter_mut().for_each(|checker| checker.before_deletion(&disk));
+    }
+
+    pub fn checkers(&self) -> &[Box<dyn Checker>] {
+        &self.checkers
+    }
+
+    /// Takes the checkers out, so that they can judge.
+    pub fn take_checkers(&mut self) -> Vec<Box<dyn Checker>> {
+        self.following.clear();
+        self.following_messages.clear();
+        std::mem::take(&mut self.checkers)
+    }
+
+    /// Takes the lines of the trace out.
+    pub fn take_trace(&mut self) -> Vec<String> {
+        self.trace.take().map_or_else(Vec::new, |(_, lines)| lines)
+    }
+
+    /// A second process with the id of `host` will run on the host with this number.
+    pub fn add_twin(&mut self, number: u32, host: &str, node: NodeId) {
+        let name = twin_of(host);
+        self.name_host(number, &name, NodeId::NONE);
+        self.twins.add(number, host, name, node);
+    }
+
+    /// Another process is the node from now on. Checkers see the end of the old process and a start on another disk.
+    fn takes_over(&mut self, first: &Stamped, disk: &HostDisk) {
+        let ended = Observation::ProcessEnded { how: ProcessEnd::Killed, why: String::new() };
+        self.observe(&Stamped { what: ended, ..first.clone() });
+        self.observe(&Stamped { what: Observation::DiskReplaced, ..first.clone() });
+        let named = self.topics.rename_disk(disk);
+        let disk = named.as_ref().unwrap_or(disk);
+        self.checkers.iter_mut().for_each(|checker| checker.before_start(disk));
+        self.observe(&Stamped { what: Observation::ProcessStarted, ..first.clone() });
+    }
+
+    fn observe(&mut self, event: &Stamped) {
+        self.budget.observe(event);
+        self.judge(event);
+    }
+
+    fn judge(&mut self, event: &Stamped) {
+        if is_of_records(&event.what) {
+            return self.following.iter().for_each(|index| self.checkers[*index].observe(event));
+        }
+        self.fallen.observe(event);
+        self.checkers.iter_mut().for_each(|checker| checker.observe(event));
+    }
+
+    /// Takes an event of the world.
+    pub fn event(&mut self, event: &world::Event) {
+        self.next_id += 1;
+        delayed_plants::observe(&event.what);
+        self.triggers.examine_probes(event.at.0);
+        let (host, node) = match event.host.and_then(|host| self.hosts.get(&host.0)) {
+            Some((name, node)) => (Arc::clone(name), *node),
+            None => (Arc::clone(&self.world_name), NodeId::NONE),
+        };
+        let Cause(cause) = event.cause;
+        let mut stamped = Stamped { id: event.id, at_ns: event.at.0, host, node, cause, what: event.what.clone() };
+        if let Some(topic) = self.topics.rename(&mut stamped) {
+            self.forget(&topic, stamped.at_ns);
+        }
+        let is_node = match self.twins.voice(&stamped.host, node, &stamped.what) {
+            Origin::Node(node) => {
+                stamped.node = node;
+                true
+            }
+            Origin::TakesOver(node, disk) => {
+                stamped.node = node;
+                self.takes_over(&stamped, &disk);
+                true
+            }
+            Origin::Other => {
+                stamped.node = NodeId::NONE;
+                false
+            }
+        };
+        if is_node {
+            match self.topics.present(&stamped) {
+                PresentEvent::Unchanged => {
+                    self.follow(&stamped);
+                    self.budget.observe(&stamped);
+                }
+                PresentEvent::Renamed(today) => {
+                    self.follow(&today);
+                    self.budget.observe(&today);
+                }
+                PresentEvent::Deleted => {}
+            }
+            self.removals.observe(&stamped);
+            self.programs.event(&stamped);
+            self.judge(&stamped);
+        } else {
+            self.checkers.iter_mut().for_each(|checker| checker.observe_superseded(&stamped));
+        }
+        if let Some((of, lines)) = &mut self.trace
+            && match of {
+                TraceOf::All => true,
+                TraceOf::Hosts(hosts) => hosts.iter().any(|host| **host == *stamped.host),
+            }
+        {
+            lines.push(trace_line(&stamped));
+        }
+        if is_milestone(&stamped.what) {
+            self.milestones.push(stamped);
+        } else {
+            self.traffic.push(stamped.at_ns, stamped);
+        }
+    }
+
+    /// Takes a fact of the world.
+    pub fn fact(&mut self, fact: world::FactEvent) {
+        self.triggers.fact(&fact.what, fact.at.0);
+        if let (Some(log), Fact::MessageWritten(message)) = (&mut self.log, &fact.what) {
+            log.offsets.written(message);
+        }
+        if let Fact::Muted { api, wait, .. } = fact.what {
+            let until = self.muted_until.entry(api).or_default();
+            *until = (*until).max((fact.at + wait).0);
+        }
+        let Some((host, node)) = self.hosts.get(&fact.host.0).cloned() else { return };
+        self.transcript.iter().for_each(|recorder| recorder.fact(fact.at.0, &host, &fact.what));
+        self.twins.fact(&fact.what);
+        let node = self.twins.node_on(&host, node);
+        let mut stamped = StampedFact::new(fact.after, fact.at.0, host, node, fact.what);
+        stamped.is_forced = fact.is_forced;
+        if stamped.what.message().is_some() {
+            self.following_messages.iter().for_each(|index| self.checkers[*index].observe_fact(&stamped));
+        } else {
+            self.topics.rename_fact(&mut stamped);
+            self.checkers.iter_mut().for_each(|checker| checker.observe_fact(&stamped));
+        }
+        self.programs.fact(&stamped);
+    }
+
+    /// The name of a topic now belongs to another one, or to none.
+    fn forget(&mut self, topic: &str, at_ns: u64) {
+        self.cluster.forget(topic, at_ns);
+        self.ends.forget(topic);
+        self.budget.forget(topic);
+        self.log.iter_mut().for_each(|log| log.forget(topic));
+    }
+
+    fn hit(&mut self, kind: ReachKind, partition: Option<&TopicPartition>, node: NodeId, at_ns: u64) {
+        self.goals.hit(kind, partition, at_ns);
+        self.triggers.hit(kind, partition, node, at_ns);
+        self.log.iter_mut().for_each(|log| log.hit(kind, partition, node, at_ns));
+    }
+
+    fn follow(&mut self, event: &Stamped) {
+        self.triggers.observe(event);
+        self.log.iter_mut().for_each(|log| log.observe(event));
+        if let Some((kind, partition, node)) = event_of(event) {
+            self.hit(kind, partition, node, event.at_ns);
+        }
+        let mut changes = Vec::new();
+        self.cluster.observe(event, &mut changes);
+        match &event.what {
+            Observation::Truncated { from, to, .. } if to < from => changes.push((ReachKind::Truncated, event.node)),
+            Observation::FaultStruck { label, .. } => self.triggers.struck(label, event.at_ns),
+            // One of two processes with the same id should give up.
+            Observation::Fatal { .. } if self.twins.has(&event.host) => {}
+            _ => self.processes.observe(event),
+        }
+        for (kind, node) in changes {
+            self.hit(kind, partition_of(&event.what), node, event.at_ns);
+        }
+        self.ends.observe(event, &self.processes, &self.topics);
+    }
+}

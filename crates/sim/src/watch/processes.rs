@@ -1,0 +1,112 @@
+//! Tells a process that crashed from one that stopped because of a fault of its disk.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use audit::event::Stamped;
+use history::hosts::partition_of_file;
+use protocol::topics::METADATA_TOPIC;
+use protocol::{NodeId, TopicPartition};
+use report::Crash;
+use runtime::Observation;
+use runtime::observation::ProcessEnd;
+
+/// What a node's process has done since it started.
+#[derive(Default)]
+struct ProcessLife {
+    /// A fault caused an IO error.
+    failing: bool,
+    /// The disk was full.
+    full: bool,
+    /// The process has given up.
+    given_up: bool,
+    /// The process has begun to take part in the quorum.
+    started: bool,
+}
+
+#[derive(Default)]
+pub struct Processes {
+    /// Processes that ended by themselves.
+    pub crashes: Vec<Crash>,
+    /// Processes that stopped because their disk failed, as they should.
+    pub stops: Vec<Crash>,
+    /// Nodes that are down because their disk failed, and have not been started again.
+    pub given_up_by_disk: BTreeSet<NodeId>,
+    /// Whether a running broker may end because its disk is full, as Kafka's does.
+    pub ends_when_full: bool,
+    /// By node.
+    lives: BTreeMap<NodeId, ProcessLife>,
+    /// Nodes whose disk has or had damaged data, or has lost data that had been fsynced, with the logs of the damaged
+    /// files.
+    damaged: BTreeMap<NodeId, BTreeSet<Option<TopicPartition>>>,
+}
+
+impl Processes {
+    pub fn has_damage(&self, node: NodeId) -> bool {
+        self.damaged.contains_key(&node)
+    }
+
+    /// Whether a fault has damaged a file of this partition on a node's present disk, or one that all logs need.
+    pub fn is_damaged(&self, node: NodeId, partition: &TopicPartition) -> bool {
+        let mut logs = self.damaged.get(&node).into_iter().flatten();
+        logs.any(|log| log.as_ref().is_none_or(|log| log == partition || log.topic == METADATA_TOPIC))
+    }
+
+    /// Whether the last process of a node has given up after its disk was full.
+    pub fn has_lacked_room(&self, node: NodeId) -> bool {
+        self.lives.get(&node).is_some_and(|life| life.full && life.given_up)
+    }
+
+    fn life(&mut self, node: NodeId) -> &mut ProcessLife {
+        self.lives.entry(node).or_default()
+    }
+
+    /// Follows the starts and ends of processes, and the faults that strike them.
+    pub fn observe(&mut self, event: &Stamped) {
+        let at_ns = event.at_ns;
+        match &event.what {
+            Observation::QuorumOpened { .. } => self.life(event.node).started = true,
+            Observation::DiskReplaced => {
+                self.damaged.remove(&event.node);
+            }
+            Observation::ProcessEnded { how: ProcessEnd::Panicked, why } => {
+                self.crashes.push(Crash { at_ns, host: event.host.to_string(), message: format!("panicked: {why}") });
+            }
+            Observation::ProcessStarted => {
+                self.lives.remove(&event.node);
+                self.given_up_by_disk.remove(&event.node);
+            }
+            Observation::DiskFault { fault, error, path } => {
+                match (*error, fault.as_str()) {
+                    (true, "disk_full") => self.life(event.node).full = true,
+                    (true, _) => self.life(event.node).failing = true,
+                    (false, _) => {}
+                }
+                // A failed fsync loses the data that it covered, like a power failure.
+                if !*error || fault == "fsync_error" {
+                    self.damaged.entry(event.node).or_default().insert(partition_of_file(path));
+                }
+            }
+            Observation::Fatal { why } => self.gave_up(event, why),
+            _ => {}
+        }
+    }
+
+    /// A process has given up. That is a crash unless a fault of its disk explains it.
+    fn gave_up(&mut self, event: &Stamped, why: &str) {
+        let crash = Crash { at_ns: event.at_ns, host: event.host.to_string(), message: format!("gave up: {why}") };
+        let ends_when_full = self.ends_when_full;
+        let life = self.life(event.node);
+        let failing = life.failing;
+        let lacks_room = life.full && (ends_when_full || !life.started);
+        if std::mem::replace(&mut life.given_up, true) {
+            // The process itself and the process's end both report this.
+        } else if failing || self.has_damage(event.node) || lacks_room {
+            // What the world did to the disk counts, not what the process reports. Only at a start may space
+            // be missing, unless the conduct is Kafka's.
+            self.given_up_by_disk.insert(event.node);
+            self.stops.push(crash);
+        } else {
+            self.crashes.push(crash);
+        }
+    }
+}
