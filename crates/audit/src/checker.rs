@@ -1,16 +1,17 @@
 //! The trait of a check that follows a simulated run.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use check::{Check, Excused, Judgement, Violation};
 use history::{LogFacts, Run};
-use protocol::Str;
+use protocol::{ApiKey, Str};
 
 use crate::event::{Stamped, StampedFact};
 use crate::run_end::{HostDisk, RunEnd};
 
 /// How often a user was held up.
-#[derive(Clone, Copy, Default, Debug)]
+#[derive(Clone, Default, Debug)]
 #[non_exhaustive]
 pub struct Hindered {
     pub failed_logins: u64,
@@ -19,6 +20,21 @@ pub struct Hindered {
     /// Requests with a wait, and the sum of these.
     pub throttled: u64,
     pub throttled_ns: u64,
+    /// The times in which one of its connections waited after another request than Fetch, in order and apart.
+    pub waits: Vec<Range<u64>>,
+}
+
+impl Hindered {
+    pub(crate) fn muted(&mut self, api: ApiKey, at_ns: u64, wait_ns: u64) {
+        self.throttled += 1;
+        self.throttled_ns = self.throttled_ns.saturating_add(wait_ns);
+        let end_ns = at_ns.saturating_add(wait_ns);
+        match self.waits.last_mut() {
+            _ if api == ApiKey::Fetch => {}
+            Some(last) if at_ns <= last.end => last.end = last.end.max(end_ns),
+            _ => self.waits.push(at_ns..end_ns),
+        }
+    }
 }
 
 /// A checker judges one promise.

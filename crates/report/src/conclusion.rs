@@ -214,8 +214,9 @@ impl Course<'_> {
             took.into_iter().for_each(|took| *row = objectives.judge_recovery(objective, safe, took));
         }
         result.bound = scenario.needs_cluster().then(|| objectives.bound());
+        let users = &result.usage.users;
         result.outages =
-            outage::find(&OutageFacts { setup, gaps, milestones, active_controllers, faults, sides, pipelines });
+            outage::find(&OutageFacts { setup, gaps, milestones, active_controllers, faults, sides, pipelines, users });
         match &result.usage.real {
             // Only the first shard knows the faults.
             Some(real) if real.is_shard && faults.is_empty() => {

@@ -47,8 +47,7 @@ pub(crate) fn decide(result: &mut RunResult, misses: Vec<String>) {
     let met = of(SloVerdict::Met);
     let unreached = result.reached.iter().filter(|row| row.times == 0).count();
     let mut why = Vec::new();
-    let is_throttled = result.usage.users.iter().any(|user| user.produces && user.throttled > 0)
-        && result.overload.as_ref().is_some_and(|row| !row.is_certain());
+    let is_throttled = result.overload.iter().any(|row| result.usage.users.iter().any(|user| user.explains(row)));
     let overload =
         result.overload.as_ref().map(if is_throttled { OverloadRow::by_quota } else { OverloadRow::sentence });
     let plural = |number: usize, one: &str, many: &str| format!("{number} {}", if number == 1 { one } else { many });

@@ -1,12 +1,14 @@
 //! What logins, ACLs and quotas have done to the users of a simulated run.
 
 use std::fmt;
+use std::ops::Range;
 
 use audit::{Checker, Hindered};
 use history::counted;
-use scenario::Scenario;
+use scenario::{Load, Scenario};
 use serde::Serialize;
 
+use crate::circumstances::OverloadRow;
 use crate::format::duration;
 
 /// A user that was held up at some time of the run.
@@ -20,23 +22,45 @@ pub struct UserRow {
     /// Requests with a wait.
     pub throttled: u64,
     pub mean_wait_ns: u64,
-    /// Whether it is the user of a load that writes.
+    /// Those that its loads write.
     #[serde(skip)]
-    pub(crate) produces: bool,
+    pub(crate) topics: Vec<String>,
+    #[serde(skip)]
+    waits: Vec<Range<u64>>,
 }
 
 impl UserRow {
     pub fn all(scenario: &Scenario, checkers: &[Box<dyn Checker>]) -> Vec<Self> {
         let users = checkers.iter().flat_map(|checker| checker.users());
-        let rows = users.map(|(user, Hindered { failed_logins, denied, throttled, throttled_ns, .. })| {
-            let mut writers = scenario.loads.iter().filter(|load| load.written().is_some());
-            let produces =
-                scenario.security().is_some_and(|it| writers.any(|load| user == it.user_of(&load.name.value)));
+        let rows = users.map(|(user, Hindered { failed_logins, denied, throttled, throttled_ns, waits, .. })| {
+            let is_own = |load: &&Load| scenario.security().is_some_and(|it| user == it.user_of(&load.name.value));
+            let topics =
+                scenario.loads.iter().filter(is_own).filter_map(Load::written).map(|it| it.value.clone()).collect();
             // A program chooses the name with which it tries to log in.
             let user = format!("{:.80}", user.escape_debug().to_string());
-            Self { user, produces, failed_logins, denied, throttled, mean_wait_ns: throttled_ns / throttled.max(1) }
+            Self {
+                user,
+                topics,
+                waits,
+                failed_logins,
+                denied,
+                throttled,
+                mean_wait_ns: throttled_ns / throttled.max(1),
+            }
         });
         rows.collect()
+    }
+
+    /// For how much of a time a quota held it back.
+    pub(crate) fn waited_ns(&self, from_ns: u64, to_ns: u64) -> u64 {
+        let later = self.waits[self.waits.partition_point(|it| it.end <= from_ns)..].iter();
+        later.take_while(|it| it.start < to_ns).map(|it| it.end.min(to_ns) - it.start.max(from_ns)).sum()
+    }
+
+    /// Whether the records that were offered during its waits are as many as were not acknowledged.
+    pub(crate) fn explains(&self, row: &OverloadRow) -> bool {
+        let share = self.waited_ns(row.from_ns, row.to_ns) as f64 / (row.to_ns - row.from_ns) as f64;
+        !self.topics.is_empty() && !row.is_certain() && share >= 1.0 - row.acked_per_s / row.offered_per_s
     }
 }
 
@@ -51,5 +75,21 @@ impl fmt::Display for UserRow {
         let parts =
             parts.iter().filter(|it| it.0 > 0).map(|(count, what, how)| format!("{} {how}", counted(*count, what)));
         write!(f, "user {}: {}", self.user, Vec::from_iter(parts).join("; "))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn waits_explain_only_as_much_of_an_overload_as_they_lasted() {
+        const S: u64 = 1_000_000_000;
+        let (user, topics, waits) = (String::new(), vec![String::new()], vec![0..11 * S, 18 * S..30 * S]);
+        let user = UserRow { user, topics, waits, failed_logins: 0, denied: 0, throttled: 2, mean_wait_ns: 0 };
+        let overload = |acked| OverloadRow::of(10 * S, 20 * S, 100, acked).unwrap();
+        assert_eq!([71, 69].map(|acked| user.explains(&overload(acked))), [true, false]);
+        assert!(!user.explains(&OverloadRow { link_busy_bp: OverloadRow::FULL_BP, ..overload(71) }));
+        assert!(!UserRow { topics: Vec::new(), ..user }.explains(&overload(71)));
     }
 }

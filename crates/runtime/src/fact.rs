@@ -53,6 +53,13 @@ pub enum Fact {
     /// Reported by the world: the host's clocks were set. The wall clock was `before_ns` ahead of true time, and is
     /// `after_ns` ahead now. Between two such facts its error changes at a steady rate.
     ClockSet { before_ns: i64, after_ns: i64 },
+    /// Reported by the world: from now on the host's timers run faster than true time by so many millionths.
+    TimersSet { drift_ppm: i64 },
+    /// Reported by the world: a fault has changed bytes of a file. `next` is the file of its directory and extension
+    /// that follows it by name.
+    FileDamaged { path: String, next: Option<String> },
+    /// A broker with quotas begins to handle a Produce request of this size.
+    ProduceTaken { principal: Str, client_id: Str, bytes: usize },
     /// A leader withholds records from this follower, because its throttle of replication is exceeded.
     FollowerThrottled { partition: TopicPartition, follower: NodeId },
     /// A quota mutes a connection for this time, because of a request of this API.

@@ -1,9 +1,11 @@
 //! Passes facts to a subscriber: what processes report beside their observations, and the messages on connections.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use runtime::{Fact, Frame, Hindrance, Outgoing, Route, WireMessage};
+use runtime::cause::Cause;
+use runtime::{Fact, Frame, Hindrance, Observation, Outgoing, Route, WireMessage};
 
 use crate::event::FactEvent;
 use crate::fault::clock::ClockFault;
@@ -38,6 +40,16 @@ impl Inner {
         if until - from >= BUSY {
             self.report(host, Fact::Busy { until_ns: until });
         }
+    }
+
+    /// A fault has changed bytes of a file.
+    pub fn report_damage(&mut self, host: HostId, cause: Cause, fault: &str, path: String) {
+        let kind = |path| (Path::parent(path), Path::extension(path));
+        let files = self.host(host).devices.values().flat_map(|device| device.names.files()).map(|(name, _)| name);
+        let next = files.filter(|name| **name > *path && kind(Path::new(*name)) == kind(Path::new(&path))).min();
+        let fact = Fact::FileDamaged { path: path.clone(), next: next.map(str::to_owned) };
+        self.observe(Some(host), cause, Observation::DiskFault { fault: fault.to_owned(), path, error: false });
+        self.report(host, fact);
     }
 
     /// A fault begins or ends.

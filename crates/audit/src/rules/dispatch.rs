@@ -103,11 +103,7 @@ impl Dispatcher {
             Fact::RequestAbandoned(request) => {
                 let judge = judge((&self.cluster, &self.tallies), fact.node, fact.at_ns, fact);
                 if let Some((judge, free_ns)) = judge.zip(self.connections.free_since(request)) {
-                    unanswered::judge(
-                        &judge.answering(request),
-                        request,
-                        free_ns.max(self.access.muted_until(request)),
-                    );
+                    unanswered::judge(&judge.answering(request), request, free_ns, self.access.muted(&judge, request));
                 }
             }
             Fact::BatchWritten { partition, base, leader_epoch, batch } => {
@@ -119,7 +115,7 @@ impl Dispatcher {
             self.rules.observe_fact(&judge, &fact.what);
             self.access.judge_fact(&judge, &fact.what);
         }
-        self.access.observe_fact(fact);
+        self.access.observe_fact(fact, &self.cluster);
     }
 
     /// A forced response is not the node's, but those behind it on its connection wait for it all the same.
@@ -141,8 +137,8 @@ impl Dispatcher {
         let judge = judge((&self.cluster, &self.tallies), fact.node, fact.at_ns, fact)?.answering(request);
         // A twin may have read the request before it became the node.
         let read_ns = request.read_ns.get().copied().filter(|read_ns| *read_ns >= judge.node.started_ns)?;
-        let free_ns = free_ns.max(read_ns).max(self.access.muted_until(request).min(fact.at_ns));
-        let exchange = Exchange { judge, request, response, read_ns, free_ns };
+        let muted = self.access.muted(&judge, request);
+        let exchange = Exchange { judge, request, response, read_ns, free_ns: free_ns.max(read_ns), muted };
         self.access.answered(&exchange);
         self.rules.answered(&exchange)
     }

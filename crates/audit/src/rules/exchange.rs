@@ -6,7 +6,7 @@ use std::ops::Deref;
 use protocol::{ErrorCode, Offset, Request, TopicPartition};
 use runtime::WireMessage;
 
-use crate::rules::judge::{Judge, Promise};
+use crate::rules::judge::{Judge, Muted, Promise};
 use crate::rules::model::lineage::View;
 use crate::rules::model::log::Log;
 use crate::rules::model::replica::{Replica, Role};
@@ -22,6 +22,7 @@ pub struct Exchange<'a> {
     pub read_ns: u64,
     /// From when on no earlier response of the connection can have held this one up.
     pub free_ns: u64,
+    pub muted: Muted,
 }
 
 impl<'a> Deref for Exchange<'a> {

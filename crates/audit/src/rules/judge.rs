@@ -72,6 +72,16 @@ impl<'a> Judge<'a> {
         self.cluster.delays(&self.node.host)
     }
 
+    /// What the node's monotonic clock showed at a time.
+    pub fn shown(&self, at_ns: u64) -> u64 {
+        self.delays().timers.shown(at_ns)
+    }
+
+    /// Counts something that is not judged, because of an observed event.
+    pub fn excuse(&self, promise: Promise, why: &'static str) {
+        self.tallies.borrow_mut()[promise as usize].excuse(1, why);
+    }
+
     /// Judges one rule. `detail` has the figures that show a breach.
     #[track_caller]
     pub fn require(&self, promise: Promise, holds: bool, claim: &str, detail: Arguments<'_>) {
@@ -90,7 +100,7 @@ impl<'a> Judge<'a> {
     ) {
         match excuse {
             _ if holds => self.tallies.borrow_mut()[promise as usize].judged += 1,
-            Some(why) => self.tallies.borrow_mut()[promise as usize].excuse(1, why),
+            Some(why) => self.excuse(promise, why),
             None => self.breach(promise, self.violation(claim, detail)),
         }
     }
@@ -166,6 +176,17 @@ impl<'a> Judge<'a> {
         let tally = &mut self.tallies.borrow_mut()[promise as usize];
         tally.judged += 1;
         tally.breach(|| violation);
+    }
+}
+
+/// When the last wait of a connection for a quota ends.
+#[derive(Clone, Copy)]
+pub struct Muted(pub Option<u64>);
+
+impl Muted {
+    /// For [`Judge::within_unless`]: a bound begins when the wait is over.
+    pub fn excuse(self, bound_ns: u64) -> Option<(u64, &'static str)> {
+        Some((self.0?.saturating_add(bound_ns), "a quota had muted the connection"))
     }
 }
 

@@ -5,11 +5,11 @@ use protocol::ApiKey;
 use protocol::messages::{DeleteRecordsRequest, FetchRequest, ProduceRequest};
 use runtime::WireMessage;
 
-use crate::rules::judge::Judge;
+use crate::rules::judge::{Judge, Muted};
 use crate::rules::model::limits::{SECOND, nanos};
 
 /// The connection of a request ends. `free_ns` is when the client had read all earlier responses.
-pub fn judge(judge: &Judge<'_>, request: &WireMessage, free_ns: u64) -> Option<()> {
+pub fn judge(judge: &Judge<'_>, request: &WireMessage, free_ns: u64, muted: Muted) -> Option<()> {
     let read_ns = request.read_ns.get().copied().filter(|read_ns| *read_ns >= judge.node.started_ns)?;
     let bound_ns = match request.frame.api {
         ApiKey::Fetch => nanos(request.decode::<FetchRequest>()?.max_wait_ms),
@@ -27,6 +27,7 @@ pub fn judge(judge: &Judge<'_>, request: &WireMessage, free_ns: u64) -> Option<(
         _ => return None,
     };
     let detail = format_args!("it may wait for {}", Seconds(bound_ns));
-    judge.within(free_ns.max(read_ns), bound_ns, "a request got no response in its time", detail);
+    let claim = "a request got no response in its time";
+    judge.within_unless(free_ns.max(read_ns), bound_ns, muted.excuse(bound_ns), claim, detail);
     Some(())
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use protocol::{ApiKey, Decoder, Message, Request, messages};
+use runtime::Fact;
 use security::acl::Operation::ClusterAction;
 use security::quota::Key;
 use transport::server::{Reply, RequestContext, ServiceResponse};
@@ -31,6 +32,10 @@ pub fn metered(call: &Call<'_>, role: Role, quotas: &Arc<ClientQuotas>) -> Servi
     // The handler of Fetch counts by itself.
     if !quotas.exist() || api == ApiKey::Fetch || is_of_nodes && call.rights.has_on_cluster(ClusterAction) {
         return response;
+    }
+    if api == ApiKey::Produce && quotas.env.observed() {
+        let (principal, client_id) = (context.principal.clone(), context.client_id.clone());
+        quotas.env.report(Fact::ProduceTaken { principal, client_id, bytes: call.frame.whole().len() });
     }
     let bytes = (api == ApiKey::Produce).then(|| quotas.of(Key::Produce, context)).flatten();
     let wait = bytes.map_or(Duration::ZERO, |quota| quota.add(call.frame.whole().len())).max(quotas.add_time(context));

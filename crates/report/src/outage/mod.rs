@@ -16,6 +16,7 @@ use scenario::Sides;
 use crate::OutageRow;
 use crate::controllers::ActiveControllers;
 use crate::measure::{FaultSpan, Gap, Gaps, OUTAGE_NS, gaps, pipelines};
+use crate::users::UserRow;
 
 #[cfg(test)]
 mod tests;
@@ -34,6 +35,7 @@ pub struct OutageFacts<'a> {
     /// For each fault of a link: the hosts on both sides.
     pub sides: &'a [Option<Sides>],
     pub pipelines: &'a Pipelines<'a>,
+    pub users: &'a [UserRow],
 }
 
 /// What tells a pipeline that stalled from a partition that did not answer it.
@@ -148,7 +150,7 @@ impl<'a> RunPast<'a> {
         let mut reasons: BTreeMap<String, Cause> = BTreeMap::new();
         for (gap, partition) in by_name {
             let is_longest = (gap, partition) == longest;
-            let known = self.reason(&gap, partition);
+            let known = self.reason(&gap, partition).or_else(|| Some((self.quota(&gap, partition)?, 0)));
             let Some((reason, until)) = known.or_else(|| is_longest.then(|| (self.no_reason(&gap, partition), 0)))
             else {
                 continue;
@@ -212,6 +214,14 @@ impl<'a> RunPast<'a> {
         let count = voters.len() - most.len();
         let others: Vec<String> = others.iter().map(|(state, hosts)| format!("{} {state}", hosts.join(", "))).collect();
         Some(format!("{count} of {} voters were missing, {majority} are needed: {}", voters.len(), others.join("; ")))
+    }
+
+    /// The reason, if a producer of the partition waited for a quota during most of a gap.
+    fn quota(&self, gap: &Gap, partition: &TopicPartition) -> Option<String> {
+        let mut producers =
+            self.scene.users.iter().filter(|it| it.topics.iter().any(|topic| **topic == *partition.topic));
+        let throttled = producers.find(|it| it.waited_ns(gap.from_ns, gap.to_ns) > gap.length_ns() / 2)?;
+        Some(format!("a quota throttled the user {}", throttled.user))
     }
 
     /// What can be said of a gap that no state of the cluster explains.

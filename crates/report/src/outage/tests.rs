@@ -76,6 +76,7 @@ fn causes_with(hits: u64, events: Vec<Stamped>, kind: &str, hosts: &[&str], side
         faults: &[span],
         sides: &[sides],
         pipelines: &Pipelines::default(),
+        users: &[],
     };
     let rows = find(&scene);
     assert_eq!(rows.len(), 1, "{rows:?}");

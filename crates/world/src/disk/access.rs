@@ -297,8 +297,16 @@ impl Inner {
                 let named = device.names.files().filter(|(_, id)| struck.contains(id));
                 let victims = named.map(|(victim, _)| victim.to_owned()).filter(|victim| victim != path);
                 for path in std::iter::once(path.to_owned()).chain(victims.collect::<Vec<_>>()) {
-                    let fault = word.to_owned();
-                    self.observe(Some(disk.host), Cause(self.current), Observation::DiskFault { fault, path, error });
+                    let cause = Cause(self.current);
+                    if error {
+                        self.observe(
+                            Some(disk.host),
+                            cause,
+                            Observation::DiskFault { fault: word.to_owned(), path, error },
+                        );
+                    } else {
+                        self.report_damage(disk.host, cause, word, path);
+                    }
                 }
             }
         }

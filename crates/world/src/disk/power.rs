@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use rand_chacha::ChaCha8Rng;
-use runtime::{Observation, cause::Cause};
+use runtime::cause::Cause;
 
 use crate::disk::content::{Extents, Ranges};
 use crate::disk::device::Device;
@@ -33,8 +33,7 @@ impl Inner {
         self.count_hits(host);
         let lies = loss.files.iter().filter(|file| file.first_claimed.is_some()).map(|file| file.path.clone());
         for path in lies.collect::<Vec<_>>() {
-            let fault = "fsync_lie".to_owned();
-            self.observe(Some(host), cause, Observation::DiskFault { fault, path, error: false });
+            self.report_damage(host, cause, "fsync_lie", path);
         }
         loss
     }

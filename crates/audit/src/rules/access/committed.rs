@@ -1,6 +1,7 @@
-//! The ACLs, quotas and users of the committed metadata, in every version that they have had.
+//! The ACLs, quotas, users and topic ids of the committed metadata, in every version that they have had.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use protocol::messages::AccessControlEntryRecord as Acl;
 use protocol::{Bytes, MetadataRecord as Record, Offset, Str, Uuid};
@@ -32,6 +33,7 @@ pub enum Operation {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Resource<'a> {
     Topic(&'a str),
+    TopicId(Uuid),
     Group(&'a str),
     Cluster,
     TransactionalId(&'a str),
@@ -60,6 +62,8 @@ pub struct Committed {
     quotas: BTreeMap<(Str, Part, Part), Values<f64>>,
     /// By user and mechanism.
     salts: BTreeMap<(Str, i8), Values<Bytes>>,
+    /// The name of each topic, and the versions that have it.
+    topics: BTreeMap<Uuid, (Str, Range<Version>)>,
 }
 
 impl Committed {
@@ -97,6 +101,8 @@ impl Committed {
             Record::RemoveUserScramCredential(it) => {
                 self.salts.entry((it.name, it.mechanism)).or_default().insert(version, None);
             }
+            Record::Topic(it) => drop(self.topics.insert(it.topic_id, (it.name, version..Version::MAX))),
+            Record::RemoveTopic(it) => self.topics.get_mut(&it.topic_id)?.1.end = version,
             _ => return None,
         }
         Some(())
@@ -116,6 +122,10 @@ impl Committed {
 
     pub fn has_had_quotas(&self) -> bool {
         !self.quotas.is_empty()
+    }
+
+    pub fn has_topic(&self, version: Version, id: Uuid) -> bool {
+        self.topics.get(&id).is_some_and(|(_, versions)| versions.contains(&version))
     }
 
     pub fn salt(&self, version: Version, user: &Str, mechanism: i8) -> Option<&Bytes> {
@@ -144,6 +154,10 @@ impl Committed {
         use Operation::*;
         let (kind, name) = match on {
             Resource::Topic(name) => (2, name),
+            Resource::TopicId(id) => match self.topics.get(&id) {
+                Some((name, _)) => (2, &**name),
+                None => return Some(false),
+            },
             Resource::Group(name) => (3, name),
             Resource::Cluster => (4, "kafka-cluster"),
             Resource::TransactionalId(name) => (5, name),

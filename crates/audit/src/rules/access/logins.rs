@@ -1,15 +1,18 @@
 //! C-LOGIN: a connection is served only during a session, and SCRAM uses the credentials of the node's metadata.
 
+use std::collections::BTreeSet;
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use history::Seconds;
 use protocol::messages::{
     SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
 };
-use protocol::{ApiKey, Str};
+use protocol::{ApiKey, ErrorCode, Str};
 use runtime::WireMessage;
 
 use crate::rules::access::client::Client;
+use crate::rules::access::needs;
 use crate::rules::exchange::Exchange;
 use crate::rules::judge::{Promise, SLACK};
 
@@ -34,6 +37,10 @@ fn scram_user(first: &[u8]) -> Option<Str> {
 }
 
 impl Login {
+    pub const fn is_under_way(&self) -> bool {
+        self.mechanism.is_some()
+    }
+
     /// Takes a response of SASL. Returns the user whose login it refuses.
     pub fn written(&mut self, request: &WireMessage, response: &WireMessage) -> Option<Str> {
         if request.frame.api == ApiKey::SaslHandshake {
@@ -69,8 +76,16 @@ impl Login {
         match (x.request.frame.api, &self.session) {
             (ApiKey::SaslAuthenticate, _) => self.judge_challenge(x, client)?,
             (ApiKey::ApiVersions | ApiKey::SaslHandshake, _) => {}
-            // A request in the middle of an exchange gets ILLEGAL_SASL_STATE.
-            _ if self.mechanism.is_some() => {}
+            _ if self.is_under_way() => {
+                let mut codes = BTreeSet::new();
+                needs::parts(x, &mut |_, code| _ = codes.insert(code));
+                x.require(
+                    Promise::Login,
+                    codes == [ErrorCode::IllegalSaslState.code()].into(),
+                    "a node served a connection in the middle of its login",
+                    format_args!("the codes are {codes:?}"),
+                );
+            }
             (_, None) => {
                 x.require(
                     Promise::Login,
@@ -79,10 +94,9 @@ impl Login {
                     format_args!("it has no user"),
                 );
             }
-            (_, Some((user, since_ns))) => x.about("user", user).require_unless(
+            (_, Some((user, since_ns))) => x.about("user", user).require(
                 Promise::Login,
-                client.limits.login == 0 || x.read_ns <= since_ns + client.limits.login + SLACK,
-                x.why_early(*since_ns),
+                client.limits.login == 0 || x.shown(x.read_ns) <= x.shown(*since_ns) + client.limits.login + SLACK,
                 "a node served a connection after the end of its session",
                 format_args!("its last login was at {}, for {}", Seconds(*since_ns), Seconds(client.limits.login)),
             ),

@@ -21,7 +21,8 @@ use crate::checker::Hindered;
 use crate::event::StampedFact;
 use crate::known;
 use crate::rules::exchange::Exchange;
-use crate::rules::judge::{Judge, Promise};
+use crate::rules::judge::{Judge, Muted, Promise};
+use crate::rules::model::cluster::Cluster;
 use crate::rules::model::track::Track;
 use crate::rules::partitions::produce::header;
 use crate::rules::parts::Partitioned;
@@ -54,7 +55,7 @@ pub struct Access {
     ledgers: BTreeMap<Arc<str>, Ledger>,
     /// By connection.
     logins: BTreeMap<u64, Login>,
-    /// By connection: when its last wait ends, at the earliest and at the latest.
+    /// By connection: when its last wait ends, at the earliest and at the latest, by the node's clock.
     muted: BTreeMap<u64, RangeInclusive<u64>>,
 }
 
@@ -78,9 +79,8 @@ impl Process {
 }
 
 impl Access {
-    /// Until when a quota may have held this request up.
-    pub fn muted_until(&self, request: &WireMessage) -> u64 {
-        self.muted.get(&request.route.connection).map_or(0, |end| *end.end())
+    pub fn muted(&self, judge: &Judge<'_>, request: &WireMessage) -> Muted {
+        Muted(self.muted.get(&request.route.connection).map(|end| judge.delays().timers.true_time(*end.end())))
     }
 
     fn user(&self, request: &WireMessage) -> Str {
@@ -97,7 +97,8 @@ impl Access {
     }
 
     /// Takes a fact of any process, after it was judged.
-    pub fn observe_fact(&mut self, fact: &StampedFact) -> Option<()> {
+    pub fn observe_fact(&mut self, fact: &StampedFact, cluster: &Cluster) -> Option<()> {
+        let timers = || &cluster.delays(&fact.host).timers;
         match &fact.what {
             Fact::MetadataApplied { last, .. } if last.is_none() => {
                 self.ledgers.remove(&fact.host);
@@ -111,10 +112,13 @@ impl Access {
                 process.applied = Some(*last);
                 self.newest.set(fact.at_ns, self.committed.newest());
             }
-            Fact::Muted { principal, wait, .. } => {
+            Fact::Muted { principal, api, wait } => {
                 let hindered = self.users.entry(principal.strip_prefix("User:")?.into()).or_default();
-                hindered.throttled += 1;
-                hindered.throttled_ns = hindered.throttled_ns.saturating_add(wait.as_nanos() as u64);
+                hindered.muted(*api, fact.at_ns, wait.as_nanos() as u64);
+            }
+            Fact::ProduceTaken { principal, client_id, bytes } => {
+                let user = principal.strip_prefix("User:")?.into();
+                self.ledgers.get_mut(&fact.host)?.produce_taken(&user, client_id, *bytes, timers().shown(fact.at_ns));
             }
             Fact::MessageRead(response) if response.frame.is_answer => {
                 let registration = Some(response).filter(|it| it.frame.api == ApiKey::BrokerRegistration)?;
@@ -123,15 +127,16 @@ impl Access {
             }
             Fact::MessageRead(request) if self.committed.has_had_quotas() => {
                 let user = self.user(request);
-                known::of(&mut self.ledgers, &fact.host).take(&user, request);
+                known::of(&mut self.ledgers, &fact.host).take(&user, request, timers().shown(fact.at_ns));
             }
-            Fact::MessageWritten(response) => self.responded(&fact.host, response.request.as_ref()?, response)?,
+            Fact::MessageWritten(response) => self.responded(&fact.host, cluster, response)?,
             _ => {}
         }
         Some(())
     }
 
-    fn responded(&mut self, host: &Arc<str>, request: &WireMessage, response: &WireMessage) -> Option<()> {
+    fn responded(&mut self, host: &Arc<str>, cluster: &Cluster, response: &WireMessage) -> Option<()> {
+        let request = response.request.as_ref()?;
         let connection = request.route.connection;
         match request.frame.api {
             ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => {
@@ -141,10 +146,12 @@ impl Access {
             ApiKey::Envelope => self.processes.get_mut(host)?.enveloped_ns = response.written_ns,
             _ if self.committed.has_had_quotas() => {
                 let user = self.user(request);
-                known::of(&mut self.ledgers, host).take(&user, response);
+                let timers = &cluster.delays(host).timers;
+                let [read_ns, now_ns] = [*request.read_ns.get()?, response.written_ns].map(|at_ns| timers.shown(at_ns));
+                known::of(&mut self.ledgers, host).take(&user, response, now_ns);
                 let wait_ns = wait_in(response).filter(|wait_ns| *wait_ns > 0)?;
-                let latest = self.muted_until(request).max(response.written_ns + wait_ns);
-                self.muted.insert(connection, request.read_ns.get()? + wait_ns..=latest);
+                let latest = self.muted.get(&connection).map_or(0, |end| *end.end()).max(now_ns + wait_ns);
+                self.muted.insert(connection, read_ns + wait_ns..=latest);
             }
             _ => {}
         }
@@ -163,7 +170,8 @@ impl Access {
 
     pub fn answered(&mut self, x: &Exchange<'_>) -> Option<()> {
         let (request, api) = (x.request, x.request.frame.api);
-        let wait_ns = if matches!(api, ApiKey::Produce | ApiKey::Fetch) { wait_in(x.response)? } else { 0 };
+        let may_wait = matches!(api, ApiKey::Produce | ApiKey::Fetch) || self.committed.has_had_quotas();
+        let wait_ns = if may_wait { wait_in(x.response).unwrap_or(0) } else { 0 };
         let counts = wait_ns > 0 || self.committed.has_had_quotas();
         if !counts && self.policy.user_on.is_none() {
             return None;
@@ -171,15 +179,22 @@ impl Access {
         let (user, versions) = (self.user(request), self.versions(x, request)?);
         let client = Client { user, request, limits: x.node.limits?, committed: &self.committed, versions };
         if self.policy.needs_login {
-            self.logins.entry(request.route.connection).or_default().judge(x, &client);
+            let login = self.logins.entry(request.route.connection).or_default();
+            login.judge(x, &client);
+            if login.is_under_way() {
+                return None;
+            }
         }
         if counts {
             known::of(&mut self.ledgers, &x.node.host).judge(x, &client, wait_ns);
         }
         if let Some(end_ns) = self.muted.get(&request.route.connection).map(|end| *end.start()) {
-            let (claim, detail) = ("a throttled connection was served before its wait was over", Seconds(end_ns));
-            let excuse = x.why_early(request.written_ns);
-            x.require_unless(Promise::Quota, x.now_ns >= end_ns, excuse, claim, format_args!("it ends at {detail}"));
+            x.require(
+                Promise::Quota,
+                x.shown(x.now_ns) >= end_ns,
+                "a throttled connection was served before its wait was over",
+                format_args!("it ends at {}", Seconds(x.delays().timers.true_time(end_ns))),
+            );
         }
         if self.is_restricted(&client.user) {
             let in_force = self.newest.at(x.read_ns).copied().unwrap_or(0);
@@ -209,7 +224,7 @@ impl Access {
             Fact::MessageRead(request) if request.frame.api == ApiKey::Produce && !request.frame.is_answer => {
                 let mut is_denied = false;
                 for (key, part) in request.decode::<ProduceRequest>().filter(|it| it.acks == 0)?.parts() {
-                    if !self.may_write(judge, request, needs::topic(judge, &key.name, key.id)?)? {
+                    if !self.may_write(judge, request, needs::topic(&key.name, key.id))? {
                         self.processes.get_mut(&judge.node.host)?.denied.insert(header(part)?.crc, Arc::clone(request));
                         is_denied = true;
                     }

@@ -1,13 +1,17 @@
 //! The rights that each part of a response needs, as Kafka has them.
 
-use history::topics::name_of;
 use protocol::{ApiKey, ErrorCode, Str, Uuid, messages as m};
 
 use crate::rules::access::committed::Operation::{self, *};
 use crate::rules::access::committed::Resource::{self, *};
 use crate::rules::exchange::Exchange;
-use crate::rules::judge::Judge;
+use crate::rules::judge::Promise;
+use crate::rules::partitions::produce::header;
 use crate::rules::partitions::sessions::Reader;
+use crate::rules::parts::Partitioned;
+
+const TOPIC_DENIED: i16 = ErrorCode::TopicAuthorizationFailed.code();
+const CLUSTER_DENIED: i16 = ErrorCode::ClusterAuthorizationFailed.code();
 
 /// An operation on a resource, and the operation on the cluster that may take its place.
 #[derive(Clone, Copy, Debug)]
@@ -20,16 +24,15 @@ pub const fn on(operation: Operation, resource: Resource<'_>) -> Right<'_> {
 /// Takes all rights that a part needs, and its error code.
 type Part<'p> = &'p mut dyn FnMut(&[Right<'_>], i16);
 
-/// `None` for an id that no topic is known to have.
-pub fn topic<'a>(judge: &Judge<'a>, name: &'a str, id: Uuid) -> Option<Resource<'a>> {
-    Some(Topic(if name.is_empty() { name_of(judge.cluster.topics.get(&id)?) } else { name }))
+pub fn topic(name: &str, id: Uuid) -> Resource<'_> {
+    if name.is_empty() && !id.is_zero() { TopicId(id) } else { Topic(name) }
 }
 
 /// Passes the partitions of a list of topics. Each needs an operation on its topic, after some other rights.
 macro_rules! partitions {
-    ($x:ident, $part:ident, $topics:expr, $name:ident $($id:ident)?, $parts:ident, [$($before:expr),*] $operation:expr) => {
+    ($part:ident, $topics:expr, $name:ident $($id:ident)?, $parts:ident, [$($before:expr),*] $operation:expr) => {
         for it in &$topics {
-            let Some(topic) = topic($x, &it.$name, None$(.or(Some(it.$id)))?.unwrap_or(Uuid::ZERO)) else { continue };
+            let topic = topic(&it.$name, None$(.or(Some(it.$id)))?.unwrap_or(Uuid::ZERO));
             it.$parts.iter().for_each(|it| $part(&[$($before,)* on($operation, topic)], it.error_code));
         }
     };
@@ -52,32 +55,27 @@ macro_rules! whole {
 
 pub fn parts(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
     match x.request.frame.api {
-        ApiKey::Produce => {
-            let (request, response) = x.decode::<m::ProduceRequest>()?;
-            let topics = &response.responses;
-            match request.transactional_id.as_deref().map(|id| on(Write, TransactionalId(id))) {
-                Some(id) => partitions!(x, part, *topics, name topic_id, partition_responses, [id] Write),
-                None => partitions!(x, part, *topics, name topic_id, partition_responses, [] Write),
-            }
-        }
+        ApiKey::Produce => of_produce(x, part)?,
         ApiKey::Fetch => {
             let (request, response) = x.decode::<m::FetchRequest>()?;
             if Reader::of(request, x.request.version).replica.is_none() {
-                partitions!(x, part, response.responses, topic topic_id, partitions, [] Read);
+                partitions!(part, response.responses, topic topic_id, partitions, [] Read);
             } else {
                 let all = response.responses.iter().flat_map(|it| &it.partitions);
-                all.for_each(|it| part(&[on(ClusterAction, Cluster)], it.error_code));
+                // A false follower gets the denial of a topic.
+                let codes = all.map(|it| if it.error_code == TOPIC_DENIED { CLUSTER_DENIED } else { it.error_code });
+                codes.for_each(|code| part(&[on(ClusterAction, Cluster)], code));
             }
         }
         ApiKey::ListOffsets => {
-            partitions!(x, part, x.response.decode::<m::ListOffsetsResponse>()?.topics, name, partitions, [] Describe);
+            partitions!(part, x.response.decode::<m::ListOffsetsResponse>()?.topics, name, partitions, [] Describe);
         }
         ApiKey::DeleteRecords => {
-            partitions!(x, part, x.response.decode::<m::DeleteRecordsResponse>()?.topics, name, partitions, [] Delete);
+            partitions!(part, x.response.decode::<m::DeleteRecordsResponse>()?.topics, name, partitions, [] Delete);
         }
         ApiKey::DescribeProducers => {
             let response: &m::DescribeProducersResponse = x.response.decode()?;
-            partitions!(x, part, response.topics, name, partitions, [] Read);
+            partitions!(part, response.topics, name, partitions, [] Read);
         }
         ApiKey::OffsetForLeaderEpoch => {
             for topic in &x.response.decode::<m::OffsetForLeaderEpochResponse>()?.topics {
@@ -88,12 +86,11 @@ pub fn parts(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
         ApiKey::Metadata => {
             let (request, response) = x.decode::<m::MetadataRequest>()?;
             for it in &response.topics {
-                let Some(topic) = topic(x, text(it.name.as_ref()), it.topic_id) else { continue };
+                let topic = topic(text(it.name.as_ref()), it.topic_id);
                 // Whatever its code is, an entry with more than its request has describes the topic.
                 let tells = !it.partitions.is_empty() || it.name.is_some() && !it.topic_id.is_zero();
                 let code = if tells || request.topics.is_none() { 0 } else { it.error_code };
-                let may_create =
-                    request.allow_auto_topic_creation && code == ErrorCode::TopicAuthorizationFailed.code();
+                let may_create = request.allow_auto_topic_creation && code == TOPIC_DENIED;
                 part(&[on(Describe, topic), Right(Create, topic, Some(Create))][..=usize::from(may_create)], code);
             }
         }
@@ -101,6 +98,22 @@ pub fn parts(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
             each!(x, part, DescribeTopicPartitionsResponse.topics, |it| on(Describe, Topic(text(it.name.as_ref()))));
         }
         _ => return of_groups(x, part),
+    }
+    Some(())
+}
+
+fn of_produce(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
+    let (request, response) = x.decode::<m::ProduceRequest>()?;
+    let is_transactional = request.parts().filter_map(|(_, it)| header(it)).any(|it| it.is_transactional());
+    for (key, result) in response.parts() {
+        let (writes, code) = (on(Write, topic(&key.name, key.id)), result.error_code);
+        match &request.transactional_id {
+            Some(id) if is_transactional => part(&[on(Write, TransactionalId(id)), writes], code),
+            None if is_transactional && code == ErrorCode::TransactionalIdAuthorizationFailed.code() => {
+                x.excuse(Promise::Acl, "a batch of a transaction came without a transactional id");
+            }
+            _ => part(&[writes], code),
+        }
     }
     Some(())
 }
@@ -129,12 +142,12 @@ fn of_groups(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
         }),
         ApiKey::OffsetCommit => {
             let (request, response) = x.decode::<m::OffsetCommitRequest>()?;
-            partitions!(x, part, response.topics, name topic_id, partitions, [on(Read, Group(&request.group_id))] Read);
+            partitions!(part, response.topics, name topic_id, partitions, [on(Read, Group(&request.group_id))] Read);
         }
         ApiKey::OffsetDelete => {
             let (request, response) = x.decode::<m::OffsetDeleteRequest>()?;
             part(&[on(Delete, Group(&request.group_id))], response.error_code);
-            partitions!(x, part, response.topics, name, partitions, [] Read);
+            partitions!(part, response.topics, name, partitions, [] Read);
         }
         ApiKey::OffsetFetch => {
             let (request, response) = x.decode::<m::OffsetFetchRequest>()?;
@@ -142,15 +155,21 @@ fn of_groups(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
             if (2..8).contains(&x.request.version) {
                 part(&[only], response.error_code);
             }
-            partitions!(x, part, response.topics, name, partitions, [only] Describe);
+            partitions!(part, response.topics, name, partitions, [only] Describe);
             for group in &response.groups {
                 part(&[on(Describe, Group(&group.group_id))], group.error_code);
-                partitions!(x, part, group.topics, name topic_id, partitions, [] Describe);
+                partitions!(part, group.topics, name topic_id, partitions, [] Describe);
             }
         }
         ApiKey::DescribeGroups => each!(x, part, DescribeGroupsResponse.groups, |it| on(Describe, Group(&it.group_id))),
         ApiKey::ConsumerGroupDescribe => {
-            each!(x, part, ConsumerGroupDescribeResponse.groups, |it| on(Describe, Group(&it.group_id)));
+            for it in &x.response.decode::<m::ConsumerGroupDescribeResponse>()?.groups {
+                let assigned = it.members.iter().flat_map(|it| &it.assignment.topic_partitions).map(|it| it.topic_id);
+                // A denial does not tell which topic is hidden.
+                let any = x.cluster.topics.keys().copied().filter(|_| it.error_code == TOPIC_DENIED);
+                let resources = assigned.chain(any).map(TopicId).chain([Group(&it.group_id)]);
+                part(&Vec::from_iter(resources.map(|resource| on(Describe, resource))), it.error_code);
+            }
         }
         ApiKey::DeleteGroups => each!(x, part, DeleteGroupsResponse.results, |it| on(Delete, Group(&it.group_id))),
         ApiKey::ListGroups => {
@@ -184,7 +203,7 @@ fn of_transactions(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
         ApiKey::TxnOffsetCommit => {
             let (request, response) = x.decode::<m::TxnOffsetCommitRequest>()?;
             let (id, group) = (writes(&request.transactional_id), on(Read, Group(&request.group_id)));
-            partitions!(x, part, response.topics, name, partitions, [id, group] Read);
+            partitions!(part, response.topics, name, partitions, [id, group] Read);
         }
         ApiKey::DescribeTransactions => {
             for it in &x.response.decode::<m::DescribeTransactionsResponse>()?.transaction_states {
@@ -215,7 +234,7 @@ fn of_administration(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
         ApiKey::CreatePartitions => each!(x, part, CreatePartitionsResponse.results, |it| on(Alter, Topic(&it.name))),
         ApiKey::DeleteTopics => {
             for it in &x.response.decode::<m::DeleteTopicsResponse>()?.responses {
-                let Some(topic) = topic(x, text(it.name.as_ref()), it.topic_id) else { continue };
+                let topic = topic(text(it.name.as_ref()), it.topic_id);
                 let exists = it.error_code != ErrorCode::UnknownTopicOrPartition.code();
                 let rights = [Describe, Delete].map(|operation| Right(operation, topic, Some(Delete)));
                 part(&rights[..=usize::from(exists)], it.error_code);

@@ -1,7 +1,7 @@
 //! C-QUOTA: a client waits when it is above its quota, and no longer than its own bytes demand.
 //!
 //! A node counts a request at some moment before its response. So there are two sums: what it has certainly counted,
-//! and what it may have.
+//! and what it may have. All times are those of the node's own clock.
 
 use std::collections::BTreeMap;
 
@@ -62,9 +62,11 @@ struct Used {
     /// By the time at which the request was read.
     certainly: Sums,
     /// By the time of the response.
-    possibly: Sums,
-    /// Produce requests that were read, and have got no response.
-    unanswered: usize,
+    answered: Sums,
+    /// Produce requests, by the time at which the node began to handle them.
+    taken: Sums,
+    /// Those that it has read and not taken. It can take no more.
+    waiting: usize,
 }
 
 /// What one process has counted, by the key of the quota.
@@ -73,25 +75,33 @@ pub struct Ledger(BTreeMap<(&'static str, Account), Used>);
 
 impl Ledger {
     /// Changes each account in which a request could count.
-    fn each(&mut self, key: &'static str, user: &Str, request: &WireMessage, change: impl Fn(&mut Used)) {
-        let (user, id) = (Some(user.clone()), Some(request.client_id.clone().unwrap_or_default()));
+    fn each(&mut self, key: &'static str, user: &Str, id: &Str, change: impl Fn(&mut Used)) {
+        let (user, id) = (Some(user.clone()), Some(id.clone()));
         for account in [(user.clone(), None), (None, id.clone()), (user, id)] {
             change(self.0.entry((key, account)).or_default());
         }
     }
 
+    pub fn produce_taken(&mut self, user: &Str, id: &Str, bytes: usize, now_ns: u64) {
+        self.each(PRODUCE, user, id, |it| {
+            let bytes = bytes.min(it.waiting);
+            it.waiting -= bytes;
+            it.taken.add(now_ns, bytes);
+        });
+    }
+
     /// Takes a Produce request that was read, or a response to Produce or Fetch that was written.
-    pub fn take(&mut self, user: &Str, message: &WireMessage) -> Option<()> {
+    pub fn take(&mut self, user: &Str, message: &WireMessage, now_ns: u64) -> Option<()> {
+        let id = &message.request.as_deref().unwrap_or(message).client_id.clone().unwrap_or_default();
         match (&message.request, message.frame.api) {
-            (None, ApiKey::Produce) => self.each(PRODUCE, user, message, |it| it.unanswered += message.frame.bytes),
-            (Some(request), ApiKey::Produce) => self.each(PRODUCE, user, request, |it| {
-                it.unanswered = it.unanswered.saturating_sub(request.frame.bytes);
-                it.possibly.add(message.written_ns, request.frame.bytes);
-            }),
-            (Some(request), ApiKey::Fetch) => {
+            (None, ApiKey::Produce) => self.each(PRODUCE, user, id, |it| it.waiting += message.frame.bytes),
+            (Some(request), ApiKey::Produce) => {
+                self.each(PRODUCE, user, id, |it| it.answered.add(now_ns, request.frame.bytes))
+            }
+            (Some(_), ApiKey::Fetch) => {
                 let parts = message.decode::<m::FetchResponse>()?.parts();
                 let bytes = OVERHEAD + parts.map(|(_, data)| OVERHEAD + size(data)).sum::<usize>();
-                self.each(FETCH, user, request, |it| it.possibly.add(message.written_ns, bytes));
+                self.each(FETCH, user, id, |it| it.answered.add(now_ns, bytes));
             }
             _ => {}
         }
@@ -107,7 +117,8 @@ impl Ledger {
                 let is_consumer = Reader::of(request, x.request.version).replica.is_none();
                 (FETCH, response.parts().filter(|_| is_consumer).map(|(_, data)| size(data)).sum())
             }
-            _ => return None,
+            // Only their time counts.
+            _ => ("", 0),
         };
         if bytes == 0 && wait_ns == 0 {
             return None;
@@ -118,20 +129,23 @@ impl Ledger {
         let (span, window) = (client.limits.quota_span, client.limits.quota_window);
         let least = (window - span).max(span);
         let time = |bytes: usize, quota: f64| (bytes as f64 / quota * SECOND as f64) as u64;
-        let oldest_ns = x.read_ns.saturating_sub(window + span);
+        let (read_ns, now_ns) = (x.shown(x.read_ns), x.shown(x.now_ns));
+        let oldest_ns = read_ns.saturating_sub(window + span);
 
         if wait_ns > 0 {
             let waits = quotas(key).flatten().map(|(quota, account)| {
                 let used = self.0.entry((key, account)).or_default();
-                let all = time(used.possibly.since(oldest_ns) + used.unanswered.max(bytes), quota);
-                // The records that a Fetch did not get count as well, and may be worth `least`.
-                if key == FETCH { all } else { all.saturating_sub(least) }
+                if key == FETCH {
+                    // The records that it did not get count as well, and may be worth `least`.
+                    time(used.answered.since(oldest_ns) + bytes, quota)
+                } else {
+                    time(used.taken.since(oldest_ns).max(x.request.frame.bytes), quota).saturating_sub(least)
+                }
             });
             let most = waits.chain(quotas("request_percentage").flatten().map(|_| span)).max();
-            x.require_unless(
+            x.require(
                 Promise::Quota,
                 most.is_some_and(|most| wait_ns <= most.saturating_add(MILLISECOND)),
-                most.and(x.why_early(oldest_ns)),
                 "a client was throttled for more than it had used",
                 format_args!("it waits {}, and owes at most {}", Seconds(wait_ns), Seconds(most.unwrap_or(0))),
             );
@@ -141,15 +155,16 @@ impl Ledger {
         let (quota, account) = applying.filter(|_| bytes > 0)?;
         let used = self.0.entry((key, account)).or_default();
         // What was answered after this request was read may have been counted after it.
-        let before = used.certainly.since(x.now_ns.saturating_sub(window) + STEP);
-        let before = before.saturating_sub(used.possibly.since(x.read_ns));
+        let before = used.certainly.since(now_ns.saturating_sub(window) + STEP);
+        let before = before.saturating_sub(used.answered.since(read_ns));
         // A batch that is worth more than `least` passes, or it never would.
         let own = time(bytes, quota).min(if key == FETCH { least } else { u64::MAX });
-        used.certainly.add(x.read_ns, bytes);
-        x.require_unless(
+        used.certainly.add(read_ns, bytes);
+        // `ThrottleTimeMs` has 31 bits.
+        let owed_ns = time(before, quota).saturating_add(own).saturating_sub(window + span).min(nanos(i32::MAX));
+        x.require(
             Promise::Quota,
-            time(before, quota).saturating_add(own) <= window + span + wait_ns || wait_ns == nanos(i32::MAX),
-            x.why_early(oldest_ns),
+            wait_ns >= owed_ns,
             "a client above its quota was not throttled enough",
             format_args!(
                 "{} bytes in {} at a {key} of {quota}, and it waits {}",

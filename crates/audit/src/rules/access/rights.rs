@@ -9,18 +9,9 @@ use crate::rules::judge::{Judge, Promise};
 
 const BEHIND: &str = "the node had not yet applied the change of the ACLs";
 
-/// Codes that a request may get before its rights are looked at, and that tell nothing of a resource.
-const UNDECIDED: &[ErrorCode] = &[
-    ErrorCode::UnknownTopicId,
-    ErrorCode::InvalidRequest,
-    ErrorCode::UnsupportedVersion,
-    ErrorCode::IllegalSaslState,
-    ErrorCode::NotController,
-];
-
 const fn denial(resource: Resource<'_>) -> ErrorCode {
     match resource {
-        Resource::Topic(_) => ErrorCode::TopicAuthorizationFailed,
+        Resource::Topic(_) | Resource::TopicId(_) => ErrorCode::TopicAuthorizationFailed,
         Resource::Group(_) => ErrorCode::GroupAuthorizationFailed,
         Resource::Cluster => ErrorCode::ClusterAuthorizationFailed,
         Resource::TransactionalId(_) => ErrorCode::TransactionalIdAuthorizationFailed,
@@ -40,27 +31,42 @@ impl Client<'_> {
         allows(operation, resource) || instead.is_some_and(|operation| allows(operation, Resource::Cluster))
     }
 
+    /// Why a part was refused before its rights were looked at.
+    fn why_undecided(&self, rights: &[Right<'_>], code: ErrorCode) -> Option<&'static str> {
+        let is_unknown = |id| self.versions.clone().any(|version| !self.committed.has_topic(version, id));
+        match code {
+            ErrorCode::UnknownTopicId
+                if rights.iter().any(|it| matches!(it.1, Resource::TopicId(id) if is_unknown(id))) =>
+            {
+                Some("the node's metadata had no topic with this id")
+            }
+            ErrorCode::InvalidRequest | ErrorCode::UnsupportedVersion => Some("the request was refused as invalid"),
+            ErrorCode::RequestTimedOut | ErrorCode::NotController if self.request.frame.api.is_forwardable() => {
+                Some("no active controller answered the request")
+            }
+            _ => None,
+        }
+    }
+
     /// Judges a part of a response. `in_force` is the version that was committed when the request was read.
     pub fn judge_part(&self, judge: &Judge<'_>, in_force: Version, rights: &[Right<'_>], code: i16) {
         let (judge, code) = (judge.about("user", &self.user), ErrorCode::from_code(code));
-        let is_unanswered = code == ErrorCode::RequestTimedOut && self.request.frame.api.is_forwardable();
         if is_denial(code.code()) {
-            let mut meant = rights.iter().filter(|right| denial(right.1) == code).peekable();
-            let Some(Right(operation, resource, _)) = meant.peek().copied() else { return };
+            let mut meant = rights.iter().filter(|right| denial(right.1) == code);
             judge.require(
                 Promise::Acl,
                 meant.any(|right| self.versions.clone().any(|version| !self.has(version, right))),
                 "a node denied what its ACLs allow",
-                format_args!("{code}, but the user has {operation:?} on {resource:?}"),
+                format_args!("{code}, but none of {rights:?} explains that"),
             );
-        } else if !UNDECIDED.contains(&code) && !is_unanswered {
+        } else {
             for right @ Right(operation, resource, _) in rights {
                 let is_allowed_here = self.versions.clone().any(|version| self.has(version, right));
                 let is_allowed = || (in_force..=self.committed.newest()).any(|version| self.has(version, right));
                 judge.require_unless(
                     Promise::Acl,
                     is_allowed_here && (*self.versions.start() >= in_force || is_allowed()),
-                    is_allowed_here.then_some(BEHIND),
+                    is_allowed_here.then_some(BEHIND).or(self.why_undecided(rights, code)),
                     "a node served what the ACLs forbid",
                     format_args!("the code is {code}, but the user lacks {operation:?} on {resource:?}"),
                 );

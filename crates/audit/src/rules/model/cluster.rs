@@ -217,6 +217,12 @@ impl Cluster {
     pub fn observe_fact(&mut self, fact: &StampedFact) {
         match &fact.what {
             Fact::Hindered { by, begins } => known::of(&mut self.delays, &fact.host).hindered(*by, *begins, fact.at_ns),
+            Fact::TimersSet { drift_ppm } => known::of(&mut self.delays, &fact.host).timers.set(fact.at_ns, *drift_ppm),
+            Fact::FileDamaged { path, next } => {
+                if let Some(replica) = partition_of_file(path).and_then(|it| self.replica_mut(fact.node, &it)) {
+                    replica.damaged.add(path, next.as_deref());
+                }
+            }
             Fact::Busy { until_ns } => known::of(&mut self.delays, &fact.host).busy(*until_ns),
             Fact::ProducerExpired { partition, id, .. } => {
                 self.logs.of(partition).expired.insert(*id, fact.at_ns);

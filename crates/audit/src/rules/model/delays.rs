@@ -3,6 +3,7 @@
 use runtime::Hindrance;
 
 use crate::rules::model::limits::SECOND;
+use crate::rules::model::timers::Timers;
 
 /// How long a process may wait before it repeats what its disk has refused.
 const DISK_RETRY: u64 = SECOND;
@@ -34,6 +35,9 @@ impl Periods {
 /// lasts.
 #[derive(Default)]
 pub struct Delays {
+    pub timers: Timers,
+    /// When the last standstill began.
+    stopped_ns: u64,
     slow: Periods,
     failing: Periods,
     drift: Periods,
@@ -49,7 +53,13 @@ impl Delays {
             Hindrance::Drift => self.drift.change(begins, now_ns),
             Hindrance::WallClock => self.wall_clock.change(begins, now_ns),
             Hindrance::ClockJump => {}
-            _ => self.slow.change(begins, now_ns),
+            _ if begins => {
+                self.stopped_ns = now_ns;
+                self.slow.change(true, now_ns);
+            }
+            // A process learns only now what its disk had refused, and then waits for its next attempt.
+            _ if self.failing.end() > self.stopped_ns => self.slow.change(false, now_ns + DISK_RETRY),
+            _ => self.slow.change(false, now_ns),
         }
         if matches!(by, Hindrance::Drift | Hindrance::ClockJump) {
             self.wall_clock.extend(Self::NO_END);

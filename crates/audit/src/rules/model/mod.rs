@@ -1,11 +1,13 @@
 //! What the rules know about the cluster. It follows from events and facts alone, and judges nothing.
 
 pub mod cluster;
+pub mod damage;
 pub mod delays;
 pub mod limits;
 pub mod lineage;
 pub mod log;
 pub mod replica;
+pub mod timers;
 pub mod track;
 pub mod versions;
 pub mod voter;

@@ -7,6 +7,7 @@ use runtime::Observation;
 use runtime::observation::ReplicaRole;
 
 use crate::event::Stamped;
+use crate::rules::model::damage::DamagedOffsets;
 use crate::rules::model::log::Log;
 use crate::rules::model::track::Track;
 
@@ -53,6 +54,7 @@ pub struct Replica {
     pub cut_ns: u64,
     /// Whether a fault has changed bytes of its files.
     pub is_damaged: bool,
+    pub damaged: DamagedOffsets,
     /// When its coordinator of groups or transactions had loaded the log, while it has one.
     pub loaded_ns: Option<u64>,
     /// When it last throttled each follower that was outside the ISR.
@@ -75,6 +77,7 @@ impl Replica {
             last_epoch: None,
             cut_ns: 0,
             is_damaged: false,
+            damaged: DamagedOffsets::default(),
             loaded_ns: None,
             throttled_ns: BTreeMap::new(),
             role_epoch: LeaderEpoch::NONE,
@@ -92,10 +95,11 @@ impl Replica {
     }
 
     /// It has another log from now on.
-    pub const fn lose_log(&mut self) {
+    pub fn lose_log(&mut self) {
         self.last_epoch = None;
         self.role_epoch = LeaderEpoch::NONE;
         self.is_damaged = false;
+        self.damaged = DamagedOffsets::default();
     }
 
     /// Takes an event about this replica. `log` is that of its partition.
@@ -148,6 +152,7 @@ impl Replica {
                 log.removed_below = log.removed_below.max(Some(to));
             }
             Observation::LogCleaned { end, .. } => {
+                self.damaged.cleaned(end);
                 log.removed_below = log.removed_below.max(Some(end));
                 self.last_epoch.inspect(|last| log.lineage.compacted(*last, end));
             }
@@ -162,6 +167,7 @@ impl Replica {
         }
         self.end.set(at_ns, to);
         self.cut_ns = at_ns;
+        self.damaged.cut(to);
     }
 
     fn commits(&mut self, at_ns: u64, high_watermark: Offset) {

@@ -13,7 +13,7 @@ use crate::rules::model::limits::{MILLISECOND, nanos};
 use crate::rules::model::replica::Replica;
 use crate::rules::partitions::offsets::{diverges, epoch_end, judge_epoch_end, judge_last_stable};
 use crate::rules::partitions::roles::Roles;
-use crate::rules::partitions::sessions::{Asked, DAMAGED, Fetched, Reader, is_plain, size};
+use crate::rules::partitions::sessions::{Asked, Fetched, Reader, is_plain, size};
 
 /// A broker that is short of memory lets no Fetch wait longer.
 const SCARCE_WAIT: u64 = 100 * MILLISECOND;
@@ -37,14 +37,20 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetche
             part.judge_offsets();
             part.judge_divergence();
             part.judge_records(room, is_first, fetched);
-            part.judge_wait(request, held);
+            part.judge_wait(request, held.max(x.muted.excuse(0)));
         }
         room = room.saturating_sub(size(data));
         is_first &= size(data) == 0;
     }
     let max_wait = nanos(request.max_wait_ms);
     let claim = "a Fetch waited longer than it allows";
-    x.within_unless(x.free_ns, max_wait, held, claim, format_args!("{}", Seconds(max_wait)));
+    x.within_unless(
+        x.free_ns,
+        max_wait,
+        held.max(x.muted.excuse(max_wait)),
+        claim,
+        format_args!("{}", Seconds(max_wait)),
+    );
     // A Fetch waits for no more bytes than it may get.
     if request.min_bytes.min(request.max_bytes) > 0 && is_idle(x, fetched) {
         x.require_unless(
@@ -166,14 +172,14 @@ impl Part<'_> {
             return x.require_unless(
                 Promise::State,
                 !has_records || !is_plain(data) || is_crowded_out(),
-                replica.is_damaged.then_some(DAMAGED).or(reader.throttled(replica, x.read_ns)),
+                replica.damaged.excuse(offset).or(reader.throttled(replica, x.read_ns)),
                 "a Fetch got no batch although there were records to read",
                 format_args!("at offset {offset}, with high watermark {}", data.high_watermark),
             );
         };
         let mut batches = Batches::new(records.clone()).map_while(Result::ok).map(|batch| batch.header);
         let first = batches.next();
-        let excuse = replica.is_damaged.then_some(DAMAGED);
+        let excuse = replica.damaged.excuse(offset);
         x.require_unless(
             Promise::State,
             first.map_or(!is_first, |first| first.last_offset() >= offset),
@@ -202,7 +208,7 @@ impl Part<'_> {
         }
     }
 
-    /// `held` is until when a replica has held the response up, and why.
+    /// `held` is until when a replica or a quota has held the response up, and why.
     fn judge_wait(&self, request: &FetchRequest, held: Option<(u64, &'static str)>) {
         let Self { x, reader, replica, asked, data } = self;
         // As in Kafka, a Fetch does not wait for a topic that the broker has only learnt of later.

@@ -55,7 +55,7 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
         last = Some(x);
     }
     let claim = "a waiting Produce request was not answered when its outcome was decided";
-    last?.within(due_ns?, 0, claim, format_args!("acks {}", request.acks));
+    last?.within_unless(due_ns?, 0, x.muted.excuse(0), claim, format_args!("acks {}", request.acks));
     Some(())
 }
 

@@ -19,7 +19,6 @@ use crate::rules::parts::{Key, Partitioned};
 /// How many of the partitions that a response leaves out are examined. They take turns.
 const EXAMINED: usize = 16;
 
-pub const DAMAGED: &str = "a fault had damaged the log";
 const THROTTLED: &str = "the leader throttled this Fetch of a follower outside the ISR";
 
 /// Who fetches.
@@ -101,6 +100,12 @@ const fn is_withheld(response: &FetchResponse) -> bool {
     response.throttle_time_ms > 0 && response.responses.is_empty()
 }
 
+/// Counts such a response. Its time is still judged.
+fn withheld<'a>(x: &Exchange<'_>, asked: impl Iterator<Item = (Key, Asked)>) -> Fetched<'a> {
+    x.excuse(Promise::Session, "a quota gave the Fetch a wait in place of its partitions");
+    Fetched { omitted: asked.collect(), ..Fetched::default() }
+}
+
 pub fn size(data: &PartitionData) -> usize {
     data.records.as_ref().map_or(0, protocol::Chunks::len)
 }
@@ -161,7 +166,7 @@ impl Sessions {
     ) -> Option<Fetched<'a>> {
         let error = ErrorCode::from_code(response.error_code);
         if matches!(request.session_epoch, -1 | 0) {
-            return (error.is_ok() && !is_withheld(response)).then(|| self.full(x, request, response));
+            return error.is_ok().then(|| self.full(x, request, response));
         }
         let session = self.0.get_mut(&(x.node.id, request.session_id));
         let expected = session.as_ref().map(|session| session.epoch);
@@ -189,10 +194,13 @@ impl Sessions {
         if let Some(violation) = session.suspected.take() {
             x.breach(Promise::Session, violation);
         }
-        Some(session.advance(x, request, response)).filter(|_| !is_withheld(response))
+        Some(session.advance(x, request, response))
     }
 
     fn full<'a>(&mut self, x: &Exchange<'a>, request: &'a FetchRequest, response: &'a FetchResponse) -> Fetched<'a> {
+        if is_withheld(response) {
+            return withheld(x, request.parts().map(|(key, part)| (key, Asked::of(part))));
+        }
         let pairs = x.paired(request, response);
         if response.session_id != 0 {
             let mut session = Session::default();
@@ -234,9 +242,10 @@ impl Session {
             }
             fetched.answered.push((key, entry.asked, data));
         }
-        if !is_withheld(response) {
-            self.examine(x, Reader::of(request, x.request.version), has_records, &mut fetched);
+        if is_withheld(response) {
+            return withheld(x, self.entries.iter().map(|(key, entry)| (key.clone(), entry.asked)));
         }
+        self.examine(x, Reader::of(request, x.request.version), has_records, &mut fetched);
         fetched
     }
 
@@ -291,7 +300,7 @@ impl Session {
                     replica.high_watermark.now(),
                     replica.end.now()
                 );
-                match throttled.or(replica.is_damaged.then_some(DAMAGED)).filter(|_| !has_other_news) {
+                match throttled.or(replica.damaged.excuse(offset)).filter(|_| !has_other_news) {
                     None => self.suspected = Some(judge.violation(claim, detail)),
                     excuse => judge.require_unless(Promise::Session, false, excuse, claim, detail),
                 }

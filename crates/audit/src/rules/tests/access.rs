@@ -1,14 +1,15 @@
-//! The rules of logins, ACLs and quotas.
+//! The rules of logins and ACLs.
 
 use protocol::messages::{AccessControlEntryRecord as Acl, ProduceRequest};
 use protocol::{Chunks, ErrorCode, MetadataRecord as Record, Offset, Uuid};
-use runtime::{Fact, Hindrance};
+use runtime::Fact;
 
 use crate::rules::tests::fetch::Fetch;
 use crate::rules::tests::lab::{Lab, ORDERS, ORDERS_ID, batch, excused, pick, rule};
+use crate::rules::tests::partitions;
 
 const SERVED: &str = "a node served what the ACLs forbid";
-const DRIFT: &str = "the host's timers drifted";
+const DENIED: &str = "a node denied what its ACLs allow";
 const READ: i8 = 3;
 const WRITE: i8 = 4;
 
@@ -18,9 +19,9 @@ fn apply(lab: &mut Lab, last: i64, records: impl IntoIterator<Item = Record>) {
 }
 
 /// The node has these records at offset 5, and the user of all requests is `ann`.
-fn secure(lab: &mut Lab, records: impl IntoIterator<Item = Record>) {
+pub fn secure(lab: &mut Lab, records: impl IntoIterator<Item = Record>) {
     lab.dispatcher.access.policy.user_on = Some(Box::new(|_| "ann".into()));
-    apply(lab, 5, records);
+    apply(lab, 5, records.into_iter().chain([m!(TopicRecord { name: ORDERS.into(), topic_id: ORDERS_ID }).into()]));
 }
 
 fn authorize(lab: &mut Lab, registered: i64, acls: impl IntoIterator<Item = Acl>) {
@@ -47,13 +48,8 @@ fn fetch(lab: &mut Lab) {
     Fetch::new(|_, _| {}).play(lab);
 }
 
-/// With `wrong` the drift is over long before what follows.
-fn drift(lab: &mut Lab, wrong: bool) {
-    lab.fact(Fact::Hindered { by: Hindrance::Drift, begins: true });
-    if wrong {
-        lab.fact(Fact::Hindered { by: Hindrance::Drift, begins: false });
-    }
-    lab.wait(12_001);
+fn refuse(lab: &mut Lab, code: ErrorCode) {
+    Fetch::new(|_, data| data.error_code = code.code()).play(lab);
 }
 
 #[test]
@@ -73,9 +69,9 @@ fn a_response_agrees_with_the_acls() {
             authorize(lab, 5, pick(wrong, &forbidding, &allowing).clone());
             fetch(lab);
         });
-        rule("a node denied what its ACLs allow", |lab, wrong| {
+        rule(DENIED, |lab, wrong| {
             authorize(lab, 5, pick(wrong, &allowing, &forbidding).clone());
-            Fetch::new(|_, data| data.error_code = ErrorCode::TopicAuthorizationFailed.code()).play(lab);
+            refuse(lab, ErrorCode::TopicAuthorizationFailed);
         });
     }
 }
@@ -96,7 +92,7 @@ fn a_node_may_use_old_acls_only_until_it_has_the_change_and_never_those_before_i
     });
 }
 
-fn produce(acks: i16, records: Chunks) -> ProduceRequest {
+pub fn produce(acks: i16, records: Chunks) -> ProduceRequest {
     let partition_data = vec![m!(produce_request::PartitionProduceData { records: Some(records) })];
     m!(ProduceRequest {
         acks,
@@ -133,9 +129,14 @@ fn a_connection_is_served_only_during_its_session() {
     rule("a node served a connection without a login", |lab, wrong| serve(lab, pick(wrong, 58, 0), 0));
     let claim = "a node served a connection after the end of its session";
     rule(claim, |lab, wrong| serve(lab, 0, pick(wrong, 1_051, 1_049)));
-    excused(claim, DRIFT, |lab, wrong| {
-        drift(lab, wrong);
-        serve(lab, 0, 1_051);
+    rule(claim, |lab, wrong| {
+        lab.fact(Fact::TimersSet { drift_ppm: -500_000 });
+        serve(lab, 0, pick(wrong, 2_101, 2_099));
+    });
+    rule("a node served a connection in the middle of its login", |lab, wrong| {
+        serve(lab, 0, 0);
+        lab.call((m!(SaslHandshakeRequest {}), m!(SaslHandshakeResponse {})));
+        refuse(lab, pick(wrong, ErrorCode::None, ErrorCode::IllegalSaslState));
     });
 }
 
@@ -147,66 +148,57 @@ fn scram_has_the_users_of_the_metadata() {
     rule(claim, |lab, wrong| log_in(lab, scram, [pick(wrong, "n,,n=ann,r=1", "n,,n=bob,r=1"), ""], 58));
 }
 
-/// Each user may write 1,000 bytes a second. One writes a little more than so many, and gets this wait.
-fn write(lab: &mut Lab, user: &'static str, bytes: usize, throttle_time_ms: i32) {
-    let entity = vec![m!(client_quota_record::EntityData { entity_type: "user".into(), entity_name: None })];
-    secure(lab, [m!(ClientQuotaRecord { entity, key: "producer_byte_rate".into(), value: 1e3 }).into()]);
-    lab.dispatcher.access.policy.user_on = Some(Box::new(move |_| user.into()));
-    let partition_responses = vec![m!(produce_response::PartitionProduceResponse { error_code: 2 })];
-    let responses = vec![m!(produce_response::TopicProduceResponse { topic_id: ORDERS_ID, partition_responses })];
-    lab.call((produce(1, vec![0; bytes].into()), m!(ProduceResponse { responses, throttle_time_ms })));
-    lab.wait(200);
+#[test]
+fn a_topic_id_is_unknown_only_if_the_metadata_lack_it() {
+    let describe = |lab: &mut Lab, topic_id, code: ErrorCode| {
+        let topics =
+            vec![m!(metadata_response::MetadataResponseTopic { topic_id, name: None, error_code: code.code() })];
+        lab.call((m!(MetadataRequest { topics: Some(Vec::new()) }), m!(MetadataResponse { topics })));
+    };
+    excused(SERVED, "the node's metadata had no topic", |lab, wrong| {
+        authorize(lab, 5, []);
+        apply(lab, 6, (!wrong).then(|| m!(RemoveTopicRecord { topic_id: ORDERS_ID }).into()));
+        describe(lab, ORDERS_ID, ErrorCode::UnknownTopicId);
+    });
+    excused(SERVED, "the node's metadata had no topic", |lab, wrong| {
+        authorize(lab, 5, [Acl { resource_name: "*".into(), ..allow(READ) }]);
+        describe(lab, Uuid::from_halves(9, 9), pick(wrong, ErrorCode::None, ErrorCode::UnknownTopicId));
+    });
 }
 
 #[test]
-fn a_wait_is_what_the_own_bytes_of_the_window_demand() {
-    let too_short = "a client above its quota was not throttled enough";
-    let too_long = "a client was throttled for more than it had used";
-    let twice = |lab: &mut Lab, first, pause_ms, wait_ms| {
-        write(lab, first, 7_000, 0);
-        lab.wait(pause_ms);
-        write(lab, "ann", 7_000, wait_ms);
+fn a_user_without_rights_gets_only_errors_that_tell_nothing() {
+    use ErrorCode::*;
+    let create = |lab: &mut Lab, code: ErrorCode| {
+        authorize(lab, 5, []);
+        let topics =
+            vec![m!(create_topics_response::CreatableTopicResult { name: ORDERS.into(), error_code: code.code() })];
+        lab.call((m!(CreateTopicsRequest {}), m!(CreateTopicsResponse { topics })));
     };
-    for (claim, outside, inside) in [(too_short, 2_000, 2_100), (too_long, 4_100, 4_000)] {
-        rule(claim, |lab, wrong| twice(lab, "ann", 0, pick(wrong, outside, inside)));
-        excused(claim, DRIFT, |lab, wrong| {
-            drift(lab, wrong);
-            twice(lab, "ann", 0, outside);
+    for code in [InvalidRequest, UnsupportedVersion] {
+        excused(SERVED, "the request was refused", |lab, wrong| create(lab, pick(wrong, TopicAlreadyExists, code)));
+    }
+    for code in [RequestTimedOut, NotController] {
+        excused(SERVED, "no active controller", |lab, wrong| {
+            create(lab, code);
+            refuse(lab, pick(wrong, code, TopicAuthorizationFailed));
         });
     }
-    rule(too_short, |lab, wrong| twice(lab, "ann", pick(wrong, 10_600, 10_800), 0));
-    rule(too_long, |lab, wrong| twice(lab, pick(wrong, "bob", "ann"), 0, 4_000));
-    rule(too_long, |lab, wrong| {
-        secure(lab, []);
-        lab.call((m!(FetchRequest {}), m!(FetchResponse { throttle_time_ms: wrong.into() })));
-    });
+    rule(DENIED, |lab, wrong| create(lab, pick(wrong, GroupAuthorizationFailed, TopicAuthorizationFailed)));
 }
 
 #[test]
-fn a_throttled_connection_is_muted() {
-    let claim = "a throttled connection was served before its wait was over";
-    let serve = |lab: &mut Lab, after_ms| {
-        lab.connection = Some(1);
-        write(lab, "ann", 11_000, 1_000);
-        lab.wait(after_ms);
-        lab.call((m!(ListGroupsRequest {}), m!(ListGroupsResponse {})));
-    };
-    rule(claim, |lab, wrong| serve(lab, pick(wrong, 799, 800)));
-    excused(claim, DRIFT, |lab, wrong| {
-        drift(lab, wrong);
-        serve(lab, 799);
+fn a_false_follower_and_a_transaction_without_an_id_are_denied() {
+    rule(DENIED, |lab, wrong| {
+        let of_nodes = Acl { resource_type: 4, resource_name: "kafka-cluster".into(), ..allow(9) };
+        authorize(lab, 5, [pick(wrong, of_nodes, allow(READ))]);
+        let mut fetch = Fetch::new(|_, data| data.error_code = ErrorCode::TopicAuthorizationFailed.code());
+        fetch.request.replica_state.replica_id = 2;
+        fetch.play(lab);
     });
-}
-
-#[test]
-fn the_time_for_a_response_begins_when_the_wait_is_over() {
-    rule("a Fetch waited longer than it allows", |lab, wrong| {
-        lab.orders(2);
-        lab.connection = Some(1);
-        write(lab, "ann", 11_000, 1_000);
-        // The client has read the response.
-        lab.receive((m!(ListGroupsRequest {}), m!(ListGroupsResponse {})));
-        let Fetch { request, response } = Fetch::new(|_, _| {});
-        lab.serve(&request, |lab| lab.wait(pick(wrong, 851, 849)), &response);
+    excused(DENIED, "a batch of a transaction came without", |lab, wrong| {
+        authorize(lab, 5, [allow(WRITE)]);
+        let (_, response) = partitions::produce(1, 0, ErrorCode::TransactionalIdAuthorizationFailed);
+        lab.call((produce(1, batch(0, 2, !wrong).bytes), response));
     });
 }

@@ -174,7 +174,7 @@ fn a_leader_tells_where_logs_diverge() {
 }
 
 /// A Fetch that may wait for 500 ms.
-fn wait(lab: &mut Lab, mut fetch: Fetch, meanwhile: impl FnOnce(&mut Lab)) {
+pub fn wait(lab: &mut Lab, mut fetch: Fetch, meanwhile: impl FnOnce(&mut Lab)) {
     lab.orders(2);
     fetch.request.max_wait_ms = 500;
     fetch.request.min_bytes = 1;
@@ -213,8 +213,25 @@ fn a_hindrance_excuses_lateness_until_it_ends() {
     }
 }
 
+#[test]
+fn a_pause_delays_the_next_attempt_on_a_disk_that_was_full() {
+    for outside in [(0, 1_051), (1_001, 51)] {
+        excused("a Fetch waited longer than it allows", "the host was paused", |lab, wrong| {
+            let (between_ms, after_ms) = pick(wrong, outside, (999, 1_049));
+            wait(lab, Fetch::new(|_, _| {}), |lab| {
+                for (by, ms) in [(Hindrance::FullDisk, between_ms), (Hindrance::Standstill, after_ms)] {
+                    lab.fact(Fact::Hindered { by, begins: true });
+                    lab.wait(2_000);
+                    lab.fact(Fact::Hindered { by, begins: false });
+                    lab.wait(ms);
+                }
+            });
+        });
+    }
+}
+
 /// Begins session 5 at offset 2.
-fn begin(lab: &mut Lab) {
+pub fn begin(lab: &mut Lab) {
     lab.orders(2);
     let mut full = Fetch::new(|_, _| {});
     full.request.session_epoch = 0;
@@ -223,7 +240,7 @@ fn begin(lab: &mut Lab) {
 }
 
 /// An incremental Fetch that lists nothing, with an empty response.
-fn next(session_id: i32, session_epoch: i32) -> Fetch {
+pub fn next(session_id: i32, session_epoch: i32) -> Fetch {
     Fetch { request: m!(FetchRequest { session_id, session_epoch }), response: m!(FetchResponse { session_id }) }
 }
 
@@ -387,18 +404,62 @@ fn a_throttle_excuses_a_session_for_records_and_for_no_other_news() {
     }
 }
 
+/// A fault damages the segment with these offsets.
+fn damage(lab: &mut Lab, log: &str, [base, next]: [i64; 2]) {
+    lab.fact(Fact::FileDamaged { path: format!("{log}/{base}.log"), next: Some(format!("{log}/{next}.log")) });
+}
+
 #[test]
-fn damage_excuses_a_session_for_the_records_of_that_log_and_for_no_other_news() {
-    for outside in [("orders-1", false), ("orders-0", true)] {
+fn damage_excuses_a_session_for_the_records_of_that_segment_and_for_no_other_news() {
+    let own = "orders-0";
+    for outside in [("orders-1", [2, 3], false), (own, [2, 3], true), (own, [0, 2], false), (own, [3, 4], false)] {
         excused("a fetch session left out a partition that had news", "a fault had damaged", |lab, wrong| {
-            let (log, commits) = pick(wrong, outside, ("orders-0", false));
+            let (log, segment, commits) = pick(wrong, outside, (own, [2, 3], false));
             begin(lab);
             lab.append(ORDERS, batch(0, 2, false));
-            lab.event(Observation::DiskFault { fault: "bit_rot".into(), path: format!("{log}/0.log"), error: false });
+            damage(lab, log, segment);
             if commits {
                 lab.commit(ORDERS);
             }
             (1..=2).for_each(|epoch| follow(lab, next(5, epoch), false, 0));
         });
     }
+}
+
+#[test]
+fn damage_excuses_the_batches_of_that_segment_only() {
+    for (claim, offsets) in [
+        ("a Fetch got no batch although there were records to read", &[][..]),
+        ("a Fetch response does not begin with a whole batch at its offset", &[0]),
+        ("a Fetch response has more records than its request allows", &[1; 20]),
+        ("a consumer with read_committed got records beyond the last stable offset", &[1, 2]),
+    ] {
+        excused(claim, "a fault had damaged", |lab, wrong| {
+            lab.orders(2);
+            damage(lab, "orders-0", [0, pick(wrong, 1, 2)]);
+            let mut fetch = Fetch::new(|asked, data| (asked.fetch_offset, data.records) = (1, records(offsets)));
+            fetch.request.isolation_level = 1;
+            fetch.play(lab);
+        });
+    }
+}
+
+#[test]
+fn a_damaged_segment_gets_other_offsets_by_compaction_and_truncation() {
+    let (claim, why) = ("a Fetch got no batch although there were records to read", "a fault had damaged");
+    excused(claim, why, |lab, wrong| {
+        lab.orders(2);
+        damage(lab, "orders-0", [2, 3]);
+        lab.event(Observation::LogCleaned { partition: partition(ORDERS), end: Offset(pick(wrong, 1, 2)) });
+        Fetch::new(|asked, _| asked.fetch_offset = 0).play(lab);
+    });
+    excused(claim, why, |lab, wrong| {
+        damage(lab, "orders-0", [0, 1]);
+        if !wrong {
+            let (partition, leader_epoch) = (partition(ORDERS), LeaderEpoch(0));
+            lab.event(Observation::Truncated { partition, from: Offset(2), to: Offset(0), leader_epoch });
+        }
+        lab.orders(2);
+        Fetch::new(|asked, _| asked.fetch_offset = 1).play(lab);
+    });
 }

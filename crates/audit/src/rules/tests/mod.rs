@@ -14,4 +14,5 @@ mod fetch;
 mod lab;
 mod partitions;
 mod quorum;
+mod quotas;
 mod transactions;

@@ -9,7 +9,7 @@ use crate::rules::tests::fetch::{Fetch, records};
 use crate::rules::tests::lab::{Lab, ORDERS, ORDERS_ID, TIMEOUT, batch, excused, ids, marker, partition, pick, rule};
 
 /// A request for a batch of this producer epoch, which gets offset 0.
-fn produce(acks: i16, epoch: i16, error: ErrorCode) -> (ProduceRequest, ProduceResponse) {
+pub fn produce(acks: i16, epoch: i16, error: ErrorCode) -> (ProduceRequest, ProduceResponse) {
     let partition_data =
         vec![m!(produce_request::PartitionProduceData { records: Some(batch(epoch, 0, false).bytes) })];
     let topic_data = vec![m!(produce_request::TopicProduceData { topic_id: ORDERS_ID, partition_data })];

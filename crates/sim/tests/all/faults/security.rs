@@ -61,4 +61,5 @@ fn a_producer_gets_its_quota_also_if_it_waits_longer_than_its_session_lasts() {
     let result = run("quotas.writers.producer_byte_rate = '20KB/s'", &[], &[("config = {", config), ("128B", "1KB")]);
     let acked = phase(&result, "storm").acked_within;
     assert!((160..=240).contains(&acked), "{acked} records of 1 KB in 10 s");
+    assert!(result.outages[0].causes[0].ends_with("a quota throttled the user writers"), "{:?}", result.outages);
 }

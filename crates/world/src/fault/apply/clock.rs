@@ -72,6 +72,7 @@ impl Inner {
         let before_ns = clock.error_ns(self.now);
         clock.set(self.now, ClockSetting { offset, drift_ppm, frozen });
         self.report(host, Fact::ClockSet { before_ns, after_ns: clock.error_ns(self.now) });
+        self.report(host, Fact::TimersSet { drift_ppm });
         self.heap.move_timers(host, |mono| clock.true_time(mono).max(self.now));
     }
 }

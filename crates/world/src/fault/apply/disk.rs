@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use rand_chacha::ChaCha8Rng;
-use runtime::{Observation, cause::Cause};
+use runtime::cause::Cause;
 
 use crate::disk::device::Device;
 use crate::disk::glob::Glob;
@@ -90,8 +90,7 @@ impl Inner {
         rotten.iter().for_each(|_| self.faults.hit(id));
         rotten.dedup();
         for path in rotten {
-            let fault = fault.word().to_owned();
-            self.observe(Some(host), cause, Observation::DiskFault { fault, path, error: false });
+            self.report_damage(host, cause, fault.word(), path);
         }
     }
 
