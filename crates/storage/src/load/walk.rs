@@ -29,17 +29,22 @@ impl Loader<'_> {
                 Some(batch) => batch,
             };
             let mut is_last = false;
+            let mut overlaps = false;
             if let (Ok(batch), None) = (&mut batch, expected)
-                && batch.span.base != found.walk.end
                 && batch.span.magic == 2
             {
                 let next = scan.peek().await.map_err(failed_at("read", &path, position))?.or(found.next);
                 is_last = next.is_none();
-                self.restore(found, batch, next).await?;
+                let next = next.or_else(|| self.stopped_at().filter(|_| scan.is_done()));
+                if batch.span.base != found.walk.end {
+                    self.restore(found, batch, next).await?;
+                }
+                // The log would end with this batch. If its offsets are damaged, that end claims records that it lacks.
+                overlaps = found.next.is_none() && next.is_some_and(|next| next < batch.span.end());
             }
             let checked = batch.and_then(|batch| {
                 let span = batch.span;
-                if crc && !hooks::planted!(recovery_skips_crc) {
+                if (crc || overlaps) && !hooks::planted!(recovery_skips_crc) {
                     batch.check_crc()?;
                 }
                 // The CRC does not cover the base offset. Compaction never removes offsets before the newest batch, so
@@ -82,8 +87,13 @@ impl Loader<'_> {
         Ok(expected.is_none())
     }
 
-    /// Restores the base offset of a batch if its neighbours determine it. `next` is that of the batch after it. In a
-    /// compacted log they do not, because offsets are missing.
+    /// Where the log ended at a clean stop, if the checkpoint and the name of the producers' last snapshot agree on it.
+    fn stopped_at(&self) -> Option<Offset> {
+        self.snapshots.last().copied().filter(|at| self.how.clean && *at == self.how.recovery_point)
+    }
+
+    /// Restores the base offset of a batch if its neighbours determine it. `next` is that of the batch after it, or the
+    /// end of the log. In a compacted log they do not, because offsets are missing.
     async fn restore(&mut self, found: &Found, batch: &mut Stored, next: Option<Offset>) -> Result<(), OpenError> {
         let due = found.walk.end;
         let span = &mut batch.span;

@@ -134,6 +134,39 @@ fn gaps_before_the_last_batch_must_be_committed() {
     assert_eq!(leaps(108), Offset(108), "a follower copied it from a compacted log");
 }
 
+/// A log of batches with one record each, whose first segment is changed after a clean stop. An empty segment follows
+/// at `next`.
+fn changed_after_a_stop(bases: &[i64], next: Option<i64>, change: impl FnOnce(&mut [Vec<u8>])) -> Driver {
+    let disk = MemDisk::default();
+    let random = &mut Random::new(1);
+    let name = |base: i64| format!("{DIR}/{base:020}.log");
+    let mut batches: Vec<_> =
+        bases.iter().map(|base| batch(*base, 0, 1, 10, base.unsigned_abs()).bytes.to_vec()).collect();
+    disk.put(&name(0), &batches.concat());
+    if let Some(next) = next {
+        disk.put(&name(next), &[]);
+    }
+    let config = LogConfig { compacted: true, index_interval_bytes: 0, tail_bytes: 0, ..LogConfig::default() };
+    let mut driver = Driver::open(&disk, random, &config, OpenHow::UNKNOWN);
+    let how = OpenHow { clean: true, recovery_point: driver.log.log_end_offset(), ..OpenHow::UNKNOWN };
+    driver.log.close();
+    driver.settle(random);
+    change(&mut batches);
+    disk.put(&name(0), &batches.concat());
+    Driver::open(&disk, random, &config, how)
+}
+
+/// A follower would cut such a log to the end of its leader's, and be in sync without the records before that.
+#[test]
+fn a_log_does_not_grow_while_its_broker_is_stopped() {
+    let end = |bases: &[i64], byte: usize, bit: u8| {
+        changed_after_a_stop(bases, None, |batches| batches[2][byte] ^= bit).log.log_end_offset()
+    };
+    assert_eq!(end(&[0, 1, 2], 7, 64), Offset(3), "the base offset is restored");
+    assert_eq!(end(&[0, 1, 2], 26, 64), Offset(2), "the CRC covers the last offset's delta");
+    assert_eq!(end(&[0, 1, 66], 7, 0), Offset(67), "a gap of compaction");
+}
+
 #[test]
 fn damaged_disks_never_cause_a_panic() {
     let mut opened = 0;
