@@ -34,6 +34,8 @@ enum Looked {
     Lost,
     /// A batch is damaged.
     Corrupt(BadBatch),
+    /// The offsets of a batch contradict its segment or its neighbours.
+    Misplaced(BatchSpan),
 }
 
 impl Log {
@@ -134,7 +136,7 @@ impl Log {
             rest: Chunks::new(),
             data: bounds.nothing(),
             from_index: position > 0,
-            passed: false,
+            behind: None,
             has_records: false,
             part,
             found: 0..0,
@@ -184,9 +186,10 @@ impl Log {
             return self.check_until(ticket, to, exhausted);
         }
         let segment = self.segments.iter_mut().chain(&mut self.retired).find(|segment| segment.id == id);
+        let offsets = segment.as_ref().map_or(Offset::ZERO..Offset(i64::MAX), |segment| segment.base..segment.end);
         let mut none = 0..0;
         let (unchecked, size) = segment.map_or((&mut none, at), |segment| (&mut segment.unchecked, segment.size));
-        let looked = look(read, unchecked, size);
+        let looked = look(read, unchecked, size, &offsets);
         let at = read.position - read.rest.len() as u64;
         match looked {
             Looked::More(bytes) if !exhausted => {
@@ -201,6 +204,9 @@ impl Log {
             Looked::Lost if read.from_index => self.distrust(ticket),
             Looked::Lost => self.read_corrupt(ticket, at, "no batch begins here".to_owned()),
             Looked::Corrupt(bad) => self.read_corrupt(ticket, at, bad.to_string()),
+            Looked::Misplaced(BatchSpan { base, last, .. }) => {
+                self.read_corrupt(ticket, at, format!("offsets {base} to {last} do not belong here"));
+            }
         }
     }
 
@@ -294,9 +300,9 @@ impl Log {
 }
 
 /// Moves whole batches from the bytes that were read to the result. The CRCs of batches in `unchecked` are checked
-/// first, because many clients do not check them. Bytes that are read in order are checked only once. `size` is that of
-/// the segment.
-fn look(read: &mut Read, unchecked: &mut Range<u64>, size: u64) -> Looked {
+/// first, because many clients do not check them. Bytes that are read in order are checked only once. `size` and
+/// `offsets` are those of the segment.
+fn look(read: &mut Read, unchecked: &mut Range<u64>, size: u64, offsets: &Range<Offset>) -> Looked {
     loop {
         let here = read.rest.len() as u64;
         let left = size.saturating_sub(read.position - here);
@@ -309,8 +315,12 @@ fn look(read: &mut Read, unchecked: &mut Range<u64>, size: u64) -> Looked {
             Err(_) => return Looked::Done,
         };
         let first = read.data.records.is_empty();
-        if first && read.from_index && !read.passed && span.base > read.bounds.from {
+        let fits = offsets.contains(&span.last) && is_in_order(read, &span);
+        if read.from_index && read.behind.is_none() && (span.base > read.bounds.from || !fits) {
             return Looked::Lost;
+        }
+        if !fits {
+            return if first { Looked::Misplaced(span) } else { Looked::Done };
         }
         if span.end() <= read.bounds.from {
             let missing = u64::from(span.size).saturating_sub(here);
@@ -319,7 +329,7 @@ fn look(read: &mut Read, unchecked: &mut Range<u64>, size: u64) -> Looked {
             }
             read.position += missing;
             read.rest.advance((u64::from(span.size) - missing) as usize);
-            read.passed = true;
+            read.behind = Some(span.end());
             continue;
         }
         if !read.bounds.takes(&span, read.data.records.len() as u64) {
@@ -349,7 +359,19 @@ fn look(read: &mut Read, unchecked: &mut Range<u64>, size: u64) -> Looked {
             read.data.start = span.base;
         }
         read.data.end = span.end();
+        read.behind = Some(span.end());
         read.has_records |= span.size as usize != HEADER_SIZE;
         read.data.records.append(read.rest.split_to(span.size as usize));
     }
+}
+
+/// Whether the batch with which the unprocessed bytes begin lies between its neighbours, as far as they were read. No
+/// CRC covers a base offset, and a damaged one would pass for a gap of compaction.
+fn is_in_order(read: &Read, span: &BatchSpan) -> bool {
+    let next = span.size as usize;
+    let leaps = span.base > read.behind.unwrap_or(read.bounds.from);
+    let overlaps = leaps
+        && next + HEADER_SIZE <= read.rest.len()
+        && stated_base(&read.rest.slice(next, next + HEADER_SIZE)).is_some_and(|base| base < span.end());
+    !overlaps && read.behind.is_none_or(|behind| behind <= span.base)
 }

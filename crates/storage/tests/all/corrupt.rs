@@ -167,6 +167,20 @@ fn a_log_does_not_grow_while_its_broker_is_stopped() {
     assert_eq!(end(&[0, 1, 66], 7, 0), Offset(67), "a gap of compaction");
 }
 
+/// A coordinator would serve with what it has read before the gap.
+#[test]
+fn a_damaged_base_offset_is_not_read_as_a_gap() {
+    for wrong in [2_i64 + (1 << 52), 6] {
+        let random = &mut Random::new(1);
+        let mut driver = changed_after_a_stop(&[0, 1, 2, 3, 4, 5, 6, 7], Some(8), |batches| {
+            batches[2][..8].copy_from_slice(&wrong.to_be_bytes());
+        });
+        let mut read = |from| driver.read(random, Offset(from), Offset(8), 1 << 20, true);
+        assert_eq!(read(0).expect("sound batches").end, Offset(2), "{wrong}");
+        assert!(matches!(read(2), Err(storage::LogError::Disk(error)) if error.is_damage()), "{wrong}");
+    }
+}
+
 #[test]
 fn damaged_disks_never_cause_a_panic() {
     let mut opened = 0;

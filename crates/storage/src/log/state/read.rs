@@ -23,8 +23,8 @@ pub(crate) struct Read {
     pub data: ReadData,
     /// Whether the search began at an index entry. If it fails, the index may be wrong.
     pub from_index: bool,
-    /// Whether a batch below the requested offset was skipped.
-    pub passed: bool,
+    /// The offset after the last batch that was skipped or taken.
+    pub behind: Option<Offset>,
     /// Whether a batch of `data` has records.
     pub has_records: bool,
     pub part: FileUse,
