@@ -193,7 +193,9 @@ impl Loader<'_> {
             // the recovery point is exactly at the segment's end, this write may be unfinished.
             let written = self.how.clean || next.is_some_and(|next| next < self.how.recovery_point);
             let mut found = self.segment(*file, next, trusted, written).await?;
-            if trusted && next.is_some() && !matches!(found.bad, None | Some(BadBatch::Torn { .. })) {
+            // A damaged length looks like a torn end. Only if no offset is missing can there be no batch behind it.
+            let is_torn = matches!(found.bad, Some(BadBatch::Torn { .. })) && next == Some(found.walk.end);
+            if trusted && next.is_some() && found.bad.is_some() && !is_torn {
                 // The batches behind a damaged one may be valid. A reader of the damaged batch gets an error.
                 self.aborting.insert(*base);
                 found.bad = None;
@@ -289,6 +291,12 @@ impl Loader<'_> {
         let saved = usable && sound;
         let mut found = Found { segment, file, len, next, trusted, walk, bad: None, rebuilt: true, saved };
         self.walk(&mut found, None, crc).await?;
+        if let (true, Some(next), Some(newest)) = (trusted && found.bad.is_some(), next, reported)
+            && (found.walk.end..next).contains(&newest.offset)
+        {
+            // The batches behind the damage stay, and only the index tells retention how old they are.
+            found.segment.time.note(newest.offset, newest.timestamp, false);
+        }
         if found.saved && found.segment.time.largest() != reported {
             self.recovery.indexes_rebuilt.push(base);
             found.saved = false;

@@ -182,6 +182,23 @@ fn a_damaged_base_offset_is_not_read_as_a_gap() {
 }
 
 #[test]
+fn a_damaged_length_neither_cuts_nor_ages_a_finished_segment() {
+    let disk = MemDisk::default();
+    let random = &mut Random::new(1);
+    let mut batches = [0, 1, 2].map(|base| batch(base, 0, 1, 10, base as u64).bytes.to_vec());
+    batches[1][9] ^= 4;
+    let timestamp = protocol::Timestamp(1 << 60);
+    disk.put(&format!("{DIR}/{:020}.log", 0), &batches.concat());
+    disk.put(&format!("{DIR}/{:020}.timeindex", 0), &[&timestamp.0.to_be_bytes()[..], &[0, 0, 0, 2]].concat());
+    disk.put(&format!("{DIR}/{:020}.log", 3), &[]);
+    let how = OpenHow { recovery_point: Offset(3), ..OpenHow::UNKNOWN };
+    let mut driver = Driver::open(&disk, random, &LogConfig::default(), how);
+    assert_eq!(driver.recovery.cut, None);
+    assert!(driver.read(random, Offset(1), Offset(3), 1 << 20, true).is_err(), "it is no gap");
+    assert_eq!(driver.log.expired(Offset(3), timestamp), None);
+}
+
+#[test]
 fn damaged_disks_never_cause_a_panic() {
     let mut opened = 0;
     let mut refused = 0;
