@@ -107,6 +107,28 @@ fn a_member_may_lack_only_what_it_has_lost() {
     assert_eq!(advance(3), None);
 }
 
+#[test]
+fn a_former_process_counts_only_for_what_it_copied_and_outside_the_controllers_isr() {
+    let advance = |host: &str, to: i64, isr: &[i32]| {
+        let mut fixture = committed(Keep::Committed);
+        fixture.commit(1, 1, isr);
+        for offset in [1, 2] {
+            fixture.append(1, offset, 1, 0xbb);
+        }
+        let (base, leader_epoch) = (Offset(1), LeaderEpoch(1));
+        let what =
+            Observation::Appended { partition: orders(), base, last: base, leader_epoch, crc: 0xbb, producer: None };
+        let event = Stamped { id: 99, at_ns: 99, host: Arc::from(host), node: NodeId::NONE, cause: 0, what };
+        fixture.checkers.iter_mut().for_each(|checker| checker.observe_superseded(&event));
+        fixture.high_watermark(1, ReplicaRole::Leader, 1, to, &[1, 2]);
+        excuses(fixture, "C-HWSAFE")
+    };
+    assert_eq!(advance("b2", 2, &[1]), Some(vec!["the member's former process had copied the offsets"]));
+    assert_eq!(advance("b2", 3, &[1]), None);
+    assert_eq!(advance("b3", 2, &[1]), None);
+    assert_eq!(advance("b2", 2, &[1, 2]), None, "the twin may be elected");
+}
+
 /// Node 2 serves a record that no leader was seen to commit, after this has happened.
 fn uncommitted(then: impl FnOnce(&mut StreamFixture)) -> Option<Vec<&'static str>> {
     let mut fixture = committed(Keep::Committed);

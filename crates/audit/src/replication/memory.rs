@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Range, RangeBounds};
 
 use check::{Tally, shown};
+use history::hosts::{node_id, original_of};
 use history::{LossyElection, PartitionFacts, Setup};
 use protocol::{LeaderEpoch, NodeId, Offset, Str, TopicPartition};
 use runtime::Observation;
@@ -52,6 +53,8 @@ pub(super) struct PartitionMemory {
     /// The last epoch whose leader was replaced by a twin. The former process may lead on, and no check judges its
     /// events.
     pub(super) unwatched: Option<LeaderEpoch>,
+    /// For a node and an epoch: the end of the last batch that its process appended after another had taken over.
+    pub(super) superseded_ends: BTreeMap<(NodeId, LeaderEpoch), Offset>,
     /// For a base offset and epoch: the first node with the batch, the batch's last offset and CRC, and the time.
     pub(super) first_seen: BTreeMap<(Offset, LeaderEpoch), (NodeId, Offset, u32, u64)>,
     /// The last ISR that the controller committed, with the leader epoch and the partition epoch.
@@ -228,6 +231,12 @@ impl Memory {
             && let Some(known) = self.partitions.get_mut(partition)
         {
             known.surviving(*leader_epoch, *from..*to, event.at_ns);
+        }
+        if let Observation::Appended { partition, last, leader_epoch, .. } = &event.what
+            && let Some(known) = self.partitions.get_mut(partition)
+        {
+            let node = node_id(original_of(&event.host).unwrap_or(&*event.host));
+            known.superseded_ends.insert((node, *leader_epoch), last.plus(1));
         }
     }
 

@@ -9,6 +9,7 @@ use crate::event::Stamped;
 use crate::replication::memory::{DAMAGED, Memory};
 
 const LOST: &str = "the member had the offsets until its disk lost them";
+const FORMER: &str = "the member's former process had copied the offsets";
 
 impl Memory {
     /// Checks that every member of the maximal ISR has what the high watermark passes, and that there are enough
@@ -35,16 +36,17 @@ impl Memory {
             let end = replica.map_or(Offset::ZERO, |replica| replica.end);
             // A replica that was removed, or learns earlier that the topic is deleted, may have removed a log that
             // the leader has counted.
-            let has_left = || {
-                let is_removed = controller.is_some_and(|(.., isr)| !isr.contains(node));
-                replica.is_none() && (is_removed || self.deleted.contains(&partition.topic))
-            };
+            let is_removed = || controller.is_some_and(|(.., isr)| !isr.contains(node));
+            let has_left = || replica.is_none() && (is_removed() || self.deleted.contains(&partition.topic));
             (end < to).then(|| {
                 // A former leader counts what a member had fetched before a lossy election made it cut its log.
                 let is_ahead = replica.is_some_and(|replica| replica.leader_epoch > epoch);
                 let replaced = known.filter(|_| is_ahead).and_then(|known| known.replaced(epoch, end));
                 let lost = replica.is_some_and(|replica| replica.has_lost(to)).then_some(LOST).or(replaced);
-                (lost.or(has_left().then_some("the member's replica was removed")), *node, end)
+                // A leader that has not heard of a twin counts the process that goes on fetching.
+                let copied = known.and_then(|known| known.superseded_ends.get(&(*node, epoch)));
+                let former = (copied.is_some_and(|copied| to <= *copied) && is_removed()).then_some(FORMER);
+                (lost.or(former).or(has_left().then_some("the member's replica was removed")), *node, end)
             })
         });
         if let Some((excuse, node, end)) = behind.min() {
