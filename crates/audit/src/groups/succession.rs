@@ -5,7 +5,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use history::GroupFacts;
-use protocol::{LeaderEpoch, Monotonic, NodeId, Offset};
+use history::hosts::partition_of_file;
+use protocol::{LeaderEpoch, Monotonic, NodeId, Offset, TopicPartition};
 use runtime::Observation;
 
 use crate::event::Stamped;
@@ -80,6 +81,14 @@ impl Succession {
             Observation::HighWatermark { min_isr, .. } => self.min_isr = self.min_isr.max(*min_isr as usize),
             _ => {}
         }
+    }
+
+    /// Whether the newest coordinator is still loading in the end, and a fault has changed a segment of its log.
+    pub fn is_unreadable(&self, partition: &TopicPartition, end: &RunEnd) -> bool {
+        let loads = |it: &Believer| !it.coordinator.serves && Some(it.epoch) == self.newest;
+        let is_segment = |path: &str| path.strip_suffix(".log").and_then(partition_of_file).as_ref() == Some(partition);
+        let disks = end.disks.iter().filter(|disk| self.believers.get(&disk.host).is_some_and(loads));
+        disks.flat_map(|disk| &disk.damage).any(|damage| damage.word != "fsync_error" && is_segment(&damage.path))
     }
 
     /// Whether the partition takes no records in the end, and one of its replicas is damaged.

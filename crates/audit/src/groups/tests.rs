@@ -20,11 +20,11 @@ use protocol::{
     versioned,
 };
 use runtime::observation::ReplicaRole;
-use runtime::{CoordinatorStep, Fact, Frame, Observation, Outgoing, Route, WireMessage};
+use runtime::{CoordinatorStep, Damage, Fact, Frame, Observation, Outgoing, Route, WireMessage};
 
 use crate::checker::Checker;
 use crate::event::{Stamped, StampedFact};
-use crate::run_end::RunEnd;
+use crate::run_end::{HostDisk, RunEnd};
 
 const MS: u64 = 1_000_000;
 
@@ -346,4 +346,29 @@ fn a_revocation_is_missed_only_after_the_rebalance_timeout() {
     };
     assert_eq!(missed(1, 70), [(70 * MS, history::ClientId::new(0, 0))]);
     assert_eq!((missed(1, 68), missed(0, 70)), (vec![], vec![]));
+}
+
+#[test]
+fn only_a_damaged_segment_of_its_own_log_excuses_a_coordinator_that_loads() {
+    let is_halted = |serves: bool, node: i32, path: &str| {
+        let mut witness = super::witness::Witness::default();
+        let lifetime = Duration::from_millis(100);
+        let began = CoordinatorStep::Began { epoch: LeaderEpoch(0), lifetime, interval: lifetime };
+        for step in std::iter::once(began).chain(serves.then_some(CoordinatorStep::Serves)) {
+            let now = Now { mono: Monotonic(0), wall: Timestamp(0) };
+            let what = Fact::Coordinator { partition: TopicPartition::new(OFFSETS_TOPIC, 0), now, step };
+            witness.observe_fact(&StampedFact::new(0, 0, "b1".into(), NodeId(1), what));
+        }
+        let damage = vec![Damage { path: format!("{OFFSETS_TOPIC}-{path}"), from: 0, to: 1, word: "bit_rot" }];
+        let disk = HostDisk { host: format!("b{node}").into(), node: NodeId(node), files: [].into(), damage };
+        let end = RunEnd { disks: vec![disk], ..RunEnd::default() };
+        let mut run = end.black_box();
+        witness.add_to_history(&end, &mut run);
+        !run.halted.is_empty()
+    };
+    assert!(is_halted(false, 1, "0/0.log"));
+    assert!(!is_halted(true, 1, "0/0.log"));
+    assert!(!is_halted(false, 2, "0/0.log"));
+    assert!(!is_halted(false, 1, "1/0.log"));
+    assert!(!is_halted(false, 1, "0/0.index"));
 }

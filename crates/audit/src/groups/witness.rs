@@ -214,7 +214,8 @@ impl Witness {
         }
         self.add_rollbacks(run);
         run.homes = self.homes.iter().map(|(partition, name)| (name.to_string(), partition.clone())).collect();
-        run.halted = self.successions.iter().filter(|(_, it)| it.is_halted(end)).map(|(it, _)| it.clone()).collect();
+        let halted = self.successions.iter().filter(|(of, it)| it.is_halted(end) || it.is_unreadable(of, end));
+        run.halted = halted.map(|(it, _)| it.clone()).collect();
     }
 
     /// Each lost batch takes its groups back; to any earlier time if it had taken the place of older records.
