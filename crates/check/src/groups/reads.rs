@@ -15,6 +15,9 @@ use crate::tally::Tally;
 /// The reason for a record that has taken the place of a lost one.
 pub(crate) const REPLACED: &str = "the log had lost the records at this offset";
 
+/// The reason for a record that the read-back has, and that a group came too late for.
+pub(crate) const DELETED_FIRST: &str = "the log's start had passed the record before the group did";
+
 /// The commits that succeeded, for each partition: when it was sent, the partition, and the offset.
 fn commits<'a>(steps: &'a [&GroupStep]) -> impl Iterator<Item = (u64, u32, Offset)> + 'a {
     let done = steps.iter().filter_map(|step| match &step.what {
@@ -59,6 +62,18 @@ fn inherited(run: &Run<'_>, all: &BTreeMap<u32, Progress>, partition: &TopicPart
     former.map(|(_, progress)| progress.end).chain(own.read.first().copied()).max().unwrap_or(Offset::ZERO)
 }
 
+/// Whether a log's start passed this offset while the group had neither read nor committed anything behind it.
+pub(crate) fn was_deleted_first(run: &Run<'_>, group: &str, partition: u32, offset: Offset) -> bool {
+    let history = &run.history;
+    let facts = run.log_facts.of(&history.partitions[partition as usize]);
+    let Some(start) = facts.deletion_of(offset) else { return false };
+    let is_of_group = |load: u16| history.group_of(load).is_some_and(|info| info.name == group);
+    let steps = Vec::from_iter(history.groups.iter().filter(|step| is_of_group(step.load)));
+    let reads = history.reads.iter().filter(|it| is_of_group(it.load)).map(|it| (it.at_ns, it.partition, it.offset));
+    let mut places = commits(&steps).chain(reads);
+    !places.any(|(at_ns, index, place)| at_ns < start.at_ns && index == partition && place > offset)
+}
+
 /// C-GRP-LOSS: below the offsets that a group has committed, and below those that it has read, some member got every
 /// record. What the group read twice does not matter.
 pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
@@ -91,7 +106,8 @@ pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                     .then_some("the group went on at its offset in a former topic of this name")
                     .or_else(|| keyed.may_be_gone_elsewhere(*value, *offset).then_some(COMPACTED))
                     .or_else(|| legally_lost(run, partition, *offset, history.sent_ns(*value)).then_some(REPLACED))
-                    .or(upset.map(UpsetBy::reason));
+                    .or(upset.map(UpsetBy::reason))
+                    .or_else(|| was_deleted_first(run, group, *index, *offset).then_some(DELETED_FIRST));
                 tally.count_breach(excuse, || {
                     let end = progress.end.0;
                     let mut violation = Violation::new("a group passed over a record")

@@ -285,6 +285,20 @@ fn a_group_passes_over_records_only_up_to_its_offset_in_a_former_topic() {
 }
 
 #[test]
+fn a_group_passes_over_a_record_only_after_the_start_of_the_log() {
+    let judge = |start: i64, committed_ns: u64, read_ns: u64| {
+        let mut fixture = group(vec![(30, 0, committed(2, committed_ns))]);
+        fixture.read_back(&[0, 1, 2]);
+        fixture.run.history.to_mut().reads.push(history::Read { load: 0, at_ns: read_ns, ..sample::read(2, 2) });
+        let passed = history::LogStart::new(NodeId(1), Offset(start), 20);
+        fixture.run.log_facts.to_mut().of_mut(&orders()).starts.push(passed);
+        fixture.excused("C-GRP-LOSS")
+    };
+    assert_eq!(judge(2, 20, 20), Some(2));
+    assert_eq!((judge(1, 20, 20), judge(2, 19, 20), judge(2, 20, 19)), (None, None, None));
+}
+
+#[test]
 fn a_commit_beyond_the_end_needs_a_loss_there() {
     let judge = |offset, lost_to| {
         let mut fixture = group(vec![(20, 0, committed(offset, 10))]);

@@ -10,7 +10,7 @@ use protocol::{Offset, TopicPartition};
 
 use super::facts::{Check, Facts, Tallies};
 use crate::groups::expiry::{EXPIRED, has_expired};
-use crate::groups::reads::REPLACED;
+use crate::groups::reads::{DELETED_FIRST, REPLACED, was_deleted_first};
 use crate::groups::steps::{ROLLED_BACK, facts_of};
 use crate::judgement::Violation;
 use crate::keyed::COMPACTED;
@@ -138,7 +138,8 @@ impl Pipeline<'_> {
         for (offset, value) in records.filter(|(offset, _)| *offset < end && !copied.contains_key(offset)) {
             let excuse = (facts.keyed.may_be_gone_elsewhere(*value, *offset).then_some(COMPACTED))
                 .or_else(|| legally_lost(run, partition, *offset, run.history.sent_ns(*value)).then_some(REPLACED))
-                .or_else(|| Some(facts.upsets[facts.writer(*value)?.0]?.reason()));
+                .or_else(|| Some(facts.upsets[facts.writer(*value)?.0]?.reason()))
+                .or_else(|| was_deleted_first(run, self.group, index as u32, *offset).then_some(DELETED_FIRST));
             tallies.of(Check::Once).count_breach(excuse, || {
                 Violation::new("an offset was committed without a copy of its record")
                     .with_place("record", (partition, *offset))
