@@ -184,6 +184,9 @@ impl Shard {
                 self.ctx.env.charge_for(Work::Tick, 0, 0);
                 hosted.timer = None;
                 hosted.flush_if_due(now.mono);
+                if hosted.retry_at.is_some_and(|due| due <= now.mono) {
+                    hosted.retry(&mut self.ctx);
+                }
                 hosted.run(&mut self.ctx, Event::Tick);
                 hosted.tick_coordinator(&mut self.ctx);
             }
@@ -226,7 +229,10 @@ impl Shard {
                     hosted.coordinate(&mut self.ctx, image);
                 }
                 let coordinator = hosted.coordinator_deadline();
-                let timer = hosted.machine.deadline().into_iter().chain(hosted.flush_at).chain(coordinator).min();
+                let timer = [hosted.machine.deadline(), hosted.flush_at, hosted.retry_at, coordinator]
+                    .into_iter()
+                    .flatten()
+                    .min();
                 if timer != hosted.timer {
                     if let Some(at) = hosted.timer {
                         self.timers.remove(&(at, id));

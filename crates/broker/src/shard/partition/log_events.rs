@@ -9,6 +9,7 @@ use storage::{LogError, LogEvent, Ticket, remove_files};
 use super::state::HostedPartition;
 use super::waiting::Purpose;
 use crate::shard::context::Context;
+use crate::shard::opening::RETRY;
 use crate::variant::Variant;
 
 /// Whether a batch belongs to a transaction or ends one.
@@ -125,7 +126,10 @@ impl HostedPartition {
                 self.starved = true;
                 self.later(Event::AppendFailed { from });
             }
-            Some(Purpose::Epoch(epoch)) => self.unassigned = Some(epoch),
+            Some(Purpose::Epoch(epoch)) => {
+                self.unassigned = Some(epoch);
+                self.retry_at = Some(ctx.now.mono + RETRY);
+            }
             Some(Purpose::Read(read)) => read.failed(
                 ctx,
                 match error {
@@ -172,6 +176,7 @@ impl HostedPartition {
 
     /// Gives the log the epoch that it could not store before. Returns whether there was one.
     fn assign_again(&mut self) -> bool {
+        self.retry_at = None;
         let leads = self.view.role == Role::Leader;
         let epoch = self.unassigned.take().filter(|epoch| leads && *epoch == self.view.leader_epoch);
         if let Some(epoch) = epoch {

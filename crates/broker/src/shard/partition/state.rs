@@ -42,6 +42,8 @@ pub struct HostedPartition {
     pub behind_cut: VecDeque<(Effect, Option<Incoming>)>,
     /// An epoch that the log could not store because the disk was full.
     pub unassigned: Option<LeaderEpoch>,
+    /// When the log gets that epoch again.
+    pub retry_at: Option<Monotonic>,
     /// Events for the machine, each with the records that it brings.
     pub events: VecDeque<(Event, Option<Box<Incoming>>)>,
     /// The time under which the shard's timer queue has this partition.
@@ -109,6 +111,7 @@ impl HostedPartition {
             append_error: None,
             behind_cut: VecDeque::new(),
             unassigned: None,
+            retry_at: None,
             events: VecDeque::new(),
             timer: None,
             following: None,

@@ -13,7 +13,11 @@ const FIRST: &str = "orders-0/00000000000000000000.log";
 
 #[test]
 fn a_leader_that_has_no_room_for_its_epoch_serves_when_there_is() {
-    run(1, &[], async |rig| {
+    let no_checkpoints = &[
+        ("replica.high.watermark.checkpoint.interval.ms", "3600000"),
+        ("log.flush.offset.checkpoint.interval.ms", "3600000"),
+    ];
+    run(1, no_checkpoints, async |rig| {
         let id = rig.create(&[3, 2]).await;
         // The disk fills up when the broker has learned that it leads, and before it has written its epoch.
         let fault = rig.slow(2, "orders-0/leader-epoch-checkpoint*", 500);
