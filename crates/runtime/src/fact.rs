@@ -67,6 +67,8 @@ pub enum Fact {
     /// The metadata of the process have the committed log up to `last`. `records` are the values of the batch that ends
     /// there; a snapshot has none. A process begins with [`Offset::NONE`].
     MetadataApplied { last: Offset, records: Vec<Bytes> },
+    /// A request has stood in a queue for memory, and is handled now. Its last byte may have been read long before.
+    RequestGotMemory { client_id: Option<Str>, correlation_id: i32 },
 }
 
 /// How a fault keeps a host from acting on time.

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use protocol::{ApiKey, Chunks};
-use runtime::ReadHalf;
+use runtime::{Fact, ReadHalf};
 use tokio::sync::oneshot;
 
 use super::budget::{ALLOWANCE, Lease, PATIENCE, PROGRESS, Pool, TooLarge, check_size, cost};
@@ -91,6 +91,8 @@ pub(super) struct Intake {
     arrived: Option<Box<Request>>,
     /// The place in the queue of a pool.
     claim: Option<oneshot::Receiver<Lease>>,
+    /// Whether the next request has stood in such a queue.
+    has_queued: bool,
     /// The sums of the shares that were handed out and not [given back](Self::responded).
     bytes: usize,
     cost: usize,
@@ -108,6 +110,7 @@ impl Intake {
             awaited: 0,
             arrived: None,
             claim: None,
+            has_queued: false,
             bytes: 0,
             cost: 0,
         }
@@ -181,6 +184,10 @@ impl Intake {
         }
         self.bytes += request.share.bytes;
         self.cost += cost;
+        if std::mem::take(&mut self.has_queued) {
+            let client_id = request.header.client_id.clone();
+            shared.env.report(Fact::RequestGotMemory { client_id, correlation_id: request.header.correlation_id });
+        }
         Ok(Next::Request(request))
     }
 
@@ -234,6 +241,7 @@ impl Intake {
         };
         let lease = ready!(Pin::new(claim).poll(cx)).expect("a pool grants every claim that is still wanted");
         self.claim = None;
+        self.has_queued = true;
         Poll::Ready(lease)
     }
 }

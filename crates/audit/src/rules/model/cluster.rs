@@ -7,7 +7,7 @@ use std::sync::Arc;
 use history::hosts::partition_of_file;
 use history::topics::name_of;
 use protocol::{NodeId, Offset, Str, TopicPartition, Uuid};
-use runtime::{CoordinatorStep, Fact, Observation};
+use runtime::{CoordinatorStep, Fact, Observation, WireMessage};
 
 use crate::by_partition::ByPartition;
 use crate::event::{Stamped, StampedFact, partition_of};
@@ -69,6 +69,8 @@ pub struct Cluster {
     /// By host.
     delays: BTreeMap<Arc<str>, Delays>,
     no_delays: Delays,
+    /// When a request last got the memory that it had waited for: by node, client id and correlation id.
+    got_memory_ns: BTreeMap<(NodeId, Option<Str>, i32), u64>,
 }
 
 /// The name that clients use for a topic.
@@ -214,6 +216,12 @@ impl Cluster {
         self.nodes.get_mut(&node)?.replicas.get_mut(&client_name(partition))
     }
 
+    /// Until when a request has waited for the memory of a node, and the excuse that this gives.
+    pub fn wait_for_memory(&self, node: NodeId, request: &WireMessage) -> Option<(u64, &'static str)> {
+        let until_ns = self.got_memory_ns.get(&(node, request.client_id.clone(), request.correlation_id))?;
+        Some((*until_ns, "the request had waited for memory"))
+    }
+
     pub fn observe_fact(&mut self, fact: &StampedFact) {
         match &fact.what {
             Fact::Hindered { by, begins } => known::of(&mut self.delays, &fact.host).hindered(*by, *begins, fact.at_ns),
@@ -224,6 +232,10 @@ impl Cluster {
                 }
             }
             Fact::Busy { until_ns } => known::of(&mut self.delays, &fact.host).busy(*until_ns),
+            Fact::RequestGotMemory { client_id, correlation_id } => {
+                let client_id = client_id.as_ref().map(Str::detached);
+                self.got_memory_ns.insert((fact.node, client_id, *correlation_id), fact.at_ns);
+            }
             Fact::ProducerExpired { partition, id, .. } => {
                 self.logs.of(partition).expired.insert(*id, fact.at_ns);
             }

@@ -55,7 +55,8 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
         last = Some(x);
     }
     let claim = "a waiting Produce request was not answered when its outcome was decided";
-    last?.within_unless(due_ns?, 0, x.muted.excuse(0), claim, format_args!("acks {}", request.acks));
+    let later = x.cluster.wait_for_memory(x.node.id, x.request).max(x.muted.excuse(0));
+    last?.within_unless(due_ns?, 0, later, claim, format_args!("acks {}", request.acks));
     Some(())
 }
 

@@ -56,6 +56,23 @@ fn a_batch_is_acknowledged_when_it_is_safe() {
 }
 
 #[test]
+fn a_repeated_batch_is_acknowledged_when_its_request_has_memory() {
+    let repeat = |lab: &mut Lab, correlation_id: i32, ms: u64| {
+        lab.orders(1);
+        let (request, response) = produce(-1, 0, ErrorCode::None);
+        let queue = |lab: &mut Lab| {
+            lab.wait(200);
+            lab.fact(Fact::RequestGotMemory { client_id: None, correlation_id });
+            lab.wait(ms);
+        };
+        lab.serve(&request, queue, &response);
+    };
+    let claim = "a waiting Produce request was not answered when its outcome was decided";
+    excused(claim, "the request had waited", |lab, wrong| repeat(lab, 1, pick(wrong, 51, 49)));
+    rule(claim, |lab, wrong| repeat(lab, pick(wrong, 2, 1), 0));
+}
+
+#[test]
 fn a_leader_takes_the_next_batch_of_a_producer_and_no_other() {
     rule("a leader fenced a producer although it has no later epoch of it", |lab, wrong| {
         lab.orders(0);
