@@ -29,6 +29,17 @@ struct Session {
     moved_below: Option<(u64, Offset)>,
 }
 
+const UNANSWERED: &str = "no heartbeat with that offset had got a response";
+
+impl Session {
+    /// Whether a heartbeat got a response that was read by this time, and since the offsets are such. Others may not
+    /// have reached the controller: a connection whose login has expired drops what it reads.
+    fn has_shown(&self, by_ns: u64, is_such: impl Fn(&Option<i64>) -> bool) -> bool {
+        let answered_ns = self.renewed.during(0).copied().find(|read_ns| *read_ns <= by_ns);
+        answered_ns >= self.offset.holds_since(0, is_such)
+    }
+}
+
 /// One node in one epoch that it leads.
 #[derive(Default)]
 struct Term {
@@ -142,7 +153,7 @@ impl Term {
         let own = self.sessions.get(&key)?;
         let (_, moved_below) = own.moved_below.filter(|(at_ns, _)| *at_ns < x.read_ns)?;
         let timeout = x.node.limits?.broker_session;
-        let mut others = unfenced(controller, *x.node.voter.high_watermark.at(x.read_ns)?)
+        let others = unfenced(controller, *x.node.voter.high_watermark.at(x.read_ns)?)
             .filter(|(id, _)| *id != key.0)
             .map(|(id, broker)| (id, self.sessions.get(&(id, broker.epoch))));
         if may {
@@ -155,22 +166,26 @@ impl Term {
                     && session.resigned_ns.is_none_or(|at_ns| at_ns + timeout < x.read_ns)
                     && session.offset.always(x.read_ns, |offset| *offset < Some(from.0))
             };
-            let unaware = others.find(|(_, session)| session.is_some_and(is_unaware)).map(|(id, _)| id);
-            let node = unaware.unwrap_or(NodeId::NONE);
+            let unaware = Vec::from_iter(others.filter(|(_, session)| session.is_some_and(is_unaware)));
+            let has_shown = |session: &Session| session.has_shown(x.read_ns, |offset| *offset < Some(from.0));
+            let certain = unaware.iter().find(|(_, session)| session.is_some_and(has_shown));
+            let node = certain.map_or(NodeId::NONE, |(id, _)| *id);
             x.require_unless(
                 Promise::Early,
-                unaware.is_none(),
-                x.why_early(x.read_ns.saturating_sub(timeout)),
+                unaware.is_empty(),
+                x.why_early(x.read_ns.saturating_sub(timeout)).or(certain.is_none().then_some(UNANSWERED)),
                 "a broker may shut down before the others know that its partitions have moved",
                 format_args!("{} has not read offset {from}", HostOf(node.0)),
             );
         } else {
-            let knows = |session: &Session| session.offset.always(x.read_ns, |it| *it >= Some(moved_below.0 - 1));
+            let is_enough = |offset: &Option<i64>| *offset >= Some(moved_below.0 - 1);
             // A broker may have been unfenced by a record that is not committed yet.
-            let mut heard = self.sessions.iter().filter(|(of, it)| **of != key && x.read_ns < it.read_ns + timeout);
-            x.require(
+            let heard = self.sessions.iter().filter(|(of, it)| **of != key && x.read_ns < it.read_ns + timeout);
+            let all = Vec::from_iter(others.map(|(_, it)| it).chain(heard.map(|(_, it)| Some(it))));
+            x.require_unless(
                 Promise::Prompt,
-                !(others.all(|(_, session)| session.is_some_and(knows)) && heard.all(|(_, session)| knows(session))),
+                !all.iter().all(|session| session.is_some_and(|it| it.offset.always(x.read_ns, is_enough))),
+                all.iter().flatten().any(|it| !it.has_shown(x.read_ns, is_enough)).then_some(UNANSWERED),
                 "a broker must wait with its shutdown although all others know that its partitions have moved",
                 format_args!("{} had given them up below offset {moved_below}", HostOf(key.0.0)),
             );

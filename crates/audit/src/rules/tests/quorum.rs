@@ -6,7 +6,7 @@ use runtime::Observation;
 use runtime::observation::QuorumRole;
 
 use crate::rules::tests::fetch::Fetch;
-use crate::rules::tests::lab::{Lab, ORDERS, ORDERS_ID, TIMEOUT, ids, partition, pick, rule};
+use crate::rules::tests::lab::{Lab, ORDERS, ORDERS_ID, TIMEOUT, excused, ids, partition, pick, rule};
 
 /// The node is in epoch 3, and has voted for node 2 or for nobody.
 fn enter(lab: &mut Lab, role: QuorumRole, voted: i32) {
@@ -217,6 +217,27 @@ fn a_broker_shuts_down_when_the_others_know_the_new_leaders() {
     rule(claim, |lab, wrong| shut_down(lab, pick(wrong, 3, 4), true));
     let claim = "a broker must wait with its shutdown although all others know that its partitions have moved";
     rule(claim, |lab, wrong| shut_down(lab, pick(wrong, 4, 3), false));
+}
+
+#[test]
+fn a_heartbeat_without_a_response_may_not_have_reached_the_controller() {
+    let shut_down = |lab: &mut Lab, (first, second): (i64, i64), is_answered: bool| {
+        control(lab);
+        broker(lab, 3, 3, false, 3);
+        let request = m!(BrokerHeartbeatRequest { broker_id: 2, broker_epoch: 2, want_shut_down: true });
+        lab.serve(&request, |lab| commit(lab, 4), &m!(BrokerHeartbeatResponse {}));
+        beat(lab, (3, 3), first, None);
+        if is_answered {
+            beat(lab, (3, 3), second, None);
+        } else {
+            lab.read(&m!(BrokerHeartbeatRequest { broker_id: 3, broker_epoch: 3, current_metadata_offset: second }));
+        }
+        beat(lab, (2, 2), 4, Some(first == 4));
+    };
+    let claim = "a broker may shut down before the others know that its partitions have moved";
+    excused(claim, "no heartbeat", |lab, wrong| shut_down(lab, (4, 3), wrong));
+    let claim = "a broker must wait with its shutdown although all others know that its partitions have moved";
+    excused(claim, "no heartbeat", |lab, wrong| shut_down(lab, (3, 4), wrong));
 }
 
 #[test]
