@@ -67,6 +67,8 @@ pub struct Roster {
     gone: BTreeMap<Str, (Span, bool)>,
     /// What leaders have given to a member, or to its instance, in a generation.
     given: BTreeMap<(i32, Str), Vec<Bytes>>,
+    /// The instance id of each static member that was admitted.
+    instances: BTreeMap<Str, Str>,
     /// Whether members of the classic protocol, and of the other one, have come since the group was last deserted.
     protocols: BTreeSet<bool>,
     /// How many members are on their way in.
@@ -116,6 +118,7 @@ impl Roster {
             self.gone.insert(other, (seat.admitted, seat.is_durable));
         }
         self.gone.remove(id);
+        self.instances.extend(seat.instance.clone().map(|instance| (id.clone(), instance)));
         self.seats.insert(id.clone(), seat);
         Ok(())
     }
@@ -208,9 +211,12 @@ impl Roster {
         self.given.entry((generation, heir(id))).or_default().push(assignment);
     }
 
-    /// Whether the leader of a generation has assigned already.
+    /// Whether the leader of a generation has assigned to the instance of a member already. An id that a group of
+    /// KIP-848 has made does not show its instance, and stays when the group becomes classic.
     pub fn has_given(&self, generation: i32, id: &Str) -> bool {
-        self.given.contains_key(&(generation, heir(id)))
+        let own = self.instances.get(id);
+        let mut holders = self.instances.iter().filter(|(_, instance)| Some(*instance) == own);
+        holders.any(|(holder, _)| self.given.contains_key(&(generation, heir(holder))))
     }
 
     /// A classic member has got its assignment.

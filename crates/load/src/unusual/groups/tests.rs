@@ -40,6 +40,16 @@ fn a_member_keeps_its_place_and_its_partitions_for_a_session() {
 }
 
 #[test]
+fn a_static_member_inherits_from_an_id_that_does_not_show_its_instance() {
+    let (mut roster, a, b) = two();
+    roster.give(7, &a, protocol::Bytes::new());
+    let heir = Str::from("c");
+    roster.admit(&heir, Seat { instance: Some(a), is_classic: true, ..default() }).unwrap();
+    assert!(roster.has_given(7, &heir));
+    assert!(!roster.has_given(8, &heir) && !roster.has_given(7, &b));
+}
+
+#[test]
 fn a_member_that_is_gone_or_due_is_not_accepted() {
     let (mut roster, a, b) = two();
     roster.left(&a, at(500));
