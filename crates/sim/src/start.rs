@@ -13,7 +13,7 @@ use scenario::Scenario;
 use scenario::timers::SECOND;
 use world::World;
 
-use crate::watch::TraceOf;
+use crate::watch::{TraceOf, Watch};
 use crate::{brokers, timeline};
 
 /// The names of all client hosts.
@@ -45,7 +45,7 @@ pub(super) async fn form(
     world: &World,
     scenario: &Scenario,
     setup: &Setup,
-    watch: &Arc<Mutex<watch::Watch>>,
+    watch: &Arc<Mutex<Watch>>,
     driver: &mut timeline::Driver<'_>,
 ) -> Result<(), String> {
     if !scenario.needs_cluster() {

@@ -228,6 +228,9 @@ impl Shard {
                 if let Some(image) = &self.image {
                     hosted.coordinate(&mut self.ctx, image);
                 }
+                if hosted.unassigned.is_some() || hosted.log.waits_for_room() {
+                    hosted.retry_at.get_or_insert(self.ctx.now.mono + super::opening::RETRY);
+                }
                 let coordinator = hosted.coordinator_deadline();
                 let timer = [hosted.machine.deadline(), hosted.flush_at, hosted.retry_at, coordinator]
                     .into_iter()

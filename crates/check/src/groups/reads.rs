@@ -1,5 +1,6 @@
 //! C-GRP-LOSS: a group reads every record at least once, and commits no offset beyond the end of a log.
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
 use history::topics::{is_first_of_its_name, named};
@@ -14,9 +15,6 @@ use crate::tally::Tally;
 
 /// The reason for a record that has taken the place of a lost one.
 pub(crate) const REPLACED: &str = "the log had lost the records at this offset";
-
-/// The reason for a record that the read-back has, and that a group came too late for.
-pub(crate) const DELETED_FIRST: &str = "the log's start had passed the record before the group did";
 
 /// The commits that succeeded, for each partition: when it was sent, the partition, and the offset.
 fn commits<'a>(steps: &'a [&GroupStep]) -> impl Iterator<Item = (u64, u32, Offset)> + 'a {
@@ -62,16 +60,28 @@ fn inherited(run: &Run<'_>, all: &BTreeMap<u32, Progress>, partition: &TopicPart
     former.map(|(_, progress)| progress.end).chain(own.read.first().copied()).max().unwrap_or(Offset::ZERO)
 }
 
-/// Whether a log's start passed this offset while the group had neither read nor committed anything behind it.
-pub(crate) fn was_deleted_first(run: &Run<'_>, group: &str, partition: u32, offset: Offset) -> bool {
-    let history = &run.history;
+/// Excuses an offset that a log's start passed while the group had neither read nor committed anything behind it.
+pub(crate) fn deleted_first(run: &Run<'_>, group: &str, partition: u32) -> impl Fn(Offset) -> Option<&'static str> {
+    let history = &*run.history;
     let facts = run.log_facts.of(&history.partitions[partition as usize]);
-    let Some(start) = facts.deletion_of(offset) else { return false };
-    let is_of_group = |load: u16| history.group_of(load).is_some_and(|info| info.name == group);
-    let steps = Vec::from_iter(history.groups.iter().filter(|step| is_of_group(step.load)));
-    let reads = history.reads.iter().filter(|it| is_of_group(it.load)).map(|it| (it.at_ns, it.partition, it.offset));
-    let mut places = commits(&steps).chain(reads);
-    !places.any(|(at_ns, index, place)| at_ns < start.at_ns && index == partition && place > offset)
+    // Each time at which the group came further, and how far.
+    let advances = LazyCell::new(move || {
+        let is_of_group = |load: u16| history.group_of(load).is_some_and(|info| info.name == group);
+        let steps = Vec::from_iter(history.groups.iter().filter(|step| is_of_group(step.load)));
+        let reads =
+            history.reads.iter().filter(|it| is_of_group(it.load)).map(|it| (it.at_ns, it.partition, it.offset));
+        let mut places = Vec::from_iter(commits(&steps).chain(reads).filter(|(_, index, _)| *index == partition));
+        places.sort_unstable();
+        places.dedup_by(|(.., later), (.., before)| later <= before);
+        places
+    });
+    move |offset| {
+        let start = facts.deletion_of(offset)?;
+        let passed = advances.get(advances.partition_point(|(.., place)| *place <= offset));
+        passed
+            .is_none_or(|(at_ns, ..)| *at_ns >= start.at_ns)
+            .then_some("the log's start had passed the record before the group did")
+    }
 }
 
 /// C-GRP-LOSS: below the offsets that a group has committed, and below those that it has read, some member got every
@@ -94,6 +104,7 @@ pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                 &run.read_back.partitions
             };
             let inherited = inherited(run, &all, partition, progress);
+            let deleted_first = deleted_first(run, group, *index);
             let records = view.get(partition).into_iter().flat_map(|back| &back.records);
             for (offset, value) in records.take_while(|(offset, _)| *offset < progress.end) {
                 if progress.read.binary_search(offset).is_ok() {
@@ -107,7 +118,7 @@ pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                     .or_else(|| keyed.may_be_gone_elsewhere(*value, *offset).then_some(COMPACTED))
                     .or_else(|| legally_lost(run, partition, *offset, history.sent_ns(*value)).then_some(REPLACED))
                     .or(upset.map(UpsetBy::reason))
-                    .or_else(|| was_deleted_first(run, group, *index, *offset).then_some(DELETED_FIRST));
+                    .or_else(|| deleted_first(*offset));
                 tally.count_breach(excuse, || {
                     let end = progress.end.0;
                     let mut violation = Violation::new("a group passed over a record")

@@ -10,7 +10,7 @@ use protocol::{Offset, TopicPartition};
 
 use super::facts::{Check, Facts, Tallies};
 use crate::groups::expiry::{EXPIRED, has_expired};
-use crate::groups::reads::{DELETED_FIRST, REPLACED, was_deleted_first};
+use crate::groups::reads::{REPLACED, deleted_first};
 use crate::groups::steps::{ROLLED_BACK, facts_of};
 use crate::judgement::Violation;
 use crate::keyed::COMPACTED;
@@ -134,12 +134,13 @@ impl Pipeline<'_> {
         }
         let views =
             if run.setup.is_transacted(partition) { &run.read_back.committed } else { &run.read_back.partitions };
+        let deleted_first = deleted_first(run, self.group, index as u32);
         let records = views.get(partition).into_iter().flat_map(|view| &view.records);
         for (offset, value) in records.filter(|(offset, _)| *offset < end && !copied.contains_key(offset)) {
             let excuse = (facts.keyed.may_be_gone_elsewhere(*value, *offset).then_some(COMPACTED))
                 .or_else(|| legally_lost(run, partition, *offset, run.history.sent_ns(*value)).then_some(REPLACED))
                 .or_else(|| Some(facts.upsets[facts.writer(*value)?.0]?.reason()))
-                .or_else(|| was_deleted_first(run, self.group, index as u32, *offset).then_some(DELETED_FIRST));
+                .or_else(|| deleted_first(*offset));
             tallies.of(Check::Once).count_breach(excuse, || {
                 Violation::new("an offset was committed without a copy of its record")
                     .with_place("record", (partition, *offset))

@@ -107,7 +107,7 @@ fn no_transaction_reads_what_depends_on_it() {
 
 #[test]
 fn a_pipeline_copies_each_record_below_its_offset_once() {
-    let once = |second: u64, end| {
+    let once = |second: u64, end, start| {
         let mut fixture = fixture(ALL);
         let run = &mut fixture.run;
         let name = "copiers".to_owned();
@@ -116,12 +116,18 @@ fn a_pipeline_copies_each_record_below_its_offset_once() {
         run.groups.push(GroupEnd { name, asked_ns: 0, offsets, answer: GroupAnswer::None });
         run.history.to_mut().transactions[0].inputs = vec![input(0)];
         run.history.to_mut().transactions[1].inputs = vec![input(second)];
+        run.log_facts.to_mut().of_mut(&orders()).starts.push(history::LogStart::new(
+            protocol::NodeId(1),
+            Offset(start),
+            20,
+        ));
         claim("C-EOS", fixture, |_| {})
     };
-    assert_eq!(once(1, 2), "");
-    assert!(once(0, 1).contains("twice"));
-    assert!(once(1, 1).contains("without its offset"));
-    assert!(once(2, 3).contains("without a copy"));
+    assert_eq!(once(1, 2, 0), "");
+    assert!(once(0, 1, 0).contains("twice"));
+    assert!(once(1, 1, 0).contains("without its offset"));
+    assert!(once(2, 3, 1).contains("without a copy"));
+    assert_eq!(once(2, 3, 2), "", "retention has deleted the record first");
 }
 
 #[test]

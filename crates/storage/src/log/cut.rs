@@ -33,6 +33,11 @@ impl Log {
         self.request_cut(Goal::Reset(start), Offset(-1))
     }
 
+    /// Whether [`Self::retry`] has something to repeat.
+    pub const fn waits_for_room(&self) -> bool {
+        self.cuts.waits_for_room
+    }
+
     /// Repeats an operation that waits for space on the disk, and returns whether there was one. The owner must call
     /// this from time to time.
     pub fn retry(&mut self) -> bool {

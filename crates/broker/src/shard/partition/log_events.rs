@@ -9,7 +9,6 @@ use storage::{LogError, LogEvent, Ticket, remove_files};
 use super::state::HostedPartition;
 use super::waiting::Purpose;
 use crate::shard::context::Context;
-use crate::shard::opening::RETRY;
 use crate::variant::Variant;
 
 /// Whether a batch belongs to a transaction or ends one.
@@ -126,10 +125,7 @@ impl HostedPartition {
                 self.starved = true;
                 self.later(Event::AppendFailed { from });
             }
-            Some(Purpose::Epoch(epoch)) => {
-                self.unassigned = Some(epoch);
-                self.retry_at = Some(ctx.now.mono + RETRY);
-            }
+            Some(Purpose::Epoch(epoch)) => self.unassigned = Some(epoch),
             Some(Purpose::Read(read)) => read.failed(
                 ctx,
                 match error {

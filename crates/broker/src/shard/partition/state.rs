@@ -42,7 +42,7 @@ pub struct HostedPartition {
     pub behind_cut: VecDeque<(Effect, Option<Incoming>)>,
     /// An epoch that the log could not store because the disk was full.
     pub unassigned: Option<LeaderEpoch>,
-    /// When the log gets that epoch again.
+    /// When the log repeats what has failed for lack of room.
     pub retry_at: Option<Monotonic>,
     /// Events for the machine, each with the records that it brings.
     pub events: VecDeque<(Event, Option<Box<Incoming>>)>,
