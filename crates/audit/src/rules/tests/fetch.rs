@@ -454,12 +454,14 @@ fn a_damaged_segment_gets_other_offsets_by_compaction_and_truncation() {
         Fetch::new(|asked, _| asked.fetch_offset = 0).play(lab);
     });
     excused(claim, why, |lab, wrong| {
+        lab.lead(ORDERS, 1);
         damage(lab, "orders-0", [0, 1]);
         if !wrong {
             let (partition, leader_epoch) = (partition(ORDERS), LeaderEpoch(0));
             lab.event(Observation::Truncated { partition, from: Offset(2), to: Offset(0), leader_epoch });
         }
-        lab.orders(2);
+        (0..2).for_each(|sequence| lab.append(ORDERS, batch(0, sequence, false)));
+        lab.commit(ORDERS);
         Fetch::new(|asked, _| asked.fetch_offset = 1).play(lab);
     });
 }
