@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use crate::format::{duration, rate};
 use crate::usage::{ResourceRow, Usage};
+use crate::users::UserRow;
 
 /// The timeouts and the hardware of a run. Figures of runs with other ones cannot be compared.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
@@ -120,6 +121,8 @@ pub struct OverloadRow {
 impl OverloadRow {
     /// From this share of the time on, in hundredths of a percent, a resource is the reason for an overload.
     pub const FULL_BP: u64 = 7_000;
+    /// Below this share it is not worth naming.
+    const IDLE_BP: u64 = 1_000;
 
     /// The row of a time in which too few of the offered operations were acknowledged, without a cause. Less than a
     /// second or 50 operations are not enough to tell.
@@ -152,8 +155,15 @@ impl OverloadRow {
             let width = self.link_mbit_s.map_or(String::new(), |mbit_s| format!(" of {mbit_s} Mbit/s"));
             text.push_str(&format!("; the link {link}{width} was busy {}% of the time", self.link_busy_bp / 100));
         }
-        text.extend(self.resource.as_ref().map(|row| format!("; busiest: {row}")));
+        let busiest = self.resource.as_ref().filter(|row| row.busy_bp >= Self::IDLE_BP);
+        text.extend(busiest.map(|row| format!("; busiest: {row}")));
         text
+    }
+
+    /// Whether the records that were offered while this user waited are as many as were not acknowledged.
+    pub(crate) fn is_due_to(&self, user: &UserRow) -> bool {
+        let share = user.waited_ns(self.from_ns, self.to_ns) as f64 / (self.to_ns - self.from_ns) as f64;
+        !user.topics.is_empty() && !self.is_certain() && share >= 1.0 - self.acked_per_s / self.offered_per_s
     }
 
     /// The sentence if a quota has held producers back.
@@ -181,5 +191,21 @@ impl AcksRow {
     /// Records that are lost.
     pub const fn gone(&self) -> u64 {
         self.acked - self.there - self.unread - self.deleted
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn waits_explain_only_as_much_of_an_overload_as_they_lasted() {
+        const S: u64 = 1_000_000_000;
+        let (user, topics, waits) = (String::new(), vec![String::new()], vec![0..11 * S, 18 * S..30 * S]);
+        let user = UserRow { user, topics, waits, failed_logins: 0, denied: 0, throttled: 2, mean_wait_ns: 0 };
+        let overload = |acked| OverloadRow::of(10 * S, 20 * S, 100, acked).unwrap();
+        assert_eq!([71, 69].map(|acked| overload(acked).is_due_to(&user)), [true, false]);
+        assert!(!OverloadRow { link_busy_bp: OverloadRow::FULL_BP, ..overload(71) }.is_due_to(&user));
+        assert!(!overload(71).is_due_to(&UserRow { topics: Vec::new(), ..user }));
     }
 }

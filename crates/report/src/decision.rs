@@ -1,5 +1,7 @@
 //! Decides the verdict of a run from its checks, objectives and goals.
 
+use history::counted;
+
 use crate::circumstances::OverloadRow;
 use crate::format::{count, duration};
 use crate::measure::Totals;
@@ -25,6 +27,13 @@ fn without_objectives(result: &RunResult) -> Option<String> {
     if expired > 0 {
         remarks.push(format!("{} records expired unread", count(expired)));
     }
+    if result.measured.lost > 0 {
+        remarks.push(format!("{} lost", counted(result.measured.lost, "record")));
+    }
+    let throttled = result.usage.users.iter().filter(|user| user.throttled > 0).count();
+    if throttled > 0 {
+        remarks.push(format!("{} waited for a quota", counted(throttled, "user")));
+    }
     if let Some(longest) = result.outages.iter().map(|outage| outage.longest_ns).max() {
         remarks.push(format!("partitions were unavailable for up to {}", duration(longest)));
     }
@@ -47,7 +56,7 @@ pub(crate) fn decide(result: &mut RunResult, misses: Vec<String>) {
     let met = of(SloVerdict::Met);
     let unreached = result.reached.iter().filter(|row| row.times == 0).count();
     let mut why = Vec::new();
-    let is_throttled = result.overload.iter().any(|row| result.usage.users.iter().any(|user| user.explains(row)));
+    let is_throttled = result.overload.iter().any(|row| result.usage.users.iter().any(|user| row.is_due_to(user)));
     let overload =
         result.overload.as_ref().map(if is_throttled { OverloadRow::by_quota } else { OverloadRow::sentence });
     let plural = |number: usize, one: &str, many: &str| format!("{number} {}", if number == 1 { one } else { many });

@@ -8,7 +8,6 @@ use history::counted;
 use scenario::{Load, Scenario};
 use serde::Serialize;
 
-use crate::circumstances::OverloadRow;
 use crate::format::duration;
 
 /// A user that was held up at some time of the run.
@@ -26,7 +25,7 @@ pub struct UserRow {
     #[serde(skip)]
     pub(crate) topics: Vec<String>,
     #[serde(skip)]
-    waits: Vec<Range<u64>>,
+    pub(crate) waits: Vec<Range<u64>>,
 }
 
 impl UserRow {
@@ -56,12 +55,6 @@ impl UserRow {
         let later = self.waits[self.waits.partition_point(|it| it.end <= from_ns)..].iter();
         later.take_while(|it| it.start < to_ns).map(|it| it.end.min(to_ns) - it.start.max(from_ns)).sum()
     }
-
-    /// Whether the records that were offered during its waits are as many as were not acknowledged.
-    pub(crate) fn explains(&self, row: &OverloadRow) -> bool {
-        let share = self.waited_ns(row.from_ns, row.to_ns) as f64 / (row.to_ns - row.from_ns) as f64;
-        !self.topics.is_empty() && !row.is_certain() && share >= 1.0 - row.acked_per_s / row.offered_per_s
-    }
 }
 
 impl fmt::Display for UserRow {
@@ -75,21 +68,5 @@ impl fmt::Display for UserRow {
         let parts =
             parts.iter().filter(|it| it.0 > 0).map(|(count, what, how)| format!("{} {how}", counted(*count, what)));
         write!(f, "user {}: {}", self.user, Vec::from_iter(parts).join("; "))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn waits_explain_only_as_much_of_an_overload_as_they_lasted() {
-        const S: u64 = 1_000_000_000;
-        let (user, topics, waits) = (String::new(), vec![String::new()], vec![0..11 * S, 18 * S..30 * S]);
-        let user = UserRow { user, topics, waits, failed_logins: 0, denied: 0, throttled: 2, mean_wait_ns: 0 };
-        let overload = |acked| OverloadRow::of(10 * S, 20 * S, 100, acked).unwrap();
-        assert_eq!([71, 69].map(|acked| user.explains(&overload(acked))), [true, false]);
-        assert!(!user.explains(&OverloadRow { link_busy_bp: OverloadRow::FULL_BP, ..overload(71) }));
-        assert!(!UserRow { topics: Vec::new(), ..user }.explains(&overload(71)));
     }
 }

@@ -249,7 +249,7 @@ impl<'a> RunPast<'a> {
         [length / 8, length / 4, length / 2, OUTAGE_NS / 2, OUTAGE_NS].iter().find_map(|after| {
             let at = gap.from_ns + after;
             let index = states.partition_point(|state| state.at_ns <= at).checked_sub(1)?;
-            let reason = self.reason_at(&states[index], partition, at)?;
+            let reason = self.reason_at(&states[index], gap, partition, at)?;
             let next =
                 states[index + 1..].iter().find(|next| !next.leader.is_none() && next.leader != states[index].leader);
             let over = next.filter(|next| next.at_ns <= gap.to_ns).map_or(0, |next| next.at_ns);
@@ -257,7 +257,7 @@ impl<'a> RunPast<'a> {
         })
     }
 
-    fn reason_at(&self, state: &StateSince<'_>, partition: &TopicPartition, at: u64) -> Option<String> {
+    fn reason_at(&self, state: &StateSince<'_>, gap: &Gap, partition: &TopicPartition, at: u64) -> Option<String> {
         let hosts = state.isr.iter().map(|node| host_of(*node));
         let ill = hosts.filter_map(|host| Some((self.ill(&host, at)?, host)));
         let mut ill = ill.map(|(ill, host)| format!("{host} was {ill}"));
@@ -284,8 +284,9 @@ impl<'a> RunPast<'a> {
         }
         // A reset only makes an expired certificate matter.
         let faults = self.acting(at).filter(|(_, span)| span.hits > 0 && span.hosts.contains(&leader));
-        let fault = faults.max_by_key(|(_, span)| span.kind == "expire_certificate");
-        fault.map(|(_, span)| format!("led by {leader}, which had a fault ({})", span.label))
+        let (_, fault) = faults.max_by_key(|(_, span)| span.kind == "expire_certificate")?;
+        // The waits were observed, whereas such a fault may be harmless.
+        self.quota(gap, partition).or_else(|| Some(format!("led by {leader}, which had a fault ({})", fault.label)))
     }
 
     fn acting(&self, at: u64) -> impl Iterator<Item = (usize, &'a FaultSpan)> {
@@ -301,7 +302,8 @@ impl<'a> RunPast<'a> {
         };
         let runs = self.processes.get(host).and_then(|list| list.iter().rfind(|(since, _)| *since <= at));
         if runs.is_none_or(|(_, runs)| !runs) {
-            return Some(by(&[]).map_or("down".to_owned(), |(_, span)| format!("down ({})", span.label)));
+            let fault = by(&["kill", "stop", "power_off", "wipe", "crash_at", "roll"]).or_else(|| by(&[]));
+            return Some(fault.map_or("down".to_owned(), |(_, span)| format!("down ({})", span.label)));
         }
         if let Some((_, span)) = by(&["pause", "hang"]) {
             return Some(format!("frozen ({})", span.label));

@@ -66,6 +66,10 @@ fn causes_with(hits: u64, events: Vec<Stamped>, kind: &str, hosts: &[&str], side
         partitions: 1,
         hits,
     };
+    // A dead host has an earlier fault, too, which is not to blame.
+    let idle = FaultSpan { label: "idle".into(), kind: "slow_disk".into(), start_ns: S, hits: 0, ..span.clone() };
+    let (faults, sides) =
+        if kind == "kill" { (vec![idle, span], vec![None, sides]) } else { (vec![span], vec![sides]) };
     let history = crate::measure::tests::history(10 * S..14 * S);
     let gaps = gaps(&history, 20 * S);
     let scene = OutageFacts {
@@ -73,8 +77,8 @@ fn causes_with(hits: u64, events: Vec<Stamped>, kind: &str, hosts: &[&str], side
         gaps: &gaps,
         milestones: &milestones,
         active_controllers: &active_controllers,
-        faults: &[span],
-        sides: &[sides],
+        faults: &faults,
+        sides: &sides,
         pipelines: &Pipelines::default(),
         users: &[],
     };

@@ -61,5 +61,14 @@ fn a_producer_gets_its_quota_also_if_it_waits_longer_than_its_session_lasts() {
     let result = run("quotas.writers.producer_byte_rate = '20KB/s'", &[], &[("config = {", config), ("128B", "1KB")]);
     let acked = phase(&result, "storm").acked_within;
     assert!((160..=240).contains(&acked), "{acked} records of 1 KB in 10 s");
-    assert!(result.outages[0].causes[0].ends_with("a quota throttled the user writers"), "{:?}", result.outages);
+}
+
+#[test]
+fn the_waits_for_a_quota_are_not_blamed_on_a_harmless_fault() {
+    let drift = "at = 'storm', for = '10s', clock_drift = ['b1', 'b2', 'b3'], ppm = 100";
+    let result = run("quotas.writers.producer_byte_rate = '10KB/s'", &[drift], &[("128B", "1KB")]);
+    let causes = Vec::from_iter(result.outages.iter().flat_map(|it| &it.causes));
+    let is_quota = |cause: &&String| cause.ends_with("a quota throttled the user writers");
+    assert!(!causes.is_empty() && causes.iter().all(is_quota), "{causes:?}");
+    assert!(result.why[0].contains("1 user waited for a quota"), "{:?}", result.why);
 }
