@@ -89,6 +89,7 @@ impl Producer {
     ///   returns at once, as if each record had a thread of its own.
     /// - A request takes a batch of every partition of its broker, also those whose `linger.ms` is not over.
     /// - `delivery.timeout.ms` also ends the wait for a request that is in flight.
+    /// - With idempotence, the batches of a partition are repeated one by one. Otherwise that is so only under a quota.
     #[must_use]
     pub fn like_java(self, is_like_java: bool) -> Self {
         with(&self.0.shared, |accumulator| accumulator.is_like_java = is_like_java);

@@ -82,6 +82,10 @@ pub(super) struct SendRules {
     pub(super) idempotent: bool,
     /// Whether there is at most one request in flight.
     pub(super) one_by_one: bool,
+    /// Whether a numbered batch is sent again only when all older ones have an outcome, as in Java. Otherwise the
+    /// partition whose back-off ends first takes all places in flight, and a broker that throttles may never get to
+    /// the requests behind them before the connection's session ends.
+    pub(super) repeats_one_by_one: bool,
     pub(super) linger: Duration,
 }
 
@@ -137,8 +141,10 @@ impl PartitionQueue {
             self.partition,
             self.numbers
         );
+        let is_oldest = || self.next().is_some_and(|next| self.numbers.is_oldest(next.number));
+        let waits = rules.one_by_one || rules.repeats_one_by_one && numbered && !is_oldest();
         // At another leader this batch might overtake the batches in flight.
-        in_order && (self.in_flight == 0 || !rules.one_by_one && self.sent_to == leader)
+        in_order && (self.in_flight == 0 || !waits && self.sent_to == leader)
     }
 
     /// Takes out the next batch to send it to `leader`. An idempotent producer sends it under `id`.

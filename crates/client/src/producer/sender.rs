@@ -126,6 +126,7 @@ impl Sender {
         let rules = SendRules {
             idempotent: config.is_idempotent(),
             one_by_one: config.max_in_flight_requests_per_connection == 1,
+            repeats_one_by_one: false,
             linger: config.linger,
         };
         Self {
@@ -192,6 +193,7 @@ impl Sender {
     fn drain(&mut self) -> Monotonic {
         let now = self.now();
         let is_like_java = with(&self.shared, |accumulator| accumulator.is_like_java);
+        self.rules.repeats_one_by_one = is_like_java || self.was_throttled;
         let mut again = loop {
             let Look { ended, more, again } = self.look(now);
             self.give_up_all(ended, &SendError::TimedOut);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use client::{ClientConfig, MAX_BLOCK, Outcome, Producer, ProducerRecord, SendError};
-use protocol::{Offset, Str};
+use protocol::{ErrorCode, Offset, Str};
 
 use crate::fake::{Act, Log, against, config};
 
@@ -79,6 +79,38 @@ fn a_request_takes_along_the_batches_that_still_linger() {
             let late = producer.send(record(1).to(1));
             assert!(early.await.offset().is_some() && late.await.offset().is_some());
             assert_eq!(producer.counters().requests, requests);
+        });
+    }
+}
+
+#[test]
+fn repeated_batches_leave_room_for_other_partitions_like_java_or_under_a_quota() {
+    for (is_like_java, first, repeated, others) in
+        [(false, Act::Accept, 5, 0), (true, Act::Accept, 1, 1), (false, Act::Throttle(1), 1, 1)]
+    {
+        against(1, move |env, fake| async move {
+            fake.with(|state| {
+                state.topics.get_mut("t").expect("the topic").1.push(Log { leader: 1, ..Log::default() })
+            });
+            fake.script([first]);
+            fake.script([Act::Refuse(ErrorCode::NotEnoughReplicas); 5]);
+            fake.script([Act::RespondLate(600)]);
+            let config = ClientConfig { batch_size: 0, max_in_flight_requests_per_connection: 5, ..config(1) };
+            let producer = Producer::new(&env, config).like_java(is_like_java);
+            assert_eq!(producer.send(record(1)).await.offset(), Some(Offset(0)));
+
+            let refused = [1; 5].map(|size| producer.send(record(size)));
+            env.sleep(Duration::from_millis(200)).await;
+            let before = producer.counters().batches;
+            let other = producer.send(record(1).to(1));
+            env.sleep(Duration::from_millis(100)).await;
+            let counters = producer.counters();
+            assert_eq!((counters.retries, counters.batches - before), (repeated, others), "{is_like_java} {first:?}");
+
+            for (offset, send) in (1..).zip(refused) {
+                assert_eq!(send.await.offset(), Some(Offset(offset)));
+            }
+            assert_eq!(other.await.offset(), Some(Offset(0)));
         });
     }
 }

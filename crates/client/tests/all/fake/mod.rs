@@ -49,6 +49,8 @@ pub enum Act {
     CloseAndAppendLate(u64),
     /// It appends the batch, and responds after this many milliseconds.
     RespondLate(u64),
+    /// It appends the batch, and tells the client to wait this many milliseconds.
+    Throttle(i32),
 }
 
 #[derive(Default)]
@@ -258,6 +260,7 @@ impl Broker {
                     }
                     Act::Close | Act::AppendAndClose => ServiceResponse::CLOSE,
                     Act::Silence => ServiceResponse::later(std::future::pending()),
+                    Act::Throttle(ms) => context.respond(&ProduceResponse { throttle_time_ms: ms, ..response }),
                     Act::RespondLate(after) => {
                         let env = self.env.clone();
                         let context = context.clone();
