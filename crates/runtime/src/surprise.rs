@@ -3,6 +3,8 @@
 //! A client cannot see elections, expiry or clocks. So it names the kinds of events that would explain the response,
 //! and a check looks whether one has happened.
 
+#![expect(missing_docs, reason = "the comment on each variant names its fields")]
+
 use std::panic::Location;
 
 use protocol::{NodeId, Str, TopicPartition};
@@ -14,6 +16,11 @@ use protocol::{NodeId, Str, TopicPartition};
 pub enum Excuse {
     /// A replica that lacks committed records, or has damaged ones, became the leader.
     Loss,
+    /// A partition has a later epoch of this producer, from before a loss in the log of its transactional id. That loss
+    /// may lie at any time. `partition` is the number of one of the subject's, or `None` for that of its group.
+    EpochBehind { partition: Option<i32>, producer: (i64, i16) },
+    /// The same, but the partition has records of this very epoch.
+    EpochReused { partition: Option<i32>, producer: (i64, i16) },
     /// Offsets of the group, the transactional id or the producer expired.
     Expiry,
     /// A request of the client arrived behind a later one.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use history::hosts::{host_of, partition_of_file};
 use protocol::topics::{METADATA_TOPIC, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ApiKey, NodeId, Offset, TopicPartition};
-use runtime::observation::{QuorumRole, ReplicaRole};
+use runtime::observation::{ProducerBatch, QuorumRole, ReplicaRole};
 use runtime::surprise::{Exchange, Excuse, Subject, Surprise};
 use runtime::{CoordinatorStep, Fact, Observation, WireMessage};
 
@@ -64,6 +64,9 @@ impl Evidence {
             }
             Observation::HighWatermark { partition, role: ReplicaRole::Leader, to, .. } => {
                 self.of(partition).commits(node, *to, at_ns);
+            }
+            Observation::Appended { partition, base, producer: Some(batch), .. } => {
+                self.of(partition).appends(*batch, *base, at_ns);
             }
             Observation::PartitionCommitted { partition, leader, partition_epoch, isr, elr, .. } => {
                 self.of(partition).registers(partition_epoch.0, *leader, [&isr[..], elr].concat(), at_ns);
@@ -152,6 +155,12 @@ impl Evidence {
             Excuse::Loss => leaders().any(|leaders| {
                 is_since(leaders.lost_ns) || leaders.terms_since(since_ns).any(|it| leaders.damaged.contains(&it.node))
             }),
+            Excuse::EpochBehind { partition, producer: (id, epoch) } => {
+                self.kept_epochs(subject, partition).any(|it| it.id == id && it.epoch > epoch)
+            }
+            Excuse::EpochReused { partition, producer: (id, epoch) } => {
+                self.kept_epochs(subject, partition).any(|it| *it == ProducerBatch { id, epoch, base_sequence: 0 })
+            }
             Excuse::Expiry => is_since(self.last_expiry(subject)),
             Excuse::LateRequest => is_since(requests.and_then(|it| it.late_ns)),
             Excuse::SlowRequest => is_since(requests.and_then(|it| it.slow_ns)),
@@ -171,6 +180,16 @@ impl Evidence {
             Excuse::WrongClock => terms().any(|term| self.has_struck("clock_", term.node, since_ns)),
             _ => false,
         }
+    }
+
+    /// What a partition of the subject, or that of its group, has from before the last loss in its log of transactions.
+    fn kept_epochs(&self, subject: &Subject, number: Option<i32>) -> impl Iterator<Item = &ProducerBatch> {
+        let partitions = self.partitions(subject);
+        let internal = |topic: &str| partitions.iter().find(|it| it.topic == topic);
+        let own = |number: i32| subject.partitions.iter().find(|it| it.partition == number);
+        let asked = number.map_or_else(|| internal(OFFSETS_TOPIC), own).and_then(|it| self.leaders.get(it));
+        let lost_ns = internal(TRANSACTIONS_TOPIC).and_then(|it| self.leaders.get(it)?.lost_ns);
+        asked.zip(lost_ns).into_iter().flat_map(|(leaders, lost_ns)| leaders.epochs_before(lost_ns))
     }
 
     fn last_expiry(&self, subject: &Subject) -> Option<u64> {

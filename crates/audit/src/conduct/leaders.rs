@@ -1,8 +1,9 @@
 //! Who has led one partition when, and whether a leader lacked committed records.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::{LeaderEpoch, NodeId, Offset};
+use runtime::observation::ProducerBatch;
 
 /// The time of what has not happened.
 pub const NEVER: u64 = u64::MAX;
@@ -34,6 +35,8 @@ pub struct Leaders {
     pub lost_ns: Option<u64>,
     /// The replicas whose bytes a fault has changed.
     pub damaged: BTreeSet<NodeId>,
+    /// The markers, and the batches that begin an epoch of a producer: where and when each was first appended.
+    epochs: BTreeMap<ProducerBatch, (Offset, u64)>,
 }
 
 impl Leaders {
@@ -53,6 +56,7 @@ impl Leaders {
             return;
         }
         self.ends(node, at_ns);
+        self.epochs.retain(|_, (base, _)| is_late || *base < end);
         if end.0 < self.committed {
             self.lost_ns = Some(at_ns);
             self.committed = end.0;
@@ -66,6 +70,17 @@ impl Leaders {
     pub fn ends(&mut self, node: NodeId, at_ns: u64) {
         let ended = self.present.extract_if(.., |term| term.node == node);
         self.past.extend(ended.map(|term| Term { until_ns: at_ns, ..term }));
+    }
+
+    pub fn appends(&mut self, batch: ProducerBatch, base: Offset, at_ns: u64) {
+        if batch.base_sequence <= 0 {
+            self.epochs.entry(batch).or_insert((base, at_ns));
+        }
+    }
+
+    /// The markers and first batches from before this time that no election has taken.
+    pub fn epochs_before(&self, before_ns: u64) -> impl Iterator<Item = &ProducerBatch> {
+        self.epochs.iter().filter(move |(_, (_, at_ns))| *at_ns < before_ns).map(|(batch, _)| batch)
     }
 
     /// Takes the high watermark of a leader.

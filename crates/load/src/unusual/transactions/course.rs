@@ -39,9 +39,26 @@ impl Transactor {
         if is_overdue { Ok(()) } else { verdict.unless(COMMITTED, self.since).or_after(&[Excuse::WrongClock]) }
     }
 
+    /// What explains this code of a partition, or of that of the group: a coordinator that has lost epochs gives them
+    /// out again, however long ago the loss was.
+    pub const fn lost_epoch(&self, partition: Option<i32>, code: ErrorCode) -> Option<Excuse> {
+        let producer = self.identity;
+        match code {
+            ErrorCode::InvalidProducerEpoch => Some(Excuse::EpochBehind { partition, producer }),
+            ErrorCode::OutOfOrderSequenceNumber => Some(Excuse::EpochReused { partition, producer }),
+            _ => None,
+        }
+    }
+
     /// Judges the code of a request that is right. `None` if the transaction cannot go on.
     fn goes_on(&self, open: &Open, code: ErrorCode) -> Option<()> {
+        self.goes_on_unless(open, code, None)
+    }
+
+    /// The same, with a further event that would explain a refusal.
+    fn goes_on_unless(&self, open: &Open, code: ErrorCode, excuse: Option<Excuse>) -> Option<()> {
         let verdict = among(code, &[ErrorCode::None], "a right request of a transaction is refused");
+        let verdict = verdict.or_after(excuse.as_slice());
         self.caller.judge(if FENCED.contains(&code) {
             self.unless_aborted(open, verdict)
         } else {
@@ -121,7 +138,7 @@ impl Transactor {
                 has_gap.then_some(())?;
                 continue;
             };
-            self.goes_on(open, code)?;
+            self.goes_on_unless(open, code, self.lost_epoch(Some(partition), code))?;
             self.ledger.acknowledged(partition, result.base_offset, number);
             open.written.insert(partition);
         }
@@ -134,7 +151,7 @@ impl Transactor {
             self.goes_on(open, code)?;
         }
         let (code, offsets) = self.commit_offsets_as(self.identity).await?;
-        self.goes_on(open, code)?;
+        self.goes_on_unless(open, code, self.lost_epoch(None, code))?;
         open.has_offsets = true;
         open.offsets.extend(offsets);
         Some(())

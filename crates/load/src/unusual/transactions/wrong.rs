@@ -74,10 +74,9 @@ impl Transactor {
         } else {
             return Some(());
         };
-        self.caller.judge(self.unless_aborted(
-            open,
-            among(code, errors, "a batch that does not fit its transaction does not get its error"),
-        ))
+        let verdict = among(code, errors, "a batch that does not fit its transaction does not get its error");
+        let excuse = self.lost_epoch(Some(partition), code);
+        self.caller.judge(self.unless_aborted(open, verdict.or_after(excuse.as_slice())))
     }
 
     /// Sends a request that is invalid while no transaction has begun in this epoch.
