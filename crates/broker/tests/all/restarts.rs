@@ -14,7 +14,7 @@ use protocol::{Bytes, Chunks, ErrorCode, Timestamp};
 use runtime::{Address, Env};
 use tokio::sync::oneshot;
 use transport::client::{Channel, ChannelOptions, ClientOptions};
-use world::{HostId, Stop, World};
+use world::{DiskFault, Drive, HostId, Stop, World};
 
 const TOPIC: &str = "orders";
 const PARTITIONS: i32 = 4;
@@ -332,6 +332,25 @@ fn deleted_records_stay_deleted_after_any_end() {
             assert_eq!(cluster.delete(0).await, 2, "the log begins where it did");
         });
     }
+}
+
+/// The checkpoint takes two fsyncs, and the record that takes the leadership away takes one.
+#[test]
+fn a_deletion_keeps_its_low_watermark_if_the_leader_resigns_before_the_checkpoint() {
+    World::run(1, |world| async move {
+        let mut cluster = Cluster::new(&world);
+        cluster.start();
+        cluster.create().await;
+        cluster.produce(0, "secret").await;
+        let fsync = Some(Duration::from_millis(50));
+        world.apply(DiskFault::Slow { disk: Drive::all_of(cluster.node), read: None, write: None, fsync, x: 1 });
+        let (stop, client) = (cluster.stop.take().expect("it runs"), cluster.client.clone());
+        cluster.client.spawn_detached("stop", async move {
+            client.sleep(Duration::from_millis(2)).await;
+            stop.send(()).expect("it waits for this");
+        });
+        assert_eq!(cluster.delete(1).await, 1);
+    });
 }
 
 #[test]

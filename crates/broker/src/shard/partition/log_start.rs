@@ -31,8 +31,8 @@ impl HostedPartition {
         }
         let stored = self.start.stored;
         let ready = |(needed, _): &mut (Offset, Token)| !done || *needed <= stored;
-        for (_, token) in self.start.waiting.extract_if(.., ready).collect::<Vec<_>>() {
-            let low = self.machine.low_watermark();
+        // Each gets the low watermark that completed it. The present one is unknown if this replica no longer leads.
+        for (low, token) in self.start.waiting.extract_if(.., ready).collect::<Vec<_>>() {
             self.complete_deletion(token, if done { Ok(low) } else { Err((ErrorCode::KafkaStorageError, low)) });
         }
         self.settle(ctx);

@@ -145,7 +145,7 @@ pub struct StoredStart {
     pub stored: Offset,
     /// The start that was reported to the checkpoint; equal to `stored` if no report is on its way.
     pub requested: Offset,
-    /// Deletions that are complete once the start is durable up to this offset.
+    /// Deletions that are complete once the start is durable up to this offset, which is their low watermark.
     pub waiting: Vec<(Offset, Token)>,
 }
 
