@@ -139,6 +139,8 @@ impl Transactor {
                 continue;
             };
             self.goes_on_unless(open, code, self.lost_epoch(Some(partition), code))?;
+            let verdict = self.positions[usize::try_from(partition).ok()?].written(result.base_offset);
+            self.caller.judge(verdict)?;
             self.ledger.acknowledged(partition, result.base_offset, number);
             open.written.insert(partition);
         }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use runtime::surprise::Excuse;
+
 use crate::unusual::verdict::{COMMITTED, Unless, Verdict, demand, same};
 
 /// The bits of a record's number that count within its transaction. The others are the transaction's number.
@@ -14,6 +16,30 @@ pub enum Fate {
     Committed,
     /// Its producer has asked for a commit, and does not know the outcome. The first reader decides.
     Unknown,
+}
+
+/// How far a consumer has read a partition.
+#[derive(Default)]
+pub struct Position {
+    pub next: i64,
+    /// When it sent the fetch that brought it furthest.
+    since: u64,
+}
+
+impl Position {
+    pub const fn advance(&mut self, end: i64, sent: u64) {
+        if end > self.next {
+            (self.next, self.since) = (end, sent);
+        }
+    }
+
+    /// A new record has got this offset. If that was read before, the log has lost its tail: the consumer goes back.
+    pub fn written(&mut self, offset: i64) -> Verdict {
+        let next = self.next;
+        self.next = next.min(offset);
+        demand(offset >= next, "a new record gets an offset that was read before", format_args!("at least {next}"))
+            .unless(&[Excuse::Loss, Excuse::FormerLeaderEarlier], self.since)
+    }
 }
 
 #[derive(Default)]
@@ -102,6 +128,16 @@ mod tests {
         assert_eq!(seen.map(|seen| reads(Fate::Committed, seen)), [true, false, false, false]);
         assert_eq!(seen.map(|seen| reads(Fate::Uncommitted, seen)), [false, false, false, true]);
         assert_eq!(seen.map(|seen| reads(Fate::Unknown, seen)), [true, false, false, true]);
+    }
+
+    #[test]
+    fn a_write_below_the_position_needs_a_loss_since_that_was_reached() {
+        let mut position = Position::default();
+        position.advance(8, 100);
+        position.advance(8, 200);
+        assert!(position.written(8).is_ok());
+        assert_eq!(position.written(7).err().map(|breach| breach.since_ns), Some(100));
+        assert_eq!(position.next, 7);
     }
 
     #[test]

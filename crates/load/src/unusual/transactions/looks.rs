@@ -25,15 +25,16 @@ impl Transactor {
         let current_leader_epoch = self.caller.cluster().metadata().leader(&self.topic.name, partition)?.1.0;
         let partition_max_bytes = self.caller.pick(&[200, 1 << 20, 1 << 20]);
         // Now and then it reads a part again, which may begin within a transaction.
-        let fetch_offset = (self.positions[index] - self.caller.pick(&[0, 0, 1, 5])).max(0);
+        let fetch_offset = (self.positions[index].next - self.caller.pick(&[0, 0, 1, 5])).max(0);
         let asked = FetchPartition { partition, current_leader_epoch, fetch_offset, partition_max_bytes, ..default() };
         let request =
             FetchRequest { isolation_level: 1, topics: vec![fetch_topic(&self.topic, vec![asked])], ..default() };
+        let sent = self.caller.now();
         let response = self.caller.ask(To::Node(node), request).await?;
         let data = self.caller.only(response.responses.into_iter().flat_map(|topic| topic.partitions))?;
         let code = self.caller.definite(data.error_code)?;
         if code == ErrorCode::OffsetOutOfRange {
-            self.positions[index] = 0;
+            self.positions[index].next = 0;
         }
         let verdict =
             among(code, &[ErrorCode::None, ErrorCode::CorruptMessage], "a fetch gets an error that has no reason");
@@ -62,9 +63,9 @@ impl Transactor {
                     records.try_for_each(|(offset, it)| self.ledger.read(partition, offset, it.number, is_returned)),
                 )?;
             }
-            self.positions[index] = self.positions[index].max(end);
+            self.positions[index].advance(end, sent);
         }
-        self.caller.judge(self.ledger.has_read(partition, self.positions[index]))
+        self.caller.judge(self.ledger.has_read(partition, self.positions[index].next))
     }
 
     /// Whether every batch in the topic was verified.

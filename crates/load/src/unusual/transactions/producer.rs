@@ -11,7 +11,7 @@ use protocol::messages::{
 };
 use protocol::{ErrorCode, Str, TopicPartition};
 
-use super::ledger::Ledger;
+use super::ledger::{Ledger, Position};
 use crate::unusual::batches::{self, Producer, produce};
 use crate::unusual::caller::{Caller, To};
 use crate::unusual::offsets::{Offsets, Part, Stored};
@@ -50,7 +50,7 @@ pub struct Transactor {
     pub is_version_2: bool,
     pub timeout_ms: i32,
     /// Where it reads each partition next.
-    pub positions: [i64; 2],
+    pub positions: [Position; 2],
 }
 
 impl Transactor {
