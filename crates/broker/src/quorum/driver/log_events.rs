@@ -68,7 +68,10 @@ impl Driver {
 
     pub fn log_failed(&mut self, ticket: Ticket, error: &LogError) {
         if self.reading.remove(&ticket).is_some() {
-            // The records were truncated. The connection of the other node is closed, and it repeats its request.
+            // The connection of the other node is closed, and it repeats its request. With damage that would never end.
+            if matches!(error, LogError::Disk(error) if error.is_damage()) {
+                self.fail(format!("the metadata log is damaged: {error}"));
+            }
         } else if self.feeding == Some(ticket) {
             self.fail(format!("committed metadata cannot be read: {error}"));
         } else if let Some(generation) = self.writing.remove(&ticket) {

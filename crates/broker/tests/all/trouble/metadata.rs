@@ -95,8 +95,8 @@ fn a_node_catches_up_behind_a_damaged_snapshot() {
 #[test]
 fn damage_between_the_start_and_the_commit_stops_a_node() {
     for (change, why) in [
-        (Some((0, (5, 1))), "metadata is missing"),
-        (Some((0, (7, 1))), "not in the log where it should be"),
+        (Some((0, (5, 1))), "offsets 65536 to 65536 do not belong here"),
+        (Some((0, (7, 1))), "offsets 1 to 1 do not belong here"),
         (Some((1, (70, 0xee))), "metadata is corrupt"),
         (None, "metadata cannot be read"),
     ] {
@@ -126,7 +126,7 @@ fn two_requests_to_name_the_voters_name_them_once() {
 #[test]
 fn no_node_takes_damaged_metadata_from_the_controller() {
     for (change, why) in [
-        (Some((7, 0)), Some("the leader sent a batch at")),
+        (Some((7, 0)), Some("the metadata log is damaged")),
         (Some((15, 0)), Some("a batch of epoch 0 after one of epoch 1")),
         (None, None),
     ] {

@@ -156,7 +156,7 @@ fn a_node_serves_without_the_reserve_that_it_cannot_write() {
 }
 
 #[test]
-fn a_follower_copies_nothing_from_a_leader_whose_offsets_go_back() {
+fn a_follower_copies_only_what_lies_before_offsets_that_go_back() {
     run(1, &[], async |rig| {
         let leader = rig.restart(2, &[], true);
         rig.sleep(4_000).await;
@@ -169,7 +169,8 @@ fn a_follower_copies_nothing_from_a_leader_whose_offsets_go_back() {
         rig.restart(3, &[], true);
         rig.sleep(5_000).await;
         assert_eq!(rig.metadata(1).await.topics[0].partitions[0].isr_nodes, [2]);
-        assert_eq!((rig.file(3, FIRST), rig.failure()), (Vec::new(), None));
+        let log = rig.file(2, FIRST);
+        assert_eq!((rig.file(3, FIRST), rig.failure()), (log[..log.len() / 5 * 2].to_vec(), None));
     });
 }
 
