@@ -16,7 +16,7 @@ use protocol::{NodeId, Str, TopicPartition};
 pub enum Excuse {
     /// A replica that lacks committed records, or has damaged ones, became the leader.
     Loss,
-    /// A partition has a later epoch of this producer, from before a loss in the log of its transactional id. That loss
+    /// A partition has a later epoch of this producer, which the coordinator lost before it gave out this one. That
     /// may lie at any time. `partition` is the number of one of the subject's, or `None` for that of its group.
     EpochBehind { partition: Option<i32>, producer: (i64, i16) },
     /// The same, but the partition has records of this very epoch.

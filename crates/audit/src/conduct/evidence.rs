@@ -155,12 +155,11 @@ impl Evidence {
             Excuse::Loss => leaders().any(|leaders| {
                 is_since(leaders.lost_ns) || leaders.terms_since(since_ns).any(|it| leaders.damaged.contains(&it.node))
             }),
-            Excuse::EpochBehind { partition, producer: (id, epoch) } => {
-                self.kept_epochs(subject, partition).any(|it| it.id == id && it.epoch > epoch)
+            Excuse::EpochBehind { partition, producer } => {
+                self.keeps_lost_epoch(subject, partition, producer, |it| it.epoch > producer.1)
             }
-            Excuse::EpochReused { partition, producer: (id, epoch) } => {
-                self.kept_epochs(subject, partition).any(|it| *it == ProducerBatch { id, epoch, base_sequence: 0 })
-            }
+            Excuse::EpochReused { partition, producer } => self
+                .keeps_lost_epoch(subject, partition, producer, |it| it.epoch == producer.1 && it.base_sequence == 0),
             Excuse::Expiry => is_since(self.last_expiry(subject)),
             Excuse::LateRequest => is_since(requests.and_then(|it| it.late_ns)),
             Excuse::SlowRequest => is_since(requests.and_then(|it| it.slow_ns)),
@@ -182,14 +181,25 @@ impl Evidence {
         }
     }
 
-    /// What a partition of the subject, or that of its group, has from before the last loss in its log of transactions.
-    fn kept_epochs(&self, subject: &Subject, number: Option<i32>) -> impl Iterator<Item = &ProducerBatch> {
-        let partitions = self.partitions(subject);
-        let internal = |topic: &str| partitions.iter().find(|it| it.topic == topic);
-        let own = |number: i32| subject.partitions.iter().find(|it| it.partition == number);
-        let asked = number.map_or_else(|| internal(OFFSETS_TOPIC), own).and_then(|it| self.leaders.get(it));
-        let lost_ns = internal(TRANSACTIONS_TOPIC).and_then(|it| self.leaders.get(it)?.lost_ns);
-        asked.zip(lost_ns).into_iter().flat_map(|(leaders, lost_ns)| leaders.epochs_before(lost_ns))
+    /// Whether these happened in this order: a partition of the subject, or that of its group, got a batch that
+    /// `conflicts`; the log of transactions lost the epoch of that batch; the coordinator gave out the `refused` one.
+    fn keeps_lost_epoch(
+        &self,
+        subject: &Subject,
+        number: Option<i32>,
+        refused: (i64, i16),
+        conflicts: impl Fn(&ProducerBatch) -> bool,
+    ) -> bool {
+        let asked = match number {
+            Some(number) => subject.partitions.iter().find(|it| it.partition == number).cloned(),
+            None => self.partitions(subject).into_iter().find(|it| it.topic == OFFSETS_TOPIC),
+        };
+        let Some(leaders) = asked.and_then(|it| self.leaders.get(&it)) else { return false };
+        let witness = self.witness.lock();
+        let Some(given_ns) = witness.epoch_given_ns(refused) else { return false };
+        leaders.epochs_of(refused.0).filter(|(kept, _)| conflicts(kept)).any(|(kept, kept_ns)| {
+            witness.epoch_losses((kept.id, kept.epoch)).any(|lost| (kept_ns..=given_ns).contains(&lost.elected_ns))
+        })
     }
 
     fn last_expiry(&self, subject: &Subject) -> Option<u64> {

@@ -78,9 +78,9 @@ impl Leaders {
         }
     }
 
-    /// The markers and first batches from before this time that no election has taken.
-    pub fn epochs_before(&self, before_ns: u64) -> impl Iterator<Item = &ProducerBatch> {
-        self.epochs.iter().filter(move |(_, (_, at_ns))| *at_ns < before_ns).map(|(batch, _)| batch)
+    /// The markers and first batches of a producer that no election has taken, and when each was appended.
+    pub fn epochs_of(&self, id: i64) -> impl Iterator<Item = (ProducerBatch, u64)> {
+        self.epochs.iter().filter(move |(batch, _)| batch.id == id).map(|(batch, (_, at_ns))| (*batch, *at_ns))
     }
 
     /// Takes the high watermark of a leader.

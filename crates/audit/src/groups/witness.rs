@@ -14,7 +14,7 @@ use runtime::{CoordinatorStep, Fact, Observation, lock};
 use crate::disk::parsed::ParsedDisks;
 use crate::event::{Stamped, StampedFact, partition_of};
 use crate::groups::coordinator::{Change, Coordinator, Step};
-use crate::groups::lost::{BatchId, Lost};
+use crate::groups::lost::{BatchId, Lost, LostBatch};
 use crate::groups::requests::{Begun, Requests};
 use crate::groups::succession::{Believer, Succession};
 use crate::known;
@@ -66,6 +66,8 @@ pub struct Witness {
     /// Each group with the partition of its records, and its expiries.
     groups: BTreeMap<Str, (TopicPartition, GroupFacts)>,
     written: BTreeMap<(TopicPartition, BatchId), Written>,
+    /// By producer and epoch: each batch in which a coordinator gave it out, and when.
+    epochs: BTreeMap<(i64, i16), Vec<(TopicPartition, BatchId, u64)>>,
     /// By group: when a member was removed that had not given up partitions in time, and its host.
     missed_revocations: BTreeMap<Str, Vec<(u64, Arc<str>)>>,
     /// The groups and transactional ids of each partition.
@@ -177,6 +179,9 @@ impl Witness {
                     self.missed_revocations.entry(group).or_default().extend(host.map(|host| (at_ns, host)));
                 }
                 Change::Expired(name) => _ = self.expired.insert(name, at_ns),
+                Change::Epoch(producer) => {
+                    self.epochs.entry(producer).or_default().push((partition.clone(), id, at_ns))
+                }
                 Change::Producer(producer, begins) => {
                     written.producers.insert(producer);
                     if begins {
@@ -190,6 +195,18 @@ impl Witness {
 
     fn group(&mut self, partition: &TopicPartition, group: &Str) -> &mut GroupFacts {
         &mut self.groups.entry(group.clone()).or_insert_with(|| (partition.clone(), GroupFacts::default())).1
+    }
+
+    /// When a coordinator last gave out this epoch of a producer.
+    pub fn epoch_given_ns(&self, producer: (i64, i16)) -> Option<u64> {
+        self.epochs.get(&producer)?.last().map(|(.., at_ns)| *at_ns)
+    }
+
+    /// The lost batches in which a coordinator had given it out.
+    pub fn epoch_losses(&self, producer: (i64, i16)) -> impl Iterator<Item = &LostBatch> {
+        self.epochs.get(&producer).into_iter().flatten().flat_map(|(partition, id, _)| {
+            self.lost.batches.iter().filter(move |lost| lost.id == *id && lost.partition == *partition)
+        })
     }
 
     pub fn add_to_history(&self, end: &RunEnd, run: &mut Run<'_>) {

@@ -28,6 +28,17 @@ pub const FENCED: &[ErrorCode] = &[
 /// How often a request is sent before its transaction is given up.
 const ATTEMPTS: u32 = 8;
 
+/// What explains this code of a partition, or of that of the group: a coordinator that has lost epochs gives them out
+/// again, however long ago the loss was.
+pub const fn lost_epoch(producer: Identity, partition: Option<i32>, code: ErrorCode) -> Option<Excuse> {
+    match code {
+        ErrorCode::InvalidProducerEpoch => Some(Excuse::EpochBehind { partition, producer }),
+        // Offsets have no sequence numbers.
+        ErrorCode::OutOfOrderSequenceNumber if partition.is_some() => Some(Excuse::EpochReused { partition, producer }),
+        _ => None,
+    }
+}
+
 impl Transactor {
     pub fn timeout(&self) -> u64 {
         u64::from(self.timeout_ms.unsigned_abs()) * 1_000_000
@@ -37,17 +48,6 @@ impl Transactor {
     pub fn unless_aborted(&self, open: &Open, verdict: Verdict) -> Verdict {
         let is_overdue = open.began + self.timeout() <= self.caller.span.heard;
         if is_overdue { Ok(()) } else { verdict.unless(COMMITTED, self.since).or_after(&[Excuse::WrongClock]) }
-    }
-
-    /// What explains this code of a partition, or of that of the group: a coordinator that has lost epochs gives them
-    /// out again, however long ago the loss was.
-    pub const fn lost_epoch(&self, partition: Option<i32>, code: ErrorCode) -> Option<Excuse> {
-        let producer = self.identity;
-        match code {
-            ErrorCode::InvalidProducerEpoch => Some(Excuse::EpochBehind { partition, producer }),
-            ErrorCode::OutOfOrderSequenceNumber => Some(Excuse::EpochReused { partition, producer }),
-            _ => None,
-        }
     }
 
     /// Judges the code of a request that is right. `None` if the transaction cannot go on.
@@ -138,7 +138,7 @@ impl Transactor {
                 has_gap.then_some(())?;
                 continue;
             };
-            self.goes_on_unless(open, code, self.lost_epoch(Some(partition), code))?;
+            self.goes_on_unless(open, code, lost_epoch(self.identity, Some(partition), code))?;
             let verdict = self.positions[usize::try_from(partition).ok()?].written(result.base_offset);
             self.caller.judge(verdict)?;
             self.ledger.acknowledged(partition, result.base_offset, number);
@@ -153,7 +153,7 @@ impl Transactor {
             self.goes_on(open, code)?;
         }
         let (code, offsets) = self.commit_offsets_as(self.identity).await?;
-        self.goes_on_unless(open, code, self.lost_epoch(None, code))?;
+        self.goes_on_unless(open, code, lost_epoch(self.identity, None, code))?;
         open.has_offsets = true;
         open.offsets.extend(offsets);
         Some(())
@@ -208,5 +208,20 @@ impl Transactor {
             among(code, &[ErrorCode::InvalidTxnState], "an EndTxn with the other outcome does not get its error")
         };
         self.caller.judge(verdict.unless(COMMITTED, self.since))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lost_epoch_explains_no_other_code() {
+        let explained = |partition| {
+            let codes = (-1..200).map(ErrorCode::from_code);
+            Vec::from_iter(codes.filter(|code| lost_epoch((7, 5), partition, *code).is_some()))
+        };
+        assert_eq!(explained(Some(0)), [ErrorCode::OutOfOrderSequenceNumber, ErrorCode::InvalidProducerEpoch]);
+        assert_eq!(explained(None), [ErrorCode::InvalidProducerEpoch]);
     }
 }

@@ -1,10 +1,11 @@
 //! Each excuse with an event that gives it, and with one just outside.
 
+mod lost_epochs;
+
 use std::sync::Arc;
 
-use protocol::topics::TRANSACTIONS_TOPIC;
 use protocol::{ApiKey, Chunks, LeaderEpoch, NodeId, Offset, TopicPartition};
-use runtime::observation::{ProducerBatch, ReplicaRole};
+use runtime::observation::ReplicaRole;
 use runtime::surprise::{Breach, Exchange, Excuse, Subject, Surprise};
 use runtime::{Fact, Frame, Observation, Outgoing, Route, WireMessage};
 
@@ -29,7 +30,9 @@ impl Scene {
     }
 
     fn event(mut self, ms: u64, node: i32, what: Observation) -> Self {
-        self.0.observe(&Stamped { id: 1, at_ns: ms * MS, host: "b".into(), node: NodeId(node), cause: 0, what });
+        let event = Stamped { id: 1, at_ns: ms * MS, host: "b".into(), node: NodeId(node), cause: 0, what };
+        self.1.lock().observe(&event);
+        self.0.observe(&event);
         self
     }
 
@@ -75,7 +78,7 @@ impl Scene {
         (breach.excuses, breach.since_ns) = (vec![excuse], 1_000 * MS);
         let mut subject = Subject::default();
         (subject.partitions, subject.producer_id) = (vec![partition()], Some(7));
-        subject.transactional_id = Some("t".into());
+        subject.group = Some("g".into());
         let exchange = Exchange::new(NodeId(node), 1_990 * MS, 2_000 * MS, true);
         let surprise = Surprise::new(breach, subject, vec![exchange], Default::default());
         let scene = self.fact(2_000, Fact::ResponseJudged(Some(Arc::new(surprise))));
@@ -89,40 +92,6 @@ fn a_loss_is_a_new_leader_without_committed_records() {
     assert!(Scene::new().leads(1_500, 2, 1, (9, 9)).excuses(Excuse::Loss, 2));
     assert!(!Scene::new().leads(1_500, 2, 1, (9, 10)).excuses(Excuse::Loss, 2));
     assert!(!Scene::new().leads(900, 2, 1, (9, 9)).excuses(Excuse::Loss, 2));
-}
-
-#[test]
-fn an_epoch_counts_only_if_the_partition_has_it_from_before_a_loss_of_the_coordinator() {
-    // The partition gets epoch 5 of producer 7. At 900 ms a coordinator is elected that has `end` of ten records.
-    let scene = |ms, base_sequence, end| {
-        let log = || TopicPartition::new(TRANSACTIONS_TOPIC, 0);
-        let appended = Observation::Appended {
-            partition: partition(),
-            base: Offset(10),
-            last: Offset(10),
-            leader_epoch: LeaderEpoch(0),
-            crc: 0,
-            producer: Some(ProducerBatch { id: 7, epoch: 5, base_sequence }),
-        };
-        let scene = Scene::new().leads_in(log(), 0, 1, 0, (10, 10));
-        scene.event(ms, 1, appended).leads_in(log(), 900, 2, 1, (end, end))
-    };
-    let behind = |partition, producer| Excuse::EpochBehind { partition, producer };
-    let reused = |partition, producer| Excuse::EpochReused { partition, producer };
-    for excuse in [behind(Some(0), (7, 4)), reused(Some(0), (7, 5))] {
-        assert!(scene(800, 0, 9).excuses(excuse, 1));
-        assert!(!scene(800, 0, 10).excuses(excuse, 1));
-        assert!(!scene(901, 0, 9).excuses(excuse, 1));
-        assert!(scene(800, 0, 9).leads(950, 2, 1, (10, 11)).excuses(excuse, 2));
-        assert!(!scene(800, 0, 9).leads(950, 2, 1, (10, 10)).excuses(excuse, 2));
-    }
-    for (partition, producer) in [(Some(0), (7, 5)), (Some(0), (8, 4)), (Some(1), (7, 4)), (None, (7, 4))] {
-        assert!(!scene(800, 0, 9).excuses(behind(partition, producer), 1));
-    }
-    assert!(!scene(800, 0, 9).excuses(reused(Some(0), (7, 4)), 1));
-    // A marker fences, but uses no sequence number.
-    assert!(scene(800, -1, 9).excuses(behind(Some(0), (7, 4)), 1));
-    assert!(!scene(800, -1, 9).excuses(reused(Some(0), (7, 5)), 1));
 }
 
 #[test]
