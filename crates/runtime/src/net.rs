@@ -73,6 +73,12 @@ pub trait RawWriter: Send {
     /// The call is cancel-safe: pieces that were not taken stay in the list.
     fn poll_write(&mut self, cx: &mut Context<'_>, list: &mut VecDeque<Bytes>) -> Poll<io::Result<()>>;
 
+    /// Writes borrowed bytes if that needs no wait, and returns how many. The caller gives the rest to
+    /// [`Self::poll_write`], so a stream may always take none.
+    fn try_write(&mut self, _slices: &[io::IoSlice<'_>]) -> io::Result<usize> {
+        Ok(0)
+    }
+
     /// Sends a part of a file as far as the connection has room, and is ready when all of it is sent. What is not sent
     /// yet stays in `part`. If the file has been cut since, the call fails.
     fn poll_send(&mut self, _cx: &mut Context<'_>, part: &mut FilePart) -> Poll<io::Result<()>> {

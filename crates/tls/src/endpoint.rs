@@ -78,6 +78,7 @@ impl Endpoint {
                 None => builder.with_no_client_auth(),
             };
             config.resumption = Resumption::disabled();
+            config.max_fragment_size = Some(stream::FRAGMENT);
             Config::Client(Arc::new(config))
         } else {
             let missing = || {
@@ -99,6 +100,7 @@ impl Endpoint {
             let mut config = builder.with_cert_resolver(identity);
             config.session_storage = Arc::new(NoServerSessionStorage {});
             config.send_tls13_tickets = 0;
+            config.max_fragment_size = Some(stream::FRAGMENT);
             Config::Server(Arc::new(config))
         };
         Ok(Self { config, chain, trust: kept })

@@ -1,7 +1,7 @@
 //! The two halves of an encrypted connection.
 
 use std::collections::VecDeque;
-use std::io::{self, BufRead as _, ErrorKind, IoSlice, Write as _};
+use std::io::{self, BufRead as _, ErrorKind, IoSlice, Write};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker, ready};
 
@@ -13,8 +13,15 @@ use rustls::pki_types::CertificateDer;
 
 use crate::causes::explained;
 
+/// The plain text of a record that we send. rustls copies it behind a header. With the usual 16 KiB, each target would
+/// lie five bytes further into its page than the source, and AMD's processors are several times slower at that.
+const RECORD_TEXT: usize = 16_000;
+
+/// The same with its header.
+pub const FRAGMENT: usize = RECORD_TEXT + 5;
+
 /// So much is encrypted at a time. It stays in the processor's cache until it is written.
-const STEP: usize = 128 << 10;
+const STEP: usize = 8 * RECORD_TEXT;
 
 /// The most bytes of a record of TLS.
 const RECORD_MAX: usize = 18 << 10;
@@ -132,7 +139,26 @@ impl Writer {
         let slices: Vec<_> = bytes.iter().map(|piece| IoSlice::new(piece)).collect();
         let mut session = lock(&self.session);
         assert_eq!(session.writer().write_vectored(&slices)?, bytes.len(), "the session's buffer has no limit");
+        assert!(self.unsent.is_empty(), "earlier records are written first");
+        session.write_tls(&mut Direct(&mut self.plain))?;
         take_output(&mut session, &mut self.unsent)
+    }
+}
+
+/// Lets the socket take records from the session's buffers, which saves a copy.
+struct Direct<'a>(&'a mut WriteHalf);
+
+impl Write for Direct<'_> {
+    fn write_vectored(&mut self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
+        self.0.0.try_write(slices)
+    }
+
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.write_vectored(&[IoSlice::new(bytes)])
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
     }
 }
 

@@ -1,8 +1,10 @@
 //! Handshakes with the stores that `stores/make` has written.
 
+use std::collections::VecDeque;
+
 use futures_util::future::join;
 use rand::{RngExt as _, SeedableRng as _};
-use runtime::{Address, os};
+use runtime::{Address, Connection, Env, os};
 use security::Properties;
 
 use super::*;
@@ -18,19 +20,42 @@ fn end(keys: &str, trusted: &str, password: &str, side: Side) -> Result<Arc<dyn 
     Os.tls(&properties.common(), side)
 }
 
+async fn connected(env: &Env) -> (Connection, Connection) {
+    let mut listener = env.listen(Address::new("127.0.0.1", 0)).await.expect("a port");
+    let near = env.connect(listener.local()).await.expect("a connection");
+    (near, listener.accept().await.expect("its other end"))
+}
+
 /// The subject that a server sees of a client with these `keys`, or why either end has refused.
 fn handshake(keys: &str, trusted: &str, host: &str) -> Result<String, String> {
     let server = end("aes.pem", trusted, "changeit", Side::Mutual { is_required: true }).expect("a server");
     let client = end(keys, "authority.pem", "changeit", Side::Client).expect("a client");
     os::run(".", None, async |env| {
-        let mut listener = env.listen(Address::new("127.0.0.1", 0)).await.expect("a port");
-        let near = env.connect(listener.local()).await.expect("a connection");
-        let far = listener.accept().await.expect("its other end");
+        let (near, far) = connected(&env).await;
         match join(server.accept(far), client.connect(near, host)).await {
             (Ok((_, subject)), Ok(_)) => Ok(subject.expect("it is required")),
             (far, near) => Err(format!("{:?} {:?}", far.err(), near.err())),
         }
     })
+}
+
+#[test]
+fn more_bytes_than_a_socket_takes_arrive_whole_and_in_order() {
+    let server = end("aes.pem", "", "changeit", Side::Server).expect("a server");
+    let client = end("", "authority.pem", "changeit", Side::Client).expect("a client");
+    let sent = Vec::from_iter(0..251_u8).repeat(80_000);
+    os::run(".", None, async |env| {
+        let (near, far) = connected(&env).await;
+        let (far, near) = join(server.accept(far), client.connect(near, "localhost")).await;
+        let ((mut far, _), mut near) = (far.unwrap(), near.unwrap());
+        let mut read = VecDeque::new();
+        let write = async {
+            far.writer.write_chunks(sent.clone().into()).await.unwrap();
+            far.writer.shutdown();
+        };
+        join(write, async { while near.reader.read(&mut read, 99_999).await.unwrap() > 0 {} }).await;
+        assert!(read.iter().flatten().eq(&sent));
+    });
 }
 
 #[test]

@@ -283,6 +283,13 @@ impl RawWriter for OsWriter {
         }
     }
 
+    fn try_write(&mut self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
+        match self.half().try_write_vectored(slices) {
+            Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(0),
+            written => written,
+        }
+    }
+
     #[cfg(target_os = "linux")]
     fn poll_send(&mut self, cx: &mut Context<'_>, part: &mut FilePart) -> Poll<io::Result<()>> {
         let shared = Arc::clone(&part.file).downcast::<Shared>().expect("a part that this arm's disk gave");
