@@ -21,6 +21,8 @@ pub enum Excuse {
     EpochBehind { partition: Option<i32>, producer: (i64, i16) },
     /// The same, but the partition has records of this very epoch.
     EpochReused { partition: Option<i32>, producer: (i64, i16) },
+    /// The same, and the first of them is at the `offset` with which the partition has acknowledged a new first batch.
+    EpochRepeated { partition: i32, producer: (i64, i16), offset: i64 },
     /// Offsets of the group, the transactional id or the producer expired.
     Expiry,
     /// A request of the client arrived behind a later one.

@@ -151,6 +151,9 @@ impl Evidence {
         let terms = || leaders().flat_map(|leaders| leaders.terms_since(since_ns));
         let requests = self.requests.get(client);
         let last = &exchanges[exchanges.len().saturating_sub(1)..];
+        let is_reused = |partition: Option<i32>, producer: (i64, i16)| {
+            self.keeps_lost_epoch(subject, partition, producer, |it| it.epoch == producer.1 && it.base_sequence == 0)
+        };
         match excuse {
             Excuse::Loss => leaders().any(|leaders| {
                 is_since(leaders.lost_ns) || leaders.terms_since(since_ns).any(|it| leaders.damaged.contains(&it.node))
@@ -158,8 +161,11 @@ impl Evidence {
             Excuse::EpochBehind { partition, producer } => {
                 self.keeps_lost_epoch(subject, partition, producer, |it| it.epoch > producer.1)
             }
-            Excuse::EpochReused { partition, producer } => self
-                .keeps_lost_epoch(subject, partition, producer, |it| it.epoch == producer.1 && it.base_sequence == 0),
+            Excuse::EpochReused { partition, producer } => is_reused(partition, producer),
+            Excuse::EpochRepeated { partition, producer, offset } => {
+                let first = self.own(subject, partition).and_then(|it| it.first_batch(producer));
+                first.is_some_and(|(base, _)| base.0 == offset) && is_reused(Some(partition), producer)
+            }
             Excuse::Expiry => is_since(self.last_expiry(subject)),
             Excuse::LateRequest => is_since(requests.and_then(|it| it.late_ns)),
             Excuse::SlowRequest => is_since(requests.and_then(|it| it.slow_ns)),
@@ -179,6 +185,10 @@ impl Evidence {
             Excuse::WrongClock => terms().any(|term| self.has_struck("clock_", term.node, since_ns)),
             _ => false,
         }
+    }
+
+    fn own(&self, subject: &Subject, number: i32) -> Option<&Leaders> {
+        self.leaders.get(subject.partitions.iter().find(|it| it.partition == number)?)
     }
 
     /// Whether these happened in this order: a partition of the subject, or that of its group, got a batch that

@@ -83,6 +83,11 @@ impl Leaders {
         self.epochs.iter().filter(move |(batch, _)| batch.id == id).map(|(batch, (_, at_ns))| (*batch, *at_ns))
     }
 
+    /// Where and when the first batch of this epoch was appended.
+    pub fn first_batch(&self, (id, epoch): (i64, i16)) -> Option<(Offset, u64)> {
+        self.epochs.get(&ProducerBatch { id, epoch, base_sequence: 0 }).copied()
+    }
+
     /// Takes the high watermark of a leader.
     pub fn commits(&mut self, node: NodeId, high_watermark: Offset, at_ns: u64) {
         self.committed = self.committed.max(high_watermark.0);

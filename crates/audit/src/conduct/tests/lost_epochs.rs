@@ -131,3 +131,10 @@ fn refused_offsets_need_the_batch_in_the_partition_of_their_group() {
     assert!(!case().excuses(BEHIND));
     assert!(!usual().excuses(of_offsets));
 }
+
+#[test]
+fn a_repetition_has_the_offset_of_the_kept_batch() {
+    let at = |offset| Excuse::EpochRepeated { partition: 0, producer: (7, 5), offset };
+    assert_eq!([9, 10, 11].map(|offset| usual().excuses(at(offset))), [false, true, false]);
+    assert!(!Case { copied: 2, ..usual() }.excuses(at(10)));
+}

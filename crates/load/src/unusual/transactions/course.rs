@@ -140,7 +140,9 @@ impl Transactor {
             };
             self.goes_on_unless(open, code, lost_epoch(self.identity, Some(partition), code))?;
             let verdict = self.positions[usize::try_from(partition).ok()?].written(result.base_offset);
-            self.caller.judge(verdict)?;
+            let repeated = Excuse::EpochRepeated { partition, producer: self.identity, offset: result.base_offset };
+            let excuse = (!open.written.contains(&partition)).then_some(repeated);
+            self.caller.judge(verdict.or_after(excuse.as_slice()))?;
             self.ledger.acknowledged(partition, result.base_offset, number);
             open.written.insert(partition);
         }
