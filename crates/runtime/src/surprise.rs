@@ -23,6 +23,9 @@ pub enum Excuse {
     EpochReused { partition: Option<i32>, producer: (i64, i16) },
     /// The same, and the first of them is at the `offset` with which the partition has acknowledged a new first batch.
     EpochRepeated { partition: i32, producer: (i64, i16), offset: i64 },
+    /// Each of the partitions 0 and 1 that is marked has records of such an epoch, and no marker behind them. So it
+    /// takes batches of the epoch without asking the coordinator.
+    EpochOpen { partitions: [bool; 2], producer: (i64, i16) },
     /// Offsets of the group, the transactional id or the producer expired.
     Expiry,
     /// A request of the client arrived behind a later one.

@@ -166,6 +166,13 @@ impl Evidence {
                 let first = self.own(subject, partition).and_then(|it| it.first_batch(producer));
                 first.is_some_and(|(base, _)| base.0 == offset) && is_reused(Some(partition), producer)
             }
+            Excuse::EpochOpen { partitions: marked, producer } => {
+                let is_open = |number: i32| {
+                    self.own(subject, number).is_some_and(|it| it.is_open(producer))
+                        && is_reused(Some(number), producer)
+                };
+                marked.contains(&true) && (0..).zip(marked).all(|(number, is_marked)| !is_marked || is_open(number))
+            }
             Excuse::Expiry => is_since(self.last_expiry(subject)),
             Excuse::LateRequest => is_since(requests.and_then(|it| it.late_ns)),
             Excuse::SlowRequest => is_since(requests.and_then(|it| it.slow_ns)),

@@ -37,6 +37,8 @@ pub struct Leaders {
     pub damaged: BTreeSet<NodeId>,
     /// The markers, and the batches that begin an epoch of a producer: where and when each was first appended.
     epochs: BTreeMap<ProducerBatch, (Offset, u64)>,
+    /// The producer and offset of each marker that no election has taken.
+    markers: BTreeSet<(i64, Offset)>,
 }
 
 impl Leaders {
@@ -57,6 +59,7 @@ impl Leaders {
         }
         self.ends(node, at_ns);
         self.epochs.retain(|_, (base, _)| is_late || *base < end);
+        self.markers.retain(|(_, base)| is_late || *base < end);
         if end.0 < self.committed {
             self.lost_ns = Some(at_ns);
             self.committed = end.0;
@@ -73,6 +76,9 @@ impl Leaders {
     }
 
     pub fn appends(&mut self, batch: ProducerBatch, base: Offset, at_ns: u64) {
+        if batch.base_sequence < 0 {
+            self.markers.insert((batch.id, base));
+        }
         if batch.base_sequence <= 0 {
             self.epochs.entry(batch).or_insert((base, at_ns));
         }
@@ -86,6 +92,12 @@ impl Leaders {
     /// Where and when the first batch of this epoch was appended.
     pub fn first_batch(&self, (id, epoch): (i64, i16)) -> Option<(Offset, u64)> {
         self.epochs.get(&ProducerBatch { id, epoch, base_sequence: 0 }).copied()
+    }
+
+    /// Whether the log has records of this epoch, and no marker of their producer behind the first.
+    pub fn is_open(&self, producer: (i64, i16)) -> bool {
+        let Some((first, _)) = self.first_batch(producer) else { return false };
+        !self.markers.iter().any(|&(id, base)| id == producer.0 && base > first)
     }
 
     /// Takes the high watermark of a leader.

@@ -43,6 +43,10 @@ fn appended(partition: TopicPartition, base: i64, producer: Option<ProducerBatch
 }
 
 impl Scene {
+    fn marks(self, ms: u64, base: i64, id: i64) -> Self {
+        self.event(ms, 1, appended(partition(), base, Some(ProducerBatch { id, epoch: 6, base_sequence: -1 })))
+    }
+
     fn coordinates(self, ms: u64, step: CoordinatorStep) -> Self {
         let now = Now { mono: Monotonic(ms * MS), wall: Timestamp(0) };
         self.fact(ms, Fact::Coordinator { partition: log(), now, step })
@@ -137,4 +141,18 @@ fn a_repetition_has_the_offset_of_the_kept_batch() {
     let at = |offset| Excuse::EpochRepeated { partition: 0, producer: (7, 5), offset };
     assert_eq!([9, 10, 11].map(|offset| usual().excuses(at(offset))), [false, true, false]);
     assert!(!Case { copied: 2, ..usual() }.excuses(at(10)));
+}
+
+#[test]
+fn the_lost_epoch_must_be_open_in_each_partition() {
+    let open = |partitions| Excuse::EpochOpen { partitions, producer: (7, 5) };
+    let excused = [[true, false], [true, true], [false, false]].map(|it| usual().excuses(open(it)));
+    assert_eq!(excused, [true, false, false]);
+    let excuse = open([true, false]);
+    assert!(!Case { copied: 2, ..usual() }.excuses(excuse));
+    let marked = |base, id| usual().scene().marks(920, base, id);
+    assert!(!marked(11, 7).excuses(excuse, 1));
+    assert!(marked(9, 7).excuses(excuse, 1));
+    assert!(marked(11, 8).excuses(excuse, 1));
+    assert!(marked(11, 7).leads(950, 2, 1, (10, 11)).excuses(excuse, 2));
 }

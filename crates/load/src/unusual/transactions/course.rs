@@ -39,6 +39,11 @@ pub const fn lost_epoch(producer: Identity, partition: Option<i32>, code: ErrorC
     }
 }
 
+/// What explains that these partitions have taken batches of which the coordinator knows nothing.
+pub fn left_open(producer: Identity, is_unknown: impl Fn(i32) -> bool) -> Excuse {
+    Excuse::EpochOpen { partitions: [0, 1].map(is_unknown), producer }
+}
+
 impl Transactor {
     pub fn timeout(&self) -> u64 {
         u64::from(self.timeout_ms.unsigned_abs()) * 1_000_000
@@ -184,7 +189,10 @@ impl Transactor {
             self.decide(open, outcome.is_some_and(|(code, _)| code.is_ok()));
         }
         let (code, next) = outcome?;
-        self.goes_on(open, code)?;
+        // In version 2 a transaction begins when a partition asks the coordinator.
+        let has_not_begun = self.is_version_2 && commits && !open.has_offsets && code == ErrorCode::InvalidTxnState;
+        let excuse = has_not_begun.then(|| left_open(before, |it| open.written.contains(&it)));
+        self.goes_on_unless(open, code, excuse)?;
         let is_next = match () {
             () if !self.is_version_2 => true,
             () if before.1 < LAST_EPOCH => next == (before.0, before.1 + 1),

@@ -11,6 +11,7 @@ use rand::RngExt;
 use runtime::surprise::{Exchange, Excuse};
 use scenario::timers;
 
+use super::course::left_open;
 use super::producer::{Open, Transactor};
 use crate::unusual::batches::{self, fetch_topic};
 use crate::unusual::caller::To;
@@ -112,13 +113,18 @@ impl Transactor {
             &*own.transaction_state,
             (own.producer_id, own.producer_epoch),
             own.transaction_timeout_ms,
-            joined.collect(),
+            joined.collect::<BTreeSet<i32>>(),
         );
         let expected =
             ("Ongoing", self.identity, self.timeout_ms, open.joined.keys().copied().collect::<BTreeSet<_>>());
-        self.caller.judge(
-            self.unless_aborted(open, same(&got, &expected, "an open transaction is described as something else")),
-        )?;
+        let has_begun = open.has_offsets || !got.3.is_empty();
+        let states: &[&str] = if has_begun { &["Ongoing"] } else { &["Empty", "CompleteCommit", "CompleteAbort"] };
+        let only_lacks_partitions =
+            states.contains(&got.0) && (got.1, got.2) == (expected.1, expected.2) && got.3.is_subset(&expected.3);
+        let excuse = (self.is_version_2 && only_lacks_partitions)
+            .then(|| left_open(self.identity, |it| expected.3.contains(&it) && !got.3.contains(&it)));
+        let verdict = same(&got, &expected, "an open transaction is described as something else");
+        self.caller.judge(self.unless_aborted(open, verdict.or_after(excuse.as_slice())))?;
 
         let pattern = format!(r"\Q{}\E.*", self.caller.name(""));
         let (state, is_ongoing) =

@@ -3,7 +3,7 @@
 use protocol::ErrorCode;
 use rand::RngExt;
 
-use super::course::{FENCED, NO_IDENTITY, lost_epoch};
+use super::course::{FENCED, NO_IDENTITY, left_open, lost_epoch};
 use super::producer::{Identity, Open, Transactor};
 use crate::unusual::batches::{Producer, produced};
 use crate::unusual::caller::To;
@@ -75,7 +75,11 @@ impl Transactor {
             return Some(());
         };
         let verdict = among(code, errors, "a batch that does not fit its transaction does not get its error");
-        let excuse = lost_epoch(self.identity, Some(partition), code);
+        let excuse = if code.is_ok() && !open.written.contains(&partition) {
+            Some(left_open(self.identity, |it| it == partition))
+        } else {
+            lost_epoch(self.identity, Some(partition), code)
+        };
         self.caller.judge(self.unless_aborted(open, verdict.or_after(excuse.as_slice())))
     }
 
