@@ -26,6 +26,8 @@ pub enum Excuse {
     /// Each of the partitions 0 and 1 that is marked has records of such an epoch, and no marker behind them. So it
     /// takes batches of the epoch without asking the coordinator.
     EpochOpen { partitions: [bool; 2], producer: (i64, i16) },
+    /// This epoch has an open transaction in a partition, because a leader lacked its committed marker, at any time.
+    MarkerLost { partition: i32, producer: (i64, i16) },
     /// Offsets of the group, the transactional id or the producer expired.
     Expiry,
     /// A request of the client arrived behind a later one.

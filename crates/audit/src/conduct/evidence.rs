@@ -173,6 +173,9 @@ impl Evidence {
                 };
                 marked.contains(&true) && (0..).zip(marked).all(|(number, is_marked)| !is_marked || is_open(number))
             }
+            Excuse::MarkerLost { partition, producer } => {
+                self.own(subject, partition).is_some_and(|it| it.is_reopened(producer))
+            }
             Excuse::Expiry => is_since(self.last_expiry(subject)),
             Excuse::LateRequest => is_since(requests.and_then(|it| it.late_ns)),
             Excuse::SlowRequest => is_since(requests.and_then(|it| it.slow_ns)),

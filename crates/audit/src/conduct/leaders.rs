@@ -39,6 +39,8 @@ pub struct Leaders {
     epochs: BTreeMap<ProducerBatch, (Offset, u64)>,
     /// The producer and offset of each marker that no election has taken.
     markers: BTreeSet<(i64, Offset)>,
+    /// By producer: when an election last took a committed marker.
+    lost_markers: BTreeMap<i64, u64>,
 }
 
 impl Leaders {
@@ -59,6 +61,11 @@ impl Leaders {
         }
         self.ends(node, at_ns);
         self.epochs.retain(|_, (base, _)| is_late || *base < end);
+        for &(id, base) in &self.markers {
+            if !is_late && (end.0..self.committed).contains(&base.0) {
+                self.lost_markers.insert(id, at_ns);
+            }
+        }
         self.markers.retain(|(_, base)| is_late || *base < end);
         if end.0 < self.committed {
             self.lost_ns = Some(at_ns);
@@ -98,6 +105,12 @@ impl Leaders {
     pub fn is_open(&self, producer: (i64, i16)) -> bool {
         let Some((first, _)) = self.first_batch(producer) else { return false };
         !self.markers.iter().any(|&(id, base)| id == producer.0 && base > first)
+    }
+
+    /// Whether it is open because an election has kept its first batch and taken a committed marker.
+    pub fn is_reopened(&self, producer: (i64, i16)) -> bool {
+        let Some((_, first_ns)) = self.first_batch(producer) else { return false };
+        self.is_open(producer) && self.lost_markers.get(&producer.0).is_some_and(|lost_ns| *lost_ns > first_ns)
     }
 
     /// Takes the high watermark of a leader.

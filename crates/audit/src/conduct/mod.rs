@@ -46,6 +46,7 @@ const fn reason(excuse: Excuse) -> &'static str {
         Excuse::EpochBehind { .. } | Excuse::EpochReused { .. } => "a partition had an epoch that its coordinator lost",
         Excuse::EpochRepeated { .. } => "a batch was taken for one of an epoch that its coordinator lost",
         Excuse::EpochOpen { .. } => "a partition had an open transaction that its coordinator lost",
+        Excuse::MarkerLost { .. } => "a partition had lost the marker that ended the epoch",
         Excuse::Expiry => "what the client relied on had expired",
         Excuse::LateRequest => "a request arrived behind a later one",
         Excuse::SlowRequest => "a request was long on its way",

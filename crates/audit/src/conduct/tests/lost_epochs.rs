@@ -156,3 +156,19 @@ fn the_lost_epoch_must_be_open_in_each_partition() {
     assert!(marked(11, 8).excuses(excuse, 1));
     assert!(marked(11, 7).leads(950, 2, 1, (10, 11)).excuses(excuse, 2));
 }
+
+#[test]
+fn a_lost_marker_must_be_a_committed_one_behind_the_kept_batch() {
+    let lost = |epoch| Excuse::MarkerLost { partition: 0, producer: (7, epoch) };
+    let batch = || appended(partition(), 10, Some(ProducerBatch { id: 7, epoch: 5, base_sequence: 0 }));
+    let scene = |id, committed, end| {
+        let marked = Scene::new().event(100, 1, batch()).marks(200, 11, id);
+        marked.leads(300, 1, 0, (committed, 12)).leads(400, 2, 1, (end, end))
+    };
+    assert_eq!([10, 11, 12].map(|end| scene(7, 12, end).excuses(lost(5), 2)), [false, true, false]);
+    assert!(!scene(7, 12, 11).excuses(lost(4), 2));
+    assert!(!scene(7, 11, 11).excuses(lost(5), 2));
+    assert!(!scene(8, 12, 11).excuses(lost(5), 2));
+    assert!(!scene(7, 12, 11).marks(500, 11, 7).excuses(lost(5), 2));
+    assert!(!scene(7, 12, 10).event(500, 2, batch()).excuses(lost(5), 2));
+}

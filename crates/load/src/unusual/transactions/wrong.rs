@@ -2,6 +2,7 @@
 
 use protocol::ErrorCode;
 use rand::RngExt;
+use runtime::surprise::Excuse;
 
 use super::course::{FENCED, NO_IDENTITY, left_open, lost_epoch};
 use super::producer::{Identity, Open, Transactor};
@@ -26,6 +27,7 @@ impl Transactor {
         let wrong = self.wrong_identity();
         let partition = self.caller.rng.random_range(0..2);
         let is_verified = self.is_version_2 || !self.caller.is_set(VERIFICATION);
+        let mut excuse = None;
         let code = match self.caller.rng.random_range(0..6) {
             0 => {
                 let code = self.add_as(wrong, &[partition]).await?[0];
@@ -34,7 +36,10 @@ impl Transactor {
             1 => self.add_offsets_as(wrong).await?,
             2 if is_verified => self.commit_offsets_as(wrong).await?.0,
             3 if is_verified => {
-                self.write_stray(partition, Producer { id: wrong.0, epoch: wrong.1, sequence: 0 }, true).await?
+                let producer = Producer { id: wrong.0, epoch: wrong.1, sequence: 0 };
+                let code = self.write_stray(partition, producer, true).await?;
+                excuse = code.is_ok().then_some(Excuse::MarkerLost { partition, producer: wrong });
+                code
             }
             // It would abort an open transaction before its epoch is looked at.
             4 if open.is_none() => self.init_as(wrong, self.timeout_ms).await?.0,
@@ -44,7 +49,7 @@ impl Transactor {
             }
         };
         let verdict = among(code, FENCED, "a request with a wrong producer id or epoch is not refused");
-        self.caller.judge(verdict.unless(COMMITTED, self.since))
+        self.caller.judge(verdict.unless(COMMITTED, self.since).or_after(excuse.as_slice()))
     }
 
     /// Sends a batch that belongs to no transaction of the ledger, so that no consumer may ever return it.
