@@ -210,11 +210,8 @@ impl Evidence {
         refused: (i64, i16),
         conflicts: impl Fn(&ProducerBatch) -> bool,
     ) -> bool {
-        let asked = match number {
-            Some(number) => subject.partitions.iter().find(|it| it.partition == number).cloned(),
-            None => self.partitions(subject).into_iter().find(|it| it.topic == OFFSETS_TOPIC),
-        };
-        let Some(leaders) = asked.and_then(|it| self.leaders.get(&it)) else { return false };
+        let of_group = || self.leaders.get(self.partitions(subject).iter().find(|it| it.topic == OFFSETS_TOPIC)?);
+        let Some(leaders) = number.map_or_else(of_group, |number| self.own(subject, number)) else { return false };
         let witness = self.witness.lock();
         let Some(given_ns) = witness.epoch_given_ns(refused) else { return false };
         leaders.epochs_of(refused.0).filter(|(kept, _)| conflicts(kept)).any(|(kept, kept_ns)| {

@@ -61,12 +61,9 @@ impl Leaders {
         }
         self.ends(node, at_ns);
         self.epochs.retain(|_, (base, _)| is_late || *base < end);
-        for &(id, base) in &self.markers {
-            if !is_late && (end.0..self.committed).contains(&base.0) {
-                self.lost_markers.insert(id, at_ns);
-            }
+        for (id, base) in self.markers.extract_if(.., |(_, base)| !is_late && *base >= end) {
+            self.lost_markers.extend((base.0 < self.committed).then_some((id, at_ns)));
         }
-        self.markers.retain(|(_, base)| is_late || *base < end);
         if end.0 < self.committed {
             self.lost_ns = Some(at_ns);
             self.committed = end.0;

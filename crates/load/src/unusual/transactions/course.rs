@@ -5,6 +5,7 @@ use rand::RngExt;
 use runtime::surprise::Excuse;
 
 use super::ledger::Fate;
+use super::losses;
 use super::producer::{Identity, Open, Transactor};
 use crate::unusual::batches::{Producer, produced};
 use crate::unusual::caller::To;
@@ -27,22 +28,6 @@ pub const FENCED: &[ErrorCode] = &[
 
 /// How often a request is sent before its transaction is given up.
 const ATTEMPTS: u32 = 8;
-
-/// What explains this code of a partition, or of that of the group: a coordinator that has lost epochs gives them out
-/// again, however long ago the loss was.
-pub const fn lost_epoch(producer: Identity, partition: Option<i32>, code: ErrorCode) -> Option<Excuse> {
-    match code {
-        ErrorCode::InvalidProducerEpoch => Some(Excuse::EpochBehind { partition, producer }),
-        // Offsets have no sequence numbers.
-        ErrorCode::OutOfOrderSequenceNumber if partition.is_some() => Some(Excuse::EpochReused { partition, producer }),
-        _ => None,
-    }
-}
-
-/// What explains that these partitions have taken batches of which the coordinator knows nothing.
-pub fn left_open(producer: Identity, is_unknown: impl Fn(i32) -> bool) -> Excuse {
-    Excuse::EpochOpen { partitions: [0, 1].map(is_unknown), producer }
-}
 
 impl Transactor {
     pub fn timeout(&self) -> u64 {
@@ -143,10 +128,9 @@ impl Transactor {
                 has_gap.then_some(())?;
                 continue;
             };
-            self.goes_on_unless(open, code, lost_epoch(self.identity, Some(partition), code))?;
+            self.goes_on_unless(open, code, losses::refusal(self.identity, Some(partition), code))?;
             let verdict = self.positions[usize::try_from(partition).ok()?].written(result.base_offset);
-            let repeated = Excuse::EpochRepeated { partition, producer: self.identity, offset: result.base_offset };
-            let excuse = (!open.written.contains(&partition)).then_some(repeated);
+            let excuse = losses::old_offset(self.identity, open, partition, result.base_offset);
             self.caller.judge(verdict.or_after(excuse.as_slice()))?;
             self.ledger.acknowledged(partition, result.base_offset, number);
             open.written.insert(partition);
@@ -160,7 +144,7 @@ impl Transactor {
             self.goes_on(open, code)?;
         }
         let (code, offsets) = self.commit_offsets_as(self.identity).await?;
-        self.goes_on_unless(open, code, lost_epoch(self.identity, None, code))?;
+        self.goes_on_unless(open, code, losses::refusal(self.identity, None, code))?;
         open.has_offsets = true;
         open.offsets.extend(offsets);
         Some(())
@@ -189,10 +173,7 @@ impl Transactor {
             self.decide(open, outcome.is_some_and(|(code, _)| code.is_ok()));
         }
         let (code, next) = outcome?;
-        // In version 2 a transaction begins when a partition asks the coordinator.
-        let has_not_begun = self.is_version_2 && commits && !open.has_offsets && code == ErrorCode::InvalidTxnState;
-        let excuse = has_not_begun.then(|| left_open(before, |it| open.written.contains(&it)));
-        self.goes_on_unless(open, code, excuse)?;
+        self.goes_on_unless(open, code, losses::end(before, open, self.is_version_2, commits, code))?;
         let is_next = match () {
             () if !self.is_version_2 => true,
             () if before.1 < LAST_EPOCH => next == (before.0, before.1 + 1),
@@ -218,20 +199,5 @@ impl Transactor {
             among(code, &[ErrorCode::InvalidTxnState], "an EndTxn with the other outcome does not get its error")
         };
         self.caller.judge(verdict.unless(COMMITTED, self.since))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_lost_epoch_explains_no_other_code() {
-        let explained = |partition| {
-            let codes = (-1..200).map(ErrorCode::from_code);
-            Vec::from_iter(codes.filter(|code| lost_epoch((7, 5), partition, *code).is_some()))
-        };
-        assert_eq!(explained(Some(0)), [ErrorCode::OutOfOrderSequenceNumber, ErrorCode::InvalidProducerEpoch]);
-        assert_eq!(explained(None), [ErrorCode::InvalidProducerEpoch]);
     }
 }

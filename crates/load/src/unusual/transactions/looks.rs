@@ -11,7 +11,7 @@ use rand::RngExt;
 use runtime::surprise::{Exchange, Excuse};
 use scenario::timers;
 
-use super::course::left_open;
+use super::losses;
 use super::producer::{Open, Transactor};
 use crate::unusual::batches::{self, fetch_topic};
 use crate::unusual::caller::To;
@@ -113,16 +113,11 @@ impl Transactor {
             &*own.transaction_state,
             (own.producer_id, own.producer_epoch),
             own.transaction_timeout_ms,
-            joined.collect::<BTreeSet<i32>>(),
+            joined.collect(),
         );
         let expected =
             ("Ongoing", self.identity, self.timeout_ms, open.joined.keys().copied().collect::<BTreeSet<_>>());
-        let has_begun = open.has_offsets || !got.3.is_empty();
-        let states: &[&str] = if has_begun { &["Ongoing"] } else { &["Empty", "CompleteCommit", "CompleteAbort"] };
-        let only_lacks_partitions =
-            states.contains(&got.0) && (got.1, got.2) == (expected.1, expected.2) && got.3.is_subset(&expected.3);
-        let excuse = (self.is_version_2 && only_lacks_partitions)
-            .then(|| left_open(self.identity, |it| expected.3.contains(&it) && !got.3.contains(&it)));
+        let excuse = losses::description(open, self.is_version_2, &got, &expected);
         let verdict = same(&got, &expected, "an open transaction is described as something else");
         self.caller.judge(self.unless_aborted(open, verdict.or_after(excuse.as_slice())))?;
 

@@ -6,6 +6,7 @@
 mod course;
 mod ledger;
 mod looks;
+mod losses;
 mod producer;
 mod wrong;
 

@@ -2,9 +2,9 @@
 
 use protocol::ErrorCode;
 use rand::RngExt;
-use runtime::surprise::Excuse;
 
-use super::course::{FENCED, NO_IDENTITY, left_open, lost_epoch};
+use super::course::{FENCED, NO_IDENTITY};
+use super::losses;
 use super::producer::{Identity, Open, Transactor};
 use crate::unusual::batches::{Producer, produced};
 use crate::unusual::caller::To;
@@ -38,7 +38,7 @@ impl Transactor {
             3 if is_verified => {
                 let producer = Producer { id: wrong.0, epoch: wrong.1, sequence: 0 };
                 let code = self.write_stray(partition, producer, true).await?;
-                excuse = code.is_ok().then_some(Excuse::MarkerLost { partition, producer: wrong });
+                excuse = losses::wrong_epoch(wrong, partition, code);
                 code
             }
             // It would abort an open transaction before its epoch is looked at.
@@ -80,11 +80,7 @@ impl Transactor {
             return Some(());
         };
         let verdict = among(code, errors, "a batch that does not fit its transaction does not get its error");
-        let excuse = if code.is_ok() && !open.written.contains(&partition) {
-            Some(left_open(self.identity, |it| it == partition))
-        } else {
-            lost_epoch(self.identity, Some(partition), code)
-        };
+        let excuse = losses::wrong_batch(self.identity, open, partition, code);
         self.caller.judge(self.unless_aborted(open, verdict.or_after(excuse.as_slice())))
     }
 
