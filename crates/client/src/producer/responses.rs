@@ -1,6 +1,7 @@
 //! The part of the producer's task that handles the outcome of requests.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use protocol::messages::ProduceResponse;
 use protocol::messages::produce_response::PartitionProduceResponse;
@@ -33,7 +34,9 @@ impl Sender {
                 }
             }
             Ok(Produced::Response(response)) => {
-                self.was_throttled |= response.throttle_time_ms > 0;
+                if let Ok(wait_ms @ 1..) = u64::try_from(response.throttle_time_ms) {
+                    self.throttled_until.insert(node, self.now() + Duration::from_millis(wait_ms));
+                }
                 let endpoints: BTreeMap<NodeId, _> = response
                     .node_endpoints
                     .iter()

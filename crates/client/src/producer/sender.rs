@@ -99,8 +99,9 @@ pub(super) struct Sender {
     next_request: u64,
     /// The number of requests in flight to each node.
     pub(super) busy: BTreeMap<NodeId, usize>,
-    /// Whether a request may wait for a quota, which its own timeout does not limit.
-    pub(super) was_throttled: bool,
+    /// Until when each node has last told this producer to wait. A request that was made before then would lack the
+    /// partitions that become due meanwhile, and those would always come last.
+    pub(super) throttled_until: BTreeMap<NodeId, Monotonic>,
     flushes: Vec<oneshot::Sender<()>>,
     pub(super) refresh: Refresh,
     pub(super) identity: Identity,
@@ -139,7 +140,7 @@ impl Sender {
             in_flight: BTreeMap::new(),
             next_request: 0,
             busy: BTreeMap::new(),
-            was_throttled: false,
+            throttled_until: BTreeMap::new(),
             flushes: Vec::new(),
             refresh: Refresh::default(),
             identity: Identity::default(),
@@ -193,7 +194,8 @@ impl Sender {
     fn drain(&mut self) -> Monotonic {
         let now = self.now();
         let is_like_java = with(&self.shared, |accumulator| accumulator.is_like_java);
-        self.rules.repeats_one_by_one = is_like_java || self.was_throttled;
+        let was_throttled = !self.throttled_until.is_empty();
+        self.rules.repeats_one_by_one = is_like_java || was_throttled;
         let mut again = loop {
             let Look { ended, more, again } = self.look(now);
             self.give_up_all(ended, &SendError::TimedOut);
@@ -208,7 +210,9 @@ impl Sender {
                 break again;
             }
         };
-        if is_like_java || self.was_throttled {
+        again = self.throttled_until.values().copied().filter(|until| *until > now).fold(again, Monotonic::min);
+        // The timeout of a request does not limit its wait for a quota.
+        if is_like_java || was_throttled {
             again = again.min(self.expire_in_flight(now));
         }
         again = again.min(with(&self.shared, |accumulator| accumulator.blocked_until()).unwrap_or(Monotonic::NEVER));
@@ -260,7 +264,7 @@ impl Sender {
                 look.again = look.again.min(next.since + config.delivery_timeout);
                 let due = if is_urgent { queue.not_before } else { queue.due(rules) };
                 if due <= now {
-                    look.more |= self.load(accumulator, slot, &metadata, Boarding::Due);
+                    look.more |= self.load(accumulator, slot, &metadata, Boarding::Due, now);
                     continue;
                 }
                 look.again = look.again.min(due);
@@ -269,7 +273,7 @@ impl Sender {
                 }
             }
             for slot in lingering {
-                self.load(accumulator, slot, &metadata, Boarding::Along);
+                self.load(accumulator, slot, &metadata, Boarding::Along, now);
             }
         });
         self.slots = slots;
@@ -281,7 +285,14 @@ impl Sender {
 
     /// Adds the next batch of a partition to the request for its leader, if it may be sent. Returns whether the
     /// partition may have a batch for another request.
-    fn load(&mut self, accumulator: &mut Accumulator, slot: usize, metadata: &Metadata, why: Boarding) -> bool {
+    fn load(
+        &mut self,
+        accumulator: &mut Accumulator,
+        slot: usize,
+        metadata: &Metadata,
+        why: Boarding,
+        now: Monotonic,
+    ) -> bool {
         let config = self.cluster.config();
         let rules = self.rules;
         let queue = &mut accumulator.partitions[slot];
@@ -293,6 +304,7 @@ impl Sender {
         let busy = self.busy.get(&leader).copied().unwrap_or(0);
         if why == Boarding::Along && place.is_err()
             || busy >= config.max_in_flight_requests_per_connection
+            || self.throttled_until.get(&leader).is_some_and(|until| *until > now)
             || !queue.may_send(leader, rules)
         {
             return false;

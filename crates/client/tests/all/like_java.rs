@@ -116,6 +116,21 @@ fn repeated_batches_leave_room_for_other_partitions_like_java_or_under_a_quota()
 }
 
 #[test]
+fn one_request_takes_all_that_became_due_during_a_throttle() {
+    against(1, |env, fake| async move {
+        fake.with(|state| state.topics.get_mut("t").expect("the topic").1.push(Log { leader: 1, ..Log::default() }));
+        fake.script([Act::Throttle(500)]);
+        let producer = Producer::new(&env, ClientConfig { max_in_flight_requests_per_connection: 5, ..config(1) });
+        assert_eq!(producer.send(record(1)).await.offset(), Some(Offset(0)));
+        let first = producer.send(record(1));
+        env.sleep(Duration::from_millis(100)).await;
+        let second = producer.send(record(1).to(1));
+        assert_eq!((first.await.offset(), second.await.offset()), (Some(Offset(1)), Some(Offset(0))));
+        assert_eq!(producer.counters().requests, 2);
+    });
+}
+
+#[test]
 fn the_sticky_partition_holds_for_a_batch() {
     against(3, |env, _| async move {
         let producer = Producer::new(&env, ClientConfig { batch_size: 10_000, ..config(3) });
