@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use history::Seconds;
 use protocol::messages::{
-    GroupMetadataValue, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest, OffsetCommitRequest, SyncGroupRequest,
+    ConsumerGroupHeartbeatRequest, GroupMetadataValue, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest,
+    OffsetCommitRequest, SyncGroupRequest,
 };
 use protocol::{ApiKey, ErrorCode, NodeId, Str};
 use runtime::WireMessage;
@@ -77,7 +78,17 @@ impl Classic {
         if let Some((before, old)) = before {
             let step = i32::from(matches!(phase, Phase::Completing | Phase::Empty));
             let claim = "a generation did not rise by one at the end of a join phase, or changed at another time";
-            judge.require(Promise::Step, generation == old + step, claim, format_args!("it was {before:?} in {old}"));
+            // A consumer that replaces the only member makes a stable consumer group. Its records follow this event.
+            let mut heartbeats = judge.node.waiting.about::<ConsumerGroupHeartbeatRequest>(name);
+            let is_upgraded = (phase, generation) == (Phase::Stable, old + 1)
+                && heartbeats.any(|it| it.member_epoch == 0 && it.instance_id.is_some());
+            judge.require_unless(
+                Promise::Step,
+                generation == old + step,
+                is_upgraded.then_some("a static member of KIP-848 was joining the classic group"),
+                claim,
+                format_args!("it was {before:?} in {old}"),
+            );
         }
         if before.is_some_and(|(phase, _)| phase == Phase::Stable) && !known.members.is_empty() {
             let waiting = &judge.node.waiting;

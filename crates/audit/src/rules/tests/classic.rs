@@ -158,6 +158,20 @@ fn generations_rise_by_one() {
 }
 
 #[test]
+fn an_upgrade_may_make_a_group_stable_in_the_next_epoch() {
+    let claim = "a generation did not rise by one at the end of a join phase, or changed at another time";
+    for outside in [(0, true, 6), (0, false, 5), (4, true, 5)] {
+        excused(claim, "a static member of KIP-848 was joining", |lab, wrong| {
+            let (member_epoch, is_static, epoch) = pick(wrong, outside, (0, true, 5));
+            let instance_id = is_static.then(|| "i".into());
+            complete(lab);
+            lab.read(&m!(ConsumerGroupHeartbeatRequest { group_id: "g".into(), member_epoch, instance_id }));
+            enter(lab, "Stable", epoch);
+        });
+    }
+}
+
+#[test]
 fn a_join_phase_waits_only_for_members_and_for_clients_with_an_id() {
     let claim = "a join phase went on although all members had joined";
     let asks = |session_timeout_ms| JoinGroupRequest { session_timeout_ms, ..join("", "", 0).0 };
