@@ -8,7 +8,7 @@ use protocol::messages::{FetchRequest, FetchSnapshotRequest};
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ApiKey, LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
-use runtime::{Fact, Observation, WireMessage};
+use runtime::{CoordinatorStep, Fact, Observation, WireMessage};
 
 use crate::event::{Stamped, StampedFact};
 use crate::rules::access::Access;
@@ -229,6 +229,10 @@ impl Rules {
             Fact::MessageRead(message) if !message.frame.is_answer => self.request_read(judge, message),
             Fact::MessageRead(response) => self.response_read(judge, response),
             Fact::IsrProposed { partition, isr } => self.leaders.proposed(judge, partition, isr),
+            Fact::Coordinator { partition, step: CoordinatorStep::Refused(_), .. } => {
+                self.classic.refused(judge, &self.groups, partition);
+                Some(())
+            }
             Fact::CheckpointWritten { file, offsets } => {
                 checkpoints::written(judge, file, offsets);
                 Some(())

@@ -7,7 +7,7 @@ use protocol::messages::{
     ConsumerGroupHeartbeatRequest, GroupMetadataValue, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest,
     OffsetCommitRequest, SyncGroupRequest,
 };
-use protocol::{ApiKey, ErrorCode, NodeId, Str};
+use protocol::{ApiKey, ErrorCode, NodeId, Str, TopicPartition};
 use runtime::WireMessage;
 
 use crate::rules::exchange::{Exchange, Led};
@@ -50,6 +50,18 @@ impl Classic {
             known.forget(judge.now_ns);
         }
         Some(known)
+    }
+
+    /// A log has refused records of this node, which begins again with what the log has. A log that is being closed
+    /// does that without an error of the disk.
+    pub fn refused(&mut self, judge: &Judge<'_>, groups: &Groups, home: &TopicPartition) {
+        for ((node, name), known) in &mut self.0 {
+            let is_here = *node == judge.node.id && groups.0.get(name).is_some_and(|group| group.home == *home);
+            if is_here && known.phase.now().is_some() {
+                judge.excuse(Promise::Step, "the log had refused records of the coordinator");
+                known.forget(judge.now_ns);
+            }
+        }
     }
 
     /// The group has entered a state at this node.

@@ -1,9 +1,9 @@
 //! The rules of classic groups. The group `g` has the static member `a`, which leads.
 
-use protocol::ErrorCode;
 use protocol::messages::{JoinGroupRequest, JoinGroupResponse, SyncGroupRequest, SyncGroupResponse};
 use protocol::topics::OFFSETS_TOPIC;
-use runtime::{Fact, Hindrance, Observation};
+use protocol::{ErrorCode, Monotonic, Now, Offset, Timestamp, TopicPartition};
+use runtime::{CoordinatorStep, Fact, Hindrance, Observation};
 
 use crate::rules::tests::lab::{Lab, excused, key, partition, pick, rule, value};
 
@@ -167,6 +167,24 @@ fn an_upgrade_may_make_a_group_stable_in_the_next_epoch() {
             complete(lab);
             lab.read(&m!(ConsumerGroupHeartbeatRequest { group_id: "g".into(), member_epoch, instance_id }));
             enter(lab, "Stable", epoch);
+        });
+    }
+}
+
+#[test]
+fn a_generation_goes_back_once_when_its_log_refuses_records() {
+    let claim = "a generation did not rise by one at the end of a join phase, or changed at another time";
+    for outside in [(1, 4), (0, 3)] {
+        excused(claim, "the log had refused records", |lab, wrong| {
+            let (number, next) = pick(wrong, outside, (0, 4));
+            complete(lab);
+            lab.fact(Fact::Coordinator {
+                partition: TopicPartition::new(OFFSETS_TOPIC, number),
+                now: Now { mono: Monotonic::default(), wall: Timestamp(0) },
+                step: CoordinatorStep::Refused(Offset(1)),
+            });
+            enter(lab, "PreparingRebalance", 3);
+            enter(lab, "Empty", next);
         });
     }
 }
