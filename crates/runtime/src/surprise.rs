@@ -44,6 +44,9 @@ pub enum Excuse {
     NewLeader,
     /// Another replica became the leader, or the leader's disk failed, so that it began again with what its log has.
     Failover,
+    /// A silent member that may stay for `hold_ns` after `from_ns` has stayed until `until_ns`, because each time
+    /// before that was over another replica became the leader, and gave it a new session.
+    SessionRenewed { from_ns: u64, hold_ns: u64, until_ns: u64 },
     /// The timers of a leader ran too fast or too slow.
     Drift,
     /// The wall clock of a leader was wrong.

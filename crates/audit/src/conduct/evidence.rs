@@ -191,6 +191,14 @@ impl Evidence {
             Excuse::Failover => {
                 terms().any(|term| term.from_ns >= since_ns || is_since(self.disk_errors.get(&term.node).copied()))
             }
+            Excuse::SessionRenewed { from_ns, hold_ns, until_ns } => {
+                let mut starts: Vec<u64> =
+                    leaders().flat_map(|leaders| leaders.terms_since(from_ns)).map(|term| term.from_ns).collect();
+                starts.sort_unstable();
+                let renew = |last: u64, start: u64| if start <= last + hold_ns { last.max(start) } else { last };
+                let renewed_ns = starts.into_iter().fold(from_ns, renew);
+                from_ns < renewed_ns && until_ns <= renewed_ns + hold_ns
+            }
             Excuse::Drift => terms().any(|term| self.has_struck("clock_drift", term.node, since_ns)),
             Excuse::WrongClock => terms().any(|term| self.has_struck("clock_", term.node, since_ns)),
             _ => false,

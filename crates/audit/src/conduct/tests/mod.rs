@@ -114,6 +114,17 @@ fn a_further_epoch_of_one_leader_is_no_failover() {
 }
 
 #[test]
+fn a_failover_renews_only_a_session_that_is_not_over() {
+    let until = |ms: u64| Excuse::SessionRenewed { from_ns: 100 * MS, hold_ns: 700 * MS, until_ns: ms * MS };
+    let moved = |ms: u64| Scene::new().leads(ms, 2, 1, (10, 10));
+    assert!(moved(800).excuses(until(1_500), 2));
+    assert!(!moved(800).excuses(until(1_501), 2));
+    assert!(!moved(801).excuses(until(1_500), 2));
+    assert!(moved(800).leads(1_500, 3, 2, (10, 10)).excuses(until(1_990), 3));
+    assert!(!Scene::new().excuses(until(800), 1));
+}
+
+#[test]
 fn a_request_is_late_only_behind_a_later_one() {
     let slow = || Scene::new().arrives(ApiKey::Produce, 1_100, 1_600);
     assert!(slow().excuses(Excuse::SlowRequest, 1));

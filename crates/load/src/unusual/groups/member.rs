@@ -132,7 +132,7 @@ impl Member {
 
     /// The group may have a member of which nobody knows.
     pub fn haunt(&self) {
-        self.disturb(self.group.ghost_hold());
+        self.group.roster(|roster| roster.haunt(self.caller.now(), self.group.ghost_hold()));
     }
 
     pub fn seat(&self, change: impl FnOnce(&mut Seat)) {

@@ -80,6 +80,8 @@ pub struct Roster {
     hold: u64,
     /// Whether the group has settled since.
     pub is_settled: bool,
+    /// When the group may last have got a member of which nobody knows, and how long one coordinator keeps it.
+    haunted: Option<(u64, u64)>,
     /// Whether a topic may have a partition that is not in `partitions`.
     pub is_growing: bool,
     /// Whether the members are to leave.
@@ -98,6 +100,12 @@ impl Roster {
         self.disturbed = now;
         self.is_settled = false;
         self.seats.values_mut().for_each(|seat| seat.rounds = 0);
+    }
+
+    /// The group may have a member of which nobody knows, for `hold` more.
+    pub fn haunt(&mut self, now: u64, hold: u64) {
+        self.haunted = Some((now, hold));
+        self.disturb(now, hold);
     }
 
     pub fn enter(&mut self, is_classic: bool, now: u64) {
@@ -178,7 +186,11 @@ impl Roster {
         }
         if self.seats.is_empty() && self.entering == 0 && self.disturbed + self.hold < span.proven {
             let verdict = demand(is_empty, "a group that all members have left is not empty", format_args!("success"));
-            self.unless_disturbed(verdict)?;
+            // No member need have noticed a failover.
+            let until_ns = span.proven;
+            let renewed = self.haunted.map(|(from_ns, hold_ns)| Excuse::SessionRenewed { from_ns, hold_ns, until_ns });
+            self.unless_disturbed(verdict).or_after(renewed.as_slice())?;
+            self.haunted = None;
             self.protocols.clear();
             self.given.clear();
         }
