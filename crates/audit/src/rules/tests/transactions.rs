@@ -1,8 +1,8 @@
 //! The rules of transactions. The id `t` has producer 7.
 
-use protocol::ErrorCode;
 use protocol::messages::{EndTxnRequest, EndTxnResponse, WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use protocol::topics::TRANSACTIONS_TOPIC;
+use protocol::{ErrorCode, versioned};
 use runtime::observation::ReplicaRole;
 use runtime::{Fact, Hindrance};
 
@@ -123,6 +123,25 @@ fn a_producer_gets_what_is_committed() {
         prepare(lab, true);
         lab.call(end(3, ErrorCode::None, pick(wrong, 3, 4)));
     });
+}
+
+#[test]
+fn a_record_of_version_0_follows_the_id_of_the_record_before() {
+    // Producer 7 has used up its epochs, and becomes 8 in a record that does not name 7.
+    let repeat = |lab: &mut Lab, version: i16, producer_id: i64, epoch: i16| {
+        lab.coordinate(TRANSACTIONS_TOPIC);
+        write(lab, PREPARE_COMMIT, i16::MAX, &[]);
+        lab.commit(TRANSACTIONS_TOPIC);
+        let state = m!(TransactionLogValue { producer_id: 8, transaction_status: COMPLETE_COMMIT });
+        lab.record(TRANSACTIONS_TOPIC, key(0, &["t"]), Some(versioned::write(&state, version).unwrap()));
+        lab.commit(TRANSACTIONS_TOPIC);
+        let (request, response) = end(epoch, ErrorCode::None, 0);
+        lab.call((EndTxnRequest { producer_id, ..request }, EndTxnResponse { producer_id: 8, ..response }));
+    };
+    let claim = "a coordinator accepted a request that does not fit the producer's epoch or transaction";
+    rule(claim, |lab, wrong| repeat(lab, pick(wrong, 1, 0), 7, 32766));
+    rule(claim, |lab, wrong| repeat(lab, 0, pick(wrong, 6, 7), 32766));
+    rule(claim, |lab, wrong| repeat(lab, 0, 7, pick(wrong, 32765, 32766)));
 }
 
 /// A marker that commits in epoch 4.

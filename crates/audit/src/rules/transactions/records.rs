@@ -25,6 +25,10 @@ impl Transactions {
                 if old.phase == Phase::Ongoing {
                     new.began = old.began.clone();
                 }
+                // A record of version 0 has no field for the previous id; the coordinator knows it all the same.
+                if write.record.value.as_ref().is_some_and(|value| value.starts_with(&[0, 0])) {
+                    new.previous_producer = old.producer;
+                }
                 if let Some(judge) = write.judge {
                     let judge = judge.about("transactional id", &name);
                     judge_step(&judge, &name, old, new);
