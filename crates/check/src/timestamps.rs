@@ -79,11 +79,33 @@ fn excuse(
     {
         return Some("it found the offset of a transaction's marker");
     }
+    // A request that nobody waits for may arrive so late that the log grows between the reading and the lookup.
+    let wanted = lookup.asked.unwrap_or(lookup.timestamp);
+    if read.times.iter().all(|it| *it < wanted)
+        && first_late(run, partition, read.end, wanted) == Some((lookup.offset, lookup.timestamp))
+    {
+        return Some("a consumer got that record behind the end of the read-back");
+    }
     let facts = &run.log_facts;
     let cleaning = facts.of(&named(partition)).cleanings.last();
     let is_cleaned = cleaning.is_some_and(|(at_ns, end)| Some(*at_ns) >= run.read_back.began_ns && offset < *end);
     (run.setup.compacted(partition).is_some() && (is_cleaned || !facts.are_complete))
         .then_some("the log was compacted after it was read")
+}
+
+/// The first record from `end` on that is new enough, among those that consumers got since the read-back began.
+fn first_late(
+    run: &Run<'_>,
+    partition: &TopicPartition,
+    end: Offset,
+    wanted: Timestamp,
+) -> Option<(Offset, Timestamp)> {
+    let history = &run.history;
+    let late = history.reads.iter().filter(|it| Some(it.at_ns) >= run.read_back.began_ns);
+    late.filter(|it| it.offset >= end && history.partition_of(it) == partition)
+        .filter_map(|it| Some((it.offset, history.send_of(it.value)?.timestamp)))
+        .filter(|(_, time)| *time >= wanted)
+        .min()
 }
 
 /// The first record that is new enough, or the first of the newest ones.
@@ -164,6 +186,34 @@ mod tests {
         };
         assert_eq!(judge(SendOutcome::Unknown(7)), None);
         assert!(judge(SendOutcome::Failed(7)).is_some());
+    }
+
+    #[test]
+    fn a_lookup_finds_a_late_record_only_where_a_consumer_got_it() {
+        // Offset 0 was read back. A consumer got the first `got` records at 50 ns.
+        let excused = |got: u64, began_ns: u64, asked: Option<i64>, offset: i64, time: i64| {
+            let mut fixture = Fixture::new(Keep::Committed);
+            for id in 0..3 {
+                fixture.sent(id, 0, SendOutcome::Ok(Offset::NONE));
+                fixture.run.history.to_mut().sends[id as usize].timestamp = Timestamp([5, 9, 9][id as usize]);
+            }
+            (0..got).for_each(|id| fixture.read(id.cast_signed(), id));
+            fixture.run.history.to_mut().reads.iter_mut().for_each(|it| it.at_ns = 50);
+            fixture.read_back(&[0]);
+            fixture.run.read_back.to_mut().began_ns = Some(began_ns);
+            let read = fixture.run.read_back.to_mut().partitions.get_mut(&orders()).expect("read back");
+            read.times = vec![Timestamp(5)];
+            let asked = asked.map(Timestamp);
+            read.lookups.push(Lookup { asked, offset: Offset(offset), timestamp: Timestamp(time) });
+            fixture.excused("C-TIME")
+        };
+        assert_eq!([excused(3, 50, None, 1, 9), excused(3, 50, Some(6), 1, 9)], [Some(1); 2]);
+        assert_eq!(excused(1, 50, None, 1, 9), None, "nobody got it");
+        assert_eq!(excused(3, 51, None, 1, 9), None, "it was there before the read-back");
+        assert_eq!(excused(3, 50, None, 1, 8), None, "it has another time");
+        assert_eq!(excused(3, 50, None, 2, 9), None, "it is not the first");
+        assert_eq!(excused(3, 50, Some(5), 1, 9), None, "a record of the read-back is new enough");
+        assert_eq!(excused(3, 50, Some(10), 1, 9), None, "it is too old");
     }
 
     #[test]
