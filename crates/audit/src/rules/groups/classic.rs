@@ -92,8 +92,10 @@ impl Classic {
             let claim = "a generation did not rise by one at the end of a join phase, or changed at another time";
             // A consumer that replaces the only member makes a stable consumer group. Its records follow this event.
             let mut heartbeats = judge.node.waiting.about::<ConsumerGroupHeartbeatRequest>(name);
+            let only = known.members.values().next().filter(|it| known.members.len() == 1 && it.instance.is_some());
             let is_upgraded = (phase, generation) == (Phase::Stable, old + 1)
-                && heartbeats.any(|it| it.member_epoch == 0 && it.instance_id.is_some());
+                && only
+                    .is_some_and(|only| heartbeats.any(|it| it.member_epoch == 0 && it.instance_id == only.instance));
             judge.require_unless(
                 Promise::Step,
                 generation == old + step,

@@ -160,11 +160,13 @@ fn generations_rise_by_one() {
 #[test]
 fn an_upgrade_may_make_a_group_stable_in_the_next_epoch() {
     let claim = "a generation did not rise by one at the end of a join phase, or changed at another time";
-    for outside in [(0, true, 6), (0, false, 5), (4, true, 5)] {
+    for outside in [(0, Some("i"), 6), (0, None, 5), (0, Some("j"), 5), (4, Some("i"), 5)] {
         excused(claim, "a static member of KIP-848 was joining", |lab, wrong| {
-            let (member_epoch, is_static, epoch) = pick(wrong, outside, (0, true, 5));
-            let instance_id = is_static.then(|| "i".into());
+            let (member_epoch, instance, epoch) = pick(wrong, outside, (0, Some("i"), 5));
+            let instance_id = instance.map(Into::into);
             complete(lab);
+            let (request, response) = join("a", "a", 4);
+            lab.call((JoinGroupRequest { group_instance_id: Some("i".into()), ..request }, response));
             lab.read(&m!(ConsumerGroupHeartbeatRequest { group_id: "g".into(), member_epoch, instance_id }));
             enter(lab, "Stable", epoch);
         });
