@@ -37,8 +37,8 @@ pub struct Leaders {
     pub damaged: BTreeSet<NodeId>,
     /// The markers, and the batches that begin an epoch of a producer: where and when each was first appended.
     epochs: BTreeMap<ProducerBatch, (Offset, u64)>,
-    /// The producer and offset of each marker that no election has taken.
-    markers: BTreeSet<(i64, Offset)>,
+    /// The offset and producer of each marker that no election has taken.
+    markers: BTreeSet<(Offset, i64)>,
     /// By producer: when an election last took a committed marker.
     lost_markers: BTreeMap<i64, u64>,
 }
@@ -61,8 +61,9 @@ impl Leaders {
         }
         self.ends(node, at_ns);
         self.epochs.retain(|_, (base, _)| is_late || *base < end);
-        for (id, base) in self.markers.extract_if(.., |(_, base)| !is_late && *base >= end) {
-            self.lost_markers.extend((base.0 < self.committed).then_some((id, at_ns)));
+        if !is_late {
+            let taken = self.markers.split_off(&(end, i64::MIN));
+            self.lost_markers.extend(taken.range(..(Offset(self.committed), i64::MIN)).map(|(_, id)| (*id, at_ns)));
         }
         if end.0 < self.committed {
             self.lost_ns = Some(at_ns);
@@ -81,7 +82,7 @@ impl Leaders {
 
     pub fn appends(&mut self, batch: ProducerBatch, base: Offset, at_ns: u64) {
         if batch.base_sequence < 0 {
-            self.markers.insert((batch.id, base));
+            self.markers.insert((base, batch.id));
         }
         if batch.base_sequence <= 0 {
             self.epochs.entry(batch).or_insert((base, at_ns));
@@ -101,7 +102,7 @@ impl Leaders {
     /// Whether the log has records of this epoch, and no marker of their producer behind the first.
     pub fn is_open(&self, producer: (i64, i16)) -> bool {
         let Some((first, _)) = self.first_batch(producer) else { return false };
-        !self.markers.iter().any(|&(id, base)| id == producer.0 && base > first)
+        !self.markers.range((first, i64::MAX)..).any(|(_, id)| *id == producer.0)
     }
 
     /// Whether it is open because an election has kept its first batch and taken a committed marker.

@@ -66,8 +66,8 @@ pub struct Witness {
     /// Each group with the partition of its records, and its expiries.
     groups: BTreeMap<Str, (TopicPartition, GroupFacts)>,
     written: BTreeMap<(TopicPartition, BatchId), Written>,
-    /// By producer and epoch: each batch in which a coordinator gave it out, and when.
-    epochs: BTreeMap<(i64, i16), Vec<(TopicPartition, BatchId, u64)>>,
+    /// By producer and epoch: each batch in which a coordinator gave it out.
+    epochs: BTreeMap<(i64, i16), Vec<(TopicPartition, BatchId)>>,
     /// By group: when a member was removed that had not given up partitions in time, and its host.
     missed_revocations: BTreeMap<Str, Vec<(u64, Arc<str>)>>,
     /// The groups and transactional ids of each partition.
@@ -179,9 +179,7 @@ impl Witness {
                     self.missed_revocations.entry(group).or_default().extend(host.map(|host| (at_ns, host)));
                 }
                 Change::Expired(name) => _ = self.expired.insert(name, at_ns),
-                Change::Epoch(producer) => {
-                    self.epochs.entry(producer).or_default().push((partition.clone(), id, at_ns))
-                }
+                Change::Epoch(producer) => self.epochs.entry(producer).or_default().push((partition.clone(), id)),
                 Change::Producer(producer, begins) => {
                     written.producers.insert(producer);
                     if begins {
@@ -199,12 +197,12 @@ impl Witness {
 
     /// When a coordinator last gave out this epoch of a producer.
     pub fn epoch_given_ns(&self, producer: (i64, i16)) -> Option<u64> {
-        self.epochs.get(&producer)?.last().map(|(.., at_ns)| *at_ns)
+        self.epochs.get(&producer)?.last().map(|batch| self.written[batch].at_ns)
     }
 
     /// The lost batches in which a coordinator had given it out.
     pub fn epoch_losses(&self, producer: (i64, i16)) -> impl Iterator<Item = &LostBatch> {
-        self.epochs.get(&producer).into_iter().flatten().flat_map(|(partition, id, _)| {
+        self.epochs.get(&producer).into_iter().flatten().flat_map(|(partition, id)| {
             self.lost.batches.iter().filter(move |lost| lost.id == *id && lost.partition == *partition)
         })
     }
