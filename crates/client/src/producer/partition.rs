@@ -72,6 +72,8 @@ pub(super) struct PartitionQueue {
     pub(super) sent_to: NodeId,
     /// The earliest time of the next attempt, after a failure.
     pub(super) not_before: Monotonic,
+    /// How many requests in a row had no room for its next batch.
+    pub(super) left_out: u32,
     /// The sequence numbers, for an idempotent producer.
     pub(super) numbers: Numbers,
 }
@@ -99,6 +101,7 @@ impl PartitionQueue {
             in_flight: 0,
             sent_to: NodeId::NONE,
             not_before: Monotonic::default(),
+            left_out: 0,
             numbers: Numbers::new(),
         }
     }

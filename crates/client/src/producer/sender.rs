@@ -1,5 +1,6 @@
 //! The producer's task. It sends batches to leaders and watches the time; `responses` handles the responses.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -244,7 +245,13 @@ impl Sender {
             slots.extend(&accumulator.active);
             let from = slots.partition_point(|slot| *slot < self.cursor);
             self.cursor = slots.get(from).map_or(0, |slot| slot + 1);
-            for slot in slots[from..].iter().chain(&slots[..from]).copied() {
+            slots.rotate_left(from);
+            // The cursor also moves while nothing can be sent, so it alone may pass over the same partitions each time.
+            let precedence = |slot: &usize| Reverse(accumulator.partitions[*slot].left_out);
+            if !slots.is_sorted_by_key(precedence) {
+                slots.sort_by_key(precedence);
+            }
+            for slot in slots.iter().copied() {
                 let queue = &mut accumulator.partitions[slot];
                 let before = look.ended.len();
                 look.ended.append(&mut queue.expire(now, config.delivery_timeout));
@@ -324,8 +331,10 @@ impl Sender {
         let load = &mut self.loads[place];
         let size = queue.next().map_or(0, |next| next.size);
         if load.bytes > 0 && load.bytes + size > config.max_request_size {
+            queue.left_out += 1;
             return true;
         }
+        queue.left_out = 0;
         let Some(batch) = queue.take(leader, id) else { return false };
         load.bytes += size;
         load.batches.push(Sent {

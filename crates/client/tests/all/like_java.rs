@@ -131,6 +131,24 @@ fn one_request_takes_all_that_became_due_during_a_throttle() {
 }
 
 #[test]
+fn a_partition_for_which_a_request_had_no_room_comes_first_in_the_next() {
+    against(1, |env, fake| async move {
+        let more = [1; 5].map(|leader| Log { leader, ..Log::default() });
+        fake.with(|state| state.topics.get_mut("t").expect("the topic").1.extend(more));
+        let config = ClientConfig { batch_size: 0, max_request_size: 3_500, ..config(1) };
+        let producer = Producer::new(&env, ClientConfig { max_in_flight_requests_per_connection: 1, ..config });
+        assert_eq!(producer.send(record(1)).await.offset(), Some(Offset(0)));
+        fake.script([Act::Throttle(500); 18]);
+        let sends = Vec::from_iter((0..18).map(|number| producer.send(record(1_000).to(number % 6))));
+        for send in sends.into_iter().take(6) {
+            assert!(send.await.offset().is_some());
+        }
+        // Two requests of three batches have served all six partitions.
+        assert_eq!(producer.counters().requests, 1 + 2);
+    });
+}
+
+#[test]
 fn the_sticky_partition_holds_for_a_batch() {
     against(3, |env, _| async move {
         let producer = Producer::new(&env, ClientConfig { batch_size: 10_000, ..config(3) });
