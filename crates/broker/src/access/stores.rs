@@ -23,7 +23,10 @@ pub fn subscriber(node: NodeId, security: Arc<NodeSecurity>) -> Subscriber {
         let set = changed.image.configs(&own).cloned().unwrap_or_default();
         for listener in security.encrypted() {
             match security.reread(listener, &set) {
-                Ok(ends) => ends.into_iter().for_each(|(place, new)| place.replace(new)),
+                Ok(ends) => {
+                    ends.into_iter().for_each(|(place, new)| place.replace(new));
+                    tracing::info!(listener, "read the key store and the trust store again");
+                }
                 Err(mistake) => tracing::warn!(listener, "the former certificates stay: {mistake}"),
             }
         }
