@@ -40,6 +40,11 @@ impl Classic {
         if self.0.get(&key).is_none_or(|known| known.leads_since_ns != since_ns) {
             // Whatever this coordinator has written came after its own changes, which were not followed.
             let record = group.classic.newest(view).filter(|it| it.is_none_or(|(stamp, _)| stamp.at_ns < since_ns));
+            let gone = record.flatten().and_then(|_| group.classic.why_gone(view, |_| true));
+            if let Some(why) = gone {
+                judge.excuse(Promise::Step, why);
+            }
+            let record = record.filter(|_| gone.is_none());
             let loaded = Generation::loaded(since_ns, record.map(|record| record.map(|(_, record)| record)));
             self.0.insert((judge.node.id, name.detached()), loaded);
         }
@@ -158,7 +163,9 @@ impl Classic {
         }
         let old = group.classic.value(view)?.generation;
         let detail = format_args!("generation {} after {old}", new.generation);
-        judge.require(Promise::Step, new.generation >= old, "the generation in a group's record went back", detail);
+        let claim = "the generation in a group's record went back";
+        let gone = group.classic.why_gone(view, |_| true);
+        judge.require_unless(Promise::Step, new.generation >= old, gone, claim, detail);
         let is_sent = |request: &SyncGroupRequest| {
             let sent: BTreeMap<_, _> =
                 request.assignments.iter().map(|it| (&it.member_id, &it.assignment[..])).collect();

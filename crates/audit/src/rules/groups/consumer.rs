@@ -73,7 +73,8 @@ impl Groups {
                 member.subscription.value(led.view).is_some_and(|it| it.instance_id.as_ref() == Some(instance))
             };
             let is_valid = states.always(fits) && request.instance_id.as_ref().is_none_or(is_same_instance);
-            x.require(Promise::Valid, !is_valid, "a coordinator fenced a member that has the right epoch", detail);
+            let claim = "a coordinator fenced a member that has the right epoch";
+            x.require_unless(Promise::Valid, !is_valid, group.why_unassigned(&x, member), claim, detail);
         }
         Some(())
     }
@@ -95,11 +96,19 @@ impl Group {
             let heard_ns = member.contacts.get(&judge.node.id).map_or(0, |it| it.heard_ns).max(written_ns);
             let claim = "a coordinator keeps a member of a consumer group whose session has ended";
             let session = judge.node.limits?.consumer_session;
-            judge.within(heard_ns, session, claim, format_args!("it was last heard at {}", Seconds(heard_ns)));
+            let gone = self.why_unknown(&judge, view, member).map(|why| (judge.now_ns, why));
+            judge.within_unless(
+                heard_ns,
+                session,
+                gone,
+                claim,
+                format_args!("it was last heard at {}", Seconds(heard_ns)),
+            );
             if !assignment.revoking.is_empty() {
                 let claim = "a coordinator keeps a member that does not give up its partitions in time";
                 let timeout = nanos(subscription.rebalance_timeout_ms);
-                judge.within(written_ns, timeout, claim, format_args!("{assignment:?}"));
+                let gone = self.why_unassigned(&judge, member).map(|why| (judge.now_ns, why));
+                judge.within_unless(written_ns, timeout, gone, claim, format_args!("{assignment:?}"));
             }
         }
         Some(())

@@ -113,6 +113,7 @@ fn judge_member_epoch(
         x.require(Promise::Fence, is_owner, "a coordinator accepted a commit with a stale member epoch", detail);
     } else if STALE.contains(&claim.error) {
         let states = states.as_ref()?;
+        let gone = group.why_unassigned(x, group.members.get(claim.member)?);
         let is_former = |key: &Key, id: &Uuid| x.cluster.deleted.contains(id) && is_of(key, id);
         let is_deleted = |key: &Key| {
             x.cluster.has_lacked(x.node, &key.name, x.read_ns)
@@ -121,7 +122,7 @@ fn judge_member_epoch(
         x.require_unless(
             Promise::Valid,
             !states.always(fits),
-            judged().any(is_deleted).then_some(DELETED),
+            judged().any(is_deleted).then_some(DELETED).or(gone),
             "a coordinator refused a commit of the member that owns its partitions",
             detail,
         );
@@ -145,7 +146,8 @@ pub fn fetch(x: &Exchange<'_>, groups: &Groups) -> Option<()> {
                     x.require(Promise::Fence, states.ever(is_current), claim, detail);
                 } else if STALE.contains(&error) {
                     let claim = "a coordinator refused an OffsetFetch with the right member epoch";
-                    x.require(Promise::Valid, !states.always(is_current), claim, detail);
+                    let gone = member.0.and_then(|id| group.why_unassigned(&x, group.members.get(id)?));
+                    x.require_unless(Promise::Valid, !states.always(is_current), gone, claim, detail);
                 }
             }
             for (key, offset, code) in parts.filter(|_| error.is_ok()) {

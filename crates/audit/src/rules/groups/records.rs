@@ -14,7 +14,7 @@ use protocol::{Str, TopicPartition};
 
 use crate::rules::groups::classic::Classic;
 use crate::rules::groups::consumer::reported;
-use crate::rules::groups::state::{Assignment, Commit, Group, Groups, Member};
+use crate::rules::groups::state::{Assignment, Commit, Group, Groups, Member, Partition};
 use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::cluster::client_topic;
 use crate::rules::model::limits::{MILLISECOND, nanos};
@@ -118,24 +118,36 @@ impl Group {
 
     /// Judges the target assignment that the records so far make.
     fn judge_target(&self, judge: &Judge<'_>, view: View<'_>) -> Option<()> {
-        let mut all = BTreeSet::new();
+        let mut all = BTreeSet::<Partition>::new();
         let mut shares = Vec::new();
+        // The partitions of the members that the coordinator must know, and why it may not know the others.
+        let mut certain = BTreeSet::new();
+        let mut why = None;
         for (id, member) in &self.members {
             let Some((_, subscription)) = member.subscription.newest(view)? else { continue };
             let target = member.target.newest(view)?.map(|(_, target)| target);
-            let twice = target.into_iter().flatten().find(|partition| !all.insert(**partition));
+            let partitions = || target.into_iter().flatten().copied();
+            let twice = partitions().find(|partition| !all.insert(*partition));
+            all.extend(partitions());
+            let unknown = self.why_unknown(judge, view, member);
+            why = why.or(unknown);
+            let is_explained = unknown.is_some() || partitions().all(|partition| certain.insert(partition));
+            let excuse = why.filter(|_| is_explained);
             let claim = "a target assignment gives a partition to two members";
-            judge.about("member", id).require(Promise::State, twice.is_none(), claim, format_args!("{twice:?}"));
+            let judge = judge.about("member", id);
+            judge.require_unless(Promise::State, twice.is_none(), excuse, claim, format_args!("{twice:?}"));
             let topics = (&subscription.subscribed_topic_names, &subscription.subscribed_topic_regex);
-            shares.push((topics, target.map_or(0, BTreeSet::len)));
+            shares.push((topics, target.map_or(0, BTreeSet::len), unknown.is_none()));
         }
         // The assignor `range` may give the same members one more partition of each topic.
         let topics = all.iter().map(|(topic, _)| topic).collect::<BTreeSet<_>>().len();
-        let sizes = || shares.iter().map(|(_, size)| *size);
+        let sizes = || shares.iter().map(|(_, size, _)| *size);
         let (least, most) = sizes().min().zip(sizes().max())?;
-        judge.require(
+        let known = || shares.iter().filter(|(.., is_known)| *is_known).map(|(_, size, _)| *size);
+        judge.require_unless(
             Promise::State,
-            most - least <= topics || shares.iter().any(|(subscription, _)| *subscription != shares[0].0),
+            most - least <= topics || shares.iter().any(|(subscription, ..)| *subscription != shares[0].0),
+            why.filter(|_| known().max().unwrap_or(0) - known().min().unwrap_or(0) <= topics),
             "a target assignment is not balanced among members with one subscription",
             format_args!("they get between {least} and {most} partitions of {topics} topics"),
         );
@@ -159,7 +171,14 @@ impl Group {
             let owns = |owner: &&Str| self.members[*owner].assignment.value(view).is_some_and(|it| it.owns(partition));
             let owner = owner.filter(owns);
             let claim = "a member got a partition that another one still owns";
-            judge.require(Promise::Early, owner.is_none(), claim, format_args!("{partition:?} of {owner:?}"));
+            let excuse = owner.and_then(|owner| self.why_unassigned(judge, &self.members[owner]));
+            judge.require_unless(
+                Promise::Early,
+                owner.is_none(),
+                excuse,
+                claim,
+                format_args!("{partition:?} of {owner:?}"),
+            );
             // A static member that returns takes over what it had, in the epoch 0.
             let topic = judge.cluster.topics.get(&partition.0).filter(|_| !has_regex && new.epoch > 0);
             let is_wanted =

@@ -9,6 +9,8 @@ use protocol::messages::{
 use protocol::{NodeId, Str, TopicPartition, Uuid};
 
 use crate::rules::exchange::{Exchange, Led};
+use crate::rules::judge::Judge;
+use crate::rules::model::lineage::View;
 use crate::rules::model::versions::Versions;
 
 /// A partition by the id of its topic.
@@ -102,6 +104,19 @@ impl Group {
             owners: BTreeMap::new(),
             offsets: BTreeMap::new(),
         }
+    }
+
+    /// Why this coordinator may not have loaded a member's assignment. A heartbeat that it accepted shows that it has.
+    pub fn why_unassigned(&self, judge: &Judge<'_>, member: &Member) -> Option<&'static str> {
+        let replica = judge.node.replicas.get(&self.home)?;
+        let why = member.assignment.why_gone(judge.cluster.log_of(replica)?.1, |_| true)?;
+        let since_ns = replica.leads_since()?;
+        member.contacts.get(&judge.node.id).is_none_or(|it| it.renewed_ns < since_ns).then_some(why)
+    }
+
+    /// Why this coordinator may not have loaded a member at all. Either of two records makes one.
+    pub fn why_unknown(&self, judge: &Judge<'_>, view: View<'_>, member: &Member) -> Option<&'static str> {
+        member.subscription.why_gone(view, |_| true).and_then(|_| self.why_unassigned(judge, member))
     }
 
     /// Whether it was a consumer group throughout a window, or never in it; `None` if neither is certain.

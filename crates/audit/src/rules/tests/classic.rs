@@ -158,6 +158,32 @@ fn generations_rise_by_one() {
 }
 
 #[test]
+fn a_group_may_begin_again_once_if_compaction_had_passed_its_lost_record() {
+    let lose = |lab: &mut Lab, compacted: i64, cut: i64| {
+        load(lab);
+        write(lab, 3, &["a"]);
+        lab.compact_and_lose(OFFSETS_TOPIC, compacted, cut);
+    };
+    let back = "the generation in a group's record went back";
+    let step = "a generation did not rise by one at the end of a join phase, or changed at another time";
+    for (compacted, cut) in [(1, 1), (2, 2)] {
+        rule(back, |lab, wrong| {
+            lose(lab, pick(wrong, compacted, 2), pick(wrong, cut, 1));
+            write(lab, 0, &["a"]);
+        });
+        rule(step, |lab, wrong| {
+            lose(lab, pick(wrong, compacted, 2), pick(wrong, cut, 1));
+            enter(lab, "PreparingRebalance", 0);
+        });
+    }
+    rule(back, |lab, wrong| {
+        lose(lab, 2, 1);
+        write(lab, 1, &["a"]);
+        write(lab, pick(wrong, 0, 1), &["a"]);
+    });
+}
+
+#[test]
 fn an_upgrade_may_make_a_group_stable_in_the_next_epoch() {
     let claim = "a generation did not rise by one at the end of a join phase, or changed at another time";
     for outside in [(0, Some("i"), 6), (0, None, 5), (0, Some("j"), 5), (4, Some("i"), 5)] {

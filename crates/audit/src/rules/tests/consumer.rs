@@ -199,6 +199,76 @@ fn an_epoch_may_go_back_only_if_compaction_had_passed_the_lost_one() {
     });
 }
 
+/// After [`form`], `a` gets a target and must give up partition 1. Its assignment and its subscription are written
+/// again at the offsets 7 and 8, and these are lost.
+fn lose_member(lab: &mut Lab, compacted: i64) {
+    aim(lab, "a", &[0]);
+    assign(lab, "a", 5, &[0], &[1]);
+    lab.commit(OFFSETS_TOPIC);
+    assign(lab, "a", 5, &[0], &[1]);
+    subscribe(lab, "a", ORDERS);
+    lab.compact_and_lose(OFFSETS_TOPIC, compacted, 7);
+}
+
+#[test]
+fn a_member_may_lack_its_assignment_if_compaction_had_passed_a_lost_one() {
+    let check = |claim: &str, play: fn(&mut Lab)| {
+        group_rule(claim, |lab, wrong| {
+            lose_member(lab, pick(wrong, 7, 8));
+            play(lab);
+        });
+    };
+    check("a coordinator keeps a member that does not give up its partitions in time", |lab| lab.wait(551));
+    check("a coordinator fenced a member that has the right epoch", |lab| {
+        lab.call(beat(5, ErrorCode::FencedMemberEpoch, 0));
+    });
+    check("a coordinator refused a commit of the member that owns its partitions", |lab| {
+        commit(lab, 5, ErrorCode::StaleMemberEpoch);
+    });
+    check("a coordinator refused an OffsetFetch with the right member epoch", |lab| {
+        fetch(lab, 5, -1, [ErrorCode::StaleMemberEpoch, ErrorCode::None]);
+    });
+    check("a member got a partition that another one still owns", |lab| {
+        subscribe(lab, "b", ORDERS);
+        assign(lab, "b", 6, &[0], &[]);
+    });
+}
+
+#[test]
+fn a_member_may_be_unknown_if_both_its_records_are_gone_and_no_heartbeat_was_accepted() {
+    let claim = "a coordinator keeps a member of a consumer group whose session has ended";
+    let signs: [fn(&mut Lab); 3] = [
+        |lab| subscribe(lab, "a", ORDERS),
+        |lab| assign(lab, "a", 5, &[0], &[1]),
+        |lab| lab.call(beat(5, ErrorCode::None, 5)),
+    ];
+    for sign in signs {
+        group_rule(claim, |lab, wrong| {
+            lose_member(lab, 9);
+            if wrong {
+                sign(lab);
+            }
+            lab.wait(TIMEOUT + 51);
+        });
+    }
+}
+
+#[test]
+fn a_target_may_ignore_only_the_member_that_is_gone() {
+    let check = |claim: &str, first: &[i32], second: &[i32], bad: &[i32]| {
+        for (compacted, other) in [(8, second), (9, bad)] {
+            group_rule(claim, |lab, wrong| {
+                lose_member(lab, pick(wrong, compacted, 9));
+                aim(lab, "b", first);
+                aim(lab, "c", pick(wrong, other, second));
+                epochs(lab, 7);
+            });
+        }
+    };
+    check("a target assignment gives a partition to two members", &[0], &[1], &[0]);
+    check("a target assignment is not balanced among members with one subscription", &[1, 2, 3], &[4, 5], &[4]);
+}
+
 #[test]
 fn only_the_first_epoch_of_a_converted_group_is_free() {
     rule("the epoch of a consumer group did not rise by one", |lab, wrong| {
