@@ -20,8 +20,11 @@ use crate::segment::{FileOp, Segment, Slot};
 /// The batches of one append with their bytes. Most appends have one.
 type Batches = SmallVec<[(BatchSpan, Chunks); 1]>;
 
+/// The largest value of `segment.bytes`.
+const SEGMENT_BYTES_MAX: u64 = (1 << 31) - 1;
+
 impl Log {
-    /// Appends valid batches of clients or of the quorum's leader. Each gets the next offsets and `epoch`. Only the
+    /// Appends valid batches that fit into a segment together. Each gets the next offsets and `epoch`. Only the
     /// first sixteen bytes of a batch are new; the rest is shared.
     ///
     /// `epoch` must be the latest epoch of the log, which [`Log::assign_epoch`] sets. `now` is the host's time and
@@ -38,6 +41,27 @@ impl Log {
     /// Like [`Log::append_as_leader`], for batches that the caller keeps.
     pub fn append_produced(
         &mut self,
+        epoch: LeaderEpoch,
+        batches: &[Batch],
+        now: Timestamp,
+    ) -> Result<Assigned, AppendError> {
+        self.append_within(self.config.segment_bytes, epoch, batches, now)
+    }
+
+    /// Like [`Log::append_produced`], for batches that cannot be refused any more, such as those of the quorum's
+    /// leader. If they are larger than a segment should be, they get one of their own, as they do on a follower.
+    pub fn append_decided(
+        &mut self,
+        epoch: LeaderEpoch,
+        batches: &[Batch],
+        now: Timestamp,
+    ) -> Result<Assigned, AppendError> {
+        self.append_within(SEGMENT_BYTES_MAX, epoch, batches, now)
+    }
+
+    fn append_within(
+        &mut self,
+        segment_bytes: u64,
         epoch: LeaderEpoch,
         batches: &[Batch],
         now: Timestamp,
@@ -60,7 +84,6 @@ impl Log {
             assigned.push((BatchSpan::of(&batch.header).with_marker(&batch.bytes), batch.bytes));
         }
         let bytes = bytes_of(&assigned);
-        let segment_bytes = self.config.segment_bytes;
         if bytes > segment_bytes {
             return Err(AppendError::TooLarge { bytes, segment_bytes });
         }

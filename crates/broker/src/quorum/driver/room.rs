@@ -53,7 +53,7 @@ impl Driver {
                 if self.log.epochs().latest_epoch() != epoch {
                     let _ = self.log.assign_epoch(epoch); // as before the failed append
                 }
-                self.log.append_as_leader(epoch, batches, now)
+                self.log.append_decided(epoch, &batches, now)
             }
             Appending::Copied(epoch, bytes) => {
                 // This node may have been elected while these batches waited for room.

@@ -65,6 +65,15 @@ fn a_node_that_catches_up_names_each_error_of_its_disk_and_recovers() {
 }
 
 #[test]
+fn a_change_may_be_larger_than_a_segment() {
+    run(1, SNAPSHOTS, async |rig| {
+        assert_eq!(rig.create_more(1, "wide", 40).await, ErrorCode::None);
+        assert_eq!(rig.create_more(1, "next", 1).await, ErrorCode::None);
+        assert_eq!((rig.outcome().await, rig.brokers().await), (None, vec![1, 2, 3]));
+    });
+}
+
+#[test]
 fn a_node_catches_up_through_a_slow_disk() {
     run(1, SNAPSHOTS, async |rig| {
         rig.leave_behind().await;
