@@ -16,6 +16,7 @@ pub struct AlterPartition {
     /// The partition epoch of the state that this change replaces.
     pub partition_epoch: PartitionEpoch,
     /// The new ISR. Each member has the broker epoch of its last fetch, or [`BrokerEpoch::NONE`] if it has not fetched.
+    /// A member that joins has the epoch of its registration, also if its fetch had none.
     /// The driver sets the leader's own.
     pub isr: Vec<(NodeId, BrokerEpoch)>,
 }

@@ -342,7 +342,11 @@ impl Leader {
     fn request_isr(&mut self, replica: &mut Replica, joining: Option<NodeId>, isr: Vec<NodeId>, out: &mut Effects) {
         let with_epoch = |id: NodeId| {
             let seen = self.followers.get(&id).and_then(|follower| follower.broker_epoch);
-            (id, seen.filter(|_| !hooks::planted!(stale_broker_epoch_isr)).unwrap_or(BrokerEpoch::NONE))
+            // Before version 15 a Fetch has no broker epoch. The request names the registration that was found
+            // eligible, so that it cannot add a later process, which may have lost records.
+            let eligible = replica.brokers.get(&id).filter(|_| joining == Some(id));
+            let epoch = eligible.map(|broker| broker.epoch).or(seen);
+            (id, epoch.filter(|_| !hooks::planted!(stale_broker_epoch_isr)).unwrap_or(BrokerEpoch::NONE))
         };
         let request = AlterPartition {
             leader_epoch: replica.leader_epoch,

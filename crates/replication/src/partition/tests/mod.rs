@@ -271,6 +271,20 @@ fn fenced_and_replaced_brokers_cannot_join_the_isr() {
 }
 
 #[test]
+fn a_follower_that_names_no_broker_epoch_joins_with_that_of_its_registration() {
+    let mut story = Story::new(1, 1, 0, 0);
+    story.metadata(1, 1, 2, &[1, 2]).took();
+    let none = BrokerEpoch::NONE;
+    for replica in [NodeId(2), NodeId(3)] {
+        let fetch = FollowerFetch { replica, broker_epoch: none, offset: Offset(0), log_start_offset: Offset(0) };
+        story.step(Event::FollowerFetch(fetch));
+    }
+    let effects = story.took();
+    let [Effect::AlterPartition(alter), ..] = &effects[..] else { panic!("{effects:?}") };
+    assert_eq!(alter.isr, [(NodeId(1), none), (NodeId(2), none), (NodeId(3), BrokerEpoch(3))]);
+}
+
+#[test]
 fn becoming_a_follower_ends_all_waits() {
     let mut story = Story::new(1, 1, 0, 0);
     story.produce();
