@@ -11,7 +11,7 @@ use std::ops::Range;
 
 use hooks::Scale;
 use log::cleaning::{Fate, Filter, Filtered, GroupLimits, Indexing, KeyOffsets, Producers, SegmentSizes, groups};
-use log::{AbortedTransaction, AbortedTransactions, BatchSpan, ProducerSnapshot};
+use log::{AbortedTransaction, AbortedTransactions, BadBatch, BatchSpan, LeaderEpochCache, ProducerSnapshot};
 use protocol::batch::{AnyBatch, AnyBatches, Batch, BatchBuilder, BatchError, Codec};
 use protocol::{Chunks, LeaderEpoch, Offset, Timestamp};
 use runtime::{Disk, OpenFile, OpenMode};
@@ -48,6 +48,7 @@ pub struct CleaningPlan {
     pub(crate) from: Offset,
     pub(crate) aborted: Vec<AbortedTransaction>,
     pub(crate) producers: Producers,
+    pub(crate) epochs: LeaderEpochCache,
     /// Whether all markers and tombstones stay, because a replica may not have them yet.
     pub keeps_markers: bool,
 }
@@ -156,6 +157,8 @@ pub struct Cleaning {
     scan: Option<Scan>,
     /// The offset after the last batch that `scan` has read.
     read_end: Offset,
+    /// The leader epoch of the last batch that this pass has read.
+    read_epoch: LeaderEpoch,
     /// The groups of segments that follow.
     groups: VecDeque<Range<usize>>,
     output: Option<Output>,
@@ -181,6 +184,7 @@ impl Cleaning {
             stage: Some(Stage::Indexing(indexing)),
             scan: None,
             read_end: Offset::NONE,
+            read_epoch: LeaderEpoch::NONE,
             groups: VecDeque::new(),
             output: None,
             epoch: LeaderEpoch::NONE,
@@ -289,12 +293,24 @@ impl Cleaning {
             // A damaged batch must not get a new checksum.
             stored.check_crc().map_err(|bad| damaged(bad.to_string()))?;
             // No checksum covers the offsets, and they decide which record of a key is the last.
-            let BatchSpan { base, last, .. } = stored.span;
+            let BatchSpan { base, last, epoch, .. } = stored.span;
             if !unread.contains(&base) || !unread.contains(&last) {
                 return Err(damaged(format!(
                     "offsets {base} to {last} where {} to {} are due",
                     unread.start, unread.end
                 )));
+            }
+            // Nor does one cover the epoch. A batch that seems to begin an epoch would stay for ever, and recovery
+            // would refuse those behind it. Older formats have no epochs, and the log knows none below its start.
+            if epoch != LeaderEpoch::NONE && self.plan.epochs.epoch_of(base).is_some() {
+                let latest = self.plan.epochs.latest_epoch();
+                if epoch > latest {
+                    return Err(damaged(BadBatch::Future { epoch, latest }.to_string()));
+                }
+                if epoch < self.read_epoch {
+                    return Err(damaged(BadBatch::Epoch { epoch, before: self.read_epoch }.to_string()));
+                }
+                self.read_epoch = epoch;
             }
             self.read_end = stored.span.end();
             self.bytes_read += u64::from(stored.span.size);
@@ -344,6 +360,7 @@ impl Cleaning {
             .keeping_markers(self.plan.keeps_markers);
         self.stage = Some(Stage::Filtering(Box::new(filter)));
         (self.scan, self.reading) = (None, 0..0);
+        self.read_epoch = LeaderEpoch::NONE;
     }
 
     async fn begin_segment(&mut self) -> Result<(), DiskError> {

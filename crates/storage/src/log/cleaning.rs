@@ -46,6 +46,7 @@ impl Log {
             cuts: self.cuts.done,
             aborted: self.aborted.overlapping(start..dirty.to).copied().collect(),
             producers: self.producers.last(),
+            epochs: self.epochs.clone(),
             from: dirty.from,
             sources,
         }

@@ -328,6 +328,25 @@ fn a_rotten_base_offset_stops_the_cleaning() {
 }
 
 #[test]
+fn a_rotten_leader_epoch_stops_the_cleaning() {
+    for (epoch, why) in [(4_i32, "epoch 4, where 3 is the latest"), (3, "epoch 1 after 3"), (0, "epoch 0 after 1")] {
+        let random = &mut Random::new(1);
+        let mut driver = filled(random);
+        driver.log.assign_epoch(LeaderEpoch(3));
+        driver.settle(random);
+        let path = format!("{DIR}/{:020}.log", 0);
+        let mut bytes = driver.disk.get(&path).expect("the first segment");
+        let second = 12 + usize::from(u16::from_be_bytes([bytes[10], bytes[11]]));
+        bytes[second + 12..second + 16].copy_from_slice(&epoch.to_be_bytes());
+        driver.disk.put(&path, &bytes);
+        let mut cleaning = begin_cleaning(&mut driver);
+        let error = (0..2).find_map(|_| driver.disk.block_on(random, cleaning.step()).err());
+        let error = error.expect("the third batch is in the first two slices");
+        assert!(error.to_string().contains(why), "{epoch}: {error}");
+    }
+}
+
+#[test]
 fn the_first_batch_of_each_epoch_stays() {
     let random = &mut Random::new(1);
     let mut driver = Driver::open(&MemDisk::default(), random, &config(), OpenHow::UNKNOWN);
