@@ -30,6 +30,13 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             if *time != stamped {
                 // If the acknowledged copy was lost, this may be an earlier one that a former leader had kept.
                 let excuse = taken(run, partition, *offset..=*offset, run.history.sent_ns(*value));
+                // The history has no offset for a response that names only a topic which was created again, so the
+                // acknowledged copy is known by its timestamp.
+                let lacks_offset =
+                    send.is_some_and(|it| it.outcome == SendOutcome::Unknown(-1) && it.partition != *partition);
+                let mut all = read.records.iter().zip(&read.times);
+                let is_copy = lacks_offset && all.any(|((_, it), at)| it == value && *at == stamped);
+                let excuse = excuse.or_else(|| is_copy.then_some("another copy of the record has that timestamp"));
                 tally.breach_unless(excuse, || {
                     let mut violation = Violation::new("a record does not have the timestamp that it was given")
                         .with("record", format!("{partition} offset {}: {}", offset.0, run.show(*value)))
@@ -170,6 +177,29 @@ mod tests {
             fixture.excused("C-TIME")
         };
         assert_eq!([excused(0), excused(1)], [Some(1), None]);
+    }
+
+    #[test]
+    fn a_send_to_a_former_topic_needs_one_copy_with_its_timestamp() {
+        let excused = |topic: &'static str, outcome: SendOutcome, second: u64, time: i64| {
+            let mut fixture = Fixture::new(Keep::Committed);
+            for id in 0..2 {
+                fixture.sent(id, 0, outcome);
+                fixture.run.history.to_mut().sends[id as usize].timestamp = Timestamp(9);
+            }
+            fixture.read_back(&[0, second]);
+            let partitions = &mut fixture.run.read_back.to_mut().partitions;
+            let mut read = partitions.remove(&orders()).expect("read back");
+            read.times = vec![Timestamp(5), Timestamp(time)];
+            partitions.insert(TopicPartition::new(topic, orders().partition), read);
+            fixture.excused("C-TIME")
+        };
+        let unknown = SendOutcome::Unknown(-1);
+        assert_eq!(excused("orders~2", unknown, 0, 9), Some(1));
+        assert_eq!(excused("orders", unknown, 0, 9), None, "the topic was not created again");
+        assert_eq!(excused("orders~2", SendOutcome::Unknown(7), 0, 9), None, "the response was an error");
+        assert_eq!(excused("orders~2", unknown, 1, 9), None, "it is another record");
+        assert_eq!(excused("orders~2", unknown, 0, 8), None, "no copy has the timestamp");
     }
 
     #[test]
