@@ -5,7 +5,7 @@ use history::{
     ClientId, Forgetting, ForgottenProducer, Keep, Latest, LogStart, Lookup, Loss, LossyElection, PartitionFacts,
     PartitionRead, Recovery, Retention, SendOutcome, Value, WrongClock,
 };
-use protocol::{LeaderEpoch, NodeId, Offset, Timestamp};
+use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset, Timestamp};
 
 use crate::age::WRONG_CLOCK;
 use crate::fate::UNSEEN;
@@ -140,6 +140,38 @@ fn a_duplicate_needs_a_leader_that_forgot_its_producer_between_the_copies() {
         assert_eq!(twice(id, 0, 2, 3, 0), None, "the record did not exist yet");
     }
     assert_eq!(twice("C-DUP", 0, 1, 1, 5), None, "it forgot it before the first copy");
+}
+
+#[test]
+fn a_record_may_be_given_up_only_with_a_repeat_that_was_refused_after_an_expiry() {
+    // Both records are sent at 1 and given up at 1000, which is when they are due.
+    let given_up = |change: fn(&mut [history::Send], &mut [ForgottenProducer])| {
+        let mut fixture = Fixture::watched(Keep::Service, 0);
+        fixture.run.recovery = Some(Recovery::new(0, S, 999));
+        fixture.run.loads_ended_ns = S;
+        fixture.sent(0, -1, SendOutcome::Unknown(ErrorCode::OutOfOrderSequenceNumber.code()));
+        fixture.sent(1, -1, SendOutcome::Unknown(-1));
+        fixture.read_back(&[0, 1]);
+        let mut facts = [(1, 1), (2, 1_000)].map(|(from, at_ns)| {
+            ForgottenProducer::new(ClientId::new(0, 0), Offset(1), Offset(from), at_ns, Forgetting::Expiry)
+        });
+        change(&mut fixture.run.history.to_mut().sends, &mut facts);
+        fixture.facts().forgotten.extend(facts);
+        fixture.outcome("C-LIVE").map(|(_, reasons)| reasons)
+    };
+    assert_eq!(given_up(|_, _| {}), Some(vec!["the producer had expired on the leader"]));
+    assert_eq!(given_up(|sends, _| sends[0].outcome = SendOutcome::Unknown(-1)), None, "nothing was refused");
+    assert_eq!(given_up(|sends, _| sends[1].outcome = SendOutcome::Failed(-1)), None, "it could be sent again");
+    assert_eq!(given_up(|sends, _| sends[1].client = 1), None, "of another producer");
+    assert_eq!(given_up(|sends, _| sends[1].partition = protocol::TopicPartition::new("orders", 9)), None);
+    assert_eq!(given_up(|sends, _| sends[1].intended_ns = 0), None, "it was late already");
+    assert_eq!(given_up(|sends, facts| (sends[1].done_ns, facts[1].at_ns) = (999, 9)), None, "it ended alone");
+    assert_eq!(given_up(|sends, facts| (sends[1].sent_ns, facts[1].at_ns) = (10, 9)), None, "it was sent later");
+    assert_eq!(given_up(|_, facts| facts[0].at_ns = 0), None, "the leader knew the producer again");
+    assert_eq!(given_up(|_, facts| facts[1].at_ns = 1_001), None, "the refusal came later");
+    assert_eq!(given_up(|_, facts| facts[0].below = Offset(0)), None, "nothing was stored since the expiry");
+    assert_eq!(given_up(|_, facts| facts[1].client = ClientId::new(0, 1)), None, "another producer expired");
+    assert_eq!(given_up(|_, facts| facts[1].cause = Forgetting::LogStart), None, "no expiry");
 }
 
 #[test]

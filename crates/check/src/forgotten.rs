@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use history::topics::is_first_of_its_name;
 use history::{Forgetting, ForgottenProducer, Run, Send, SendOutcome};
-use protocol::{Offset, TopicPartition};
+use protocol::{ErrorCode, Offset, TopicPartition};
 
 use crate::age::is_due;
 use crate::lost::{copies, taken};
@@ -18,6 +18,23 @@ pub const fn reason(cause: Forgetting) -> &'static str {
         Forgetting::NewTopic => "the producer's batches were in an earlier topic of the name",
         _ => "the producer's batches were lost in an election",
     }
+}
+
+/// Why a producer had to give a record up: it had expired, and the leader then stored a later batch and so refused the
+/// repeat of an earlier one. That ends all batches that may be in the log, since a new epoch could write them twice.
+pub(crate) fn given_up(run: &Run<'_>, send: &Send) -> Option<&'static str> {
+    if !matches!(send.outcome, SendOutcome::Unknown(_)) {
+        return None;
+    }
+    let client = send.client_id();
+    let out_of_order = SendOutcome::Unknown(ErrorCode::OutOfOrderSequenceNumber.code());
+    let mut ended = run.history.sends.iter().filter(|it| it.done_ns == send.done_ns && it.partition == send.partition);
+    let refused = ended.find(|it| it.client_id() == client && it.outcome == out_of_order)?;
+    let all = run.log_facts.of(&send.partition).forgotten.iter();
+    let mut expired = all.filter(|it| it.client == client && it.cause == Forgetting::Expiry);
+    let refusal = expired.rfind(|it| (send.sent_ns..=send.done_ns).contains(&it.at_ns))?;
+    let stored = expired.find(|it| it.below == refusal.below)?;
+    (refused.sent_ns <= stored.at_ns).then_some(reason(Forgetting::Expiry))
 }
 
 pub(crate) struct Forgotten<'a> {

@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use history::{CoreEnd, Keep, Recovery, Run, Seconds, Send, SendOutcome, Stuck, StuckClass};
 use protocol::TopicPartition;
 
+use crate::forgotten;
 use crate::judgement::{Judgement, Violation};
 use crate::tally::Tally;
 
@@ -112,7 +113,8 @@ fn service(run: &Run<'_>, tally: &mut Tally, bound_ns: u64, overload: Overload<'
         if matches!(send.outcome, SendOutcome::Ok(_)) && send.done_ns <= due(send) {
             continue;
         }
-        tally.breach_unless(overload(&send.partition), || {
+        let expired = || forgotten::given_up(run, send).filter(|_| send.done_ns <= due(send));
+        tally.breach_unless(overload(&send.partition).or_else(expired), || {
             let became = match send.outcome {
                 SendOutcome::Ok(_) => format!("acknowledged at {}", Seconds(send.done_ns)),
                 outcome => outcome.to_string(),
