@@ -193,6 +193,8 @@ impl Life {
     /// Registers the broker. Returns `false` if the process was asked to stop before that, or if the broker gave up.
     async fn register(&mut self, inbox: &mut Inbox<Message>) -> bool {
         let give_up = self.env.mono() + self.registration_timeout;
+        // The deadline cuts the last attempt short, so that one may not tell the cause.
+        let mut refusal = String::new();
         loop {
             let sent_at = self.env.mono();
             let until = (sent_at + self.interval).min(give_up);
@@ -213,9 +215,10 @@ impl Life {
                         (self.on_fatal)(why);
                         return false;
                     }
+                    refusal = format!("; the last response was {}", code.name());
                     code.name().to_owned()
                 }
-                Err(error) => format!("{error}; {}", self.channel.who_leads()),
+                Err(error) => format!("{error}; {}{refusal}", self.channel.who_leads()),
             };
             tracing::info!(%problem, "not registered yet");
             if self.env.mono() >= give_up {
