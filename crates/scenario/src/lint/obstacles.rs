@@ -181,9 +181,6 @@ impl Node<'_> {
         self.at_least("max.connections.per.ip", 6, "one host may need so many connections");
         self.at_least("socket.request.max.bytes", 1_024, "the requests of the nodes must fit");
         self.at_most("log.cleaner.threads", 1_024, "each of them is simulated");
-        let partitions = scenario.topics.iter().map(|topic| i64::from(topic.partitions) + 1).sum::<i64>();
-        let batch = 512 + (400 * hosts).max(100 * partitions.min(RECORDS_MAX));
-        self.at_least("metadata.log.segment.bytes", batch, "a batch of registrations or of partitions must fit");
     }
 
     fn internal_topics(&mut self) {
