@@ -142,7 +142,7 @@ pub const PROBES: &[Probe] = &[
     probe("log_recovered_unclean", "a log was opened after an unclean shutdown, and its batches were checked"),
     probe("log_torn_tail_cut", "opening a log found bytes at its end that are not a batch, and cut them"),
     probe("log_cut_kept", "opening a log kept what it cut in a file beside it"),
-    probe("log_base_offset_restored", "opening a log restored the damaged base offset of a batch"),
+    probe("log_base_offset_restored", "opening a log restored the damaged base offset or leader epoch of a batch"),
     probe("log_segments_dropped", "opening a log removed segments behind a cut or a gap"),
     probe("log_index_rebuilt", "opening a log rebuilt an index"),
     probe("producers_rebuilt_after_cut", "a cut removed batches of producers, and the producers' states were restored"),

@@ -13,28 +13,35 @@ use crate::scan::Scan;
 use crate::segment::Segment;
 
 impl Loader<'_> {
+    /// Reads the file of the epochs, and returns its text.
+    pub(super) async fn read_epochs(&mut self) -> Result<Option<Vec<u8>>, OpenError> {
+        let path = join(self.dir, EPOCH_FILE);
+        let text = match self.disk.read_all(&path).await {
+            Ok(chunks) => chunks.to_vec(),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            Err(error) => return Err(failed("read", &path)(error).into()),
+        };
+        self.stored_epochs = LeaderEpochCache::parse(&text).ok();
+        Ok(Some(text))
+    }
+
     /// The leader epochs in the file, limited to the log, and those of the checked batches above.
     pub(super) async fn load_epochs(
         &mut self,
+        text: Option<Vec<u8>>,
         segments: &[Segment],
         start: Offset,
         end: Offset,
     ) -> Result<LeaderEpochCache, OpenError> {
-        let path = join(self.dir, EPOCH_FILE);
-        let text = match self.disk.read_all(&path).await {
-            Ok(chunks) => Some(chunks.to_vec()),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-            Err(error) => return Err(failed("read", &path)(error).into()),
-        };
-        let read = text.as_deref().map(LeaderEpochCache::parse);
+        let read = self.stored_epochs.take().filter(|epochs| !self.is_contradicted(epochs));
         // Epochs that begin behind the first batch are incomplete, unless this batch has a format without epochs.
         let covers = |epochs: &LeaderEpochCache| epochs.earliest().map_or(end, |first| first.start) <= start;
         let all = match &read {
-            Some(Ok(epochs)) => covers(epochs) || self.begins_without_epochs(segments).await?,
-            _ => false,
+            Some(epochs) => covers(epochs) || self.begins_without_epochs(segments).await?,
+            None => false,
         };
         let mut epochs = match read {
-            Some(Ok(epochs)) if all => {
+            Some(epochs) if all => {
                 // Batches below the file's first entry have deleted records and do not contradict the file.
                 self.epochs.retain(|(_, base)| epochs.earliest().is_none_or(|first| first.start <= *base));
                 epochs
@@ -60,9 +67,17 @@ impl Loader<'_> {
         epochs.truncate_from_start(start);
         let print = epochs.print();
         if text.as_deref().unwrap_or_default() != print.as_bytes() && !(text.is_none() && epochs.is_empty()) {
+            let path = join(self.dir, EPOCH_FILE);
             self.disk.replace(&path, Chunks::from(print.into_bytes())).await.map_err(failed("write", &path))?;
         }
         Ok(epochs)
+    }
+
+    /// Whether a durable batch has another epoch than the file says. Only the ends of such segments were read, which
+    /// do not tell where the later epochs begin.
+    fn is_contradicted(&self, stored: &LeaderEpochCache) -> bool {
+        let mut durable = self.epochs.iter().filter(|(_, base)| self.how.clean || *base < self.how.recovery_point);
+        durable.any(|(epoch, base)| !epoch.is_none() && stored.epoch_of(*base).is_some_and(|stored| stored != *epoch))
     }
 
     /// Whether the first batch has magic 0 or 1.

@@ -4,7 +4,7 @@
 //! shutdown, where Kafka leaves them and loses what is appended behind them. After an unclean shutdown every batch
 //! above the recovery point is checked: length, magic, CRC, and the order of offsets and epochs. At the first invalid
 //! batch the segment is cut, and all later segments are removed. What is cut is [kept](keep) beside the log. A damaged
-//! base offset is restored if the batches around it tell its value. The log is durable when it is open.
+//! base offset or epoch is [restored](restore) if its value is known. The log is durable when it is open.
 //!
 //! Offsets may be missing between two segments because of Kafka's compaction, which leaves no note. Kafka assumes
 //! compaction for every gap. Here a gap ends the log if it may come from a segment that lost its end: if it is not
@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 
-use ::log::{BadBatch, BatchSpan, IndexTail, OffsetIndex, TimeIndex, Walk};
+use ::log::{BadBatch, BatchSpan, IndexTail, LeaderEpochCache, OffsetIndex, TimeIndex, Walk};
 use hooks::Scale;
 use protocol::batch::HEADER_SIZE;
 use protocol::{Chunks, LeaderEpoch, Offset};
@@ -36,6 +36,7 @@ mod files;
 mod keep;
 mod producers;
 mod recovery;
+mod restore;
 mod walk;
 
 pub use recovery::{CutAt, Recovery};
@@ -58,6 +59,7 @@ impl Log {
             recovery: Recovery::default(),
             ids: 0,
             epochs: Vec::new(),
+            stored_epochs: None,
             snapshots: BTreeSet::new(),
             cuts: BTreeSet::new(),
             doubted: BTreeSet::new(),
@@ -79,6 +81,8 @@ struct Loader<'a> {
     ids: u64,
     /// The offsets at which batches begin a new leader epoch, in order.
     epochs: Vec<(LeaderEpoch, Offset)>,
+    /// The epochs in their file, if it is there and well-formed.
+    stored_epochs: Option<LeaderEpochCache>,
     /// The existing snapshots of the producers.
     snapshots: BTreeSet<Offset>,
     /// Files with parts that were cut from the log.
@@ -120,6 +124,7 @@ struct Found {
 impl Loader<'_> {
     async fn load(&mut self) -> Result<Loaded, OpenError> {
         let bases = self.files().await?;
+        let epoch_file = self.read_epochs().await?;
         let mut segments = self.segments(&bases).await?;
         let first = segments.first().map_or(self.how.log_start, |segment| segment.base);
         let log_start = self.how.log_start.max(first);
@@ -139,7 +144,7 @@ impl Loader<'_> {
             self.disk.sync_dir(self.dir).await.map_err(failed("sync the names in", self.dir))?;
         }
         let end = segments.last().expect("just made sure").end;
-        let epochs = self.load_epochs(&segments, log_start, end).await?;
+        let epochs = self.load_epochs(epoch_file, &segments, log_start, end).await?;
         let (producers, met) = self.load_producers(&segments, end).await?;
         let aborted = self.load_aborted(&mut segments, met).await?;
         let checkpointed = self.how.recovery_point;

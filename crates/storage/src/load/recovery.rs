@@ -27,7 +27,7 @@ pub struct Recovery {
     pub indexes_rebuilt: Vec<Offset>,
     /// Where the log was cut.
     pub cut: Option<CutAt>,
-    /// The batches whose base offset was wrong, with the restored offset. The CRC does not cover it.
+    /// The base offsets of the batches whose base offset or leader epoch was restored. The CRC covers neither.
     pub restored: Vec<Offset>,
     /// The segments that were removed from the log because of a cut or a gap before them.
     pub dropped: Vec<Offset>,
@@ -38,7 +38,7 @@ pub struct Recovery {
     pub kept: Vec<String>,
     /// Why a part of what was cut was not kept.
     pub not_kept: Option<String>,
-    /// Whether the epochs were read from the batches, because their file was missing or malformed.
+    /// Whether the epochs were read from the batches, because their file was missing, malformed or contradicted.
     pub epochs_rebuilt: bool,
     /// Whether all segments were removed, because the log ended below its start.
     pub emptied: bool,
@@ -73,7 +73,7 @@ impl Recovery {
         }
         if !self.restored.is_empty() {
             let batches = list(&self.restored);
-            reported.push(format!("base offsets that had rotted restored from the batches around them: {batches}"));
+            reported.push(format!("a damaged base offset or leader epoch was restored in the batches at {batches}"));
         }
         reported
     }

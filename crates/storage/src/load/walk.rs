@@ -1,11 +1,9 @@
 //! Finds the end of a segment's batches.
 
 use ::log::{BadBatch, Outcome};
-use protocol::batch::checksum;
-use protocol::{Chunks, Offset};
+use protocol::Offset;
 
-use super::{Found, Loader, failed, failed_at};
-use crate::batches::Stored;
+use super::{Found, Loader, failed_at};
 use crate::error::OpenError;
 use crate::scan::Scan;
 
@@ -37,10 +35,15 @@ impl Loader<'_> {
                 is_last = next.is_none();
                 let next = next.or_else(|| self.stopped_at().filter(|_| scan.is_done()));
                 if batch.span.base != found.walk.end {
-                    self.restore(found, batch, next).await?;
+                    self.restore_base(found, batch, next).await?;
                 }
                 // The log would end with this batch. If its offsets are damaged, that end claims records that it lacks.
                 overlaps = found.next.is_none() && next.is_some_and(|next| next < batch.span.end());
+            }
+            if let Ok(batch) = &mut batch
+                && expected.is_none_or(|last| last == batch.span.last)
+            {
+                self.restore_epoch(found, batch).await?;
             }
             let checked = batch.and_then(|batch| {
                 let span = batch.span;
@@ -90,24 +93,5 @@ impl Loader<'_> {
     /// Where the log ended at a clean stop, if the checkpoint and the name of the producers' last snapshot agree on it.
     fn stopped_at(&self) -> Option<Offset> {
         self.snapshots.last().copied().filter(|at| self.how.clean && *at == self.how.recovery_point)
-    }
-
-    /// Restores the base offset of a batch if its neighbours determine it. `next` is that of the batch after it, or the
-    /// end of the log. In a compacted log they do not, because offsets are missing.
-    async fn restore(&mut self, found: &Found, batch: &mut Stored, next: Option<Offset>) -> Result<(), OpenError> {
-        let due = found.walk.end;
-        let span = &mut batch.span;
-        let end = due.plus(span.end().0 - span.base.0);
-        if next != Some(end) || span.check_crc(checksum(&batch.bytes)).is_err() {
-            return Ok(());
-        }
-        let path = found.segment.path(self.dir);
-        let position = found.walk.position;
-        let bytes = Chunks::from(due.0.to_be_bytes().to_vec());
-        self.disk.write_at(&found.file, position, bytes).await.map_err(failed_at("write", &path, position))?;
-        self.disk.sync(&found.file).await.map_err(failed("sync", &path))?;
-        (span.base, span.last) = (due, end.plus(-1));
-        self.recovery.restored.push(due);
-        Ok(())
     }
 }

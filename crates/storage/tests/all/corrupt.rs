@@ -261,3 +261,47 @@ fn damaged_disks_never_cause_a_panic() {
         "{opened} opened, {refused} refused, {unreadable} unreadable"
     );
 }
+
+const EPOCHS: [i32; 9] = [2, 2, 2, 2, 4, 4, 4, 6, 6];
+const EPOCH_FILE: &str = "0\n3\n2 0\n4 4\n6 7\n";
+
+/// A log of three segments with one batch for each of `epochs`, opened after a crash.
+fn with_epochs(epochs: [i32; 9], file: &str, recovery_point: i64) -> Driver {
+    let disk = MemDisk::default();
+    let batches: Vec<_> = (0..).zip(epochs).map(|(base, epoch)| batch(base, epoch, 1, 10, 1).bytes.to_vec()).collect();
+    for base in [0, 3, 6] {
+        disk.put(&format!("{DIR}/{base:020}.log"), &batches[base..base + 3].concat());
+    }
+    disk.put(&format!("{DIR}/leader-epoch-checkpoint"), file.as_bytes());
+    let how = OpenHow { recovery_point: Offset(recovery_point), epoch_max: LeaderEpoch(8), ..OpenHow::UNKNOWN };
+    Driver::open(&disk, &mut Random::new(1), &LogConfig::default(), how)
+}
+
+/// The batches of a log, and the file of its epochs.
+fn content(mut driver: Driver) -> (Vec<u8>, Option<Vec<u8>>) {
+    let batches = driver.read_all(&mut Random::new(1), Offset(0), 1 << 20);
+    (batches, driver.disk.get(&format!("{DIR}/leader-epoch-checkpoint")))
+}
+
+#[test]
+fn the_epoch_of_a_durable_batch_is_restored_if_it_is_out_of_order() {
+    let sound = content(with_epochs(EPOCHS, EPOCH_FILE, 9));
+    for (rotten, batches) in [(7, 0..8), (1 << 20, 0..9), (0, 1..9), (i32::MIN + 2, 0..9)] {
+        for at in batches {
+            let mut epochs = EPOCHS;
+            epochs[at] = rotten;
+            let driver = with_epochs(epochs, EPOCH_FILE, 9);
+            assert_eq!(driver.recovery.restored, [Offset(at as i64)], "{epochs:?}");
+            assert_eq!(content(driver), sound, "{epochs:?}");
+            assert_eq!(with_epochs(epochs, EPOCH_FILE, at as i64).recovery.restored, [], "not durable");
+        }
+    }
+}
+
+#[test]
+fn a_damaged_file_of_epochs_changes_no_batch() {
+    for (right, wrong) in [("4 4", "4 5"), ("4 4", "4 2"), ("4 4", "5 4"), ("6 7", "7 7")] {
+        let driver = with_epochs(EPOCHS, &EPOCH_FILE.replace(right, wrong), 9);
+        assert_eq!(content(driver), content(with_epochs(EPOCHS, EPOCH_FILE, 9)), "{wrong}");
+    }
+}

@@ -1,0 +1,74 @@
+//! Restores the two fields of a batch that its CRC does not cover: the base offset and the leader epoch. Otherwise the
+//! log would end at this batch, or at the sound one behind it.
+
+use protocol::batch::HEADER_SIZE;
+use protocol::{Chunks, LeaderEpoch, Offset};
+use runtime::OpenMode;
+
+use super::{Found, Loader, failed, failed_at};
+use crate::batches::{Stored, peek};
+use crate::error::OpenError;
+use crate::names::{FileName, Kind};
+
+/// The position of the leader epoch in a batch.
+const EPOCH_AT: u64 = 12;
+
+impl Loader<'_> {
+    /// Restores the base offset of a batch if its neighbours determine it. `next` is that of the batch after it, or the
+    /// end of the log. In a compacted log they do not, because offsets are missing.
+    pub(super) async fn restore_base(
+        &mut self,
+        found: &Found,
+        batch: &mut Stored,
+        next: Option<Offset>,
+    ) -> Result<(), OpenError> {
+        let due = found.walk.end;
+        let end = due.plus(batch.span.end().0 - batch.span.base.0);
+        if next != Some(end) || batch.check_crc().is_err() {
+            return Ok(());
+        }
+        (batch.span.base, batch.span.last) = (due, end.plus(-1));
+        self.overwrite(found, due, 0, &due.0.to_be_bytes()).await
+    }
+
+    /// Restores the epoch of a batch if it is out of order and the one in the file of epochs is not. Above the recovery
+    /// point that file may be older than the batch.
+    pub(super) async fn restore_epoch(&mut self, found: &Found, batch: &mut Stored) -> Result<(), OpenError> {
+        let span = batch.span;
+        let is_durable = found.trusted || span.end() <= self.how.recovery_point;
+        let stored = self.stored_epochs.as_ref().and_then(|epochs| epochs.epoch_of(span.base));
+        let Some(due) = stored.filter(|due| is_durable && ![*due, LeaderEpoch::NONE].contains(&span.epoch)) else {
+            return Ok(());
+        };
+        let before = self.epochs.last().map_or(LeaderEpoch::NONE, |last| last.0);
+        let after = self.epoch_at(found, found.walk.position + u64::from(span.size)).await?;
+        let in_order = before..=after.unwrap_or(self.how.epoch_max);
+        if in_order.contains(&span.epoch) || !in_order.contains(&due) || batch.check_crc().is_err() {
+            return Ok(());
+        }
+        batch.span.epoch = due;
+        self.overwrite(found, span.base, EPOCH_AT, &due.0.to_be_bytes()).await
+    }
+
+    /// The epoch of the batch at `position`; at the end of the segment, that of the next segment's first batch.
+    async fn epoch_at(&self, found: &Found, position: u64) -> Result<Option<LeaderEpoch>, OpenError> {
+        let next = found.next.filter(|_| position == found.len);
+        let (base, position) = next.map_or((found.segment.base, position), |next| (next, 0));
+        let path = FileName::new(base, Kind::Log).path(self.dir);
+        let file = self.disk.open(&path, OpenMode::ReadOnly).await.map_err(failed("open", &path))?;
+        let header = self.disk.read_at(&file, position, HEADER_SIZE as u64).await;
+        let header = header.map_err(failed_at("read", &path, position))?;
+        Ok(peek(&header, u64::MAX).ok().flatten().map(|span| span.epoch))
+    }
+
+    /// Writes `field` at `at` within the batch that the walk has reached.
+    async fn overwrite(&mut self, found: &Found, base: Offset, at: u64, field: &[u8]) -> Result<(), OpenError> {
+        let path = found.segment.path(self.dir);
+        let position = found.walk.position + at;
+        let bytes = Chunks::from(field.to_vec());
+        self.disk.write_at(&found.file, position, bytes).await.map_err(failed_at("write", &path, position))?;
+        self.disk.sync(&found.file).await.map_err(failed("sync", &path))?;
+        self.recovery.restored.push(base);
+        Ok(())
+    }
+}
