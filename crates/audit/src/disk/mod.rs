@@ -275,10 +275,9 @@ impl RecoverySound {
         }
     }
 
-    fn equal(&mut self, a: (&str, &ReplicaLog), b: (&str, &ReplicaLog), run: &RunEnd) {
+    fn equal(&mut self, a: (&str, &ReplicaLog), b: (&str, &ReplicaLog)) {
         let cleaned = self.cleaned.get(&a.1.partition).copied().unwrap_or(Offset::ZERO);
-        let start = log_start(run, &a.1.partition);
-        let Some(difference) = reader::difference(a.1, b.1, cleaned.max(start)) else { return };
+        let Some(difference) = reader::difference(a.1, b.1, cleaned) else { return };
         self.tally.breach(|| {
             Violation::new("two replicas differ before a batch that both hold")
                 .with("log", format!("{} on {} and {}", a.1.partition, a.0, b.0))
@@ -287,8 +286,7 @@ impl RecoverySound {
     }
 }
 
-/// Where a partition begins at the end. A leader has no epochs below that, so a follower's segment may keep other
-/// records there.
+/// Where a partition begins at the end.
 fn log_start(run: &RunEnd, partition: &TopicPartition) -> Offset {
     run.read_back.partitions.get(partition).map_or(Offset::ZERO, |read| read.start)
 }
@@ -431,7 +429,7 @@ impl Checker for RecoverySound {
         }
         for list in replicas.values() {
             for pair in list.windows(2) {
-                self.equal(pair[0], pair[1], run);
+                self.equal(pair[0], pair[1]);
             }
         }
         self.tally.verdict("no disk was read")

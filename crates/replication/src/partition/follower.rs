@@ -3,6 +3,9 @@
 //! A follower reconciles its log before it copies (KIP-101, KIP-279, KIP-320). Its fetch names the end of its log and
 //! the epoch of the last batch. If the leader's log diverges below, the response tells where, and the follower uses
 //! nothing else of it.
+//!
+//! A leader has no epochs below its log start, so it cannot compare a log that ends there. Such a log is emptied. Its
+//! records are deleted in any case, but the producers and open transactions that follow from them may be wrong.
 
 use protocol::{LeaderEpoch, Offset};
 
@@ -21,12 +24,19 @@ pub(super) struct Follower {
     leader_log_start: Offset,
     /// Whether the leader's responses were invalid. Nothing more is copied in this epoch.
     mistrusted: bool,
+    /// Whether the log is known to be a prefix of the leader's.
+    reconciled: bool,
 }
 
 impl Follower {
     pub(super) fn new(replica: &mut Replica, out: &mut Effects) -> Self {
-        let mut follower =
-            Self { settling: true, leader_high_watermark: None, leader_log_start: Offset::ZERO, mistrusted: false };
+        let mut follower = Self {
+            settling: true,
+            leader_high_watermark: None,
+            leader_log_start: Offset::ZERO,
+            mistrusted: false,
+            reconciled: false,
+        };
         follower.log_moved(replica, out);
         follower
     }
@@ -93,14 +103,10 @@ impl Follower {
         // Batches of a later epoch than that of the fetch are left for the next fetch (KAFKA-18723).
         let batches = fetched.batches.iter().take_while(|batch| batch.leader_epoch <= fetched.leader_epoch).count();
         let batches = &fetched.batches[..batches];
-        let Some(first) = batches.first() else {
-            self.take_leader_facts(replica, out);
-            return;
-        };
-        if first.base < replica.log_end_offset {
-            // Records below the leader's start are deleted, and the leader has no epochs to tell where they diverge.
-            let is_obsolete = replica.log_start_offset.max(fetched.log_start_offset) >= replica.log_end_offset;
-            if is_obsolete && first.last >= replica.log_end_offset && !hooks::planted!(start_inside_batch) {
+        let end = replica.log_end_offset;
+        if let Some(first) = batches.first().filter(|first| first.base < end) {
+            let is_obsolete = replica.log_start_offset.max(fetched.log_start_offset) >= end;
+            if is_obsolete && first.last >= end && !hooks::planted!(start_inside_batch) {
                 // The start of the leader's log lies inside this batch. The copy contains the whole batch, so it begins
                 // with its base offset.
                 replica.restart(first.base, out);
@@ -108,6 +114,13 @@ impl Follower {
                 self.mistrust("a batch below the log's end", out);
                 return;
             }
+        } else if fetched.log_start_offset >= end && self.may_diverge(replica) {
+            replica.restart(end, out);
+        }
+        self.reconciled = true;
+        if batches.is_empty() {
+            self.log_moved(replica, out);
+            return;
         }
         let base = replica.next_offset;
         let mut next = base;
@@ -125,6 +138,15 @@ impl Follower {
         replica.next_offset = next;
         replica.appends.push_back(PendingAppend { token: Token::NONE, acks: 0, next });
         out.push(Effect::Append { token: Token::NONE, base, next, stamp: None, batches: batches.len() });
+    }
+
+    /// Whether the log may have records that the leader never had.
+    fn may_diverge(&self, replica: &Replica) -> bool {
+        let end = replica.log_end_offset;
+        // Outside the ISR a high watermark proves nothing, because the election may have been unclean.
+        let is_committed = replica.high_watermark == end && replica.isr.contains(&replica.id);
+        let is_from_leader = replica.epochs.latest_epoch() == replica.leader_epoch;
+        replica.log_start_offset < end && !(self.reconciled || is_committed || is_from_leader)
     }
 
     /// The leader refused the fetch offset. `start` and `end` are the range of its log.

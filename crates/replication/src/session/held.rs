@@ -81,7 +81,7 @@ impl<K: Clone + Ord> Session<K> {
         for (key, asked) in listed {
             let rank = self.next_rank;
             self.next_rank += 1;
-            let reported = match self.ranks.get_mut(&key) {
+            let mut reported = match self.ranks.get_mut(&key) {
                 Some(known) => {
                     let before = std::mem::replace(known, rank);
                     self.due.remove(&before);
@@ -92,6 +92,11 @@ impl<K: Clone + Ord> Session<K> {
                     (Offset::NONE, Offset::NONE)
                 }
             };
+            // A follower ignores the log start beside a diverging epoch, and in the response of a former epoch. If its
+            // log ends there, it cannot join the ISR without it.
+            if asked.offset == reported.1 && (Offset::ZERO..asked.offset).contains(&asked.log_start_offset) {
+                reported.1 = Offset::NONE;
+            }
             self.due.insert(rank);
             self.entries.insert(rank, Entry { key, asked, reported, watched: None });
         }

@@ -122,6 +122,19 @@ fn the_next_fetch_invalidates_a_response() {
 }
 
 #[test]
+fn the_log_start_is_repeated_for_a_follower_that_was_cut_back_to_it() {
+    for (offset, start, must) in [(5, 0, true), (6, 0, false), (5, 5, false), (5, -1, false)] {
+        let mut leader = Leader::new(1000);
+        let session = leader.open(at(0), &[1]);
+        let response = PartitionResponse { log_start_offset: Offset(5), ..partition_response(6) };
+        assert!(leader.cache.tell(SessionEntry { session, rank: 0 }, response));
+        let listed = vec![(1, PartitionFetch { log_start_offset: Offset(start), ..asked(offset) })];
+        leader.begin(at(0), SessionRequest { listed, ..request(session, 1, &[]) });
+        assert_eq!(leader.cache.tell(SessionEntry { session, rank: 1 }, response), must, "{offset} {start}");
+    }
+}
+
+#[test]
 fn responses_contain_changes_and_errors() {
     let mut leader = Leader::new(1000);
     let id = leader.open(at(0), &[1]);

@@ -19,6 +19,20 @@ impl Story {
         }));
         self.took()
     }
+
+    /// The first effect of a response to a fetch from offset 4, with a batch from `base` to 6.
+    fn told_start(&mut self, start: i64, base: Option<i64>) -> Option<Effect> {
+        let batch = |base| BatchFacts { base: Offset(base), last: Offset(6), leader_epoch: LeaderEpoch(1) };
+        self.step(Event::Fetched(Fetched {
+            offset: Offset(4),
+            leader_epoch: LeaderEpoch(1),
+            high_watermark: Offset(start),
+            log_start_offset: Offset(start),
+            diverging: None,
+            batches: base.map(batch).into_iter().collect(),
+        }));
+        self.took().into_iter().next()
+    }
 }
 
 /// A leader with four records, all of them committed.
@@ -113,18 +127,30 @@ fn followers_reveal_their_ends_only_for_debugging() {
 
 #[test]
 fn a_follower_restarts_at_a_batch_that_contains_the_leaders_log_start() {
-    let first_effect = |log_start_offset: i64| {
-        let mut story = Story::new(2, 1, 4, 4);
-        story.step(Event::Fetched(Fetched {
-            offset: Offset(4),
-            leader_epoch: LeaderEpoch(1),
-            high_watermark: Offset(7),
-            log_start_offset: Offset(log_start_offset),
-            diverging: None,
-            batches: vec![BatchFacts { base: Offset(2), last: Offset(6), leader_epoch: LeaderEpoch(1) }],
-        }));
-        story.took().remove(0)
-    };
-    assert_eq!(first_effect(4), Effect::Restart { at: Offset(2) });
-    assert_ne!(first_effect(3), Effect::Restart { at: Offset(2) }, "offset 3 is not deleted");
+    let restart = Some(Effect::Restart { at: Offset(2) });
+    assert_eq!(Story::new(2, 1, 4, 4).told_start(4, Some(2)), restart);
+    assert_ne!(Story::new(2, 1, 4, 4).told_start(3, Some(2)), restart, "offset 3 is not deleted");
+}
+
+#[test]
+fn a_follower_empties_a_log_that_the_leader_cannot_compare() {
+    let restart = Some(Effect::Restart { at: Offset(4) });
+    for base in [None, Some(4)] {
+        assert_eq!(Story::new(2, 1, 4, 3).told_start(4, base), restart);
+        assert_eq!(Story::new(2, 1, 4, 4).metadata(1, 1, 2, &[1]).told_start(4, base), restart);
+        assert_ne!(Story::new(2, 1, 4, 4).told_start(4, base), restart, "it is committed and in sync");
+        let mut compared = Story::new(2, 1, 4, 3);
+        assert_eq!(compared.told_start(3, None), Some(Effect::RaiseLogStart { to: Offset(3) }));
+        assert_ne!(compared.told_start(4, base), restart);
+    }
+}
+
+#[test]
+fn a_follower_with_nothing_but_deleted_records_joins_when_it_has_dropped_them() {
+    for (deleted, start, joins) in [(4, 3, false), (4, 4, true), (3, 0, true), (4, -1, true)] {
+        let mut story = committed();
+        story.metadata(1, 1, 2, &[1, 2]).delete(7, Some(deleted));
+        let effects = story.fetch_from(3, start);
+        assert_eq!(matches!(effects[..], [Effect::AlterPartition(_)]), joins, "{deleted} {start}: {effects:?}");
+    }
 }
