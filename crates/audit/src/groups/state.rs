@@ -82,7 +82,8 @@ fn classic_differs(table: &Table, group: &Str, described: &ClassicGroup) -> Opti
     )
 }
 
-fn consumers_differ(table: &Table, group: &Str, described: &ConsumerGroup) -> Option<String> {
+/// The partitions that the log has of the topics `left_out` are not expected.
+fn consumers_differ(table: &Table, group: &Str, described: &ConsumerGroup, left_out: &[Uuid]) -> Option<String> {
     let epoch = table.get(&Key::new(group, Item::Epoch)).map(|it: ConsumerGroupMetadataValue| it.epoch);
     let target = table.get::<ConsumerGroupTargetAssignmentMetadataValue>(&Key::new(group, Item::TargetEpoch));
     let epochs = (epoch, target.map(|it| it.assignment_epoch));
@@ -91,6 +92,7 @@ fn consumers_differ(table: &Table, group: &Str, described: &ConsumerGroup) -> Op
         let shown = |(group, target)| [format!("group epoch {group} and assignment epoch {target}")];
         return difference(shown((epochs.0.unwrap_or(reported.0), epochs.1.unwrap_or(reported.1))), shown(reported));
     }
+    let expected = |all: Partitions| -> Partitions { all.into_iter().filter(|it| !left_out.contains(&it.0)).collect() };
     // Epoch and partitions of each member, with those that it is giving up, and its target.
     let own = table.of(group).filter_map(|(item, bytes)| {
         let Item::Assignment(member) = item else { return None };
@@ -99,10 +101,8 @@ fn consumers_differ(table: &Table, group: &Str, described: &ConsumerGroup) -> Op
         let target: ConsumerGroupTargetAssignmentMemberValue =
             table.get(&Key::new(group, Item::Target(member.clone()))).unwrap_or_default();
         let target = listed(target.topic_partitions.iter().map(|topic| (topic.topic_id, &topic.partitions)));
-        Some((
-            member.clone(),
-            (read.member_epoch, listed(all.map(|topic| (topic.topic_id, &topic.partitions))), target),
-        ))
+        let own = listed(all.map(|topic| (topic.topic_id, &topic.partitions)));
+        Some((member.clone(), (read.member_epoch, expected(own), expected(target))))
     });
     let of = |list: &[DescribedPartitions]| listed(list.iter().map(|topic| (topic.topic_id, &topic.partitions)));
     let described = described.members.iter().map(|it| {
@@ -138,13 +138,20 @@ fn listed<'a>(topics: impl Iterator<Item = (Uuid, &'a Vec<i32>)>) -> Partitions 
 pub struct CoordinatorState {
     /// By group: the partition of its records, the time of its last report, and its members then.
     reported: BTreeMap<String, (TopicPartition, u64, u32)>,
+    /// When the deletion of each topic was first reported.
+    deleted_ns: BTreeMap<Uuid, u64>,
     witness: Shared,
     tally: Tally,
 }
 
 impl CoordinatorState {
     pub fn new(witness: &Shared) -> Self {
-        Self { reported: BTreeMap::new(), witness: witness.clone(), tally: Tally::default() }
+        Self {
+            reported: BTreeMap::new(),
+            deleted_ns: BTreeMap::new(),
+            witness: witness.clone(),
+            tally: Tally::default(),
+        }
     }
 
     /// Whether the group was reported, after it was asked for, with fewer members than the response has.
@@ -156,6 +163,17 @@ impl CoordinatorState {
         };
         let reported = self.reported.get(&end.name);
         reported.is_some_and(|&(_, at_ns, members)| at_ns > end.asked_ns && (members as usize) < described)
+    }
+
+    /// Whether the response equals the log without the topics that were deleted before it was asked for. As in Kafka,
+    /// a coordinator describes no topic that its metadata lack, although the log has it until the member's heartbeat.
+    fn lacks_only_deleted(&self, table: &Table, end: &GroupEnd) -> bool {
+        let GroupAnswer::Consumer(described) = &end.answer else { return false };
+        let lists = described.members.iter().flat_map(|it| [&it.assignment, &it.target_assignment]);
+        let named: BTreeSet<Uuid> = lists.flat_map(|it| &it.topic_partitions).map(|it| it.topic_id).collect();
+        let deleted = self.deleted_ns.iter().filter(|(_, at_ns)| **at_ns <= end.asked_ns).map(|(id, _)| *id);
+        let left_out: Vec<Uuid> = deleted.filter(|id| !named.contains(id)).collect();
+        consumers_differ(table, &Str::from(end.name.as_str()), described, &left_out).is_none()
     }
 
     /// The records of each partition, and whether they are its leader's. If that log is damaged, they are those of the
@@ -197,6 +215,8 @@ impl Checker for CoordinatorState {
     fn observe(&mut self, event: &Stamped) {
         if let Observation::GroupState { partition, group, members, .. } = &event.what {
             self.reported.insert(group.to_string(), (partition.clone(), event.at_ns, *members));
+        } else if let Observation::TopicDeleted { topic_id, .. } = &event.what {
+            self.deleted_ns.entry(*topic_id).or_insert(event.at_ns);
         }
     }
 
@@ -220,14 +240,16 @@ impl Checker for CoordinatorState {
             let group = Str::from(end.name.as_str());
             let members = match &end.answer {
                 GroupAnswer::Classic(described) => classic_differs(&table, &group, described),
-                GroupAnswer::Consumer(described) => consumers_differ(&table, &group, described),
+                GroupAnswer::Consumer(described) => consumers_differ(&table, &group, described, &[]),
                 GroupAnswer::None => None,
             };
             let shrunk = self.has_shrunk(end).then_some("a member was removed after the group was described");
+            let deleted =
+                self.lacks_only_deleted(&table, end).then_some("a topic was deleted before the group was described");
             let offsets = offsets_differ(&table, end, facts.get(&end.name)).map(|(difference, have_expired)| {
                 (difference, have_expired.then_some("an offset expired after the group was described"))
             });
-            let differences = offsets.into_iter().chain(members.map(|difference| (difference, shrunk)));
+            let differences = offsets.into_iter().chain(members.map(|difference| (difference, deleted.or(shrunk))));
             let Some((difference, excuse)) = differences.min_by_key(|(_, excuse)| excuse.is_some()) else {
                 self.tally.judged += 1;
                 continue;
@@ -247,5 +269,56 @@ impl Checker for CoordinatorState {
             );
         }
         self.tally.verdict(NO_GROUP)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use history::Setup;
+    use protocol::{NodeId, versioned};
+
+    use super::*;
+    use crate::groups::log::NO_PRODUCER;
+
+    /// The member has partition 0 of topic 1 and partitions 0 and 1 of topic 2. The group is asked for at 200 ns.
+    fn is_excused(deletions: &[(u64, u64)], topics: &[(u64, &[i32])], member_epoch: i32) -> bool {
+        let id = |topic: u64| Uuid::from_halves(7, topic);
+        let mut own = ConsumerGroupCurrentMemberAssignmentValue { member_epoch: 3, ..Default::default() };
+        own.assigned_partitions.resize_with(2, Default::default);
+        for (it, (topic, partitions)) in own.assigned_partitions.iter_mut().zip([(1, vec![0]), (2, vec![0, 1])]) {
+            (it.topic_id, it.partitions) = (id(topic), partitions);
+        }
+        let (key, value) = (Bytes::from_static(b"\0\x08\0\x07billing\0\x01a"), versioned::write(&own, 0).ok());
+        let record = LogRecord { offset: 0, producer: NO_PRODUCER, is_control: false, key, value };
+        let mut table = Table::default();
+        table.take(OFFSETS_TOPIC, &record).unwrap();
+
+        let mut check = CoordinatorState::new(&Shared::new(&Setup::default()));
+        for &(topic, at_ns) in deletions {
+            let what = Observation::TopicDeleted { topic: "orders".into(), topic_id: id(topic), offset: Offset(9) };
+            check.observe(&Stamped { id: 1, at_ns, host: "b1".into(), node: NodeId(1), cause: 0, what });
+        }
+        let mut group = ConsumerGroup { members: vec![Default::default()], ..Default::default() };
+        let member = &mut group.members[0];
+        member.member_id = "a".into();
+        member.member_epoch = member_epoch;
+        for &(topic, partitions) in topics {
+            let (topic_id, partitions) = (id(topic), partitions.to_vec());
+            member.assignment.topic_partitions.push(DescribedPartitions { topic_id, partitions, ..Default::default() });
+        }
+        let answer = GroupAnswer::Consumer(group);
+        check.lacks_only_deleted(&table, &GroupEnd { name: "billing".to_owned(), asked_ns: 200, offsets: None, answer })
+    }
+
+    #[test]
+    fn a_response_may_lack_a_deleted_topic_and_nothing_else() {
+        assert!(is_excused(&[(2, 200)], &[(1, &[0])], 3));
+        assert!(is_excused(&[(2, 200), (2, 300)], &[(1, &[0])], 3), "the deletion is reported again");
+        assert!(is_excused(&[(2, 100), (1, 200)], &[(1, &[0])], 3), "the coordinator knows only of the first");
+        assert!(!is_excused(&[(2, 201)], &[(1, &[0])], 3), "it was deleted later");
+        assert!(!is_excused(&[(3, 200)], &[(1, &[0])], 3), "another topic of that name was deleted");
+        assert!(!is_excused(&[(2, 200)], &[], 3), "a topic that exists is missing too");
+        assert!(!is_excused(&[(2, 200)], &[(1, &[0]), (2, &[0])], 3), "only a part of it is missing");
+        assert!(!is_excused(&[(2, 200)], &[(1, &[0])], 4), "the epoch differs too");
     }
 }
