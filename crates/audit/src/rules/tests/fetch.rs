@@ -245,6 +245,20 @@ pub fn next(session_id: i32, session_epoch: i32) -> Fetch {
 }
 
 #[test]
+fn a_new_leader_epoch_ends_the_wait_of_a_session_before_the_replica_has_its_role() {
+    let (own, other) = ((ORDERS, ORDERS_ID), ("audit", Uuid::from_halves(9, 9)));
+    for outside in [(other, 2, 12, true), (own, 1, 12, true), (own, 2, 11, true), (own, 2, 12, false)] {
+        excused("a Fetch was answered with nothing before its wait was over", "the broker had learnt", |lab, wrong| {
+            let (topic, epoch, image, has_session) = pick(wrong, outside, (own, 2, 12, true));
+            begin(lab);
+            let mut fetch = if has_session { next(5, 1) } else { Fetch::new(|_, _| {}) };
+            (fetch.request.max_wait_ms, fetch.request.min_bytes) = (500, 1);
+            lab.serve(&fetch.request, |lab| lab.elect(topic, epoch, image), &fetch.response);
+        });
+    }
+}
+
+#[test]
 fn a_session_takes_its_next_epoch_only() {
     rule("a broker served a fetch session that it never began", |lab, wrong| {
         begin(lab);
