@@ -5,6 +5,7 @@ use runtime::Observation;
 use runtime::observation::QuorumRole;
 
 use crate::event::Stamped;
+use crate::rules::judge::SLACK;
 use crate::rules::model::track::Track;
 
 /// The content of `quorum-state`.
@@ -19,6 +20,8 @@ pub struct Voter {
     pub leads: Track<Option<LeaderEpoch>>,
     /// What is durable; `None` until the process has read it.
     pub election: Track<Option<Election>>,
+    /// When the first and the last of the latest writes of `quorum-state` ended that followed each other directly.
+    pub writes_ns: Option<(u64, u64)>,
     pub end: Track<Offset>,
     /// The epoch of the last batch and the end, once this process has appended to its log.
     pub last: Track<Option<(LeaderEpoch, Offset)>>,
@@ -31,6 +34,7 @@ impl Default for Voter {
         Self {
             leads: Track::default(),
             election: Track::default(),
+            writes_ns: None,
             end: Track::new(Offset::ZERO),
             last: Track::default(),
             durable: Track::new(Offset::ZERO),
@@ -50,6 +54,8 @@ impl Voter {
                 }
             }
             Observation::QuorumPersisted { epoch, voted, .. } => {
+                let before = self.writes_ns.filter(|&(_, last_ns)| at_ns <= last_ns + SLACK);
+                self.writes_ns = Some((before.map_or(at_ns, |(first_ns, _)| first_ns), at_ns));
                 self.election.set(at_ns, Some(Election { epoch, voted }));
             }
             Observation::QuorumOpened { end, .. }

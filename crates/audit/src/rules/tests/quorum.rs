@@ -2,8 +2,8 @@
 
 use protocol::messages::{VoteRequest, VoteResponse};
 use protocol::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, PartitionEpoch, Uuid};
-use runtime::Observation;
 use runtime::observation::QuorumRole;
+use runtime::{Fact, Hindrance, Observation};
 
 use crate::rules::tests::fetch::Fetch;
 use crate::rules::tests::lab::{Lab, ORDERS, ORDERS_ID, TIMEOUT, excused, ids, partition, pick, rule};
@@ -99,6 +99,35 @@ fn the_leader_serves_its_log_while_a_majority_fetches() {
         lab.read(&fetch(3).request);
         lab.wait(pick(wrong, 1_551, 1_549));
     });
+}
+
+#[test]
+fn a_fetch_waits_for_writes_of_the_quorum_state_that_follow_each_other() {
+    let claim = "a Fetch of the metadata log waited beyond its records or its time";
+    for stall_ms in [0, 200] {
+        for outside in [([51, 49], 49), ([49, 51], 49), ([49, 49], 51)] {
+            excused(claim, "the node was writing", |lab, wrong| {
+                let (writes_ms, after_ms) = pick(wrong, outside, ([49, 49], 49));
+                enter(lab, QuorumRole::Leader, -1);
+                commit(lab, 2);
+                let Fetch { request, response } = fetch(3);
+                let meanwhile = |lab: &mut Lab| {
+                    if stall_ms > 0 {
+                        lab.fact(Fact::Hindered { by: Hindrance::Standstill, begins: true });
+                        lab.wait(stall_ms);
+                        lab.fact(Fact::Hindered { by: Hindrance::Standstill, begins: false });
+                    }
+                    for ms in writes_ms {
+                        lab.wait(ms);
+                        let (epoch, leader, voted) = (LeaderEpoch(4), NodeId::NONE, NodeId::NONE);
+                        lab.event(Observation::QuorumPersisted { epoch, leader, voted });
+                    }
+                    lab.wait(after_ms);
+                };
+                lab.serve(&request, meanwhile, &response);
+            });
+        }
+    }
 }
 
 fn broker(lab: &mut Lab, id: i32, epoch: i64, fenced: bool, offset: i64) {
