@@ -119,9 +119,14 @@ impl Watch {
 
     /// A process is about to start on this disk.
     pub fn before_start(&mut self, disk: &HostDisk) {
-        if !self.twins.starts(disk) {
-            return;
+        if self.twins.starts(disk) {
+            // The host of a twin has no id of its own.
+            let node = self.twins.node_on(&disk.host, disk.node);
+            self.node_starts(&HostDisk { node, ..disk.clone() });
         }
+    }
+
+    fn node_starts(&mut self, disk: &HostDisk) {
         let named = self.topics.rename_disk(disk);
         let disk = named.as_ref().unwrap_or(disk);
         self.checkers.iter_mut().for_each(|checker| checker.before_start(disk));
@@ -169,9 +174,7 @@ impl Watch {
         let ended = Observation::ProcessEnded { how: ProcessEnd::Killed, why: String::new() };
         self.observe(&Stamped { what: ended, ..first.clone() });
         self.observe(&Stamped { what: Observation::DiskReplaced, ..first.clone() });
-        let named = self.topics.rename_disk(disk);
-        let disk = named.as_ref().unwrap_or(disk);
-        self.checkers.iter_mut().for_each(|checker| checker.before_start(disk));
+        self.node_starts(disk);
         self.observe(&Stamped { what: Observation::ProcessStarted, ..first.clone() });
     }
 
