@@ -4,6 +4,8 @@
 mod cluster;
 mod logs;
 mod processes;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -4,11 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use audit::event::Stamped;
 use history::hosts::partition_of_file;
+use history::topics::name_of;
 use protocol::topics::METADATA_TOPIC;
 use protocol::{NodeId, TopicPartition};
 use report::Crash;
 use runtime::Observation;
 use runtime::observation::ProcessEnd;
+
+/// How the reasons begin for which a broker gives up its registration.
+pub const TIMED_OUT: &str = "failed to register within";
+pub const SUPERSEDED: &str = "another process has registered";
 
 /// What a node's process has done since it started.
 #[derive(Default)]
@@ -91,22 +96,43 @@ impl Processes {
         }
     }
 
-    /// A process has given up. That is a crash unless a fault of its disk explains it.
+    /// A process has given up. That is a crash unless the run has shown the cause that it names.
     fn gave_up(&mut self, event: &Stamped, why: &str) {
         let crash = Crash { at_ns: event.at_ns, host: event.host.to_string(), message: format!("gave up: {why}") };
-        let ends_when_full = self.ends_when_full;
-        let life = self.life(event.node);
-        let failing = life.failing;
-        let lacks_room = life.full && (ends_when_full || !life.started);
-        if std::mem::replace(&mut life.given_up, true) {
+        if std::mem::replace(&mut self.life(event.node).given_up, true) {
             // The process itself and the process's end both report this.
-        } else if failing || self.has_damage(event.node) || lacks_room {
-            // What the world did to the disk counts, not what the process reports. Only at a start may space
-            // be missing, unless the conduct is Kafka's.
+        } else if self.disk_explains(event.node, why) {
             self.given_up_by_disk.insert(event.node);
             self.stops.push(crash);
         } else {
             self.crashes.push(crash);
         }
     }
+
+    /// Whether the world did to the disk what the process gives as its reason.
+    fn disk_explains(&self, node: NodeId, why: &str) -> bool {
+        let Some(life) = self.lives.get(&node) else { return false };
+        if why.to_lowercase().contains("no space left") {
+            // Only at a start may space be missing, unless the conduct is Kafka's.
+            return life.full && (self.ends_when_full || !life.started);
+        }
+        if why.contains("(os error 5)") {
+            return life.failing;
+        }
+        // Damage of the files that the whole node needs shows in many ways.
+        let mut logs = self.damaged.get(&node).into_iter().flatten();
+        !why.starts_with(TIMED_OUT)
+            && !why.starts_with(SUPERSEDED)
+            && logs.any(|log| log.as_ref().is_none_or(|log| log.topic == METADATA_TOPIC || names(why, log)))
+    }
+}
+
+/// Whether a message of a process names this log or its directory.
+fn names(message: &str, log: &TopicPartition) -> bool {
+    // The process does not know the suffix that tells topics of one name apart.
+    let topic = name_of(&log.topic);
+    ['/', '-'].iter().any(|between| {
+        let name = format!("{topic}{between}{}", log.partition);
+        message.split(name.as_str()).skip(1).any(|rest| !rest.starts_with(|it: char| it.is_ascii_digit()))
+    })
 }
