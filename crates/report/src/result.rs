@@ -314,7 +314,7 @@ pub struct RunResult {
     pub bound: Option<Bound>,
     /// Processes that panicked or gave up.
     pub crashes: Vec<Crash>,
-    /// Processes that stopped because a fault of their disk required it.
+    /// Processes that stopped because a fault of their disk required it, or that had to give up their registration.
     pub stops: Vec<Crash>,
     /// Faults of a random plan that were left out.
     pub skipped: Vec<SkippedRow>,

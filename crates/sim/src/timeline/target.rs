@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 
-use history::hosts::node_id;
+use history::hosts::{host_of, node_id};
 use player::{Begun, Fault, Refusal, Roles, Target, Timeline, faults};
 use rand_chacha::ChaCha8Rng;
 use report::ResourceRow;
@@ -139,9 +139,10 @@ impl<'a> Target<'a> for Driver<'a> {
         !self.stopping.is_empty() || self.processes.are_busy() || self.topics.are_busy()
     }
 
-    /// Also starts the processes again that a former twin has made give up.
+    /// Like a supervisor, also starts those again that had to give up their registration, as to a former twin.
     fn reap_failed(&mut self) {
         let mut running = std::mem::take(&mut self.processes.outlived);
+        self.with_watch(|watch| running.extend(watch.processes.unregistered.iter().copied().map(host_of)));
         running.retain(|host| self.cluster.is_up(host));
         self.cluster.end_failed_processes();
         let (running, ended): (Vec<_>, Vec<_>) = running.into_iter().partition(|host| self.cluster.is_up(host));

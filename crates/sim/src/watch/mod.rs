@@ -4,6 +4,7 @@
 mod cluster;
 mod logs;
 mod processes;
+mod registrations;
 #[cfg(test)]
 mod tests;
 
@@ -272,6 +273,7 @@ impl Watch {
         let mut stamped = StampedFact::new(fact.after, fact.at.0, host, node, fact.what);
         stamped.is_forced = fact.is_forced;
         if stamped.what.message().is_some() {
+            self.processes.registrations.fact(&stamped);
             self.following_messages.iter().for_each(|index| self.checkers[*index].observe_fact(&stamped));
         } else {
             self.topics.rename_fact(&mut stamped);

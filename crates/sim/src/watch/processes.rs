@@ -1,4 +1,4 @@
-//! Tells a process that crashed from one that stopped because of a fault of its disk.
+//! Tells a process that crashed from one that had to stop, because of its disk or its registration.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,9 +11,7 @@ use report::Crash;
 use runtime::Observation;
 use runtime::observation::ProcessEnd;
 
-/// How the reasons begin for which a broker gives up its registration.
-pub const TIMED_OUT: &str = "failed to register within";
-pub const SUPERSEDED: &str = "another process has registered";
+use super::registrations::{Registrations, SUPERSEDED, TIMED_OUT};
 
 /// What a node's process has done since it started.
 #[derive(Default)]
@@ -32,10 +30,13 @@ struct ProcessLife {
 pub struct Processes {
     /// Processes that ended by themselves.
     pub crashes: Vec<Crash>,
-    /// Processes that stopped because their disk failed, as they should.
+    /// Processes that stopped because their disk failed or they could not be registered, as they should.
     pub stops: Vec<Crash>,
     /// Nodes that are down because their disk failed, and have not been started again.
     pub given_up_by_disk: BTreeSet<NodeId>,
+    /// Brokers that had to give up their registration, and have not been started again.
+    pub unregistered: BTreeSet<NodeId>,
+    pub registrations: Registrations,
     /// Whether a running broker may end because its disk is full, as Kafka's does.
     pub ends_when_full: bool,
     /// By node.
@@ -67,6 +68,7 @@ impl Processes {
 
     /// Follows the starts and ends of processes, and the faults that strike them.
     pub fn observe(&mut self, event: &Stamped) {
+        self.registrations.observe(event);
         let at_ns = event.at_ns;
         match &event.what {
             Observation::QuorumOpened { .. } => self.life(event.node).started = true,
@@ -79,6 +81,7 @@ impl Processes {
             Observation::ProcessStarted => {
                 self.lives.remove(&event.node);
                 self.given_up_by_disk.remove(&event.node);
+                self.unregistered.remove(&event.node);
             }
             Observation::DiskFault { fault, error, path } => {
                 match (*error, fault.as_str()) {
@@ -101,6 +104,9 @@ impl Processes {
         let crash = Crash { at_ns: event.at_ns, host: event.host.to_string(), message: format!("gave up: {why}") };
         if std::mem::replace(&mut self.life(event.node).given_up, true) {
             // The process itself and the process's end both report this.
+        } else if let Some(excuse) = self.registrations.excuse(event.node, event.at_ns, why) {
+            self.unregistered.insert(event.node);
+            self.stops.push(Crash { message: format!("{} ({excuse})", crash.message), ..crash });
         } else if self.disk_explains(event.node, why) {
             self.given_up_by_disk.insert(event.node);
             self.stops.push(crash);

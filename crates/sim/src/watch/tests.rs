@@ -1,10 +1,15 @@
 //! Which exits of a process are crashes.
 
-use audit::event::Stamped;
-use protocol::{NodeId, Offset};
-use runtime::Observation;
+use std::sync::Arc;
 
-use super::processes::{Processes, SUPERSEDED, TIMED_OUT};
+use audit::event::{Stamped, StampedFact};
+use protocol::messages::BrokerRegistrationResponse;
+use protocol::{ApiKey, BrokerEpoch, ErrorCode, LeaderEpoch, Message, NodeId, Offset};
+use runtime::observation::QuorumRole;
+use runtime::{Fact, Frame, Observation, Outgoing, Route, WireMessage};
+
+use super::processes::Processes;
+use super::registrations::{SUPERSEDED, TIMED_OUT};
 
 const MS: u64 = 1_000_000;
 
@@ -43,4 +48,84 @@ fn a_fault_of_the_disk_explains_only_an_exit_that_names_it() {
         }
         assert_eq!(processes.crashes.is_empty(), is_explained, "{fault} of {path}: {why}");
     }
+}
+
+/// b1 is the controller. b2 is unfenced in epoch 5, and starts again at 1 s.
+struct Scene(Processes);
+
+impl Scene {
+    fn new() -> Self {
+        let mut processes = Processes::default();
+        processes.registrations.timeout_ns = 60_000 * MS;
+        processes.registrations.session_ns = 9_000 * MS;
+        processes.registrations.heartbeat_ns = 2_000 * MS;
+        Self(processes).commits(0, 5, false).sees(1_000, 2, Observation::ProcessStarted)
+    }
+
+    fn sees(mut self, ms: u64, node: i32, what: Observation) -> Self {
+        self.0.observe(&event(ms, node, what));
+        self
+    }
+
+    fn commits(self, ms: u64, epoch: i64, fenced: bool) -> Self {
+        let (broker, epoch) = (NodeId(2), BrokerEpoch(epoch));
+        self.sees(ms, 1, Observation::BrokerCommitted { broker, epoch, fenced, offset: Offset(0) })
+    }
+
+    fn leads(self, ms: u64, leads: bool) -> Self {
+        let role = if leads { QuorumRole::Leader } else { QuorumRole::Follower };
+        self.sees(ms, 1, Observation::QuorumState { role, epoch: LeaderEpoch(1), leader: NodeId(1), voted: NodeId(1) })
+    }
+
+    /// b1 reads a request of b2, or b2 reads a response with this code.
+    fn reads(mut self, ms: u64, api: ApiKey, written_ms: u64, code: Option<ErrorCode>) -> Self {
+        let error_code = code.map_or(0, ErrorCode::code);
+        let body = BrokerRegistrationResponse { error_code, ..Default::default() }.to_chunks(0).unwrap();
+        let outgoing = Outgoing::new(Frame { api, is_answer: code.is_some(), bytes: 0 }, 0, 0, &body);
+        let (from, to) = if code.is_some() { ("b1", 2) } else { ("b2", 1) };
+        let mut route = Route::default();
+        route.from = from.into();
+        let read = Fact::MessageRead(Arc::new(WireMessage::new(&outgoing, route, written_ms * MS)));
+        self.0.registrations.fact(&StampedFact::new(0, ms * MS, format!("b{to}").into(), NodeId(to), read));
+        self
+    }
+
+    fn restarts(self, ms: u64, why: &str) -> bool {
+        let Self(processes) = self.sees(ms, 2, Observation::Fatal { why: why.to_owned() });
+        let restarts = processes.unregistered.contains(&NodeId(2));
+        assert_eq!((processes.stops.len(), processes.crashes.len()), if restarts { (1, 0) } else { (0, 1) });
+        restarts
+    }
+}
+
+#[test]
+fn a_broker_may_fail_to_register_only_while_its_former_session_is_renewed() {
+    let told = |code| Scene::new().leads(2_000, true).reads(3_000, ApiKey::BrokerRegistration, 3_000, Some(code));
+    let led_until = |ms| told(ErrorCode::DuplicateBrokerRegistration).leads(ms, false);
+    assert!(led_until(12_999).restarts(61_000, TIMED_OUT));
+    assert!(!led_until(13_000).restarts(61_000, TIMED_OUT));
+    assert!(led_until(4_000).leads(50_001, true).restarts(61_000, TIMED_OUT));
+    assert!(!led_until(4_000).leads(50_000, true).restarts(61_000, TIMED_OUT));
+    assert!(!led_until(4_000).restarts(60_999, TIMED_OUT));
+    assert!(!led_until(4_000).restarts(61_000, "epoch 3 has two leaders"));
+    assert!(!led_until(4_000).commits(4_000, 5, true).restarts(61_000, TIMED_OUT));
+    assert!(!told(ErrorCode::NotController).leads(4_000, false).restarts(61_000, TIMED_OUT));
+}
+
+#[test]
+fn a_former_process_may_supersede_only_a_broker_without_a_session() {
+    let elected = || Scene::new().leads(2_000, true);
+    let heard = || elected().reads(3_000, ApiKey::BrokerHeartbeat, 3_000, None);
+    let asked = |scene: Scene, ms, written_ms| scene.reads(ms, ApiKey::BrokerRegistration, written_ms, None);
+    let restarts = |scene: Scene, epoch| scene.commits(13_000, epoch, true).restarts(14_000, SUPERSEDED);
+    assert!(restarts(asked(heard(), 12_000, 999), 6));
+    assert!(!restarts(asked(heard(), 11_999, 999), 6), "its session lasts");
+    assert!(restarts(asked(elected(), 11_000, 999), 6));
+    assert!(!restarts(asked(elected(), 10_999, 999), 6), "the election has renewed its session");
+    assert!(restarts(asked(elected().commits(2_000, 5, true), 10_999, 999), 6));
+    assert!(!restarts(asked(heard(), 12_000, 1_000), 6), "the request is its own");
+    assert!(!restarts(asked(asked(heard(), 12_000, 999), 12_001, 12_001), 6), "its own came later");
+    assert!(!restarts(asked(heard(), 12_000, 999), 5), "nothing was registered");
+    assert!(!restarts(asked(Scene::new(), 12_000, 999), 6), "the reader does not lead");
+    assert!(!asked(heard(), 12_000, 999).commits(13_000, 6, true).restarts(14_000, TIMED_OUT));
 }
