@@ -3,7 +3,7 @@
 use history::sample::orders;
 use history::{
     ClientId, Forgetting, ForgottenProducer, Keep, Latest, LogStart, Lookup, Loss, LossyElection, PartitionFacts,
-    PartitionRead, Recovery, Retention, SendOutcome, Value, WrongClock,
+    PartitionRead, Recovery, Retention, SendOutcome, Transaction, Upset, UpsetBy, Value, WrongClock,
 };
 use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset, Timestamp};
 
@@ -11,7 +11,7 @@ use crate::age::WRONG_CLOCK;
 use crate::fate::UNSEEN;
 use crate::judge::judge_of;
 use crate::judgement::Judgement;
-use crate::keyed::{COMPACTED, REPLACED_BY_PROGRAM};
+use crate::keyed::{COMMIT_LOST, COMPACTED, REPLACED_BY_PROGRAM};
 use crate::lost::{FROM_DISK, UNCLEAN};
 use crate::tally::Tally;
 use crate::tests::Fixture;
@@ -256,6 +256,33 @@ fn an_election_excuses_only_the_keys_of_the_records_that_it_took() {
     };
     assert_eq!(lost(1), excused(0, UNCLEAN));
     assert_eq!(lost(2), None);
+}
+
+#[test]
+fn a_lost_commit_excuses_only_what_its_records_had_replaced() {
+    let outcome = |change: fn(&mut Fixture)| {
+        let mut fixture = compacted(false, S, 2, &[]);
+        let transaction = Transaction { producer: (7, 0), sends: vec![1], asked_ns: Some(S), ..Default::default() };
+        fixture.run.history.to_mut().transactions.push(transaction);
+        fixture.run.log_facts.to_mut().upsets.push(Upset::new((7, 0), 0, UpsetBy::Loss));
+        fixture.elect(2, 3, S, true);
+        change(&mut fixture);
+        fixture.outcome("C-CMP-KEY")
+    };
+    assert_eq!(outcome(|_| {}), excused(0, COMMIT_LOST));
+    assert_eq!(outcome(|it| it.run.history.to_mut().sends[1].key = Some(2)), None);
+    assert_eq!(outcome(|it| it.run.history.to_mut().transactions[0].asked_ns = None), None);
+    assert_eq!(outcome(|it| it.run.log_facts.to_mut().upsets[0].producer = (8, 0)), None);
+    assert_eq!(outcome(|it| it.run.log_facts.to_mut().upsets[0].by = UpsetBy::LateRequest), None);
+    assert_eq!(outcome(|it| it.facts().elections.clear()), None, "another log had the loss");
+    assert_eq!(outcome(|it| it.facts().elections[0].at_ns = S - 1), None, "there was no marker yet");
+    assert_eq!(outcome(|it| it.facts().cleanings[0].0 = S - 1), None, "the transaction was open");
+    assert_eq!(outcome(|it| it.facts().cleanings[0].1 = Offset(1)), None, "the later record must be there");
+    let lost_before = outcome(|it| {
+        it.run.history.to_mut().sends[1].outcome = SendOutcome::Ok(Offset(3));
+        it.facts().cleanings[0].1 = Offset(4);
+    });
+    assert_eq!(lost_before, None, "a marker lies behind its records");
 }
 
 #[test]

@@ -11,6 +11,7 @@ use crate::lost::taken;
 
 pub(crate) const COMPACTED: &str = "compaction passed it after a later record had its key";
 pub(crate) const REPLACED_BY_PROGRAM: &str = "compaction passed it, and a program had written behind it";
+pub(crate) const COMMIT_LOST: &str = "compaction passed it for a record whose commit an election took";
 
 pub struct Keyed<'a> {
     run: &'a Run<'a>,
@@ -109,7 +110,8 @@ impl<'a> Keyed<'a> {
         (offset < *end).then_some(*at_ns)
     }
 
-    /// Why this record may have been lost, or a later one of its key after compaction had removed this one for it.
+    /// Why this record may have been lost, or a later one of its key or the commit of that, after compaction had
+    /// removed this one for it.
     pub(crate) fn lost(&self, send: &Send, offset: Offset) -> Option<&'static str> {
         let partition = &send.partition;
         taken(self.run, partition, offset..=offset, send.sent_ns).or_else(|| {
@@ -119,9 +121,20 @@ impl<'a> Keyed<'a> {
                     SendOutcome::Ok(at) if at > offset => at..=at,
                     _ => offset..=Offset(i64::MAX),
                 };
-                taken(self.run, partition, offsets, other.sent_ns)
+                let from = *offsets.start();
+                taken(self.run, partition, offsets, other.sent_ns).or_else(|| self.commit_lost(other, partition, from))
             })
         })
+    }
+
+    /// Why compaction may have taken a record at `from` or behind it for committed, and later for aborted: a
+    /// transaction that has lost its marker is ended by the next one of its producer.
+    fn commit_lost(&self, send: &Send, partition: &TopicPartition, from: Offset) -> Option<&'static str> {
+        let index = (*self.transactions.get(send.id as usize)?)?;
+        let asked_ns = self.run.history.transactions[index].asked_ns?;
+        taken(self.run, partition, from.plus(1)..=Offset(i64::MAX), asked_ns)?;
+        let cleaned_ns = self.cleaned_ns(partition, from, self.run.ended_ns)?;
+        (self.upsets[index] == Some(UpsetBy::Loss) && asked_ns <= cleaned_ns).then_some(COMMIT_LOST)
     }
 
     /// Whether a record of the final read-back may have been gone from the replica that a consumer read before.
