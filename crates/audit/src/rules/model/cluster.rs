@@ -14,7 +14,7 @@ use crate::event::{Stamped, StampedFact, partition_of};
 use crate::known;
 use crate::rules::model::delays::Delays;
 use crate::rules::model::limits::Limits;
-use crate::rules::model::lineage::View;
+use crate::rules::model::lineage::{Gaps, View};
 use crate::rules::model::log::Log;
 use crate::rules::model::replica::Replica;
 use crate::rules::model::track::Track;
@@ -184,7 +184,13 @@ impl Cluster {
         }
         match &event.what {
             Observation::ProcessStarted => {
-                node.has_had_twin |= node.host != event.host;
+                if node.host != event.host {
+                    node.has_had_twin = true;
+                    // Nobody saw where the twin got its logs.
+                    for log in self.logs.values_mut() {
+                        log.lineage.add_gaps(event.node, Offset::ZERO..Offset(i64::MAX), Gaps::Copied(None));
+                    }
+                }
                 node.host = Arc::clone(&event.host);
                 node.started_ns = event.at_ns;
             }

@@ -3,7 +3,8 @@
 //! The log of an epoch is the log that its leader had when it was elected, and then its own batches. So the epoch of a
 //! replica's last batch tells which of all batches ever written the replica holds, whatever was truncated on the way.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use protocol::{LeaderEpoch, NodeId, Offset};
 
@@ -39,8 +40,20 @@ pub struct Epoch {
     compacted: Offset,
 }
 
+/// How a replica may come to lack records at some offsets.
+pub enum Gaps {
+    /// It compacted them, when its log ended in this epoch and at this offset.
+    Compacted(Option<LeaderEpoch>, Offset),
+    /// It copied them from the leader of an epoch from the first to the second, if these are known.
+    Copied(Option<(LeaderEpoch, LeaderEpoch)>),
+}
+
 #[derive(Default)]
 pub struct Lineage {
+    /// In order of time.
+    gaps: Vec<(NodeId, Range<Offset>, Gaps)>,
+    /// The highest end of a compaction.
+    gaps_below: Option<Offset>,
     epochs: BTreeMap<LeaderEpoch, Epoch>,
     /// Where a leader wrote again after an append had failed, with the serial of the new batch.
     rewritten: BTreeMap<(LeaderEpoch, Offset), u64>,
@@ -78,6 +91,16 @@ impl Lineage {
             epoch.compacted = epoch.compacted.max(end);
             end = end.min(epoch.start);
             next = epoch.parent;
+        }
+    }
+
+    /// Notes what a replica did with these offsets. A copy of what nobody has compacted has no gaps.
+    pub fn add_gaps(&mut self, node: NodeId, offsets: Range<Offset>, how: Gaps) {
+        if matches!(how, Gaps::Compacted(..)) {
+            self.gaps_below = self.gaps_below.max(Some(offsets.end));
+        }
+        if Some(offsets.start) < self.gaps_below && !offsets.is_empty() {
+            self.gaps.push((node, offsets, how));
         }
     }
 
@@ -135,6 +158,33 @@ impl View<'_> {
     /// Whether compaction has passed what was written there, in whichever log.
     pub fn was_compacted(self, stamp: Stamp) -> bool {
         self.lineage.epochs.get(&stamp.epoch).is_some_and(|epoch| stamp.offset < epoch.compacted)
+    }
+
+    /// Whether the leader's copy of an offset stems from a replica that compacted it while it had the `later` record.
+    pub fn may_lack(self, offset: Offset, later: Stamp) -> bool {
+        // A response may arrive when its sender has another log, so no node leaves this set.
+        let mut have_lacked = BTreeSet::<NodeId>::new();
+        let mut leader_lacks = false;
+        for (node, _, how) in self.lineage.gaps.iter().filter(|(_, offsets, _)| offsets.contains(&offset)) {
+            let lacks = match *how {
+                Gaps::Compacted(last, end) => {
+                    if end <= later.offset || last.and_then(|it| self.lineage.view(it)?.holds(later)) == Some(false) {
+                        continue;
+                    }
+                    true
+                }
+                Gaps::Copied(None) => !have_lacked.is_empty(),
+                Gaps::Copied(Some((first, last))) => {
+                    let mut epochs = self.lineage.epochs.range(first.min(last)..=last);
+                    epochs.any(|(_, epoch)| have_lacked.contains(&epoch.leader))
+                }
+            };
+            have_lacked.extend(lacks.then_some(*node));
+            if *node == self.epoch.leader {
+                leader_lacks = lacks;
+            }
+        }
+        leader_lacks
     }
 
     /// What the leader of the epoch before has committed of this log.

@@ -8,6 +8,7 @@ use runtime::observation::ReplicaRole;
 
 use crate::event::Stamped;
 use crate::rules::model::damage::DamagedOffsets;
+use crate::rules::model::lineage::Gaps;
 use crate::rules::model::log::Log;
 use crate::rules::model::track::Track;
 
@@ -61,6 +62,8 @@ pub struct Replica {
     pub throttled_ns: BTreeMap<NodeId, u64>,
     /// The epoch of its last role.
     role_epoch: LeaderEpoch,
+    /// The first and the last epoch in which its last append may have been fetched. An append may outlast a role.
+    fetched: (LeaderEpoch, LeaderEpoch),
 }
 
 impl Replica {
@@ -81,6 +84,7 @@ impl Replica {
             loaded_ns: None,
             throttled_ns: BTreeMap::new(),
             role_epoch: LeaderEpoch::NONE,
+            fetched: (LeaderEpoch::NONE, LeaderEpoch::NONE),
         }
     }
 
@@ -111,6 +115,7 @@ impl Replica {
                 if end > *self.end.now() && self.last_epoch != Some(self.role_epoch) {
                     self.last_epoch = None;
                 }
+                log.lineage.add_gaps(event.node, *self.end.now()..end, Gaps::Copied(None));
                 self.cut(at_ns, end, log);
                 self.durable(end);
                 self.begins(at_ns, start);
@@ -130,6 +135,13 @@ impl Replica {
                 }
             }
             Observation::Appended { last, leader_epoch, .. } => {
+                // The batches of one append are reported at one time.
+                let first = if self.end.since() < at_ns { self.fetched.1 } else { self.fetched.0 };
+                self.fetched = (first, self.role_epoch);
+                let from = (self.role.now().kind == ReplicaRole::Follower).then_some(self.fetched);
+                if from.is_some() || leader_epoch != self.role_epoch {
+                    log.lineage.add_gaps(event.node, *self.end.now()..last.plus(1), Gaps::Copied(from));
+                }
                 self.end.set(at_ns, last.plus(1));
                 self.last_epoch = Some(leader_epoch);
             }
@@ -153,6 +165,7 @@ impl Replica {
             }
             Observation::LogCleaned { end, .. } => {
                 self.damaged.cleaned(end);
+                log.lineage.add_gaps(event.node, Offset::ZERO..end, Gaps::Compacted(self.last_epoch, *self.end.now()));
                 log.removed_below = log.removed_below.max(Some(end));
                 self.last_epoch.inspect(|last| log.lineage.compacted(*last, end));
             }
@@ -167,6 +180,7 @@ impl Replica {
         }
         self.end.set(at_ns, to);
         self.cut_ns = at_ns;
+        self.fetched = (self.role_epoch, self.role_epoch);
         self.damaged.cut(to);
     }
 

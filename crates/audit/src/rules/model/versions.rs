@@ -48,12 +48,14 @@ impl<T> Versions<T> {
         known.chain((self.is_cut || !view.is_whole()).then_some(None))
     }
 
-    /// Why a log may lack its newest value that `counts`: compaction has removed it for a later one, which is lost.
+    /// Why a leader may lack its newest value that `counts`: compaction has removed it for a later one, which is lost.
     pub fn why_gone(&self, view: View<'_>, counts: impl Fn(&T) -> bool) -> Option<&'static str> {
         let is_lost = |stamp: Stamp| view.holds(stamp) == Some(false);
         let is_later = |(stamp, value): &&Version<T>| is_lost(*stamp) || value.as_ref().is_some_and(|it| !counts(it));
-        let mut later = self.list.iter().rev().take_while(is_later);
-        later.any(|(stamp, _)| is_lost(*stamp) && view.was_compacted(*stamp)).then_some(COMPACTED_AND_LOST)
+        let later = self.list.iter().rev().take_while(is_later).count();
+        let newest = |count: usize| self.list.iter().rev().take(count).map(|(stamp, _)| *stamp);
+        let has_replaced = |lost: Stamp| newest(later + 1).any(|old| !is_lost(old) && view.may_lack(old.offset, lost));
+        newest(later).any(|it| is_lost(it) && view.was_compacted(it) && has_replaced(it)).then_some(COMPACTED_AND_LOST)
     }
 
     /// The state in the part of a log below an offset.

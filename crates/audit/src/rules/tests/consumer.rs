@@ -199,6 +199,48 @@ fn an_epoch_may_go_back_only_if_compaction_had_passed_the_lost_one() {
     });
 }
 
+#[test]
+fn only_a_compaction_that_reached_the_leader_lets_an_epoch_go_back() {
+    #[derive(Clone, Copy)]
+    enum Step {
+        Compacts(i64),
+        /// The epoch in which it follows, where it cuts its log, and the offset that it gets.
+        Copies(i32, i64, i64),
+        Leads(i32),
+    }
+    use Step::{Compacts, Copies, Leads};
+    // Node 1 writes the group's epoch at the offsets 0 and 2. In the end node 2 leads without the second one.
+    let check = |outside: &[(i32, Step)], inside: &[(i32, Step)]| {
+        rule("the epoch of a consumer group did not rise by one", |lab, wrong| {
+            let write = |lab: &mut Lab, group: &str, epoch| {
+                lab.record(OFFSETS_TOPIC, key(3, &[group]), Some(value(&m!(ConsumerGroupMetadataValue { epoch }))));
+            };
+            lab.coordinate(OFFSETS_TOPIC);
+            [("g", 5), ("h", 5), ("g", 6)].into_iter().for_each(|(group, epoch)| write(lab, group, epoch));
+            for &(node, step) in pick(wrong, outside, inside) {
+                lab.node = node;
+                match step {
+                    Compacts(end) => lab.compact(OFFSETS_TOPIC, end),
+                    Copies(epoch, cut, offset) => lab.copy(OFFSETS_TOPIC, epoch, cut, offset),
+                    Leads(epoch) => lab.lead(OFFSETS_TOPIC, epoch),
+                }
+            }
+            lab.node = 2;
+            lab.lead(OFFSETS_TOPIC, 3);
+            write(lab, "g", 2);
+        });
+    };
+    let (compacts, copies) = ((1, Compacts(3)), (2, Copies(1, 0, 1)));
+    check(&[copies, compacts], &[compacts, copies]);
+    check(&[(2, Copies(1, 0, 0)), compacts, (2, Copies(1, 1, 1))], &[compacts, copies]);
+    // It compacts by itself, without and with the later record.
+    let own = (2, Compacts(1));
+    check(&[copies, compacts, own], &[(2, Copies(1, 0, 2)), compacts, own, (2, Copies(1, 1, 1))]);
+    // It copies all again from node 3.
+    let (third, leads, again) = ((3, Copies(1, 0, 1)), (3, Leads(2)), (2, Copies(2, 0, 1)));
+    check(&[third, compacts, copies, leads, again], &[copies, compacts, third, leads, again]);
+}
+
 /// After [`form`], `a` gets a target and must give up partition 1. Its assignment and its subscription are written
 /// again at the offsets 7 and 8, and these are lost.
 fn lose_member(lab: &mut Lab, compacted: i64) {

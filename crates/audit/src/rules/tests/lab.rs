@@ -271,9 +271,22 @@ impl Lab {
         self.append(topic, one_record(BatchBuilder::new(Codec::None), Some(key.into()), value));
     }
 
+    /// The node follows in an epoch, cuts its log at `cut`, and copies the batch of epoch 1 at `offset`.
+    pub fn copy(&mut self, topic: &str, epoch: i32, cut: i64, offset: i64) {
+        self.role(topic, ReplicaRole::Follower, epoch);
+        let (from, _, leader_epoch) = self.log(topic);
+        self.event(Observation::Truncated { partition: partition(topic), from, to: Offset(cut), leader_epoch });
+        let (partition, base, leader_epoch) = (partition(topic), Offset(offset), LeaderEpoch(1));
+        self.event(Observation::Appended { partition, base, last: base, leader_epoch, crc: 0, producer: None });
+    }
+
+    pub fn compact(&mut self, topic: &str, end: i64) {
+        self.event(Observation::LogCleaned { partition: partition(topic), end: Offset(end) });
+    }
+
     /// The node compacts a log below `compacted`, loses it from `cut` on, and leads it again.
     pub fn compact_and_lose(&mut self, topic: &str, compacted: i64, cut: i64) {
-        self.event(Observation::LogCleaned { partition: partition(topic), end: Offset(compacted) });
+        self.compact(topic, compacted);
         self.role(topic, ReplicaRole::Follower, 2);
         let (from, _, leader_epoch) = self.log(topic);
         self.event(Observation::Truncated { partition: partition(topic), from, to: Offset(cut), leader_epoch });
