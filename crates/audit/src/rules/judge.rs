@@ -137,14 +137,20 @@ impl<'a> Judge<'a> {
         self.require_unless(Promise::Prompt, is_by(due_ns), excuse, claim, detail);
     }
 
-    /// Why a timer that was set at this time may have ended early.
-    pub fn why_early(&self, since_ns: u64) -> Option<&'static str> {
+    /// Why a timer that was set at this time or later may have ended: the node's clock has gained the rest.
+    pub fn why_early(&self, since_ns: u64, timeout_ns: u64) -> Option<&'static str> {
+        let gained_ns = self.delays().timers.gained(since_ns, self.now_ns);
+        (gained_ns > 0 && self.now_ns + gained_ns + MILLISECOND >= since_ns + timeout_ns).then_some(DRIFT)
+    }
+
+    /// Why timers may have been early or late since a time, for a decision that rests on no single one.
+    pub fn why_drifted(&self, since_ns: u64) -> Option<&'static str> {
         (self.delays().drift_until() > since_ns).then_some(DRIFT)
     }
 
-    /// Like [`Self::why_early`], for a decision that rests on what a slow node may have handled or shown late.
+    /// Like [`Self::why_drifted`], for a decision that rests on what a slow node may have handled or shown late.
     pub fn why_untimely(&self, since_ns: u64) -> Option<&'static str> {
-        self.why_early(since_ns).or(self.why_slow(since_ns))
+        self.why_drifted(since_ns).or(self.why_slow(since_ns))
     }
 
     /// Why the node may have handled late what reached it shortly before this time, or afterwards.

@@ -119,7 +119,7 @@ impl Classic {
             judge.require_unless(
                 Promise::Valid,
                 is_asked || is_too_large || known.members.values().any(|member| member.may_be_removed(judge.now_ns)),
-                judge.why_early(known.began_ns),
+                known.members.values().find_map(|member| member.why_early(&judge)),
                 "a group rebalances although no member has joined, left or timed out",
                 format_args!("its members are {:?}", known.members.keys()),
             );
@@ -133,7 +133,7 @@ impl Classic {
             Phase::Preparing => {
                 known.joins.changed_ns = judge.now_ns;
                 known.joins.follows_stable = before.is_some_and(|(phase, _)| phase == Phase::Stable);
-                let members = known.members.values_mut();
+                let members = known.members.values_mut().filter(|it| it.why_not_awaited(&judge).is_none());
                 for member in members.filter(|it| it.awaited_until_ns.is_none_or(|end_ns| end_ns > judge.now_ns)) {
                     member.awaited_until_ns = Some(judge.now_ns + member.rebalance_ns);
                 }
@@ -265,7 +265,7 @@ impl Classic {
                 x.require_unless(
                     Promise::Valid,
                     member.may_be_removed(x.now_ns) || known.began_ns >= x.read_ns,
-                    x.why_early(known.began_ns.min(member.renewed_ns)),
+                    member.why_early(x),
                     "a coordinator removed a member of a classic group before its timeout",
                     format_args!("{detail}; its session was renewed at {}", Seconds(member.renewed_ns)),
                 );

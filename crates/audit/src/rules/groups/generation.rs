@@ -6,6 +6,7 @@ use protocol::Str;
 use protocol::messages::GroupMetadataValue;
 
 use crate::rules::groups::join_phase::JoinPhase;
+use crate::rules::judge::Judge;
 use crate::rules::model::limits::{MILLISECOND, nanos};
 use crate::rules::model::track::Track;
 
@@ -47,6 +48,16 @@ impl Member {
     pub fn may_be_removed(&self, now_ns: u64) -> bool {
         let end_ns = (self.renewed_ns + self.session_ns).min(self.awaited_until_ns.unwrap_or(u64::MAX));
         self.is_leaving || now_ns + MILLISECOND >= end_ns
+    }
+
+    /// Why it may be removed before that.
+    pub fn why_early(&self, judge: &Judge<'_>) -> Option<&'static str> {
+        judge.why_early(self.renewed_ns, self.session_ns).or(self.why_not_awaited(judge))
+    }
+
+    /// Why its rebalance timeout may have ended early.
+    pub fn why_not_awaited(&self, judge: &Judge<'_>) -> Option<&'static str> {
+        judge.why_early(self.awaited_until_ns?.saturating_sub(self.rebalance_ns), self.rebalance_ns)
     }
 }
 

@@ -220,10 +220,12 @@ impl Group {
         let renewed_ns = renewed_ns.max(judge.node.replicas.get(&self.home)?.leads_since()?);
         let has_passed = |since_ns: u64, timeout_ns: u64| judge.now_ns + MILLISECOND >= since_ns + timeout_ns;
         let is_too_slow = !old.revoking.is_empty() && has_passed(stamp.at_ns, nanos(subscription.rebalance_timeout_ms));
+        let session_ns = judge.node.limits?.consumer_session;
+        let revocation = judge.why_early(stamp.at_ns, nanos(subscription.rebalance_timeout_ms));
         judge.require_unless(
             Promise::Valid,
-            is_too_slow || has_passed(renewed_ns, judge.node.limits?.consumer_session),
-            judge.why_early(renewed_ns.min(stamp.at_ns)),
+            is_too_slow || has_passed(renewed_ns, session_ns),
+            revocation.filter(|_| !old.revoking.is_empty()).or(judge.why_early(renewed_ns, session_ns)),
             "a coordinator removed a member of a consumer group before its timeout",
             format_args!("its session was renewed at {}", Seconds(renewed_ns)),
         );

@@ -232,6 +232,9 @@ impl Cluster {
         match &fact.what {
             Fact::Hindered { by, begins } => known::of(&mut self.delays, &fact.host).hindered(*by, *begins, fact.at_ns),
             Fact::TimersSet { drift_ppm } => known::of(&mut self.delays, &fact.host).timers.set(fact.at_ns, *drift_ppm),
+            Fact::ClockSet { before_ns, after_ns } if before_ns < after_ns => {
+                known::of(&mut self.delays, &fact.host).stepped_ns = Some(fact.at_ns);
+            }
             Fact::FileDamaged { path, next } => {
                 if let Some(replica) = partition_of_file(path).and_then(|it| self.replica_mut(fact.node, &it)) {
                     replica.damaged.add(path, next.as_deref());

@@ -36,6 +36,8 @@ impl Periods {
 #[derive(Default)]
 pub struct Delays {
     pub timers: Timers,
+    /// When the wall clock last stepped forward.
+    pub stepped_ns: Option<u64>,
     /// When the last standstill began.
     stopped_ns: u64,
     slow: Periods,

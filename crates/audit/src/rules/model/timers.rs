@@ -33,6 +33,17 @@ impl Timers {
         speed.map_or(true_ns, |it| it.shown_ns + scaled(true_ns - it.true_ns, it.rate, MILLION))
     }
 
+    /// What it has gained between two true times while it ran fast. No timer within them was early by more.
+    pub fn gained(&self, from_ns: u64, mut to_ns: u64) -> u64 {
+        let mut gained_ns = 0;
+        for speed in self.0.iter().rev() {
+            let lasted_ns = to_ns.saturating_sub(speed.true_ns.max(from_ns));
+            gained_ns += scaled(lasted_ns, speed.rate.saturating_sub(MILLION), MILLION);
+            to_ns = to_ns.min(speed.true_ns);
+        }
+        gained_ns
+    }
+
     /// When it shows a time, if it keeps its present speed.
     pub fn true_time(&self, shown_ns: u64) -> u64 {
         let speed = self.last(|it| it.shown_ns <= shown_ns);

@@ -56,7 +56,7 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetche
         x.require_unless(
             Promise::Prompt,
             x.now_ns + MILLISECOND >= x.read_ns + max_wait.min(SCARCE_WAIT),
-            x.why_early(x.read_ns).or_else(|| why_woken(x, request, fetched)),
+            x.why_early(x.read_ns, max_wait.min(SCARCE_WAIT)).or_else(|| why_woken(x, request, fetched)),
             "a Fetch was answered with nothing before its wait was over",
             format_args!("it allows {}", Seconds(max_wait)),
         );

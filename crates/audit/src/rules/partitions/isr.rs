@@ -195,10 +195,11 @@ impl Leaders {
                 && follower.asked.is_some_and(|(offset, _)| offset == end);
             let caught_up_ns = follower.caught_up_ns.unwrap_or(0);
             let was_recent = follower.caught_up_ns.is_some() && judge.now_ns + SLACK < caught_up_ns + lag;
+            let early = judge.why_early(caught_up_ns, lag.saturating_sub(SLACK));
             judge.on(partition).require_unless(
                 Promise::Valid,
                 !has_all && !was_recent,
-                judge.why_untimely(caught_up_ns).filter(|_| !has_all),
+                early.or(judge.why_slow(caught_up_ns)).filter(|_| !has_all),
                 "a leader removes a follower from the ISR that is caught up",
                 format_args!(
                     "{} was caught up at {}; the lag may be {}",

@@ -38,7 +38,7 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
             ErrorCode::RequestTimedOut if is_appended => x.require_unless(
                 Promise::Valid,
                 x.now_ns + MILLISECOND >= x.read_ns + nanos(request.timeout_ms),
-                x.why_early(x.read_ns),
+                x.why_early(x.read_ns, nanos(request.timeout_ms)),
                 "a Produce request timed out before its timeout",
                 format_args!("it allows {}", Seconds(nanos(request.timeout_ms))),
             ),

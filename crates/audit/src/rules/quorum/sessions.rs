@@ -173,7 +173,7 @@ impl Term {
             x.require_unless(
                 Promise::Early,
                 unaware.is_empty(),
-                x.why_early(x.read_ns.saturating_sub(timeout)).or(certain.is_none().then_some(UNANSWERED)),
+                x.why_drifted(x.read_ns.saturating_sub(timeout)).or(certain.is_none().then_some(UNANSWERED)),
                 "a broker may shut down before the others know that its partitions have moved",
                 format_args!("{} has not read offset {from}", HostOf(node.0)),
             );

@@ -3,7 +3,7 @@
 use protocol::messages::{JoinGroupRequest, JoinGroupResponse, SyncGroupRequest, SyncGroupResponse};
 use protocol::topics::OFFSETS_TOPIC;
 use protocol::{ErrorCode, Monotonic, Now, Offset, Timestamp, TopicPartition};
-use runtime::{CoordinatorStep, Fact, Hindrance, Observation};
+use runtime::{CoordinatorStep, Fact, Observation};
 
 use crate::rules::tests::lab::{Lab, excused, key, partition, pick, rule, value};
 
@@ -295,9 +295,9 @@ fn members_get_what_the_leader_sent_once_it_is_committed() {
 #[test]
 fn a_drift_excuses_only_a_session_in_which_it_acted() {
     let drift = |lab: &mut Lab, has_ended: bool| {
-        lab.fact(Fact::Hindered { by: Hindrance::Drift, begins: true });
+        lab.fact(Fact::TimersSet { drift_ppm: 5_000 });
         if has_ended {
-            lab.fact(Fact::Hindered { by: Hindrance::Drift, begins: false });
+            lab.fact(Fact::TimersSet { drift_ppm: 0 });
         }
         lab.wait(1);
         fall_silent(lab, 498);

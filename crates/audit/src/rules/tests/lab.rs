@@ -217,7 +217,7 @@ impl Lab {
     }
 
     /// The end, the high watermark and the leader epoch of a replica.
-    fn log(&self, topic: &str) -> (Offset, Offset, LeaderEpoch) {
+    pub fn log(&self, topic: &str) -> (Offset, Offset, LeaderEpoch) {
         let replica = self.dispatcher.cluster.replica(NodeId(self.node), &partition(topic));
         replica.map_or((Offset::ZERO, Offset::ZERO, LeaderEpoch::NONE), |replica| {
             (*replica.end.now(), *replica.high_watermark.now(), replica.role.now().epoch)

@@ -83,21 +83,50 @@ fn a_transaction_ends_by_request_or_by_its_timeout() {
         lab.wait(pick(wrong, 497, 500));
         write(lab, PREPARE_ABORT, 4, &[0]);
     });
-    rule("a coordinator aborted a transaction before its timeout", |lab, wrong| {
-        lab.fact(Fact::Hindered { by: pick(wrong, Hindrance::WallClock, Hindrance::ClockJump), begins: true });
-        lab.fact(Fact::Hindered { by: Hindrance::WallClock, begins: false });
-        open(lab);
-        write_aged(lab, PREPARE_ABORT, 4, &[0], 500);
-    });
-    rule("a coordinator aborted a transaction before its timeout", |lab, wrong| {
-        lab.fact(Fact::Hindered { by: Hindrance::ClockJump, begins: true });
-        open(lab);
-        write_aged(lab, PREPARE_ABORT, 4, &[0], pick(wrong, 499, 500));
-    });
     rule("a coordinator does not abort a transaction whose timeout is over", |lab, wrong| {
         open(lab);
         lab.wait(500 + TIMEOUT + pick(wrong, 51, 49));
     });
+}
+
+#[test]
+fn a_wrong_clock_excuses_only_an_abort_that_it_made_look_due() {
+    let claim = "a coordinator aborted a transaction before its timeout";
+    let jump = |lab: &mut Lab, ms: i64| {
+        lab.fact(Fact::Hindered { by: Hindrance::ClockJump, begins: true });
+        lab.fact(Fact::ClockSet { before_ns: 0, after_ns: ms * 1_000_000 });
+    };
+    for outside in [(500, 0, 500), (0, -500, 500), (0, 500, 499)] {
+        rule(claim, |lab, wrong| {
+            let (before_ms, during_ms, age_ms) = pick(wrong, outside, (0, 500, 500));
+            jump(lab, before_ms);
+            lab.wait(51);
+            open(lab);
+            jump(lab, during_ms);
+            write_aged(lab, PREPARE_ABORT, 4, &[0], age_ms);
+        });
+    }
+    // Another coordinator takes over. The clock of the first was right again, or stayed wrong.
+    rule(claim, |lab, wrong| {
+        lab.fact(Fact::Hindered { by: pick(wrong, Hindrance::WallClock, Hindrance::ClockJump), begins: true });
+        lab.fact(Fact::Hindered { by: Hindrance::WallClock, begins: false });
+        open(lab);
+        let last = lab.log(TRANSACTIONS_TOPIC).0.plus(-1);
+        lab.node = 2;
+        lab.copy(TRANSACTIONS_TOPIC, 1, 0, last.0);
+        lab.lead(TRANSACTIONS_TOPIC, 2);
+        write_aged(lab, PREPARE_ABORT, 4, &[0], 500);
+    });
+    for outside in [(1_000_000, 248), (-500_000, 497)] {
+        rule(claim, |lab, wrong| {
+            let (drift_ppm, ms) = pick(wrong, outside, (1_000_000, 250));
+            lab.fact(Fact::Hindered { by: Hindrance::Drift, begins: true });
+            lab.fact(Fact::TimersSet { drift_ppm });
+            open(lab);
+            lab.wait(ms);
+            write_aged(lab, PREPARE_ABORT, 4, &[0], 500);
+        });
+    }
 }
 
 #[test]

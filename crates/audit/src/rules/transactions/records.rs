@@ -6,7 +6,7 @@ use history::Seconds;
 use protocol::messages::{EndTxnRequest, InitProducerIdRequest};
 use protocol::{Offset, Str};
 
-use crate::rules::judge::{Judge, Promise};
+use crate::rules::judge::{Judge, Promise, SLACK};
 use crate::rules::model::limits::MILLISECOND;
 use crate::rules::model::versions::Versions;
 use crate::rules::transactions::markers::Markers;
@@ -96,10 +96,14 @@ fn judge_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transa
     if is_asked || commits || waiting.about::<InitProducerIdRequest>(name).next().is_some() {
         return;
     }
+    // An error that one clock had all the time is in both timestamps.
+    let may_differ =
+        old.began.1 != judge.node.host || judge.delays().stepped_ns >= Some(old.began.0.saturating_sub(SLACK));
+    let by_stamps = why_wrong_age(judge, old).filter(|_| may_differ && new.stamped_age_ns >= old.timeout_ns);
     judge.require_unless(
         Promise::Valid,
         judge.now_ns + 2 * MILLISECOND >= old.began.0 + old.timeout_ns,
-        why_wrong_age(judge, old).filter(|_| new.stamped_age_ns >= old.timeout_ns).or(judge.why_early(old.began.0)),
+        by_stamps.or(judge.why_early(old.began.0, old.timeout_ns.saturating_sub(MILLISECOND))),
         "a coordinator aborted a transaction before its timeout",
         detail,
     );
