@@ -3,7 +3,7 @@
 //! The original is the node until its twin opens or removes a log or serves, which a broker does only after it has
 //! registered. From then on the twin is the node, with its own disk, until the original is started again and does the
 //! same. A process does not take over from one that has registered after it. Observations of the other process go into
-//! the trace, and no checker judges them.
+//! the trace, and only its end is judged.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -34,6 +34,7 @@ struct Pair {
     /// The disk that each process found, until it has registered. A process that is the node when it starts may have
     /// lost that before it registers.
     found: [Option<HostDisk>; 2],
+    has_rival: [bool; 2],
 }
 
 /// Which process an observation comes from.
@@ -51,7 +52,14 @@ impl Twins {
     pub fn add(&mut self, twin: u32, original: &str, twin_name: String, node: NodeId) {
         if !self.pairs.iter().any(|pair| pair.twin == twin) {
             let found = [self.starting.remove(original), None];
-            self.pairs.push(Pair { hosts: [original.to_owned(), twin_name], twin, node, is_node: 0, found });
+            self.pairs.push(Pair {
+                hosts: [original.to_owned(), twin_name],
+                twin,
+                node,
+                is_node: 0,
+                found,
+                has_rival: [false; 2],
+            });
         }
     }
 
@@ -62,13 +70,25 @@ impl Twins {
         })
     }
 
-    /// Whether the host is one of two with the same id.
-    pub fn has(&self, host: &str) -> bool {
-        self.pairs.iter().any(|pair| pair.hosts.iter().any(|name| name == host))
+    /// The id that a host shares with another one.
+    pub fn shared_id(&mut self, host: &str) -> Option<NodeId> {
+        self.pair(host).map(|(pair, _)| pair.node)
+    }
+
+    /// Whether a controller has heard of the other process with its id since the one on this host started.
+    pub fn has_rival(&mut self, host: &str) -> bool {
+        self.pair(host).is_some_and(|(pair, which)| pair.has_rival[which])
     }
 
     /// Takes a fact of any host.
     pub fn fact(&mut self, fact: &Fact) {
+        if let Fact::MessageRead(message) = fact
+            && !message.frame.is_answer
+            && matches!(message.frame.api, ApiKey::BrokerRegistration | ApiKey::BrokerHeartbeat)
+            && let Some((pair, which)) = self.pair(&message.route.from)
+        {
+            pair.has_rival[1 - which] = true;
+        }
         if let Fact::MessageWritten(message) = fact
             && message.frame.is_answer
             && message.frame.api == ApiKey::BrokerRegistration
@@ -125,6 +145,7 @@ impl Twins {
             self.starting.insert(disk.host.to_string(), disk.clone());
             return true;
         };
+        pair.has_rival[which] = false;
         pair.found[which] = Some(HostDisk { node: pair.node, ..disk.clone() });
         which == pair.is_node
     }

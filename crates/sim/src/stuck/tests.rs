@@ -105,14 +105,9 @@ impl Facts {
     /// A bit of this file rots.
     fn rotten(mut self, node: i32, path: &str) -> Self {
         let what = Observation::DiskFault { fault: "bit_rot".to_owned(), path: path.to_owned(), error: false };
-        self.watch.processes.observe(&Stamped {
-            id: 2,
-            at_ns: 2,
-            host: "b1".into(),
-            node: NodeId(node),
-            cause: 0,
-            what,
-        });
+        self.watch
+            .processes
+            .observe(&Stamped { id: 2, at_ns: 2, host: "b1".into(), node: NodeId(node), cause: 0, what }, false);
         self.harmed(&[node], Harm::Rot)
     }
 

@@ -239,6 +239,8 @@ impl Watch {
             self.programs.event(&stamped);
             self.judge(&stamped);
         } else {
+            let node = self.twins.shared_id(&stamped.host).unwrap_or(node);
+            self.follow_process(&Stamped { node, ..stamped.clone() });
             self.checkers.iter_mut().for_each(|checker| checker.observe_superseded(&stamped));
         }
         if let Some((of, lines)) = &mut self.trace
@@ -296,6 +298,10 @@ impl Watch {
         self.log.iter_mut().for_each(|log| log.hit(kind, partition, node, at_ns));
     }
 
+    fn follow_process(&mut self, event: &Stamped) {
+        self.processes.observe(event, self.twins.has_rival(&event.host));
+    }
+
     fn follow(&mut self, event: &Stamped) {
         self.triggers.observe(event);
         self.log.iter_mut().for_each(|log| log.observe(event));
@@ -307,10 +313,10 @@ impl Watch {
         match &event.what {
             Observation::Truncated { from, to, .. } if to < from => changes.push((ReachKind::Truncated, event.node)),
             Observation::FaultStruck { label, .. } => self.triggers.struck(label, event.at_ns),
-            // One of two processes with the same id should give up.
-            Observation::Fatal { .. } if self.twins.has(&event.host) => {}
-            _ => self.processes.observe(event),
+            _ => {}
         }
+        self.processes.registrations.observe(event);
+        self.follow_process(event);
         for (kind, node) in changes {
             self.hit(kind, partition_of(&event.what), node, event.at_ns);
         }

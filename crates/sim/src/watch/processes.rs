@@ -1,9 +1,10 @@
 //! Tells a process that crashed from one that had to stop, because of its disk or its registration.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use audit::event::Stamped;
-use history::hosts::partition_of_file;
+use history::hosts::{host_of, node_id, partition_of_file};
 use history::topics::name_of;
 use protocol::topics::METADATA_TOPIC;
 use protocol::{NodeId, TopicPartition};
@@ -39,8 +40,8 @@ pub struct Processes {
     pub registrations: Registrations,
     /// Whether a running broker may end because its disk is full, as Kafka's does.
     pub ends_when_full: bool,
-    /// By node.
-    lives: BTreeMap<NodeId, ProcessLife>,
+    /// By host.
+    lives: BTreeMap<Arc<str>, ProcessLife>,
     /// Nodes whose disk has or had damaged data, or has lost data that had been fsynced, with the logs of the damaged
     /// files.
     damaged: BTreeMap<NodeId, BTreeSet<Option<TopicPartition>>>,
@@ -59,19 +60,19 @@ impl Processes {
 
     /// Whether the last process of a node has given up after its disk was full.
     pub fn has_lacked_room(&self, node: NodeId) -> bool {
-        self.lives.get(&node).is_some_and(|life| life.full && life.given_up)
+        self.lives.get(host_of(node).as_str()).is_some_and(|life| life.full && life.given_up)
     }
 
-    fn life(&mut self, node: NodeId) -> &mut ProcessLife {
-        self.lives.entry(node).or_default()
+    fn life(&mut self, event: &Stamped) -> &mut ProcessLife {
+        self.lives.entry(Arc::clone(&event.host)).or_default()
     }
 
-    /// Follows the starts and ends of processes, and the faults that strike them.
-    pub fn observe(&mut self, event: &Stamped) {
-        self.registrations.observe(event);
+    /// Follows the starts and ends of processes, and the faults that strike them. `has_rival` is whether another
+    /// host has claimed the id of this one.
+    pub fn observe(&mut self, event: &Stamped, has_rival: bool) {
         let at_ns = event.at_ns;
         match &event.what {
-            Observation::QuorumOpened { .. } => self.life(event.node).started = true,
+            Observation::QuorumOpened { .. } => self.life(event).started = true,
             Observation::DiskReplaced => {
                 self.damaged.remove(&event.node);
             }
@@ -79,14 +80,16 @@ impl Processes {
                 self.crashes.push(Crash { at_ns, host: event.host.to_string(), message: format!("panicked: {why}") });
             }
             Observation::ProcessStarted => {
-                self.lives.remove(&event.node);
-                self.given_up_by_disk.remove(&event.node);
-                self.unregistered.remove(&event.node);
+                self.lives.remove(&event.host);
+                if is_original(event) {
+                    self.given_up_by_disk.remove(&event.node);
+                    self.unregistered.remove(&event.node);
+                }
             }
             Observation::DiskFault { fault, error, path } => {
                 match (*error, fault.as_str()) {
-                    (true, "disk_full") => self.life(event.node).full = true,
-                    (true, _) => self.life(event.node).failing = true,
+                    (true, "disk_full") => self.life(event).full = true,
+                    (true, _) => self.life(event).failing = true,
                     (false, _) => {}
                 }
                 // A failed fsync loses the data that it covered, like a power failure.
@@ -94,21 +97,23 @@ impl Processes {
                     self.damaged.entry(event.node).or_default().insert(partition_of_file(path));
                 }
             }
-            Observation::Fatal { why } => self.gave_up(event, why),
+            Observation::Fatal { why } => self.gave_up(event, why, has_rival),
             _ => {}
         }
     }
 
     /// A process has given up. That is a crash unless the run has shown the cause that it names.
-    fn gave_up(&mut self, event: &Stamped, why: &str) {
+    fn gave_up(&mut self, event: &Stamped, why: &str, has_rival: bool) {
         let crash = Crash { at_ns: event.at_ns, host: event.host.to_string(), message: format!("gave up: {why}") };
-        if std::mem::replace(&mut self.life(event.node).given_up, true) {
+        if std::mem::replace(&mut self.life(event).given_up, true) {
             // The process itself and the process's end both report this.
+        } else if has_rival && is_of_registration(why) {
+            self.stops.push(crash);
         } else if let Some(excuse) = self.registrations.excuse(event.node, event.at_ns, why) {
             self.unregistered.insert(event.node);
             self.stops.push(Crash { message: format!("{} ({excuse})", crash.message), ..crash });
-        } else if self.disk_explains(event.node, why) {
-            self.given_up_by_disk.insert(event.node);
+        } else if self.disk_explains(event, why) {
+            self.given_up_by_disk.extend(is_original(event).then_some(event.node));
             self.stops.push(crash);
         } else {
             self.crashes.push(crash);
@@ -116,8 +121,8 @@ impl Processes {
     }
 
     /// Whether the world did to the disk what the process gives as its reason.
-    fn disk_explains(&self, node: NodeId, why: &str) -> bool {
-        let Some(life) = self.lives.get(&node) else { return false };
+    fn disk_explains(&self, event: &Stamped, why: &str) -> bool {
+        let Some(life) = self.lives.get(&event.host) else { return false };
         if why.to_lowercase().contains("no space left") {
             // Only at a start may space be missing, unless the conduct is Kafka's.
             return life.full && (self.ends_when_full || !life.started);
@@ -126,11 +131,19 @@ impl Processes {
             return life.failing;
         }
         // Damage of the files that the whole node needs shows in many ways.
-        let mut logs = self.damaged.get(&node).into_iter().flatten();
-        !why.starts_with(TIMED_OUT)
-            && !why.starts_with(SUPERSEDED)
+        let mut logs = self.damaged.get(&event.node).into_iter().flatten();
+        !is_of_registration(why)
             && logs.any(|log| log.as_ref().is_none_or(|log| log.topic == METADATA_TOPIC || names(why, log)))
     }
+}
+
+/// Whether the event is of the host that has its node's name, and not of a twin.
+fn is_original(event: &Stamped) -> bool {
+    node_id(&event.host) == event.node
+}
+
+fn is_of_registration(why: &str) -> bool {
+    why.starts_with(TIMED_OUT) || why.starts_with(SUPERSEDED)
 }
 
 /// Whether a message of a process names this log or its directory.

@@ -44,9 +44,20 @@ fn a_fault_of_the_disk_explains_only_an_exit_that_names_it() {
             Observation::DiskFault { fault: fault.to_owned(), path: path.to_owned(), error: fault != "bit_rot" },
             Observation::Fatal { why: why.to_owned() },
         ] {
-            processes.observe(&event(0, 2, what));
+            processes.observe(&event(0, 2, what), false);
         }
         assert_eq!(processes.crashes.is_empty(), is_explained, "{fault} of {path}: {why}");
+    }
+}
+
+#[test]
+fn a_twin_explains_only_that_a_broker_gives_up_its_registration() {
+    for (has_rival, why, crashes) in
+        [(true, SUPERSEDED, 0), (true, TIMED_OUT, 0), (false, SUPERSEDED, 1), (true, "epoch 3 has two leaders", 1)]
+    {
+        let mut processes = Processes::default();
+        processes.observe(&event(0, 2, Observation::Fatal { why: why.to_owned() }), has_rival);
+        assert_eq!((processes.crashes.len(), processes.stops.len()), (crashes, 1 - crashes), "{why}");
     }
 }
 
@@ -63,7 +74,9 @@ impl Scene {
     }
 
     fn sees(mut self, ms: u64, node: i32, what: Observation) -> Self {
-        self.0.observe(&event(ms, node, what));
+        let event = event(ms, node, what);
+        self.0.registrations.observe(&event);
+        self.0.observe(&event, false);
         self
     }
 
