@@ -315,15 +315,9 @@ impl Leader {
         }
         // A follower below the start of the epoch cannot join, because committed records may lie above this leader's
         // high watermark (KAFKA-7128).
-        let follower = &self.followers[&id];
-        let has = follower.log_end_offset;
+        let has = self.followers[&id].log_end_offset;
         let start = if hooks::planted!(isr_join_at_hw) { Offset::ZERO } else { self.epoch_start() };
         if has.is_none_or(|end| end < replica.high_watermark || end < start) {
-            return;
-        }
-        // Records below the own start were not compared. A follower that has no others must drop them first.
-        let deleted = Offset::ZERO..replica.log_start_offset;
-        if has == Some(deleted.end) && follower.log_start_offset.is_some_and(|start| deleted.contains(&start)) {
             return;
         }
         hooks::sometimes!("isr_expansion_asked");

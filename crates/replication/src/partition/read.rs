@@ -77,6 +77,14 @@ impl Partition {
         })
     }
 
+    /// Whether a served fetch counts as the progress of a follower whose log begins at `start`. It does not if all its
+    /// records lie below the epochs of this log: they may diverge, so it must drop them before it joins the ISR.
+    pub fn counts_fetch(&self, from: &FetchFrom, start: Offset) -> bool {
+        let epoch = from.last_fetched_epoch;
+        let is_uncompared = !epoch.is_none() && epoch < self.replica.earliest_epoch() && start < from.offset;
+        !is_uncompared || self.replica.isr.contains(&from.replica)
+    }
+
     /// How to respond to a ListOffsets. `limit` is the end for this reader. With `leader_only` a follower refuses; only
     /// requests with the replica id -2, which are for debugging, can read from any replica.
     ///

@@ -65,12 +65,13 @@ impl Leader {
             && needed(x, replica).is_some_and(|needed| asked.offset >= needed);
         let joinable_ns = &mut self.followers.entry(from).or_default().joinable_ns;
         let since_ns = joinable_ns.filter(|since_ns| *since_ns > self.reported_ns).unwrap_or(x.read_ns);
-        *joinable_ns = is_joinable.then_some(since_ns);
+        let uncompared = is_joinable.then(|| why_uncompared(x, replica, asked)).flatten();
+        *joinable_ns = (is_joinable && uncompared.is_none()).then_some(since_ns);
         if is_joinable {
             x.on(&replica.partition).require_unless(
                 Promise::Prompt,
                 x.now_ns <= since_ns + SLACK,
-                x.why_slow(x.read_ns),
+                uncompared.or(x.why_slow(x.read_ns)),
                 "a leader does not add a follower to the ISR that has caught up",
                 format_args!("{} has had all that it needs since {}", HostOf(from.0), Seconds(since_ns)),
             );
@@ -81,6 +82,14 @@ impl Leader {
 /// The offset below which a follower needs all records to join the ISR (KAFKA-7128), if the leader's log is known.
 fn needed(judge: &Judge<'_>, replica: &Replica) -> Option<Offset> {
     judge.cluster.log_of(replica).map(|(_, view)| view.epoch.start.max(*replica.high_watermark.now()))
+}
+
+/// Why the leader cannot tell whether the follower's records are its own.
+fn why_uncompared(x: &Exchange<'_>, replica: &Replica, asked: &Asked) -> Option<&'static str> {
+    let first = x.cluster.log_of(replica)?.1.epoch_at(asked.offset)?;
+    let has_only_deleted = asked.start < asked.offset && replica.start.ever(x.read_ns, |start| *start == asked.offset);
+    (has_only_deleted && (0..first.0).contains(&asked.last_epoch))
+        .then_some("the follower's records were all below the leader's log start and first epoch")
 }
 
 /// By node, and by the names that clients use.

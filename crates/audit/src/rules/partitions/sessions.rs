@@ -64,6 +64,7 @@ impl Reader {
 #[derive(Clone, Copy)]
 pub struct Asked {
     pub offset: Offset,
+    pub start: Offset,
     pub epoch: i32,
     pub last_epoch: i32,
     pub max_bytes: i32,
@@ -73,6 +74,7 @@ impl Asked {
     const fn of(part: &FetchPartition) -> Self {
         Self {
             offset: Offset(part.fetch_offset),
+            start: Offset(part.log_start_offset),
             epoch: part.current_leader_epoch,
             last_epoch: part.last_fetched_epoch,
             max_bytes: part.partition_max_bytes,

@@ -348,6 +348,26 @@ fn catch_up(lab: &mut Lab, before: &dyn Fn(&mut Lab, &mut Fetch), meanwhile: imp
 const STAYS_OUT: &str = "a leader does not add a follower to the ISR that has caught up";
 
 #[test]
+fn a_follower_whose_log_cannot_be_compared_need_not_join() {
+    let why = "the follower's records were all below the leader's log start and first epoch";
+    for outside in [(1, 1, 0), (2, -1, 0), (2, 2, 0), (2, 1, 2)] {
+        excused(STAYS_OUT, why, |lab, wrong| {
+            let (deleted, last_epoch, start) = pick(wrong, outside, (2, 1, 0));
+            let before = |lab: &mut Lab, fetch: &mut Fetch| {
+                lab.lead(ORDERS, 2);
+                lab.isr(ORDERS, 0, &[1], &[1]);
+                lab.event(Observation::LogStart { partition: partition(ORDERS), from: Offset(0), to: Offset(deleted) });
+                lab.wait(1);
+                let asked = &mut fetch.request.topics[0].partitions[0];
+                (asked.current_leader_epoch, asked.last_fetched_epoch, asked.log_start_offset) = (2, last_epoch, start);
+                fetch.response.responses[0].partitions[0].log_start_offset = deleted;
+            };
+            catch_up(lab, &before, |lab| lab.wait(51));
+        });
+    }
+}
+
+#[test]
 fn a_follower_that_has_caught_up_joins_the_isr_at_once() {
     rule(STAYS_OUT, |lab, wrong| catch_up(lab, &|_, _| {}, |lab| lab.wait(pick(wrong, 51, 49))));
     rule(STAYS_OUT, |lab, wrong| {

@@ -181,7 +181,7 @@ impl HostedPartition {
     /// Reports to the machine how far a follower has come, when its fetch arrives.
     fn count_follower(&mut self, ctx: &mut Context, fetch: &Fetch<ReplyTo>, part: &FetchPart) {
         let FetchFrom { replica, broker_epoch, offset, .. } = part.from;
-        if fetch.arrives && !replica.is_none() {
+        if fetch.arrives && !replica.is_none() && self.machine.counts_fetch(&part.from, part.log_start_offset) {
             let follower = FollowerFetch { replica, broker_epoch, offset, log_start_offset: part.log_start_offset };
             self.run(ctx, Event::FollowerFetch(follower));
             self.unsettle_other_sessions(ctx, replica, part.place);

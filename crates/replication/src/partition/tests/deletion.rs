@@ -147,10 +147,23 @@ fn a_follower_empties_a_log_that_the_leader_cannot_compare() {
 
 #[test]
 fn a_follower_with_nothing_but_deleted_records_joins_when_it_has_dropped_them() {
-    for (deleted, start, joins) in [(4, 3, false), (4, 4, true), (3, 0, true), (4, -1, true)] {
+    let counts = |deleted, replica, last_epoch, start| {
         let mut story = committed();
         story.metadata(1, 1, 2, &[1, 2]).delete(7, Some(deleted));
-        let effects = story.fetch_from(3, start);
-        assert_eq!(matches!(effects[..], [Effect::AlterPartition(_)]), joins, "{deleted} {start}: {effects:?}");
-    }
+        let from = FetchFrom {
+            replica: NodeId(replica),
+            broker_epoch: broker(replica).epoch,
+            current_leader_epoch: LeaderEpoch(1),
+            last_fetched_epoch: LeaderEpoch(last_epoch),
+            offset: Offset(4),
+            leader_only: true,
+            read_committed: false,
+        };
+        story.partition.counts_fetch(&from, Offset(start))
+    };
+    assert!(!counts(4, 3, 0, 3));
+    assert!(counts(3, 3, 0, 3), "its last record was compared");
+    assert!(counts(4, 2, 0, 3), "it is in sync");
+    assert!(counts(4, 3, -1, 3), "it has emptied its log, and its new start is not durable yet");
+    assert!(counts(4, 3, 0, 4), "it has no records");
 }
