@@ -59,15 +59,19 @@ impl Evidence {
                 self.of(partition).leads(node, *leader_epoch, *log_end_offset, at_ns);
                 self.of(partition).commits(node, *high_watermark, at_ns);
             }
-            Observation::ReplicaRole { partition, .. } | Observation::LogRemoved { partition } => {
-                self.of(partition).ends(node, at_ns);
-            }
+            Observation::ReplicaRole { partition, .. } => self.of(partition).ends(node, at_ns),
+            Observation::LogRemoved { partition } => self.of(partition).removes(node, at_ns),
             Observation::HighWatermark { partition, role: ReplicaRole::Leader, to, .. } => {
                 self.of(partition).commits(node, *to, at_ns);
             }
-            Observation::Appended { partition, base, producer: Some(batch), .. } => {
-                self.of(partition).appends(*batch, *base, at_ns);
+            Observation::Appended { partition, base, leader_epoch, producer, .. } => {
+                let leaders = self.of(partition);
+                leaders.stores(node, *base, *leader_epoch);
+                if let Some(batch) = producer {
+                    leaders.appends(*batch, *base, at_ns);
+                }
             }
+            Observation::Served { partition, to, .. } => self.of(partition).serves(node, to.plus(-1), at_ns),
             Observation::PartitionCommitted { partition, leader, partition_epoch, isr, elr, .. } => {
                 self.of(partition).registers(partition_epoch.0, *leader, [&isr[..], elr].concat(), at_ns);
             }
@@ -158,6 +162,7 @@ impl Evidence {
             Excuse::Loss => leaders().any(|leaders| {
                 is_since(leaders.lost_ns) || leaders.terms_since(since_ns).any(|it| leaders.damaged.contains(&it.node))
             }),
+            Excuse::LostRecordServed => leaders().any(|leaders| is_since(leaders.lost_served_ns)),
             Excuse::EpochBehind { partition, producer } => {
                 self.keeps_lost_epoch(subject, partition, producer, |it| it.epoch > producer.1)
             }

@@ -33,6 +33,12 @@ pub struct Leaders {
     electable: Option<(i32, Vec<NodeId>)>,
     /// When a replica that lacks committed records last became the leader.
     pub lost_ns: Option<u64>,
+    /// When a replica last served a record that the newest leader lacks.
+    pub lost_served_ns: Option<u64>,
+    /// The term of the newest leader, as it began.
+    newest: Option<Term>,
+    /// Where the leader epochs begin in the log of each replica.
+    starts: BTreeMap<NodeId, BTreeMap<Offset, LeaderEpoch>>,
     /// The replicas whose bytes a fault has changed.
     pub damaged: BTreeSet<NodeId>,
     /// The markers, and the batches that begin an epoch of a producer: where and when each was first appended.
@@ -73,11 +79,42 @@ impl Leaders {
         let caught_up_ns = NEVER;
         let term = Term { node, epoch, first_end: end, from_ns: at_ns, caught_up_ns, replaced_ns, until_ns: NEVER };
         self.present.push(term);
+        if !is_late {
+            self.newest = Some(term);
+        }
     }
 
     pub fn ends(&mut self, node: NodeId, at_ns: u64) {
         let ended = self.present.extract_if(.., |term| term.node == node);
         self.past.extend(ended.map(|term| Term { until_ns: at_ns, ..term }));
+    }
+
+    pub fn removes(&mut self, node: NodeId, at_ns: u64) {
+        self.ends(node, at_ns);
+        self.starts.remove(&node);
+        self.newest = self.newest.filter(|term| term.node != node);
+    }
+
+    /// Takes the batch with which the log of a replica now ends.
+    pub fn stores(&mut self, node: NodeId, base: Offset, epoch: LeaderEpoch) {
+        let starts = self.starts.entry(node).or_default();
+        starts.retain(|start, _| *start < base);
+        if starts.values().next_back() != Some(&epoch) {
+            starts.insert(base, epoch);
+        }
+    }
+
+    fn epoch_at(&self, node: NodeId, offset: Offset) -> Option<LeaderEpoch> {
+        self.starts.get(&node)?.range(..=offset).next_back().map(|(_, epoch)| *epoch)
+    }
+
+    /// Takes the last offset that a replica has served to a consumer.
+    pub fn serves(&mut self, node: NodeId, last: Offset, at_ns: u64) {
+        let (Some(leader), Some(epoch)) = (self.newest, self.epoch_at(node, last)) else { return };
+        let lacks = leader.first_end <= last || self.epoch_at(leader.node, last).is_some_and(|own| own != epoch);
+        if self.lost_ns.is_some() && epoch < leader.epoch && lacks {
+            self.lost_served_ns = Some(at_ns);
+        }
     }
 
     pub fn appends(&mut self, batch: ProducerBatch, base: Offset, at_ns: u64) {

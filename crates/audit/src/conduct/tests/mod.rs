@@ -60,6 +60,11 @@ impl Scene {
         self.event(ms, node, role)
     }
 
+    fn stores(self, ms: u64, node: i32, base: i64, epoch: i32) -> Self {
+        let (partition, base, last, leader_epoch) = (partition(), Offset(base), Offset(base + 3), LeaderEpoch(epoch));
+        self.event(ms, node, Observation::Appended { partition, base, last, leader_epoch, crc: 0, producer: None })
+    }
+
     fn arrives(self, api: ApiKey, written_ms: u64, ms: u64) -> Self {
         let mut route = Route::default();
         route.from = "odd-1".into();
@@ -92,6 +97,26 @@ fn a_loss_is_a_new_leader_without_committed_records() {
     assert!(Scene::new().leads(1_500, 2, 1, (9, 9)).excuses(Excuse::Loss, 2));
     assert!(!Scene::new().leads(1_500, 2, 1, (9, 10)).excuses(Excuse::Loss, 2));
     assert!(!Scene::new().leads(900, 2, 1, (9, 9)).excuses(Excuse::Loss, 2));
+}
+
+#[test]
+fn an_earlier_loss_counts_if_a_replica_still_serves_its_records() {
+    let served = |scene: Scene, ms: u64, to: i64| {
+        let (partition, from, to, leader_epoch) = (partition(), Offset(0), Offset(to), LeaderEpoch(2));
+        let served = Observation::Served { partition, from, to, high_watermark: to, leader_epoch };
+        scene.event(ms, 3, served).excuses(Excuse::LostRecordServed, 2)
+    };
+    let copied = || Scene::new().stores(100, 2, 0, 0).stores(100, 3, 0, 0).stores(200, 3, 4, 0);
+    let lost = || copied().leads(900, 2, 2, (4, 4));
+    assert!(served(lost(), 1_000, 5));
+    assert!(!served(lost(), 999, 5), "the client has forgotten it");
+    assert!(!served(lost(), 1_000, 4), "the leader has it");
+    assert!(!served(lost().stores(950, 3, 4, 2), 1_000, 5), "it is from the new leader");
+    assert!(!served(lost().event(950, 2, Observation::LogRemoved { partition: partition() }), 1_000, 5));
+    assert!(!served(copied().leads(900, 2, 2, (10, 10)), 1_000, 11), "it was never committed");
+    for (epoch, differs) in [(0, false), (1, true)] {
+        assert_eq!(served(copied().stores(300, 2, 4, epoch).leads(900, 2, 2, (8, 8)), 1_000, 5), differs);
+    }
 }
 
 #[test]

@@ -10,8 +10,8 @@ use crate::unusual::verdict::{Unless, Verdict, demand, same};
 /// How many records the model remembers.
 const REMEMBERED: usize = 200;
 
-/// What may take committed records, or hide them.
-pub const KEPT: &[Excuse] = &[Excuse::Loss, Excuse::FormerLeader];
+/// What may take committed records, hide them, or show lost ones.
+pub const KEPT: &[Excuse] = &[Excuse::Loss, Excuse::FormerLeader, Excuse::LostRecordServed];
 
 #[derive(Default)]
 pub struct Log {
