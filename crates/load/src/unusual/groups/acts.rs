@@ -128,9 +128,10 @@ impl Member {
             if self.life.stalls_until < self.caller.now() {
                 self.end_stall();
             }
+        } else {
+            // The leader of a classic group joins again when a topic has grown.
+            self.life.has_news |= self.life.assigned_by.as_ref().is_some_and(|counts| *counts != self.group.counts());
         }
-        // The leader of a classic group joins again when a topic has grown.
-        self.life.has_news |= self.life.assigned_by.as_ref().is_some_and(|counts| *counts != self.group.counts());
         if !self.life.who.is_classic {
             self.consumer_heartbeat(false).await;
         } else if self.life.has_news && !self.is_stalling() {

@@ -55,7 +55,8 @@ pub struct Life {
     pub rebalance_ms: i32,
     pub subscription: Subscription,
     pub owned: Partitions,
-    /// Whether it has to join again, or to send all its fields.
+    /// Whether it has to join again, or to send all its fields. While a classic member stalls, it means only that it
+    /// has heard of a rebalance.
     pub has_news: bool,
     pub refusal: Refusal,
     /// Until when it only sends heartbeats.
