@@ -186,7 +186,9 @@ fn undecided(run: &Run<'_>, group: &str) -> BTreeSet<u32> {
 /// C-GRP-COVER: once everything has healed, each partition of a group's topics has an owner.
 pub(crate) fn all_owned(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let history = &run.history;
-    for (group, steps) in by_group(history) {
+    for (group, mut steps) in by_group(history) {
+        // A member may still give up a partition while it ends, when nobody is left to take it.
+        steps.retain(|step| step.at_ns <= run.groups_ended_ns);
         let ownerships = Ownerships::of(
             &steps,
             session_ns(run, &steps),

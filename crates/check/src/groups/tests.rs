@@ -83,6 +83,16 @@ fn in_the_end_a_partition_has_an_owner_that_is_heard() {
 }
 
 #[test]
+fn the_owners_are_those_at_the_end_of_the_groups() {
+    let revoked = |at_ns| group(vec![(1, 0, assigned(None, 1)), (at_ns, 0, GroupAct::Revoked(vec![0]))]);
+    assert!(!holds("C-GRP-COVER", revoked(1_000)));
+    assert!(holds("C-GRP-COVER", revoked(1_001)));
+    let given = |at_ns| group(vec![(at_ns, 0, assigned(None, 1))]);
+    assert!(holds("C-GRP-COVER", given(1_000)));
+    assert!(!holds("C-GRP-COVER", given(1_001)));
+}
+
+#[test]
 fn a_member_that_has_left_owns_nothing_and_needs_no_place_until_it_tries_again() {
     let left = vec![(1, 0, assigned(None, 1)), (20, 0, GroupAct::Left), (21, 1, assigned(None, 21))];
     let with = |more: &[(u64, u16, GroupAct)]| group([&left, more, &[(900, 1, GroupAct::Heard)]].concat());
