@@ -80,7 +80,9 @@ impl Process {
 
 impl Access {
     pub fn muted(&self, judge: &Judge<'_>, request: &WireMessage) -> Muted {
-        Muted(self.muted.get(&request.route.connection).map(|end| judge.delays().timers.true_time(*end.end())))
+        let delays = judge.delays();
+        let end = self.muted.get(&request.route.connection);
+        Muted(end.map(|end| delays.awake_at(delays.timers.true_time(*end.end()))))
     }
 
     fn user(&self, request: &WireMessage) -> Str {

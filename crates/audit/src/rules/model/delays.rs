@@ -1,8 +1,10 @@
 //! What the world has done to a host that may make it late, or early.
 
+use std::ops::Range;
+
 use runtime::Hindrance;
 
-use crate::rules::model::limits::SECOND;
+use crate::rules::model::limits::{MILLISECOND, SECOND};
 use crate::rules::model::timers::Timers;
 
 /// How long a process may wait before it repeats what its disk has refused.
@@ -40,6 +42,8 @@ pub struct Delays {
     pub stepped_ns: Option<u64>,
     /// When the last standstill began.
     stopped_ns: u64,
+    /// When the host stood still, in order. Standstills that overlap are one.
+    standstills: Vec<Range<u64>>,
     slow: Periods,
     failing: Periods,
     drift: Periods,
@@ -50,6 +54,7 @@ impl Delays {
     const NO_END: u64 = u64::MAX / 4;
 
     pub fn hindered(&mut self, by: Hindrance, begins: bool, now_ns: u64) {
+        let stood_still = self.slow.open > 0;
         match by {
             Hindrance::FullDisk => self.failing.change(begins, now_ns + DISK_RETRY),
             Hindrance::Drift => self.drift.change(begins, now_ns),
@@ -62,6 +67,11 @@ impl Delays {
             // A process learns only now what its disk had refused, and then waits for its next attempt.
             _ if self.failing.end() > self.stopped_ns => self.slow.change(false, now_ns + DISK_RETRY),
             _ => self.slow.change(false, now_ns),
+        }
+        if !stood_still && self.slow.open > 0 {
+            self.standstills.push(now_ns..now_ns);
+        } else if stood_still && let Some(last) = self.standstills.last_mut() {
+            last.end = now_ns;
         }
         if matches!(by, Hindrance::Drift | Hindrance::ClockJump) {
             self.wall_clock.extend(Self::NO_END);
@@ -79,6 +89,13 @@ impl Delays {
     /// The process or its disk stood still, was busy, or failed.
     pub fn slow_until(&self) -> u64 {
         self.slow.end().max(self.failing.end())
+    }
+
+    /// When the host acts on a timer for this time: then, or after a standstill that has kept it from doing so.
+    pub fn awake_at(&self, due_ns: u64) -> u64 {
+        // A timer is rounded up to a tick, and its task needs a turn.
+        let last = self.standstills.iter().rfind(|it| it.start <= due_ns.saturating_add(2 * MILLISECOND));
+        last.map_or(due_ns, |it| it.end.max(due_ns))
     }
 
     /// The disk refused operations.
