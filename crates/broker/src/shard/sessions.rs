@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 use protocol::{BrokerEpoch, Monotonic, Offset, Str, Uuid};
 use rand::Rng as _;
 use rand_chacha::ChaCha8Rng;
-use replication::{Begun, Held, SessionCache, SessionEntry, SessionId, SessionRequest};
+use replication::{Begun, Held, SessionCache, SessionEntry, SessionId, SessionRanks, SessionRequest};
 use runtime::{Post, lock};
 
 use super::mail::ShardPost;
@@ -31,10 +31,33 @@ pub struct Sessions(Arc<Mutex<Inner>>);
 struct Inner {
     cache: SessionCache<SessionKey>,
     random: ChaCha8Rng,
-    /// The fetch of each session that no change has woken, with the session epoch that follows it. It has no address
-    /// while it is on the way to its shard.
-    parked: BTreeMap<SessionId, (i32, Option<ReplyTo>)>,
+    /// The fetch of each session that no change has woken.
+    parked: BTreeMap<SessionId, Parked>,
     shards: Arc<[ShardPost]>,
+}
+
+struct Parked {
+    next_epoch: i32,
+    /// A fetch has no address while it is on the way to its shard.
+    to: Option<ReplyTo>,
+    /// What the fetch still waits for if its session is evicted.
+    ranks: Option<SessionRanks<SessionKey>>,
+}
+
+impl Inner {
+    fn park(&mut self, held: Held, to: Option<ReplyTo>) {
+        let ranks = self.cache.ranks(held.id);
+        self.parked.insert(held.id, Parked { next_epoch: held.next_epoch, to, ranks });
+    }
+
+    /// A partition does not learn that a session has forgotten it, so it still reports its next change.
+    fn is_forgotten(&mut self, place: SessionEntry) -> bool {
+        if self.cache.len(place.session) > 0 {
+            return self.cache.last_asked(place).is_none();
+        }
+        let ranks = self.parked.get_mut(&place.session).and_then(|parked| parked.ranks.as_mut());
+        ranks.is_some_and(|ranks| !ranks.contains(place.rank))
+    }
 }
 
 impl std::fmt::Debug for Sessions {
@@ -69,20 +92,20 @@ impl Sessions {
 
     /// Registers a waiting fetch. `reply` receives a message when one of its partitions has something to read.
     pub fn park(&self, held: Held, reply: Post<FetchReply>) {
-        self.with(|inner| inner.parked.insert(held.id, (held.next_epoch, Some(ReplyTo::Inbox(reply)))));
+        self.with(|inner| inner.park(held, Some(ReplyTo::Inbox(reply))));
     }
 
     /// Registers a fetch before it looks at its session, so that it misses no later change.
     pub(crate) fn announce(&self, held: Held) {
-        self.with(|inner| inner.parked.insert(held.id, (held.next_epoch, None)));
+        self.with(|inner| inner.park(held, None));
     }
 
     /// An announced fetch has reached its shard. Returns whether a change has woken it on the way.
     pub(crate) fn arrive(&self, held: Held, ticket: FetchTicket) -> bool {
         self.with(|inner| {
-            let Some((epoch, to)) = inner.parked.get_mut(&held.id) else { return true };
-            if *epoch == held.next_epoch {
-                *to = Some(ReplyTo::Keeper(ticket));
+            let Some(parked) = inner.parked.get_mut(&held.id) else { return true };
+            if parked.next_epoch == held.next_epoch {
+                parked.to = Some(ReplyTo::Keeper(ticket));
             }
             false
         })
@@ -91,7 +114,7 @@ impl Sessions {
     /// Removes a fetch that no longer waits.
     pub fn unpark(&self, held: Held) {
         self.with(|inner| {
-            if inner.parked.get(&held.id).is_some_and(|(epoch, _)| *epoch == held.next_epoch) {
+            if inner.parked.get(&held.id).is_some_and(|parked| parked.next_epoch == held.next_epoch) {
                 inner.parked.remove(&held.id);
             }
         });
@@ -113,8 +136,7 @@ impl Sessions {
     pub(super) fn mark(&self, place: SessionEntry, wakes: bool) -> Option<ReplyTo> {
         self.with(|inner| {
             inner.cache.mark(place);
-            let is_forgotten = || inner.cache.last_asked(place).is_none() && inner.cache.len(place.session) > 0;
-            if wakes && !is_forgotten() { inner.parked.remove(&place.session)?.1 } else { None }
+            if wakes && !inner.is_forgotten(place) { inner.parked.remove(&place.session)?.to } else { None }
         })
     }
 

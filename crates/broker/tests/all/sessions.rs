@@ -190,6 +190,26 @@ fn a_forgotten_partition_does_not_end_the_wait() {
 }
 
 #[test]
+fn a_fetch_whose_session_is_gone_is_woken_only_by_its_own_partitions() {
+    in_the_world(|_, env| async move {
+        let (_cluster, [consumer, other, _]) = leader(&env, &[1], &[]).await;
+        for (written, is_woken) in [(0, false), (1, true)] {
+            let ends = [(0, i64::from(written)), (1, 0)];
+            let id = consumer.send(&request((0, 0), &ends, 0)).await.unwrap().session_id;
+            let forgotten = ForgottenTopic { topic_id: TOPIC, partitions: vec![0], ..Default::default() };
+            let forgets = FetchRequest { forgotten_topics_data: vec![forgotten], ..request((id, 1), &[], 500) };
+            let before = env.now().mono;
+            let waiting = consumer.send(&forgets);
+            env.sleep(Duration::from_millis(20)).await;
+            other.send(&request((id, -1), &[], 0)).await.unwrap();
+            assert_eq!(produce(&other, written, 1, &batch("x")).await.error_code, 0);
+            assert_eq!(waiting.await.unwrap().error_code, 0);
+            assert_eq!(env.now().mono.since(before) < Duration::from_millis(400), is_woken);
+        }
+    });
+}
+
+#[test]
 fn the_last_fetch_of_a_former_process_does_not_keep_records_from_the_follower() {
     in_the_world(|_, env| async move {
         let (_cluster, [former, present, producer]) = leader(&env, &[1, 2], &[]).await;

@@ -3,7 +3,7 @@
 use hooks::Scale;
 use protocol::{BrokerEpoch, ErrorCode, Monotonic, Offset};
 
-use super::held::Session;
+use super::held::{Session, SessionRanks};
 use super::request::{
     Due, FINAL_EPOCH, INITIAL_EPOCH, PartitionResponse, SessionEntry, SessionId, SessionRequest, next_epoch,
 };
@@ -163,6 +163,11 @@ impl<K: Clone + Ord> SessionCache<K> {
     /// The number of partitions in a session; 0 if it does not exist.
     pub fn len(&self, id: SessionId) -> usize {
         self.find(id).map_or(0, Session::len)
+    }
+
+    /// The present ranks of a session, if it exists. Drop them before its next Fetch, which would have to copy them.
+    pub fn ranks(&self, id: SessionId) -> Option<SessionRanks<K>> {
+        self.find(id).map(Session::ranks)
     }
 
     /// The number of sessions.

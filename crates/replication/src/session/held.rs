@@ -1,6 +1,7 @@
 //! [`Session`]: the partitions of one fetch session, which of them are due, and the values that the client knows.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use protocol::{BrokerEpoch, Monotonic, Offset};
 
@@ -20,10 +21,26 @@ pub(super) struct Session<K> {
     /// By rank, which is the order in the responses and the key for the work of every Fetch.
     entries: BTreeMap<u64, Entry<K>>,
     /// By partition, for a Fetch that lists or forgets it. Invariant: the rank of every entry, and no other.
-    ranks: BTreeMap<K, u64>,
+    ranks: Arc<BTreeMap<K, u64>>,
     /// Invariant: the ranks of the entries that are not quiet.
     due: BTreeSet<u64>,
     next_rank: u64,
+}
+
+/// The ranks that a session had at one moment. They are cheap to take, and outlast the session.
+#[derive(Clone, Debug)]
+pub struct SessionRanks<K> {
+    by_partition: Arc<BTreeMap<K, u64>>,
+    /// Made at the first lookup, which is rare.
+    sorted: Option<BTreeSet<u64>>,
+}
+
+impl<K> SessionRanks<K> {
+    /// Whether a partition had this rank.
+    pub fn contains(&mut self, rank: u64) -> bool {
+        let Self { by_partition, sorted } = self;
+        sorted.get_or_insert_with(|| by_partition.values().copied().collect()).contains(&rank)
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -68,7 +85,7 @@ impl<K: Clone + Ord> Session<K> {
             size: 0,
             broker_epoch: request.broker_epoch,
             entries: BTreeMap::new(),
-            ranks: BTreeMap::new(),
+            ranks: Arc::default(),
             due: BTreeSet::new(),
             next_rank: 0,
         };
@@ -78,17 +95,19 @@ impl<K: Clone + Ord> Session<K> {
 
     /// Applies the lists of a Fetch.
     pub(super) fn update(&mut self, listed: Vec<(K, PartitionFetch)>, forgotten: Vec<K>) {
+        // This copies only if the Fetch before still waits.
+        let ranks = Arc::make_mut(&mut self.ranks);
         for (key, asked) in listed {
             let rank = self.next_rank;
             self.next_rank += 1;
-            let mut reported = match self.ranks.get_mut(&key) {
+            let mut reported = match ranks.get_mut(&key) {
                 Some(known) => {
                     let before = std::mem::replace(known, rank);
                     self.due.remove(&before);
                     self.entries.remove(&before).expect("a rank is an entry's").reported
                 }
                 None => {
-                    self.ranks.insert(key.clone(), rank);
+                    ranks.insert(key.clone(), rank);
                     (Offset::NONE, Offset::NONE)
                 }
             };
@@ -101,7 +120,7 @@ impl<K: Clone + Ord> Session<K> {
             self.entries.insert(rank, Entry { key, asked, reported, watched: None });
         }
         for key in forgotten {
-            if let Some(rank) = self.ranks.remove(&key) {
+            if let Some(rank) = ranks.remove(&key) {
                 self.entries.remove(&rank);
                 self.due.remove(&rank);
             }
@@ -110,6 +129,10 @@ impl<K: Clone + Ord> Session<K> {
 
     pub(super) fn len(&self) -> usize {
         self.entries.len()
+    }
+
+    pub(super) fn ranks(&self) -> SessionRanks<K> {
+        SessionRanks { by_partition: Arc::clone(&self.ranks), sorted: None }
     }
 
     pub(super) fn has(&self, rank: u64) -> bool {
