@@ -36,7 +36,7 @@ pub use partition::{
 pub use session::PartitionResponse as PartitionAnswer;
 pub use session::{
     Begun, Due, FINAL_EPOCH, Held, INITIAL_EPOCH, PartitionFetch, PartitionResponse, SessionCache, SessionEntry,
-    SessionId, SessionRanks, SessionRequest, next_epoch,
+    SessionId, SessionRequest, next_epoch,
 };
 
 // Released names.

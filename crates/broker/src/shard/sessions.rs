@@ -4,13 +4,13 @@
 //! report wakes the waiting fetch; no task polls idle partitions. [`replication::SessionCache`] decides what a session
 //! contains and which one is evicted.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use protocol::{BrokerEpoch, Monotonic, Offset, Str, Uuid};
 use rand::Rng as _;
 use rand_chacha::ChaCha8Rng;
-use replication::{Begun, Held, SessionCache, SessionEntry, SessionId, SessionRanks, SessionRequest};
+use replication::{Begun, Held, SessionCache, SessionEntry, SessionId, SessionRequest};
 use runtime::{Post, lock};
 
 use super::mail::ShardPost;
@@ -41,7 +41,7 @@ struct Parked {
     /// A fetch has no address while it is on the way to its shard.
     to: Option<ReplyTo>,
     /// What the fetch still waits for if its session is evicted.
-    ranks: Option<SessionRanks<SessionKey>>,
+    ranks: Option<Arc<BTreeSet<u64>>>,
 }
 
 impl Inner {
@@ -51,12 +51,12 @@ impl Inner {
     }
 
     /// A partition does not learn that a session has forgotten it, so it still reports its next change.
-    fn is_forgotten(&mut self, place: SessionEntry) -> bool {
+    fn is_forgotten(&self, place: SessionEntry) -> bool {
         if self.cache.len(place.session) > 0 {
             return self.cache.last_asked(place).is_none();
         }
-        let ranks = self.parked.get_mut(&place.session).and_then(|parked| parked.ranks.as_mut());
-        ranks.is_some_and(|ranks| !ranks.contains(place.rank))
+        let ranks = self.parked.get(&place.session).and_then(|parked| parked.ranks.as_ref());
+        ranks.is_some_and(|ranks| !ranks.contains(&place.rank))
     }
 }
 

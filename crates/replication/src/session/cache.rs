@@ -1,9 +1,12 @@
 //! [`SessionCache`]: all fetch sessions of a broker.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use hooks::Scale;
 use protocol::{BrokerEpoch, ErrorCode, Monotonic, Offset};
 
-use super::held::{Session, SessionRanks};
+use super::held::Session;
 use super::request::{
     Due, FINAL_EPOCH, INITIAL_EPOCH, PartitionResponse, SessionEntry, SessionId, SessionRequest, next_epoch,
 };
@@ -166,8 +169,8 @@ impl<K: Clone + Ord> SessionCache<K> {
     }
 
     /// The present ranks of a session, if it exists. Drop them before its next Fetch, which would have to copy them.
-    pub fn ranks(&self, id: SessionId) -> Option<SessionRanks<K>> {
-        self.find(id).map(Session::ranks)
+    pub fn ranks(&self, id: SessionId) -> Option<Arc<BTreeSet<u64>>> {
+        self.find(id).map(|session| Arc::clone(&session.present))
     }
 
     /// The number of sessions.

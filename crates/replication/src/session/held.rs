@@ -21,26 +21,12 @@ pub(super) struct Session<K> {
     /// By rank, which is the order in the responses and the key for the work of every Fetch.
     entries: BTreeMap<u64, Entry<K>>,
     /// By partition, for a Fetch that lists or forgets it. Invariant: the rank of every entry, and no other.
-    ranks: Arc<BTreeMap<K, u64>>,
+    ranks: BTreeMap<K, u64>,
+    /// Invariant: the keys of `entries`. A Fetch that waits shares them.
+    pub present: Arc<BTreeSet<u64>>,
     /// Invariant: the ranks of the entries that are not quiet.
     due: BTreeSet<u64>,
     next_rank: u64,
-}
-
-/// The ranks that a session had at one moment. They are cheap to take, and outlast the session.
-#[derive(Clone, Debug)]
-pub struct SessionRanks<K> {
-    by_partition: Arc<BTreeMap<K, u64>>,
-    /// Made at the first lookup, which is rare.
-    sorted: Option<BTreeSet<u64>>,
-}
-
-impl<K> SessionRanks<K> {
-    /// Whether a partition had this rank.
-    pub fn contains(&mut self, rank: u64) -> bool {
-        let Self { by_partition, sorted } = self;
-        sorted.get_or_insert_with(|| by_partition.values().copied().collect()).contains(&rank)
-    }
 }
 
 #[derive(Clone, Debug)]
@@ -85,7 +71,8 @@ impl<K: Clone + Ord> Session<K> {
             size: 0,
             broker_epoch: request.broker_epoch,
             entries: BTreeMap::new(),
-            ranks: Arc::default(),
+            ranks: BTreeMap::new(),
+            present: Arc::default(),
             due: BTreeSet::new(),
             next_rank: 0,
         };
@@ -96,18 +83,19 @@ impl<K: Clone + Ord> Session<K> {
     /// Applies the lists of a Fetch.
     pub(super) fn update(&mut self, listed: Vec<(K, PartitionFetch)>, forgotten: Vec<K>) {
         // This copies only if the Fetch before still waits.
-        let ranks = Arc::make_mut(&mut self.ranks);
+        let present = Arc::make_mut(&mut self.present);
         for (key, asked) in listed {
             let rank = self.next_rank;
             self.next_rank += 1;
-            let mut reported = match ranks.get_mut(&key) {
+            let mut reported = match self.ranks.get_mut(&key) {
                 Some(known) => {
                     let before = std::mem::replace(known, rank);
                     self.due.remove(&before);
+                    present.remove(&before);
                     self.entries.remove(&before).expect("a rank is an entry's").reported
                 }
                 None => {
-                    ranks.insert(key.clone(), rank);
+                    self.ranks.insert(key.clone(), rank);
                     (Offset::NONE, Offset::NONE)
                 }
             };
@@ -117,11 +105,13 @@ impl<K: Clone + Ord> Session<K> {
                 reported.1 = Offset::NONE;
             }
             self.due.insert(rank);
+            present.insert(rank);
             self.entries.insert(rank, Entry { key, asked, reported, watched: None });
         }
         for key in forgotten {
-            if let Some(rank) = ranks.remove(&key) {
+            if let Some(rank) = self.ranks.remove(&key) {
                 self.entries.remove(&rank);
+                present.remove(&rank);
                 self.due.remove(&rank);
             }
         }
@@ -129,10 +119,6 @@ impl<K: Clone + Ord> Session<K> {
 
     pub(super) fn len(&self) -> usize {
         self.entries.len()
-    }
-
-    pub(super) fn ranks(&self) -> SessionRanks<K> {
-        SessionRanks { by_partition: Arc::clone(&self.ranks), sorted: None }
     }
 
     pub(super) fn has(&self, rank: u64) -> bool {
@@ -185,6 +171,7 @@ impl<K: Clone + Ord> Session<K> {
 
     pub(super) fn check_invariants(&self) {
         assert_eq!(self.entries.len(), self.ranks.len(), "a rank without its entry");
+        assert!(self.present.iter().eq(self.entries.keys()), "the shared ranks are not those of the entries");
         for (rank, entry) in &self.entries {
             assert!(self.ranks.get(&entry.key) == Some(rank), "an entry without its rank {rank}");
             assert_eq!(self.due.contains(rank), !entry.is_quiet(), "rank {rank}");

@@ -22,7 +22,6 @@ mod shard;
 mod tests;
 
 pub use cache::{Begun, Held, SessionCache};
-pub use held::SessionRanks;
 pub use request::{
     Due, FINAL_EPOCH, INITIAL_EPOCH, PartitionFetch, PartitionResponse, SessionEntry, SessionId, SessionRequest,
     next_epoch,
