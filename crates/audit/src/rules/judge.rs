@@ -13,9 +13,7 @@ use crate::event::{StampedFact, nodes};
 use crate::rules::model::cluster::{Cluster, Node};
 use crate::rules::model::delays::Delays;
 use crate::rules::model::limits::MILLISECOND;
-
-/// How long a process that nothing hinders may take to act: a few operations of its disk, and turns of its tasks.
-pub const SLACK: u64 = 50 * MILLISECOND;
+pub use crate::rules::model::limits::SLACK;
 
 /// The checks of this folder.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

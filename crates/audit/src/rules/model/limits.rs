@@ -3,6 +3,9 @@
 pub const MILLISECOND: u64 = 1_000_000;
 pub const SECOND: u64 = 1_000 * MILLISECOND;
 
+/// How long a process that nothing hinders may take to act: a few operations of its disk, and turns of its tasks.
+pub const SLACK: u64 = 50 * MILLISECOND;
+
 /// What a node's properties promise. Times are in ns.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {

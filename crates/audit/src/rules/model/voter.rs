@@ -5,7 +5,7 @@ use runtime::Observation;
 use runtime::observation::QuorumRole;
 
 use crate::event::Stamped;
-use crate::rules::judge::SLACK;
+use crate::rules::model::limits::SLACK;
 use crate::rules::model::track::Track;
 
 /// The content of `quorum-state`.
