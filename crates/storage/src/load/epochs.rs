@@ -33,7 +33,7 @@ impl Loader<'_> {
         start: Offset,
         end: Offset,
     ) -> Result<LeaderEpochCache, OpenError> {
-        let read = self.stored_epochs.take().filter(|epochs| !self.is_contradicted(epochs));
+        let read = self.stored_epochs.take().filter(|_| !self.epochs_contradicted);
         // Epochs that begin behind the first batch are incomplete, unless this batch has a format without epochs.
         let covers = |epochs: &LeaderEpochCache| epochs.earliest().map_or(end, |first| first.start) <= start;
         let all = match &read {
@@ -71,13 +71,6 @@ impl Loader<'_> {
             self.disk.replace(&path, Chunks::from(print.into_bytes())).await.map_err(failed("write", &path))?;
         }
         Ok(epochs)
-    }
-
-    /// Whether a durable batch has another epoch than the file says. Only the ends of such segments were read, which
-    /// do not tell where the later epochs begin.
-    fn is_contradicted(&self, stored: &LeaderEpochCache) -> bool {
-        let mut durable = self.epochs.iter().filter(|(_, base)| self.how.clean || *base < self.how.recovery_point);
-        durable.any(|(epoch, base)| !epoch.is_none() && stored.epoch_of(*base).is_some_and(|stored| stored != *epoch))
     }
 
     /// Whether the first batch has magic 0 or 1.

@@ -60,6 +60,7 @@ impl Log {
             ids: 0,
             epochs: Vec::new(),
             stored_epochs: None,
+            epochs_contradicted: false,
             snapshots: BTreeSet::new(),
             cuts: BTreeSet::new(),
             doubted: BTreeSet::new(),
@@ -83,6 +84,9 @@ struct Loader<'a> {
     epochs: Vec<(LeaderEpoch, Offset)>,
     /// The epochs in their file, if it is there and well-formed.
     stored_epochs: Option<LeaderEpochCache>,
+    /// Whether a sound, durable batch has another epoch than that file says. All batches are read then, because the
+    /// ends of segments do not tell where the later epochs begin.
+    epochs_contradicted: bool,
     /// The existing snapshots of the producers.
     snapshots: BTreeSet<Offset>,
     /// Files with parts that were cut from the log.

@@ -40,10 +40,15 @@ impl Loader<'_> {
         let Some(due) = stored.filter(|due| is_durable && ![*due, LeaderEpoch::NONE].contains(&span.epoch)) else {
             return Ok(());
         };
+        let is_in_place = found.walk.end <= span.base && found.next.is_none_or(|next| span.end() <= next);
+        if !is_in_place || batch.check_crc().is_err() {
+            return Ok(());
+        }
         let before = self.epochs.last().map_or(LeaderEpoch::NONE, |last| last.0);
         let after = self.epoch_at(found, found.walk.position + u64::from(span.size)).await?;
         let in_order = before..=after.unwrap_or(self.how.epoch_max);
-        if in_order.contains(&span.epoch) || !in_order.contains(&due) || batch.check_crc().is_err() {
+        if in_order.contains(&span.epoch) || !in_order.contains(&due) {
+            self.epochs_contradicted = true;
             return Ok(());
         }
         batch.span.epoch = due;
