@@ -193,7 +193,7 @@ fn a_follower_that_stays_outside_the_isr_of_an_idle_partition_is_found() {
 fn a_refused_change_of_the_isr_excuses_no_later_lag() {
     let faults = r#"timeline.faults=[
         { at = "steady", cut = "b3 | b1", for = "4s" },
-        { at = "cut + 900ms", cut = "b3 | {c1, c2, c3}", for = "6s" },
+        { at = "cut + 2300ms", cut = "b3 | {c1, c2, c3}", for = "5s" },
         { at = "cut + 900ms", late_message = "AlterPartition requests b1 -> {c1, c2, c3}", by = "3s", for = "3s" },
         { at = "after", cut = "b2 | b1", for = "5s" },
     ]"#;
