@@ -262,7 +262,11 @@ impl Shard {
                 Some(topic_id) if found.is_nameless => self.name(image, found, topic_id),
                 Some(_) if assigned == found.topic_id || hooks::planted!(stray_log_adopted) => {}
                 _ => {
-                    tracing::warn!(partition = %found.partition, "log set aside as a stray: the metadata does not assign it to this broker");
+                    let why = match assigned {
+                        Some(_) => "it lacks the id of today's topic",
+                        None => "the metadata does not assign it to this broker",
+                    };
+                    tracing::warn!(partition = %found.partition, "log set aside as a stray: {why}");
                     self.take_out(found.partition.clone(), true);
                 }
             }

@@ -233,7 +233,12 @@ impl<'a> RunPast<'a> {
             None => "its clients waited".to_owned(),
         };
         if labels.is_empty() {
-            return format!("{what}, and no fault was active");
+            // The end of a fault may disturb too: that of `twin` kills a process.
+            let ended = self.scene.faults.iter().rfind(|span| span.end_ns.abs_diff(gap.from_ns) < OUTAGE_NS);
+            return match ended {
+                Some(span) => format!("{what} just after the end of a fault ({})", span.label),
+                None => format!("{what}, and no fault was active"),
+            };
         }
         format!("{what}; faults then: {}", few(&labels))
     }

@@ -84,3 +84,12 @@ fn a_twin_replaces_a_paused_broker() {
     assert_eq!((run.hits("pause"), run.hits("twin")), (1, 1));
     assert!(run.0.crashes.is_empty(), "that a process gives its id up is no crash: {:?}", run.0.crashes);
 }
+
+#[test]
+fn the_outage_at_the_end_of_a_twin_names_it() {
+    let pause = r#"at = "storm", pause = "b2", for = "4s""#;
+    let run = with_controllers(&[pause, r#"at = "storm+50ms", twin = "b2", for = "12s", label = "twin""#], &[], 18, 1);
+    assert_eq!(Vec::from_iter(run.0.stops.iter().map(|stop| &stop.host)), ["b2"]);
+    let causes = &run.0.outages.last().expect("the twin was in the ISR when it was killed").causes;
+    assert!(causes[0].ends_with("just after the end of a fault (twin)"), "{causes:?}");
+}
