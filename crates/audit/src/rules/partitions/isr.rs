@@ -126,8 +126,9 @@ impl Leaders {
                     "a leader stopped waiting for a replica that the controller may still add",
                     detail,
                 );
-                leader.has_proposed = false;
-                if std::mem::take(&mut leader.was_refused) {
+                // A refusal raises the partition epoch, and the metadata may bring that before the response.
+                let has_waited = std::mem::take(&mut leader.has_proposed) || !keeps_all;
+                if std::mem::take(&mut leader.was_refused) || (has_waited && *partition_epoch > epoch) {
                     leader.gave_up_ns = event.at_ns;
                 }
             }

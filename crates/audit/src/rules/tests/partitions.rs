@@ -297,6 +297,20 @@ fn a_follower_leaves_the_isr_when_it_lags() {
         lab.isr(ORDERS, 0, &[1, 2], &[1, 2]);
         lab.wait(TIMEOUT / 2 + pick(wrong, 51, 49));
     });
+    // Only the metadata shows the refusal. It excuses a leader that has waited, and only until its next look.
+    for (is_joining, is_late) in [(false, false), (false, true), (true, false), (true, true)] {
+        excused("a leader keeps a follower in the ISR that lags", "the leader had waited for another", |lab, wrong| {
+            fall_behind(lab, 1_400);
+            let has_waited = is_late || !wrong;
+            if has_waited && is_joining {
+                lab.isr(ORDERS, 0, &[1, 2], &[1, 2, 3]);
+            } else if has_waited {
+                lab.fact(Fact::IsrProposed { partition: partition(ORDERS), isr: ids(&[1]) });
+            }
+            lab.isr(ORDERS, 1, &[1, 2], &[1, 2]);
+            lab.wait(TIMEOUT / 2 + pick(wrong && is_late, 51, 49));
+        });
+    }
     rule("a follower fetched beyond what it has written", |lab, wrong| {
         lab.orders(pick(wrong, 1, 2));
         lab.role(ORDERS, ReplicaRole::Follower, 2);
