@@ -225,7 +225,10 @@ impl Shard {
                 hosted.touched = false;
                 self.tails.note(id, hosted.log.tail_memory());
                 is_dirtier |= std::mem::take(&mut hosted.cleaning.is_lowered);
-                if let Some(image) = &self.image {
+                // A shard that stops has dismissed its coordinators, although their partitions may still lead.
+                if let Some(image) = &self.image
+                    && self.stopping.is_none()
+                {
                     hosted.coordinate(&mut self.ctx, image);
                 }
                 if hosted.unassigned.is_some() || hosted.log.waits_for_room() {
