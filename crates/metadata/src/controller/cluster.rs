@@ -247,7 +247,9 @@ impl Work<'_> {
 
     /// The lowest metadata offset of the active brokers' images. Without active brokers there is no limit.
     fn lowest_active_offset(&self) -> Offset {
-        let active = self.state.brokers.iter().filter(|(_, broker)| broker.is_active());
+        // As in Kafka the session decides: a registration still says that it shuts down when it is unfenced again.
+        let shuts_down = |id| self.active.sessions.get(id).is_some_and(|session| session.shutdown_offset.is_some());
+        let active = self.state.brokers.iter().filter(|(id, broker)| !broker.fenced && !shuts_down(*id));
         let known_to = |id| self.active.sessions.get(id).map_or(Offset::NONE, |session| session.metadata_offset);
         active.map(|(id, _)| known_to(id)).min().unwrap_or(Offset(i64::MAX))
     }
