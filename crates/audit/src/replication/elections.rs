@@ -105,6 +105,7 @@ impl PartitionMemory {
         self.lineage.cut(from);
         self.committed_end = self.committed_end.min(Offset0(from));
         self.acknowledged_end = self.acknowledged_end.min(Offset0(from));
+        self.read_end = self.read_end.min(Offset0(from));
         let facts = &mut self.facts;
         facts.deleted.truncate(facts.deleted.partition_point(|(offset, _)| *offset < from));
         let passed = facts.deletion_of(from.plus(-1));

@@ -27,8 +27,7 @@ impl Memory {
         if known.facts.starts.last().is_none_or(|last| last.offset < offsets.end) {
             known.facts.starts.push(LogStart::new(event.node, offsets.end, event.at_ns));
         }
-        let unread = known.facts.deleted.last().map_or(Offset::ZERO, |(last, _)| last.plus(1));
-        let offsets = offsets.start.max(unread)..offsets.end.min(known.committed_end.0);
+        let offsets = offsets.start.max(known.read_end.0)..offsets.end.min(known.committed_end.0);
         self.deleting = (!offsets.is_empty() && !replica.is_damaged()).then(|| (partition.clone(), offsets));
     }
 
@@ -40,6 +39,7 @@ impl Memory {
             for (batch, bytes) in log.contents(&disk.files) {
                 let is_passed = batch.last >= offsets.start && batch.base < offsets.end;
                 if is_passed && known.lineage.epoch_at(batch.base) == Some(batch.epoch) {
+                    known.read_end.0 = batch.last.plus(1).min(offsets.end);
                     let sends = records::of_batch(batch.base, &bytes).filter(|(offset, _)| offsets.contains(offset));
                     known.facts.deleted.extend(sends.map(|(offset, send)| (offset, Value::Of(send))));
                 }

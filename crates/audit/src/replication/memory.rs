@@ -83,6 +83,8 @@ pub(super) struct PartitionMemory {
     pub(super) facts: PartitionFacts,
     /// The id of each of those producers.
     pub(super) forgotten: Vec<i64>,
+    /// Below it the deleted batches were read. What compaction had taken from them, retention did not delete.
+    pub(super) read_end: Offset0,
     pub(super) expiries: Vec<Expiry>,
 }
 
