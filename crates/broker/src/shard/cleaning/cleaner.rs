@@ -160,7 +160,8 @@ impl Cleaner {
             Ok(None) => CleaningEnd::Outrun,
             // The log was removed while it was read: `alive` is held by this function only.
             Err(_) if Arc::strong_count(&alive) == 1 => CleaningEnd::Outrun,
-            Err(error) if error.is_full() => {
+            // A segment is gone if its deletion still waited for a flush when the cleaning was planned.
+            Err(error) if error.is_full() || error.source.kind() == std::io::ErrorKind::NotFound => {
                 tracing::warn!(partition = %chosen.name, %error, "log not cleaned; it will be tried again");
                 CleaningEnd::Outrun
             }
