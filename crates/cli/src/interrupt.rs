@@ -1,5 +1,5 @@
 //! Ctrl-C. After the first one, running runs finish with their reports; the second one ends the program at once. In
-//! both cases it exits with [`INTERRUPTED`].
+//! both cases it exits with [`INTERRUPTED`]. A command listens before it creates its first file.
 
 use std::io::Write as _;
 use std::sync::Once;

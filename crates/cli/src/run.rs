@@ -43,17 +43,19 @@ pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> io::Result<u8> 
     if arguments.second {
         child::fragment_heap();
     }
-    // A folder that cannot be written is reported before the run.
     let seeds = arguments.seed.clone().unwrap_or_else(|| Seeds::one(random_seed()));
+    if seeds.only().is_none() || readings.len() > 1 {
+        interrupt::listen_for_sweep();
+    } else if !arguments.one_of_many {
+        interrupt::listen();
+    }
+    // A folder that cannot be written is reported before the run.
     let name = seeds.only().map(|seed| folder::marked(&seed.to_string(), &arguments.sets, arguments.plant.as_deref()));
     for reading in readings.iter().filter(|_| !arguments.no_report) {
         if let Err(error) = folder::prepare(&arguments.out, &reading.scenario.name, name.as_deref()) {
             terminal.error(&format!("error: cannot write reports to {}: {error}", arguments.out.display()));
             return Ok(USAGE);
         }
-    }
-    if !arguments.one_of_many {
-        interrupt::listen();
     }
     match (seeds.only(), readings.as_slice(), arguments.files.as_slice()) {
         (Some(seed), [reading], [file]) => one(arguments, reading, file, seed, terminal),

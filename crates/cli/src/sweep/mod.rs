@@ -147,7 +147,6 @@ pub fn several(
         ..Order::new(&arguments.files, seeds, &arguments.sets)
     };
     let mut parts = parts(&order, readings, terminal);
-    interrupt::listen_for_sweep();
     let engine = Engine {
         child: &|file, seed| ChildRun::of_run(arguments, &arguments.files[file], seed),
         at_once: pool::jobs(None),

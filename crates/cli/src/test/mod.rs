@@ -25,12 +25,16 @@ pub fn test(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8
     }
     arguments.parent.map(end_with_parent).transpose()?;
     let Some(file) = &arguments.file else { return tour::tour(arguments, terminal) };
-    let Some(test) = prepare(arguments, file, terminal) else { return Ok(USAGE) };
-    if arguments.seeds.is_none() && repeat.is_none() {
+    let is_one_run = arguments.seeds.is_none() && repeat.is_none();
+    if is_one_run {
         interrupt::listen();
+    } else {
+        interrupt::listen_for_sweep();
+    }
+    let Some(test) = prepare(arguments, file, terminal) else { return Ok(USAGE) };
+    if is_one_run {
         return Ok(test.run(terminal)?.print(arguments, terminal));
     }
-    interrupt::listen_for_sweep();
     let seeds = arguments.seeds.clone().unwrap_or(Seeds::one(seed));
     sweep::of_programs(&test.scenario, &child(&test), (&seeds, repeat), pool::sleeping_jobs(jobs), verbose, terminal)
 }

@@ -29,10 +29,10 @@ pub fn tour(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8
     if arguments.commands.command.is_empty() {
         return Ok(terminal.refuse("without a scenario, the program to watch follows `--`"));
     }
+    interrupt::listen();
     if let Err(error) = folder::prepare(&arguments.out, "scenarios", None) {
         return Ok(terminal.refuse(&format!("cannot write reports to {}: {error}", arguments.out.display())));
     }
-    interrupt::listen();
     let (seen, calm) = match watch(arguments, terminal)? {
         Ok(watched) => watched,
         Err(code) => return Ok(code),
