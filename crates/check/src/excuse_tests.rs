@@ -264,7 +264,9 @@ fn a_lost_commit_excuses_only_what_its_records_had_replaced() {
         let mut fixture = compacted(false, S, 2, &[]);
         let transaction = Transaction { producer: (7, 0), sends: vec![1], asked_ns: Some(S), ..Default::default() };
         fixture.run.history.to_mut().transactions.push(transaction);
-        fixture.run.log_facts.to_mut().upsets.push(Upset::new((7, 0), 0, UpsetBy::Loss));
+        let upset = Upset::new((7, 0), 0, UpsetBy::Loss);
+        fixture.run.log_facts.to_mut().upsets.push(upset);
+        fixture.facts().lost_markers.push((Offset(2), upset));
         fixture.elect(2, 3, S, true);
         change(&mut fixture);
         fixture.outcome("C-CMP-KEY")
@@ -272,9 +274,9 @@ fn a_lost_commit_excuses_only_what_its_records_had_replaced() {
     assert_eq!(outcome(|_| {}), excused(0, COMMIT_LOST));
     assert_eq!(outcome(|it| it.run.history.to_mut().sends[1].key = Some(2)), None);
     assert_eq!(outcome(|it| it.run.history.to_mut().transactions[0].asked_ns = None), None);
-    assert_eq!(outcome(|it| it.run.log_facts.to_mut().upsets[0].producer = (8, 0)), None);
-    assert_eq!(outcome(|it| it.run.log_facts.to_mut().upsets[0].by = UpsetBy::LateRequest), None);
-    assert_eq!(outcome(|it| it.facts().elections.clear()), None, "another log had the loss");
+    assert_eq!(outcome(|it| it.facts().lost_markers[0].1.producer = (8, 0)), None);
+    assert_eq!(outcome(|it| it.facts().lost_markers[0].0 = Offset(3)), None, "the election did not take it");
+    assert_eq!(outcome(|it| it.facts().lost_markers.clear()), None, "the transaction lost something else");
     assert_eq!(outcome(|it| it.facts().elections[0].at_ns = S - 1), None, "there was no marker yet");
     assert_eq!(outcome(|it| it.facts().cleanings[0].0 = S - 1), None, "the transaction was open");
     assert_eq!(outcome(|it| it.facts().cleanings[0].1 = Offset(1)), None, "the later record must be there");

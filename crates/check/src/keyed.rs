@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use history::topics::named;
-use history::{Run, Send, SendOutcome, Transaction, UpsetBy, Value};
+use history::{Run, Send, SendOutcome, Transaction, Upset, UpsetBy, Value};
 use protocol::{Offset, TopicPartition};
 
 use crate::age::{Due, is_due};
@@ -131,10 +131,16 @@ impl<'a> Keyed<'a> {
     /// transaction that has lost its marker is ended by the next one of its producer.
     fn commit_lost(&self, send: &Send, partition: &TopicPartition, from: Offset) -> Option<&'static str> {
         let index = (*self.transactions.get(send.id as usize)?)?;
-        let asked_ns = self.run.history.transactions[index].asked_ns?;
-        taken(self.run, partition, from.plus(1)..=Offset(i64::MAX), asked_ns)?;
-        let cleaned_ns = self.cleaned_ns(partition, from, self.run.ended_ns)?;
-        (self.upsets[index] == Some(UpsetBy::Loss) && asked_ns <= cleaned_ns).then_some(COMMIT_LOST)
+        let transactions = &self.run.history.transactions;
+        let asked_ns = transactions[index].asked_ns?;
+        let is_own = |upset: &Upset| {
+            transactions.iter().rposition(|it| it.producer == upset.producer && it.began_ns <= upset.at_ns)
+                == Some(index)
+        };
+        let mut markers = self.run.log_facts.of(partition).lost_markers.iter();
+        let (marker, _) = markers.find(|(marker, upset)| from < *marker && is_own(upset))?;
+        taken(self.run, partition, *marker..=*marker, asked_ns)?;
+        (asked_ns <= self.cleaned_ns(partition, from, self.run.ended_ns)?).then_some(COMMIT_LOST)
     }
 
     /// Whether a record of the final read-back may have been gone from the replica that a consumer read before.

@@ -39,6 +39,8 @@ pub struct PartitionFacts {
     pub deleted: Vec<(Offset, Value)>,
     /// The offsets at which a leader wrote records that a user's program had sent, in order.
     pub of_programs: Vec<Range<Offset>>,
+    /// The committed markers that elections took: the offset of each, and its transaction.
+    pub lost_markers: Vec<(Offset, Upset)>,
 }
 
 /// A leader was elected that lacked committed records.
@@ -158,6 +160,7 @@ impl LogFacts {
             cleanings: Vec::new(),
             deleted: Vec::new(),
             of_programs: Vec::new(),
+            lost_markers: Vec::new(),
         };
         self.partitions.get(partition).unwrap_or(&NONE)
     }

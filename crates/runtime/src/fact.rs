@@ -69,13 +69,17 @@ pub enum Fact {
     MetadataApplied { last: Offset, records: Vec<Bytes> },
     /// A request has stood in a queue for memory, and is handled now. Its last byte may have been read long before.
     RequestGotMemory { client_id: Option<Str>, correlation_id: i32 },
+    /// A change has woken a Fetch whose session was evicted or closed while it waited. It reads nothing again.
+    FetchLostSession { client_id: Str, correlation_id: i32 },
+    /// A cleaning of this log has failed after this time, and the cleaner will not try again before the next start.
+    CleanerGaveUp { partition: TopicPartition, after: Duration, error: String },
 }
 
 /// How a fault keeps a host from acting on time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Hindrance {
-    /// Its process or its disk stands still.
+    /// Its process stands still.
     Standstill,
     /// Its disk is full.
     FullDisk,
@@ -85,6 +89,8 @@ pub enum Hindrance {
     WallClock,
     /// Its wall clock is set to a wrong time for good.
     ClockJump,
+    /// Its disk completes no operation.
+    DiskStall,
 }
 
 impl Fact {
@@ -93,6 +99,7 @@ impl Fact {
         match self {
             Self::BatchWritten { partition, .. } | Self::ProducerExpired { partition, .. } => Some(partition),
             Self::IsrProposed { partition, .. } | Self::FollowerThrottled { partition, .. } => Some(partition),
+            Self::CleanerGaveUp { partition, .. } => Some(partition),
             _ => None,
         }
     }

@@ -51,8 +51,8 @@ pub enum Excuse {
     Drift,
     /// The wall clock of a leader was wrong.
     WrongClock,
-    /// A replica that had not cut its log yet served a record that an election had taken, at any time before.
-    LostRecordServed,
+    /// A replica that had not cut its log yet served the record at this offset, which an election had taken before.
+    LostRecordServed { offset: i64 },
 }
 
 /// A rule that a response has broken.

@@ -56,7 +56,7 @@ impl Inner {
     pub fn report_hindrance(&mut self, fault: &Fault, begins: bool) {
         let (host, by) = match fault {
             Fault::Process(ProcessFault::Pause(host)) => (*host, Hindrance::Standstill),
-            Fault::Disk(DiskFault::Stall { disk }) => (disk.host, Hindrance::Standstill),
+            Fault::Disk(DiskFault::Stall { disk }) => (disk.host, Hindrance::DiskStall),
             Fault::Disk(DiskFault::Full { disk, .. }) => (disk.host, Hindrance::FullDisk),
             Fault::Clock(ClockFault::Drift { host, .. }) => (*host, Hindrance::Drift),
             Fault::Clock(ClockFault::Jump { host, .. }) => (*host, Hindrance::ClockJump),

@@ -71,7 +71,7 @@ impl Evidence {
                     leaders.appends(*batch, *base, at_ns);
                 }
             }
-            Observation::Served { partition, to, .. } => self.of(partition).serves(node, to.plus(-1), at_ns),
+            Observation::Served { partition, from, to, .. } => self.of(partition).serves(node, from.0..to.0, at_ns),
             Observation::PartitionCommitted { partition, leader, partition_epoch, isr, elr, .. } => {
                 self.of(partition).registers(partition_epoch.0, *leader, [&isr[..], elr].concat(), at_ns);
             }
@@ -162,7 +162,9 @@ impl Evidence {
             Excuse::Loss => leaders().any(|leaders| {
                 is_since(leaders.lost_ns) || leaders.terms_since(since_ns).any(|it| leaders.damaged.contains(&it.node))
             }),
-            Excuse::LostRecordServed => leaders().any(|leaders| is_since(leaders.lost_served_ns)),
+            Excuse::LostRecordServed { offset } => {
+                leaders().any(|it| is_since(it.lost_served_ns.get(&offset).copied()))
+            }
             Excuse::EpochBehind { partition, producer } => {
                 self.keeps_lost_epoch(subject, partition, producer, |it| it.epoch > producer.1)
             }

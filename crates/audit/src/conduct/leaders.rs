@@ -1,6 +1,7 @@
 //! Who has led one partition when, and whether a leader lacked committed records.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use protocol::{LeaderEpoch, NodeId, Offset};
 use runtime::observation::ProducerBatch;
@@ -33,8 +34,8 @@ pub struct Leaders {
     electable: Option<(i32, Vec<NodeId>)>,
     /// When a replica that lacks committed records last became the leader.
     pub lost_ns: Option<u64>,
-    /// When a replica last served a record that the newest leader lacks.
-    pub lost_served_ns: Option<u64>,
+    /// By offset: when a replica last served a record that the newest leader lacks.
+    pub lost_served_ns: BTreeMap<i64, u64>,
     /// The term of the newest leader, as it began.
     newest: Option<Term>,
     /// Where the leader epochs begin in the log of each replica.
@@ -108,12 +109,16 @@ impl Leaders {
         self.starts.get(&node)?.range(..=offset).next_back().map(|(_, epoch)| *epoch)
     }
 
-    /// Takes the last offset that a replica has served to a consumer.
-    pub fn serves(&mut self, node: NodeId, last: Offset, at_ns: u64) {
-        let (Some(leader), Some(epoch)) = (self.newest, self.epoch_at(node, last)) else { return };
-        let lacks = leader.first_end <= last || self.epoch_at(leader.node, last).is_some_and(|own| own != epoch);
-        if self.lost_ns.is_some() && epoch < leader.epoch && lacks {
-            self.lost_served_ns = Some(at_ns);
+    /// Takes the offsets that a replica has served to a consumer.
+    pub fn serves(&mut self, node: NodeId, offsets: Range<i64>, at_ns: u64) {
+        let Some(leader) = self.newest.filter(|_| self.lost_ns.is_some()) else { return };
+        // What a leader lacks is the end of another log.
+        for offset in offsets.rev().map(Offset) {
+            let Some(epoch) = self.epoch_at(node, offset).filter(|epoch| *epoch < leader.epoch) else { return };
+            if offset < leader.first_end && self.epoch_at(leader.node, offset).is_none_or(|own| own == epoch) {
+                return;
+            }
+            self.lost_served_ns.insert(offset.0, at_ns);
         }
     }
 

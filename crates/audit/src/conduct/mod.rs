@@ -43,7 +43,7 @@ impl ApiConduct {
 const fn reason(excuse: Excuse) -> &'static str {
     match excuse {
         Excuse::Loss => "a leader lacked committed records",
-        Excuse::LostRecordServed => "a replica served a record that an election had taken",
+        Excuse::LostRecordServed { .. } => "a replica served a record that an election had taken",
         Excuse::EpochBehind { .. } | Excuse::EpochReused { .. } => "a partition had an epoch that its coordinator lost",
         Excuse::EpochRepeated { .. } => "a batch was taken for one of an epoch that its coordinator lost",
         Excuse::EpochOpen { .. } => "a partition had an open transaction that its coordinator lost",

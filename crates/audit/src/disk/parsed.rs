@@ -56,6 +56,6 @@ pub(super) fn damaged_partitions(disk: &HostDisk) -> BTreeSet<TopicPartition> {
 }
 
 /// Damage that no error reported to the broker.
-pub(super) fn unreported(disk: &HostDisk) -> impl Iterator<Item = &Damage> {
+pub(crate) fn unreported(disk: &HostDisk) -> impl Iterator<Item = &Damage> {
     disk.damage.iter().filter(|damage| damage.word != "fsync_error")
 }

@@ -75,7 +75,11 @@ impl Checker for Expiry {
 
     fn add_facts(&mut self, _: &RunEnd, facts: &mut LogFacts) {
         if self.is_of_groups {
-            facts.upsets = self.witness.lock().upsets();
+            let witness = self.witness.lock();
+            facts.upsets = witness.upsets();
+            for (partition, marker) in witness.lost_markers() {
+                facts.of_mut(partition).lost_markers.push(marker);
+            }
         }
     }
 

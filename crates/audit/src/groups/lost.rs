@@ -31,6 +31,8 @@ struct Log {
     committed: Vec<(Offset, HeldBatch)>,
     /// The producer of each batch that has one, and when the batch was first appended.
     appended: BTreeMap<BatchId, (i64, u64)>,
+    /// Those of them that are markers.
+    markers: BTreeSet<BatchId>,
     /// The batches that compaction has passed on some replica, and where it last ended on each.
     compacted: BTreeSet<BatchId>,
     compacted_ends: BTreeMap<NodeId, Offset>,
@@ -49,6 +51,18 @@ impl Lost {
         self.logs.get(partition)?.appended.get(&id).copied()
     }
 
+    /// The same, if the batch is a marker.
+    pub fn marker(&self, partition: &TopicPartition, id: BatchId) -> Option<(i64, u64)> {
+        self.appended(partition, *self.logs.get(partition)?.markers.get(&id)?)
+    }
+
+    /// The first committed marker of a producer behind an offset.
+    pub fn next_marker(&self, partition: &TopicPartition, producer: i64, behind: Offset) -> Option<Offset> {
+        let later = self.logs.get(partition)?.committed.iter().filter(|(base, _)| *base > behind);
+        let mut ids = later.map(|(base, batch)| (*base, batch.epoch));
+        ids.find(|id| self.marker(partition, *id).is_some_and(|(of, _)| of == producer)).map(|(base, _)| base)
+    }
+
     /// Whether compaction may have removed older records of its keys, so that their loss leaves nothing.
     pub fn was_compacted(&self, lost: &LostBatch) -> bool {
         self.logs[&lost.partition].compacted.contains(&lost.id)
@@ -62,8 +76,11 @@ impl Lost {
         self.shadow.fold(event);
         match &event.what {
             Observation::Appended { partition, base, leader_epoch, producer: Some(producer), .. } => {
-                let appended = &mut known::of(&mut self.logs, partition).appended;
-                appended.entry((*base, *leader_epoch)).or_insert((producer.id, event.at_ns));
+                let log = known::of(&mut self.logs, partition);
+                log.appended.entry((*base, *leader_epoch)).or_insert((producer.id, event.at_ns));
+                if producer.base_sequence < 0 {
+                    log.markers.insert((*base, *leader_epoch));
+                }
             }
             Observation::LogCleaned { partition, end } => {
                 let log = known::of(&mut self.logs, partition);

@@ -18,7 +18,7 @@ pub mod checkers;
 mod coordinator;
 mod due;
 pub mod log;
-mod lost;
+pub(crate) mod lost;
 mod rebalance;
 mod requests;
 mod revocations;

@@ -251,6 +251,14 @@ impl Witness {
         }
     }
 
+    /// The committed markers that logs have lost, each with its offset and its transaction.
+    pub fn lost_markers(&self) -> impl Iterator<Item = (&TopicPartition, (Offset, Upset))> {
+        self.lost.batches.iter().filter_map(|lost| {
+            let (id, at_ns) = self.lost.marker(&lost.partition, lost.id)?;
+            Some((&lost.partition, (lost.id.0, self.begun.upset(id, at_ns, UpsetBy::Loss)?)))
+        })
+    }
+
     /// Late requests upset a transaction, and so does each lost batch of its producer or about it.
     pub fn upsets(&self) -> Vec<Upset> {
         let mut upsets: BTreeSet<Upset> = self.requests.upsets.iter().copied().collect();

@@ -24,7 +24,7 @@ use crate::rules::model::log::{self, Written};
 use crate::rules::partitions::isr::{self, Leaders};
 use crate::rules::partitions::roles::Roles;
 use crate::rules::partitions::sessions::{Reader, Sessions};
-use crate::rules::partitions::{checkpoints, fetch, offsets, produce};
+use crate::rules::partitions::{checkpoints, cleaner, fetch, offsets, produce};
 use crate::rules::quorum::controller::Controller;
 use crate::rules::quorum::raft::{self, Contacts};
 use crate::rules::quorum::sessions::BrokerSessions;
@@ -233,6 +233,7 @@ impl Rules {
                 self.classic.refused(judge, &self.groups, partition);
                 Some(())
             }
+            Fact::CleanerGaveUp { partition, after, error } => cleaner::gave_up(judge, partition, *after, error),
             Fact::CheckpointWritten { file, offsets } => {
                 checkpoints::written(judge, file, offsets);
                 Some(())
@@ -277,7 +278,9 @@ impl Rules {
 
     fn response_read(&mut self, judge: &Judge<'_>, response: &WireMessage) -> Option<()> {
         match response.frame.api {
-            ApiKey::AlterPartition => self.leaders.altered(judge, response.decode()?),
+            ApiKey::AlterPartition => {
+                self.leaders.altered(judge, response.request.as_ref()?.decode()?, response.decode()?)
+            }
             ApiKey::WriteTxnMarkers => self.markers.marked(judge, response.decode()?),
             ApiKey::AddPartitionsToTxn => self.markers.verified(judge, response)?,
             _ => {}

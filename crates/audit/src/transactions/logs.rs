@@ -20,6 +20,7 @@ use crate::groups::log::{LogRecord, batch_records};
 use crate::groups::table::value;
 use crate::groups::witness::Witness;
 use crate::run_end::{HostDisk, RunEnd};
+use crate::transactions::stuck::why_no_marker;
 
 /// The excuse for what a replica lacks because its node is down.
 const DOWN: &str = "the replica's node cannot start, because its disk is damaged";
@@ -37,7 +38,7 @@ pub fn judge(run: &RunEnd, witness: &Witness, facts: &Facts<'_>, tallies: &mut T
             if log.partition.topic == TRANSACTIONS_TOPIC {
                 replica.states(tallies);
             } else {
-                replica.markers(tallies);
+                replica.markers(&run.disks, tallies);
             }
         }
     }
@@ -76,7 +77,7 @@ impl Replica<'_> {
         expiries.any(|at_ns| between.contains(at_ns)).then_some("the producer had expired between the two batches")
     }
 
-    fn markers(&self, tallies: &mut Tallies) {
+    fn markers(&self, disks: &[HostDisk], tallies: &mut Tallies) {
         let mut producers: BTreeMap<i64, Written> = BTreeMap::new();
         for (batch, bytes) in self.log.contents(&self.disk.files) {
             let header = bytes.slice(0, 61).to_vec();
@@ -117,8 +118,9 @@ impl Replica<'_> {
         tallies.of(Check::Stable).judged += 1;
         for (id, written) in &producers {
             let Some(&(base, epoch)) = written.open.first() else { continue };
-            if self.is_down {
-                tallies.of(Check::Stable).excuse(1, DOWN);
+            let stuck = why_no_marker(&self.witness.lost, disks, &self.log.partition, *id, base..self.log.end);
+            if let Some(why) = self.is_down.then_some(DOWN).or(stuck) {
+                tallies.of(Check::Stable).excuse(1, why);
             } else {
                 let violation = self.at(Violation::new("a transaction hangs: no marker follows its batch"), base);
                 self.facts.hangs(tallies, &self.log.partition, |it| it.producer == (*id, epoch), violation);

@@ -186,15 +186,13 @@ fn undecided(run: &Run<'_>, group: &str) -> BTreeSet<u32> {
 /// C-GRP-COVER: once everything has healed, each partition of a group's topics has an owner.
 pub(crate) fn all_owned(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let history = &run.history;
-    for (group, mut steps) in by_group(history) {
-        // A member may still give up a partition while it ends, when nobody is left to take it.
-        steps.retain(|step| step.at_ns <= run.groups_ended_ns);
-        let ownerships = Ownerships::of(
-            &steps,
-            session_ns(run, &steps),
-            run.groups_ended_ns,
-            Membership::new(&GroupFacts::default(), true),
-        );
+    let no_facts = GroupFacts::default();
+    for (group, steps) in by_group(history) {
+        let after = |steps: &[&GroupStep]| {
+            Ownerships::of(steps, session_ns(run, steps), run.groups_ended_ns, Membership::new(&no_facts, true))
+        };
+        let ownerships = after(&steps[..steps.partition_point(|step| step.at_ns <= run.groups_ended_ns)]);
+        let kept: BTreeSet<u32> = after(&steps).present.keys().map(|(partition, _)| *partition).collect();
         let owned: BTreeSet<u32> = ownerships.present.keys().map(|(partition, _)| *partition).collect();
         let undecided = undecided(run, group);
         let obstacle = obstacle_of(run, group);
@@ -205,8 +203,10 @@ pub(crate) fn all_owned(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             .collect();
         let partitions = (0u32..).zip(&history.partitions).zip(&history.gone);
         for ((index, partition), _) in partitions.filter(|((_, it), gone)| !**gone && wanted.contains(&*it.topic)) {
-            if owned.contains(&index) {
+            if owned.contains(&index) && kept.contains(&index) {
                 tally.judged += 1;
+            } else if owned.contains(&index) {
+                tally.excuse(1, "its owner gave it up only after the groups had ended");
             } else {
                 tally.count_breach(obstacle.or(undecided.contains(&index).then_some(UpsetBy::Loss.reason())), || {
                     let members = ownerships.present.keys().map(|(_, owner)| *owner).collect::<BTreeSet<_>>().len();

@@ -86,7 +86,7 @@ fn in_the_end_a_partition_has_an_owner_that_is_heard() {
 fn the_owners_are_those_at_the_end_of_the_groups() {
     let revoked = |at_ns| group(vec![(1, 0, assigned(None, 1)), (at_ns, 0, GroupAct::Revoked(vec![0]))]);
     assert!(!holds("C-GRP-COVER", revoked(1_000)));
-    assert!(holds("C-GRP-COVER", revoked(1_001)));
+    assert_eq!(revoked(1_001).excused("C-GRP-COVER"), Some(1));
     let given = |at_ns| group(vec![(at_ns, 0, assigned(None, 1))]);
     assert!(holds("C-GRP-COVER", given(1_000)));
     assert!(!holds("C-GRP-COVER", given(1_001)));

@@ -310,6 +310,10 @@ impl Writer<'_> {
             for (at_ns, below) in &facts.cleanings {
                 self.begin("compaction").partition(partition).field("below", below.0).field("at_ns", *at_ns).done()?;
             }
+            for (offset, upset) in &facts.lost_markers {
+                self.begin("lost_marker").partition(partition).field("offset", offset.0);
+                self.field("producer", upset.producer).field("at_ns", upset.at_ns).done()?;
+            }
             for (offset, value) in &facts.deleted {
                 self.begin("deleted_record").partition(partition).field("offset", offset.0).value(*value).done()?;
             }

@@ -9,6 +9,11 @@ pub(super) const PLANTS: &[Plant] = &[
         about: "recovery accepts batches with a valid length without checking their checksum",
     },
     Plant {
+        name: "deleted_segment_ends_cleaning",
+        source: "a race with retention",
+        about: "the cleaner gives up a log if a segment is deleted while it works",
+    },
+    Plant {
         name: "clean_past_hw",
         source: "KAFKA-13194",
         about: "compaction counts records as committed that are above the high watermark",

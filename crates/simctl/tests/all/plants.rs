@@ -258,3 +258,8 @@ fn the_swarm_finds_bugs_of_rights_logins_and_quotas() {
     let output = command.output().expect("the program was built");
     assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stdout));
 }
+
+#[test]
+fn a_log_that_the_cleaner_gives_up_is_found() {
+    finds("deleted_segment_ends_cleaning", "../crates/simctl/tests/plans/1700980", "1700980", "valid-accepted");
+}

@@ -101,14 +101,15 @@ fn a_loss_is_a_new_leader_without_committed_records() {
 
 #[test]
 fn an_earlier_loss_counts_if_a_replica_still_serves_its_records() {
-    let served = |scene: Scene, ms: u64, to: i64| {
+    let excuses = |scene: Scene, ms: u64, to: i64, offset: i64| {
         let (partition, from, to, leader_epoch) = (partition(), Offset(0), Offset(to), LeaderEpoch(2));
         let served = Observation::Served { partition, from, to, high_watermark: to, leader_epoch };
-        scene.event(ms, 3, served).excuses(Excuse::LostRecordServed, 2)
+        scene.event(ms, 3, served).excuses(Excuse::LostRecordServed { offset }, 2)
     };
+    let served = |scene: Scene, ms: u64, to: i64| excuses(scene, ms, to, to - 1);
     let copied = || Scene::new().stores(100, 2, 0, 0).stores(100, 3, 0, 0).stores(200, 3, 4, 0);
     let lost = || copied().leads(900, 2, 2, (4, 4));
-    assert!(served(lost(), 1_000, 5));
+    assert_eq!([3, 4, 5, 6].map(|offset| excuses(lost(), 1_000, 6, offset)), [false, true, true, false]);
     assert!(!served(lost(), 999, 5), "the client has forgotten it");
     assert!(!served(lost(), 1_000, 4), "the leader has it");
     assert!(!served(lost().stores(950, 3, 4, 2), 1_000, 5), "it is from the new leader");

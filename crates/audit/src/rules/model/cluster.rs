@@ -40,6 +40,13 @@ pub struct Node {
     pub has_had_twin: bool,
 }
 
+/// The node that has read a request, its client id and its correlation id.
+type RequestKey = (NodeId, Str, i32);
+
+fn key_of(node: NodeId, request: &WireMessage) -> RequestKey {
+    (node, request.client_id.clone().unwrap_or_default(), request.correlation_id)
+}
+
 /// The last metadata record about a broker.
 struct BrokerRecord {
     offset: Offset,
@@ -70,7 +77,9 @@ pub struct Cluster {
     delays: BTreeMap<Arc<str>, Delays>,
     no_delays: Delays,
     /// When a request last got the memory that it had waited for: by node, client id and correlation id.
-    got_memory_ns: BTreeMap<(NodeId, Option<Str>, i32), u64>,
+    got_memory_ns: BTreeMap<RequestKey, u64>,
+    /// When a Fetch was woken without its session.
+    lost_session_ns: BTreeMap<RequestKey, u64>,
 }
 
 /// The name that clients use for a topic.
@@ -224,8 +233,14 @@ impl Cluster {
 
     /// Until when a request has waited for the memory of a node, and the excuse that this gives.
     pub fn wait_for_memory(&self, node: NodeId, request: &WireMessage) -> Option<(u64, &'static str)> {
-        let until_ns = self.got_memory_ns.get(&(node, request.client_id.clone(), request.correlation_id))?;
+        let until_ns = self.got_memory_ns.get(&key_of(node, request))?;
         Some((*until_ns, "the request had waited for memory"))
+    }
+
+    /// Whether a change has woken this Fetch when its session was gone.
+    pub fn has_lost_session(&self, node: NodeId, request: &WireMessage) -> bool {
+        let at_ns = self.lost_session_ns.get(&key_of(node, request));
+        at_ns.is_some_and(|at_ns| Some(at_ns) >= request.read_ns.get())
     }
 
     pub fn observe_fact(&mut self, fact: &StampedFact) {
@@ -242,8 +257,11 @@ impl Cluster {
             }
             Fact::Busy { until_ns } => known::of(&mut self.delays, &fact.host).busy(*until_ns),
             Fact::RequestGotMemory { client_id, correlation_id } => {
-                let client_id = client_id.as_ref().map(Str::detached);
+                let client_id = client_id.as_ref().map(Str::detached).unwrap_or_default();
                 self.got_memory_ns.insert((fact.node, client_id, *correlation_id), fact.at_ns);
+            }
+            Fact::FetchLostSession { client_id, correlation_id } => {
+                self.lost_session_ns.insert((fact.node, client_id.detached(), *correlation_id), fact.at_ns);
             }
             Fact::ProducerExpired { partition, id, .. } => {
                 self.logs.of(partition).expired.insert(*id, fact.at_ns);

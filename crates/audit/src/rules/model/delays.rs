@@ -42,8 +42,9 @@ pub struct Delays {
     pub stepped_ns: Option<u64>,
     /// When the last standstill began.
     stopped_ns: u64,
-    /// When the host stood still, in order. Standstills that overlap are one.
-    standstills: Vec<Range<u64>>,
+    /// When the process was paused, in order. Pauses that overlap are one.
+    pauses: Vec<Range<u64>>,
+    paused: Periods,
     slow: Periods,
     failing: Periods,
     drift: Periods,
@@ -54,7 +55,6 @@ impl Delays {
     const NO_END: u64 = u64::MAX / 4;
 
     pub fn hindered(&mut self, by: Hindrance, begins: bool, now_ns: u64) {
-        let stood_still = self.slow.open > 0;
         match by {
             Hindrance::FullDisk => self.failing.change(begins, now_ns + DISK_RETRY),
             Hindrance::Drift => self.drift.change(begins, now_ns),
@@ -68,10 +68,12 @@ impl Delays {
             _ if self.failing.end() > self.stopped_ns => self.slow.change(false, now_ns + DISK_RETRY),
             _ => self.slow.change(false, now_ns),
         }
-        if !stood_still && self.slow.open > 0 {
-            self.standstills.push(now_ns..now_ns);
-        } else if stood_still && let Some(last) = self.standstills.last_mut() {
-            last.end = now_ns;
+        if by == Hindrance::Standstill {
+            match self.pauses.last_mut().filter(|_| self.paused.open > 0) {
+                Some(last) => last.end = now_ns,
+                None => self.pauses.push(now_ns..now_ns),
+            }
+            self.paused.change(begins, now_ns);
         }
         if matches!(by, Hindrance::Drift | Hindrance::ClockJump) {
             self.wall_clock.extend(Self::NO_END);
@@ -91,10 +93,10 @@ impl Delays {
         self.slow.end().max(self.failing.end())
     }
 
-    /// When the host acts on a timer for this time: then, or after a standstill that has kept it from doing so.
+    /// When the host acts on a timer for this time: then, or after a pause that has kept it from doing so.
     pub fn awake_at(&self, due_ns: u64) -> u64 {
         // A timer is rounded up to a tick, and its task needs a turn.
-        let last = self.standstills.iter().rfind(|it| it.start <= due_ns.saturating_add(2 * MILLISECOND));
+        let last = self.pauses.iter().rfind(|it| it.start <= due_ns.saturating_add(2 * MILLISECOND));
         last.map_or(due_ns, |it| it.end.max(due_ns))
     }
 

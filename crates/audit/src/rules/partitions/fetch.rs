@@ -56,7 +56,7 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetche
         x.require_unless(
             Promise::Prompt,
             x.now_ns + MILLISECOND >= x.read_ns + max_wait.min(SCARCE_WAIT),
-            x.why_early(x.read_ns, max_wait.min(SCARCE_WAIT)).or_else(|| why_woken(x, request, fetched)),
+            x.why_early(x.read_ns, max_wait.min(SCARCE_WAIT)).or_else(|| why_woken(x, fetched)),
             "a Fetch was answered with nothing before its wait was over",
             format_args!("it allows {}", Seconds(max_wait)),
         );
@@ -90,10 +90,10 @@ fn is_idle(x: &Exchange<'_>, fetched: &Fetched<'_>) -> bool {
 
 /// A new leader epoch ends a wait at once, but a leader reports its role only when it serves. A Fetch that reads the
 /// partition again waits for that. One whose session was evicted has nothing to read, and leaves before.
-fn why_woken(x: &Exchange<'_>, request: &FetchRequest, fetched: &Fetched<'_>) -> Option<&'static str> {
+fn why_woken(x: &Exchange<'_>, fetched: &Fetched<'_>) -> Option<&'static str> {
     let is_outdated = |replica: &Replica| x.cluster.outdated_since(x.node, replica).is_some();
-    (request.session_epoch >= 0 && replicas(x, fetched).flatten().any(is_outdated))
-        .then_some("the broker had learnt of a new leader epoch of a partition in the fetch session")
+    (x.cluster.has_lost_session(x.node.id, x.request) && replicas(x, fetched).flatten().any(is_outdated))
+        .then_some("the broker had learnt of a new leader epoch of a partition in the evicted fetch session")
 }
 
 /// One partition of a Fetch.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use history::Seconds;
 use history::hosts::HostOf;
-use protocol::messages::{AlterPartitionResponse, FetchRequest};
+use protocol::messages::{AlterPartitionRequest, AlterPartitionResponse, FetchRequest};
 use protocol::{ErrorCode, NodeId, Offset, PartitionEpoch, TopicPartition};
 use runtime::Observation;
 
@@ -126,7 +126,8 @@ impl Leaders {
                     "a leader stopped waiting for a replica that the controller may still add",
                     detail,
                 );
-                // A refusal raises the partition epoch, and the metadata may bring that before the response.
+                // A refusal raises the partition epoch, and the metadata may bring that before the response. A change
+                // that was made gains nothing here: with another ISR the whole lag begins again.
                 let has_waited = std::mem::take(&mut leader.has_proposed) || !keeps_all;
                 if std::mem::take(&mut leader.was_refused) || (has_waited && *partition_epoch > epoch) {
                     leader.gave_up_ns = event.at_ns;
@@ -136,11 +137,14 @@ impl Leaders {
         }
     }
 
-    pub fn altered(&mut self, judge: &Judge<'_>, response: &AlterPartitionResponse) {
-        for (key, result) in response.parts() {
-            let error = ErrorCode::from_code(result.error_code);
+    /// Takes the controller's response. One about a state that the leader has left says nothing.
+    pub fn altered(&mut self, judge: &Judge<'_>, request: &AlterPartitionRequest, response: &AlterPartitionResponse) {
+        let refusals = [ErrorCode::IneligibleReplica.code(), ErrorCode::OperationNotAttempted.code()];
+        let epochs: BTreeMap<_, _> = request.parts().map(|(key, part)| (key, part.partition_epoch)).collect();
+        for (key, _) in response.parts().filter(|(_, result)| refusals.contains(&result.error_code)) {
             if let Some(leader) = key.resolve(judge.cluster).and_then(|name| self.of(judge.node.id, name)) {
-                leader.was_refused |= matches!(error, ErrorCode::IneligibleReplica | ErrorCode::OperationNotAttempted);
+                leader.was_refused |=
+                    leader.state.as_ref().is_some_and(|(epoch, _)| epochs.get(&key) == Some(&epoch.0));
             }
         }
     }

@@ -1,6 +1,7 @@
 //! The rules of partitions: what their replicas answer, append and write to checkpoints.
 
 pub mod checkpoints;
+pub mod cleaner;
 pub mod fetch;
 pub mod isr;
 pub mod offsets;

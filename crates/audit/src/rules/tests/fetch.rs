@@ -201,7 +201,8 @@ fn a_fetch_waits_for_its_records_or_its_time() {
 
 #[test]
 fn a_hindrance_excuses_lateness_until_it_ends() {
-    for (by, after_ms) in [(Hindrance::Standstill, 50), (Hindrance::FullDisk, 1_050), (Hindrance::Drift, 550)] {
+    use Hindrance::{DiskStall, Drift, FullDisk, Standstill};
+    for (by, after_ms) in [(Standstill, 50), (DiskStall, 50), (FullDisk, 1_050), (Drift, 550)] {
         rule("a Fetch waited longer than it allows", |lab, wrong| {
             wait(lab, Fetch::new(|_, _| {}), |lab| {
                 lab.fact(Fact::Hindered { by, begins: true });
@@ -245,15 +246,21 @@ pub fn next(session_id: i32, session_epoch: i32) -> Fetch {
 }
 
 #[test]
-fn a_new_leader_epoch_ends_the_wait_of_a_session_before_the_replica_has_its_role() {
+fn a_new_leader_epoch_ends_the_wait_of_an_evicted_session_before_the_replica_has_its_role() {
     let (own, other) = ((ORDERS, ORDERS_ID), ("audit", Uuid::from_halves(9, 9)));
-    for outside in [(other, 2, 12, true), (own, 1, 12, true), (own, 2, 11, true), (own, 2, 12, false)] {
+    for outside in [(other, 2, 12, 1), (own, 1, 12, 1), (own, 2, 11, 1), (own, 2, 12, 2)] {
         excused("a Fetch was answered with nothing before its wait was over", "the broker had learnt", |lab, wrong| {
-            let (topic, epoch, image, has_session) = pick(wrong, outside, (own, 2, 12, true));
+            let (topic, epoch, image, correlation_id) = pick(wrong, outside, (own, 2, 12, 1));
             begin(lab);
-            let mut fetch = if has_session { next(5, 1) } else { Fetch::new(|_, _| {}) };
+            // Of an earlier request.
+            lab.fact(Fact::FetchLostSession { client_id: "".into(), correlation_id: 1 });
+            let mut fetch = next(5, 1);
             (fetch.request.max_wait_ms, fetch.request.min_bytes) = (500, 1);
-            lab.serve(&fetch.request, |lab| lab.elect(topic, epoch, image), &fetch.response);
+            let meanwhile = |lab: &mut Lab| {
+                lab.elect(topic, epoch, image);
+                lab.fact(Fact::FetchLostSession { client_id: "".into(), correlation_id });
+            };
+            lab.serve(&fetch.request, meanwhile, &fetch.response);
         });
     }
 }

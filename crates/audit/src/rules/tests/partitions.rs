@@ -286,16 +286,31 @@ fn a_follower_leaves_the_isr_when_it_lags() {
         lab.fact(Fact::IsrProposed { partition: partition(ORDERS), isr: ids(&[1]) });
     });
     rule("a leader keeps a follower in the ISR that lags", |lab, wrong| fall_behind(lab, pick(wrong, 1_551, 1_549)));
-    excused("a leader keeps a follower in the ISR that lags", "the leader had waited for another", |lab, wrong| {
+    // Outside: too late, or the response is about an earlier state.
+    for outside in [(1, 51), (0, 49)] {
+        excused("a leader keeps a follower in the ISR that lags", "the leader had waited for another", |lab, wrong| {
+            let (partition_epoch, late_ms) = pick(wrong, outside, (1, 49));
+            fall_behind(lab, 0);
+            lab.isr(ORDERS, 1, &[1, 2], &[1, 2]);
+            lab.fact(Fact::IsrProposed { partition: partition(ORDERS), isr: ids(&[1, 2, 3]) });
+            lab.wait(3 * TIMEOUT);
+            let partitions = vec![m!(alter_partition_request::PartitionData { partition_epoch })];
+            let topics = vec![m!(alter_partition_request::TopicData { topic_id: ORDERS_ID, partitions })];
+            let request = m!(AlterPartitionRequest { topics });
+            let error_code = ErrorCode::IneligibleReplica.code();
+            let partitions = vec![m!(alter_partition_response::PartitionData { error_code })];
+            let topics = vec![m!(alter_partition_response::TopicData { topic_id: ORDERS_ID, partitions })];
+            lab.receive((request, m!(AlterPartitionResponse { topics })));
+            lab.isr(ORDERS, 1, &[1, 2], &[1, 2]);
+            lab.wait(TIMEOUT / 2 + late_ms);
+        });
+    }
+    // After a change that was made, the bound is the usual one.
+    rule("a leader keeps a follower in the ISR that lags", |lab, wrong| {
         fall_behind(lab, 0);
-        lab.isr(ORDERS, 0, &[1, 2], &[1, 2, 3]);
-        lab.wait(3 * TIMEOUT);
-        let error_code = ErrorCode::IneligibleReplica.code();
-        let partitions = vec![m!(alter_partition_response::PartitionData { error_code })];
-        let topics = vec![m!(alter_partition_response::TopicData { topic_id: ORDERS_ID, partitions })];
-        lab.receive((protocol::messages::AlterPartitionRequest::default(), m!(AlterPartitionResponse { topics })));
-        lab.isr(ORDERS, 0, &[1, 2], &[1, 2]);
-        lab.wait(TIMEOUT / 2 + pick(wrong, 51, 49));
+        lab.fact(Fact::IsrProposed { partition: partition(ORDERS), isr: ids(&[1, 2, 3]) });
+        lab.isr(ORDERS, 1, &[1, 2, 3], &[1, 2, 3]);
+        lab.wait(pick(wrong, 1_551, 1_549));
     });
     // Only the metadata shows the refusal. It excuses a leader that has waited, and only until its next look.
     for (is_joining, is_late) in [(false, false), (false, true), (true, false), (true, true)] {
@@ -477,4 +492,18 @@ fn a_replica_begins_with_a_high_watermark_that_a_leader_had() {
             epoch_start: Offset::NONE,
         });
     });
+}
+
+#[test]
+fn the_cleaner_gives_up_only_after_a_fault_of_the_disk() {
+    let give_up = |lab: &mut Lab, topic: &str, error: bool, later_ms: u64| {
+        lab.orders(2);
+        lab.event(Observation::DiskFault { fault: String::new(), path: format!("{topic}-0/0.log"), error });
+        lab.wait(later_ms);
+        let after = std::time::Duration::from_millis(100);
+        lab.fact(Fact::CleanerGaveUp { partition: partition(ORDERS), after, error: String::new() });
+    };
+    let claim = "the cleaner gave up a sound log";
+    excused(claim, "a fault had damaged", |lab, wrong| give_up(lab, pick(wrong, "audit", ORDERS), false, 0));
+    excused(claim, "the disk had failed", |lab, wrong| give_up(lab, ORDERS, true, pick(wrong, 1_101, 1_099)));
 }

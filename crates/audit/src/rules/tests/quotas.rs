@@ -140,21 +140,23 @@ fn the_time_for_a_response_begins_when_the_wait_of_its_connection_is_over() {
 
 #[test]
 fn a_wait_that_runs_out_in_a_pause_is_over_when_the_host_resumes() {
-    // The wait runs out at 800 ms. A case has the start and the end of the pause, and when the client gives up.
+    use Hindrance::{DiskStall, Standstill};
+    // The wait runs out at 800 ms. A case has a hindrance with its start and end, and when the client gives up.
     let cases = [
-        ((100, 2_000, 2_551), (100, 2_000, 2_549)),
-        ((803, 2_000, 2_549), (801, 2_000, 2_549)),
-        ((100, 799, 1_351), (100, 802, 1_351)),
+        ((Standstill, 100, 2_000, 2_551), (Standstill, 100, 2_000, 2_549)),
+        ((DiskStall, 100, 2_000, 2_549), (Standstill, 100, 2_000, 2_549)),
+        ((Standstill, 803, 2_000, 2_549), (Standstill, 801, 2_000, 2_549)),
+        ((Standstill, 100, 799, 1_351), (Standstill, 100, 802, 1_351)),
     ];
     for (outside, inside) in cases {
         excused("a request got no response in its time", MUTED, |lab, wrong| {
-            let (paused_ms, resumed_ms, abandoned_ms) = pick(wrong, outside, inside);
+            let (by, paused_ms, resumed_ms, abandoned_ms) = pick(wrong, outside, inside);
             mute(lab);
             let request = lab.read(&partitions::produce(-1, 0, ErrorCode::None).0);
             lab.wait(paused_ms);
-            lab.fact(Fact::Hindered { by: Hindrance::Standstill, begins: true });
+            lab.fact(Fact::Hindered { by, begins: true });
             lab.wait(resumed_ms - paused_ms);
-            lab.fact(Fact::Hindered { by: Hindrance::Standstill, begins: false });
+            lab.fact(Fact::Hindered { by, begins: false });
             lab.wait(abandoned_ms - resumed_ms);
             lab.fact(Fact::RequestAbandoned(request));
         });

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use protocol::{Chunks, Now};
 use replication::{FetchGather, FetchGatherEffect, FetchGatherEvent};
+use runtime::Fact;
 use storage::Log;
 use tokio::sync::oneshot;
 use transport::server::{Reply, ServiceResponse};
@@ -73,10 +74,12 @@ impl Kept {
                 if fetching.waits_for_session() {
                     // The response to a full Fetch has all its partitions, also if its session was evicted.
                     if fetching.session.as_ref().is_some_and(|hold| hold.is_new && hold.len() == 0) {
+                        fetching.report_lost_session();
                         return true;
                     }
                     fetching.begin_anew();
                     if fetching.sent.is_empty() {
+                        fetching.report_lost_session();
                         return true;
                     }
                     gather.read_others(fetching.sent.len());
@@ -173,6 +176,14 @@ impl Fetching {
         self.sent.clear();
         self.requests.clear();
         self.add_due();
+    }
+
+    /// Tells the checks if a woken fetch has no session any more.
+    fn report_lost_session(&self) {
+        if self.session.as_ref().is_some_and(|hold| hold.len() == 0) {
+            let (client_id, correlation_id) = (self.context.client_id.clone(), self.context.correlation_id);
+            self.broker.env.report(Fact::FetchLostSession { client_id, correlation_id });
+        }
     }
 
     fn keep(&mut self, data: PartData) {

@@ -10,7 +10,7 @@ use futures_util::future::select;
 use metadata::Image;
 use protocol::{Monotonic, TopicPartition};
 use rand::Rng;
-use runtime::{Disk, Env, lock};
+use runtime::{Disk, Env, Fact, lock};
 use storage::{Cleaning, CleaningHow, CleaningStep, CleaningSummary, DiskError};
 use tokio::sync::{Notify, oneshot};
 
@@ -20,6 +20,13 @@ use crate::shard::conditions::is_stepped;
 use crate::shard::mail::ShardPost;
 use crate::shard::message::{ShardMessage, owner};
 use crate::shard::vitals::CleanerVitals;
+
+/// Whether another cleaning may succeed. A segment is gone if its deletion still waited for a flush when the cleaning
+/// was planned.
+fn is_transient(error: &DiskError) -> bool {
+    let is_gone = error.source.kind() == std::io::ErrorKind::NotFound;
+    error.is_full() || is_gone && !hooks::planted!(deleted_segment_ends_cleaning)
+}
 
 /// The cleaner of a broker. It begins with the first compacted log.
 pub struct Cleaner {
@@ -160,14 +167,15 @@ impl Cleaner {
             Ok(None) => CleaningEnd::Outrun,
             // The log was removed while it was read: `alive` is held by this function only.
             Err(_) if Arc::strong_count(&alive) == 1 => CleaningEnd::Outrun,
-            // A segment is gone if its deletion still waited for a flush when the cleaning was planned.
-            Err(error) if error.is_full() || error.source.kind() == std::io::ErrorKind::NotFound => {
+            Err(error) if is_transient(error) => {
                 tracing::warn!(partition = %chosen.name, %error, "log not cleaned; it will be tried again");
                 CleaningEnd::Outrun
             }
             Err(error) => {
                 tracing::error!(partition = %chosen.name, %error, "log not cleaned, and not tried again before the next start");
                 lock(&self.shared).vitals.uncleanable += 1;
+                let partition = chosen.name.clone();
+                self.env.report(Fact::CleanerGaveUp { partition, after: took, error: error.to_string() });
                 CleaningEnd::Failed
             }
         };

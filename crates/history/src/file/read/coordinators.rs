@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::groups::group;
 use super::state::{Reader, any_partition};
 use super::transactions::producer;
-use crate::coordinators::{GroupFacts, Rollback, Upset};
+use crate::coordinators::{GroupFacts, Rollback, Upset, UpsetBy};
 use crate::file::fields::{Field, Fields, Read};
 use crate::file::words::UPSETS;
 
@@ -108,6 +108,13 @@ pub fn upset(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
         at_ns,
         fields.need("by")?.word(&UPSETS)?,
     ));
+    Ok(())
+}
+
+pub fn lost_marker(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
+    let partition = any_partition(fields.need("topic")?, fields.need("partition")?)?;
+    let upset = Upset::new(producer(fields.need("producer")?)?, reader.time(fields.need("at_ns")?)?, UpsetBy::Loss);
+    reader.run.log_facts.to_mut().of_mut(&partition).lost_markers.push((fields.need("offset")?.offset()?, upset));
     Ok(())
 }
 

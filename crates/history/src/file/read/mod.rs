@@ -63,6 +63,7 @@ pub(super) const TYPES: &[(&str, Line)] = &[
     ("forgotten_producer", logs::forgotten),
     ("log_start", logs::start),
     ("compaction", logs::compaction),
+    ("lost_marker", coordinators::lost_marker),
     ("deleted_record", logs::deleted),
     ("wrong_clock", logs::wrong_clock),
     ("loss", cluster::loss),

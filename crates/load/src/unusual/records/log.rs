@@ -10,8 +10,10 @@ use crate::unusual::verdict::{Unless, Verdict, demand, same};
 /// How many records the model remembers.
 const REMEMBERED: usize = 200;
 
-/// What may take committed records, hide them, or show lost ones.
-pub const KEPT: &[Excuse] = &[Excuse::Loss, Excuse::FormerLeader, Excuse::LostRecordServed];
+/// What explains a response that contradicts the model's record at this offset.
+pub const fn excuses_at(offset: i64) -> [Excuse; 3] {
+    [Excuse::Loss, Excuse::FormerLeader, Excuse::LostRecordServed { offset }]
+}
 
 #[derive(Default)]
 pub struct Log {
@@ -49,7 +51,7 @@ impl Log {
         let (known, known_epoch) = self.known.entry(offset).or_insert((written, epoch));
         *known_epoch = known_epoch.or(epoch);
         same(&(offset, written), &(offset, *known), "an offset has another record than before")
-            .unless(KEPT, self.since)?;
+            .unless(&excuses_at(offset), self.since)?;
         self.end = self.end.max(offset + 1);
         if self.known.len() > REMEMBERED {
             self.known.pop_first();
@@ -57,10 +59,15 @@ impl Log {
         Ok(())
     }
 
+    /// What explains a response that contradicts the model's end.
+    pub const fn excuses_of_end(&self) -> [Excuse; 3] {
+        excuses_at(self.end - 1)
+    }
+
     /// Judges the end that a leader has named.
     pub fn ends_at(&self, end: i64) -> Verdict {
         let claim = "a log ends below what is committed";
-        demand(end >= self.end, claim, format_args!("{} or more", self.end)).unless(KEPT, self.since)
+        demand(end >= self.end, claim, format_args!("{} or more", self.end)).unless(&self.excuses_of_end(), self.since)
     }
 
     pub fn deleted(&mut self, below: i64, sent: u64) {
@@ -77,7 +84,7 @@ impl Log {
             format_args!("a start of {most} or less"),
         )?;
         let verdict = demand(start >= least, "deleted records are back", format_args!("a start of {least} or more"));
-        verdict.unless(KEPT, sent).or_after(&[Excuse::Failover])
+        verdict.unless(&[Excuse::Loss, Excuse::FormerLeader, Excuse::Failover], sent)
     }
 
     /// The known records that are not deleted.
@@ -99,9 +106,10 @@ impl Log {
         let is_first = first.is_none_or(|(first, ..)| (0..=first).contains(&offset));
         let is_its =
             offset < 0 || timestamp >= time && self.timestamp_at(offset).is_none_or(|known| known == timestamp);
+        let contradicted = first.filter(|_| !is_first).map_or(offset, |(first, ..)| first);
         let claim = "a lookup by time does not find the first such record";
         demand(is_first && is_its, claim, format_args!("{first:?}, or an earlier record at or after {time}"))
-            .unless(KEPT, self.since)
+            .unless(&excuses_at(contradicted), self.since)
     }
 
     /// Judges the record with the largest timestamp. One above the high watermark hides it.
@@ -114,7 +122,8 @@ impl Log {
     pub fn epoch_ends(&self, epoch: i32, end: i64) -> Verdict {
         let stray = self.present().find(|(offset, _, of)| of.is_some_and(|of| (of <= epoch) != (*offset < end)));
         let claim = "a leader epoch does not end behind its last record";
-        demand(stray.is_none(), claim, format_args!("an end that agrees with {stray:?}")).unless(KEPT, self.since)
+        demand(stray.is_none(), claim, format_args!("an end that agrees with {stray:?}"))
+            .unless(&excuses_at(stray.map_or(end, |(offset, ..)| offset)), self.since)
     }
 }
 
