@@ -188,17 +188,29 @@ fn a_wrong_batch_that_both_disks_had_fails_after_a_takeover() {
 }
 
 #[test]
-fn only_a_twin_hides_commits() {
-    let replaced = |host: &str| {
+fn what_a_superseded_leader_was_seen_to_commit_may_be_read() {
+    let reached = |role, to| {
         uncommitted(|fixture| {
-            for what in [Observation::DiskReplaced, Observation::ProcessStarted] {
-                let event = Stamped { id: 9, at_ns: 9, host: Arc::from(host), node: NodeId(1), cause: 0, what };
-                fixture.checkers.iter_mut().for_each(|checker| checker.observe(&event));
-            }
+            let what = Observation::ProcessStarted;
+            let event = Stamped { id: 9, at_ns: 9, host: "b1-twin".into(), node: NodeId(1), cause: 0, what };
+            fixture.checkers.iter_mut().for_each(|checker| checker.observe(&event));
+            let what = Observation::HighWatermark {
+                partition: orders(),
+                role,
+                leader_epoch: LeaderEpoch(1),
+                from: Offset(1),
+                to: Offset(to),
+                maximal_isr: Vec::new(),
+                committed_isr: Vec::new(),
+                min_isr: 1,
+            };
+            let event = Stamped { id: 10, at_ns: 10, host: "b1".into(), node: NodeId::NONE, cause: 0, what };
+            fixture.checkers.iter_mut().for_each(|checker| checker.observe_superseded(&event));
         })
     };
-    assert_eq!(replaced("b1-twin"), Some(vec!["a leader may have committed it after its twin had taken over"]));
-    assert_eq!(replaced("b1"), None, "it was wiped");
+    assert_eq!(reached(ReplicaRole::Leader, 2), Some(vec![]));
+    assert_eq!(reached(ReplicaRole::Leader, 1), None, "the takeover alone excuses nothing");
+    assert_eq!(reached(ReplicaRole::Follower, 2), None);
 }
 
 #[test]

@@ -50,9 +50,6 @@ pub(super) struct PartitionMemory {
     pub(super) acknowledged_end: Offset0,
     /// The highest high watermark that any leader ever had, regardless of later losses.
     pub(super) readable_end: Offset0,
-    /// The last epoch whose leader was replaced by a twin. The former process may lead on, and no check judges its
-    /// events.
-    pub(super) unwatched: Option<LeaderEpoch>,
     /// For a node and an epoch: the end of the last batch that its process appended after another had taken over.
     pub(super) superseded_ends: BTreeMap<(NodeId, LeaderEpoch), Offset>,
     /// For a base offset and epoch: the first node with the batch, the batch's last offset and CRC, and the time.
@@ -216,23 +213,21 @@ impl Memory {
         }
         if self.takeovers.observe(event) {
             self.matching.excuse(self.shadow.change_disk(event.node), OTHER_DISK);
-            for known in self.partitions.values_mut() {
-                let led = known.led.last_key_value().filter(|(_, (leader, _))| *leader == event.node);
-                known.unwatched = led.map(|(epoch, _)| *epoch).or(known.unwatched);
-            }
         }
         self.crashes.observe(event);
         self.shadow.fold(event);
         self.judge(event);
     }
 
-    /// What a leader commits after its twin has taken over is lost in the same elections as its earlier records.
+    /// What a leader commits after its twin has taken over may be read, and is lost in the same elections as its
+    /// earlier records.
     pub(super) fn observe_superseded(&mut self, event: &Stamped) {
         if let Observation::HighWatermark { partition, role: ReplicaRole::Leader, leader_epoch, from, to, .. } =
             &event.what
             && let Some(known) = self.partitions.get_mut(partition)
         {
             known.surviving(*leader_epoch, *from..*to, event.at_ns);
+            known.readable_end = known.readable_end.max(Offset0(*to));
         }
         if let Observation::Appended { partition, last, leader_epoch, .. } = &event.what
             && let Some(known) = self.partitions.get_mut(partition)

@@ -35,10 +35,7 @@ impl Memory {
             });
         }
         if to > readable_end {
-            let unwatched = known.and_then(|known| known.unwatched);
-            let is_unwatched = replica.batches(readable_end, to).any(|(_, batch)| Some(batch.epoch) == unwatched);
-            let excuse = is_unwatched.then_some("a leader may have committed it after its twin had taken over");
-            return self.readable.breach_unless(excuse.or(replica.is_damaged().then_some(DAMAGED)), || {
+            return self.readable.breach_unless(replica.is_damaged().then_some(DAMAGED), || {
                 Violation::new("a consumer got records that no leader has committed")
                     .with("fetch", fetch())
                     .with("committed", format!("below {}", readable_end.0))
