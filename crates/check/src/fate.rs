@@ -13,6 +13,7 @@ use protocol::Offset;
 use crate::age::{Due, WRONG_CLOCK, is_due};
 use crate::keyed::{COMPACTED, Keyed};
 use crate::lost::taken_acknowledged;
+use crate::mistaken::MISTAKEN;
 use crate::sizes::Sizes;
 
 pub(crate) const TOPIC_DELETED: &str = "its topic was deleted";
@@ -58,6 +59,9 @@ impl<'a> Fates<'a> {
         if found != Some(Value::Of(send.id)) {
             if let Some(why) = taken_acknowledged(run, send, offset) {
                 return Fate::Excused(why);
+            }
+            if self.keyed.mistaken.contains(&send.id) {
+                return Fate::Excused(MISTAKEN);
             }
             if found.is_none() && self.keyed.may_be_gone(send, offset, run.ended_ns) {
                 return Fate::Excused(COMPACTED);

@@ -1,6 +1,6 @@
 //! The sends to compacted topics, by key: whether a record may be gone because a later one has its key.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use history::topics::named;
 use history::{Run, Send, SendOutcome, Transaction, Upset, UpsetBy, Value};
@@ -8,6 +8,7 @@ use protocol::{Offset, TopicPartition};
 
 use crate::age::{Due, is_due};
 use crate::lost::taken;
+use crate::mistaken;
 
 pub(crate) const COMPACTED: &str = "compaction passed it after a later record had its key";
 pub(crate) const REPLACED_BY_PROGRAM: &str = "compaction passed it, and a program had written behind it";
@@ -22,6 +23,8 @@ pub struct Keyed<'a> {
     transactions: Vec<Option<usize>>,
     /// By transaction. One that was upset may have either outcome in the logs.
     upsets: Vec<Option<UpsetBy>>,
+    /// The sends that were [acknowledged and not stored](crate::mistaken), to any topic.
+    pub(crate) mistaken: BTreeSet<u64>,
 }
 
 impl<'a> Keyed<'a> {
@@ -36,14 +39,17 @@ impl<'a> Keyed<'a> {
                 run.history.transaction_of_sends()
             },
             upsets: run.upset_transactions(),
+            mistaken: mistaken::sends(run),
         };
         if run.setup.compacted.is_empty() {
             return keyed;
         }
         let by_topic = run.history.sends.chunk_by(|one, next| one.partition.topic == next.partition.topic);
         for send in by_topic.filter(|sends| run.setup.compacted(&sends[0].partition).is_some()).flatten() {
-            // An aborted record replaces no other.
-            if keyed.transaction(send).is_some_and(|(it, is_upset)| it.asked_ns.is_none() && !is_upset) {
+            // A record that was not stored, or was aborted, replaces no other.
+            if keyed.mistaken.contains(&send.id)
+                || keyed.transaction(send).is_some_and(|(it, is_upset)| it.asked_ns.is_none() && !is_upset)
+            {
                 continue;
             }
             if let Some(key) = send.key {

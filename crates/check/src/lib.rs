@@ -20,6 +20,7 @@ mod judgement;
 pub mod keyed;
 pub mod latest;
 pub mod lost;
+pub mod mistaken;
 mod observed;
 pub mod obstacle;
 mod order;

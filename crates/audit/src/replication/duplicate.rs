@@ -115,7 +115,8 @@ impl Memory {
             }
         }
         let limit_ms = run.setup.producers_expire_ms.unwrap_or(EXPIRATION_MS);
-        for send in run.history.sends.iter().filter(|send| send.acks == -1) {
+        let mistaken = check::mistaken::sends(run);
+        for send in run.history.sends.iter().filter(|send| send.acks == -1 && !mistaken.contains(&send.id)) {
             let SendOutcome::Ok(offset) = send.outcome else { continue };
             for Expiry { node, at_ns, .. } in by_batch.get(&(&send.partition, offset)).into_iter().flatten() {
                 // A marker behind the batch may have been stamped at any time since.

@@ -93,6 +93,9 @@ impl<'a> Facts<'a> {
         }
         for send in history.sends.iter().filter(|send| send.acks == -1 && run.setup.is_transacted(&send.partition)) {
             let SendOutcome::Ok(offset) = send.outcome else { continue };
+            if facts.keyed.mistaken.contains(&send.id) {
+                continue;
+            }
             facts.acknowledged.entry(&send.partition).or_default().insert(offset, send);
             if let Some((index, _)) = facts.writer(Value::Of(send.id))
                 && let Some(view) = run.read_back.committed.get(&send.partition)

@@ -14,6 +14,7 @@ use crate::groups::reads::REPLACED;
 use crate::judgement::Violation;
 use crate::keyed::COMPACTED;
 use crate::lost::legally_lost;
+use crate::mistaken::MISTAKEN;
 
 pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
     let history = &facts.run.history;
@@ -36,6 +37,7 @@ pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
             Blame::Log(excuse) => tallies.of(Check::Isolation).count_breach(excuse, || violation),
         }
     }
+    tallies.of(Check::Isolation).excuse(facts.keyed.mistaken.len(), MISTAKEN);
     plain_records(facts, tallies);
     cycles(facts, tallies);
 }
