@@ -22,9 +22,14 @@ pub fn list(core: &Core, request: &ListTransactionsRequest) -> ListTransactionsR
 }
 
 pub fn describe(core: &Core, id: &Str) -> Described {
+    let refused =
+        |error: ErrorCode| Described { error_code: error.code(), transactional_id: id.clone(), ..Default::default() };
+    if core.may_be_behind(id) {
+        return refused(ErrorCode::CoordinatorLoadInProgress);
+    }
     let Some(transaction) = core.table.committed(id) else {
         let error = if id.is_empty() { ErrorCode::InvalidRequest } else { ErrorCode::TransactionalIdNotFound };
-        return Described { error_code: error.code(), transactional_id: id.clone(), ..Default::default() };
+        return refused(error);
     };
     let mut topics: Vec<TopicData> = Vec::new();
     for partition in &transaction.partitions {

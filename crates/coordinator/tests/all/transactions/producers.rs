@@ -184,3 +184,24 @@ fn an_uncommitted_change_is_never_seen() {
     host.commits = true;
     assert_eq!(host.done(end("t", producer, true, true)), Err(ErrorCode::InvalidTxnState));
 }
+
+#[test]
+fn a_new_coordinator_neither_refuses_nor_describes_a_producer_by_an_older_state() {
+    for has_predecessor in [false, true] {
+        let mut host = Host::new(1);
+        if has_predecessor {
+            host.init("t", NEW).expect("a new id");
+        }
+        let known = host.high_watermark;
+        let producer = host.init("t", NEW).expect("an epoch");
+        host.add("t", producer, &[("a", 0)]).expect("an open transaction");
+        (host.commits, host.high_watermark) = (false, known);
+        host.fail_over(host.end);
+        assert_eq!(host.end("t", producer, true), Err(ErrorCode::ConcurrentTransactions));
+        assert_eq!(host.describe("t").error_code, ErrorCode::CoordinatorLoadInProgress.code());
+        host.commits = true;
+        host.run();
+        assert_eq!(host.state("t"), ("Ongoing".into(), producer.1));
+        assert_eq!(host.end("t", producer, true), Ok(()));
+    }
+}
