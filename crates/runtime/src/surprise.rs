@@ -53,6 +53,16 @@ pub enum Excuse {
     WrongClock,
     /// A replica that had not cut its log yet served the record at this offset, which an election had taken before.
     LostRecordServed { offset: i64 },
+    /// A full group refused a JoinGroup of a member, which removes it. `member` is a hash of its id.
+    TurnedAway { member: u64 },
+}
+
+impl Excuse {
+    /// [`Self::TurnedAway`] for the member with this id.
+    pub fn turned_away(id: &str) -> Self {
+        let member = id.bytes().fold(0_u64, |hash, byte| hash.wrapping_mul(257).wrapping_add(u64::from(byte)));
+        Self::TurnedAway { member }
+    }
 }
 
 /// A rule that a response has broken.

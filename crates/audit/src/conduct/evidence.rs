@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use history::hosts::{host_of, partition_of_file};
+use protocol::messages::{JoinGroupRequest, JoinGroupResponse};
 use protocol::topics::{METADATA_TOPIC, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-use protocol::{ApiKey, NodeId, Offset, TopicPartition};
+use protocol::{ApiKey, ErrorCode, NodeId, Offset, TopicPartition};
 use runtime::observation::{ProducerBatch, QuorumRole, ReplicaRole};
 use runtime::surprise::{Exchange, Excuse, Subject, Surprise};
 use runtime::{CoordinatorStep, Fact, Observation, WireMessage};
@@ -23,6 +24,8 @@ struct Requests {
     slow_ns: Option<u64>,
     /// A process responded whose twin has taken its place.
     displaced_ns: Option<u64>,
+    /// Each refusal of a member by a full group, with its time.
+    turned_away: Vec<(Excuse, u64)>,
 }
 
 pub struct Evidence {
@@ -109,8 +112,21 @@ impl Evidence {
             Fact::MessageWritten(message) if message.frame.is_answer && fact.node.is_none() => {
                 self.requests.entry(message.route.to.clone()).or_default().displaced_ns = Some(fact.at_ns);
             }
+            // An error that a fault forces removes nobody.
+            Fact::MessageWritten(message) if message.frame.api == ApiKey::JoinGroup && !fact.is_forced => {
+                self.join_answered(message, fact.at_ns);
+            }
             _ => {}
         }
+    }
+
+    fn join_answered(&mut self, response: &WireMessage, at_ns: u64) -> Option<()> {
+        let join: &JoinGroupRequest = response.request.as_ref()?.decode()?;
+        if response.decode::<JoinGroupResponse>()?.error_code == ErrorCode::GroupMaxSizeReached.code() {
+            let requests = self.requests.entry(response.route.to.clone()).or_default();
+            requests.turned_away.push((Excuse::turned_away(&join.member_id), at_ns));
+        }
+        Some(())
     }
 
     fn arrived(&mut self, request: &WireMessage, at_ns: u64) {
@@ -186,6 +202,9 @@ impl Evidence {
             Excuse::Expiry => is_since(self.last_expiry(subject)),
             Excuse::LateRequest => is_since(requests.and_then(|it| it.late_ns)),
             Excuse::SlowRequest => is_since(requests.and_then(|it| it.slow_ns)),
+            Excuse::TurnedAway { .. } => {
+                requests.is_some_and(|it| it.turned_away.iter().any(|(of, at_ns)| *of == excuse && *at_ns >= since_ns))
+            }
             Excuse::RepeatedForward => is_since(self.repeated_ns),
             Excuse::FormerLeader => self.was_replaced(client, &partitions, last),
             Excuse::FormerLeaderEarlier => {

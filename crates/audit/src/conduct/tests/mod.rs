@@ -4,7 +4,8 @@ mod lost_epochs;
 
 use std::sync::Arc;
 
-use protocol::{ApiKey, Chunks, LeaderEpoch, NodeId, Offset, TopicPartition};
+use protocol::messages::{JoinGroupRequest, JoinGroupResponse};
+use protocol::{ApiKey, Chunks, ErrorCode, LeaderEpoch, Message, NodeId, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
 use runtime::surprise::{Breach, Exchange, Excuse, Subject, Surprise};
 use runtime::{Fact, Frame, Observation, Outgoing, Route, WireMessage};
@@ -178,4 +179,32 @@ fn only_the_expiry_of_its_own_producer_counts() {
     assert!(expired(1_500, 7).excuses(Excuse::Expiry, 1));
     assert!(!expired(1_500, 8).excuses(Excuse::Expiry, 1));
     assert!(!expired(900, 7).excuses(Excuse::Expiry, 1));
+}
+
+#[test]
+fn a_full_group_removes_only_the_member_that_it_refuses() {
+    let excuses = |ms: u64, client: &str, member: &'static str, error: ErrorCode, is_forced: bool| {
+        let message = |is_answer: bool, body: Chunks| {
+            let mut route = Route::default();
+            route.to = client.into();
+            let frame = Frame { api: ApiKey::JoinGroup, is_answer, bytes: 0 };
+            WireMessage::new(&Outgoing::new(frame, 9, 0, &body), route, ms * MS)
+        };
+        let request = JoinGroupRequest { member_id: member.into(), ..Default::default() };
+        let response = JoinGroupResponse { error_code: error.code(), ..Default::default() };
+        let mut written = message(true, response.to_chunks(9).unwrap());
+        written.request = Some(Arc::new(message(false, request.to_chunks(9).unwrap())));
+        let mut fact = StampedFact::new(1, ms * MS, "b1".into(), NodeId(1), Fact::MessageWritten(Arc::new(written)));
+        fact.is_forced = is_forced;
+        let mut scene = Scene::new();
+        scene.0.observe_fact(&fact);
+        scene.excuses(Excuse::turned_away("a"), 1)
+    };
+    let full = ErrorCode::GroupMaxSizeReached;
+    assert!(excuses(1_000, "odd-1", "a", full, false));
+    assert!(!excuses(999, "odd-1", "a", full, false));
+    assert!(!excuses(1_000, "odd-2", "a", full, false));
+    assert!(!excuses(1_000, "odd-1", "b", full, false));
+    assert!(!excuses(1_000, "odd-1", "a", ErrorCode::UnknownMemberId, false));
+    assert!(!excuses(1_000, "odd-1", "a", full, true));
 }

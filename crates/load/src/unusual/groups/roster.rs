@@ -21,6 +21,8 @@ pub const ROUNDS: u32 = 7;
 /// A member that its coordinator has admitted.
 #[derive(Clone, Default, Debug)]
 pub struct Seat {
+    /// Its member id, which [`Roster::admit`] sets.
+    pub id: Str,
     pub instance: Option<Str>,
     pub is_classic: bool,
     pub session: u64,
@@ -56,7 +58,9 @@ impl Seat {
     /// Adds what may have taken its place away.
     pub fn unless_moved(&self, verdict: Verdict) -> Verdict {
         let moved = if self.is_durable { &[Excuse::FormerLeaderEarlier] } else { IN_MEMORY };
-        verdict.unless(COMMITTED, self.admitted.sent).or_after(moved).or_after(&[Excuse::Drift])
+        // The member may have hung up before the response to its JoinGroup, or may not have read it yet.
+        let unheard = Excuse::turned_away(&self.id);
+        verdict.unless(COMMITTED, self.admitted.sent).or_after(moved).or_after(&[Excuse::Drift, unheard])
     }
 }
 
@@ -127,7 +131,7 @@ impl Roster {
         }
         self.gone.remove(id);
         self.instances.extend(seat.instance.clone().map(|instance| (id.clone(), instance)));
-        self.seats.insert(id.clone(), seat);
+        self.seats.insert(id.clone(), Seat { id: id.clone(), ..seat });
         Ok(())
     }
 

@@ -1,6 +1,7 @@
 //! The model of a group, each rule on both sides of its border.
 
 use protocol::{Str, TopicPartition};
+use runtime::surprise::Excuse;
 use scenario::timers::SECOND;
 
 use super::roster::{Partitions, ROUNDS, Roster, Seat};
@@ -74,4 +75,11 @@ fn a_group_is_judged_once_all_members_have_had_their_rounds() {
     assert_eq!(settled(&[0, 1], &[2], 0), Some("a group has settled without an owner for a partition"));
     assert_eq!(settled(&[0, 1], &[2], at(1).sent), None);
     assert_eq!(settled(&[0, 1, 2], &[3], 0), Some("a group has settled with an uneven assignment"));
+}
+
+#[test]
+fn only_its_own_refusal_by_a_full_group_explains_the_loss_of_a_member() {
+    let (mut roster, a, b) = two();
+    let excuses = roster.refused(&a, at(1)).unwrap_err().excuses;
+    assert!(excuses.contains(&Excuse::turned_away(&a)) && !excuses.contains(&Excuse::turned_away(&b)));
 }
