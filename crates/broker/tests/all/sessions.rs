@@ -251,6 +251,24 @@ fn a_follower_whose_session_has_ended_or_forgotten_the_partition_may_lag_like_an
 }
 
 #[test]
+fn after_a_late_fetch_a_follower_lags_from_the_last_fetch_of_its_session() {
+    in_the_world(|_, env| async move {
+        let lag = [("replica.lag.time.max.ms", "1000")];
+        let (cluster, [follower, producer, given_up]) = leader(&env, &[1, 2], &lag).await;
+        assert_eq!(produce(&producer, 0, 1, &batch("x")).await.error_code, 0);
+        let id = follower.send(&of_follower(request((0, 0), &[(0, 1)], 0))).await.unwrap().session_id;
+        for epoch in 1..20 {
+            follower.send(&of_follower(request((id, epoch), &[], 100))).await.unwrap();
+        }
+        given_up.send(&of_follower(request((0, 0), &[(0, 0)], 0))).await.unwrap();
+        for (ms, in_sync) in [(800, 2), (800, 1)] {
+            env.sleep(Duration::from_millis(ms)).await;
+            assert_eq!(cluster.partition(0).isr.len(), in_sync);
+        }
+    });
+}
+
+#[test]
 fn a_failed_read_leaves_its_room_to_the_other_partitions() {
     in_the_world(|world, env| async move {
         let (_cluster, [client, ..]) = leader(&env, &[1], &[("wavetank.log.tail.bytes", "0")]).await;

@@ -13,8 +13,8 @@ use crate::shard::context::Context;
 const PARKED_MANY: usize = 8;
 
 impl HostedPartition {
-    /// Reports the latest fetches of the waiting followers to the machine before the log end advances: they have
-    /// repeated a fetch at the old end, which proves that they are in sync.
+    /// Reports the latest fetches of the waiting followers to the machine before the log end advances, or a late
+    /// fetch sets an offset back: they have repeated a fetch at the end, which proves that they are in sync.
     pub fn recall_fetches(&mut self, ctx: &Context, effects: &mut Effects) {
         for parked in self.parked_sessions.iter().filter(|parked| !parked.replica.is_none()) {
             // Nothing tells when a session last fetched that has ended or forgotten the partition, so the follower's

@@ -62,7 +62,12 @@ impl HostedPartition {
     fn step(&mut self, ctx: &mut Context, event: Event, incoming: &mut Option<Incoming>) {
         let _span = tracing::trace_span!("replica", partition = %self.name, event = %Variant(&event)).entered();
         let mut effects = std::mem::take(&mut ctx.effects);
-        if matches!(event, Event::Appended { .. }) {
+        let leaves_follower_behind = match &event {
+            Event::Appended { .. } => true,
+            Event::FollowerFetch(fetch) => Some(fetch.offset) < self.machine.follower_end(fetch.replica),
+            _ => false,
+        };
+        if leaves_follower_behind {
             self.recall_fetches(ctx, &mut effects);
         }
         let of_brokers = matches!(event, Event::Brokers(_));
