@@ -1,11 +1,13 @@
 //! A node: its start, its interface and its stop.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use config::Config;
 use config::release::Release;
 use config::secure::NodeSecurity;
+use futures_util::future::{Either, select};
 use protocol::{NodeId, Str};
 use runtime::{Address, Env, Inbox, Observation, inbox};
 use storage::{LogDir, MetaProperties};
@@ -244,9 +246,7 @@ impl Broker {
     /// Stops in good order: hands over leadership, closes the logs, and marks the log directory as clean.
     pub async fn try_stop(mut self) -> Result<(), StopError> {
         self.reserve.stopping();
-        if let Some((lifecycle, _)) = self.broker.as_ref().filter(|_| self.hands_over) {
-            lifecycle.controlled_shutdown().await;
-        }
+        let failure = self.hand_over().await;
         // The controller listener stays open until the quorum has a new leader, which could not reach this node
         // otherwise.
         let (controllers, clients): (Vec<_>, Vec<_>) = std::mem::take(&mut self.serves)
@@ -267,13 +267,23 @@ impl Broker {
             server.stop(GRACE).await;
         }
         // The next process trusts the logs and their indexes if it finds the mark. So no log may have failed meanwhile.
-        let stopped = match (self.failed.try_recv(), clean_epoch) {
+        let stopped = match (failure.or_else(|| self.failed.try_recv()), clean_epoch) {
             (Some(why), _) => Err(StopError::Failed(why)),
             (None, Some(epoch)) => self.dir.mark_clean(epoch).await.map_err(StopError::from),
             (None, None) => Ok(()),
         };
         self.env.observe(Observation::BrokerStopped);
         stopped
+    }
+
+    /// Waits until the controller lets the broker go. A failure of the node ends the wait and is returned: the
+    /// controller may never agree, for example if another process has the node's id.
+    async fn hand_over(&mut self) -> Option<String> {
+        let (lifecycle, _) = self.broker.as_ref().filter(|_| self.hands_over)?;
+        match select(pin!(lifecycle.controlled_shutdown()), pin!(self.failed.recv())).await {
+            Either::Left(_) => None,
+            Either::Right((why, _)) => why,
+        }
     }
 
     /// Keeps a controller running while other brokers are in controlled shutdown, at most for the time of a session. A
