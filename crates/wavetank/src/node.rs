@@ -73,7 +73,7 @@ impl Broker {
     /// Hands over leadership, closes the logs, and marks the log directory as clean.
     ///
     /// # Errors
-    /// [`Error::Broker`] if that failed. The next start then recovers the logs.
+    /// [`Error::Broker`] if that failed, or if the node had failed before. The next start then recovers the logs.
     pub async fn stop(self) -> Result<(), Error> {
         self.node.try_stop().await.map_err(|error| Error::Broker(error.into()))
     }

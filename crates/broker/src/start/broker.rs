@@ -56,6 +56,8 @@ pub struct Broker {
     /// One signal for each listener of clients, given when it is open.
     open: Vec<Signal>,
     failed: Inbox<String>,
+    /// The first reason that [`failed`](Self::failed) has returned. A stop after that is not clean.
+    failure: Option<String>,
 }
 
 impl std::fmt::Debug for Broker {
@@ -185,6 +187,7 @@ impl Broker {
             broker,
             open,
             failed,
+            failure: None,
         })
     }
 
@@ -229,6 +232,7 @@ impl Broker {
         match self.failed.recv().await {
             Some(why) => {
                 self.env.observe(Observation::Fatal { why: why.clone() });
+                self.failure.get_or_insert_with(|| why.clone());
                 why
             }
             None => std::future::pending().await,
@@ -246,7 +250,10 @@ impl Broker {
     /// Stops in good order: hands over leadership, closes the logs, and marks the log directory as clean.
     pub async fn try_stop(mut self) -> Result<(), StopError> {
         self.reserve.stopping();
-        let failure = self.hand_over().await;
+        let failure = match self.failure.take() {
+            None => self.hand_over().await,
+            known => known,
+        };
         // The controller listener stays open until the quorum has a new leader, which could not reach this node
         // otherwise.
         let (controllers, clients): (Vec<_>, Vec<_>) = std::mem::take(&mut self.serves)

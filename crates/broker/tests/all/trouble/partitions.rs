@@ -1,9 +1,14 @@
 //! Partitions whose disk is full, fails or is slow while they are opened, changed, removed or closed.
 
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+
 use protocol::ErrorCode;
 use protocol::batch::{BatchBuilder, Batches, Codec};
 use protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use protocol::messages::{AlterReplicaLogDirsRequest, DescribeLogDirsRequest};
+use runtime::Observation;
 use world::{ProcessFault, Which};
 
 use super::rig::{ALWAYS, FSYNCS, WRITES, code, damage, run};
@@ -126,6 +131,32 @@ fn a_partition_whose_log_has_failed_takes_nothing() {
         assert_eq!(code(rig.produce(2, id, 0, 10).await.error_code), ErrorCode::NotLeaderOrFollower);
         rig.fails("log of orders/0").await;
     });
+}
+
+#[test]
+fn a_stop_after_a_failure_waits_for_no_controller_and_leaves_no_clean_mark() {
+    for has_controller in [true, false] {
+        run(1, &[], async |rig| {
+            rig.restart(2, &[], true);
+            rig.sleep(4_000).await;
+            let id = rig.create(&[2]).await;
+            let has_stopped = Arc::new(AtomicBool::new(false));
+            let seen = Arc::clone(&has_stopped);
+            rig.world.on_event(Box::new(move |event| {
+                seen.fetch_or(matches!(event.what, Observation::BrokerStopped), Relaxed);
+            }));
+            if !has_controller {
+                rig.kill(1);
+            }
+            // This failure is reported once only.
+            rig.of_files(2, "replication-offset-checkpoint*", |disk| WRITES(disk, Which::Nth(1)));
+            rig.produce(2, id, 0, 10).await;
+            rig.fails("checkpoint").await;
+            rig.sleep(1_000).await;
+            assert!(has_stopped.load(Relaxed), "it still waits");
+            assert!(rig.file(2, ".kafka_cleanshutdown").is_empty(), "the next start would skip recovery");
+        });
+    }
 }
 
 #[test]
