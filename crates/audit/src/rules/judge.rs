@@ -103,8 +103,8 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// Judges that no more than `bound_ns` have passed since a time. The bound begins anew when the node's timers run
-    /// at the right speed again, and does not end while the node is hindered.
+    /// Judges that no more than `bound_ns` have passed since a time. The bound grows by what the node's clock has
+    /// lost, and does not end while the node is hindered.
     #[track_caller]
     pub fn within(&self, since_ns: u64, bound_ns: u64, claim: &str, detail: Arguments<'_>) {
         self.within_unless(since_ns, bound_ns, None, claim, detail);
@@ -129,7 +129,9 @@ impl<'a> Judge<'a> {
         } else if is_by(self.delays().slow_until()) {
             Some(SLOW)
         } else {
-            (bound_ns > 0 && is_by(self.delays().drift_until() + bound_ns)).then_some(DRIFT)
+            let end_ns = later.map_or(due_ns, |(until_ns, _)| until_ns.max(due_ns));
+            let lost_ns = self.delays().timers.lost(end_ns - bound_ns, self.now_ns);
+            (bound_ns > 0 && is_by(end_ns + lost_ns)).then_some(DRIFT)
         };
         let detail = format_args!("{detail}; due at {}", Seconds(due_ns));
         self.require_unless(Promise::Prompt, is_by(due_ns), excuse, claim, detail);
@@ -137,18 +139,13 @@ impl<'a> Judge<'a> {
 
     /// Why a timer that was set at this time or later may have ended: the node's clock has gained the rest.
     pub fn why_early(&self, since_ns: u64, timeout_ns: u64) -> Option<&'static str> {
-        let gained_ns = self.delays().timers.gained(since_ns, self.now_ns);
-        (gained_ns > 0 && self.now_ns + gained_ns + MILLISECOND >= since_ns + timeout_ns).then_some(DRIFT)
+        self.why_early_at(self.now_ns, since_ns, timeout_ns)
     }
 
-    /// Why timers may have been early or late since a time, for a decision that rests on no single one.
-    pub fn why_drifted(&self, since_ns: u64) -> Option<&'static str> {
-        (self.delays().drift_until() > since_ns).then_some(DRIFT)
-    }
-
-    /// Like [`Self::why_drifted`], for a decision that rests on what a slow node may have handled or shown late.
-    pub fn why_untimely(&self, since_ns: u64) -> Option<&'static str> {
-        self.why_drifted(since_ns).or(self.why_slow(since_ns))
+    /// Like [`Self::why_early`], for a timer that had ended at `ended_ns`.
+    pub fn why_early_at(&self, ended_ns: u64, since_ns: u64, timeout_ns: u64) -> Option<&'static str> {
+        let gained_ns = self.delays().timers.gained(since_ns, ended_ns);
+        (gained_ns > 0 && ended_ns + gained_ns + MILLISECOND >= since_ns + timeout_ns).then_some(DRIFT)
     }
 
     /// Why the node may have handled late what reached it shortly before this time, or afterwards.

@@ -130,12 +130,20 @@ impl Processes {
         if why.contains("(os error 5)") {
             return life.failing;
         }
-        // Damage of the files that the whole node needs shows in many ways.
         let mut logs = self.damaged.get(&event.node).into_iter().flatten();
         !is_of_registration(why)
-            && logs.any(|log| log.as_ref().is_none_or(|log| log.topic == METADATA_TOPIC || names(why, log)))
+            && logs.any(|log| match log {
+                None => why.contains("the log directory"),
+                Some(log) if log.topic == METADATA_TOPIC => OF_METADATA.iter().any(|words| why.contains(words)),
+                Some(log) => names(why, log),
+            })
     }
 }
+
+/// How a process names its metadata log, or an epoch of its own that it has forgotten. Other contradictions in the
+/// quorum, such as two leaders, are not explained by the disk of the node that sees them.
+const OF_METADATA: [&str; 4] =
+    ["the metadata", "committed metadata", METADATA_TOPIC, "another node believes that this node leads"];
 
 /// Whether the event is of the host that has its node's name, and not of a twin.
 fn is_original(event: &Stamped) -> bool {

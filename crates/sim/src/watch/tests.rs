@@ -34,6 +34,11 @@ fn a_fault_of_the_disk_explains_only_an_exit_that_names_it() {
         ("bit_rot", "a-1/0.log", true, "committed metadata is corrupt", false),
         ("bit_rot", "__cluster_metadata-0/0.log", true, "committed metadata is corrupt", true),
         ("bit_rot", "meta.properties", true, "the log directory belongs to node 3", true),
+        ("bit_rot", "__cluster_metadata-0/0.log", true, "epoch 3 has two leaders", false),
+        ("bit_rot", "__cluster_metadata-0/0.log", true, "a-1/partition.metadata: bad", false),
+        ("bit_rot", "__cluster_metadata-0/quorum-state", true, "another node believes that this node leads", true),
+        ("bit_rot", "replication-offset-checkpoint", true, "epoch 3 has two leaders", false),
+        ("bit_rot", "replication-offset-checkpoint", true, "committed metadata is corrupt", false),
         ("bit_rot", "meta.properties", true, TIMED_OUT, false),
         ("bit_rot", "meta.properties", true, SUPERSEDED, false),
     ] {

@@ -47,7 +47,6 @@ pub struct Delays {
     paused: Periods,
     slow: Periods,
     failing: Periods,
-    drift: Periods,
     wall_clock: Periods,
 }
 
@@ -57,9 +56,8 @@ impl Delays {
     pub fn hindered(&mut self, by: Hindrance, begins: bool, now_ns: u64) {
         match by {
             Hindrance::FullDisk => self.failing.change(begins, now_ns + DISK_RETRY),
-            Hindrance::Drift => self.drift.change(begins, now_ns),
             Hindrance::WallClock => self.wall_clock.change(begins, now_ns),
-            Hindrance::ClockJump => {}
+            Hindrance::Drift | Hindrance::ClockJump => self.wall_clock.extend(Self::NO_END),
             _ if begins => {
                 self.stopped_ns = now_ns;
                 self.slow.change(true, now_ns);
@@ -74,9 +72,6 @@ impl Delays {
                 None => self.pauses.push(now_ns..now_ns),
             }
             self.paused.change(begins, now_ns);
-        }
-        if matches!(by, Hindrance::Drift | Hindrance::ClockJump) {
-            self.wall_clock.extend(Self::NO_END);
         }
     }
 
@@ -103,11 +98,6 @@ impl Delays {
     /// The disk refused operations.
     pub const fn failing_until(&self) -> u64 {
         self.failing.end()
-    }
-
-    /// Timers ran at a wrong speed.
-    pub const fn drift_until(&self) -> u64 {
-        self.drift.end()
     }
 
     pub const fn wall_clock_wrong_until(&self) -> u64 {

@@ -34,14 +34,23 @@ impl Timers {
     }
 
     /// What it has gained between two true times while it ran fast. No timer within them was early by more.
-    pub fn gained(&self, from_ns: u64, mut to_ns: u64) -> u64 {
-        let mut gained_ns = 0;
+    pub fn gained(&self, from_ns: u64, to_ns: u64) -> u64 {
+        self.error(from_ns, to_ns, |rate| rate.saturating_sub(MILLION))
+    }
+
+    /// What it has lost between two true times while it ran slow. No timer within them was late by more.
+    pub fn lost(&self, from_ns: u64, to_ns: u64) -> u64 {
+        self.error(from_ns, to_ns, |rate| MILLION.saturating_sub(rate))
+    }
+
+    fn error(&self, from_ns: u64, mut to_ns: u64, ppm_at_rate: fn(u64) -> u64) -> u64 {
+        let mut error_ns = 0;
         for speed in self.0.iter().rev() {
             let lasted_ns = to_ns.saturating_sub(speed.true_ns.max(from_ns));
-            gained_ns += scaled(lasted_ns, speed.rate.saturating_sub(MILLION), MILLION);
+            error_ns += scaled(lasted_ns, ppm_at_rate(speed.rate), MILLION);
             to_ns = to_ns.min(speed.true_ns);
         }
-        gained_ns
+        error_ns
     }
 
     /// When it shows a time, if it keeps its present speed.

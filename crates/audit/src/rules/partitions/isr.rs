@@ -276,7 +276,7 @@ pub fn judge_broker_epoch(x: &Exchange<'_>, request: &FetchRequest, fetched: &Fe
         x.require_unless(
             Promise::Fence,
             x.read_ns <= since_ns + SLACK,
-            x.why_untimely(since_ns),
+            x.why_slow(since_ns),
             "a leader served a follower with an old broker epoch",
             format_args!("epoch {epoch} of {}; a later one is known since {}", HostOf(replica.0), Seconds(since_ns)),
         );

@@ -98,7 +98,7 @@ impl Roles {
                 judge.require_unless(
                     Promise::Fence,
                     x.read_ns <= since_ns + SLACK,
-                    x.why_untimely(since_ns),
+                    x.why_slow(since_ns),
                     "a leader served in an epoch that its broker knows to be over",
                     format_args!("{detail}; its metadata have had a later one since {}", Seconds(since_ns)),
                 );

@@ -111,10 +111,11 @@ impl BrokerSessions {
         let renewed = session.and_then(|it| it.renewed.during(0).find(|read_ns| **read_ns < decided_ns));
         let renewed_ns = term.since_ns.max(renewed.copied().unwrap_or(0));
         let has_asked = session.and_then(|it| it.resigned_ns).is_some_and(|at_ns| at_ns >= renewed_ns);
+        let early = judge.why_early_at(written_ns, renewed_ns, limits.broker_session);
         judge.require_unless(
             Promise::Valid,
             has_asked || written_ns >= renewed_ns + limits.broker_session,
-            judge.why_untimely(renewed_ns),
+            early.or(judge.why_slow(renewed_ns)),
             "the controller fenced a broker before its session had ended",
             format_args!("renewed at {}, fenced at {}", Seconds(renewed_ns), Seconds(written_ns)),
         );
@@ -168,12 +169,15 @@ impl Term {
             };
             let unaware = Vec::from_iter(others.filter(|(_, session)| session.is_some_and(is_unaware)));
             let has_shown = |session: &Session| session.has_shown(x.read_ns, |offset| *offset < Some(from.0));
-            let certain = unaware.iter().find(|(_, session)| session.is_some_and(has_shown));
+            let why_ended = |session: &Session| x.why_early(*session.renewed.now(), timeout);
+            let why_ignored = |session: &Session| why_ended(session).or((!has_shown(session)).then_some(UNANSWERED));
+            let certain = unaware.iter().find(|(_, session)| session.and_then(why_ignored).is_none());
+            let excuse = certain.or(unaware.first()).and_then(|(_, session)| session.and_then(why_ignored));
             let node = certain.map_or(NodeId::NONE, |(id, _)| *id);
             x.require_unless(
                 Promise::Early,
                 unaware.is_empty(),
-                x.why_drifted(x.read_ns.saturating_sub(timeout)).or(certain.is_none().then_some(UNANSWERED)),
+                why_ended(own).or(excuse),
                 "a broker may shut down before the others know that its partitions have moved",
                 format_args!("{} has not read offset {from}", HostOf(node.0)),
             );

@@ -61,6 +61,7 @@ fn only_the_right_replica_serves() {
     for (image, ms) in [(11, 100), (12, 40)] {
         rule("a leader served in an epoch that its broker knows to be over", |lab, wrong| {
             lab.orders(2);
+            lab.drift(-500_000); // no timer is involved
             lab.elect((ORDERS, ORDERS_ID), 2, pick(wrong, 12, image));
             lab.wait(pick(wrong, 60, ms));
             Fetch::new(|_, _| {}).play(lab);
@@ -201,14 +202,27 @@ fn a_fetch_waits_for_its_records_or_its_time() {
 
 #[test]
 fn a_hindrance_excuses_lateness_until_it_ends() {
-    use Hindrance::{DiskStall, Drift, FullDisk, Standstill};
-    for (by, after_ms) in [(Standstill, 50), (DiskStall, 50), (FullDisk, 1_050), (Drift, 550)] {
+    use Hindrance::{DiskStall, FullDisk, Standstill};
+    for (by, after_ms) in [(Standstill, 50), (DiskStall, 50), (FullDisk, 1_050)] {
         rule("a Fetch waited longer than it allows", |lab, wrong| {
             wait(lab, Fetch::new(|_, _| {}), |lab| {
                 lab.fact(Fact::Hindered { by, begins: true });
                 lab.wait(2_000);
                 lab.fact(Fact::Hindered { by, begins: false });
                 lab.wait(pick(wrong, after_ms + 1, after_ms - 1));
+            });
+        });
+    }
+}
+
+#[test]
+fn a_drift_excuses_only_the_time_that_the_clock_has_lost() {
+    for outside in [(-500_000, 1_101), (-1_000, 552), (500_000, 551)] {
+        rule("a Fetch waited longer than it allows", |lab, wrong| {
+            let (drift_ppm, ms) = pick(wrong, outside, (-500_000, 1_099));
+            wait(lab, Fetch::new(|_, _| {}), |lab| {
+                lab.drift(drift_ppm);
+                lab.wait(ms);
             });
         });
     }

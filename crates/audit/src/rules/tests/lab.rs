@@ -133,6 +133,11 @@ impl Lab {
         self.dispatcher.observe_fact(&StampedFact { is_forced: self.is_forced, ..fact });
     }
 
+    pub fn drift(&mut self, drift_ppm: i64) {
+        self.fact(Fact::Hindered { by: runtime::Hindrance::Drift, begins: true });
+        self.fact(Fact::TimersSet { drift_ppm });
+    }
+
     /// Lets time pass, and then the rules look for what is overdue.
     pub fn wait(&mut self, ms: u64) {
         self.now_ns += ms * MILLISECOND;

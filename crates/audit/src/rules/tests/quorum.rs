@@ -220,10 +220,13 @@ fn a_broker_is_fenced_when_its_session_ends() {
         lab.wait(ms);
         lab.read(&fetch(3).request);
     };
-    rule("the controller fenced a broker before its session had ended", |lab, wrong| {
-        fall_silent(lab, pick(wrong, TIMEOUT - 1, TIMEOUT));
-        broker(lab, 2, 2, true, 3);
-    });
+    for (drift_ppm, too_early, in_time) in [(0, TIMEOUT - 1, TIMEOUT), (1_000_000, TIMEOUT / 2 - 1, TIMEOUT / 2)] {
+        rule("the controller fenced a broker before its session had ended", |lab, wrong| {
+            lab.drift(drift_ppm);
+            fall_silent(lab, pick(wrong, too_early, in_time));
+            broker(lab, 2, 2, true, 3);
+        });
+    }
     rule("the controller does not fence a broker whose session has ended", |lab, wrong| {
         fall_silent(lab, pick(wrong, 1_176, 1_174));
         commit(lab, 3);
@@ -234,18 +237,23 @@ fn a_broker_is_fenced_when_its_session_ends() {
 #[test]
 fn a_broker_shuts_down_when_the_others_know_the_new_leaders() {
     // The partitions of broker 2 move with the record at offset 4, and broker 3 has read up to `known`.
-    let shut_down = |lab: &mut Lab, known: i64, may: bool| {
+    let shut_down = |lab: &mut Lab, known: i64, ms: u64, may: bool| {
         control(lab);
         broker(lab, 3, 3, false, 3);
         let request = m!(BrokerHeartbeatRequest { broker_id: 2, broker_epoch: 2, want_shut_down: true });
         lab.serve(&request, |lab| commit(lab, 4), &m!(BrokerHeartbeatResponse {}));
         beat(lab, (3, 3), known, None);
+        lab.wait(ms);
         beat(lab, (2, 2), 4, Some(may));
     };
     let claim = "a broker may shut down before the others know that its partitions have moved";
-    rule(claim, |lab, wrong| shut_down(lab, pick(wrong, 3, 4), true));
+    rule(claim, |lab, wrong| shut_down(lab, pick(wrong, 3, 4), 0, true));
+    rule(claim, |lab, wrong| {
+        lab.drift(1_000_000);
+        shut_down(lab, 3, pick(wrong, TIMEOUT / 2 - 10, TIMEOUT / 2), true);
+    });
     let claim = "a broker must wait with its shutdown although all others know that its partitions have moved";
-    rule(claim, |lab, wrong| shut_down(lab, pick(wrong, 4, 3), false));
+    rule(claim, |lab, wrong| shut_down(lab, pick(wrong, 4, 3), 0, false));
 }
 
 #[test]

@@ -110,28 +110,33 @@ fn a_throttled_connection_is_muted() {
 
 #[test]
 fn the_time_for_a_response_begins_when_the_wait_of_its_connection_is_over() {
-    let judge = |claim, play: fn(&mut Lab, u64)| {
-        for (drift_ppm, ms, outside) in [(0, 849, (1, 851)), (0, 849, (2, 849)), (-500_000, 1_849, (1, 1_851))] {
-            excused(claim, MUTED, |lab, wrong| {
+    let judge = |claim, has_timer: bool, play: fn(&mut Lab, u64)| {
+        // A clock of half the speed doubles the quota's wait, and the request's own.
+        let (why, slow_ms) = if has_timer { ("the host's timers drifted", 2_400) } else { (MUTED, 1_850) };
+        let slow = (-500_000, why, slow_ms - 1, (1, slow_ms + 1));
+        for (drift_ppm, why, ms, outside) in [(0, MUTED, 849, (1, 851)), (0, MUTED, 849, (2, 849)), slow] {
+            excused(claim, why, |lab, wrong| {
                 let (connection, ms) = pick(wrong, outside, (1, ms));
-                lab.fact(Fact::TimersSet { drift_ppm });
+                lab.drift(drift_ppm);
                 mute(lab);
                 lab.connection = Some(connection);
                 play(lab, ms);
             });
         }
     };
-    judge("a Fetch waited longer than it allows", |lab, ms| wait(lab, Fetch::new(|_, _| {}), |lab| lab.wait(ms + 500)));
-    judge("a waiting Fetch was not answered when its records came", |lab, ms| {
+    judge("a Fetch waited longer than it allows", true, |lab, ms| {
+        wait(lab, Fetch::new(|_, _| {}), |lab| lab.wait(ms + 500))
+    });
+    judge("a waiting Fetch was not answered when its records came", false, |lab, ms| {
         let fetch = Fetch::new(|asked, data| (asked.fetch_offset, data.records) = (0, records(&[0])));
         wait(lab, fetch, |lab| lab.wait(ms));
     });
-    judge("a waiting Produce request was not answered when its outcome was decided", |lab, ms| {
+    judge("a waiting Produce request was not answered when its outcome was decided", false, |lab, ms| {
         lab.orders(1);
         let (request, response) = partitions::produce(-1, 0, ErrorCode::None);
         lab.serve(&request, |lab| lab.wait(ms), &response);
     });
-    judge("a request got no response in its time", |lab, ms| {
+    judge("a request got no response in its time", true, |lab, ms| {
         let request = lab.read(&partitions::produce(-1, 0, ErrorCode::None).0);
         lab.wait(ms + 500);
         lab.fact(Fact::RequestAbandoned(request));

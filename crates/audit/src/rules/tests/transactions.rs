@@ -120,8 +120,7 @@ fn a_wrong_clock_excuses_only_an_abort_that_it_made_look_due() {
     for outside in [(1_000_000, 248), (-500_000, 497)] {
         rule(claim, |lab, wrong| {
             let (drift_ppm, ms) = pick(wrong, outside, (1_000_000, 250));
-            lab.fact(Fact::Hindered { by: Hindrance::Drift, begins: true });
-            lab.fact(Fact::TimersSet { drift_ppm });
+            lab.drift(drift_ppm);
             open(lab);
             lab.wait(ms);
             write_aged(lab, PREPARE_ABORT, 4, &[0], 500);
