@@ -5,7 +5,8 @@
 //! nothing else of it.
 //!
 //! A leader has no epochs below its log start, so it cannot compare a log that ends there. Such a log is emptied. Its
-//! records are deleted in any case, but the producers and open transactions that follow from them may be wrong.
+//! records are deleted in any case, but the producers and open transactions that follow from them may be wrong. The
+//! same holds for a log that ends at its own start, and has no epoch left to compare.
 
 use protocol::{LeaderEpoch, Offset};
 
@@ -24,7 +25,7 @@ pub(super) struct Follower {
     leader_log_start: Offset,
     /// Whether the leader's responses were invalid. Nothing more is copied in this epoch.
     mistrusted: bool,
-    /// Whether the log is known to be a prefix of the leader's.
+    /// Whether the log is known to be a prefix of the leader's. One that was emptied is.
     reconciled: bool,
 }
 
@@ -58,8 +59,12 @@ impl Follower {
         if !replica.is_idle() {
             return;
         }
-        if self.settling {
-            self.settling = false;
+        let is_settling = std::mem::take(&mut self.settling);
+        if self.may_diverge_below_start(replica) {
+            self.reconciled = true;
+            return replica.restart(replica.log_end_offset, out);
+        }
+        if is_settling {
             if hooks::planted!(trunc_to_hw) {
                 // KIP-101: the high watermark of a follower is one fetch behind that of the leader. If this replica is
                 // elected before it has copied the rest again, acknowledged records are lost.
@@ -94,6 +99,7 @@ impl Follower {
                 return self.take_leader_facts(replica, out);
             }
             let to = truncation_offset(replica, diverging);
+            self.reconciled |= to < replica.log_start_offset;
             replica.truncate(to, out);
             return;
         }
@@ -149,6 +155,13 @@ impl Follower {
         replica.log_start_offset < end && !(self.reconciled || is_committed || is_from_leader)
     }
 
+    /// Whether the log has nothing but deleted records, which no fetch can compare. They may still be in its segment.
+    fn may_diverge_below_start(&self, replica: &Replica) -> bool {
+        let end = replica.log_end_offset;
+        let is_all_deleted = end > Offset::ZERO && replica.log_start_offset == end && replica.epochs.is_empty();
+        is_all_deleted && !self.reconciled && !replica.leader.is_none() && !replica.isr.contains(&replica.id)
+    }
+
     /// The leader refused the fetch offset. `start` and `end` are the range of its log.
     pub(super) fn leader_range(
         &mut self,
@@ -162,8 +175,10 @@ impl Follower {
             return;
         }
         if end < replica.log_end_offset {
+            self.reconciled |= end < replica.log_start_offset;
             replica.truncate(end, out);
         } else if start > replica.log_end_offset {
+            self.reconciled = true;
             replica.restart(start, out);
         }
     }

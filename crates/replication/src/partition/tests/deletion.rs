@@ -146,6 +146,22 @@ fn a_follower_empties_a_log_that_the_leader_cannot_compare() {
 }
 
 #[test]
+fn a_follower_outside_the_isr_empties_a_log_that_is_cut_to_its_own_start() {
+    for (isr, end, is_emptied) in [(&[1][..], 2, true), (&[1], 3, false), (&[1, 2], 2, false)] {
+        let mut story = Story::new(2, 1, 4, 2);
+        story.told_start(2, None);
+        story.metadata(1, 2, 2, isr);
+        story.step(Event::LeaderRange { leader_epoch: LeaderEpoch(2), start: Offset(0), end: Offset(end) });
+        let truncated = || Event::Truncated { end: Offset(end), open: OpenTransactions::new() };
+        assert_eq!(story.step(truncated()).took().contains(&Effect::Restart { at: Offset(end) }), is_emptied);
+        if is_emptied {
+            assert_eq!(story.step(truncated()).took(), [], "once only");
+        }
+        assert_eq!(story.view().fetch.map(|position| position.offset), Some(Offset(end)));
+    }
+}
+
+#[test]
 fn a_follower_with_nothing_but_deleted_records_joins_when_it_has_dropped_them() {
     let counts = |deleted, replica, last_epoch, start| {
         let mut story = committed();
