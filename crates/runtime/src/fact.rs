@@ -70,7 +70,8 @@ pub enum Fact {
     /// A request has stood in a queue for memory, and is handled now. Its last byte may have been read long before.
     RequestGotMemory { client_id: Option<Str>, correlation_id: i32 },
     /// A change has woken a Fetch whose session was evicted or closed while it waited. It reads nothing again.
-    FetchLostSession { client_id: Str, correlation_id: i32 },
+    /// `image` is the offset of the node's metadata, of which the events show only samples.
+    FetchLostSession { client_id: Str, correlation_id: i32, image: Offset },
     /// A cleaning of this log has failed after this time, and the cleaner will not try again before the next start.
     CleanerGaveUp { partition: TopicPartition, after: Duration, error: String },
 }

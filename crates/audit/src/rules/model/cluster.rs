@@ -260,7 +260,10 @@ impl Cluster {
                 let client_id = client_id.as_ref().map(Str::detached).unwrap_or_default();
                 self.got_memory_ns.insert((fact.node, client_id, *correlation_id), fact.at_ns);
             }
-            Fact::FetchLostSession { client_id, correlation_id } => {
+            Fact::FetchLostSession { client_id, correlation_id, image } => {
+                if let Some(node) = self.nodes.get_mut(&fact.node).filter(|node| node.host == fact.host) {
+                    node.image.set(fact.at_ns, *image);
+                }
                 self.lost_session_ns.insert((fact.node, client_id.detached(), *correlation_id), fact.at_ns);
             }
             Fact::ProducerExpired { partition, id, .. } => {

@@ -267,12 +267,12 @@ fn a_new_leader_epoch_ends_the_wait_of_an_evicted_session_before_the_replica_has
             let (topic, epoch, image, correlation_id) = pick(wrong, outside, (own, 2, 12, 1));
             begin(lab);
             // Of an earlier request.
-            lab.fact(Fact::FetchLostSession { client_id: "".into(), correlation_id: 1 });
+            lab.fact(Fact::FetchLostSession { client_id: "".into(), correlation_id: 1, image: Offset::ZERO });
             let mut fetch = next(5, 1);
             (fetch.request.max_wait_ms, fetch.request.min_bytes) = (500, 1);
             let meanwhile = |lab: &mut Lab| {
-                lab.elect(topic, epoch, image);
-                lab.fact(Fact::FetchLostSession { client_id: "".into(), correlation_id });
+                lab.elect(topic, epoch, 11);
+                lab.fact(Fact::FetchLostSession { client_id: "".into(), correlation_id, image: Offset(image) });
             };
             lab.serve(&fetch.request, meanwhile, &fetch.response);
         });

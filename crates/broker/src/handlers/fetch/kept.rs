@@ -182,7 +182,8 @@ impl Fetching {
     fn report_lost_session(&self) {
         if self.session.as_ref().is_some_and(|hold| hold.len() == 0) {
             let (client_id, correlation_id) = (self.context.client_id.clone(), self.context.correlation_id);
-            self.broker.env.report(Fact::FetchLostSession { client_id, correlation_id });
+            let image = self.broker.image.load().offset();
+            self.broker.env.report(Fact::FetchLostSession { client_id, correlation_id, image });
         }
     }
 
