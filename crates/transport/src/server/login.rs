@@ -8,6 +8,7 @@ use std::future::poll_fn;
 use std::io;
 use std::sync::Arc;
 use std::task::Poll;
+use std::time::Duration;
 
 use protocol::{ApiKey, Chunks, ErrorCode, Str, Weight};
 use runtime::{Address, Connection, ReadHalf};
@@ -27,6 +28,10 @@ const SMALL: usize = 16 << 10;
 
 /// The most entries and tagged fields in a request.
 const ENTRIES_MAX: usize = 100;
+
+/// How long a client has to read the refusal of its login before the connection is closed. kafka-python discards a
+/// response that it reads together with the end of the stream, and its user would not learn the cause.
+const LINGER: Duration = Duration::from_millis(250);
 
 type Failure = Box<dyn Error + Send + Sync>;
 
@@ -55,7 +60,8 @@ pub(super) async fn run(
 ) -> Option<Admitted> {
     let peer = connection.peer.clone();
     let timeout = demands.timeout.min(shared.config.idle_max);
-    let outcome = shared.env.timeout(timeout, authenticate(shared, demands, id, connection)).await;
+    let mut refused = None;
+    let outcome = shared.env.timeout(timeout, authenticate(shared, demands, id, connection, &mut refused)).await;
     let why = match outcome.unwrap_or_else(|_| Err("it took too long".into())) {
         Ok(admitted) => return Some(admitted),
         Err(why) => why,
@@ -64,14 +70,20 @@ pub(super) async fn run(
     if why.downcast_ref::<io::Error>().is_none_or(|error| error.kind() == io::ErrorKind::InvalidData) {
         shared.authentication_failed(&peer, &why);
     }
+    if let Some(mut refused) = refused {
+        // Whatever the client does ends the wait.
+        let _ = shared.env.timeout(LINGER, refused.reader.read(&mut VecDeque::new(), 1)).await;
+    }
     None
 }
 
+/// Leaves the connection in `refused` if it has failed with a response.
 async fn authenticate(
     shared: &Shared,
     demands: &Authentication,
     id: ConnectionId,
     mut connection: Connection,
+    refused: &mut Option<Admitted>,
 ) -> Result<Admitted, Failure> {
     let mut user = None;
     if let Some((encryption, rules)) = &demands.tls {
@@ -88,10 +100,13 @@ async fn authenticate(
     let mut admitted = Admitted::anonymous(connection);
     if let Some((offers, users)) = &demands.sasl {
         let mut session = Session::new(Arc::clone(offers), Arc::clone(users));
-        let mut login =
-            Login { shared, demands, id, to: &mut admitted, frames: FrameDecoder::new(demands.frame_bytes_max) };
+        let frames = FrameDecoder::new(demands.frame_bytes_max);
+        let mut login = Login { shared, demands, id, to: &mut admitted, frames, has_refused: false };
         while session.user().is_none() {
-            login.take_frame(&mut session).await?;
+            if let Err(why) = login.take_frame(&mut session).await {
+                *refused = login.has_refused.then_some(admitted);
+                return Err(why);
+            }
         }
         user = session.user().map(str::to_owned);
         admitted.session = Some((session, login.frames));
@@ -108,6 +123,8 @@ struct Login<'a> {
     id: ConnectionId,
     to: &'a mut Admitted,
     frames: FrameDecoder,
+    /// Whether a response tells the client that it has failed.
+    has_refused: bool,
 }
 
 impl<'a> Login<'a> {
@@ -126,6 +143,7 @@ impl<'a> Login<'a> {
             self.take_request(session, frame).await?
         };
         if failure.is_some() {
+            self.has_refused = !self.to.output.is_empty();
             self.shared.env.sleep(self.demands.failure_delay).await;
         }
         let output = &mut self.to.output;
