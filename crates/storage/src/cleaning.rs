@@ -414,6 +414,7 @@ impl Cleaning {
         let mut files: Vec<_> = INDEXES.into_iter().map(|kind| (kind, segment.print_index(kind))).collect();
         files.extend(markers.print(segment.offsets()).map(|bytes| (Kind::TxnIndex, bytes)));
         for (kind, bytes) in &files {
+            segment.crc.note(*kind, bytes);
             let path = cleaned(segment.base, *kind, &self.plan.dir);
             let written = write_all(&self.disk, &path, bytes.clone()).await;
             written.map_err(|error| DiskError::new("write", path, None, error))?;

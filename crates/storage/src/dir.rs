@@ -9,11 +9,13 @@
 //! ```
 
 use std::io;
+use std::sync::Arc;
 
 use log::OffsetCheckpoint;
 use protocol::{BrokerEpoch, Chunks, Offset, TopicPartition, Uuid};
 use runtime::{DirEntry, Disk};
 
+use crate::checksums::{INDEX_CHECKSUMS, IndexChecksums};
 use crate::config::{Cleaner, OpenHow};
 use crate::error::{DiskError, OpenError, describe_damage};
 use crate::names::{DirKind, FileName, Kind, join, partition_dir, renamed_dir};
@@ -116,6 +118,7 @@ impl Startup {
 #[derive(Clone, Debug)]
 pub struct LogDir {
     disk: Disk,
+    checksums: Arc<IndexChecksums>,
 }
 
 impl LogDir {
@@ -123,7 +126,7 @@ impl LogDir {
     ///
     /// A malformed checkpoint counts as empty, with a note, because the logs contain nearly all of it too.
     pub async fn open(disk: Disk) -> Result<(Self, Startup), OpenError> {
-        let dir = Self { disk };
+        let mut dir = Self { disk, checksums: Arc::default() };
         let clean = dir.take_clean().await?;
         let properties = match dir.text(META_PROPERTIES).await? {
             None => None,
@@ -163,6 +166,12 @@ impl LogDir {
                 Some(DirKind::Future | DirKind::Stray) | None => {}
             }
         }
+        if !partitions.is_empty() {
+            match dir.read_checksums().await {
+                Err(OpenError::Malformed { path, why }) => notes.push(format!("{path}: {why}; read as empty")),
+                read => dir.checksums = Arc::new(read?),
+            }
+        }
         let startup = Startup {
             properties,
             clean,
@@ -180,6 +189,21 @@ impl LogDir {
 
     pub const fn disk(&self) -> &Disk {
         &self.disk
+    }
+
+    /// The checksums that the directory had when it was opened.
+    pub fn checksums(&self) -> &IndexChecksums {
+        &self.checksums
+    }
+
+    async fn read_checksums(&self) -> Result<IndexChecksums, OpenError> {
+        let Some(text) = self.text(INDEX_CHECKSUMS).await? else { return Ok(IndexChecksums::new()) };
+        serde_json::from_str(&text).map_err(|error| malformed(INDEX_CHECKSUMS, error.to_string()))
+    }
+
+    /// Writes the checksums of all logs durably.
+    pub async fn write_checksums(&self, checksums: &IndexChecksums) -> Result<(), DiskError> {
+        self.replace_own(INDEX_CHECKSUMS, serde_json::to_string(checksums).expect("names and numbers")).await
     }
 
     async fn take_clean(&self) -> Result<Option<BrokerEpoch>, OpenError> {
@@ -224,8 +248,12 @@ impl LogDir {
     /// The note is a file in the directory of the metadata log whose name ends with `.deleted`. Kafka removes such
     /// files when it opens a log, so the note is gone once Kafka has used the directory again.
     pub async fn claim_cleaner(&self) -> Result<(), DiskError> {
-        match self.replace(CLAIM, String::new()).await {
-            // Without a metadata log a gap is taken for one of compaction.
+        self.replace_own(CLAIM, String::new()).await
+    }
+
+    /// Writes a file that Kafka does not have. Without a metadata log the directory does without it, as Kafka's does.
+    async fn replace_own(&self, path: &str, text: String) -> Result<(), DiskError> {
+        match self.replace(path, text).await {
             Err(error) if error.source.kind() == io::ErrorKind::NotFound => Ok(()),
             done => done,
         }

@@ -12,6 +12,7 @@
 #![doc(hidden)]
 
 mod batches;
+mod checksums;
 mod cleaning;
 mod config;
 mod descriptors;
@@ -32,6 +33,7 @@ mod snapshots;
 mod tail;
 
 pub use self::log::Log;
+pub use checksums::{INDEX_CHECKSUMS, IndexChecksums, SegmentChecksums};
 pub use cleaning::{CleanedSegment, Cleaning, CleaningHow, CleaningPlan, CleaningStep, CleaningSummary};
 pub use config::{Cleaner, LogConfig, OpenHow};
 pub use descriptors::Descriptors;

@@ -8,6 +8,7 @@ use log::{BatchSpan, OffsetIndex, TimeIndex};
 use protocol::{Chunks, Offset, Timestamp};
 use runtime::{DiskOp, OpenFile, OpenMode};
 
+use crate::checksums::Crcs;
 use crate::io::OpKind;
 use crate::names::{FileName, Kind};
 use crate::segment_id::SegmentId;
@@ -69,6 +70,8 @@ pub(crate) struct Segment {
     pub time: TimeIndex,
     /// Whether the index files are durable and up to date.
     pub index_saved: bool,
+    /// The checksums of its files as they were last read or written.
+    pub crc: Crcs,
     /// Whether a file of aborted transactions exists or may exist.
     pub has_aborted: bool,
     /// The largest timestamp of the first batch, if it was read and has one.
@@ -98,6 +101,7 @@ impl Segment {
             index: OffsetIndex::new(base),
             time: TimeIndex::new(base),
             index_saved: false,
+            crc: Crcs::default(),
             has_aborted: false,
             first: None,
             begun: None,

@@ -6,10 +6,11 @@ use std::sync::Arc;
 use log::OffsetCheckpoint;
 use protocol::{Offset, TopicIdPartition, TopicPartition};
 use runtime::{Env, Fact, Inbox, Post, inbox};
-use storage::{Checkpoint, DiskError};
+use storage::{Checkpoint, DiskError, IndexChecksums, SegmentChecksums, partition_dir};
 use tokio::sync::oneshot;
 
-use super::mail::ShardPost;
+use super::cleaning::request::LogId;
+use super::mail::{Mail, ShardPost};
 use super::message::ShardMessage;
 use super::opening::Storage;
 
@@ -35,6 +36,8 @@ pub struct Ends {
     /// The recovery point and the log start, if this report also concerns their checkpoints. The log start is
     /// [`Offset::NONE`] if the first segment implies it.
     pub recovery_point: Option<(Offset, Offset)>,
+    /// They come with the recovery point, below which a start trusts the index files.
+    pub checksums: Option<Vec<SegmentChecksums>>,
 }
 
 pub enum Report {
@@ -43,6 +46,9 @@ pub enum Report {
     Ends { ends: Vec<Ends>, shard: ShardPost },
     /// New log starts. The writer responds to each with [`ShardMessage::StartStored`].
     Starts { starts: Vec<LogStart>, shard: ShardPost },
+    /// The report before has lowered the first dirty offsets of these logs. The writer responds with
+    /// [`Mail::LoweredStored`] when that is durable, which on a full disk takes until a later report finds room.
+    Lowered { logs: Vec<LogId>, shard: ShardPost },
     /// A log is about to be removed. The writer responds once the checkpoints no longer mention it (or the disk has no
     /// room to write them): an old entry must not apply to the next log of the same name.
     Gone(TopicPartition, oneshot::Sender<()>),
@@ -62,6 +68,8 @@ pub fn start(env: &Env, storage: &Storage, fatal: FatalCallback) -> Post<Report>
         cleaned: startup.cleaned.clone().unwrap_or_default().offsets,
         is_claimed: startup.is_claimed,
         changed: [false; 4],
+        checksums: storage.dir.checksums().clone(),
+        has_new_checksums: false,
         fatal,
     };
     env.spawn_detached("checkpoints", writer.run(inbox));
@@ -80,11 +88,14 @@ struct Writer {
     is_claimed: bool,
     /// Which of the four maps differ from their files, in this order.
     changed: [bool; 4],
+    checksums: IndexChecksums,
+    has_new_checksums: bool,
     fatal: FatalCallback,
 }
 
 impl Writer {
     pub async fn run(mut self, mut inbox: Inbox<Report>) {
+        let mut lowered = Vec::new();
         while let Some(first) = inbox.recv().await {
             let mut next = Some(first);
             let mut is_last = false;
@@ -94,7 +105,7 @@ impl Writer {
             while let Some(report) = next {
                 match report {
                     Report::Ends { ends, shard } => {
-                        let points: Vec<_> = ends.iter().filter_map(|ends| self.take(ends)).collect();
+                        let points: Vec<_> = ends.into_iter().filter_map(|ends| self.take(ends)).collect();
                         if !points.is_empty() {
                             durable.push((shard, points));
                         }
@@ -105,7 +116,9 @@ impl Writer {
                             begun.push((shard.clone(), of, start));
                         }
                     }
+                    Report::Lowered { logs, shard } => lowered.push((shard, logs)),
                     Report::Gone(name, done) => {
+                        self.set_checksums(&name, Vec::new());
                         self.changed[0] |= self.high_watermarks.remove(&name).is_some();
                         self.changed[1] |= self.recovery_points.remove(&name).is_some();
                         self.changed[2] |= self.log_starts.remove(&name).is_some();
@@ -128,6 +141,10 @@ impl Writer {
                     for (shard, points) in durable {
                         shard.post(ShardMessage::Checkpointed(points));
                     }
+                    for (shard, logs) in lowered.drain(..) {
+                        shard.0.post(Mail::LoweredStored(logs));
+                    }
+                    self.write_checksums().await;
                 }
                 Err(error) if error.is_full() && !is_last => tracing::warn!(%error, "checkpoint not written"),
                 Err(error) => (self.fatal)(format!("checkpoint: {error}")),
@@ -138,7 +155,30 @@ impl Writer {
         }
     }
 
-    pub fn take(&mut self, ends: &Ends) -> Option<(TopicIdPartition, Offset)> {
+    fn set_checksums(&mut self, name: &TopicPartition, checksums: Vec<SegmentChecksums>) {
+        let dir = partition_dir(name);
+        self.has_new_checksums |= self.checksums.remove(&dir).unwrap_or_default() != checksums;
+        if !checksums.is_empty() {
+            self.checksums.insert(dir, checksums);
+        }
+    }
+
+    /// A full disk fails no stop here, since a start does not need the checksums.
+    async fn write_checksums(&mut self) {
+        if !self.has_new_checksums {
+            return;
+        }
+        match self.storage.dir.write_checksums(&self.checksums).await {
+            Ok(()) => self.has_new_checksums = false,
+            Err(error) if error.is_full() => tracing::warn!(%error, "checksums of indexes not written"),
+            Err(error) => (self.fatal)(format!("checkpoint: {error}")),
+        }
+    }
+
+    pub fn take(&mut self, ends: Ends) -> Option<(TopicIdPartition, Offset)> {
+        if let Some(checksums) = ends.checksums {
+            self.set_checksums(&ends.name, checksums);
+        }
         let mut put = |index: usize, map: &mut BTreeMap<TopicPartition, Offset>, offset: Offset| {
             self.changed[index] |= map.insert(ends.name.clone(), offset) != Some(offset);
         };

@@ -1,7 +1,8 @@
-//! The inbox of a shard. It takes the released [`ShardMessage`], which cannot grow, and what concerns kept fetches.
+//! The inbox of a shard. It takes the released [`ShardMessage`], which cannot grow, and all newer messages.
 
 use runtime::Post;
 
+use super::cleaning::request::LogId;
 use super::message::ShardMessage;
 use super::requests::fetch::{Fetch, FetchReply, FetchTicket, KeptFetch, ReplyTo};
 
@@ -15,6 +16,8 @@ pub enum Mail {
     Read(Fetch<ReplyTo>),
     /// What a partition of another shard has for a kept fetch.
     Reply(FetchTicket, Box<FetchReply>),
+    /// The checkpoint has the lower first dirty offsets of these logs.
+    LoweredStored(Vec<LogId>),
 }
 
 /// Sends to one shard.

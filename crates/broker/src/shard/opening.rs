@@ -66,7 +66,9 @@ impl Opening {
         let opening = self.opening;
         let completions = move |token, result| post.post(ShardMessage::Disk { partition, opening, token, result });
         let disk = storage.dir.disk().clone();
-        let (mut log, recovery) = Log::open(disk, &dir, self.config.clone(), how, completions).await?;
+        let checksums = storage.dir.checksums().get(&dir).filter(|_| self.found).map_or(&[][..], Vec::as_slice);
+        let (mut log, recovery) =
+            Log::open_checked(disk, &dir, self.config.clone(), how, checksums, completions).await?;
         for warning in recovery.warnings() {
             tracing::warn!(partition = %self.name, "{warning}");
         }

@@ -87,6 +87,7 @@ impl Shard {
             Mail::Abandon(ticket) => drop(self.kept.remove(&ticket)),
             Mail::Read(fetch) => self.fetch(fetch),
             Mail::Reply(ticket, reply) => self.step_fetch(ticket, FetchEvent::Reply(*reply)),
+            Mail::LoweredStored(logs) => logs.into_iter().for_each(|log| self.lowered_stored(log)),
         }
     }
 
@@ -214,7 +215,7 @@ impl Shard {
     /// Runs after each batch of messages: updates timers and fetch positions, repeats requests that waited, and sends
     /// new requests.
     fn look_after(&mut self) {
-        let mut is_dirtier = false;
+        let mut lowered = Vec::new();
         while !self.ctx.touched.is_empty() {
             let mut again = Vec::new();
             self.follow_touched();
@@ -224,7 +225,9 @@ impl Shard {
                 let Some(Slot::Open(hosted, waiting)) = self.slots.get_mut(&id) else { continue };
                 hosted.touched = false;
                 self.tails.note(id, hosted.log.tail_memory());
-                is_dirtier |= std::mem::take(&mut hosted.cleaning.is_lowered);
+                if hosted.cleaning.take_lowered() {
+                    lowered.push((id, hosted.opening));
+                }
                 // A shard that stops has dismissed its coordinators, although their partitions may still lead.
                 if let Some(image) = &self.image
                     && self.stopping.is_none()
@@ -269,8 +272,9 @@ impl Shard {
             self.call_coordinators();
             self.move_groups();
         }
-        if is_dirtier {
+        if !lowered.is_empty() {
             self.report(true);
+            self.checkpoints.post(Report::Lowered { logs: lowered, shard: self.ctx.post.clone() });
         }
         if !self.ctx.starts.is_empty() {
             let starts = std::mem::take(&mut self.ctx.starts);

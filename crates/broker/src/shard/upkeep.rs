@@ -77,6 +77,7 @@ impl Shard {
                 name: hosted.name.clone(),
                 high_watermark: hosted.view.high_watermark,
                 cleaned: hosted.cleaning.cleaned,
+                checksums: recovery_points.then(|| hosted.log.index_checksums()),
                 recovery_point: recovery_points.then(|| {
                     let start = hosted.log.log_start_offset();
                     let implied = start <= hosted.log.first_segment_on_disk();

@@ -18,7 +18,7 @@ use config::Config;
 use protocol::{Chunks, FilePart, Monotonic};
 use rand::Rng as _;
 use runtime::{Completion, Disk, DiskOp, DiskResult, Env, Inbox, OpenFile, OpenMode, Post, RawDisk, inbox};
-use storage::NoRoomToSpare;
+use storage::{INDEX_CHECKSUMS, NoRoomToSpare};
 use tokio::sync::oneshot;
 
 use crate::quorum::{METADATA_TOPIC, RoomIsComing};
@@ -130,7 +130,8 @@ impl Guarded {
     /// How many files of the reserve a write to `path` must leave.
     fn floor(&self, path: &str) -> usize {
         let Some((_, name)) = path.split_once('/') else { return 0 };
-        if name.ends_with(".cleaned") || name.ends_with(".part") || name.starts_with("cut-") {
+        let is_copy = name.ends_with(".cleaned") || name.ends_with(".part") || name.starts_with("cut-");
+        if is_copy || path.starts_with(INDEX_CHECKSUMS) {
             // The node can do without these, and they may be large.
             PIECES
         } else if is_of(path, METADATA_TOPIC) || name.starts_with("leader-epoch-checkpoint") {

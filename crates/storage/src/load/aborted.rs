@@ -30,7 +30,7 @@ impl Loader<'_> {
         met: FoundAborted,
     ) -> Result<AbortedTransactions, OpenError> {
         let mut files = Vec::with_capacity(segments.len());
-        for segment in &*segments {
+        for segment in &mut *segments {
             files.push(self.load_file(segment).await?);
         }
         let lost = segments.iter().zip(&files).filter(|(segment, file)| file.is_none() && segment.base < met.from);
@@ -55,17 +55,18 @@ impl Loader<'_> {
     }
 
     /// The transactions in the segment's file; `None` if the markers must be searched.
-    async fn load_file(&mut self, segment: &Segment) -> Result<Option<AbortedTransactions>, OpenError> {
-        let none = Some(AbortedTransactions::new());
+    async fn load_file(&mut self, segment: &mut Segment) -> Result<Option<AbortedTransactions>, OpenError> {
         if self.doubted.contains(&segment.base) {
-            return Ok(none.filter(|_| !self.aborting.contains(&segment.base)));
+            return Ok((!self.aborting.contains(&segment.base)).then(AbortedTransactions::new));
         }
-        if !segment.has_aborted {
-            return Ok(none);
-        }
-        let path = segment.index_path(Kind::TxnIndex, self.dir);
-        let bytes = self.disk.read_all(&path).await.map_err(failed("read", &path))?;
-        let file = AbortedTransactions::parse(&bytes.to_vec(), segment.offsets());
+        let bytes = if segment.has_aborted {
+            let path = segment.index_path(Kind::TxnIndex, self.dir);
+            self.disk.read_all(&path).await.map_err(failed("read", &path))?.to_vec()
+        } else {
+            Vec::new()
+        };
+        let is_damaged = self.is_damaged(segment, segment.size, Kind::TxnIndex, &bytes);
+        let file = AbortedTransactions::parse(&bytes, segment.offsets()).filter(|_| !is_damaged);
         if file.is_none() {
             self.doubted.insert(segment.base);
             self.recovery.indexes_rebuilt.push(segment.base);
@@ -106,18 +107,22 @@ impl Loader<'_> {
     }
 
     async fn write_beside(&self, segment: &mut Segment, aborted: &AbortedTransactions) -> Result<(), OpenError> {
-        let path = segment.index_path(Kind::TxnIndex, self.dir);
         let bytes = aborted.print(segment.offsets());
         if bytes.is_some() || segment.has_aborted {
             segment.has_aborted = true;
-            self.write(&path, bytes.unwrap_or_default()).await.map_err(failed("write", &path))?;
+            self.write_index(segment, Kind::TxnIndex, bytes.unwrap_or_default()).await?;
             self.disk.sync_dir(self.dir).await.map_err(failed("sync the names in", self.dir))?;
         }
         for kind in INDEXES {
-            let path = segment.index_path(kind, self.dir);
-            self.write(&path, segment.print_index(kind)).await.map_err(failed("write", &path))?;
+            self.write_index(segment, kind, segment.print_index(kind)).await?;
         }
         segment.index_saved = true;
         Ok(())
+    }
+
+    async fn write_index(&self, segment: &mut Segment, kind: Kind, bytes: Vec<u8>) -> Result<(), OpenError> {
+        segment.crc.note(kind, &bytes);
+        let path = segment.index_path(kind, self.dir);
+        Ok(self.write(&path, bytes).await.map_err(failed("write", &path))?)
     }
 }

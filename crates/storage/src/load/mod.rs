@@ -21,6 +21,7 @@ use protocol::{Chunks, LeaderEpoch, Offset};
 use runtime::{Disk, DiskResult, OpenFile, OpenMode};
 
 use crate::batches::peek;
+use crate::checksums::SegmentChecksums;
 use crate::config::{LogConfig, OpenHow};
 use crate::error::{DiskError, OpenError};
 use crate::event::Token;
@@ -51,11 +52,24 @@ impl Log {
         how: OpenHow,
         completions: impl Fn(Token, DiskResult) + Send + Sync + 'static,
     ) -> Result<(Self, Recovery), OpenError> {
+        Self::open_checked(disk, dir, config, how, &[], completions).await
+    }
+
+    /// Like [`Log::open`], but index files that do not match their `checksums` are built again.
+    pub async fn open_checked(
+        disk: Disk,
+        dir: &str,
+        config: LogConfig,
+        how: OpenHow,
+        checksums: &[SegmentChecksums],
+        completions: impl Fn(Token, DiskResult) + Send + Sync + 'static,
+    ) -> Result<(Self, Recovery), OpenError> {
         let mut loader = Loader {
             disk: &disk,
             dir,
             config: &config,
             how,
+            checksums,
             recovery: Recovery::default(),
             ids: 0,
             epochs: Vec::new(),
@@ -78,6 +92,7 @@ struct Loader<'a> {
     dir: &'a str,
     config: &'a LogConfig,
     how: OpenHow,
+    checksums: &'a [SegmentChecksums],
     recovery: Recovery,
     ids: u64,
     /// The offsets at which batches begin a new leader epoch, in order.
@@ -166,6 +181,19 @@ impl Loader<'_> {
             recovery_point: end,
             checkpointed,
         })
+    }
+
+    /// Notes the checksum of a file, and returns whether it is not the one that the last process has stored for the
+    /// segment of this size.
+    fn is_damaged(&self, segment: &mut Segment, size: u64, kind: Kind, bytes: &[u8]) -> bool {
+        segment.crc.note(kind, bytes);
+        let found = self.checksums.binary_search_by_key(&(segment.base.0, size), |it| (it.base, it.size));
+        let is_damaged = found.is_ok_and(|index| self.checksums[index].crc.of(kind) != segment.crc.of(kind));
+        if is_damaged {
+            let file = segment.index_path(kind, self.dir);
+            tracing::warn!(%file, "an index does not match its checksum, and is built again from the batches");
+        }
+        is_damaged
     }
 
     fn id(&mut self) -> SegmentId {
@@ -259,6 +287,7 @@ impl Loader<'_> {
         let entry = TimeIndex::ENTRY;
         let time =
             if files.time { self.load_index(base, Kind::TimeIndex, entry, TimeIndex::parse).await? } else { None };
+        let time = time.filter(|time| !self.is_damaged(&mut segment, len, Kind::TimeIndex, &time.print()));
         let mut sound = index.is_some() && time.is_some();
         let reported = time.as_ref().and_then(TimeIndex::largest);
         let found = index.as_ref().and_then(OffsetIndex::last);

@@ -12,6 +12,7 @@ use runtime::{DiskOp, DiskOutput, DiskResult, OpenFile, OpenMode};
 use super::Log;
 use super::state::Pending;
 use super::state::flush::{Flush, FlushRequest};
+use crate::checksums::SegmentChecksums;
 use crate::error::{DiskError, NoRoomToSpare};
 use crate::event::{LogEvent, Ticket};
 use crate::io::OpKind;
@@ -46,6 +47,12 @@ impl Log {
             }
         }
         ticket
+    }
+
+    /// The checksums of the index files that are durable, for [`Log::open_checked`].
+    pub fn index_checksums(&self) -> Vec<SegmentChecksums> {
+        let saved = self.segments.iter().filter(|segment| segment.index_saved && segment.size > 0);
+        saved.map(|segment| SegmentChecksums { base: segment.base.0, size: segment.size, crc: segment.crc }).collect()
     }
 
     pub(super) fn request_flush(&mut self, ticket: Option<Ticket>) {
@@ -271,14 +278,18 @@ impl Log {
     }
 
     pub(super) fn index_completed(&mut self, id: SegmentId, kind: Kind, result: DiskResult) {
-        let segment = self.segments.iter().find(|segment| segment.id == id);
+        let segment = self.segments.iter_mut().find(|segment| segment.id == id);
         let segment = segment.expect("a segment is not dropped while a flush runs");
         let path = segment.index_path(kind, &self.dir);
         let flush = self.flushes.current.as_mut().expect("a step of a flush under way");
         let file = flush.indexes.get_mut(&(id, kind)).expect("a step of an index's write");
-        let print = || match kind {
-            Kind::TxnIndex => self.aborted.print(segment.offsets()).unwrap_or_default(),
-            kind => segment.print_index(kind),
+        let print = || {
+            let bytes = match kind {
+                Kind::TxnIndex => self.aborted.print(segment.offsets()).unwrap_or_default(),
+                kind => segment.print_index(kind),
+            };
+            segment.crc.note(kind, &bytes);
+            bytes
         };
         match result.map(|output| next_op(file, output, print)) {
             Ok(Some(op)) => self.io.submit(op, OpKind::Index(id, kind)),

@@ -36,6 +36,14 @@ impl Shard {
         }
     }
 
+    /// Lets a log take records again that has waited for the checkpoint of its first dirty offset.
+    pub fn lowered_stored(&mut self, log: LogId) {
+        let Some(hosted) = hosted(&mut self.slots, log) else { return };
+        hosted.cleaning.lowered_stored();
+        hosted.retry(&mut self.ctx);
+        hosted.settle(&mut self.ctx);
+    }
+
     fn survey(&mut self) -> Vec<Candidate> {
         if !std::mem::replace(&mut self.has_surveyed, true) {
             // The recovery points must be in their checkpoint before that of the cleaner is first written.

@@ -14,9 +14,10 @@ pub struct CleaningState {
     pub is_running: bool,
     /// Whether a cleaning has failed.
     pub has_failed: bool,
-    /// Whether the checkpoint has a higher first dirty offset, and must be written at once. A start would otherwise
-    /// take the records that are appended below it for clean, and remove their tombstones without the older values.
-    pub is_lowered: bool,
+    /// Whether the first dirty offset was lowered since it was last reported to the checkpoint.
+    is_lowered: bool,
+    /// How many such reports are not durable yet.
+    unstored: u32,
     alive: Option<Arc<()>>,
 }
 
@@ -26,6 +27,22 @@ impl CleaningState {
     pub fn restore(&mut self, checkpointed: Option<Offset>, log_start: Offset, active: Offset) {
         self.is_lowered = checkpointed.is_some_and(|cleaned| cleaned > active.max(log_start));
         self.cleaned = if self.is_lowered { Some(log_start) } else { checkpointed };
+    }
+
+    /// Whether the checkpoint may have a higher first dirty offset. Nothing is appended then: a start would take those
+    /// records for clean, and remove their tombstones without the older values.
+    pub const fn waits_for_checkpoint(&self) -> bool {
+        self.is_lowered || self.unstored > 0
+    }
+
+    /// Whether the checkpoint must be written at once. [`Self::lowered_stored`] follows.
+    pub fn take_lowered(&mut self) -> bool {
+        self.unstored += u32::from(self.is_lowered);
+        std::mem::take(&mut self.is_lowered)
+    }
+
+    pub const fn lowered_stored(&mut self) {
+        self.unstored -= 1;
     }
 
     /// Begins a cleaning. It goes on as long as two hold the result.
@@ -69,6 +86,19 @@ mod tests {
         state.end(CleaningEnd::Clean(Offset(60)));
         assert_eq!((state.cleaned, state.is_running), (Some(Offset(40)), false));
         assert!(state.is_lowered);
+    }
+
+    #[test]
+    fn appends_wait_for_the_checkpoint_of_the_last_cut() {
+        let mut state = CleaningState { cleaned: Some(Offset(50)), ..CleaningState::default() };
+        for (end, is_lowered) in [(50, false), (40, true), (30, true)] {
+            state.cut(Offset(end));
+            assert_eq!((state.waits_for_checkpoint(), state.take_lowered()), (is_lowered, is_lowered));
+        }
+        for waits in [true, false] {
+            state.lowered_stored();
+            assert_eq!(state.waits_for_checkpoint(), waits);
+        }
     }
 
     #[test]

@@ -89,7 +89,11 @@ impl HostedPartition {
             }
             LogEvent::EpochStored { ticket, epoch, .. } => {
                 self.tickets.remove(&ticket);
-                self.later(Event::EpochAssigned { epoch });
+                if self.cleaning.waits_for_checkpoint() {
+                    self.unassigned = self.unassigned.max(Some(epoch));
+                } else {
+                    self.later(Event::EpochAssigned { epoch });
+                }
             }
             LogEvent::Replaced { ticket } => {
                 if let Some(Purpose::Replace(reply)) = self.tickets.remove(&ticket) {

@@ -9,10 +9,11 @@ use crate::shard::context::Context;
 
 impl HostedPartition {
     /// The position of the next fetch. There is none while a new log start is being written to the checkpoint, because
-    /// the next Fetch reports it.
+    /// the next Fetch reports it, nor while appends must wait for the cleaner's checkpoint.
     pub fn fetch_position(&self) -> Option<FetchPosition> {
         let stored = self.start.stored;
-        let position = self.view.fetch.filter(|_| self.start.requested == stored)?;
+        let position =
+            self.view.fetch.filter(|_| self.start.requested == stored && !self.cleaning.waits_for_checkpoint())?;
         Some(FetchPosition { log_start_offset: position.log_start_offset.min(stored), ..position })
     }
 

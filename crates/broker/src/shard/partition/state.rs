@@ -40,7 +40,7 @@ pub struct HostedPartition {
     pub append_error: Option<ErrorCode>,
     /// Effects that wait until the log has been truncated.
     pub behind_cut: VecDeque<(Effect, Option<Incoming>)>,
-    /// An epoch that the log could not store because the disk was full.
+    /// An epoch that the log could not store because the disk was full, or that waits for the cleaner's checkpoint.
     pub unassigned: Option<LeaderEpoch>,
     /// When the log repeats what has failed for lack of room.
     pub retry_at: Option<Monotonic>,

@@ -128,6 +128,7 @@ impl HostedPartition {
     fn carry_out_now(&mut self, ctx: &mut Context, effect: Effect, incoming: &mut Option<Incoming>) {
         match effect {
             Effect::Append { base, next, stamp, .. } => {
+                assert!(!self.cleaning.waits_for_checkpoint(), "{}: an append that would count as clean", self.name);
                 let records = usize::try_from(next.0 - base.0).unwrap_or(0);
                 let assigned = match (incoming.take(), stamp) {
                     (Some(Incoming::Produced(batch)), Some(epoch)) => {

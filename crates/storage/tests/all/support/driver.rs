@@ -24,10 +24,21 @@ pub struct Driver {
 
 impl Driver {
     pub fn try_open(disk: &MemDisk, random: &mut Random, config: &LogConfig, how: OpenHow) -> Result<Self, OpenError> {
+        Self::open_checked(disk, random, config, how, &[])
+    }
+
+    pub fn open_checked(
+        disk: &MemDisk,
+        random: &mut Random,
+        config: &LogConfig,
+        how: OpenHow,
+        checksums: &[storage::SegmentChecksums],
+    ) -> Result<Self, OpenError> {
         let inbox = Inbox::default();
         let sender = Arc::clone(&inbox);
         let post = move |token, result| sender.lock().unwrap().push_back((token, result));
-        let (log, recovery) = disk.block_on(random, Log::open(disk.disk(), DIR, config.clone(), how, post))?;
+        let (log, recovery) =
+            disk.block_on(random, Log::open_checked(disk.disk(), DIR, config.clone(), how, checksums, post))?;
         Ok(Self { disk: disk.clone(), log, recovery, events: Vec::new(), inbox })
     }
 

@@ -32,10 +32,30 @@ impl Model {
             self.driver.disk.lose_power(random);
         }
         let point = self.driver.log.recovery_point().0;
+        let damaged = if random.chance(3) { self.damage_index(random) } else { None };
         self.reopen(random, true, point);
         assert_eq!(self.driver.recovery.cut, None);
-        assert_eq!(self.driver.recovery.indexes_rebuilt, Vec::new(), "close leaves good indexes");
-        self.time_indexes_are_right();
+        assert_eq!(self.driver.recovery.indexes_rebuilt, Vec::from_iter(damaged), "close leaves good indexes");
+        // The files of the last segment are written when it is finished.
+        if damaged != self.driver.log.segment_bases().last() {
+            self.time_indexes_are_right();
+        }
+    }
+
+    /// Flips a bit in a file that only its checksum protects, or cuts off its last entry. Returns the segment.
+    fn damage_index(&self, random: &mut Random) -> Option<Offset> {
+        let base = *random.pick(&self.driver.log.segment_bases().collect::<Vec<_>>());
+        let (kind, entry) = *random.pick(&[("timeindex", 12), ("txnindex", 34)]);
+        let path = format!("{}/{:020}.{kind}", super::super::driver::DIR, base.0);
+        let mut bytes = self.driver.disk.get(&path).filter(|bytes| !bytes.is_empty())?;
+        if random.chance(4) {
+            bytes.truncate(bytes.len() - entry);
+        } else {
+            let at = random.below(bytes.len() as u64) as usize;
+            bytes[at] ^= 1 << random.below(8);
+        }
+        self.driver.disk.put(&path, &bytes);
+        Some(base)
     }
 
     /// Each entry names the first batch with its timestamp, and the last entry the newest batch.
@@ -63,7 +83,8 @@ impl Model {
         let disk = self.driver.disk.clone();
         let found = longest_prefix(&disk);
         let how = OpenHow { clean, recovery_point: Offset(point), ..OpenHow::UNKNOWN };
-        self.driver = Driver::open(&disk, random, &self.config, how);
+        let checksums = self.driver.log.index_checksums();
+        self.driver = Driver::open_checked(&disk, random, &self.config, how, &checksums).expect("the log opens");
         if self.has_few_files {
             self.driver.log.limit_files(&storage::Descriptors::new(1, 1));
         }
