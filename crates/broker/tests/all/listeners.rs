@@ -5,18 +5,19 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use crate::quick::QUICK;
+use broker::config::secure::{NodeSecurity, config_of};
 use broker::{Broker, Config, Release};
 use client::{Admin, ClientConfig, NewTopic, Outcome, Producer, ProducerRecord};
-use protocol::messages::MetadataRequest;
-use protocol::{Bytes, NodeId};
+use protocol::messages::{MetadataRequest, SaslAuthenticateRequest, SaslHandshakeRequest};
+use protocol::{Bytes, ErrorCode, NodeId};
 use runtime::{Address, Env, Observation};
 use tokio::sync::oneshot;
-use transport::client::{Channel, ChannelOptions, ClientOptions};
+use transport::client::{Channel, ChannelOptions, ClientOptions, Connection};
 use world::World;
 
 const TOPIC: &str = "orders";
 
-fn config(id: i32, more: &[(&str, &str)]) -> Config {
+fn config(id: i32, more: &[(&str, &str)]) -> (Config, NodeSecurity) {
     let inside = format!("INSIDE://b{id}:9092,OUTSIDE://b{id}:9094");
     let own = [
         ("node.id", &*id.to_string()),
@@ -28,7 +29,10 @@ fn config(id: i32, more: &[(&str, &str)]) -> Config {
         ("controller.quorum.voters", "1@b1:9093"),
         ("min.insync.replicas", "2"),
     ];
-    Config::from_properties(own.into_iter().chain(QUICK).chain(more.iter().copied())).expect("a good configuration")
+    let all = [&own[..], &QUICK, more].concat();
+    let config = config_of(&all).expect("a good configuration");
+    let security = NodeSecurity::read(&config, all.into_iter().collect(), Arc::new(())).expect("good listeners");
+    (config, security)
 }
 
 /// Starts a broker that stops in good order when it is asked to. The second channel reports its end.
@@ -37,9 +41,9 @@ async fn start(world: &World, id: i32, more: &[(&str, &str)]) -> (oneshot::Sende
     let (stop, requested) = oneshot::channel();
     let (ended, end) = oneshot::channel();
     let (is_ready, ready) = oneshot::channel::<()>();
-    let config = config(id, more);
+    let (config, security) = config(id, more);
     env.clone().spawn_detached("main", async move {
-        let broker = Broker::start(env, config, Release::current()).await.expect("a good start");
+        let broker = Broker::start_secured(env, config, Release::current(), security).await.expect("a good start");
         broker.ready().await;
         is_ready.send(()).expect("the test waits");
         if requested.await.is_ok() {
@@ -125,4 +129,38 @@ fn a_stopping_broker_hands_leadership_over_unless_disabled() {
             assert_eq!(*leader.lock().expect("one thread"), left_to, "controlled.shutdown.enable={enabled}");
         });
     }
+}
+
+#[test]
+fn a_refused_login_is_closed_after_a_while_or_with_the_next_request() {
+    World::run(1, |world| async move {
+        let jaas = r#"org.apache.kafka.common.security.plain.PlainLoginModule required user_app="right";"#;
+        let sasl = [
+            ("listener.security.protocol.map", "INSIDE:PLAINTEXT,OUTSIDE:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT"),
+            ("sasl.enabled.mechanisms", "PLAIN"),
+            ("listener.name.outside.plain.sasl.jaas.config", jaas),
+        ];
+        let _broker = start(&world, 1, &sasl).await;
+        let client = world.start(world.add_host("client"));
+        let login = |password| SaslAuthenticateRequest {
+            auth_bytes: format!("\0app\0{password}").into(),
+            ..Default::default()
+        };
+        let task = client.clone().spawn("client", async move {
+            for (ms, is_closed) in [(200, false), (300, true)] {
+                let connection =
+                    Connection::open(&client, Address::new("b1", 9094), &ClientOptions::new("test")).await.unwrap();
+                connection
+                    .send(&SaslHandshakeRequest { mechanism: "PLAIN".into(), ..Default::default() })
+                    .await
+                    .unwrap();
+                let refusal = connection.send(&login("wrong")).await.unwrap();
+                assert_eq!(refusal.error_code, ErrorCode::SaslAuthenticationFailed.code());
+                client.sleep(Duration::from_millis(ms)).await;
+                assert_eq!(connection.closed(), is_closed);
+                assert!(connection.send(&login("right")).await.is_err(), "there is no second try");
+            }
+        });
+        task.join().await.expect("the client's claims hold");
+    });
 }
