@@ -30,6 +30,7 @@ mod rules;
 mod run_end;
 mod shadow;
 mod takeovers;
+mod timers;
 pub mod topics;
 mod transactions;
 

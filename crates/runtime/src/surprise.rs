@@ -47,8 +47,13 @@ pub enum Excuse {
     /// A silent member that may stay for `hold_ns` after `from_ns` has stayed until `until_ns`, because each time
     /// before that was over another replica became the leader, and gave it a new session.
     SessionRenewed { from_ns: u64, hold_ns: u64, until_ns: u64 },
-    /// The timers of a leader ran too fast or too slow.
-    Drift,
+    /// A [`Self::Failover`] since `from_ns` brought back a member whose leave was only in memory.
+    LeaveUndone { from_ns: u64 },
+    /// A timer that began at `from_ns` or later had ended at `seen_ns`, before `due_ns`, and the clock of a leader had
+    /// gained the difference.
+    FastTimer { from_ns: u64, due_ns: u64, seen_ns: u64 },
+    /// Such a timer had not ended at `seen_ns`, after `due_ns`, and the clock of a leader had lost the difference.
+    SlowTimer { from_ns: u64, due_ns: u64, seen_ns: u64 },
     /// The wall clock of a leader was wrong.
     WrongClock,
     /// A replica that had not cut its log yet served the record at this offset, which an election had taken before.

@@ -14,6 +14,7 @@ use runtime::{CoordinatorStep, Fact, Observation, WireMessage};
 use super::leaders::{Leaders, NEVER, Term};
 use crate::event::{Stamped, StampedFact};
 use crate::groups::witness::Shared;
+use crate::timers::Timers;
 
 /// What has happened to the requests of one host. Each time is that of the last such event.
 #[derive(Default)]
@@ -37,6 +38,8 @@ pub struct Evidence {
     disk_errors: BTreeMap<NodeId, u64>,
     /// The faults of clocks: the label, what it does to which hosts, and when it ended.
     clocks: Vec<(String, String, u64)>,
+    /// The monotonic clocks of the hosts that have drifted.
+    timers: BTreeMap<Arc<str>, Timers>,
     /// The checksums of the forwarded requests that have arrived, and when one last arrived again.
     forwarded: BTreeSet<u32>,
     repeated_ns: Option<u64>,
@@ -44,8 +47,8 @@ pub struct Evidence {
 
 impl Evidence {
     pub fn new(witness: &Shared) -> Self {
-        let (leaders, requests, disk_errors, clocks, forwarded) = Default::default();
-        Self { witness: witness.clone(), leaders, requests, disk_errors, clocks, forwarded, repeated_ns: None }
+        let (leaders, requests, disk_errors, clocks, timers, forwarded) = Default::default();
+        Self { witness: witness.clone(), leaders, requests, disk_errors, clocks, timers, forwarded, repeated_ns: None }
     }
 
     pub fn observe(&mut self, event: &Stamped) {
@@ -106,6 +109,9 @@ impl Evidence {
     pub fn observe_fact(&mut self, fact: &StampedFact) {
         match &fact.what {
             Fact::MessageRead(message) if !message.frame.is_answer => self.arrived(message, fact.at_ns),
+            Fact::TimersSet { drift_ppm } => {
+                self.timers.entry(fact.host.clone()).or_default().set(fact.at_ns, *drift_ppm)
+            }
             Fact::Coordinator { step: CoordinatorStep::Refused(_), .. } => {
                 _ = self.disk_errors.insert(fact.node, fact.at_ns)
             }
@@ -169,10 +175,15 @@ impl Evidence {
         let partitions = self.partitions(subject);
         let leaders = || partitions.iter().filter_map(|partition| self.leaders.get(partition));
         let terms = || leaders().flat_map(|leaders| leaders.terms_since(since_ns));
+        let timers = || terms().filter_map(|term| self.timers.get(&*host_of(term.node)));
         let requests = self.requests.get(client);
         let last = &exchanges[exchanges.len().saturating_sub(1)..];
         let is_reused = |partition: Option<i32>, producer: (i64, i16)| {
             self.keeps_lost_epoch(subject, partition, producer, |it| it.epoch == producer.1 && it.base_sequence == 0)
+        };
+        let has_failed_over = |from_ns: u64| {
+            let mut terms = leaders().flat_map(|leaders| leaders.terms_since(from_ns));
+            terms.any(|term| term.from_ns >= from_ns || self.disk_errors.get(&term.node) >= Some(&from_ns))
         };
         match excuse {
             Excuse::Loss => leaders().any(|leaders| {
@@ -214,9 +225,8 @@ impl Evidence {
             Excuse::NewLeader => {
                 last.iter().any(|last| terms().any(|term| is_asked(term, last) && term.caught_up_ns >= last.sent_ns))
             }
-            Excuse::Failover => {
-                terms().any(|term| term.from_ns >= since_ns || is_since(self.disk_errors.get(&term.node).copied()))
-            }
+            Excuse::Failover => has_failed_over(since_ns),
+            Excuse::LeaveUndone { from_ns } => has_failed_over(from_ns),
             Excuse::SessionRenewed { from_ns, hold_ns, until_ns } => {
                 let mut starts: Vec<u64> =
                     leaders().flat_map(|leaders| leaders.terms_since(from_ns)).map(|term| term.from_ns).collect();
@@ -225,8 +235,13 @@ impl Evidence {
                 let renewed_ns = starts.into_iter().fold(from_ns, renew);
                 from_ns < renewed_ns && until_ns <= renewed_ns + hold_ns
             }
-            Excuse::Drift => terms().any(|term| self.has_struck("clock_drift", term.node, since_ns)),
-            Excuse::WrongClock => terms().any(|term| self.has_struck("clock_", term.node, since_ns)),
+            Excuse::FastTimer { from_ns, due_ns, seen_ns } => {
+                timers().any(|it| due_ns <= seen_ns + it.gained(from_ns, seen_ns))
+            }
+            Excuse::SlowTimer { from_ns, due_ns, seen_ns } => {
+                timers().any(|it| seen_ns <= due_ns + it.lost(from_ns, seen_ns))
+            }
+            Excuse::WrongClock => terms().any(|term| self.has_struck(term.node, since_ns)),
             _ => false,
         }
     }
@@ -279,11 +294,11 @@ impl Evidence {
         })
     }
 
-    /// Whether a fault whose word begins like this has acted on the clock of a node since then.
-    fn has_struck(&self, word: &str, node: NodeId, since_ns: u64) -> bool {
+    /// Whether a fault has acted on the clock of a node since then.
+    fn has_struck(&self, node: NodeId, since_ns: u64) -> bool {
         let host = host_of(node);
         let names = |what: &str| what.split([' ', '{', '}', ',']).any(|name| name == host);
-        self.clocks.iter().any(|(_, what, until_ns)| what.starts_with(word) && names(what) && *until_ns >= since_ns)
+        self.clocks.iter().any(|(_, what, until_ns)| names(what) && *until_ns >= since_ns)
     }
 }
 

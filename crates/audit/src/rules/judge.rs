@@ -137,6 +137,14 @@ impl<'a> Judge<'a> {
         self.require_unless(Promise::Prompt, is_by(due_ns), excuse, claim, detail);
     }
 
+    /// Until when the quorum wrote its state, and so did nothing else. Writes that began when a response was late
+    /// already explain nothing.
+    pub fn quorum_held(&self, due_ns: u64) -> Option<(u64, &'static str)> {
+        let (first_ns, last_ns) = self.node.voter.writes_ns?;
+        let late_ns = due_ns.max(self.delays().slow_until()) + SLACK;
+        (first_ns <= late_ns).then_some((last_ns, "the node was writing its quorum state"))
+    }
+
     /// Why a timer that was set at this time or later may have ended: the node's clock has gained the rest.
     pub fn why_early(&self, since_ns: u64, timeout_ns: u64) -> Option<&'static str> {
         self.why_early_at(self.now_ns, since_ns, timeout_ns)

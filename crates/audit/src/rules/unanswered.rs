@@ -7,6 +7,7 @@ use runtime::WireMessage;
 
 use crate::rules::judge::{Judge, Muted};
 use crate::rules::model::limits::{SECOND, nanos};
+use crate::rules::quorum::raft::is_of_quorum;
 
 /// The connection of a request ends. `free_ns` is when the client had read all earlier responses.
 pub fn judge(judge: &Judge<'_>, request: &WireMessage, free_ns: u64, muted: Muted) -> Option<()> {
@@ -28,6 +29,15 @@ pub fn judge(judge: &Judge<'_>, request: &WireMessage, free_ns: u64, muted: Mute
     };
     let detail = format_args!("it may wait for {}", Seconds(bound_ns));
     let claim = "a request got no response in its time";
-    judge.within_unless(free_ns.max(read_ns), bound_ns, muted.excuse(bound_ns), claim, detail);
+    let since_ns = free_ns.max(read_ns);
+    let held = judge.quorum_held(since_ns + bound_ns).filter(|_| is_for_quorum(request));
+    judge.within_unless(since_ns, bound_ns, held.max(muted.excuse(bound_ns)), claim, detail);
     Some(())
+}
+
+fn is_for_quorum(request: &WireMessage) -> bool {
+    match request.frame.api {
+        ApiKey::Fetch => request.decode().is_some_and(is_of_quorum),
+        api => matches!(api, ApiKey::Vote | ApiKey::BeginQuorumEpoch | ApiKey::FetchSnapshot),
+    }
 }

@@ -33,18 +33,18 @@ pub struct Group {
     pub clocks: BTreeMap<Str, Clock>,
     /// The count of topic changes for which the hash of its topics was computed.
     pub topics_seen: Option<u64>,
+    /// The epoch that it gets because its log lacks records, until [`Self::renew`] has written that.
+    repaired_epoch: Option<i32>,
     /// What observers know.
     reported: Option<(GroupState, i32, usize)>,
 }
 
 impl Group {
-    pub fn new(name: Str) -> Self {
-        Self { name, index: Index::default(), clocks: BTreeMap::new(), topics_seen: None, reported: None }
-    }
-
-    /// The group as its records have it. Every member gets a new session.
+    /// The group as its records have it, if there are any. Every member gets a new session.
     pub fn load(core: &mut Core, name: Str) -> Self {
-        let mut group = Self { index: Index::of(&core.state, &name), ..Self::new(name) };
+        let index = Index::of(&core.state, &name);
+        let mut group =
+            Self { name, index, clocks: BTreeMap::new(), topics_seen: None, repaired_epoch: None, reported: None };
         let first = MemberKey::first(group.name.clone());
         let members = core.state.members.range(first..).take_while(|(key, _)| key.group == group.name);
         let members: Vec<Str> = members.map(|(key, _)| key.member.clone()).collect();
@@ -52,8 +52,38 @@ impl Group {
             group.renew_session(core, id);
             group.await_revocation(core, id);
         }
+        group.repaired_epoch = group.epoch_after_loss(core);
         group.reported = Some(group.summary(core));
         group
+    }
+
+    /// A new epoch, if the records do not fit together: compaction has removed some, and an unclean election has lost
+    /// those that replaced them. The load writes nothing, since it also follows an append that has failed.
+    fn epoch_after_loss(&self, core: &Core) -> Option<i32> {
+        let (epoch, target) = (self.epoch(core), self.target_epoch(core));
+        let member = self.assignments(core).map(|(_, it)| it.member_epoch).max().unwrap_or(target);
+        let is_whole = member <= target && target <= epoch && self.orphans(core).is_empty();
+        (!is_whole).then(|| epoch.max(target).max(member) + 1)
+    }
+
+    fn assignments<'a>(&'a self, core: &'a Core) -> impl Iterator<Item = (&'a MemberKey, &'a Arc<Assignment>)> {
+        core.state
+            .assignments
+            .range(MemberKey::first(self.name.clone())..)
+            .take_while(|(key, _)| key.group == self.name)
+    }
+
+    /// The ids with an assignment but no subscription. They have no session, so they would keep their partitions.
+    fn orphans(&self, core: &Core) -> Vec<Str> {
+        let ids = self.assignments(core).map(|(key, _)| &key.member);
+        ids.filter(|id| self.member(core, id).is_none()).cloned().collect()
+    }
+
+    /// Removes what is left of members whose records were lost. Returns the epoch to write after such a loss.
+    pub fn repair(&mut self, core: &mut Core) -> Option<i32> {
+        let epoch = self.repaired_epoch.take()?;
+        self.orphans(core).iter().for_each(|id| self.remove_member(core, id));
+        Some(epoch)
     }
 
     pub fn key(&self, member: &Str) -> MemberKey {
@@ -79,7 +109,8 @@ impl Group {
     }
 
     pub fn epoch(&self, core: &Core) -> i32 {
-        core.state.epochs.get(&self.name).map_or(FIRST_EPOCH, |record| record.epoch)
+        let stored = || core.state.epochs.get(&self.name).map_or(FIRST_EPOCH, |record| record.epoch);
+        self.repaired_epoch.unwrap_or_else(stored)
     }
 
     /// The epoch of the target assignment.
@@ -153,6 +184,9 @@ impl Group {
 
     /// Whether [`Self::renew`] would begin a new epoch.
     pub fn has_other_topics(&mut self, core: &Core, topics: &mut Topics) -> bool {
+        if self.repaired_epoch.is_some() {
+            return true;
+        }
         let is_seen = self.topics_seen == Some(topics.changes);
         if is_seen || topics.hash(&core.image, self.index.topics.keys()) == self.hash(core) {
             self.topics_seen = Some(topics.changes);
@@ -161,11 +195,12 @@ impl Group {
         true
     }
 
-    /// Begins a new epoch if the topics of the group have changed, or in any case if `must`.
+    /// Begins a new epoch if the topics of the group have changed or records were lost, or in any case if `must`.
     pub fn renew(&mut self, core: &mut Core, topics: &mut Topics, must: bool) {
         let hash = topics.hash(&core.image, self.index.topics.keys());
-        if must || hash != self.hash(core) {
-            let epoch = self.epoch(core) + 1;
+        let repaired = self.repair(core);
+        if must || repaired.is_some() || hash != self.hash(core) {
+            let epoch = repaired.unwrap_or_else(|| self.epoch(core) + 1);
             let value = Epoch { epoch, metadata_hash: hash, ..Default::default() };
             core.write(Record::Epoch(self.name.clone(), Some(value)));
         }

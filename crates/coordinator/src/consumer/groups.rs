@@ -55,6 +55,7 @@ impl Groups {
     pub fn remove(&mut self, core: &mut Core, name: &Str) {
         let Some(mut group) = self.all.remove(name) else { return };
         assert_eq!(group.index.members, 0, "{name}: a group is removed that has members");
+        group.repair(core);
         core.write(Record::TargetEpoch(name.clone(), None));
         let first = RegexKey { group: name.clone(), regex: Str::EMPTY };
         let regexes = core.state.regexes.range(first..).take_while(|(key, _)| key.group == *name);

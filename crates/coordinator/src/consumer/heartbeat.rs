@@ -122,7 +122,7 @@ impl Groups {
         if let Some(old) = classic.remove(name) {
             self.upgrade(core, old, converted);
         }
-        let group = self.all.entry(name.detached()).or_insert_with_key(|name| Group::new(name.clone()));
+        let group = self.all.entry(name.detached()).or_insert_with_key(|name| Group::load(core, name.clone()));
         let id = match &request.member_id {
             id if !id.is_empty() => id.detached(),
             _ => Str::from(core.uuid().to_string()),
@@ -204,8 +204,12 @@ fn check_member(core: &Core, group: &Group, request: &Request) -> Result<(), Ref
     let Some(owner) = owner else {
         return if joins { Ok(()) } else { Err(Refusal::no_member(name, id)) };
     };
-    let Some(current) = group.assignment(core, owner) else { return Ok(()) };
-    check_epoch(current, request).map_err(|why| {
+    let checked = match group.assignment(core, owner) {
+        Some(current) => check_epoch(current, request),
+        None if joins => Ok(()),
+        None => Err("the log has lost its assignment".to_owned()),
+    };
+    checked.map_err(|why| {
         let message = format!("{owner} of group {name} must give up its partitions and join again: {why}.");
         Refusal::new(ErrorCode::FencedMemberEpoch, message)
     })

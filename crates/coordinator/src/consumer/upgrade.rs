@@ -118,7 +118,8 @@ impl Groups {
             return;
         }
         hooks::sometimes!("group_upgraded");
-        let mut group = Group::new(name.clone());
+        let mut group = Group::load(core, name.clone());
+        group.repair(core);
         for member in &members {
             group.write_member(core, &member.id, Some(member.subscription.clone()));
         }

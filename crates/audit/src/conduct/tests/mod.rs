@@ -164,11 +164,35 @@ fn a_request_is_late_only_behind_a_later_one() {
 }
 
 #[test]
+fn only_a_failover_after_a_leave_undoes_it() {
+    for (ms, is_undone) in [(499, false), (500, true)] {
+        let undone = Excuse::LeaveUndone { from_ns: 500 * MS };
+        assert_eq!(Scene::new().leads(ms, 2, 1, (10, 10)).excuses(undone, 2), is_undone);
+    }
+}
+
+#[test]
 fn only_the_clock_of_a_leader_counts() {
     assert!(Scene::new().fault("clock_jump {b1, b3}").excuses(Excuse::WrongClock, 1));
     assert!(!Scene::new().fault("clock_jump b2").excuses(Excuse::WrongClock, 1));
-    assert!(!Scene::new().fault("clock_jump b1").excuses(Excuse::Drift, 1));
-    assert!(Scene::new().fault("clock_drift b1").excuses(Excuse::Drift, 1));
+}
+
+#[test]
+fn drift_excuses_a_timer_by_what_the_clock_of_a_leader_has_gained_or_lost() {
+    let (from_ns, seen_ns) = (1_000 * MS, 2_000 * MS);
+    let early = |ms: u64| Excuse::FastTimer { from_ns, due_ns: seen_ns + ms * MS, seen_ns };
+    let late = |ms: u64| Excuse::SlowTimer { from_ns, due_ns: seen_ns - ms * MS, seen_ns };
+    let excuses = |host: &str, drift_ppm, excuse| {
+        let mut scene = Scene::new();
+        scene.0.observe_fact(&StampedFact::new(1, 0, host.into(), NodeId::NONE, Fact::TimersSet { drift_ppm }));
+        scene.excuses(excuse, 1)
+    };
+    for (drift_ppm, inside, outside) in [(100_000, early(100), early(101)), (-100_000, late(100), late(101))] {
+        assert!(excuses("b1", drift_ppm, inside));
+        assert!(!excuses("b1", drift_ppm, outside));
+        assert!(!excuses("b1", -drift_ppm, inside));
+        assert!(!excuses("b2", drift_ppm, inside));
+    }
 }
 
 #[test]

@@ -164,7 +164,8 @@ impl Group {
         let target_epoch = self.target_epoch.newest(view)?.map_or(1, |(_, epoch)| *epoch);
         let rises = new.epoch <= 0 || old.is_none_or(|old| old.epoch <= new.epoch);
         let claim = "the epoch of a member went back, or passed that of the target assignment";
-        judge.require(Promise::Step, rises && new.epoch <= target_epoch, claim, detail);
+        let excuse = member.assignment.why_gone(view, |_| true).filter(|_| new.epoch <= target_epoch);
+        judge.require_unless(Promise::Step, rises && new.epoch <= target_epoch, excuse, claim, detail);
         let has_regex = subscription.subscribed_topic_regex.as_ref().is_some_and(|regex| !regex.is_empty());
         for partition in new.assigned.keys().filter(|partition| old.is_none_or(|old| !old.owns(partition))) {
             let owner = self.owners.get(partition).and_then(|owners| owners.value(view)).filter(|owner| *owner != id);
@@ -202,6 +203,7 @@ impl Group {
 
     fn judge_removal(&self, judge: &Judge<'_>, view: View<'_>, (name, id): (&Str, &Str)) -> Option<()> {
         let Member { subscription, assignment, contacts, .. } = &self.members[id];
+        let gone = subscription.why_gone(view, |_| true);
         let subscription = subscription.value(view).filter(|it| it.classic_member_metadata.is_none())?;
         let (stamp, old) = assignment.newest(view)??;
         let waiting = &judge.node.waiting;
@@ -225,7 +227,7 @@ impl Group {
         judge.require_unless(
             Promise::Valid,
             is_too_slow || has_passed(renewed_ns, session_ns),
-            revocation.filter(|_| !old.revoking.is_empty()).or(judge.why_early(renewed_ns, session_ns)),
+            revocation.filter(|_| !old.revoking.is_empty()).or(judge.why_early(renewed_ns, session_ns)).or(gone),
             "a coordinator removed a member of a consumer group before its timeout",
             format_args!("its session was renewed at {}", Seconds(renewed_ns)),
         );

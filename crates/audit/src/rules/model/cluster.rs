@@ -52,8 +52,11 @@ struct BrokerRecord {
     offset: Offset,
     epoch: i64,
     is_fenced: bool,
-    /// Whether this record has unfenced it. A further one that leaves it unfenced may begin its shutdown.
+    /// Whether this record has unfenced it, and it does not shut down.
     unfences: bool,
+    /// Whether a record of this epoch has left it unfenced, which begins a shutdown. A late heartbeat may unfence it
+    /// again afterwards, but does not end that.
+    shuts_down: bool,
 }
 
 #[derive(Default)]
@@ -139,8 +142,10 @@ impl Cluster {
         let before = self.brokers.get(&broker);
         // A new leader of the quorum may report the past again.
         if before.is_none_or(|before| before.offset < offset) {
-            let unfences = !is_fenced && before.is_some_and(|before| before.is_fenced && before.epoch == epoch);
-            self.brokers.insert(broker, BrokerRecord { offset, epoch, is_fenced, unfences });
+            let before = before.filter(|before| before.epoch == epoch);
+            let shuts_down = before.is_some_and(|before| before.shuts_down || !before.is_fenced && !is_fenced);
+            let unfences = !is_fenced && !shuts_down && before.is_some();
+            self.brokers.insert(broker, BrokerRecord { offset, epoch, is_fenced, unfences, shuts_down });
         }
     }
 

@@ -5,7 +5,7 @@ use std::ops::Range;
 use runtime::Hindrance;
 
 use crate::rules::model::limits::{MILLISECOND, SECOND};
-use crate::rules::model::timers::Timers;
+use crate::timers::Timers;
 
 /// How long a process may wait before it repeats what its disk has refused.
 const DISK_RETRY: u64 = SECOND;

@@ -7,7 +7,6 @@ pub mod limits;
 pub mod lineage;
 pub mod log;
 pub mod replica;
-pub mod timers;
 pub mod track;
 pub mod versions;
 pub mod voter;

@@ -11,7 +11,7 @@ use protocol::{ApiKey, ErrorCode, LeaderEpoch, NodeId, Offset, Uuid};
 use runtime::WireMessage;
 
 use crate::rules::exchange::Exchange;
-use crate::rules::judge::{Judge, Promise, SLACK};
+use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::limits::nanos;
 use crate::rules::model::voter::Election;
 
@@ -113,10 +113,7 @@ fn fetch(x: &Exchange<'_>) -> Option<()> {
     let has_records_ns = voter.end.holds_since(x.free_ns, |end| end.0 > asked.fetch_offset);
     let (since_ns, bound_ns) = has_records_ns.map_or((x.free_ns, nanos(request.max_wait_ms)), |at_ns| (at_ns, 0));
     let claim = "a Fetch of the metadata log waited beyond its records or its time";
-    // The quorum does nothing else while it writes its state. Writes that came when the Fetch was late explain nothing.
-    let late_ns = (since_ns + bound_ns).max(x.delays().slow_until()) + SLACK;
-    let writes = voter.writes_ns.filter(|&(first_ns, _)| first_ns <= late_ns);
-    let held = writes.map(|(_, last_ns)| (last_ns, "the node was writing its quorum state"));
+    let held = x.quorum_held(since_ns + bound_ns);
     x.within_unless(since_ns, bound_ns, held, claim, format_args!("at offset {}", asked.fetch_offset));
     Some(())
 }

@@ -408,3 +408,22 @@ fn a_deletion_excuses_only_a_missing_offset_of_its_topic() {
         fetch(lab, 5, -1, [ErrorCode::None; 2]);
     });
 }
+
+#[test]
+fn the_epoch_of_a_member_may_go_back_only_if_its_assignment_is_gone() {
+    for outside in [(7, 2), (8, 7)] {
+        group_rule("the epoch of a member went back, or passed that of the target assignment", |lab, wrong| {
+            let (compacted, epoch) = pick(wrong, outside, (8, 2));
+            lose_member(lab, compacted);
+            assign(lab, "a", epoch, &[0], &[1]);
+        });
+    }
+}
+
+#[test]
+fn a_member_may_be_removed_at_once_only_if_its_subscription_is_gone() {
+    group_rule("a coordinator removed a member of a consumer group before its timeout", |lab, wrong| {
+        lose_member(lab, pick(wrong, 8, 9));
+        lab.record(OFFSETS_TOPIC, key(8, &["g", "a"]), None);
+    });
+}

@@ -419,6 +419,22 @@ fn a_follower_that_has_caught_up_joins_the_isr_at_once() {
 }
 
 #[test]
+fn a_follower_that_is_unfenced_again_stays_outside_only_after_its_shutdown() {
+    rule(STAYS_OUT, |lab, wrong| {
+        let before = |lab: &mut Lab, _: &mut Fetch| {
+            if !wrong {
+                register(lab, false, 9);
+            }
+            register(lab, true, 10);
+            register(lab, false, 11);
+            lab.event(Observation::ImageApplied { offset: Offset(11), digest: 0 });
+            lab.wait(51);
+        };
+        catch_up(lab, &before, |lab| lab.wait(51));
+    });
+}
+
+#[test]
 fn a_follower_stays_outside_the_isr_only_for_a_reason() {
     let reasons: [fn(&mut Lab, &mut Fetch); 6] = [
         |lab, _| register(lab, true, 9),

@@ -1,6 +1,6 @@
 //! The rules of the quorum and of the controller.
 
-use protocol::messages::{VoteRequest, VoteResponse};
+use protocol::messages::{ListOffsetsRequest, VoteRequest, VoteResponse};
 use protocol::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, PartitionEpoch, Uuid};
 use runtime::observation::QuorumRole;
 use runtime::{Fact, Hindrance, Observation};
@@ -127,6 +127,22 @@ fn a_fetch_waits_for_writes_of_the_quorum_state_that_follow_each_other() {
                 lab.serve(&request, meanwhile, &response);
             });
         }
+    }
+}
+
+#[test]
+fn only_a_request_of_the_quorum_stays_unanswered_for_a_write_of_its_state() {
+    for outside in [(true, 551), (false, 549)] {
+        excused("a request got no response in its time", "the node was writing", |lab, wrong| {
+            let (is_vote, written_ms) = pick(wrong, outside, (true, 549));
+            let request =
+                if is_vote { lab.read(&VoteRequest::default()) } else { lab.read(&ListOffsetsRequest::default()) };
+            lab.wait(written_ms);
+            let (epoch, leader, voted) = (LeaderEpoch(4), NodeId::NONE, NodeId::NONE);
+            lab.event(Observation::QuorumPersisted { epoch, leader, voted });
+            lab.wait(49);
+            lab.fact(Fact::RequestAbandoned(request));
+        });
     }
 }
 

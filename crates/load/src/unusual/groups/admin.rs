@@ -122,13 +122,14 @@ async fn list(caller: &mut Caller, group: &Group) -> Option<()> {
         roster.witnesses(caller.span).find(|(_, seat)| seat.is_durable).map(|(_, seat)| seat.clone())
     })?;
     let verdict = demand(has_it || is_filtered, "a group with a member is not listed", format_args!("{}", group.name));
+    let verdict = witness.unless_moved(caller.span.heard, verdict);
     if verdict.is_err() {
         // A broker that has ceased to be the coordinator says so only when it is asked for the group.
         let request = DescribeGroupsRequest { groups: vec![group.name.clone()], ..default() };
         let described = caller.ask(To::Node(caller.node), request).await?;
         caller.definite(described.groups.first()?.error_code)?;
     }
-    caller.judge(witness.unless_moved(verdict).or_after(&[Excuse::Failover]))
+    caller.judge(verdict.or_after(&[Excuse::Failover]))
 }
 
 /// Adds a partition to the last topic, and finds out how many the coordinator knows.

@@ -55,12 +55,14 @@ impl Seat {
         !self.is_doubtful && time < (self.renewed + self.session).min(self.unhurried + self.rebalance)
     }
 
-    /// Adds what may have taken its place away.
-    pub fn unless_moved(&self, verdict: Verdict) -> Verdict {
+    /// Adds what may have taken its place away by `seen_ns`.
+    pub fn unless_moved(&self, seen_ns: u64, verdict: Verdict) -> Verdict {
         let moved = if self.is_durable { &[Excuse::FormerLeaderEarlier] } else { IN_MEMORY };
         // The member may have hung up before the response to its JoinGroup, or may not have read it yet.
         let unheard = Excuse::turned_away(&self.id);
-        verdict.unless(COMMITTED, self.admitted.sent).or_after(moved).or_after(&[Excuse::Drift, unheard])
+        let early = |from_ns, timeout| Excuse::FastTimer { from_ns, due_ns: from_ns + timeout, seen_ns };
+        let removed = [early(self.renewed, self.session), early(self.unhurried, self.rebalance), unheard];
+        verdict.unless(COMMITTED, self.admitted.sent).or_after(moved).or_after(&removed)
     }
 }
 
@@ -69,6 +71,8 @@ pub struct Roster {
     pub seats: BTreeMap<Str, Seat>,
     /// The ids that have left or were replaced: the request that proves it, and whether the log has that.
     gone: BTreeMap<Str, (Span, bool)>,
+    /// Of each classic member that has left since the group was settled or empty: when, and its session timeout.
+    unwritten: Vec<(u64, u64)>,
     /// What leaders have given to a member, or to its instance, in a generation.
     given: BTreeMap<(i32, Str), Vec<Bytes>>,
     /// The instance id of each static member that was admitted.
@@ -126,7 +130,8 @@ impl Roster {
         if let Some((other, old)) = replaced.and_then(|other| self.seats.remove_entry(&other)) {
             let is_held = !old.is_classic && !seat.is_classic && old.is_certain_at(seat.admitted.heard);
             let claim = "a member took an instance id that another one has not released";
-            old.unless_moved(demand(!is_held, claim, format_args!("UNRELEASED_INSTANCE_ID: {other} has it")))?;
+            let verdict = demand(!is_held, claim, format_args!("UNRELEASED_INSTANCE_ID: {other} has it"));
+            old.unless_moved(seat.admitted.heard, verdict)?;
             self.gone.insert(other, (seat.admitted, seat.is_durable));
         }
         self.gone.remove(id);
@@ -137,7 +142,9 @@ impl Roster {
 
     /// A member's request to leave was acknowledged. A classic group writes that only with its next assignment.
     pub fn left(&mut self, id: &Str, span: Span) {
-        let is_durable = self.seats.remove(id).is_some_and(|seat| !seat.is_classic);
+        let seat = self.seats.remove(id);
+        self.unwritten.extend(seat.iter().filter(|seat| seat.is_classic).map(|seat| (span.sent, seat.session)));
+        let is_durable = seat.is_some_and(|seat| !seat.is_classic);
         self.gone.insert(id.clone(), (span, is_durable));
     }
 
@@ -162,19 +169,24 @@ impl Roster {
         let Some((due, since, claim)) = seat.due.filter(|_| !self.is_mixed()) else { return Ok(()) };
         let verdict = demand(span.proven <= due + Exchange::PROMPT_NS, claim, format_args!("no member {id} any more"));
         let since = since.min(seat.renewed).min(seat.unhurried);
-        verdict.unless(COMMITTED, since).or_after(IN_MEMORY).or_after(&[Excuse::Drift])
+        let late = Excuse::SlowTimer { from_ns: since, due_ns: due + Exchange::PROMPT_NS, seen_ns: span.proven };
+        verdict.unless(COMMITTED, since).or_after(IN_MEMORY).or_after(&[late])
     }
 
     /// The coordinator has told a member that it is none.
     pub fn refused(&mut self, id: &Str, span: Span) -> Verdict {
         let Some(seat) = self.seats.remove(id) else { return Ok(()) };
         let claim = "a member that kept to its timeouts lost its place";
-        seat.unless_moved(demand(!seat.is_certain_at(span.heard), claim, format_args!("{id} is a member")))?;
+        seat.unless_moved(
+            span.heard,
+            demand(!seat.is_certain_at(span.heard), claim, format_args!("{id} is a member")),
+        )?;
         // While its request waits at the coordinator, a classic member has no deadline.
-        let has_waited = seat.is_classic && !self.is_mixed() && seat.is_certain_at(span.sent + 2 * Exchange::PROMPT_NS);
+        let arrived = span.sent + 2 * Exchange::PROMPT_NS;
+        let has_waited = seat.is_classic && !self.is_mixed() && seat.is_certain_at(arrived);
         let claim = "a member lost its place while it waited for a response";
         let verdict = demand(!has_waited, claim, format_args!("{id} is a member"));
-        seat.unless_moved(verdict).or_after(IN_MEMORY).or_after(&[Excuse::SlowRequest])
+        seat.unless_moved(arrived, verdict).or_after(IN_MEMORY).or_after(&[Excuse::SlowRequest])
     }
 
     /// The members that were certain from the sending of a request until its response.
@@ -186,15 +198,20 @@ impl Roster {
     pub fn found_empty(&mut self, is_empty: bool, span: Span) -> Verdict {
         if let Some((id, seat)) = self.witnesses(span).next() {
             let claim = "a group with a member is taken for empty";
-            return seat.unless_moved(demand(!is_empty, claim, format_args!("a refusal: {id} is a member")));
+            let verdict = demand(!is_empty, claim, format_args!("a refusal: {id} is a member"));
+            return seat.unless_moved(span.heard, verdict);
         }
         if self.seats.is_empty() && self.entering == 0 && self.disturbed + self.hold < span.proven {
             let verdict = demand(is_empty, "a group that all members have left is not empty", format_args!("success"));
             // No member need have noticed a failover.
             let until_ns = span.proven;
             let renewed = self.haunted.map(|(from_ns, hold_ns)| Excuse::SessionRenewed { from_ns, hold_ns, until_ns });
-            self.unless_disturbed(verdict).or_after(renewed.as_slice())?;
+            // A member that came back more than a session ago is gone again.
+            let back_since = self.unwritten.iter().map(|&(left, session)| left.max(until_ns.saturating_sub(session)));
+            let undone = back_since.min().map(|from_ns| Excuse::LeaveUndone { from_ns });
+            self.unless_disturbed(verdict).or_after(renewed.as_slice()).or_after(undone.as_slice())?;
             self.haunted = None;
+            self.unwritten.clear();
             self.protocols.clear();
             self.given.clear();
         }
@@ -208,7 +225,7 @@ impl Roster {
             let claim = "the offset of a topic is deleted to which a member is subscribed";
             let verdict = demand(!is_subscribed, claim, format_args!("GROUP_SUBSCRIBED_TO_TOPIC because of {id}"));
             // The log of a classic group may have an earlier subscription.
-            seat.unless_moved(verdict).or_after(if seat.is_classic { IN_MEMORY } else { &[] })
+            seat.unless_moved(span.heard, verdict).or_after(if seat.is_classic { IN_MEMORY } else { &[] })
         })
     }
 
@@ -219,7 +236,7 @@ impl Roster {
         self.witnesses(span).filter(|(_, seat)| seat.is_durable && is_owed(seat)).try_for_each(|(id, seat)| {
             let verdict =
                 demand(members.contains(id), "the description of a group lacks a member", format_args!("{id}"));
-            seat.unless_moved(verdict).or_after(&[Excuse::NewLeader])
+            seat.unless_moved(span.heard, verdict).or_after(&[Excuse::NewLeader])
         })
     }
 
@@ -257,7 +274,8 @@ impl Roster {
         for (other, owner) in others {
             let shared = owner.owned.intersection(partitions).next();
             let claim = "a member got a partition that another one still owns";
-            owner.unless_moved(demand(shared.is_none(), claim, format_args!("not {shared:?}, which {other} owns")))?;
+            let verdict = demand(shared.is_none(), claim, format_args!("not {shared:?}, which {other} owns"));
+            owner.unless_moved(now, verdict)?;
         }
         self.seats.entry(id.clone()).and_modify(|seat| seat.owned.clone_from(partitions));
         Ok(())
@@ -274,6 +292,7 @@ impl Roster {
             return Ok(());
         }
         self.is_settled = true;
+        self.unwritten.clear();
         self.unless_disturbed(self.is_in_order())
     }
 

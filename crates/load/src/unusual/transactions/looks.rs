@@ -151,7 +151,10 @@ impl Transactor {
         (open.has_offsets || !open.written.is_empty()).then_some(())?;
         // A coordinator that counts by its monotonic clock finds the transaction at its next check.
         let check = timers::ms(self.caller.scenario(), "transaction.abort.timed.out.transaction.cleanup.interval.ms");
-        self.caller.sleep(self.timeout() + 2 * check + 2 * Exchange::PROMPT_NS).await;
+        let longest = self.timeout() + 2 * check;
+        let due_ns = self.caller.now() + longest;
+        self.caller.sleep(longest + 2 * Exchange::PROMPT_NS).await;
+        let late = Excuse::SlowTimer { from_ns: open.began, due_ns, seen_ns: self.caller.now() };
         // The response to another request proves that the coordinator's time has passed, too.
         self.described().await?;
         let Some((code, _)) = self.end_as(self.identity, true).await else {
@@ -159,7 +162,7 @@ impl Transactor {
             return None;
         };
         let verdict = demand(!code.is_ok(), "a transaction is committed after its timeout", format_args!("an error"));
-        self.caller.judge(verdict.unless(COMMITTED, open.began).or_after(IN_MEMORY).or_after(&[Excuse::Drift]));
+        self.caller.judge(verdict.unless(COMMITTED, open.began).or_after(IN_MEMORY).or_after(&[late]));
         None
     }
 }

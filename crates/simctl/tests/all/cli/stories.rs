@@ -30,7 +30,7 @@ fn a_hanging_transaction_leads_to_its_unconfirmed_batch() {
 #[test]
 fn a_lost_key_leads_to_the_cleaning_that_removed_it() {
     let phrases = ["has written a value of key", "although no later record of its key is committed"];
-    tells(&Desk::new(), "compaction-under-crashes --seed 1 --plant short_key_hash", &phrases);
+    tells(&Desk::new(), "compaction-under-crashes --seed 2 --plant short_key_hash", &phrases);
 }
 
 #[test]

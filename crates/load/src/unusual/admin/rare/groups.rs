@@ -61,9 +61,11 @@ pub async fn ask(caller: &mut Caller, topic: &Topic) -> Outcome {
             caller.subject.partitions.clear();
             let (code, errors) =
                 if kind < 7 { group.of_classic(caller).await } else { group.of_consumer(caller).await }?;
-            (caller.span.heard - group.since < group.timeout().as_nanos().try_into().ok()?).then_some(())?;
+            let due_ns = group.since + u64::try_from(group.timeout().as_nanos()).ok()?;
+            (caller.span.heard < due_ns).then_some(())?;
+            let early = Excuse::FastTimer { from_ns: group.since, due_ns, seen_ns: caller.span.heard };
             let verdict = among(caller.definite(code)?, &errors, CLAIM).unless(COMMITTED, group.since);
-            caller.judge(verdict.or_after(IN_MEMORY).or_after(&[Excuse::Drift]));
+            caller.judge(verdict.or_after(IN_MEMORY).or_after(&[early]));
             None
         }
     }
