@@ -41,19 +41,28 @@ impl Coordinator {
 
     /// All groups of which something is committed.
     pub(crate) fn entries(&self) -> impl Iterator<Item = Entry> + '_ {
-        self.names().into_iter().filter_map(|name| {
+        let state = &self.core.state;
+        let mut names = self.names();
+        names.extend(state.classic.range_committed::<Str, _>(..).map(|(name, _)| name.clone()));
+        names.extend(state.epochs.range_committed::<Str, _>(..).map(|(name, _)| name.clone()));
+        names.into_iter().filter_map(|name| {
             let is_consumer = self.core.state.is_consumer_committed(&name);
             let (state, protocol) = if is_consumer {
                 (self.consumer.committed_state(&self.core, &name), Str::from_static(CONSUMER))
-            } else if let Some(group) = self.classic.get(&name) {
+            } else if let Some(group) = self.visible_classic(&name) {
                 (group.state(), group.protocol_type.clone().unwrap_or_default())
-            } else if self.has_committed_offsets(&name) {
+            } else if self.has_committed_records(&name) {
                 (GroupState::Empty, Str::EMPTY)
             } else {
                 return None;
             };
             Some(Entry { name, state, is_consumer, protocol })
         })
+    }
+
+    /// A classic group, which administrators see until its upgrade is committed.
+    fn visible_classic(&self, name: &Str) -> Option<&Group> {
+        self.classic.get(name).or_else(|| self.consumer.before_upgrade(&self.core, name))
     }
 
     /// ListGroups for this coordinator. An empty filter lets all pass.
@@ -72,10 +81,12 @@ impl Coordinator {
         listed.collect()
     }
 
-    fn has_committed_offsets(&self, group: &Str) -> bool {
+    /// Whether offsets of a group, or its classic record, are committed.
+    fn has_committed_records(&self, group: &Str) -> bool {
         let offsets = self.core.state.offsets.range(OffsetKey::first(group.clone())..);
         let mut own = offsets.map(|(key, _)| key).take_while(|key| key.group == *group);
         own.any(|key| self.core.state.offsets.get_committed(key).is_some())
+            || self.core.state.classic.get_committed(group).is_some()
     }
 
     /// DescribeGroups for one group, which must be a classic one.
@@ -86,7 +97,7 @@ impl Coordinator {
             ..Default::default()
         };
         let is_consumer = self.core.state.is_consumer_committed(name);
-        match self.classic.get(name) {
+        match self.visible_classic(name) {
             Some(group) if !is_consumer => {
                 let stable = group.phase == Phase::Stable;
                 let protocol = group.protocol.clone().filter(|_| stable).unwrap_or_default();
@@ -106,7 +117,7 @@ impl Coordinator {
                     ..described(group.state())
                 }
             }
-            None if !is_consumer && self.has_committed_offsets(name) => described(GroupState::Empty),
+            None if !is_consumer && self.has_committed_records(name) => described(GroupState::Empty),
             _ => DescribedGroup {
                 error_code: ErrorCode::GroupIdNotFound.code(),
                 error_message: Some(Str::from(if is_consumer {

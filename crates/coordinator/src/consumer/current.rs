@@ -108,3 +108,8 @@ pub fn partitions(topics: &[TopicPartitions]) -> impl Iterator<Item = TopicIdPar
         topic.partitions.iter().map(move |partition| TopicIdPartition { topic_id, partition: *partition })
     })
 }
+
+/// What a member owns, also what it must give up.
+pub fn owned_partitions(record: &Value) -> impl Iterator<Item = TopicIdPartition> {
+    partitions(&record.assigned_partitions).chain(partitions(&record.partitions_pending_revocation))
+}

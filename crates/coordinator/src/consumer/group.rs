@@ -34,7 +34,7 @@ pub struct Group {
     /// The count of topic changes for which the hash of its topics was computed.
     pub topics_seen: Option<u64>,
     /// The epoch that it gets because its log lacks records, until [`Self::renew`] has written that.
-    repaired_epoch: Option<i32>,
+    pub repaired_epoch: Option<i32>,
     /// What observers know.
     reported: Option<(GroupState, i32, usize)>,
 }
@@ -55,35 +55,6 @@ impl Group {
         group.repaired_epoch = group.epoch_after_loss(core);
         group.reported = Some(group.summary(core));
         group
-    }
-
-    /// A new epoch, if the records do not fit together: compaction has removed some, and an unclean election has lost
-    /// those that replaced them. The load writes nothing, since it also follows an append that has failed.
-    fn epoch_after_loss(&self, core: &Core) -> Option<i32> {
-        let (epoch, target) = (self.epoch(core), self.target_epoch(core));
-        let member = self.assignments(core).map(|(_, it)| it.member_epoch).max().unwrap_or(target);
-        let is_whole = member <= target && target <= epoch && self.orphans(core).is_empty();
-        (!is_whole).then(|| epoch.max(target).max(member) + 1)
-    }
-
-    fn assignments<'a>(&'a self, core: &'a Core) -> impl Iterator<Item = (&'a MemberKey, &'a Arc<Assignment>)> {
-        core.state
-            .assignments
-            .range(MemberKey::first(self.name.clone())..)
-            .take_while(|(key, _)| key.group == self.name)
-    }
-
-    /// The ids with an assignment but no subscription. They have no session, so they would keep their partitions.
-    fn orphans(&self, core: &Core) -> Vec<Str> {
-        let ids = self.assignments(core).map(|(key, _)| &key.member);
-        ids.filter(|id| self.member(core, id).is_none()).cloned().collect()
-    }
-
-    /// Removes what is left of members whose records were lost. Returns the epoch to write after such a loss.
-    pub fn repair(&mut self, core: &mut Core) -> Option<i32> {
-        let epoch = self.repaired_epoch.take()?;
-        self.orphans(core).iter().for_each(|id| self.remove_member(core, id));
-        Some(epoch)
     }
 
     pub fn key(&self, member: &Str) -> MemberKey {
@@ -182,9 +153,14 @@ impl Group {
         core.state.epochs.get(&self.name).map_or(0, |record| record.metadata_hash)
     }
 
+    /// Whether it needs a new epoch for what it has loaded. The target is looked at once, together with the topics.
+    fn lacks_records(&self, core: &Core) -> bool {
+        self.repaired_epoch.is_some() || self.topics_seen.is_none() && self.has_broken_target(core)
+    }
+
     /// Whether [`Self::renew`] would begin a new epoch.
     pub fn has_other_topics(&mut self, core: &Core, topics: &mut Topics) -> bool {
-        if self.repaired_epoch.is_some() {
+        if self.lacks_records(core) {
             return true;
         }
         let is_seen = self.topics_seen == Some(topics.changes);
@@ -198,9 +174,8 @@ impl Group {
     /// Begins a new epoch if the topics of the group have changed or records were lost, or in any case if `must`.
     pub fn renew(&mut self, core: &mut Core, topics: &mut Topics, must: bool) {
         let hash = topics.hash(&core.image, self.index.topics.keys());
-        let repaired = self.repair(core);
-        if must || repaired.is_some() || hash != self.hash(core) {
-            let epoch = repaired.unwrap_or_else(|| self.epoch(core) + 1);
+        if must || hash != self.hash(core) || self.lacks_records(core) {
+            let epoch = self.repair(core).unwrap_or_else(|| self.epoch(core) + 1);
             let value = Epoch { epoch, metadata_hash: hash, ..Default::default() };
             core.write(Record::Epoch(self.name.clone(), Some(value)));
         }
@@ -245,7 +220,7 @@ impl Group {
     pub fn check_invariants(&self, core: &Core) {
         let is_planted = hooks::planted!(partition_epoch_lost);
         assert!(is_planted || self.index == Index::of(&core.state, &self.name), "{}: the index is wrong", self.name);
-        if !is_planted {
+        if !is_planted && self.repaired_epoch.is_none() {
             self.index.check_owners();
         }
         assert_eq!(self.clocks.len(), self.index.members, "{}: members without deadlines", self.name);

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::Image;
-use protocol::Str;
+use protocol::{Offset, Str};
 
 use super::group::Group;
 use super::resolve::{Resolution, Resolver};
@@ -19,6 +19,8 @@ use crate::viewer::Viewer;
 pub struct Groups {
     pub all: BTreeMap<Str, Group>,
     pub topics: Topics,
+    /// Classic groups as they were at their upgrade, with the offset of its first record.
+    pub upgraded: BTreeMap<Str, (Offset, classic::Group)>,
     resolver: Resolver,
 }
 
@@ -29,7 +31,7 @@ impl Groups {
         let names: BTreeSet<Str> =
             epochs.chain(core.state.members.iter().map(|(key, _)| &key.group)).cloned().collect();
         let all = names.into_iter().map(|name| (name.clone(), Group::load(core, name))).collect();
-        Self { all, topics: Topics::new(&core.image), resolver: Resolver::default() }
+        Self { all, topics: Topics::new(&core.image), ..Self::default() }
     }
 
     pub fn contains(&self, group: &str) -> bool {

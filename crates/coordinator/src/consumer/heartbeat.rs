@@ -204,7 +204,7 @@ fn check_member(core: &Core, group: &Group, request: &Request) -> Result<(), Ref
     let Some(owner) = owner else {
         return if joins { Ok(()) } else { Err(Refusal::no_member(name, id)) };
     };
-    let checked = match group.assignment(core, owner) {
+    let checked = match group.assignment(core, owner).filter(|_| !group.is_outdated(core, owner)) {
         Some(current) => check_epoch(current, request),
         None if joins => Ok(()),
         None => Err("the log has lost its assignment".to_owned()),

@@ -8,7 +8,7 @@ use protocol::messages::{
 };
 use protocol::{Str, TopicIdPartition};
 
-use super::current::{MemberState, partitions};
+use super::current::{MemberState, owned_partitions, partitions};
 use crate::record::{MemberKey, RegexKey};
 use crate::state::State;
 
@@ -87,17 +87,14 @@ impl Index {
 
     /// What a member owns changes.
     pub fn own(&mut self, before: Option<&Assignment>, after: Option<&Assignment>) {
-        let all = |it: &Assignment| {
-            partitions(&it.assigned_partitions).chain(partitions(&it.partitions_pending_revocation)).collect::<Vec<_>>()
-        };
         if let Some(before) = before {
-            all(before).iter().for_each(|partition| remove(&mut self.owners, partition));
+            owned_partitions(before).for_each(|partition| remove(&mut self.owners, &partition));
             if MemberState::of(before) == MemberState::Stable {
                 remove(&mut self.stable, &before.member_epoch);
             }
         }
         if let Some(after) = after {
-            all(after).iter().for_each(|partition| add(&mut self.owners, partition));
+            owned_partitions(after).for_each(|partition| add(&mut self.owners, &partition));
             if MemberState::of(after) == MemberState::Stable {
                 add(&mut self.stable, &after.member_epoch);
             }

@@ -21,6 +21,7 @@
 //! | `members` | classic members of a consumer group |
 //! | `upgrade`, `downgrade` | groups that change their protocol while they have members |
 //! | `target`, `reconcile` | the target assignment, and the way of a member to it |
+//! | `repair` | groups whose log has lost records |
 //! | `resolve` | regular expressions over topics |
 //! | `offsets`, `describe` | rights to commit; requests of administrators |
 //! | `group`, `index`, `clock` | one group: its records, counted, and the deadlines of its members |
@@ -39,6 +40,7 @@ mod members;
 mod offsets;
 mod reconcile;
 mod refusal;
+mod repair;
 mod resolve;
 mod settings;
 mod statics;

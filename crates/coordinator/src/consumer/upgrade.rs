@@ -106,11 +106,18 @@ fn convert(core: &Core, group: &classic::Group, id: &Str, member: &classic::Memb
 }
 
 impl Groups {
+    /// The classic group whose upgrade is not committed yet.
+    pub fn before_upgrade(&self, core: &Core, name: &Str) -> Option<&classic::Group> {
+        self.upgraded.get(name).filter(|(offset, _)| core.high_watermark() <= *offset).map(|(_, group)| group)
+    }
+
     /// Turns a classic group into a consumer group with these members.
     pub fn upgrade(&mut self, core: &mut Core, mut old: classic::Group, members: Vec<Converted>) {
         old.refuse_all(core, ErrorCode::RebalanceInProgress);
         let name = old.name.clone();
         let epoch = old.generation;
+        self.upgraded.retain(|_, (offset, _)| core.high_watermark() <= *offset);
+        self.upgraded.insert(name.clone(), (core.next_offset(), old));
         if core.state.classic.contains_key(&name) {
             core.write(Record::Classic(name.clone(), None));
         }

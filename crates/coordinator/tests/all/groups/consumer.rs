@@ -22,47 +22,13 @@ fn kinds(host: &Host, from: usize) -> Vec<i16> {
 }
 
 /// Two members that share the eight partitions of `t0` and `t1`.
-fn pair(host: &mut Host) -> (Client, Client) {
+pub fn pair(host: &mut Host) -> (Client, Client) {
     let mut a = Client::new("a", &["t0", "t1"]);
     let mut b = Client::new("b", &["t0", "t1"]);
     host.settle(&mut [&mut a, &mut b]);
     assert_eq!((a.owned.len(), b.owned.len()), (4, 4));
     assert!(a.owned.is_disjoint(&b.owned));
     (a, b)
-}
-
-/// Compaction has removed the records of some kinds, and an unclean election has lost the later ones.
-#[test]
-fn a_group_goes_on_whichever_records_its_log_lacks() {
-    // Group epoch, subscription, target epoch, assignment. Targets are written and lost with their epoch.
-    for lost in 1..16 {
-        let bit = |record: &Record| match record {
-            Record::Epoch(..) => 1,
-            Record::Member(..) => 2,
-            Record::TargetEpoch(..) | Record::Target(..) => 4,
-            _ => 8,
-        };
-        let mut host = Host::new(Config::default());
-        let (mut a, _) = pair(&mut host);
-        let records = host.log.iter().flat_map(|batch| batch.records().unwrap()).map(Result::unwrap);
-        let records = records.map(|it| Record::decode(it.key.unwrap(), it.value).unwrap().unwrap());
-        host.replace_log(&records.filter(|it| lost & bit(it) == 0).collect::<Vec<_>>());
-        host.fail_over();
-        let before = a.epoch;
-        let error = host.round(&mut a);
-        assert_eq!(error == ErrorCode::None, lost & (2 | 8) == 0, "{lost}: {error}");
-        if error == ErrorCode::GroupIdNotFound {
-            a.restart();
-        }
-        // The other member stays away for more than its session.
-        for _ in 0..60 {
-            host.round(&mut a);
-            host.pass(SECOND);
-        }
-        assert_eq!((a.owned.len(), &*host.group_state()), (8, "Stable"), "{lost}");
-        let has_no_epoch = lost | 2 == 15;
-        assert!(has_no_epoch || a.epoch > before, "{lost}");
-    }
 }
 
 #[test]

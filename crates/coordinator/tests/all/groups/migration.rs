@@ -136,6 +136,23 @@ pub fn mixed(host: &mut Host) -> (Classic, Client) {
 }
 
 #[test]
+fn a_group_is_listed_and_described_as_classic_until_its_upgrade_is_committed() {
+    let mut host = Host::new(Config::default());
+    classic_group(&mut host);
+    host.commits = false;
+    host.send_heartbeat(Client::new("new", &["t0"]).request());
+    for (kind, members) in [("classic", 1), ("consumer", 0)] {
+        let Response::List(Ok(groups)) = host.call(Request::List { states: vec![], types: vec![] }) else {
+            panic!("no list")
+        };
+        assert_eq!(groups.iter().map(|it| &*it.group_type).collect::<Vec<_>>(), [kind]);
+        let Response::Describe(group) = host.call(Request::Describe("g".into())) else { panic!("no description") };
+        assert_eq!(group.members.len(), members);
+        host.commit();
+    }
+}
+
+#[test]
 fn a_classic_group_takes_a_new_consumer_and_goes_on() {
     let mut host = Host::new(Config::default());
     let (mut old, mut new) = mixed(&mut host);

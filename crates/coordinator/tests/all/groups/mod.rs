@@ -14,5 +14,6 @@ mod offsets;
 mod random;
 mod records;
 mod refusals;
+mod repair;
 mod scale;
 mod transactions;
