@@ -51,8 +51,8 @@ pub enum Fact {
     /// batch ends with the offset `last`, if the replica knew one. The next batch of the log will begin at `next`.
     ProducerExpired { partition: TopicPartition, id: i64, last: Offset, next: Offset },
     /// Reported by the world: the host's clocks were set. The wall clock was `before_ns` ahead of true time, and is
-    /// `after_ns` ahead now. Between two such facts its error changes at a steady rate.
-    ClockSet { before_ns: i64, after_ns: i64 },
+    /// `after_ns` ahead now. Until the next such fact it gains `drift_ppm` millionths of true time.
+    ClockSet { before_ns: i64, after_ns: i64, drift_ppm: i64 },
     /// Reported by the world: from now on the host's timers run faster than true time by so many millionths.
     TimersSet { drift_ppm: i64 },
     /// Reported by the world: a fault has changed bytes of a file. `next` is the file of its directory and extension

@@ -54,8 +54,9 @@ pub enum Excuse {
     FastTimer { from_ns: u64, due_ns: u64, seen_ns: u64 },
     /// Such a timer had not ended at `seen_ns`, after `due_ns`, and the clock of a leader had lost the difference.
     SlowTimer { from_ns: u64, due_ns: u64, seen_ns: u64 },
-    /// The wall clock of a leader was wrong.
-    WrongClock,
+    /// Between two times the wall clock of the leader gained at least `by_ns`, or lost so much if that is negative. A
+    /// change to a leader with another clock counts too.
+    ClockMoved { from_ns: u64, seen_ns: u64, by_ns: i64 },
     /// A replica that had not cut its log yet served the record at this offset, which an election had taken before.
     LostRecordServed { offset: i64 },
     /// A full group refused a JoinGroup of a member, which removes it. `member` is a hash of its id.

@@ -11,7 +11,8 @@ use runtime::observation::{ProducerBatch, QuorumRole, ReplicaRole};
 use runtime::surprise::{Exchange, Excuse, Subject, Surprise};
 use runtime::{CoordinatorStep, Fact, Observation, WireMessage};
 
-use super::leaders::{Leaders, NEVER, Term};
+use super::leaders::{Leaders, Term};
+use super::wall_clocks::{Setting, WallClocks};
 use crate::event::{Stamped, StampedFact};
 use crate::groups::witness::Shared;
 use crate::timers::Timers;
@@ -36,8 +37,7 @@ pub struct Evidence {
     requests: BTreeMap<Arc<str>, Requests>,
     /// When an operation last failed on the disk of each node.
     disk_errors: BTreeMap<NodeId, u64>,
-    /// The faults of clocks: the label, what it does to which hosts, and when it ended.
-    clocks: Vec<(String, String, u64)>,
+    clocks: WallClocks,
     /// The monotonic clocks of the hosts that have drifted.
     timers: BTreeMap<Arc<str>, Timers>,
     /// The checksums of the forwarded requests that have arrived, and when one last arrived again.
@@ -94,14 +94,6 @@ impl Evidence {
             Observation::DiskFault { path, .. } => {
                 partition_of_file(path).iter().for_each(|partition| _ = self.of(partition).damaged.insert(node));
             }
-            Observation::FaultBegan { label, what } if what.starts_with("clock_") => {
-                self.clocks.push((label.clone(), what.clone(), NEVER));
-            }
-            Observation::FaultEnded { label } => {
-                // A clock that has jumped stays wrong.
-                let ended = self.clocks.iter_mut().filter(|it| it.0 == *label && !it.1.starts_with("clock_jump"));
-                ended.for_each(|(_, _, until_ns)| *until_ns = at_ns);
-            }
             _ => {}
         }
     }
@@ -109,6 +101,9 @@ impl Evidence {
     pub fn observe_fact(&mut self, fact: &StampedFact) {
         match &fact.what {
             Fact::MessageRead(message) if !message.frame.is_answer => self.arrived(message, fact.at_ns),
+            &Fact::ClockSet { after_ns: ahead_ns, drift_ppm, .. } => {
+                self.clocks.set(&fact.host, Setting { at_ns: fact.at_ns, ahead_ns, drift_ppm })
+            }
             Fact::TimersSet { drift_ppm } => {
                 self.timers.entry(fact.host.clone()).or_default().set(fact.at_ns, *drift_ppm)
             }
@@ -241,7 +236,10 @@ impl Evidence {
             Excuse::SlowTimer { from_ns, due_ns, seen_ns } => {
                 timers().any(|it| seen_ns <= due_ns + it.lost(from_ns, seen_ns))
             }
-            Excuse::WrongClock => terms().any(|term| self.has_struck(term.node, since_ns)),
+            Excuse::ClockMoved { from_ns, seen_ns, by_ns } => leaders().any(|leaders| {
+                let nodes = leaders.terms_since(from_ns).map(|term| term.node);
+                self.clocks.have_moved(nodes, (from_ns, seen_ns), by_ns)
+            }),
             _ => false,
         }
     }
@@ -292,13 +290,6 @@ impl Evidence {
             };
             displaced_ns.is_some_and(|at_ns| at_ns >= exchange.sent_ns) || partitions.iter().any(is_former)
         })
-    }
-
-    /// Whether a fault has acted on the clock of a node since then.
-    fn has_struck(&self, node: NodeId, since_ns: u64) -> bool {
-        let host = host_of(node);
-        let names = |what: &str| what.split([' ', '{', '}', ',']).any(|name| name == host);
-        self.clocks.iter().any(|(_, what, until_ns)| names(what) && *until_ns >= since_ns)
     }
 }
 

@@ -7,6 +7,7 @@ mod evidence;
 mod leaders;
 #[cfg(test)]
 mod tests;
+mod wall_clocks;
 
 use check::{Excused, Judgement, Tally, Violation};
 use history::Seconds;
@@ -56,7 +57,9 @@ const fn reason(excuse: Excuse) -> &'static str {
         Excuse::NewLeader => "the high watermark of a new leader was behind",
         Excuse::SessionRenewed { .. } => "a new coordinator had renewed the session of a silent member",
         Excuse::TurnedAway { .. } => "a full group had refused the JoinGroup of that member",
-        Excuse::FastTimer { .. } | Excuse::SlowTimer { .. } | Excuse::WrongClock => "the clock of a leader was wrong",
+        Excuse::FastTimer { .. } | Excuse::SlowTimer { .. } | Excuse::ClockMoved { .. } => {
+            "the clock of a leader was wrong"
+        }
         _ => "a failover took what was only in memory",
     }
 }

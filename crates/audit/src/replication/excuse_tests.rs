@@ -236,7 +236,7 @@ fn a_repeat_is_stored_only_after_a_due_expiry_on_the_leader() {
         fixture.high_watermark(1, ReplicaRole::Leader, 1, 1, &[1, 2]);
         fixture.acknowledged(0, 0);
         let expired = Fact::ProducerExpired { partition: orders(), id: 7, last: Offset(0), next: Offset(1) };
-        for what in [Fact::ClockSet { before_ns: 0, after_ns: ahead_ns }, expired] {
+        for what in [Fact::ClockSet { before_ns: 0, after_ns: ahead_ns, drift_ppm: 0 }, expired] {
             let fact = StampedFact::new(0, at_ns, Arc::from(format!("b{node}")), NodeId(node), what);
             fixture.checkers.iter_mut().for_each(|checker| checker.observe_fact(&fact));
         }

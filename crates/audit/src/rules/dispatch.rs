@@ -203,9 +203,9 @@ impl Rules {
             Observation::BrokerCommitted { broker, epoch, fenced: true, offset } => {
                 self.brokers.fenced(judge, &self.controller, (*broker, epoch.0), *offset);
             }
-            Observation::GroupState { partition, group: name, state, generation, .. } => {
+            Observation::GroupState { partition, group: name, state, generation, members } => {
                 let group = self.groups.0.entry(name.clone()).or_insert_with(|| Group::new(partition.clone()));
-                self.classic.entered(judge, name, group, state, *generation);
+                self.classic.entered(judge, name, group, (state, *generation, *members));
             }
             _ => {}
         }

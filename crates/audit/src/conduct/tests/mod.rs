@@ -74,10 +74,6 @@ impl Scene {
         self.fact(ms, Fact::MessageRead(Arc::new(WireMessage::new(&outgoing, route, written_ms * MS))))
     }
 
-    fn fault(self, what: &str) -> Self {
-        self.event(1_500, -1, Observation::FaultBegan { label: "f".into(), what: what.into() })
-    }
-
     /// Whether a response of this node at 2 s is excused, whose expectation rests on the time since 1 s.
     fn excuses(self, excuse: Excuse, node: i32) -> bool {
         let mut breach = Breach::new("it is wrong", String::new());
@@ -172,9 +168,23 @@ fn only_a_failover_after_a_leave_undoes_it() {
 }
 
 #[test]
-fn only_the_clock_of_a_leader_counts() {
-    assert!(Scene::new().fault("clock_jump {b1, b3}").excuses(Excuse::WrongClock, 1));
-    assert!(!Scene::new().fault("clock_jump b2").excuses(Excuse::WrongClock, 1));
+fn a_wall_clock_excuses_by_what_that_of_the_leader_has_moved_meanwhile() {
+    let excuses = |mut scene: Scene, (host, at_ms, ahead_ms, drift_ppm): (&str, u64, i64, i64), by_ms: i64| {
+        let set = Fact::ClockSet { before_ns: 0, after_ns: ahead_ms * 1_000_000, drift_ppm };
+        scene.0.observe_fact(&StampedFact::new(1, at_ms * MS, host.into(), NodeId::NONE, set));
+        scene.excuses(Excuse::ClockMoved { from_ns: 1_000 * MS, seen_ns: 2_000 * MS, by_ns: by_ms * 1_000_000 }, 1)
+    };
+    // A jump, a drift that began earlier, and a freeze.
+    for (at_ms, ahead_ms, ppm, by_ms) in [(1_500, 70, 0, 70), (0, 0, 50_000, 50), (1_600, 0, -1_000_000, -400)] {
+        let of = |host| (host, at_ms, ahead_ms, ppm);
+        assert!(excuses(Scene::new(), of("b1"), by_ms));
+        assert!(!excuses(Scene::new(), of("b1"), by_ms + by_ms.signum()));
+        assert!(!excuses(Scene::new(), of("b1"), -by_ms));
+        assert!(!excuses(Scene::new(), of("b2"), by_ms));
+    }
+    // An earlier jump counts only against the clock of another leader.
+    assert!(!excuses(Scene::new(), ("b1", 900, 70, 0), 1));
+    assert!(excuses(Scene::new().leads(1_500, 2, 1, (10, 10)), ("b2", 900, 70, 0), 70));
 }
 
 #[test]

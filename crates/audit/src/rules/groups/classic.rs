@@ -75,8 +75,7 @@ impl Classic {
         judge: &Judge<'_>,
         name: &Str,
         group: &Group,
-        state: &str,
-        generation: i32,
+        (state, generation, size): (&str, i32, u32),
     ) -> Option<()> {
         let known = self.at(judge, name, group)?;
         let before = *known.phase.now();
@@ -97,10 +96,9 @@ impl Classic {
             let claim = "a generation did not rise by one at the end of a join phase, or changed at another time";
             // A consumer that replaces the only member makes a stable consumer group. Its records follow this event.
             let mut heartbeats = judge.node.waiting.about::<ConsumerGroupHeartbeatRequest>(name);
-            let only = known.members.values().next().filter(|it| known.members.len() == 1 && it.instance.is_some());
-            let is_upgraded = (phase, generation) == (Phase::Stable, old + 1)
-                && only
-                    .is_some_and(|only| heartbeats.any(|it| it.member_epoch == 0 && it.instance_id == only.instance));
+            let is_held = |id: &Option<Str>| id.is_some() && known.members.values().any(|it| it.instance == *id);
+            let is_upgraded = (phase, generation, size) == (Phase::Stable, old + 1, 1)
+                && heartbeats.any(|it| it.member_epoch == 0 && is_held(&it.instance_id));
             judge.require_unless(
                 Promise::Step,
                 generation == old + step,

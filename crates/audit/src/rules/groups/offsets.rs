@@ -188,6 +188,8 @@ struct Possible {
     topics: Vec<Uuid>,
     /// Why the log may have none of them.
     why_gone: Option<&'static str>,
+    /// The offsets that it may then have instead.
+    older: Vec<i64>,
 }
 
 impl Possible {
@@ -218,6 +220,8 @@ impl Possible {
                     possible.offsets.push(commit.map_or(-1, |commit| commit.offset));
                 }
                 is_replaced = offset < led.from;
+            } else if why_gone.is_some() && matches!(end, Some((_, true))) {
+                possible.older.extend(commit.map(|commit| commit.offset));
             }
         }
         possible.offsets.extend((!is_replaced).then_some(-1));
@@ -235,7 +239,7 @@ impl Possible {
                 || x.cluster.has_lacked(x.node, &partition.topic, x.read_ns);
             let excuse = (offset == -1 && is_other_topic).then_some(DELETED);
             let claim = "OffsetFetch returned an offset that is not the committed one";
-            let why_gone = self.why_gone.filter(|_| offset == -1);
+            let why_gone = self.why_gone.filter(|_| offset == -1 || self.older.contains(&offset));
             x.require_unless(Promise::State, self.offsets.contains(&offset), excuse.or(why_gone), claim, detail);
             let claim = "OffsetFetch returned an offset that an open transaction may replace";
             x.require_unless(Promise::Early, !(stable && self.is_pending), excuse, claim, detail);

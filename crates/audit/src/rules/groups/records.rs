@@ -203,7 +203,7 @@ impl Group {
 
     fn judge_removal(&self, judge: &Judge<'_>, view: View<'_>, (name, id): (&Str, &Str)) -> Option<()> {
         let Member { subscription, assignment, contacts, .. } = &self.members[id];
-        let gone = subscription.why_gone(view, |_| true);
+        let gone = subscription.why_gone(view, |_| true).or(self.why_unassigned(judge, &self.members[id]));
         let subscription = subscription.value(view).filter(|it| it.classic_member_metadata.is_none())?;
         let (stamp, old) = assignment.newest(view)??;
         let waiting = &judge.node.waiting;

@@ -252,7 +252,7 @@ impl Cluster {
         match &fact.what {
             Fact::Hindered { by, begins } => known::of(&mut self.delays, &fact.host).hindered(*by, *begins, fact.at_ns),
             Fact::TimersSet { drift_ppm } => known::of(&mut self.delays, &fact.host).timers.set(fact.at_ns, *drift_ppm),
-            Fact::ClockSet { before_ns, after_ns } if before_ns < after_ns => {
+            Fact::ClockSet { before_ns, after_ns, .. } if before_ns < after_ns => {
                 known::of(&mut self.delays, &fact.host).stepped_ns = Some(fact.at_ns);
             }
             Fact::FileDamaged { path, next } => {

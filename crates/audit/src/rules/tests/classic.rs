@@ -185,16 +185,18 @@ fn a_group_may_begin_again_once_if_compaction_had_passed_its_lost_record() {
 
 #[test]
 fn an_upgrade_may_make_a_group_stable_in_the_next_epoch() {
+    const OWN: Option<&str> = Some("i");
     let claim = "a generation did not rise by one at the end of a join phase, or changed at another time";
-    for outside in [(0, Some("i"), 6), (0, None, 5), (0, Some("j"), 5), (4, Some("i"), 5)] {
+    for outside in [(0, OWN, 6, 1), (0, None, 5, 1), (0, Some("j"), 5, 1), (4, OWN, 5, 1), (0, OWN, 5, 2)] {
         excused(claim, "a static member of KIP-848 was joining", |lab, wrong| {
-            let (member_epoch, instance, epoch) = pick(wrong, outside, (0, Some("i"), 5));
+            let (member_epoch, instance, generation, members) = pick(wrong, outside, (0, OWN, 5, 1));
             let instance_id = instance.map(Into::into);
             complete(lab);
             let (request, response) = join("a", "a", 4);
             lab.call((JoinGroupRequest { group_instance_id: Some("i".into()), ..request }, response));
             lab.read(&m!(ConsumerGroupHeartbeatRequest { group_id: "g".into(), member_epoch, instance_id }));
-            enter(lab, "Stable", epoch);
+            let partition = partition(OFFSETS_TOPIC);
+            lab.event(Observation::GroupState { partition, group: "g".into(), state: "Stable", generation, members });
         });
     }
 }

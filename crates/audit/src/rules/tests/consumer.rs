@@ -421,9 +421,24 @@ fn the_epoch_of_a_member_may_go_back_only_if_its_assignment_is_gone() {
 }
 
 #[test]
-fn a_member_may_be_removed_at_once_only_if_its_subscription_is_gone() {
+fn a_member_may_be_removed_at_once_only_if_one_of_its_records_is_gone() {
     group_rule("a coordinator removed a member of a consumer group before its timeout", |lab, wrong| {
-        lose_member(lab, pick(wrong, 8, 9));
+        lose_member(lab, pick(wrong, 7, 8));
         lab.record(OFFSETS_TOPIC, key(8, &["g", "a"]), None);
     });
+}
+
+#[test]
+fn an_older_offset_may_come_back_only_if_compaction_had_passed_the_lost_one() {
+    for outside in [(7, 10), (8, 11), (8, 30)] {
+        group_rule("OffsetFetch returned an offset that is not the committed one", |lab, wrong| {
+            let (compacted, fetched) = pick(wrong, outside, (8, 10));
+            // At the offsets 4 to 7.
+            for offset in [5, 10, 20, 30] {
+                store(lab, offset, false);
+            }
+            lab.compact_and_lose(OFFSETS_TOPIC, compacted, 7);
+            fetch(lab, 5, fetched, [ErrorCode::None; 2]);
+        });
+    }
 }

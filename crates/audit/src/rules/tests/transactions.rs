@@ -94,7 +94,7 @@ fn a_wrong_clock_excuses_only_an_abort_that_it_made_look_due() {
     let claim = "a coordinator aborted a transaction before its timeout";
     let jump = |lab: &mut Lab, ms: i64| {
         lab.fact(Fact::Hindered { by: Hindrance::ClockJump, begins: true });
-        lab.fact(Fact::ClockSet { before_ns: 0, after_ns: ms * 1_000_000 });
+        lab.fact(Fact::ClockSet { before_ns: 0, after_ns: ms * 1_000_000, drift_ppm: 0 });
     };
     for outside in [(500, 0, 500), (0, -500, 500), (0, 500, 499)] {
         rule(claim, |lab, wrong| {

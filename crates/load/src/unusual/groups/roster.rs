@@ -79,6 +79,8 @@ pub struct Roster {
     instances: BTreeMap<Str, Str>,
     /// Whether members of the classic protocol, and of the other one, have come since the group was last deserted.
     protocols: BTreeSet<bool>,
+    /// When a member of KIP-848 last came.
+    consumer_came: Option<u64>,
     /// How many members are on their way in.
     pub entering: u32,
     /// The number of partitions of each topic, as far as the coordinator certainly knows them.
@@ -118,6 +120,9 @@ impl Roster {
 
     pub fn enter(&mut self, is_classic: bool, now: u64) {
         self.protocols.insert(is_classic);
+        if !is_classic {
+            self.consumer_came = Some(now);
+        }
         self.entering += 1;
         self.disturb(now, 0);
     }
@@ -209,7 +214,9 @@ impl Roster {
             // A member that came back more than a session ago is gone again.
             let back_since = self.unwritten.iter().map(|&(left, session)| left.max(until_ns.saturating_sub(session)));
             let undone = back_since.min().map(|from_ns| Excuse::LeaveUndone { from_ns });
-            self.unless_disturbed(verdict).or_after(renewed.as_slice()).or_after(undone.as_slice())?;
+            let late =
+                Excuse::SlowTimer { from_ns: self.disturbed, due_ns: self.disturbed + self.hold, seen_ns: until_ns };
+            self.unless_disturbed(verdict, late).or_after(renewed.as_slice()).or_after(undone.as_slice())?;
             self.haunted = None;
             self.unwritten.clear();
             self.protocols.clear();
@@ -256,7 +263,12 @@ impl Roster {
     pub fn synced(&self, generation: i32, id: &Str, assignment: &Bytes) -> Verdict {
         let given = self.given.get(&(generation, heir(id))).map_or(&[][..], Vec::as_slice);
         let claim = "a member got another assignment than its leader gave it";
-        demand(self.is_mixed() || given.contains(assignment), claim, format_args!("one of {given:?}"))
+        let verdict = demand(self.is_mixed() || given.contains(assignment), claim, format_args!("one of {given:?}"));
+        // A loss may bring back a member of KIP-848. Then no leader assigns, but the coordinator.
+        match self.consumer_came.filter(|_| given.is_empty()) {
+            Some(since) => verdict.unless(&[Excuse::Loss], since),
+            None => verdict,
+        }
     }
 
     /// A member owns these partitions from now on.
@@ -293,11 +305,14 @@ impl Roster {
         }
         self.is_settled = true;
         self.unwritten.clear();
-        self.unless_disturbed(self.is_in_order())
+        // The assignment interval passes by the wall clock. What it loses matters from one round on.
+        let round_ns = span.heard.saturating_sub(self.disturbed + self.hold) / u64::from(ROUNDS);
+        let late = Excuse::ClockMoved { from_ns: self.disturbed, seen_ns: span.heard, by_ns: -round_ns.cast_signed() };
+        self.unless_disturbed(self.is_in_order(), late)
     }
 
-    fn unless_disturbed(&self, verdict: Verdict) -> Verdict {
-        verdict.unless(COMMITTED, self.disturbed).or_after(IN_MEMORY).or_after(&[Excuse::WrongClock])
+    fn unless_disturbed(&self, verdict: Verdict, late: Excuse) -> Verdict {
+        verdict.unless(COMMITTED, self.disturbed).or_after(IN_MEMORY).or_after(&[late])
     }
 
     fn is_in_order(&self) -> Verdict {

@@ -83,3 +83,16 @@ fn only_its_own_refusal_by_a_full_group_explains_the_loss_of_a_member() {
     let excuses = roster.refused(&a, at(1)).unwrap_err().excuses;
     assert!(excuses.contains(&Excuse::turned_away(&a)) && !excuses.contains(&Excuse::turned_away(&b)));
 }
+
+#[test]
+fn a_loss_excuses_only_an_assignment_that_the_coordinator_may_have_made() {
+    for (is_classic, has_given) in [(false, false), (true, false), (false, true)] {
+        let (mut roster, a, _) = two();
+        roster.enter(is_classic, SECOND);
+        if has_given {
+            roster.give(7, &a, "given".into());
+        }
+        let breach = roster.synced(7, &a, &"other".into()).unwrap_err();
+        assert_eq!(breach.excuses.contains(&Excuse::Loss), !is_classic && !has_given);
+    }
+}

@@ -36,8 +36,14 @@ impl Transactor {
 
     /// Adds what may end a transaction without its producer. Nothing is owed once its timeout may have passed.
     pub fn unless_aborted(&self, open: &Open, verdict: Verdict) -> Verdict {
-        let is_overdue = open.began + self.timeout() <= self.caller.span.heard;
-        if is_overdue { Ok(()) } else { verdict.unless(COMMITTED, self.since).or_after(&[Excuse::WrongClock]) }
+        let (from_ns, seen_ns) = (open.began, self.caller.span.heard);
+        let due_ns = from_ns + self.timeout();
+        if due_ns <= seen_ns {
+            return Ok(());
+        }
+        let by_ns = (due_ns - seen_ns).cast_signed();
+        let early = [Excuse::FastTimer { from_ns, due_ns, seen_ns }, Excuse::ClockMoved { from_ns, seen_ns, by_ns }];
+        verdict.unless(COMMITTED, self.since).or_after(&early)
     }
 
     /// Judges the code of a request that is right. `None` if the transaction cannot go on.

@@ -71,7 +71,8 @@ impl Inner {
         clock.count_reads(self.faults.wrong_clocks.iter().any(|wrong| wrong.host == host));
         let before_ns = clock.error_ns(self.now);
         clock.set(self.now, ClockSetting { offset, drift_ppm, frozen });
-        self.report(host, Fact::ClockSet { before_ns, after_ns: clock.error_ns(self.now) });
+        let wall_ppm = if frozen { -1_000_000 } else { drift_ppm };
+        self.report(host, Fact::ClockSet { before_ns, after_ns: clock.error_ns(self.now), drift_ppm: wall_ppm });
         self.report(host, Fact::TimersSet { drift_ppm });
         self.heap.move_timers(host, |mono| clock.true_time(mono).max(self.now));
     }

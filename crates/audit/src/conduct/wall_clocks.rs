@@ -1,0 +1,50 @@
+//! How far the wall clocks of some hosts have moved against true time.
+
+use std::collections::BTreeMap;
+
+use history::hosts::node_id;
+use protocol::NodeId;
+
+/// From `at_ns` on a clock is `ahead_ns` ahead, and gains `drift_ppm`.
+#[derive(Clone, Copy, Default)]
+pub struct Setting {
+    pub at_ns: u64,
+    pub ahead_ns: i64,
+    pub drift_ppm: i64,
+}
+
+#[derive(Default)]
+pub struct WallClocks(BTreeMap<NodeId, Vec<Setting>>);
+
+impl WallClocks {
+    pub fn set(&mut self, host: &str, setting: Setting) {
+        self.0.entry(node_id(host)).or_default().push(setting);
+    }
+
+    /// Whether a reading of one of these clocks was `by_ns` further ahead than an earlier reading of one of them, or
+    /// further behind if that is negative.
+    pub fn have_moved(&self, nodes: impl Iterator<Item = NodeId>, during: (u64, u64), by_ns: i64) -> bool {
+        let mut errors: Vec<_> = nodes.flat_map(|node| self.errors(node, during)).collect();
+        errors.sort_by_key(|(at_ns, _)| *at_ns);
+        let mut least = i128::MAX;
+        errors.into_iter().map(|(_, error)| error * i128::from(by_ns.signum())).any(|error| {
+            least = least.min(error);
+            error - least >= i128::from(by_ns).abs().max(1)
+        })
+    }
+
+    /// The time and the clock's error at both ends of each setting, in order.
+    fn errors(&self, node: NodeId, (from_ns, to_ns): (u64, u64)) -> Vec<(u64, i128)> {
+        let settings = || self.0.get(&node).into_iter().flatten().copied();
+        let ends = settings().map(|next| next.at_ns).chain([u64::MAX]);
+        let mut errors = Vec::new();
+        for (it, end_ns) in std::iter::once(Setting::default()).chain(settings()).zip(ends) {
+            let gained = |at_ns: u64| i128::from(at_ns - it.at_ns) * i128::from(it.drift_ppm) / 1_000_000;
+            let (first, last) = (it.at_ns.max(from_ns), end_ns.min(to_ns));
+            if first <= last {
+                errors.extend([first, last].map(|at_ns| (at_ns, i128::from(it.ahead_ns) + gained(at_ns))));
+            }
+        }
+        errors
+    }
+}
