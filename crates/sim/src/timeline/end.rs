@@ -10,17 +10,21 @@ impl Driver<'_> {
         self.timeline.cancel();
         self.stop_waiting();
         self.thaw_all();
+        let names: Vec<String> = self.cluster.names().cloned().collect();
         // A clean stop needs the other nodes, so these are healed first. Then the hosts that were stopping are
         // started again.
         for _ in 0..2 {
             faults::end_all(self);
+            if !self.stopping.is_empty() {
+                // No fault starts a node that has given up.
+                names.iter().for_each(|host| _ = self.cluster.start(host));
+            }
             // The checkers judge a stop that takes longer than a minute.
             self.await_stops(1_200).await;
             self.stopping.clear();
         }
         self.release_all();
         self.timeline.cancel();
-        let names: Vec<String> = self.cluster.names().cloned().collect();
         for host in names {
             self.set_clock_right(&host);
             self.cluster.start(&host);
