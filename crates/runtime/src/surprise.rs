@@ -42,6 +42,8 @@ pub enum Excuse {
     FormerLeaderEarlier,
     /// The response is that of a leader whose high watermark had not reached the beginning of its epoch.
     NewLeader,
+    /// The same of the response to the request that was sent at `sent_ns`.
+    NewLeaderEarlier { sent_ns: u64 },
     /// Another replica became the leader, or the leader's disk failed, so that it began again with what its log has.
     Failover,
     /// A silent member that may stay for `hold_ns` after `from_ns` has stayed until `until_ns`, because each time

@@ -173,6 +173,7 @@ impl Evidence {
         let timers = || terms().filter_map(|term| self.timers.get(&*host_of(term.node)));
         let requests = self.requests.get(client);
         let last = &exchanges[exchanges.len().saturating_sub(1)..];
+        let was_behind = |it: &Exchange| terms().any(|term| is_asked(term, it) && term.caught_up_ns >= it.sent_ns);
         let is_reused = |partition: Option<i32>, producer: (i64, i16)| {
             self.keeps_lost_epoch(subject, partition, producer, |it| it.epoch == producer.1 && it.base_sequence == 0)
         };
@@ -217,9 +218,8 @@ impl Evidence {
                 let earlier = &exchanges[exchanges.partition_point(|exchange| exchange.heard_ns < since_ns)..];
                 self.was_replaced(client, &partitions, earlier)
             }
-            Excuse::NewLeader => {
-                last.iter().any(|last| terms().any(|term| is_asked(term, last) && term.caught_up_ns >= last.sent_ns))
-            }
+            Excuse::NewLeader => last.iter().any(was_behind),
+            Excuse::NewLeaderEarlier { sent_ns } => exchanges.iter().filter(|it| it.sent_ns == sent_ns).any(was_behind),
             Excuse::Failover => has_failed_over(since_ns),
             Excuse::LeaveUndone { from_ns } => has_failed_over(from_ns),
             Excuse::SessionRenewed { from_ns, hold_ns, until_ns } => {

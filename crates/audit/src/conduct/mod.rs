@@ -54,7 +54,7 @@ const fn reason(excuse: Excuse) -> &'static str {
         Excuse::SlowRequest => "a request was long on its way",
         Excuse::RepeatedForward => "a controller got a forwarded request twice",
         Excuse::FormerLeader | Excuse::FormerLeaderEarlier => "a leader that had been replaced responded",
-        Excuse::NewLeader => "the high watermark of a new leader was behind",
+        Excuse::NewLeader | Excuse::NewLeaderEarlier { .. } => "the high watermark of a new leader was behind",
         Excuse::SessionRenewed { .. } => "a new coordinator had renewed the session of a silent member",
         Excuse::TurnedAway { .. } => "a full group had refused the JoinGroup of that member",
         Excuse::FastTimer { .. } | Excuse::SlowTimer { .. } | Excuse::ClockMoved { .. } => {

@@ -124,9 +124,12 @@ fn only_the_leader_that_responded_counts_as_former_or_new() {
         assert!(scene(10).excuses(excuse, 1));
         assert!(!scene(10).excuses(excuse, 2));
     }
-    assert!(scene(9).excuses(Excuse::NewLeader, 2));
-    assert!(!scene(9).excuses(Excuse::NewLeader, 1));
-    assert!(!scene(10).excuses(Excuse::NewLeader, 2));
+    for excuse in [Excuse::NewLeader, Excuse::NewLeaderEarlier { sent_ns: 1_990 * MS }] {
+        assert!(scene(9).excuses(excuse, 2));
+        assert!(!scene(9).excuses(excuse, 1));
+        assert!(!scene(10).excuses(excuse, 2));
+    }
+    assert!(!scene(9).excuses(Excuse::NewLeaderEarlier { sent_ns: 1_900 * MS }, 2));
 }
 
 #[test]

@@ -288,6 +288,12 @@ fn members_get_what_the_leader_sent_once_it_is_committed() {
         lab.read(&sync(4, pick(wrong, "y", "x")).0);
         write(lab, 4, &["a"]);
     });
+    rule("a group's assignment is not the one that its leader sent", |lab, wrong| {
+        complete(lab);
+        let error_code = pick(wrong, ErrorCode::RebalanceInProgress, ErrorCode::CoordinatorNotAvailable).code();
+        lab.call((sync(4, "x").0, m!(SyncGroupResponse { error_code })));
+        write(lab, 4, &["a"]);
+    });
     rule("a member got an assignment that is not committed for its generation", |lab, wrong| {
         load(lab);
         lab.call(sync(3, pick(wrong, "y", "x")));

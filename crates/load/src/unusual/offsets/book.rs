@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use protocol::{Str, TopicPartition};
+use runtime::surprise::Excuse;
 
-use crate::unusual::verdict::{COMMITTED, Unless, Verdict, demand};
+use crate::unusual::verdict::{COMMITTED, Unless, Verdict, default, demand};
 
 /// What a commit stores. No two commits have the same offset.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -23,9 +24,12 @@ impl Stored {
 }
 
 /// What a partition may have, in the order of the log, and when the first of that was written.
+#[derive(Default)]
 struct Register {
     values: Vec<Option<Stored>>,
     since: u64,
+    /// What a fetch has ruled out by finding no offset, and when it was sent. A new leader may have been behind.
+    doubtful: Vec<(Option<Stored>, u64)>,
 }
 
 #[derive(Default)]
@@ -33,7 +37,7 @@ pub struct Book(BTreeMap<TopicPartition, Register>);
 
 impl Book {
     fn register(&mut self, partition: &TopicPartition) -> &mut Register {
-        self.0.entry(partition.clone()).or_insert_with(|| Register { values: vec![None], since: 0 })
+        self.0.entry(partition.clone()).or_insert_with(|| Register { values: vec![None], ..default() })
     }
 
     pub fn partitions(&self) -> Vec<TopicPartition> {
@@ -44,7 +48,7 @@ impl Book {
     pub fn write(&mut self, partition: &TopicPartition, value: Option<Stored>, is_certain: bool, sent: u64) {
         let register = self.register(partition);
         if is_certain {
-            *register = Register { values: Vec::new(), since: sent };
+            *register = Register { since: sent, ..default() };
         }
         register.values.push(value);
     }
@@ -55,7 +59,7 @@ impl Book {
 
     /// What was read is committed, so nothing older may be read again.
     pub fn read(&mut self, partition: &TopicPartition, got: Option<&Stored>) -> Verdict {
-        let Register { values, since } = self.register(partition);
+        let Register { values, since, doubtful } = self.register(partition);
         let is_got = |value: &Option<Stored>| match (got, value) {
             (Some(got), Some(value)) => got.is(value),
             (got, value) => got.is_none() && value.is_none(),
@@ -63,9 +67,21 @@ impl Book {
         let place = values.iter().position(is_got);
         let claim =
             if got.is_some() { "a fetched offset is not the last committed one" } else { "a committed offset is gone" };
-        demand(place.is_some(), claim, format_args!("{partition}: one of {values:?}")).unless(COMMITTED, *since)?;
+        let doubt = doubtful.iter().find(|it| is_got(&it.0)).map(|it| Excuse::NewLeaderEarlier { sent_ns: it.1 });
+        let verdict = demand(place.is_some(), claim, format_args!("{partition}: one of {values:?}"));
+        verdict.unless(COMMITTED, *since).or_after(doubt.as_slice())?;
         values.drain(..place.unwrap_or(0));
         Ok(())
+    }
+
+    /// The same for a fetch, sent at this time, that does not wait for the high watermark of a new leader.
+    pub fn read_unstable(&mut self, partition: &TopicPartition, got: Option<&Stored>, sent: u64) -> Verdict {
+        if got.is_none() {
+            let Register { values, doubtful, .. } = self.register(partition);
+            let deleted = values.iter().position(Option::is_none).unwrap_or(0);
+            doubtful.extend(values[..deleted].iter().map(|value| (value.clone(), sent)));
+        }
+        self.read(partition, got).or_after(&[Excuse::NewLeader])
     }
 }
 
@@ -75,6 +91,18 @@ mod tests {
 
     fn stored(offset: i64) -> Option<Stored> {
         Some(Stored { offset, leader_epoch: Some(3), metadata: "m".into() })
+    }
+
+    #[test]
+    fn a_missing_offset_proves_a_deletion_unless_its_leader_was_behind() {
+        let partition = TopicPartition::new("t", 0);
+        let mut book = Book::default();
+        book.write(&partition, stored(1), true, 0);
+        book.write(&partition, stored(2), true, 0);
+        book.write(&partition, None, false, 0);
+        book.read_unstable(&partition, None, 7).unwrap();
+        let excuses = [1, 2].map(|got| book.read(&partition, stored(got).as_ref()).unwrap_err().excuses);
+        assert_eq!(excuses.map(|it| it.contains(&Excuse::NewLeaderEarlier { sent_ns: 7 })), [false, true]);
     }
 
     #[test]

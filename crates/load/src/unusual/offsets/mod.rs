@@ -10,12 +10,11 @@ use protocol::messages::offset_fetch_request::{
 use protocol::messages::{DeleteGroupsRequest, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest};
 use protocol::{ErrorCode, Str, TopicPartition};
 use rand::RngExt;
-use runtime::surprise::Excuse;
 use scenario::timers;
 
 use super::caller::{Caller, To, UNKNOWN};
 use super::topics::{NO_PARTITION, Topic};
-use super::verdict::{Unless, default, demand};
+use super::verdict::{default, demand};
 use book::Book;
 pub use book::Stored;
 
@@ -140,8 +139,12 @@ impl Offsets {
             }
             caller.expect(code, &[ErrorCode::None], "a fetch of an offset is refused")?;
             let stored = found.map(|(_, _, stored)| stored).filter(|stored| stored.offset != -1);
-            let behind: &[Excuse] = if require_stable { &[] } else { &[Excuse::NewLeader] };
-            caller.judge(self.book.read(&topic.partition(index), stored).or_after(behind))?;
+            let partition = topic.partition(index);
+            caller.judge(if require_stable {
+                self.book.read(&partition, stored)
+            } else {
+                self.book.read_unstable(&partition, stored, caller.span.sent)
+            })?;
         }
         Some((topic.name, unstable))
     }
