@@ -422,7 +422,7 @@ impl Settling {
             ConfigError::Missing(name) => {
                 let problem = self.problems.error(None, format!("property `{name}` is missing"));
                 problem.label(match name {
-                    "node.id" => "in a quorum of several nodes each needs its own: `node.id=1`",
+                    "node.id" => "each node of a cluster needs its own: `node.id=1`",
                     _ => "name the controllers: `controller.quorum.voters=1@host:port,2@host:port,…`",
                 });
             }
