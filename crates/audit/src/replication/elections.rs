@@ -69,9 +69,7 @@ impl Memory {
         }
         let from = known.shared_end(replica, owed.min(end));
         if known.led.keys().any(|later| *later > epoch) {
-            // It reports late that it leads. Whatever it commits is lost in a later election.
-            let later = known.facts.elections.iter_mut().filter(|election| election.leader_epoch > epoch);
-            later.for_each(|election| election.offsets.start = election.offsets.start.min(from));
+            known.elected_late(epoch, from, is_unclean);
         } else {
             let election = LossyElection::new(epoch, from..owed, event.at_ns, is_unclean);
             self.complete.excuse(usize::from(from < owed), reason(&election));
@@ -91,6 +89,24 @@ impl PartitionMemory {
     fn is_unclean(&self, event: &Stamped, epoch: LeaderEpoch) -> bool {
         let before = self.led.range(..epoch).next_back().map(|(before, _)| before);
         self.is_outsider(event.node, epoch) || self.unclean.range(..=epoch).next_back() > before
+    }
+
+    /// A node that lacks the offsets `from` on begins to lead an epoch that is over. Its clients see them go back, and
+    /// whatever it commits is lost in a later election. What the later leaders had stays owed.
+    fn elected_late(&mut self, leader_epoch: LeaderEpoch, from: Offset, is_unclean: bool) {
+        let elections = &mut self.facts.elections;
+        let place = elections.partition_point(|it| it.leader_epoch <= leader_epoch);
+        for later in elections[place..].iter_mut().filter(|it| from < it.offsets.start) {
+            match later.commits.first_mut() {
+                Some((lacked, _)) => lacked.start = lacked.start.max(later.offsets.start),
+                None => later.commits.push((later.offsets.clone(), later.at_ns)),
+            }
+            later.offsets.start = from;
+        }
+        if let Some(mut own) = elections.get(place).cloned() {
+            (own.leader_epoch, own.offsets.start, own.is_unclean) = (leader_epoch, from, is_unclean);
+            elections.insert(place, own);
+        }
     }
 
     /// Up to where a replica has the committed batches, at most to `end`.

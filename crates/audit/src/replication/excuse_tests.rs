@@ -64,6 +64,27 @@ fn an_unclean_election_takes_only_what_its_leader_lacks() {
 }
 
 #[test]
+fn an_election_that_takes_effect_after_the_next_one_lowers_the_end_and_takes_no_record() {
+    let late = |id: &str, end, left: &[u64]| {
+        let mut fixture = two_records(Setup::default(), true);
+        fixture.latest(2, 1, 10, 11);
+        fixture.commit(3, 2, &[3]);
+        fixture.commit(4, 3, &[4]);
+        fixture.append(4, 0, 1, 0xaa);
+        fixture.append(4, 1, 1, 0xbb);
+        fixture.role(4, ReplicaRole::Leader, 4, 2);
+        fixture.role(3, ReplicaRole::Leader, 3, 1);
+        fixture.latest(end, 3, 50, 51);
+        fixture.read_back(left);
+        excuses(fixture, id)
+    };
+    assert_eq!(late("C-HWMONO", 1, &[0, 1]), Some(vec![UNCLEAN]));
+    assert_eq!(late("C-HWMONO", 0, &[0, 1]), None, "the late leader had offset 0");
+    assert_eq!(late("C-ACK", 1, &[0, 1]), Some(vec![]));
+    assert_eq!(late("C-ACK", 1, &[0]), None, "the last leader had offset 1");
+}
+
+#[test]
 fn a_client_may_ask_for_an_unclean_election() {
     let elect = |election_type, partition| {
         let topic = TopicPartitions { topic: orders().topic, partitions: vec![partition], ..Default::default() };
