@@ -170,7 +170,9 @@ impl Evidence {
         let partitions = self.partitions(subject);
         let leaders = || partitions.iter().filter_map(|partition| self.leaders.get(partition));
         let terms = || leaders().flat_map(|leaders| leaders.terms_since(since_ns));
-        let timers = || terms().filter_map(|term| self.timers.get(&*host_of(term.node)));
+        let timers = |from_ns: u64, to_ns: u64| {
+            terms().filter_map(move |it| Some((self.timers.get(&*host_of(it.node))?, it.within(from_ns, to_ns))))
+        };
         let requests = self.requests.get(client);
         let last = &exchanges[exchanges.len().saturating_sub(1)..];
         let was_behind = |it: &Exchange| terms().any(|term| is_asked(term, it) && term.caught_up_ns >= it.sent_ns);
@@ -231,14 +233,14 @@ impl Evidence {
                 from_ns < renewed_ns && until_ns <= renewed_ns + hold_ns
             }
             Excuse::FastTimer { from_ns, due_ns, seen_ns } => {
-                timers().any(|it| due_ns <= seen_ns + it.gained(from_ns, seen_ns))
+                timers(from_ns, seen_ns).any(|(it, (from_ns, to_ns))| due_ns <= seen_ns + it.gained(from_ns, to_ns))
             }
             Excuse::SlowTimer { from_ns, due_ns, seen_ns } => {
-                timers().any(|it| seen_ns <= due_ns + it.lost(from_ns, seen_ns))
+                timers(from_ns, seen_ns).any(|(it, (from_ns, to_ns))| seen_ns <= due_ns + it.lost(from_ns, to_ns))
             }
             Excuse::ClockMoved { from_ns, seen_ns, by_ns } => leaders().any(|leaders| {
-                let nodes = leaders.terms_since(from_ns).map(|term| term.node);
-                self.clocks.have_moved(nodes, (from_ns, seen_ns), by_ns)
+                let nodes = leaders.terms_since(from_ns).map(|term| (term.node, term.within(from_ns, seen_ns)));
+                self.clocks.have_moved(nodes, by_ns)
             }),
             _ => false,
         }

@@ -24,6 +24,13 @@ pub struct Term {
     pub until_ns: u64,
 }
 
+impl Term {
+    /// Its part of a time. That ends before it begins if there is none.
+    pub fn within(&self, from_ns: u64, to_ns: u64) -> (u64, u64) {
+        (self.from_ns.max(from_ns), self.until_ns.min(to_ns))
+    }
+}
+
 #[derive(Default)]
 pub struct Leaders {
     present: Vec<Term>,

@@ -22,9 +22,9 @@ impl WallClocks {
     }
 
     /// Whether a reading of one of these clocks was `by_ns` further ahead than an earlier reading of one of them, or
-    /// further behind if that is negative.
-    pub fn have_moved(&self, nodes: impl Iterator<Item = NodeId>, during: (u64, u64), by_ns: i64) -> bool {
-        let mut errors: Vec<_> = nodes.flat_map(|node| self.errors(node, during)).collect();
+    /// further behind if that is negative. Each node comes with the time in which its clock may have been read.
+    pub fn have_moved(&self, nodes: impl Iterator<Item = (NodeId, (u64, u64))>, by_ns: i64) -> bool {
+        let mut errors: Vec<_> = nodes.flat_map(|(node, during)| self.errors(node, during)).collect();
         errors.sort_by_key(|(at_ns, _)| *at_ns);
         let mut least = i128::MAX;
         errors.into_iter().map(|(_, error)| error * i128::from(by_ns.signum())).any(|error| {

@@ -133,7 +133,7 @@ impl Dispatcher {
     fn answered(&mut self, fact: &StampedFact, response: &Arc<WireMessage>) -> Option<()> {
         let free_ns = self.connections.written(response);
         let request = response.request.as_ref()?;
-        self.cluster.nodes.get_mut(&fact.node)?.waiting.answered(request, response);
+        self.cluster.nodes.get_mut(&fact.node)?.waiting.answered(request);
         let judge = judge((&self.cluster, &self.tallies), fact.node, fact.at_ns, fact)?.answering(request);
         // A twin may have read the request before it became the node.
         let read_ns = request.read_ns.get().copied().filter(|read_ns| *read_ns >= judge.node.started_ns)?;

@@ -188,6 +188,13 @@ fn a_wall_clock_excuses_by_what_that_of_the_leader_has_moved_meanwhile() {
     // An earlier jump counts only against the clock of another leader.
     assert!(!excuses(Scene::new(), ("b1", 900, 70, 0), 1));
     assert!(excuses(Scene::new().leads(1_500, 2, 1, (10, 10)), ("b2", 900, 70, 0), 70));
+    // No clock counts before or after its term.
+    let moved = || {
+        Scene::new().event(1_500, 1, Observation::LogRemoved { partition: partition() }).leads(1_501, 2, 1, (10, 10))
+    };
+    assert!(!excuses(moved(), ("b2", 900, 70, 0), -70));
+    assert!(excuses(moved(), ("b1", 1_499, 70, 0), 70));
+    assert!(!excuses(moved(), ("b1", 1_501, 70, 0), 70));
 }
 
 #[test]
@@ -196,7 +203,7 @@ fn drift_excuses_a_timer_by_what_the_clock_of_a_leader_has_gained_or_lost() {
     let early = |ms: u64| Excuse::FastTimer { from_ns, due_ns: seen_ns + ms * MS, seen_ns };
     let late = |ms: u64| Excuse::SlowTimer { from_ns, due_ns: seen_ns - ms * MS, seen_ns };
     let excuses = |host: &str, drift_ppm, excuse| {
-        let mut scene = Scene::new();
+        let mut scene = Scene::new().leads(1_500, 3, 1, (10, 10));
         scene.0.observe_fact(&StampedFact::new(1, 0, host.into(), NodeId::NONE, Fact::TimersSet { drift_ppm }));
         scene.excuses(excuse, 1)
     };
@@ -205,6 +212,9 @@ fn drift_excuses_a_timer_by_what_the_clock_of_a_leader_has_gained_or_lost() {
         assert!(!excuses("b1", drift_ppm, outside));
         assert!(!excuses("b1", -drift_ppm, inside));
         assert!(!excuses("b2", drift_ppm, inside));
+        // It has led for half of the time.
+        assert!(excuses("b3", 2 * drift_ppm, inside));
+        assert!(!excuses("b3", 2 * drift_ppm, outside));
     }
 }
 

@@ -96,7 +96,8 @@ impl Classic {
             let claim = "a generation did not rise by one at the end of a join phase, or changed at another time";
             // A consumer that replaces the only member makes a stable consumer group. Its records follow this event.
             let mut heartbeats = judge.node.waiting.about::<ConsumerGroupHeartbeatRequest>(name);
-            let is_held = |id: &Option<Str>| id.is_some() && known.members.values().any(|it| it.instance == *id);
+            let joined = || known.members.values().filter(|it| it.renewed_ns >= known.began_ns);
+            let is_held = |id: &Option<Str>| id.is_some() && joined().any(|it| it.instance == *id);
             let is_upgraded = (phase, generation, size) == (Phase::Stable, old + 1, 1)
                 && heartbeats.any(|it| it.member_epoch == 0 && is_held(&it.instance_id));
             judge.require_unless(
@@ -164,16 +165,8 @@ impl Classic {
         let claim = "the generation in a group's record went back";
         let gone = group.classic.why_gone(view, |_| true);
         judge.require_unless(Promise::Step, new.generation >= old, gone, claim, detail);
-        let is_sent = |request: &SyncGroupRequest| {
-            let sent: BTreeMap<_, _> =
-                request.assignments.iter().map(|it| (&it.member_id, &it.assignment[..])).collect();
-            request.generation_id == new.generation
-                && Some(&request.member_id) == new.leader.as_ref()
-                && new.members.iter().all(|it| it.assignment == sent.get(&it.member_id).copied().unwrap_or_default())
-        };
         if new.generation > old && !new.members.is_empty() {
-            let is_sent = judge.node.waiting.about::<SyncGroupRequest>(name).any(is_sent);
-            judge.require(Promise::State, is_sent, "a group's assignment is not the one that its leader sent", detail);
+            known.assignments.written(judge, judge.node.replicas.get(&group.home)?, name, new);
         }
         Some(())
     }
@@ -297,6 +290,9 @@ impl Classic {
         let error = x.coordinator_error(response.error_code);
         let id = &request.member_id;
         let (x, group, led) = groups.find(x, (&request.group_id, id), error.is_ok())?;
+        if error == ErrorCode::CoordinatorNotAvailable {
+            self.at(&x, &request.group_id, group)?.assignments.timed_out(&x, led.replica, request);
+        }
         let generation = request.generation_id;
         if error.is_ok() && group.is_consumer_group(&led) == Some(false) {
             let has_it = |record: &GroupMetadataValue| {

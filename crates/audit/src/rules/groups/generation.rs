@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use protocol::Str;
 use protocol::messages::GroupMetadataValue;
 
+use crate::rules::groups::assignment::Assignments;
 use crate::rules::groups::join_phase::JoinPhase;
 use crate::rules::judge::Judge;
 use crate::rules::model::limits::{MILLISECOND, nanos};
@@ -80,6 +81,7 @@ pub struct Generation {
     /// The generation, protocol and leader in the last JoinGroup response.
     pub announced: Option<(i32, Option<Str>, Str)>,
     pub joins: JoinPhase,
+    pub assignments: Assignments,
 }
 
 impl Generation {

@@ -200,6 +200,8 @@ impl Possible {
         // Whether a later record removes the offset, and whether one has certainly replaced it.
         let mut is_removed = false;
         let mut is_replaced = false;
+        // Whether compaction may have removed each of the records that replace it.
+        let mut is_uncovered = why_gone.is_some();
         for version in versions.held(led.view) {
             let end = version.and_then(|(stamp, commit)| match commit {
                 Some(commit) if commit.producer != NO_PRODUCER => outcome(led, commit.producer, *stamp),
@@ -208,6 +210,7 @@ impl Possible {
             let Some(((stamp, commit), end)) = version.zip(end) else {
                 // An unknown transaction may be pending behind the offset that counts.
                 possible.was_pending = true;
+                possible.older.extend(is_uncovered.then_some(-1));
                 return is_replaced.then_some(possible);
             };
             let is_transactional = commit.is_some_and(|commit| commit.producer != NO_PRODUCER);
@@ -220,10 +223,13 @@ impl Possible {
                     possible.offsets.push(commit.map_or(-1, |commit| commit.offset));
                 }
                 is_replaced = offset < led.from;
-            } else if why_gone.is_some() && matches!(end, Some((_, true))) {
-                possible.older.extend(commit.map(|commit| commit.offset));
+            }
+            if is_uncovered && is_replaced && matches!(end, Some((_, true))) {
+                possible.older.push(commit.map_or(-1, |commit| commit.offset));
+                is_uncovered = versions.may_lack(led.view, *stamp);
             }
         }
+        possible.older.extend(is_uncovered.then_some(-1));
         possible.offsets.extend((!is_replaced).then_some(-1));
         Some(possible)
     }
@@ -239,7 +245,7 @@ impl Possible {
                 || x.cluster.has_lacked(x.node, &partition.topic, x.read_ns);
             let excuse = (offset == -1 && is_other_topic).then_some(DELETED);
             let claim = "OffsetFetch returned an offset that is not the committed one";
-            let why_gone = self.why_gone.filter(|_| offset == -1 || self.older.contains(&offset));
+            let why_gone = self.why_gone.filter(|_| self.older.contains(&offset));
             x.require_unless(Promise::State, self.offsets.contains(&offset), excuse.or(why_gone), claim, detail);
             let claim = "OffsetFetch returned an offset that an open transaction may replace";
             x.require_unless(Promise::Early, !(stable && self.is_pending), excuse, claim, detail);

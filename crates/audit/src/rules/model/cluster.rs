@@ -52,7 +52,7 @@ struct BrokerRecord {
     offset: Offset,
     epoch: i64,
     is_fenced: bool,
-    /// Whether this record has unfenced it, and it does not shut down.
+    /// Whether this record has unfenced it.
     unfences: bool,
     /// Whether a record of this epoch has left it unfenced, which begins a shutdown. A late heartbeat may unfence it
     /// again afterwards, but does not end that.
@@ -130,11 +130,15 @@ impl Cluster {
         node.image.holds_since(0, |image| image.0 > *later)
     }
 
-    /// Since when the metadata of a node have certainly allowed a broker to join an ISR (KIP-841, KIP-903). `epoch` is
-    /// that of the broker's Fetch, which is negative in old versions.
+    /// Since when the metadata of a node have shown a broker as unfenced, as an ISR needs it (KIP-841, KIP-903).
+    /// `epoch` is that of the broker's Fetch, which is negative in old versions.
     pub fn eligible_since(&self, node: &Node, broker: NodeId, epoch: i64) -> Option<u64> {
         let last = self.brokers.get(&broker).filter(|last| last.unfences && (epoch < 0 || epoch == last.epoch))?;
         node.image.holds_since(0, |image| *image >= last.offset)
+    }
+
+    pub fn why_ineligible(&self, broker: NodeId) -> Option<&'static str> {
+        self.brokers.get(&broker)?.shuts_down.then_some("the follower's broker had begun a controlled shutdown")
     }
 
     fn broker_changed(&mut self, broker: NodeId, epoch: i64, is_fenced: bool, offset: Offset) {
@@ -144,7 +148,7 @@ impl Cluster {
         if before.is_none_or(|before| before.offset < offset) {
             let before = before.filter(|before| before.epoch == epoch);
             let shuts_down = before.is_some_and(|before| before.shuts_down || !before.is_fenced && !is_fenced);
-            let unfences = !is_fenced && !shuts_down && before.is_some();
+            let unfences = !is_fenced && before.is_some_and(|before| before.is_fenced);
             self.brokers.insert(broker, BrokerRecord { offset, epoch, is_fenced, unfences, shuts_down });
         }
     }

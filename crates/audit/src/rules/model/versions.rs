@@ -58,6 +58,11 @@ impl<T> Versions<T> {
         newest(later).any(|it| is_lost(it) && view.was_compacted(it) && has_replaced(it)).then_some(COMPACTED_AND_LOST)
     }
 
+    /// Whether the leader's copy of a version stems from a replica that compacted it together with a later one.
+    pub fn may_lack(&self, view: View<'_>, version: Stamp) -> bool {
+        self.list.iter().rev().any(|(later, _)| later.offset > version.offset && view.may_lack(version.offset, *later))
+    }
+
     /// The state in the part of a log below an offset.
     pub fn below(&self, view: View<'_>, end: Offset) -> Option<State<'_, T>> {
         match self.held(view).find(|version| version.is_none_or(|(stamp, _)| stamp.offset < end)) {

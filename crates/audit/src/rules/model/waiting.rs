@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use protocol::messages::{
     ConsumerGroupHeartbeatRequest, EndTxnRequest, InitProducerIdRequest, JoinGroupRequest, LeaveGroupRequest,
-    SyncGroupRequest, SyncGroupResponse,
+    SyncGroupRequest,
 };
-use protocol::{ApiKey, ErrorCode, Request, Str};
+use protocol::{ApiKey, Request, Str};
 use runtime::WireMessage;
 
 /// A request whose connection was closed stays, because the process may still handle it.
@@ -23,15 +23,7 @@ impl Waiting {
         }
     }
 
-    /// An assignment that has timed out stays too: its record may wait for a log that is beginning an epoch.
-    pub fn answered(&mut self, request: &Arc<WireMessage>, response: &WireMessage) {
-        if request.frame.api == ApiKey::SyncGroup
-            && request.decode().is_some_and(|it: &SyncGroupRequest| !it.assignments.is_empty())
-            && let Some(response) = response.decode::<SyncGroupResponse>()
-            && response.error_code == ErrorCode::CoordinatorNotAvailable.code()
-        {
-            return;
-        }
+    pub fn answered(&mut self, request: &Arc<WireMessage>) {
         if let Some(requests) = subject(request).and_then(|name| self.0.get_mut(name)) {
             requests.retain(|other| !Arc::ptr_eq(other, request));
         }

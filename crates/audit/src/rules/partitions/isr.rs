@@ -65,13 +65,14 @@ impl Leader {
             && needed(x, replica).is_some_and(|needed| asked.offset >= needed);
         let joinable_ns = &mut self.followers.entry(from).or_default().joinable_ns;
         let since_ns = joinable_ns.filter(|since_ns| *since_ns > self.reported_ns).unwrap_or(x.read_ns);
-        let uncompared = is_joinable.then(|| why_uncompared(x, replica, asked)).flatten();
-        *joinable_ns = (is_joinable && uncompared.is_none()).then_some(since_ns);
+        let excuse =
+            is_joinable.then(|| why_uncompared(x, replica, asked).or(x.cluster.why_ineligible(from))).flatten();
+        *joinable_ns = (is_joinable && excuse.is_none()).then_some(since_ns);
         if is_joinable {
             x.on(&replica.partition).require_unless(
                 Promise::Prompt,
                 x.now_ns <= since_ns + SLACK,
-                uncompared.or(x.why_slow(x.read_ns)),
+                excuse.or(x.why_slow(x.read_ns)),
                 "a leader does not add a follower to the ISR that has caught up",
                 format_args!("{} has had all that it needs since {}", HostOf(from.0), Seconds(since_ns)),
             );

@@ -184,16 +184,49 @@ fn a_group_may_begin_again_once_if_compaction_had_passed_its_lost_record() {
 }
 
 #[test]
+fn the_record_of_an_assignment_that_timed_out_comes_only_with_the_epoch_that_it_waited_for() {
+    const TIMED_OUT: ErrorCode = ErrorCode::CoordinatorNotAvailable;
+    for outside in [
+        (11, TIMED_OUT, "x", 2, 49),
+        (12, ErrorCode::RebalanceInProgress, "x", 2, 49),
+        (12, TIMED_OUT, "y", 2, 49),
+        (12, TIMED_OUT, "x", 1, 0),
+        (12, TIMED_OUT, "x", 3, 49),
+        (12, TIMED_OUT, "x", 2, 51),
+    ] {
+        let claim = "a group's assignment is not the one that its leader sent";
+        excused(claim, "the SyncGroup had timed out", |lab, wrong| {
+            let (image, error, assignment, last_epoch, ms) = pick(wrong, outside, (12, TIMED_OUT, "x", 2, 49));
+            complete(lab);
+            lab.elect((OFFSETS_TOPIC, protocol::Uuid::from_halves(9, 9)), 2, image);
+            lab.call((sync(4, assignment).0, m!(SyncGroupResponse { error_code: error.code() })));
+            (2..=last_epoch).for_each(|epoch| lab.lead(OFFSETS_TOPIC, epoch));
+            lab.wait(ms);
+            write(lab, 4, &["a"]);
+        });
+    }
+}
+
+#[test]
 fn an_upgrade_may_make_a_group_stable_in_the_next_epoch() {
     const OWN: Option<&str> = Some("i");
+    const LEFT: Option<&str> = Some("k");
     let claim = "a generation did not rise by one at the end of a join phase, or changed at another time";
-    for outside in [(0, OWN, 6, 1), (0, None, 5, 1), (0, Some("j"), 5, 1), (4, OWN, 5, 1), (0, OWN, 5, 2)] {
+    let others = [None, Some("j"), LEFT].map(|instance| (0, instance, 6, 1));
+    for outside in [(0, OWN, 7, 1), (4, OWN, 6, 1), (0, OWN, 6, 2)].into_iter().chain(others) {
         excused(claim, "a static member of KIP-848 was joining", |lab, wrong| {
-            let (member_epoch, instance, generation, members) = pick(wrong, outside, (0, OWN, 5, 1));
+            let (member_epoch, instance, generation, members) = pick(wrong, outside, (0, OWN, 6, 1));
             let instance_id = instance.map(Into::into);
-            complete(lab);
-            let (request, response) = join("a", "a", 4);
-            lab.call((JoinGroupRequest { group_instance_id: Some("i".into()), ..request }, response));
+            load(lab);
+            for (generation, id, instance) in [(4, "a", LEFT), (5, "b", OWN)] {
+                let (request, response) = join(id, id, generation);
+                let rebalance = |lab: &mut Lab| {
+                    enter(lab, "PreparingRebalance", generation - 1);
+                    enter(lab, "CompletingRebalance", generation);
+                };
+                let group_instance_id = instance.map(Into::into);
+                lab.serve(&JoinGroupRequest { group_instance_id, ..request }, rebalance, &response);
+            }
             lab.read(&m!(ConsumerGroupHeartbeatRequest { group_id: "g".into(), member_epoch, instance_id }));
             let partition = partition(OFFSETS_TOPIC);
             lab.event(Observation::GroupState { partition, group: "g".into(), state: "Stable", generation, members });
@@ -286,12 +319,6 @@ fn members_get_what_the_leader_sent_once_it_is_committed() {
     rule("a group's assignment is not the one that its leader sent", |lab, wrong| {
         complete(lab);
         lab.read(&sync(4, pick(wrong, "y", "x")).0);
-        write(lab, 4, &["a"]);
-    });
-    rule("a group's assignment is not the one that its leader sent", |lab, wrong| {
-        complete(lab);
-        let error_code = pick(wrong, ErrorCode::RebalanceInProgress, ErrorCode::CoordinatorNotAvailable).code();
-        lab.call((sync(4, "x").0, m!(SyncGroupResponse { error_code })));
         write(lab, 4, &["a"]);
     });
     rule("a member got an assignment that is not committed for its generation", |lab, wrong| {

@@ -429,6 +429,31 @@ fn a_member_may_be_removed_at_once_only_if_one_of_its_records_is_gone() {
 }
 
 #[test]
+fn no_offset_comes_back_from_before_one_that_the_leader_had_copied_before_compaction() {
+    for outside in [5, -1] {
+        group_rule("OffsetFetch returned an offset that is not the committed one", |lab, wrong| {
+            let follow = |lab: &mut Lab, from: i64, last: i64| {
+                lab.node = 2;
+                lab.copy(OFFSETS_TOPIC, 1, from, last);
+            };
+            // At the offsets 4 to 8.
+            for offset in [5, 10, 20] {
+                store(lab, offset, false);
+            }
+            subscribe(lab, "a", ORDERS);
+            store(lab, 30, false);
+            follow(lab, 0, 5);
+            lab.node = 1;
+            lab.compact(OFFSETS_TOPIC, 9);
+            follow(lab, 6, 7);
+            lab.lead(OFFSETS_TOPIC, 2);
+            lab.commit(OFFSETS_TOPIC);
+            fetch(lab, 5, pick(wrong, outside, 10), [ErrorCode::None; 2]);
+        });
+    }
+}
+
+#[test]
 fn an_older_offset_may_come_back_only_if_compaction_had_passed_the_lost_one() {
     for outside in [(7, 10), (8, 11), (8, 30)] {
         group_rule("OffsetFetch returned an offset that is not the committed one", |lab, wrong| {

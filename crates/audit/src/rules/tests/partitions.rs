@@ -354,7 +354,11 @@ fn a_follower_joins_the_isr_with_all_that_may_be_committed() {
 
 /// A record at this offset of the metadata says whether broker 2 is fenced in its epoch 7.
 fn register(lab: &mut Lab, fenced: bool, offset: i64) {
-    let (broker, epoch) = (protocol::NodeId(2), protocol::BrokerEpoch(7));
+    register_in(lab, 7, fenced, offset);
+}
+
+fn register_in(lab: &mut Lab, epoch: i64, fenced: bool, offset: i64) {
+    let (broker, epoch) = (protocol::NodeId(2), protocol::BrokerEpoch(epoch));
     lab.event(Observation::BrokerCommitted { broker, epoch, fenced, offset: Offset(offset) });
 }
 
@@ -419,19 +423,23 @@ fn a_follower_that_has_caught_up_joins_the_isr_at_once() {
 }
 
 #[test]
-fn a_follower_that_is_unfenced_again_stays_outside_only_after_its_shutdown() {
-    rule(STAYS_OUT, |lab, wrong| {
-        let before = |lab: &mut Lab, _: &mut Fetch| {
-            if !wrong {
-                register(lab, false, 9);
-            }
-            register(lab, true, 10);
-            register(lab, false, 11);
-            lab.event(Observation::ImageApplied { offset: Offset(11), digest: 0 });
-            lab.wait(51);
-        };
-        catch_up(lab, &before, |lab| lab.wait(51));
-    });
+fn a_follower_that_is_unfenced_again_stays_outside_only_in_the_epoch_of_its_shutdown() {
+    for outside in [(false, 7), (true, 10)] {
+        excused(STAYS_OUT, "the follower's broker had begun a controlled shutdown", |lab, wrong| {
+            let (shuts_down, epoch) = pick(wrong, outside, (true, 7));
+            let before = |lab: &mut Lab, fetch: &mut Fetch| {
+                if shuts_down {
+                    register(lab, false, 9);
+                }
+                register_in(lab, epoch, true, 10);
+                register_in(lab, epoch, false, 11);
+                fetch.request.replica_state.replica_epoch = epoch;
+                lab.event(Observation::ImageApplied { offset: Offset(11), digest: 0 });
+                lab.wait(51);
+            };
+            catch_up(lab, &before, |lab| lab.wait(51));
+        });
+    }
 }
 
 #[test]

@@ -1,0 +1,42 @@
+//! The record of a new generation of a classic group has the assignment that the group's leader has sent.
+
+use std::collections::BTreeMap;
+
+use protocol::messages::{GroupMetadataValue, SyncGroupRequest};
+
+use crate::rules::judge::{Judge, Promise, SLACK};
+use crate::rules::model::replica::Replica;
+
+const LATE: &str = "the SyncGroup had timed out while the log was beginning an epoch";
+
+/// The requests that have timed out while their records waited for the log, with the times of their responses.
+#[derive(Default)]
+pub struct Assignments(Vec<(u64, SyncGroupRequest)>);
+
+impl Assignments {
+    pub fn timed_out(&mut self, judge: &Judge<'_>, replica: &Replica, request: &SyncGroupRequest) {
+        if judge.cluster.outdated_since(judge.node, replica).is_some() {
+            self.0.push((judge.now_ns, request.clone()));
+        }
+    }
+
+    pub fn written(&mut self, judge: &Judge<'_>, replica: &Replica, group: &str, new: &GroupMetadataValue) {
+        // What has waited is written as soon as the replica has its next role.
+        let has_just_begun = judge.now_ns <= replica.role.since() + SLACK;
+        self.0.retain(|(at_ns, _)| has_just_begun && replica.role.during(*at_ns).count() == 2);
+        judge.require_unless(
+            Promise::State,
+            judge.node.waiting.about(group).any(|request| is_record_of(request, new)),
+            self.0.iter().any(|(_, request)| is_record_of(request, new)).then_some(LATE),
+            "a group's assignment is not the one that its leader sent",
+            format_args!("generation {}", new.generation),
+        );
+    }
+}
+
+fn is_record_of(request: &SyncGroupRequest, record: &GroupMetadataValue) -> bool {
+    let sent: BTreeMap<_, _> = request.assignments.iter().map(|it| (&it.member_id, &it.assignment[..])).collect();
+    request.generation_id == record.generation
+        && Some(&request.member_id) == record.leader.as_ref()
+        && record.members.iter().all(|it| it.assignment == sent.get(&it.member_id).copied().unwrap_or_default())
+}
