@@ -39,6 +39,11 @@ impl<T> Versions<T> {
         self.list.push_back((stamp, value));
     }
 
+    /// The values in whichever log, the newest first.
+    pub fn written(&self) -> impl Iterator<Item = &T> {
+        self.list.iter().rev().filter_map(|(_, value)| value.as_ref())
+    }
+
     /// The versions in a log, the newest first. `None` stands for any number of unknown ones.
     pub fn held<'a>(&'a self, view: View<'_>) -> impl Iterator<Item = Option<&'a Version<T>>> {
         let known = self.list.iter().rev().filter_map(move |version| match view.holds(version.0) {

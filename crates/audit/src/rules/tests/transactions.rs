@@ -1,12 +1,14 @@
 //! The rules of transactions. The id `t` has producer 7.
 
+use std::ops::Range;
+
 use protocol::messages::{EndTxnRequest, EndTxnResponse, WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use protocol::topics::TRANSACTIONS_TOPIC;
-use protocol::{ErrorCode, versioned};
+use protocol::{ErrorCode, LeaderEpoch, Offset, versioned};
 use runtime::observation::ReplicaRole;
-use runtime::{Fact, Hindrance};
+use runtime::{Fact, Hindrance, Observation};
 
-use crate::rules::tests::lab::{Lab, ORDERS, TIMEOUT, batch, key, marker, pick, rule, value};
+use crate::rules::tests::lab::{Lab, ORDERS, TIMEOUT, batch, key, marker, partition, pick, rule, value};
 
 const ONGOING: i8 = 1;
 const PREPARE_COMMIT: i8 = 2;
@@ -15,11 +17,11 @@ const COMPLETE_COMMIT: i8 = 4;
 
 /// Writes a state with these partitions of `orders`.
 fn write(lab: &mut Lab, status: i8, epoch: i16, partitions: &[i32]) {
-    write_aged(lab, status, epoch, partitions, 0);
+    write_aged(lab, status, epoch, partitions, 0..0);
 }
 
-/// The same for a transaction that is so many ms old by the coordinator's clock.
-fn write_aged(lab: &mut Lab, transaction_status: i8, producer_epoch: i16, partitions: &[i32], age: i64) {
+/// The same for a transaction that has been open for these ms of the coordinator's clock.
+fn write_aged(lab: &mut Lab, transaction_status: i8, producer_epoch: i16, partitions: &[i32], age: Range<i64>) {
     let topic =
         m!(transaction_log_value::PartitionsSchema { topic: ORDERS.into(), partition_ids: partitions.to_vec() });
     let state = m!(TransactionLogValue {
@@ -27,7 +29,8 @@ fn write_aged(lab: &mut Lab, transaction_status: i8, producer_epoch: i16, partit
         producer_epoch,
         transaction_status,
         transaction_timeout_ms: 500,
-        transaction_last_update_timestamp_ms: age,
+        transaction_last_update_timestamp_ms: age.end,
+        transaction_start_timestamp_ms: age.start,
         transaction_partitions: Some(vec![topic]),
     });
     lab.record(TRANSACTIONS_TOPIC, key(0, &["t"]), Some(value(&state)));
@@ -90,6 +93,27 @@ fn a_transaction_ends_by_request_or_by_its_timeout() {
 }
 
 #[test]
+fn a_transaction_keeps_its_age_on_a_leader_with_a_damaged_log() {
+    for outside in [(3, 0, 197), (3, 300, 200), (4, 0, 200)] {
+        rule("a coordinator aborted a transaction before its timeout", |lab, wrong| {
+            let (epoch, began_ms, rest_ms) = pick(wrong, outside, (3, 0, 200));
+            open(lab);
+            lab.wait(300);
+            let path = format!("{TRANSACTIONS_TOPIC}-0/0.index");
+            lab.event(Observation::DiskFault { fault: "bit_rot".into(), path, error: false });
+            lab.lead(TRANSACTIONS_TOPIC, 2);
+            write_aged(lab, ONGOING, epoch, &[0, 1], began_ms..300);
+            lab.node = 2;
+            let (partition, base, leader_epoch) = (partition(TRANSACTIONS_TOPIC), Offset(1), LeaderEpoch(2));
+            lab.event(Observation::Appended { partition, base, last: base, leader_epoch, crc: 0, producer: None });
+            lab.lead(TRANSACTIONS_TOPIC, 3);
+            lab.wait(rest_ms);
+            write(lab, PREPARE_ABORT, epoch + 1, &[0, 1]);
+        });
+    }
+}
+
+#[test]
 fn a_wrong_clock_excuses_only_an_abort_that_it_made_look_due() {
     let claim = "a coordinator aborted a transaction before its timeout";
     let jump = |lab: &mut Lab, ms: i64| {
@@ -103,7 +127,7 @@ fn a_wrong_clock_excuses_only_an_abort_that_it_made_look_due() {
             lab.wait(51);
             open(lab);
             jump(lab, during_ms);
-            write_aged(lab, PREPARE_ABORT, 4, &[0], age_ms);
+            write_aged(lab, PREPARE_ABORT, 4, &[0], 0..age_ms);
         });
     }
     // Another coordinator takes over. The clock of the first was right again, or stayed wrong.
@@ -115,7 +139,7 @@ fn a_wrong_clock_excuses_only_an_abort_that_it_made_look_due() {
         lab.node = 2;
         lab.copy(TRANSACTIONS_TOPIC, 1, 0, last.0);
         lab.lead(TRANSACTIONS_TOPIC, 2);
-        write_aged(lab, PREPARE_ABORT, 4, &[0], 500);
+        write_aged(lab, PREPARE_ABORT, 4, &[0], 0..500);
     });
     for outside in [(1_000_000, 248), (-500_000, 497)] {
         rule(claim, |lab, wrong| {
@@ -123,7 +147,7 @@ fn a_wrong_clock_excuses_only_an_abort_that_it_made_look_due() {
             lab.drift(drift_ppm);
             open(lab);
             lab.wait(ms);
-            write_aged(lab, PREPARE_ABORT, 4, &[0], 500);
+            write_aged(lab, PREPARE_ABORT, 4, &[0], 0..500);
         });
     }
 }

@@ -21,7 +21,17 @@ impl Transactions {
         let id = id.or_insert_with(|| TransactionalId { home: write.home.clone(), states: Versions::default() });
         if let Some(new) = &mut new {
             self.producers.entry(new.producer).or_insert_with(|| name.clone());
-            if let Some(Some((stamp, old))) = id.states.newest(write.view) {
+            let before = id.states.newest(write.view);
+            // What a damaged log holds is not known, so the record itself has to tell which transaction goes on.
+            let is_same = |old: &&Transaction| {
+                old.phase == Phase::Ongoing && old.is_of((new.producer, new.epoch)) && old.began_ms == new.began_ms
+            };
+            if before.is_none()
+                && let Some(old) = id.states.written().find(is_same)
+            {
+                new.began = old.began.clone();
+            }
+            if let Some(Some((stamp, old))) = before {
                 if old.phase == Phase::Ongoing {
                     new.began = old.began.clone();
                 }

@@ -46,6 +46,8 @@ pub struct Transaction {
     pub has_own_epoch: bool,
     /// When and on which host its last transaction began.
     pub began: (u64, Arc<str>),
+    /// The timestamp of that in its record.
+    pub began_ms: i64,
     /// How long it has been open by the timestamps of its record.
     pub stamped_age_ns: u64,
 }
@@ -78,6 +80,7 @@ impl Transaction {
             timeout_ns: nanos(value.transaction_timeout_ms),
             has_own_epoch: value.client_transaction_version >= 2,
             began: written,
+            began_ms: value.transaction_start_timestamp_ms,
             stamped_age_ns: nanos(
                 value.transaction_last_update_timestamp_ms.saturating_sub(value.transaction_start_timestamp_ms),
             ),
