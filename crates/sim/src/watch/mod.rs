@@ -274,8 +274,8 @@ impl Watch {
         let node = self.twins.node_on(&host, node);
         let mut stamped = StampedFact::new(fact.after, fact.at.0, host, node, fact.what);
         stamped.is_forced = fact.is_forced;
+        self.processes.registrations.fact(&stamped);
         if stamped.what.message().is_some() {
-            self.processes.registrations.fact(&stamped);
             self.following_messages.iter().for_each(|index| self.checkers[*index].observe_fact(&stamped));
         } else {
             self.topics.rename_fact(&mut stamped);

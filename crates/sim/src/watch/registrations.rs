@@ -7,7 +7,7 @@ use history::hosts::node_id;
 use protocol::messages::BrokerRegistrationResponse;
 use protocol::{ApiKey, BrokerEpoch, ErrorCode, NodeId};
 use runtime::observation::QuorumRole;
-use runtime::{Fact, Observation};
+use runtime::{Fact, Hindrance, Observation};
 use scenario::{Scenario, timers};
 
 /// How the reasons begin for which a broker gives up its registration.
@@ -18,6 +18,12 @@ pub const SUPERSEDED: &str = "another process has registered";
 #[derive(Default)]
 struct Life {
     started_ns: u64,
+    /// Since when it has not stood still; `u64::MAX` while it does.
+    runs_since_ns: u64,
+    /// The end of the last time in which it ran and a controller led.
+    last_chance_ns: Option<u64>,
+    /// When a controller last heard the process before it.
+    former_heard_ns: Option<u64>,
     /// It has read DUPLICATE_BROKER_REGISTRATION.
     is_refused: bool,
     /// The longest time for which a former controller has led.
@@ -28,6 +34,12 @@ struct Life {
     has_rival: bool,
     /// That registration is committed.
     is_superseded: bool,
+}
+
+impl Life {
+    fn last_chance(&self, now_ns: u64, has_controller: bool) -> Option<u64> {
+        (has_controller && self.runs_since_ns < now_ns).then_some(now_ns).or(self.last_chance_ns)
+    }
 }
 
 #[derive(Default)]
@@ -53,7 +65,8 @@ impl Registrations {
     pub fn observe(&mut self, event: &Stamped) {
         match event.what {
             Observation::ProcessStarted => {
-                self.lives.insert(event.node, Life { started_ns: event.at_ns, ..Life::default() });
+                let former_heard_ns = self.lives.get(&event.node).and_then(|it| it.heard_ns.values().max().copied());
+                self.lives.insert(event.node, Life { started_ns: event.at_ns, former_heard_ns, ..Life::default() });
             }
             Observation::QuorumState { role: QuorumRole::Leader, .. } => {
                 self.leaders.entry(event.node).or_insert(event.at_ns);
@@ -63,6 +76,7 @@ impl Registrations {
                 for life in self.lives.values_mut() {
                     let term_ns = event.at_ns.saturating_sub(since_ns.max(life.started_ns));
                     life.longest_term_ns = life.longest_term_ns.max(term_ns);
+                    life.last_chance_ns = life.last_chance(event.at_ns, true);
                 }
             }
             Observation::BrokerCommitted { broker, epoch, fenced, .. } => {
@@ -76,6 +90,12 @@ impl Registrations {
     }
 
     pub fn fact(&mut self, fact: &StampedFact) {
+        if let Fact::Hindered { by: Hindrance::Standstill, begins } = fact.what
+            && let Some(life) = self.lives.get_mut(&node_id(&fact.host))
+        {
+            life.last_chance_ns = life.last_chance(fact.at_ns, !self.leaders.is_empty());
+            life.runs_since_ns = if begins { u64::MAX } else { fact.at_ns };
+        }
         let Fact::MessageRead(message) = &fact.what else { return };
         let registers = message.frame.api == ApiKey::BrokerRegistration;
         if fact.is_forced || !(registers || message.frame.api == ApiKey::BrokerHeartbeat) {
@@ -108,13 +128,19 @@ impl Registrations {
         if why.starts_with(SUPERSEDED) {
             return life.is_superseded.then_some("a former process's registration arrived after its session had ended");
         }
+        if !why.starts_with(TIMED_OUT) || now_ns < life.started_ns + self.timeout_ns {
+            return None;
+        }
+        let Some(last_chance_ns) = life.last_chance(now_ns, !self.leaders.is_empty()) else {
+            return Some("no controller led while the process ran");
+        };
         let terms = self.leaders.values().map(|since_ns| now_ns.saturating_sub(life.started_ns.max(*since_ns)));
         // The broker asks once in each heartbeat interval.
-        let had_no_chance = why.starts_with(TIMED_OUT)
-            && now_ns >= life.started_ns + self.timeout_ns
-            && life.is_refused
-            && self.is_unfenced(broker)
-            && terms.fold(life.longest_term_ns, u64::max) < self.session_ns + self.heartbeat_ns;
+        let needed_ns = self.session_ns + self.heartbeat_ns;
+        let was_renewed = self.is_unfenced(broker) && terms.fold(life.longest_term_ns, u64::max) < needed_ns;
+        // Kafka's controller keeps the session of a broker that has shut down, too.
+        let has_lasted = life.former_heard_ns.is_some_and(|at_ns| last_chance_ns < at_ns + needed_ns);
+        let had_no_chance = life.is_refused && (was_renewed || has_lasted);
         had_no_chance.then_some("no controller led long enough to end the session of its former process")
     }
 }

@@ -108,6 +108,12 @@ impl Scene {
         self
     }
 
+    fn pauses(mut self, ms: u64, begins: bool) -> Self {
+        let pause = Fact::Hindered { by: runtime::Hindrance::Standstill, begins };
+        self.0.registrations.fact(&StampedFact::new(0, ms * MS, "b2".into(), NodeId::NONE, pause));
+        self
+    }
+
     fn restarts(self, ms: u64, why: &str) -> bool {
         let Self(processes) = self.sees(ms, 2, Observation::Fatal { why: why.to_owned() });
         let restarts = processes.unregistered.contains(&NodeId(2));
@@ -128,6 +134,30 @@ fn a_broker_may_fail_to_register_only_while_its_former_session_is_renewed() {
     assert!(!led_until(4_000).restarts(61_000, "epoch 3 has two leaders"));
     assert!(!led_until(4_000).commits(4_000, 5, true).restarts(61_000, TIMED_OUT));
     assert!(!told(ErrorCode::NotController).leads(4_000, false).restarts(61_000, TIMED_OUT));
+}
+
+#[test]
+fn a_broker_may_fail_to_register_if_the_session_of_its_stopped_process_outlasts_the_controller() {
+    let led_until = |ms, code| {
+        let stopped = Scene::new().leads(2_000, true).reads(3_000, ApiKey::BrokerHeartbeat, 3_000, None);
+        let started = stopped.commits(3_000, 5, true).sees(4_000, 2, Observation::ProcessStarted);
+        started.reads(5_000, ApiKey::BrokerRegistration, 5_000, Some(code)).leads(ms, false)
+    };
+    let duplicate = ErrorCode::DuplicateBrokerRegistration;
+    assert!(led_until(13_999, duplicate).restarts(64_000, TIMED_OUT));
+    assert!(!led_until(14_000, duplicate).restarts(64_000, TIMED_OUT));
+    assert!(!led_until(13_999, duplicate).leads(63_000, true).restarts(64_000, TIMED_OUT));
+    assert!(!led_until(13_999, ErrorCode::NotController).restarts(64_000, TIMED_OUT));
+}
+
+#[test]
+fn a_broker_may_fail_to_register_if_no_controller_led_while_it_ran() {
+    let paused_until = |ms| Scene::new().pauses(5_000, true).leads(5_001, true).pauses(ms, false);
+    assert!(Scene::new().restarts(61_000, TIMED_OUT));
+    assert!(!Scene::new().restarts(60_999, TIMED_OUT));
+    assert!(paused_until(61_000).restarts(61_000, TIMED_OUT));
+    assert!(!paused_until(60_999).restarts(61_000, TIMED_OUT));
+    assert!(!Scene::new().leads(4_999, true).pauses(5_000, true).pauses(61_000, false).restarts(61_000, TIMED_OUT));
 }
 
 #[test]
