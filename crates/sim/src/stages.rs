@@ -401,7 +401,7 @@ impl<'a> Stage<'a> {
         ending::settle(world, scenario, recorder, healed_ns).await;
         ending::await_unmuted(world, watch, driver).await;
         let mut read_back = ReadBack::default();
-        let mut recovered_ns = None;
+        let mut has_recovered = false;
         if scenario.needs_cluster()
             && let Some(env) = driver.cluster().env(READER).cloned()
         {
@@ -422,7 +422,7 @@ impl<'a> Stage<'a> {
                 }
             }
             if ending::is_whole(&lock(watch)) && recorder.pending() == 0 && read_back.has_all(&partitions) {
-                recovered_ns = Some(world.now().0);
+                has_recovered = true;
             } else if world.now().0 < due {
                 driver.wait_until(due).await;
             }
@@ -430,10 +430,10 @@ impl<'a> Stage<'a> {
         // The disks are looked at right after this, before a coordinator notices that the members are gone.
         let (groups, groups_ended_ns) = groups::end(world, scenario, watch, driver, recorder).await;
         let watch = lock(watch);
-        // If it has recovered, C-LIVE needs no more than the time until then. It has not if a session that a fault had
+        // If it has recovered, C-LIVE needs no more than the time until now. It has not if a session that a fault had
         // interrupted has run out since.
-        if let Some(at_ns) = recovered_ns.filter(|_| ending::is_whole(&watch)) {
-            bound.total_ns = bound.total_ns.min(at_ns - healed_ns);
+        if has_recovered && ending::is_whole(&watch) {
+            bound.total_ns = bound.total_ns.min(world.now().0 - healed_ns);
         }
         let stuck = stuck::at_the_end(scenario, setup, &watch, &driver.up(), &read_back);
         Ended {

@@ -73,7 +73,7 @@ impl Processes {
         let at_ns = event.at_ns;
         match &event.what {
             Observation::QuorumOpened { .. } => self.life(event).started = true,
-            Observation::DiskReplaced => {
+            Observation::DiskReplaced if is_original(event) => {
                 self.damaged.remove(&event.node);
             }
             Observation::ProcessEnded { how: ProcessEnd::Panicked, why } => {

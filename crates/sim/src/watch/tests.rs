@@ -56,6 +56,17 @@ fn a_fault_of_the_disk_explains_only_an_exit_that_names_it() {
 }
 
 #[test]
+fn the_disk_of_a_twin_does_not_repair_its_original() {
+    for (host, is_damaged) in [("b2", false), ("b2-twin", true)] {
+        let mut processes = Processes::default();
+        let rot = Observation::DiskFault { fault: "bit_rot".into(), path: "a-1/0.log".into(), error: false };
+        processes.observe(&event(0, 2, rot), false);
+        processes.observe(&Stamped { host: host.into(), ..event(1, 2, Observation::DiskReplaced) }, false);
+        assert_eq!(processes.is_damaged(NodeId(2), &protocol::TopicPartition::new("a", 1)), is_damaged);
+    }
+}
+
+#[test]
 fn a_twin_explains_only_that_a_broker_gives_up_its_registration() {
     for (has_rival, why, crashes) in
         [(true, SUPERSEDED, 0), (true, TIMED_OUT, 0), (false, SUPERSEDED, 1), (true, "epoch 3 has two leaders", 1)]
