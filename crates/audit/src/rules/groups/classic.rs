@@ -11,7 +11,7 @@ use protocol::{ApiKey, ErrorCode, NodeId, Str, TopicPartition};
 use runtime::WireMessage;
 
 use crate::rules::exchange::{Exchange, Led};
-use crate::rules::groups::generation::{Generation, Member, Phase};
+use crate::rules::groups::generation::{Generation, Phase};
 use crate::rules::groups::state::{Group, Groups};
 use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::limits::nanos;
@@ -359,11 +359,7 @@ impl Classic {
             }
         }
         if state == Some((Phase::Completing, generation)) {
-            let instance = request.group_instance_id.as_ref();
-            let mut member =
-                Member::new(instance, request.session_timeout_ms, request.rebalance_timeout_ms, known.began_ns);
-            member.is_leaving = known.members.get(id).is_some_and(|before| before.is_leaving);
-            known.members.insert(id.detached(), member);
+            known.admit(&x, id, request);
         }
         known.announced = Some(announced).filter(|_| !is_returning);
         Some(())

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use protocol::Str;
-use protocol::messages::GroupMetadataValue;
+use protocol::messages::{GroupMetadataValue, JoinGroupRequest};
 
+use crate::rules::exchange::Exchange;
 use crate::rules::groups::assignment::Assignments;
 use crate::rules::groups::join_phase::JoinPhase;
 use crate::rules::judge::Judge;
@@ -106,6 +107,27 @@ impl Generation {
             let new = || Member::new(instance, it.session_timeout, it.rebalance_timeout, self.began_ns);
             self.members.insert(it.member_id.clone(), before.remove(&it.member_id).unwrap_or_else(new));
         }
+    }
+
+    /// A member learns of the generation that waits for its assignment. As in Kafka, a JoinGroup that it repeats after
+    /// the join phase does not change its timeouts: those of the request with which it joined stay.
+    pub fn admit(&mut self, x: &Exchange<'_>, id: &Str, request: &JoinGroupRequest) {
+        let is_repeated = x.read_ns > self.began_ns;
+        // It was read in the join phase, or has begun that.
+        let has_joined = |read_ns: u64| read_ns <= self.began_ns && self.phase.during(read_ns).count() <= 3;
+        let unanswered = x.node.waiting.messages::<JoinGroupRequest>(&request.group_id).filter(|(message, it)| {
+            is_repeated && it.member_id == *id && message.read_ns.get().copied().is_some_and(has_joined)
+        });
+        let before = self.members.get(id);
+        let joined = match unanswered.last() {
+            Some((_, first)) => first,
+            None if is_repeated && before.is_some_and(|it| it.renewed_ns >= self.began_ns) => return,
+            None => request,
+        };
+        let instance = request.group_instance_id.as_ref();
+        let mut member = Member::new(instance, joined.session_timeout_ms, joined.rebalance_timeout_ms, self.began_ns);
+        member.is_leaving = before.is_some_and(|before| before.is_leaving);
+        self.members.insert(id.detached(), member);
     }
 
     /// The coordinator may have changed the group in a way that no event shows.

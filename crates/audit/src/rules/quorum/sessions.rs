@@ -29,6 +29,7 @@ struct Session {
     moved_below: Option<(u64, Offset)>,
 }
 
+const OWN_FORMER: &str = "the only voter had started again, and the broker was its own former process";
 const UNANSWERED: &str = "no heartbeat with that offset had got a response";
 
 impl Session {
@@ -112,10 +113,15 @@ impl BrokerSessions {
         let renewed_ns = term.since_ns.max(renewed.copied().unwrap_or(0));
         let has_asked = session.and_then(|it| it.resigned_ns).is_some_and(|at_ns| at_ns >= renewed_ns);
         let early = judge.why_early_at(written_ns, renewed_ns, limits.broker_session);
+        let voter = &judge.node.voter;
+        let is_own_former = judge.cluster.voters == [broker.0]
+            && session.is_none()
+            && voter.last.at(term.since_ns) == Some(&None)
+            && voter.end.at(term.since_ns).is_some_and(|end| broker.1 < end.0);
         judge.require_unless(
             Promise::Valid,
             has_asked || written_ns >= renewed_ns + limits.broker_session,
-            early.or(judge.why_slow(renewed_ns)),
+            early.or(judge.why_slow(renewed_ns)).or(is_own_former.then_some(OWN_FORMER)),
             "the controller fenced a broker before its session had ended",
             format_args!("renewed at {}, fenced at {}", Seconds(renewed_ns), Seconds(written_ns)),
         );

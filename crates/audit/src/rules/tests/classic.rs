@@ -120,6 +120,29 @@ fn fall_silent(lab: &mut Lab, ms: u64) {
 }
 
 #[test]
+fn a_repeated_join_does_not_change_the_timeouts() {
+    let lasting = |rebalance_timeout_ms| JoinGroupRequest { rebalance_timeout_ms, ..join("a", "a", 4).0 };
+    let rebalance = |lab: &mut Lab| {
+        enter(lab, "PreparingRebalance", 3);
+        enter(lab, "CompletingRebalance", 4);
+    };
+    for (is_answered, second_ms) in [(true, 100), (true, 400), (false, 100), (false, 400)] {
+        rule("a coordinator removed a member of a classic group before its timeout", |lab, wrong| {
+            load(lab);
+            if is_answered {
+                lab.serve(&lasting(200), rebalance, &join("a", "a", 4).1);
+            } else {
+                lab.read(&lasting(200));
+                rebalance(lab);
+            }
+            lab.call((lasting(second_ms), join("a", "a", 4).1));
+            lab.wait(pick(wrong, 198, 200));
+            beat(lab, "a", 4, ErrorCode::UnknownMemberId);
+        });
+    }
+}
+
+#[test]
 fn a_member_stays_for_its_session() {
     rule("a coordinator removed a member of a classic group before its timeout", |lab, wrong| {
         fall_silent(lab, pick(wrong, 498, 500));

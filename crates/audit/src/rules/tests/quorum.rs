@@ -251,6 +251,25 @@ fn a_broker_is_fenced_when_its_session_ends() {
 }
 
 #[test]
+fn the_only_voter_may_fence_its_former_process_at_once() {
+    for outside in [(3, 1, true, 2), (1, 2, true, 2), (1, 1, false, 2), (1, 1, true, 3)] {
+        excused("the controller fenced a broker before its session had ended", "the only voter", |lab, wrong| {
+            let (voters, id, restarts, epoch) = pick(wrong, outside, (1, 1, true, 2));
+            lab.dispatcher.cluster.voters.truncate(voters);
+            broker(lab, id, 2, false, 2);
+            if restarts {
+                lab.restart(0);
+                lab.event(Observation::QuorumOpened { start: Offset(0), end: Offset(3) });
+            }
+            enter(lab, QuorumRole::Leader, -1);
+            broker(lab, id, epoch, false, 3);
+            lab.wait(60);
+            broker(lab, id, epoch, true, 4);
+        });
+    }
+}
+
+#[test]
 fn a_broker_shuts_down_when_the_others_know_the_new_leaders() {
     // The partitions of broker 2 move with the record at offset 4, and broker 3 has read up to `known`.
     let shut_down = |lab: &mut Lab, known: i64, ms: u64, may: bool| {
