@@ -60,6 +60,8 @@ pub struct Replica {
     batches: Vec<(Offset, HeldBatch)>,
     /// Those that it had on the disk of the node's other host, when a twin or the original last took over.
     other_disk: Vec<(Offset, HeldBatch)>,
+    /// From where its disk has other batches than that one, until it cuts them or has led.
+    pub(crate) differs_from: Option<Offset>,
     /// Ranges that were there when the log was opened, without a reported append.
     unseen: Vec<(Offset, Offset)>,
     /// For each idempotent producer: those of its last five batches whose appends were reported, with their offsets.
@@ -97,6 +99,7 @@ impl Default for Replica {
         Self {
             batches: Vec::new(),
             other_disk: Vec::new(),
+            differs_from: None,
             unseen: Vec::new(),
             writers: BTreeMap::new(),
             cleaned: Offset::ZERO,
@@ -178,6 +181,12 @@ impl Replica {
         self.lost.is_some_and(|lost| end <= lost.to)
     }
 
+    fn take_role(&mut self, role: ReplicaRole) {
+        if std::mem::replace(&mut self.role, role) == ReplicaRole::Leader {
+            self.differs_from = None;
+        }
+    }
+
     /// The log is found to end here.
     fn found(&mut self, end: Offset) {
         if end < self.end {
@@ -223,6 +232,7 @@ impl Replica {
     }
 
     fn cut(&mut self, to: Offset) {
+        self.differs_from.take_if(|from| to <= *from);
         self.batches.truncate(self.before(to));
         self.batches.pop_if(|(_, mark)| mark.last >= to);
         self.unseen.retain_mut(|(from, end)| {
@@ -270,10 +280,12 @@ impl Shadow {
         for (_, replica) in self.of_node(node) {
             let seen = std::mem::replace(&mut replica.other_disk, replica.batches.clone());
             let differs = |base, epoch| matches!(replica.held(base), Held::Batch(held) if held.epoch != epoch);
-            if let Some((base, _)) = seen.iter().find(|(base, own)| differs(*base, own.epoch)) {
-                unseen += replica.batches.len() - replica.before(*base);
-                replica.found(*base);
+            let first = seen.iter().find(|(base, own)| differs(*base, own.epoch)).map(|(base, _)| *base);
+            if let Some(base) = first {
+                unseen += replica.batches.len() - replica.before(base);
+                replica.found(base);
             }
+            replica.differs_from = first;
         }
         unseen
     }
@@ -295,7 +307,7 @@ impl Shadow {
         match &event.what {
             Observation::ProcessEnded { .. } => {
                 for (_, replica) in self.of_node(node) {
-                    replica.role = ReplicaRole::Offline;
+                    replica.take_role(ReplicaRole::Offline);
                     replica.high_watermark = Offset::NONE;
                     replica.peak = Offset::NONE;
                     replica.is_anew = false;
@@ -322,7 +334,7 @@ impl Shadow {
             }
             Observation::ReplicaRole { partition, role, leader_epoch, high_watermark, .. } => {
                 let replica = self.at(partition, node);
-                replica.role = *role;
+                replica.take_role(*role);
                 replica.leader_epoch = *leader_epoch;
                 replica.high_watermark = *high_watermark;
                 replica.peak = replica.peak.max(*high_watermark);

@@ -62,6 +62,8 @@ pub enum Fact {
     ProduceTaken { principal: Str, client_id: Str, bytes: usize },
     /// A leader withholds records from this follower, because its throttle of replication is exceeded.
     FollowerThrottled { partition: TopicPartition, follower: NodeId },
+    /// The batch that this leader refuses for its sequence number in its next event has so many records.
+    RefusedBatch { records: u32 },
     /// A quota mutes a connection for this time, because of a request of this API.
     Muted { principal: Str, api: ApiKey, wait: Duration },
     /// The metadata of the process have the committed log up to `last`. `records` are the values of the batch that ends

@@ -10,6 +10,7 @@ use runtime::observation::ReplicaRole;
 use crate::event::Stamped;
 use crate::known;
 use crate::shadow::{Held, HeldBatch, Shadow};
+use crate::takeovers::Takeovers;
 
 /// A batch of a partition: its first offset, and the epoch in which it was written.
 pub type BatchId = (Offset, LeaderEpoch);
@@ -41,6 +42,7 @@ struct Log {
 #[derive(Default)]
 pub struct Lost {
     shadow: Shadow,
+    takeovers: Takeovers,
     logs: BTreeMap<TopicPartition, Log>,
     pub batches: Vec<LostBatch>,
 }
@@ -73,6 +75,9 @@ impl Lost {
     }
 
     pub fn observe(&mut self, event: &Stamped) {
+        if self.takeovers.observe(event) {
+            self.shadow.change_disk(event.node);
+        }
         self.shadow.fold(event);
         match &event.what {
             Observation::Appended { partition, base, leader_epoch, producer: Some(producer), .. } => {
@@ -116,14 +121,50 @@ impl Lost {
     /// Notes a committed batch as lost if the newest leader lacks it.
     fn is_lost(&mut self, partition: &TopicPartition, (base, batch): (Offset, HeldBatch), lost_ns: u64) -> bool {
         let Some((_, node, elected_ns)) = self.logs[partition].leader else { return false };
-        let is_lost = match self.shadow.replica(partition, node).map(|replica| replica.held(base)) {
-            Some(Held::Batch(held)) => held.epoch != batch.epoch,
-            Some(Held::Nothing) => true,
-            Some(Held::Unseen) | None => false,
-        };
+        let is_lost = self.shadow.replica(partition, node).is_some_and(|replica| match replica.held(base) {
+            Held::Batch(held) => held.epoch != batch.epoch,
+            Held::Nothing => true,
+            Held::Unseen => replica.differs_from.is_some_and(|from| from <= base),
+        });
         if is_lost {
             self.batches.push(LostBatch { partition: partition.clone(), id: (base, batch.epoch), elected_ns, lost_ns });
         }
         is_lost
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::orders;
+
+    #[test]
+    fn an_original_that_returns_with_a_longer_log_lacks_only_what_its_twin_had_instead() {
+        let lost = |twins_epoch: i32| {
+            let appended = |offset: i64, epoch: i32| {
+                let (base, leader_epoch) = (Offset(offset), LeaderEpoch(epoch));
+                Observation::Appended { partition: orders(), base, last: base, leader_epoch, crc: 7, producer: None }
+            };
+            let (start, end) = (Offset::ZERO, Offset(3));
+            let mut lost = Lost::default();
+            let mut committed = Vec::new();
+            for (host, what) in [
+                ("b1", Observation::ProcessStarted),
+                ("b1", appended(0, 1)),
+                ("b1", appended(1, 1)),
+                ("b1-twin", Observation::ProcessStarted),
+                ("b1-twin", appended(1, twins_epoch)),
+                ("b1", Observation::ProcessStarted),
+                ("b1", Observation::LogOpened { partition: orders(), start, end, clean: false, producers: Vec::new() }),
+            ] {
+                lost.observe(&Stamped { id: 9, at_ns: 9, host: host.into(), node: NodeId(1), cause: 0, what });
+                if host == "b1-twin" {
+                    committed = lost.shadow.replica(&orders(), NodeId(1)).unwrap().batches(start, end).collect();
+                }
+            }
+            known::of(&mut lost.logs, &orders()).leader = Some((LeaderEpoch(3), NodeId(1), 9));
+            Vec::from_iter(committed.into_iter().map(|batch| lost.is_lost(&orders(), batch, 9)))
+        };
+        assert_eq!([2, 1].map(lost), [[false, true], [false, false]]);
     }
 }

@@ -64,6 +64,7 @@ impl Memory {
         batch: ProducerBatch,
         next: Offset,
     ) {
+        let records = self.refused_records.take();
         let known = self.partitions.of(partition);
         let Some(replica) = self.shadow.replica(partition, event.node) else { return };
         let forgotten = replica.forgotten(batch.id, next);
@@ -80,7 +81,9 @@ impl Memory {
         let Some(at) = replica.recent(batch).filter(|_| replica.end == next) else { return };
         self.no_duplicate.judged += 1;
         let excuse = forgotten.filter(|(below, _)| at < *below).map(|(_, cause)| reason(cause));
-        self.no_duplicate.breach_unless(excuse, || {
+        let ends_elsewhere = |records: u32| matches!(replica.held(at), Held::Batch(held) if held.last.plus(1) != at.plus(records.into()));
+        let other = records.is_some_and(ends_elsewhere).then_some("the refused batch had another last sequence number");
+        self.no_duplicate.breach_unless(excuse.or(other), || {
             Violation::new("a leader refused a repeat of a batch that it had to know")
                 .with(
                     "batch",
@@ -143,10 +146,24 @@ impl Memory {
 #[cfg(test)]
 mod tests {
     use history::Keep;
-    use runtime::Observation;
+    use runtime::{Fact, Observation};
 
     use super::*;
     use crate::tests::{StreamFixture, orders};
+
+    #[test]
+    fn a_batch_of_another_length_is_no_repeat() {
+        let breaks = |records| {
+            let mut fixture = StreamFixture::new(Keep::Committed);
+            let batch = ProducerBatch { id: 7, epoch: 0, base_sequence: 0 };
+            fixture.append_of(1, 0, batch);
+            let fact = StampedFact::new(1, 1, "b1".into(), protocol::NodeId(1), Fact::RefusedBatch { records });
+            fixture.checkers.iter_mut().for_each(|checker| checker.observe_fact(&fact));
+            fixture.emit(1, Observation::OutOfOrder { partition: orders(), batch, next: Offset(1) });
+            fixture.claim("C-DUP").is_some()
+        };
+        assert_eq!([1, 2].map(breaks), [true, false]);
+    }
 
     #[test]
     fn a_leader_must_accept_repeated_recent_batches() {

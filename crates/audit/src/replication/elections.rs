@@ -62,7 +62,7 @@ impl Memory {
             self.setup.may_vanish(partition, crashed.count())
         };
         let has_lost = self.setup.keep == Keep::Nothing
-            && end < owed
+            && replica.differs_from.unwrap_or(end) < owed
             && replica.lost.is_some_and(|lost| owed <= lost.to && (lost.harm == Harm::Damage || may_vanish()));
         if !is_unclean && !has_lost {
             return;
@@ -76,7 +76,7 @@ impl Memory {
             known.facts.elections.push(election);
             known.forget_from(from);
             // It serves records again that an earlier election had lost.
-            if is_unclean && from < high_watermark {
+            if (is_unclean || replica.differs_from.is_some()) && from < high_watermark {
                 self.commit(event, partition, epoch, from..high_watermark);
             }
         }

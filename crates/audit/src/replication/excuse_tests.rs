@@ -186,6 +186,30 @@ fn a_takeover_excuses_only_the_batches_that_its_disk_had_in_another_epoch() {
 }
 
 #[test]
+fn an_original_that_returns_with_a_longer_log_takes_only_what_its_twin_had_instead() {
+    let elect = |twins_epoch, left: &[u64]| {
+        let mut fixture = with_a_commit(StreamFixture::new(Keep::Nothing));
+        fixture.emit(1, Observation::ProcessStarted);
+        fixture.append(1, 1, 1, 0xbb);
+        let what = Observation::ProcessStarted;
+        let event = Stamped { id: 99, at_ns: 99, host: Arc::from("b1-twin"), node: NodeId(1), cause: 0, what };
+        fixture.checkers.iter_mut().for_each(|checker| checker.observe(&event));
+        fixture.append(1, 1, twins_epoch, 0xbb);
+        fixture.high_watermark(1, ReplicaRole::Leader, twins_epoch, 2, &[1]);
+        (0..2).for_each(|id| fixture.acknowledged(id, id.cast_signed()));
+        fixture.emit(1, Observation::ProcessEnded { how: ProcessEnd::PowerLost, why: String::new() });
+        fixture.emit(1, Observation::ProcessStarted);
+        reopen(&mut fixture, 1, ProcessEnd::Killed, 3);
+        fixture.role(1, ReplicaRole::Leader, 3, 3);
+        fixture.read_back(left);
+        excuses(fixture, "C-ACK")
+    };
+    assert_eq!(elect(2, &[0]), Some(vec![FROM_DISK]));
+    assert_eq!(elect(2, &[]), None, "both disks had offset 0");
+    assert_eq!(elect(1, &[0]), None, "both disks had offset 1");
+}
+
+#[test]
 fn a_wrong_batch_that_both_disks_had_fails_after_a_takeover() {
     let with_original_of = |epoch: i32| {
         let mut fixture = with_a_commit(StreamFixture::new(Keep::Committed));

@@ -145,6 +145,8 @@ pub(super) struct Memory {
     pub(super) now_ns: u64,
     /// The partition and the offsets that the last event has deleted, until they are read.
     pub(super) deleting: Option<(TopicPartition, Range<Offset>)>,
+    /// The records of the batch that is about to be refused.
+    pub(super) refused_records: Option<u32>,
     pub(super) safe: Tally,
     pub(super) matching: Tally,
     pub(super) complete: Tally,
@@ -169,6 +171,7 @@ impl Memory {
             takeovers: Takeovers::default(),
             now_ns: 0,
             deleting: None,
+            refused_records: None,
             safe: Tally::default(),
             matching: Tally::default(),
             complete: Tally::default(),

@@ -150,6 +150,7 @@ impl Checker for PromiseChecker {
                 message.decode().into_iter().for_each(|request| self.memory().asked_for_elections(request));
             }
             Fact::ProducerExpired { partition, id, next, .. } => self.memory().expired(fact, partition, *id, *next),
+            Fact::RefusedBatch { records } => self.memory().refused_records = Some(*records),
             Fact::ClockSet { before_ns, after_ns, .. } => {
                 self.memory().clocks.set(&fact.host, fact.at_ns, *before_ns, *after_ns)
             }

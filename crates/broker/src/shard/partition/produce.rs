@@ -4,7 +4,7 @@ use log::{BatchProducer, Verdict};
 use protocol::{ErrorCode, Offset};
 use replication::{Event, Role, Token};
 use runtime::observation::ProducerBatch;
-use runtime::{Observation, Post};
+use runtime::{Fact, Observation, Post};
 
 use super::state::HostedPartition;
 use super::waiting::{Incoming, ProduceWait, Waiter};
@@ -73,6 +73,7 @@ impl HostedPartition {
                         let batch = ProducerBatch { id, epoch, base_sequence };
                         let partition = self.name.clone();
                         let next = self.view.next_offset;
+                        ctx.env.report(Fact::RefusedBatch { records });
                         ctx.env.observe(Observation::OutOfOrder { partition, batch, next });
                     }
                 }
