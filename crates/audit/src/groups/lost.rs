@@ -65,6 +65,17 @@ impl Lost {
         ids.find(|id| self.marker(partition, *id).is_some_and(|(of, _)| of == producer)).map(|(base, _)| base)
     }
 
+    /// Whether the log has lost a marker that had followed the batch at this offset, and no other one follows it.
+    pub fn has_lost_marker(&self, partition: &TopicPartition, base: Offset) -> bool {
+        let kept = self.logs.get(partition).and_then(|log| log.committed.iter().find(|(at, _)| *at == base));
+        let Some((producer, since_ns)) = kept.and_then(|(_, it)| self.appended(partition, (base, it.epoch))) else {
+            return false;
+        };
+        let behind = self.batches.iter().filter(|it| it.partition == *partition && it.id.0 > base);
+        behind.filter_map(|it| self.marker(partition, it.id)).any(|(of, at_ns)| of == producer && at_ns >= since_ns)
+            && self.next_marker(partition, producer, base).is_none()
+    }
+
     /// Whether compaction may have removed older records of its keys, so that their loss leaves nothing.
     pub fn was_compacted(&self, lost: &LostBatch) -> bool {
         self.logs[&lost.partition].compacted.contains(&lost.id)
