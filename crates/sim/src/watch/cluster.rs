@@ -80,7 +80,11 @@ impl ClusterState {
                     changes.push((ReachKind::Fenced, *broker));
                 }
             }
-            Observation::BrokerRunning { .. } => {
+            Observation::BrokerRunning { epoch } => {
+                // A controller may be killed between the commit that follows the registration and its report.
+                if self.broker_offsets.get(&event.node) == Some(&Offset(epoch.0)) {
+                    self.unfenced.insert(event.node, true);
+                }
                 self.serves.insert((event.node, true), at_ns);
             }
             Observation::QuorumState { role: QuorumRole::Follower, .. } => {

@@ -67,6 +67,19 @@ fn the_disk_of_a_twin_does_not_repair_its_original() {
 }
 
 #[test]
+fn a_running_broker_is_unfenced_only_if_its_registration_is_the_last_record_known() {
+    for (epoch, offset, is_unfenced) in [(5, 5, true), (5, 7, false), (7, 7, false)] {
+        let mut cluster = super::cluster::ClusterState::default();
+        let (broker, epoch, offset) = (NodeId(2), BrokerEpoch(epoch), Offset(offset));
+        let fenced = event(0, 1, Observation::BrokerCommitted { broker, epoch, fenced: true, offset });
+        for event in [fenced, event(1, 2, Observation::BrokerRunning { epoch: BrokerEpoch(5) })] {
+            cluster.observe(&event, &mut Vec::new());
+        }
+        assert_eq!(cluster.unfenced[&broker], is_unfenced);
+    }
+}
+
+#[test]
 fn a_twin_explains_only_that_a_broker_gives_up_its_registration() {
     for (has_rival, why, crashes) in
         [(true, SUPERSEDED, 0), (true, TIMED_OUT, 0), (false, SUPERSEDED, 1), (true, "epoch 3 has two leaders", 1)]
