@@ -81,7 +81,10 @@ impl Memory {
         let Some(at) = replica.recent(batch).filter(|_| replica.end == next) else { return };
         self.no_duplicate.judged += 1;
         let excuse = forgotten.filter(|(below, _)| at < *below).map(|(_, cause)| reason(cause));
-        let ends_elsewhere = |records: u32| matches!(replica.held(at), Held::Batch(held) if held.last.plus(1) != at.plus(records.into()));
+        let ends_elsewhere = |records: u32| match replica.held(at) {
+            Held::Batch(held) => held.last.plus(1) != at.plus(records.into()),
+            Held::Unseen | Held::Nothing => false,
+        };
         let other = records.is_some_and(ends_elsewhere).then_some("the refused batch had another last sequence number");
         self.no_duplicate.breach_unless(excuse.or(other), || {
             Violation::new("a leader refused a repeat of a batch that it had to know")

@@ -117,7 +117,10 @@ impl Memory {
             let broken = deletions.iter().filter(|it| it.answered_ns < asked_ns && offset < it.deletion.below);
             let excused = broken.map(|it| {
                 let sources = |from_ns| self.sources(partition, offset, from_ns..=at_ns, at_ns == run.ended_ns);
-                let is_buffered = it.leader.is_some() && sources(it.answered_ns).next().is_none();
+                let mut raises = self.starts.moves.get(partition).into_iter().flat_map(|moves| &moves.raises);
+                // Retention may have deleted more already.
+                let was_deleted = raises.any(|(at_ns, _, to)| *at_ns <= it.answered_ns && *to >= it.deletion.below);
+                let is_buffered = was_deleted && sources(it.answered_ns).next().is_none();
                 let buffered = is_buffered.then_some("the consumer had fetched the record before it was deleted");
                 (sources(0).find_map(|node| self.unaware(node, it, at_ns)).or(buffered), it)
             });

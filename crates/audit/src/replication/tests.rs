@@ -351,11 +351,11 @@ fn deleted_records_are_not_served_later() {
 
 #[test]
 fn a_slow_consumer_may_process_deleted_records_that_nobody_served_since() {
-    let served = |at_ns| {
+    let served = |at_ns, start| {
         deleted(|fixture| {
-            fixture.append(1, 1, 1, 0xbb);
-            fixture.high_watermark(1, ReplicaRole::Leader, 1, 2, &[1, 2]);
-            fixture.emit(1, Observation::LogStart { partition: orders(), from: Offset(0), to: Offset(2) });
+            (1..3).for_each(|offset| fixture.append(1, offset, 1, 0xbb));
+            fixture.high_watermark(1, ReplicaRole::Leader, 1, 3, &[1, 2]);
+            moved(fixture, 0, start);
             fixture.next = at_ns;
             let (from, to, leader_epoch) = (Offset(0), Offset(2), LeaderEpoch(1));
             fixture.emit(1, Observation::Served { partition: orders(), from, to, high_watermark: to, leader_epoch });
@@ -365,8 +365,10 @@ fn a_slow_consumer_may_process_deleted_records_that_nobody_served_since() {
             }
         })
     };
-    assert_eq!(served(48), None);
-    assert_eq!(served(51).as_deref(), Some("records that were deleted are there again"));
+    assert_eq!([served(48, 2), served(48, 3)], [None, None]);
+    for (at_ns, start) in [(51, 2), (51, 3), (48, 1)] {
+        assert_eq!(served(at_ns, start).as_deref(), Some("records that were deleted are there again"));
+    }
 }
 
 #[test]
