@@ -151,7 +151,7 @@ mod tests {
 
     #[test]
     fn an_original_that_returns_with_a_longer_log_lacks_only_what_its_twin_had_instead() {
-        let lost = |twins_epoch: i32| {
+        let lost = |twins_epoch: i32, then: &[Observation]| {
             let appended = |offset: i64, epoch: i32| {
                 let (base, leader_epoch) = (Offset(offset), LeaderEpoch(epoch));
                 Observation::Appended { partition: orders(), base, last: base, leader_epoch, crc: 7, producer: None }
@@ -173,9 +173,27 @@ mod tests {
                     committed = lost.shadow.replica(&orders(), NodeId(1)).unwrap().batches(start, end).collect();
                 }
             }
+            for what in then.iter().cloned() {
+                lost.observe(&Stamped { id: 9, at_ns: 9, host: "b1".into(), node: NodeId(1), cause: 0, what });
+            }
             known::of(&mut lost.logs, &orders()).leader = Some((LeaderEpoch(3), NodeId(1), 9));
             Vec::from_iter(committed.into_iter().map(|batch| lost.is_lost(&orders(), batch, 9)))
         };
-        assert_eq!([2, 1].map(lost), [[false, true], [false, false]]);
+        assert_eq!([2, 1].map(|epoch| lost(epoch, &[])), [[false, true], [false, false]]);
+        // Its unseen batches prove no loss once it has cut those that differed, or has led.
+        let opened = |end| {
+            let (start, end) = (Offset::ZERO, Offset(end));
+            Observation::LogOpened { partition: orders(), start, end, clean: false, producers: Vec::new() }
+        };
+        assert_eq!([2, 1].map(|cut| lost(2, &[opened(cut), opened(3)])), [[false, true], [false, false]]);
+        let roles = [ReplicaRole::Leader, ReplicaRole::Follower].map(|role| Observation::ReplicaRole {
+            partition: orders(),
+            role,
+            leader_epoch: LeaderEpoch(3),
+            log_end_offset: Offset(3),
+            high_watermark: Offset(3),
+            epoch_start: Offset(3),
+        });
+        assert_eq!([lost(2, &roles[..1]), lost(2, &roles)], [[false, true], [false, false]]);
     }
 }

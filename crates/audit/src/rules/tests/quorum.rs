@@ -252,9 +252,11 @@ fn a_broker_is_fenced_when_its_session_ends() {
 
 #[test]
 fn the_only_voter_may_fence_its_former_process_at_once() {
-    for outside in [(3, 1, true, 2), (1, 2, true, 2), (1, 1, false, 2), (1, 1, true, 3)] {
+    let inside = (1, 1, true, 2);
+    let others = [(3, 1, true, 2), (1, 2, true, 2), (1, 1, false, 2), (1, 1, true, 3)];
+    for (outside, is_heard) in others.map(|it| (it, false)).into_iter().chain([(inside, true)]) {
         excused("the controller fenced a broker before its session had ended", "the only voter", |lab, wrong| {
-            let (voters, id, restarts, epoch) = pick(wrong, outside, (1, 1, true, 2));
+            let (voters, id, restarts, epoch) = pick(wrong, outside, inside);
             lab.dispatcher.cluster.voters.truncate(voters);
             broker(lab, id, 2, false, 2);
             if restarts {
@@ -263,6 +265,9 @@ fn the_only_voter_may_fence_its_former_process_at_once() {
             }
             enter(lab, QuorumRole::Leader, -1);
             broker(lab, id, epoch, false, 3);
+            if wrong && is_heard {
+                beat(lab, (id, epoch), 3, None);
+            }
             lab.wait(60);
             broker(lab, id, epoch, true, 4);
         });
