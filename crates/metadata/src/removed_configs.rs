@@ -117,11 +117,45 @@ const PLUG_INS: &[&str] = &[
     "xasecure.",
 ];
 
-/// Whether a property that Kafka does not know belongs to a program that it loads or that monitors it.
+/// What the start scripts of container images read for themselves. Since they write each variable `KAFKA_*` into the
+/// file, these are there too.
+const OF_START_SCRIPTS: &[&str] = &[
+    "create.topics",
+    "create.topics.separator",
+    "debug",
+    "home",
+    "kraft.cluster.id",
+    "kraft.mode",
+    "log4j.loggers",
+    "log4j.root.loglevel",
+    "opts",
+    "ssl.key.credentials",
+    "ssl.keystore.credentials",
+    "ssl.keystore.filename",
+    "ssl.truststore.credentials",
+    "ssl.truststore.filename",
+    "tools.log4j.loglevel",
+    "user",
+    "version",
+];
+
+/// Whether an image's script, or Kubernetes for a service whose name begins with `kafka`, has set this variable.
+pub fn is_of_image(name: &str) -> bool {
+    let words = Vec::from_iter(name.split('.'));
+    let is_of_service = words.windows(2).any(|pair| match pair {
+        ["service", "host" | "port"] => true,
+        ["port", number] => number.parse::<u16>().is_ok(),
+        _ => false,
+    });
+    let is_of_java = name.ends_with(".opts") || name.starts_with("jmx.") || name.starts_with("rest.");
+    is_of_service || is_of_java || name.ends_with(".port") || OF_START_SCRIPTS.contains(&name)
+}
+
+/// Whether a property that Kafka does not know belongs to a program that it loads, or that starts or monitors it.
 pub fn is_plug_in(name: &str) -> bool {
     let is_class = [".class", ".class.name", ".classes", ".reporters"].iter().any(|end| name.ends_with(end));
     let is_domain = ["com.", "io.", "org.", "net."].iter().any(|start| name.starts_with(start));
-    is_class || is_domain || PLUG_INS.iter().any(|start| name.starts_with(start))
+    is_class || is_domain || is_of_image(name) || PLUG_INS.iter().any(|start| name.starts_with(start))
 }
 
 #[cfg(test)]
@@ -148,5 +182,13 @@ mod tests {
             assert!(is_plug_in(name), "{name}");
         }
         assert!(!is_plug_in("log.segment.byte"));
+    }
+
+    #[test]
+    fn variables_of_images_and_of_kubernetes_are_known() {
+        for name in ["ssl.keystore.filename", "jmx.port", "heap.opts", "port.9092.tcp.addr", "ui.service.port.http"] {
+            assert!(is_of_image(name) && is_plug_in(name), "{name}");
+        }
+        assert!(!is_of_image("ssl.keystore.locaton"));
     }
 }

@@ -5,7 +5,7 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::sasl::tests::{at, log_in, login, session};
 use crate::sasl::{Mechanism, scram};
-use crate::{PrincipalRules, jaas, jwt};
+use crate::{Expression, PrincipalRules, jaas, jwt};
 
 fn changed(rng: &mut ChaCha8Rng, mut bytes: Vec<u8>) -> Vec<u8> {
     for _ in 0..rng.random_range(0..3) {
@@ -34,11 +34,15 @@ fn changed_exchanges_let_no_wrong_secret_in() {
 #[test]
 fn changed_settings_are_read_or_refused_without_their_secret() {
     type Parse = fn(&str) -> Option<String>;
-    let samples: [(&str, Parse); 5] = [
+    let samples: [(&str, Parse); 7] = [
         (r#"a.B required /* c */ user_a="tulip\101" b='tulip';"#, |it| jaas::module(it).err()),
-        ("S { // c\n a.B required p=tulip; };", |it| jaas::sections(it).err()),
+        ("S { // c\n a.B required p=tulip q=\"${{tulip}}${/}\"; };", |it| jaas::sections(it, &|_| None).err()),
         (r"RULE:^CN=(a),O=\/$/$1\$/L,DEFAULT", |it| PrincipalRules::parse(it).map(|it| it.user("CN=a,O=/")).err()),
+        (r"(?i)[^\w-.&&[a-c]]\Qa\E(?<n>\x41{1,2})\p{Alpha}\k<n>$", |it| {
+            Expression::parse(it).map(|it| it.matches("-aAbA")).err()
+        }),
         ("SCRAM-SHA-256=[name=a,salt=AAAA,saltedpassword=tulipAAA]", |it| scram::first_users(it, Vec::new).err()),
+        (r#"{"access_token":"tulip","expires_in":7}"#, |it| jwt::Issued::parse(it.as_bytes()).err().map(str::to_owned)),
         (r#"{"keys":[{"kty":"RSA","n":"tulip"}]}"#, |it| jwt::KeySet::parse(it.as_bytes()).err()),
     ];
     let mut rng = ChaCha8Rng::seed_from_u64(1);

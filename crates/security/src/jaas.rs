@@ -14,38 +14,73 @@ pub struct Module {
     pub options: BTreeMap<String, Secret>,
 }
 
+/// The end of the error for a placeholder without a value.
+pub const UNFILLED: &str = "has a placeholder `${NAME}` that no `-DNAME=VALUE` in KAFKA_OPTS fills";
+
+/// Gives the value of a system property of Java.
+pub type SystemProperties<'a> = &'a dyn Fn(&str) -> Option<String>;
+
 /// Reads the value of `sasl.jaas.config`.
 pub fn module(text: &str) -> Result<Module, String> {
-    let mut parser = Parser { text, rest: text };
+    let mut parser = Parser { text, rest: text, system: None };
     let module = parser.module()?;
     if parser.is_at_end() { Ok(module) } else { Err(parser.expected("nothing more")) }
 }
 
-/// Reads the sections of a file.
-pub fn sections(text: &str) -> Result<BTreeMap<String, Vec<Module>>, String> {
-    let mut parser = Parser { text, rest: text };
-    let mut all = BTreeMap::<String, Vec<Module>>::new();
+/// Reads the sections of a file. As in Java, `${NAME}` in a value is a system property.
+pub fn sections(text: &str, system: SystemProperties<'_>) -> Result<BTreeMap<String, Vec<Module>>, String> {
+    let mut parser = Parser { text, rest: text, system: Some(system) };
+    let mut all = BTreeMap::new();
     while !parser.is_at_end() {
-        let modules = all.entry(parser.word("the name of a section")?).or_default();
+        let at_name = parser.clone();
+        let name = parser.word("the name of a section")?;
+        if all.contains_key(&name) {
+            return Err(format!("the section {} has the name of an earlier one", at_name.position()));
+        }
+        let mut modules = Vec::new();
         parser.need('{')?;
         while !parser.take('}') {
             modules.push(parser.module()?);
         }
         parser.take(';');
+        all.insert(name, modules);
     }
     Ok(all)
 }
 
+/// Replaces each `${NAME}` as Java does. `None` if one has no value, or if nothing is left.
+pub fn expanded(text: &str, system: SystemProperties<'_>) -> Option<String> {
+    let mut value = String::new();
+    let mut rest = text;
+    while let Some((before, behind)) = rest.split_once("${") {
+        // Java leaves `${{…}}` as it is, and so a placeholder without an end.
+        let is_double = behind.starts_with('{');
+        let Some((name, behind)) = behind.split_once(if is_double { "}}" } else { "}" }) else { break };
+        value += before;
+        match name {
+            _ if is_double => value += &format!("${{{name}}}}}"),
+            "/" => value.push(std::path::MAIN_SEPARATOR),
+            _ => value += &system(name)?,
+        }
+        rest = behind;
+    }
+    value += rest;
+    if value.is_empty() && !text.is_empty() { None } else { Some(value) }
+}
+
+#[derive(Clone)]
 struct Parser<'a> {
     text: &'a str,
     rest: &'a str,
+    /// `None` for a property, in which Kafka replaces no system property.
+    system: Option<SystemProperties<'a>>,
 }
 
 impl Parser<'_> {
     fn module(&mut self) -> Result<Module, String> {
         let class = self.word("the class of a login module")?;
         self.skip();
-        let at_flag = Parser { ..*self };
+        let at_flag = self.clone();
         if !["required", "requisite", "sufficient", "optional"].contains(&&*self.word("`required`")?.to_lowercase()) {
             return Err(at_flag.expected("`required`"));
         }
@@ -53,9 +88,17 @@ impl Parser<'_> {
         while !self.take(';') {
             let name = self.word("an option or `;`")?;
             self.need('=').map_err(|why| why + ", or `;` before that word")?;
-            options.insert(name, Secret::new(self.word("a value in straight quotation marks")?));
+            options.insert(name, Secret::new(self.value()?));
         }
         Ok(Module { class, options })
+    }
+
+    fn value(&mut self) -> Result<String, String> {
+        self.skip();
+        let at_value = self.clone();
+        let value = self.word("a value in straight quotation marks")?;
+        let Some(system) = self.system else { return Ok(value) };
+        expanded(&value, system).ok_or_else(|| format!("the value {} {UNFILLED}", at_value.position()))
     }
 
     /// Skips blanks and comments.
@@ -102,7 +145,7 @@ impl Parser<'_> {
         let mut letters = self.rest.chars();
         loop {
             match letters.next() {
-                None | Some('\n') => return Err(self.expected("a text with a closing quotation mark")),
+                None | Some('\n' | '\r') => return Err(self.expected("a text with a closing quotation mark")),
                 Some(letter) if letter == quote => break,
                 Some('\\') => {
                     let behind = letters.as_str();
@@ -123,9 +166,13 @@ impl Parser<'_> {
     }
 
     fn expected(&self, what: &str) -> String {
+        format!("{what} is expected {}", self.position())
+    }
+
+    fn position(&self) -> String {
         let before = &self.text[..self.text.len() - self.rest.len()];
         let column = before.chars().rev().take_while(|letter| *letter != '\n').count() + 1;
-        format!("{what} is expected in line {}, column {column} of the JAAS text", before.split('\n').count())
+        format!("in line {}, column {column} of the JAAS text", before.split('\n').count())
     }
 }
 
@@ -139,8 +186,30 @@ mod tests {
             module("a.B REQUIRED /* c */ a=b-1 // d\n \"user_x y\" = 'p\"; //' c=\"\\\"\\\\\\101\\t\";").unwrap();
         let options: Vec<_> = read.options.iter().map(|(name, value)| (&**name, value.expose())).collect();
         assert_eq!(options, [("a", "b-1"), ("c", "\"\\A\t"), ("user_x y", "p\"; //")]);
-        let file = sections("KafkaServer { A required; B optional x=y; };\r\nin.KafkaServer { C required; };").unwrap();
+        let file =
+            sections("KafkaServer { A required; B optional x=y; };\r\nin.KafkaServer { C required; };", &|_| None)
+                .unwrap();
         assert_eq!(file.values().map(Vec::len).collect::<Vec<_>>(), [2, 1]);
+    }
+
+    #[test]
+    fn a_placeholder_in_a_file_is_a_system_property_and_never_its_own_text() {
+        let system = |name: &str| BTreeMap::from([("word", "rose"), ("empty", "")]).get(name).map(|it| it.to_string());
+        let read = |value: &str| {
+            let file = sections(&format!("S {{ A required p=\"{value}\"; }};"), &system)?;
+            Ok::<_, String>(file["S"][0].options["p"].expose().to_owned())
+        };
+        for (value, meant) in [("a${word}${empty}${word}", "aroserose"), ("${{word}}", "${{word}}"), ("a${b", "a${b")] {
+            assert_eq!(read(value).as_deref(), Ok(meant));
+        }
+        for value in ["${tulip}", "${env:tulip}", "${empty}"] {
+            let error = read(value).unwrap_err();
+            assert!(
+                error.contains("column 18 ") && error.contains("placeholder") && !error.contains("tulip"),
+                "{error}"
+            );
+        }
+        assert!(sections("S { A required; }; S { B required; };", &system).unwrap_err().contains("column 20 "));
     }
 
     #[test]

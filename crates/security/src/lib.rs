@@ -5,13 +5,16 @@
 #![doc(hidden)]
 
 pub mod acl;
+mod expression;
 pub mod jaas;
 pub mod jwt;
+pub mod nist_p521;
 mod principal;
 mod properties;
 pub mod quota;
 pub mod sasl;
 
+pub use expression::Expression;
 pub use principal::{ANONYMOUS, PrincipalRules};
 pub use properties::{Mistake, Properties, Scope, Secret};
 

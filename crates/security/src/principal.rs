@@ -1,6 +1,6 @@
 //! `ssl.principal.mapping.rules`: from the subject of a certificate to the name of a user.
 
-use regex::{Regex, RegexBuilder};
+use crate::expression::{Expression, Piece};
 
 /// The user of a connection without a login or a certificate.
 pub const ANONYMOUS: &str = "ANONYMOUS";
@@ -11,7 +11,15 @@ pub struct PrincipalRules(Vec<Rule>);
 #[derive(Clone, Debug)]
 enum Rule {
     Default,
-    Replace { whole: Regex, replacement: String, case: Option<char> },
+    Replace(Box<Replace>),
+}
+
+#[derive(Clone, Debug)]
+struct Replace {
+    pattern: Expression,
+    /// As in Kafka, a wrong replacement refuses only the subjects that its pattern matches.
+    replacement: Result<Vec<Piece>, &'static str>,
+    case: Option<char>,
 }
 
 impl PrincipalRules {
@@ -29,22 +37,38 @@ impl PrincipalRules {
         Ok(Self(rules))
     }
 
-    /// `None` if no rule matches.
-    pub fn user(&self, subject: &str) -> Option<String> {
-        self.0.iter().find_map(|rule| {
-            let Rule::Replace { whole, replacement, case } = rule else { return Some(subject.to_owned()) };
-            let mut name = String::new();
-            whole.captures(subject)?.expand(replacement, &mut name);
-            Some(match case {
-                Some('L') => name.to_lowercase(),
-                Some(_) => name.to_uppercase(),
-                None => name,
-            })
-        })
+    /// The error says why this subject is no user.
+    pub fn user(&self, subject: &str) -> Result<String, String> {
+        for (number, rule) in (1..).zip(&self.0) {
+            let Rule::Replace(replace) = rule else { return Ok(subject.to_owned()) };
+            match replace.user(subject) {
+                Ok(Some(user)) => return Ok(user),
+                Ok(None) => {}
+                Err(why) => {
+                    return Err(format!("rule {number} of ssl.principal.mapping.rules fails for {subject:?}: {why}"));
+                }
+            }
+        }
+        Err(format!("none of ssl.principal.mapping.rules matches {subject:?}"))
     }
 }
 
-fn rule(rest: &mut &str) -> Result<Rule, &'static str> {
+impl Replace {
+    fn user(&self, subject: &str) -> Result<Option<String>, &'static str> {
+        if !self.pattern.matches(subject)? {
+            return Ok(None);
+        }
+        // Kafka searches anew, so a reluctant pattern may then take less than the whole subject.
+        let name = self.pattern.replace_all(subject, self.replacement.as_ref().map_err(|why| *why)?)?;
+        Ok(Some(match self.case {
+            Some('L') => name.to_lowercase(),
+            Some(_) => name.to_uppercase(),
+            None => name,
+        }))
+    }
+}
+
+fn rule(rest: &mut &str) -> Result<Rule, String> {
     if let Some(behind) = rest.strip_prefix("DEFAULT") {
         *rest = behind;
         return Ok(Rule::Default);
@@ -54,11 +78,8 @@ fn rule(rest: &mut &str) -> Result<Rule, &'static str> {
     let replacement = until_slash(rest).ok_or("has no slash behind its replacement")?;
     let case = rest.chars().next().filter(|letter| matches!(letter, 'L' | 'U'));
     *rest = &rest[usize::from(case.is_some())..];
-    let build = |pattern: &str| RegexBuilder::new(pattern).size_limit(1 << 22).build();
-    // Alone first: a parenthesis too many must not close the group around it.
-    let whole = build(pattern).and_then(|_| build(&format!(r"\A(?:{pattern})\z")));
-    let whole = whole.map_err(|_| "has a wrong pattern (look-around and back-references are not supported)")?;
-    Ok(Rule::Replace { replacement: from_java(replacement, whole.captures_len()), whole, case })
+    let pattern = Expression::parse(pattern).map_err(|why| format!("has a pattern that cannot be used: {why}"))?;
+    Ok(Rule::Replace(Box::new(Replace { replacement: pieces(replacement, &pattern), pattern, case })))
 }
 
 fn until_slash<'a>(rest: &mut &'a str) -> Option<&'a str> {
@@ -72,26 +93,42 @@ fn until_slash<'a>(rest: &mut &'a str) -> Option<&'a str> {
     Some(part)
 }
 
-/// A replacement in the syntax of the crate `regex`. In Java's, `$1_a` is a group and a text.
-fn from_java(replacement: &str, groups: usize) -> String {
-    let mut out = String::new();
+/// Reads a replacement. `$12` is group 1 and a `2` unless there are twelve groups.
+fn pieces(replacement: &str, pattern: &Expression) -> Result<Vec<Piece>, &'static str> {
+    const NO_GROUP: &str = r"a `$` in its replacement names no group of its pattern; the sign itself is `\$`";
+    let mut pieces = Vec::new();
     let mut letters = replacement.chars().peekable();
     while let Some(letter) = letters.next() {
         match letter {
-            '$' if letters.peek() == Some(&'{') => out.push('$'),
-            '$' => {
-                let mut digits = String::new();
-                while let Some(digit) = letters.next_if(|it| format!("{digits}{it}").parse().is_ok_and(|n| groups > n))
-                {
-                    digits.push(digit);
-                }
-                out += &if digits.is_empty() { "$$".to_owned() } else { format!("${{{digits}}}") };
+            '\\' => pieces.extend(letters.next().map(Piece::Letter)),
+            '$' if letters.next_if_eq(&'{').is_some() => {
+                let name: String = std::iter::from_fn(|| letters.next_if(|it| *it != '}')).collect();
+                letters.next().ok_or(NO_GROUP)?;
+                pieces.push(Piece::Group(pattern.group_named(&name).ok_or(NO_GROUP)?));
             }
-            '\\' => out.extend(letters.next().map(|it| it.to_string().replace('$', "$$"))),
-            _ => out.push(letter),
+            '$' => {
+                let mut group = None;
+                while let Some(digit) = letters.peek().and_then(|it| it.to_digit(10)) {
+                    let longer = group.unwrap_or(0) * 10 + digit as usize;
+                    if longer > pattern.groups() {
+                        break;
+                    }
+                    group = Some(longer);
+                    letters.next();
+                }
+                pieces.push(match group {
+                    Some(number) => Piece::Group(number),
+                    // Kafka takes too high a number for text, unless the pattern has no group at all.
+                    None if pattern.groups() > 0 && letters.peek().is_some_and(char::is_ascii_digit) => {
+                        Piece::Letter('$')
+                    }
+                    None => return Err(NO_GROUP),
+                });
+            }
+            _ => pieces.push(Piece::Letter(letter)),
         }
     }
-    out
+    Ok(pieces)
 }
 
 #[cfg(test)]
@@ -104,7 +141,21 @@ mod tests {
         let rules = PrincipalRules::parse(rules).unwrap();
         assert_eq!(rules.user("CN=Ann,OU=People").unwrap(), "ann_x");
         assert_eq!(rules.user("CN=a/b,O=shop").unwrap(), "SHOP/B2$3");
-        assert_eq!(rules.user("CN=Ann,OU=People,O=Others"), None);
+        assert!(rules.user("CN=Ann,OU=People,O=Others").unwrap_err().starts_with("none of"));
+    }
+
+    #[test]
+    fn each_match_is_replaced_as_by_java() {
+        for (rule, user) in [("RULE:.*/x/", "xx"), ("RULE:CN=(.*?)/x$1/", "xann"), ("RULE:CN=(?<n>.*)/${n}/", "ann")] {
+            assert_eq!(PrincipalRules::parse(rule).unwrap().user("CN=ann").as_deref(), Ok(user), "{rule}");
+        }
+    }
+
+    #[test]
+    fn a_wrong_replacement_refuses_only_its_subjects() {
+        let rules = PrincipalRules::parse("RULE:CN=ann/$1/,DEFAULT").unwrap();
+        assert!(rules.user("CN=ann").unwrap_err().contains("rule 1"));
+        assert_eq!(rules.user("CN=bob").as_deref(), Ok("CN=bob"));
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
+use std::time::Duration;
 
 use ring::digest::{SHA256, digest};
 use subtle::ConstantTimeEq as _;
@@ -127,7 +128,12 @@ impl<'a> Scope<'a> {
 
     pub fn number<T: FromStr>(&self, name: &str, default: T) -> Result<T, Mistake> {
         let wrong = |_| self.mistake(name, "it is not a number that fits", "write a whole number from 0 on");
-        self.text(name).map_or(Ok(default), |text| text.parse().map_err(wrong))
+        self.given(name).map_or(Ok(default), |text| text.parse().map_err(wrong))
+    }
+
+    /// A number of milliseconds.
+    pub fn duration(&self, name: &str, default: u64) -> Result<Duration, Mistake> {
+        Ok(Duration::from_millis(self.number(name, default)?.min(1 << 40)))
     }
 
     /// A mistake in the property that counts here, or that is missing.

@@ -9,6 +9,7 @@ use broker::config::secure::{self, AUTHORIZER};
 use metadata::broker_configs::{ConfigType, broker_config, broker_configs};
 use metadata::config_value::is_true;
 use metadata::configs::topic_config;
+use metadata::removed_configs::is_of_image;
 use problem::look_alike;
 
 use crate::problems::{Problems, closest};
@@ -90,6 +91,9 @@ pub fn check_property(property: &Property, given: &BTreeMap<String, Property>, p
             return Fate::Reported;
         }
         Standing::Removed(removed) => gone(property, removed, given, problems),
+        Standing::PlugIn if is_of_image(name) => {
+            problems.warning(name_at, format!("property `{name}` is for an image's start script, and has no effect"));
+        }
         Standing::PlugIn => {
             problems.warning(name_at, format!("property `{name}` belongs to a plug-in, and plug-ins do not run here"));
         }

@@ -5,7 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use broker::Config;
-use broker::config::secure::{self, FIRST_USERS, JAAS_FILE, NodeSecurity, Protocol};
+use broker::config::secure::{self, FIRST_USERS, NodeSecurity, Protocol};
+use problem::Severity;
 use problem::secret::is_secret;
 use security::{Mistake, Properties};
 use transport::Platform;
@@ -39,8 +40,7 @@ impl Given {
         let errors: Vec<_> =
             self.0.values_mut().filter(|it| is_used(&it.name)).filter_map(|it| resolve(it).err()).collect();
         let values = self.0.values().map(|it| (it.name.as_str(), it.value.clone()));
-        let values =
-            errors.is_empty().then(|| jaas_file().map(|path| (JAAS_FILE, path)).into_iter().chain(values).collect());
+        let values = errors.is_empty().then(|| values.collect());
         for error in errors {
             problems.list.retain(|warning| warning.title != error.title);
             problems.list.push(*error);
@@ -52,13 +52,11 @@ impl Given {
         let place = self.0.get(&property).map(|it| it.value_at.clone());
         problems.error(place, format!("property `{property}`: {cause}")).label(cure);
     }
-}
 
-/// The file that Kafka's scripts would pass to Java.
-#[expect(clippy::disallowed_methods, reason = "it is a part of the configuration")]
-fn jaas_file() -> Option<String> {
-    let options = std::env::var("KAFKA_OPTS").ok()?;
-    options.split_whitespace().rev().find_map(|it| Some(it.strip_prefix(&format!("-D{JAAS_FILE}="))?.to_owned()))
+    fn warn(&self, Mistake { property, cause, cure, .. }: Mistake, problems: &mut Problems) {
+        let place = self.0.get(&property).map(|it| it.value_at.clone());
+        problems.warning(place, format!("property `{property}`: {cause}")).label(cure);
+    }
 }
 
 pub fn of_node(config: &Config, all: Vec<Property>, problems: &mut Problems) -> Option<NodeSecurity> {
@@ -74,13 +72,27 @@ pub fn of_node(config: &Config, all: Vec<Property>, problems: &mut Problems) -> 
     let prefixes: BTreeSet<_> = listeners.map(|name| format!("listener.name.{}.", name.to_lowercase())).collect();
     for property in given.0.values().filter(|it| it.name.starts_with("listener.name.") && secure::acts_on(&it.name)) {
         if !prefixes.iter().any(|prefix| property.name.starts_with(prefix)) {
-            let title = format!("property `{}` has no effect: this node has no such listener", property.name);
+            let is_of_case = prefixes.iter().any(|prefix| property.name.to_lowercase().starts_with(prefix));
+            let cause = if is_of_case { "a prefix is written in lower case" } else { "this node has no such listener" };
+            let title = format!("property `{}` has no effect: {cause}", property.name);
             let all = Vec::from_iter(prefixes.iter().cloned()).join("`, `");
             problems.warning(Some(property.name_at.clone()), title).label(format!("the prefixes are `{all}`"));
         }
     }
-    let read = NodeSecurity::read(config, given.resolved(is_used, problems)?, Arc::new(tls::Os));
-    read.map_err(|mistakes| mistakes.into_iter().for_each(|it| given.report(it, problems))).ok()
+    match NodeSecurity::read(config, given.resolved(is_used, problems)?, Arc::new(tls::Os)) {
+        Ok(security) => {
+            for warning in security.warnings() {
+                given.warn(warning, problems);
+            }
+            Some(security)
+        }
+        Err(mistakes) => {
+            for mistake in mistakes {
+                given.report(mistake, problems);
+            }
+            None
+        }
+    }
 }
 
 /// Reads TLS and SASL from a `client.properties` of Kafka's tools. The error shows the lines that are wrong.
@@ -105,5 +117,7 @@ pub fn client_credentials(file: &Path) -> Result<Option<Arc<Credentials>>, Strin
             Err(mistake) => given.report(mistake, &mut problems),
         }
     }
+    // The caller puts `error:` before the text, so it must begin with one.
+    problems.list.retain(|problem| problem.severity == Severity::Error);
     Err(problems.render(&[Source { path, text }], false).trim_start_matches("error: ").trim_end().to_owned())
 }

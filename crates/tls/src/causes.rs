@@ -1,38 +1,61 @@
 //! Why a handshake has failed, and what to do about it.
 
-use std::io;
+use std::sync::Arc;
+use std::{fmt, io};
 
-use rustls::{CertificateError as Bad, Error};
+use rustls::{CertificateError as Bad, Error, OtherError};
+use x509_parser::prelude::X509Certificate;
 
-pub const TOO_WEAK: &str = "SHA-1, DSA, P-521 and RSA below 2048 bits are not supported: issue it anew with \
-    SHA-256, for RSA with 2048 to 4096 bits, P-256, P-384 or Ed25519";
+use crate::certificate::subject;
+
+pub const KEYS: &str = "issue it anew for RSA with 2048 to 4096 bits, P-256, P-384, P-521 or Ed25519";
+pub const SIGNATURES: &str = "issue it anew with SHA-256 or SHA-384, and for RSA-PSS with a salt as long as the hash";
+
+/// The cause and the cure of a refusal for which rustls has no name.
+#[derive(Debug)]
+struct Refusal(String);
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for Refusal {}
+
+/// `cause` goes on from "the certificate".
+pub fn refusal(certificate: &X509Certificate<'_>, cause: &str, cure: &str) -> Bad {
+    Bad::Other(OtherError(Arc::new(Refusal(format!("the certificate {:?} {cause}; {cure}", subject(certificate))))))
+}
 
 pub fn explained(error: &Error) -> io::Error {
     let cure = match error {
+        Error::InvalidCertificate(Bad::Other(refusal)) => {
+            return io::Error::new(io::ErrorKind::InvalidData, format!("TLS: {}", refusal.0));
+        }
         Error::InvalidCertificate(Bad::UnknownIssuer) => {
             "its authority is not in the trust store, or its chain lacks an intermediate one"
         }
-        Error::InvalidCertificate(Bad::Expired | Bad::ExpiredContext { .. }) => "renew it",
-        Error::InvalidCertificate(Bad::NotValidYet | Bad::NotValidYetContext { .. }) => "compare the clocks",
-        Error::InvalidCertificate(Bad::NotValidForName | Bad::NotValidForNameContext { .. }) => {
+        Error::InvalidCertificate(Bad::Expired) => "renew it",
+        Error::InvalidCertificate(Bad::NotValidYet) => "compare the clocks",
+        Error::InvalidCertificate(Bad::NotValidForName) => {
             "add the host to its subjectAltName, or leave ssl.endpoint.identification.algorithm empty"
         }
-        Error::InvalidCertificate(Bad::InvalidPurpose | Bad::InvalidPurposeContext { .. }) => {
+        Error::InvalidCertificate(Bad::InvalidPurpose) => {
             "its extendedKeyUsage needs clientAuth for a client, and for a node serverAuth too"
         }
         Error::InvalidCertificate(Bad::BadSignature) => {
-            "another authority of the same name has signed it, or a key has fewer than 2048 bits"
+            "another authority of the same name has signed it, or the peer does not have its key"
         }
-        Error::InvalidCertificate(
-            Bad::UnsupportedSignatureAlgorithmContext { .. }
-            | Bad::UnsupportedSignatureAlgorithmForPublicKeyContext { .. },
-        ) => TOO_WEAK,
-        Error::InvalidCertificate(_) => "issue it anew as version 3 without CA:TRUE, or put it into the trust store",
+        Error::InvalidCertificate(_) => "it is no valid certificate: issue it anew",
         Error::NoCertificatesPresented => {
             "ssl.client.auth is `required`, so the client needs a key store of a trusted authority"
         }
         Error::InvalidMessage(_) => "the peer does not speak TLS: compare security.protocol",
-        Error::PeerIncompatible(_) => "there are TLS 1.2 and 1.3, with ECDHE and AES-GCM or ChaCha20",
+        Error::PeerIncompatible(_) => {
+            "there are TLS 1.2 and 1.3, with ECDHE and AES-GCM or ChaCha20, within ssl.enabled.protocols and \
+             ssl.cipher.suites"
+        }
         Error::AlertReceived(_) => "the peer has ended the handshake, and its log says why",
         _ => "the connection is closed",
     };

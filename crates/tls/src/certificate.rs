@@ -1,11 +1,11 @@
-//! The names in a certificate, as Java writes them.
+//! The names in a certificate, as Java writes and compares them.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use rustls::CertificateError;
-use x509_parser::asn1_rs::{Tag, ToDer as _};
-use x509_parser::prelude::{AttributeTypeAndValue, GeneralName, X509Certificate};
+use x509_parser::asn1_rs::{Any, FromDer as _, Tag, ToDer as _};
+use x509_parser::prelude::{AttributeTypeAndValue, GeneralName, X509Certificate, X509Name};
 
 /// RFC 2253 has names for these.
 const KEYWORDS: [(&str, &str); 9] = [
@@ -21,7 +21,63 @@ const KEYWORDS: [(&str, &str); 9] = [
 ];
 
 pub fn parse(der: &[u8]) -> Result<X509Certificate<'_>, CertificateError> {
-    x509_parser::parse_x509_certificate(der).map(|(_, parsed)| parsed).map_err(|_| CertificateError::BadEncoding)
+    match x509_parser::parse_x509_certificate(der) {
+        Ok(([], parsed)) => Ok(parsed),
+        _ => Err(CertificateError::BadEncoding),
+    }
+}
+
+/// A value of DER without its tag and its length.
+pub fn contents(der: &[u8]) -> &[u8] {
+    Any::from_der(der).map_or(&[], |(_, value)| value.data)
+}
+
+/// The values in a sequence of DER, each with its tag and its length.
+pub fn parts(sequence: &[u8]) -> Vec<&[u8]> {
+    let mut parts = Vec::new();
+    let mut rest = contents(sequence);
+    while let Ok((behind, _)) = Any::from_der(rest) {
+        parts.push(&rest[..rest.len() - behind.len()]);
+        rest = behind;
+    }
+    parts
+}
+
+/// A subject or an issuer, to be compared: case, blanks and the encoding of a text make no difference.
+#[derive(PartialEq, Eq, Debug)]
+pub struct Name(Vec<BTreeSet<Attribute>>);
+
+#[derive(PartialEq, Eq, PartialOrd, Ord, Debug)]
+struct Attribute {
+    id: Vec<u8>,
+    value: Vec<u8>,
+}
+
+impl Name {
+    pub fn of(name: &X509Name<'_>) -> Self {
+        Self(name.iter().map(|part| part.iter().map(Attribute::of).collect()).collect())
+    }
+
+    pub fn begins_with(&self, start: &Self) -> bool {
+        self.0.starts_with(&start.0)
+    }
+}
+
+impl Attribute {
+    fn of(attribute: &AttributeTypeAndValue<'_>) -> Self {
+        let raw = attribute.attr_value();
+        let value = match attribute.as_str() {
+            Ok(text) if matches!(raw.tag(), Tag::PrintableString | Tag::Utf8String) => {
+                Vec::from_iter(text.split(' ').filter(|word| !word.is_empty())).join(" ").to_lowercase().into_bytes()
+            }
+            _ => raw.to_der_vec().unwrap_or_default(),
+        };
+        Self { id: attribute.attr_type().as_bytes().to_vec(), value }
+    }
+}
+
+pub fn is_self_issued(certificate: &X509Certificate<'_>) -> bool {
+    Name::of(certificate.subject()) == Name::of(certificate.issuer())
 }
 
 /// In the form of RFC 2253.
@@ -60,26 +116,28 @@ fn escaped(text: &str) -> String {
     text.char_indices().map(letter).collect()
 }
 
+pub fn alternative_names<'a>(certificate: &'a X509Certificate<'_>) -> &'a [GeneralName<'a>] {
+    match certificate.subject_alternative_name() {
+        Ok(Some(extension)) => &extension.value.general_names,
+        _ => &[],
+    }
+}
+
+/// The last CN of its subject.
+pub fn common_name<'a>(certificate: &'a X509Certificate<'_>) -> Option<&'a str> {
+    certificate.subject().iter_common_name().last()?.as_str().ok()
+}
+
+pub fn address(bytes: &[u8]) -> Option<IpAddr> {
+    <[u8; 4]>::try_from(bytes).map(IpAddr::from).or(<[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()
+}
+
 /// The names and addresses of its subjectAltName.
 pub fn hosts(certificate: &X509Certificate<'_>) -> BTreeSet<String> {
     let host = |name: &GeneralName<'_>| match *name {
         GeneralName::DNSName(name) => Some(name.to_lowercase()),
-        GeneralName::IPAddress(bytes) => {
-            let short = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
-            short.or(<[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok().map(|address| address.to_string())
-        }
+        GeneralName::IPAddress(bytes) => address(bytes).map(|address| address.to_string()),
         _ => None,
     };
-    let extension = certificate.subject_alternative_name().ok().flatten();
-    extension.iter().flat_map(|it| &it.value.general_names).filter_map(host).collect()
-}
-
-/// Whether it has no DNS name, and this one as its CN. Java accepts that.
-pub fn has_only_common_name(certificate: &X509Certificate<'_>, host: &str) -> bool {
-    let common = certificate.subject().iter_common_name().last().and_then(|it| it.as_str().ok());
-    let is_host = |common: &str| match common.strip_prefix("*.").zip(host.split_once('.')) {
-        Some((domain, (_, of_host))) => domain.eq_ignore_ascii_case(of_host),
-        None => common.eq_ignore_ascii_case(host),
-    };
-    common.is_some_and(is_host) && hosts(certificate).iter().all(|name| name.parse::<IpAddr>().is_ok())
+    alternative_names(certificate).iter().filter_map(host).collect()
 }

@@ -8,6 +8,8 @@ pub struct Content {
     pub certificates: Vec<CertificateDer<'static>>,
     /// Those that only belong to the chain of a key. As in Java, they are not trusted.
     pub of_chains: Vec<CertificateDer<'static>>,
+    /// Those of a PKCS12 without keys that lack Java's mark of trust, as OpenSSL writes them.
+    pub unmarked: Vec<CertificateDer<'static>>,
 }
 
 /// Why a store cannot be read.

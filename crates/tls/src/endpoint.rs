@@ -1,6 +1,5 @@
 //! One end of TLS from the properties `ssl.*`.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 
@@ -9,18 +8,18 @@ use rustls::client::Resumption;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::NoServerSessionStorage;
-use rustls::server::danger::ClientCertVerifier as _;
-use rustls::sign::SingleCertAndKey;
 use rustls::version::{TLS12, TLS13};
 use rustls::{
     ClientConfig, ClientConnection, ServerConfig, ServerConnection, SupportedCipherSuite, SupportedProtocolVersion,
 };
 use security::{Mistake, Scope};
-use transport::{Side, Tls};
+use transport::{OwnNames, Side, Tls};
 
 use crate::causes::explained;
 use crate::certificate::{hosts, parse, subject};
-use crate::verify::Trust;
+use crate::keys::Keys;
+use crate::signatures::cryptography;
+use crate::trust::{Purpose, Trust};
 use crate::{store, stream};
 
 const SUITES: &str = "ssl.cipher.suites";
@@ -28,7 +27,7 @@ const PROTOCOLS: &str = "ssl.enabled.protocols";
 
 pub struct Endpoint {
     config: Config,
-    chain: Vec<CertificateDer<'static>>,
+    keys: Arc<Keys>,
     /// `None` if it asks for no certificate.
     trust: Option<Arc<Trust>>,
 }
@@ -43,9 +42,7 @@ impl Endpoint {
     pub fn new(scope: &Scope<'_>, side: Side) -> Result<Self, Mistake> {
         let provider = provider(scope);
         let versions = versions(scope)?;
-        let identity = store::identity(scope)?;
-        let chain = identity.as_ref().map(|it| it.cert.clone()).unwrap_or_default();
-        let identity = identity.map(|it| Arc::new(SingleCertAndKey::from(it)));
+        let keys = Arc::new(store::keys(scope)?);
         let no_suite = |_| {
             scope.mistake(
                 SUITES,
@@ -62,7 +59,7 @@ impl Endpoint {
                     "name a store with the certificate of the peers' authority",
                 )
             };
-            kept = Trust::new(certificates, &provider, is_strict).map(Arc::new);
+            kept = Trust::new(certificates, is_strict).map(Arc::new);
             kept.clone().ok_or_else(empty)
         };
         let config = if side == Side::Client {
@@ -72,49 +69,48 @@ impl Endpoint {
                 .map_err(no_suite)?;
             let builder = builder
                 .dangerous()
-                .with_custom_certificate_verifier(trust(store::trusted_or_common(scope)?, checks_host)?);
-            let mut config = match identity {
-                Some(identity) => builder.with_client_cert_resolver(identity),
-                None => builder.with_no_client_auth(),
-            };
+                .with_custom_certificate_verifier(trust(store::trusted_by_client(scope)?, checks_host)?);
+            let mut config = builder.with_client_cert_resolver(Arc::<Keys>::clone(&keys));
             config.resumption = Resumption::disabled();
             config.max_fragment_size = Some(stream::FRAGMENT);
             Config::Client(Arc::new(config))
         } else {
-            let missing = || {
-                scope.mistake(
-                    "ssl.keystore.location",
-                    "a listener with TLS needs a key store",
-                    "name one, or try `--secure`",
-                )
-            };
-            let identity = identity.ok_or_else(missing)?;
-            let trusted = store::trusted(scope)?.unwrap_or_default();
+            if keys.0.is_empty() {
+                let cause = "a listener with TLS needs a key store";
+                return Err(scope.mistake("ssl.keystore.location", cause, "name one, or try `--secure`"));
+            }
             let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
                 .with_protocol_versions(&versions)
                 .map_err(no_suite)?;
             let builder = match side {
-                Side::Mutual { is_required } => builder.with_client_cert_verifier(trust(trusted, is_required)?),
-                _ => builder.with_no_client_auth(),
+                Side::Mutual { is_required } => {
+                    builder.with_client_cert_verifier(trust(store::trusted_by_listener(scope)?, is_required)?)
+                }
+                _ => {
+                    // As in Kafka, a store that cannot be read is an error even if it is not needed.
+                    store::open_trust_store(scope)?;
+                    builder.with_no_client_auth()
+                }
             };
-            let mut config = builder.with_cert_resolver(identity);
+            let mut config = builder.with_cert_resolver(Arc::<Keys>::clone(&keys));
             config.session_storage = Arc::new(NoServerSessionStorage {});
             config.send_tls13_tickets = 0;
             config.max_fragment_size = Some(stream::FRAGMENT);
             Config::Server(Arc::new(config))
         };
-        Ok(Self { config, chain, trust: kept })
+        Ok(Self { config, keys, trust: kept })
     }
 
     pub fn accepted(&self) -> io::Result<ServerConnection> {
         let Config::Server(config) = &self.config else { unreachable!("a client's TLS at a listener") };
         ServerConnection::new(Arc::clone(config)).map_err(io::Error::other)
     }
-}
 
-#[expect(deprecated, reason = "ring has no post-quantum key exchange, but it is small and links statically")]
-pub fn cryptography() -> CryptoProvider {
-    rustls::crypto::ring::default_provider()
+    pub fn connecting(&self, host: &str) -> io::Result<ClientConnection> {
+        let Config::Client(config) = &self.config else { unreachable!("a listener's TLS at a client") };
+        let host = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
+        ClientConnection::new(Arc::clone(config), host).map_err(io::Error::other)
+    }
 }
 
 fn provider(scope: &Scope<'_>) -> Arc<CryptoProvider> {
@@ -147,28 +143,30 @@ impl Tls for Endpoint {
     }
 
     fn connect(&self, connection: Connection, host: &str) -> BoxFuture<io::Result<Connection>> {
-        let Config::Client(config) = &self.config else { unreachable!("a listener's TLS at a client") };
-        let host = ServerName::try_from(host.to_owned()).map_err(io::Error::other);
-        let session = host.and_then(|host| ClientConnection::new(Arc::clone(config), host).map_err(io::Error::other));
+        let session = self.connecting(host);
         Box::pin(async move { Ok(stream::handshake(session?.into(), connection).await?.0) })
     }
 
-    fn names(&self) -> (String, BTreeSet<String>) {
-        let leaf = self.chain.first().and_then(|der| parse(der).ok());
-        leaf.map(|it| (subject(&it), hosts(&it))).unwrap_or_default()
+    fn names(&self) -> OwnNames {
+        let mut names = OwnNames::default();
+        for leaf in self.keys.0.iter().filter_map(|key| parse(&key.cert[0]).ok()) {
+            names.subjects.insert(subject(&leaf));
+            names.hosts.extend(hosts(&leaf));
+        }
+        names
     }
 
-    fn chain(&self) -> Vec<&[u8]> {
-        self.chain.iter().map(|der| &**der).collect()
+    fn chains(&self) -> Vec<Vec<&[u8]>> {
+        self.keys.0.iter().map(|key| key.cert.iter().map(|der| &**der).collect()).collect()
     }
 
     fn trusts(&self, chain: &[&[u8]]) -> io::Result<()> {
         let chain: Vec<_> = chain.iter().copied().map(CertificateDer::from).collect();
         let Some((trust, (leaf, rest))) = self.trust.as_ref().zip(chain.split_first()) else { return Ok(()) };
-        let judged = match self.config {
-            Config::Client(_) => trust.judge_server(leaf, rest, UnixTime::now()),
-            Config::Server(_) => trust.verify_client_cert(leaf, rest, UnixTime::now()).map(drop),
+        let purpose = match self.config {
+            Config::Client(_) => Purpose::Server,
+            Config::Server(_) => Purpose::Client,
         };
-        judged.map_err(|error| explained(&error))
+        trust.judge(leaf, rest, purpose, UnixTime::now()).map_err(|error| explained(&error))
     }
 }

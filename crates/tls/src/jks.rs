@@ -18,7 +18,10 @@ pub fn read(file: &[u8], password: Option<&str>, key_password: Option<&str>) -> 
         return Err(Unreadable::StorePassword);
     }
     if let Some(password) = key_password.filter(|_| !keys.is_empty()) {
-        content.keys.push(keys.into_iter().find_map(|key| recovered(key, password)).ok_or(Unreadable::KeyPassword)?);
+        content.keys.extend(keys.into_iter().filter_map(|key| recovered(key, password)));
+        if content.keys.is_empty() {
+            return Err(Unreadable::KeyPassword);
+        }
     }
     Ok(content)
 }

@@ -9,20 +9,25 @@ mod buffered;
 mod causes;
 mod certificate;
 mod content;
-mod download;
+mod encrypted_key;
 mod endpoint;
+mod issuer;
 mod jks;
+mod keys;
+mod nist_p521;
 mod pem;
+mod signatures;
 mod store;
 mod stream;
 #[cfg(test)]
 mod tests;
-mod verify;
+mod trust;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use security::{Mistake, Scope};
-use transport::{Platform, Side, Tls};
+use transport::{Download, Platform, Side, Tls};
 
 pub use authority::{Authority, random_password};
 pub use buffered::{Acceptor, Session};
@@ -36,11 +41,22 @@ impl Platform for Os {
         Ok(Arc::new(endpoint::Endpoint::new(scope, side)?))
     }
 
-    fn read_text(&self, path: &str) -> Result<String, String> {
-        Ok(problem::decode(&store::read(path)?)?.text)
+    fn read_text(&self, file: &str) -> Result<String, String> {
+        store::read_text(file)
     }
 
-    fn download(&self, url: &str, scope: &Scope<'_>, grant: Option<[&str; 3]>) -> Result<Vec<u8>, String> {
-        download::get(url, scope, grant)
+    #[expect(clippy::disallowed_methods, reason = "it is a part of the configuration")]
+    fn java_property(&self, name: &str) -> Option<String> {
+        let option = format!("-D{name}=");
+        let options = std::env::var("KAFKA_OPTS").ok()?;
+        options.split_ascii_whitespace().rev().find_map(|it| it.strip_prefix(&option)).map(str::to_owned)
+    }
+
+    fn download(&self, download: &Download<'_>) -> Result<Vec<u8>, String> {
+        issuer::download(download)
+    }
+
+    fn output_of(&self, command: &str, timeout: Duration) -> Result<Vec<u8>, String> {
+        issuer::output_of(command, timeout)
     }
 }

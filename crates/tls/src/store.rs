@@ -1,16 +1,21 @@
 //! The key store and the trust store that properties name. A file's bytes tell its format, whatever its `type` is.
 
+use std::cmp::Reverse;
+use std::sync::Arc;
+
 use p12_keystore::Pkcs12Archive;
 use p12_keystore::error::Error as Pkcs12Error;
+use percent_encoding::percent_decode_str;
 use rustls::crypto::ring::sign::any_supported_type;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::sign::CertifiedKey;
+use rustls::sign::{CertifiedKey, SigningKey};
 use security::{Mistake, Scope};
 
-use crate::causes::TOO_WEAK;
-use crate::certificate::parse;
+use crate::causes::KEYS;
+use crate::certificate::{Name, is_self_issued, parse};
 use crate::content::{Content, Unreadable};
-use crate::{jks, pem};
+use crate::keys::Keys;
+use crate::{jks, nist_p521, pem, signatures};
 
 pub const BYTES_MAX: u64 = 4 << 20;
 
@@ -26,39 +31,94 @@ pub fn read(path: &str) -> Result<Vec<u8>, String> {
     }
 }
 
-/// The key with its chain. `None` if no key store is named.
-pub fn identity(scope: &Scope<'_>) -> Result<Option<CertifiedKey>, Mistake> {
+/// The text of a file, by its path or its URL `file:`.
+pub fn read_text(file: &str) -> Result<String, String> {
+    let path = match file.strip_prefix("file:") {
+        Some(url) => percent_decode_str(url.strip_prefix("//").unwrap_or(url)).decode_utf8_lossy(),
+        None => file.into(),
+    };
+    Ok(problem::decode(&read(&path)?)?.text)
+}
+
+/// The keys that can be used. There are none only if no key store is named.
+pub fn keys(scope: &Scope<'_>) -> Result<Keys, Mistake> {
     let password = scope.text(KEY_PASSWORD).or(scope.text("ssl.keystore.password")).unwrap_or_default();
     let texts = ["ssl.keystore.key", "ssl.keystore.certificate.chain"];
-    let Some((content, property)) = open(scope, "ssl.keystore", &texts, Some(password))? else { return Ok(None) };
+    let Some((content, property)) = open(scope, "ssl.keystore", &texts, Some(password))? else {
+        return Ok(Keys::default());
+    };
     let mistake = |cause, cure| scope.mistake(&property, cause, cure);
     if content.keys.is_empty() {
         return Err(mistake("it has no private key", "a key store has a key and its certificate, in PEM too"));
     }
-    let key = content.keys.iter().find_map(|key| any_supported_type(key).ok());
-    let key = key.ok_or_else(|| mistake("its key cannot be used", TOO_WEAK))?;
-    let all = content.certificates.iter().chain(&content.of_chains);
-    let mut others: Vec<_> = all.filter_map(|der| Some((der, parse(der).ok()?))).collect();
-    let mut next = others.iter().position(|(_, it)| key.public_key().is_some_and(|own| *own == *it.public_key().raw));
-    let mut chain = Vec::new();
-    while let Some((der, last)) = next.map(|index| others.remove(index)) {
-        chain.push(der.clone());
-        next = others.iter().position(|(_, it)| it.subject() == last.issuer() && it.subject() != last.subject());
+    let usable = Vec::from_iter(content.keys.iter().filter_map(signing_key));
+    if usable.is_empty() {
+        return Err(mistake("its key is too short, or of a kind that is not supported", KEYS));
     }
-    if chain.is_empty() {
+    let mut keys = Keys::default();
+    for key in usable {
+        let chain = chain_of(&*key, &content);
+        if !chain.is_empty() {
+            keys.0.push(Arc::new(CertifiedKey::new(chain, key)));
+        }
+    }
+    if keys.0.is_empty() {
         return Err(mistake("it has no certificate of its key", "add the certificate that was issued for this key"));
     }
-    Ok(Some(CertifiedKey::new(chain, key)))
+    Ok(keys)
 }
 
-/// `None` if no trust store is named.
-pub fn trusted(scope: &Scope<'_>) -> Result<Option<Vec<CertificateDer<'static>>>, Mistake> {
-    Ok(open(scope, "ssl.truststore", &["ssl.truststore.certificates"], None)?.map(|(content, _)| content.certificates))
+fn signing_key(der: &PrivateKeyDer<'_>) -> Option<Arc<dyn SigningKey>> {
+    match any_supported_type(der) {
+        Ok(key) => Some(key),
+        Err(_) => Some(Arc::new(nist_p521::Key::read(der)?)),
+    }
 }
 
-/// The same, or else the authorities of this machine.
-pub fn trusted_or_common(scope: &Scope<'_>) -> Result<Vec<CertificateDer<'static>>, Mistake> {
-    Ok(trusted(scope)?.unwrap_or_else(|| rustls_native_certs::load_native_certs().certs))
+/// The certificate of a key and those of its authorities, in their order.
+fn chain_of(key: &dyn SigningKey, content: &Content) -> Vec<CertificateDer<'static>> {
+    let all = content.certificates.iter().chain(&content.of_chains);
+    let mut others = Vec::from_iter(all.filter_map(|der| parse(der).ok()));
+    // A store may still have the certificate that a renewal has replaced.
+    others.sort_by_key(|it| Reverse(it.validity().not_after));
+    others.sort_by_key(is_self_issued);
+    let mut next = others.iter().position(|it| key.public_key().is_some_and(|own| *own == *it.public_key().raw));
+    let mut chain = Vec::new();
+    while let Some(index) = next {
+        let last = others.remove(index);
+        chain.push(last.as_raw().to_vec().into());
+        if is_self_issued(&last) {
+            break;
+        }
+        // The authorities of several keys may have one name.
+        let issuer = Name::of(last.issuer());
+        let named = (0..others.len()).filter(|index| Name::of(others[*index].subject()) == issuer);
+        next = named.min_by_key(|index| signatures::check_issued(&last, &others[*index]).is_err());
+    }
+    chain
+}
+
+/// What a listener trusts. Kafka does not see the certificates that are not marked.
+pub fn trusted_by_listener(scope: &Scope<'_>) -> Result<Vec<CertificateDer<'static>>, Mistake> {
+    let Some((content, property)) = open_trust_store(scope)? else { return Ok(Vec::new()) };
+    if content.certificates.is_empty() && !content.unmarked.is_empty() {
+        let cause = "none of its certificates is marked as trusted, so Kafka would refuse each client";
+        return Err(scope.mistake(&property, cause, "make it with `keytool -importcert`, or name a PEM file"));
+    }
+    Ok(content.certificates)
+}
+
+/// What a client trusts: its store, or else the authorities of this machine.
+pub fn trusted_by_client(scope: &Scope<'_>) -> Result<Vec<CertificateDer<'static>>, Mistake> {
+    Ok(match open_trust_store(scope)? {
+        Some((content, _)) if content.certificates.is_empty() => content.unmarked,
+        Some((content, _)) => content.certificates,
+        None => rustls_native_certs::load_native_certs().certs,
+    })
+}
+
+pub fn open_trust_store(scope: &Scope<'_>) -> Result<Option<(Content, String)>, Mistake> {
+    open(scope, "ssl.truststore", &["ssl.truststore.certificates"], None)
 }
 
 /// Reads the PEM of the properties `texts`, or else a file. Also returns the property that names it.
@@ -127,8 +187,13 @@ fn pkcs12(bytes: &[u8], password: &str) -> Result<Content, Unreadable> {
     let mut content = Content::default();
     content.keys.extend(archive.keys.iter().map(|bag| PrivateKeyDer::Pkcs8(bag.key.as_der().to_vec().into())));
     for bag in archive.certs {
-        let is_entry = bag.trusted || bag.local_key_id.is_some() || content.keys.is_empty();
-        let list = if is_entry { &mut content.certificates } else { &mut content.of_chains };
+        let list = if bag.trusted || bag.local_key_id.is_some() && !content.keys.is_empty() {
+            &mut content.certificates
+        } else if content.keys.is_empty() {
+            &mut content.unmarked
+        } else {
+            &mut content.of_chains
+        };
         list.push(bag.cert.as_der().to_vec().into());
     }
     Ok(content)

@@ -10,6 +10,7 @@ use security::Properties;
 use super::*;
 
 const KEY_STORES: [&str; 5] = ["aes.pem", "des.pem", "aes.p12", "legacy.p12", "node.jks"];
+const OLD_KEYS: [&str; 5] = ["md5-des.pem", "rc2-40.pem", "rc2-128.pem", "rc4-40.pem", "rc4-128.pem"];
 
 fn end(keys: &str, trusted: &str, password: &str, side: Side) -> Result<Arc<dyn Tls>, Mistake> {
     let mut properties = Properties::default();
@@ -60,10 +61,31 @@ fn more_bytes_than_a_socket_takes_arrive_whole_and_in_order() {
 
 #[test]
 fn each_format_gives_the_same_subject() {
-    for (keys, trusted) in KEY_STORES.into_iter().zip(["authority.pem", "trust.jks", "trust.p12"].into_iter().cycle()) {
+    for (keys, trusted) in
+        KEY_STORES.into_iter().chain(OLD_KEYS).zip(["authority.pem", "trust.jks", "trust.p12"].into_iter().cycle())
+    {
         assert_eq!(handshake(keys, trusted, "localhost").as_deref(), Ok(r"CN=localhost,O=Waves\, Inc."), "{keys}");
     }
     assert_eq!(handshake("namesake.pem", "namesake.pem", "localhost").as_deref(), Ok("CN=authority"));
+}
+
+#[test]
+fn a_client_shows_the_key_whose_authority_is_asked_for() {
+    assert_eq!(handshake("two.jks", "authority.pem", "localhost").as_deref(), Ok(r"CN=localhost,O=Waves\, Inc."));
+    assert_eq!(handshake("two.jks", "other.pem", "localhost").as_deref(), Ok("CN=other"));
+}
+
+#[test]
+fn a_server_shows_the_key_for_the_host_that_is_asked_for() {
+    let server = end("two.jks", "", "changeit", Side::Server).expect("a server");
+    for (host, trusted) in [("localhost", "authority.pem"), ("other", "other.pem")] {
+        let client = end("", trusted, "changeit", Side::Client).expect("a client");
+        os::run(".", None, async |env| {
+            let (near, far) = connected(&env).await;
+            let (_, near) = join(server.accept(far), client.connect(near, host)).await;
+            assert!(near.is_ok(), "{host}: {:?}", near.err());
+        });
+    }
 }
 
 #[test]
@@ -74,6 +96,7 @@ fn a_refusal_names_its_cure() {
         ("sha1.pem", "authority.pem", "localhost", "SHA-256"),
         ("namesake.pem", "authority.pem", "localhost", "TLS: invalid peer certificate"),
         ("aes.pem", "namesake.pem", "localhost", "authority"),
+        ("aes.pem", "other.pem", "localhost", "needs a key store of a trusted authority"),
         ("aes.pem", "authority.pem", "another", "subjectAltName"),
     ] {
         let outcome = handshake(keys, trusted, host);
@@ -86,14 +109,14 @@ fn an_end_tells_beforehand_whether_it_trusts_a_chain() {
     for side in [Side::Client, Side::Mutual { is_required: false }] {
         for (keys, is_trusted) in [("node.jks", true), ("expired.pem", false), ("namesake.pem", false)] {
             let own = end(keys, "authority.pem", "changeit", side).expect("it is read");
-            assert_eq!(own.trusts(&own.chain()).is_ok(), is_trusted, "{keys}");
+            assert_eq!(own.trusts(&own.chains()[0]).is_ok(), is_trusted, "{keys}");
         }
     }
 }
 
 #[test]
 fn a_wrong_password_is_named_and_not_shown() {
-    for keys in KEY_STORES {
+    for keys in KEY_STORES.into_iter().chain(OLD_KEYS) {
         let mistake = end(keys, "", "tulip", Side::Server).err().expect("it is refused");
         assert!(mistake.property.ends_with(".password") && !mistake.to_string().contains("tulip"), "{keys}: {mistake}");
     }

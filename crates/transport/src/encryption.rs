@@ -5,7 +5,6 @@ use std::io;
 use std::sync::{Arc, Mutex};
 
 use runtime::{BoxFuture, Connection, lock};
-use security::{Mistake, Scope};
 
 /// One end of TLS, with its certificate and the authorities that it trusts. The defaults are for a model.
 pub trait Tls: Send + Sync {
@@ -15,13 +14,12 @@ pub trait Tls: Send + Sync {
     /// Makes the client's handshake with the host of this name.
     fn connect(&self, connection: Connection, host: &str) -> BoxFuture<io::Result<Connection>>;
 
-    /// The subject and the host names of its own certificate.
-    fn names(&self) -> (String, BTreeSet<String>) {
-        Default::default()
+    fn names(&self) -> OwnNames {
+        OwnNames::default()
     }
 
-    /// Its own certificate and those of its authorities, in DER.
-    fn chain(&self) -> Vec<&[u8]> {
+    /// For each of its keys the certificate and those of its authorities, in DER.
+    fn chains(&self) -> Vec<Vec<&[u8]>> {
         Vec::new()
     }
 
@@ -29,6 +27,13 @@ pub trait Tls: Send + Sync {
     fn trusts(&self, _chain: &[&[u8]]) -> io::Result<()> {
         Ok(())
     }
+}
+
+/// The names in the certificates of an end.
+#[derive(Default, Debug)]
+pub struct OwnNames {
+    pub subjects: BTreeSet<String>,
+    pub hosts: BTreeSet<String>,
 }
 
 /// TLS whose stores can be replaced. Open connections keep theirs. Clones share it.
@@ -61,25 +66,3 @@ pub enum Side {
         is_required: bool,
     },
 }
-
-/// Where stores, keys and tokens come from. Its calls may block.
-pub trait Platform: Send + Sync {
-    /// TLS by the properties `ssl.*`.
-    fn tls(&self, scope: &Scope<'_>, _side: Side) -> Result<Arc<dyn Tls>, Mistake> {
-        Err(scope.mistake("ssl.keystore.location", NO_FILES, "start it with `simctl serve`"))
-    }
-
-    fn read_text(&self, _path: &str) -> Result<String, String> {
-        Err(NO_FILES.to_owned())
-    }
-
-    /// The body at a URL. `scope` may name a trust store. `grant` asks for a token: a client's id, secret and scope.
-    fn download(&self, _url: &str, _scope: &Scope<'_>, _grant: Option<[&str; 3]>) -> Result<Vec<u8>, String> {
-        Err(NO_FILES.to_owned())
-    }
-}
-
-/// The platform that has nothing.
-impl Platform for () {}
-
-const NO_FILES: &str = "this node has no access to stores and keys";

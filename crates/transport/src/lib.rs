@@ -14,10 +14,12 @@ pub mod client;
 mod encryption;
 pub mod frame;
 pub mod header;
+mod platform;
 mod ranges;
 pub mod server;
 
-pub use encryption::{Encryption, Platform, Side, Tls};
+pub use encryption::{Encryption, OwnNames, Side, Tls};
 pub use frame::{FRAME_BYTES_MAX, FrameDecoder, FrameError};
 pub use header::{HeaderError, RequestHeader};
+pub use platform::{Download, Grant, Platform, Retries};
 pub use ranges::{ApiRanges, VersionRange};

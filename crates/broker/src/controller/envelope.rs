@@ -63,6 +63,10 @@ fn content(
         read_principal(envelope.request_principal.as_ref()).ok_or(ErrorCode::PrincipalDeserializationFailure)?;
     let host = &envelope.client_host_address[..];
     let host = <[u8; 4]>::try_from(host).map(IpAddr::from).or(<[u8; 16]>::try_from(host).map(IpAddr::from));
+    // Without an address no ACL that denies a host would apply. A request without a body fails for that reason.
+    if host.is_err() && body_at < request.len() {
+        return Err(ErrorCode::InvalidRequest);
+    }
     let client = RequestContext {
         principal: format!("{}:{}", principal.r#type, principal.name).into(),
         peer: Address::new(host.map(|host| host.to_canonical().to_string()).unwrap_or_default(), 0),

@@ -1,20 +1,19 @@
 //! What a client shows to brokers, and a node to other nodes.
 
+use std::collections::BTreeMap;
 use std::future::ready;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use protocol::Timestamp;
-use runtime::{Env, lock};
-use security::jaas::Module;
+use runtime::Env;
 use security::sasl::{Login, Mechanism};
-use security::{Mistake, Properties, Scope, Secret, jwt};
+use security::{Mistake, Properties, Scope};
 use transport::client::{Credentials, Logins};
 use transport::{Encryption, Platform, Side};
 
-use super::modules::{JAAS, mechanism, module, refuse_classes};
+use super::classes::refuse_classes;
+use super::modules::{Entry, JAAS, entry, mechanism};
 use super::protocol::Protocol;
-
-const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
+use super::tokens::Tokens;
 
 /// Reads Kafka's `client.properties`. `None` for PLAINTEXT.
 pub fn credentials(properties: &Properties, platform: &Arc<dyn Platform>) -> Result<Option<Arc<Credentials>>, Mistake> {
@@ -46,79 +45,37 @@ pub(super) fn read(
     let tls = protocol.has_tls().then(|| platform.tls(scope, Side::Client)).transpose()?;
     let logins = protocol.has_sasl().then(|| {
         let mechanism = mechanism(scope, of_mechanism, scope.text(of_mechanism))?;
-        match listener.map(|name| format!("{}.KafkaServer", name.to_lowercase())) {
-            Some(own) => logins(&scope.below(mechanism.name()), &[&own, "KafkaServer"], mechanism, platform),
-            None => logins(scope, &["KafkaClient"], mechanism, platform),
-        }
+        logins(scope, listener, mechanism, platform)
     });
     Ok(Some(Credentials::new(tls.map(Encryption::new), logins.transpose()?)))
 }
 
 fn logins(
     scope: &Scope<'_>,
-    sections: &[&str],
+    listener: Option<&str>,
     mechanism: Mechanism,
     platform: &Arc<dyn Platform>,
 ) -> Result<Logins, Mistake> {
+    let scope = &if listener.is_some() { scope.below(mechanism.name()) } else { scope.clone() };
     refuse_classes(scope)?;
-    let module = module(scope, sections, mechanism, &**platform)?;
+    let options = match entry(scope, listener, mechanism, &**platform)? {
+        Entry::Options(options) => options,
+        // The properties have all that a token needs.
+        Entry::Missing(_) if mechanism == Mechanism::Bearer => BTreeMap::new(),
+        Entry::Lacking(mistake) | Entry::Missing(mistake) => return Err(mistake),
+    };
     if mechanism == Mechanism::Bearer {
-        let tokens = Arc::new(Tokens::new(scope, &module, platform)?);
-        return Ok(Box::new(move |env| Box::pin(Arc::clone(&tokens).login(env.clone()))));
+        let options = options.iter().map(|(name, value)| (name, value.expose())).collect();
+        let tokens = Arc::new(Tokens::new(scope, options, listener.is_none(), platform)?);
+        return Ok(Box::new(move |env| Box::pin(token(Arc::clone(&tokens), env.clone()))));
     }
     let missing = || scope.own().mistake(JAAS, "it has no login", "add the options `username` and `password`");
-    let (user, password) = module.options.get("username").zip(module.options.get("password")).ok_or_else(missing)?;
+    let (user, password) = options.get("username").zip(options.get("password")).ok_or_else(missing)?;
     let login = Arc::new(Login::new(mechanism, user.expose(), password.clone()));
     Ok(Box::new(move |_| Box::pin(ready(Ok(Arc::clone(&login))))))
 }
 
-/// Tokens from a file, or by the grant `client_credentials`.
-struct Tokens {
-    platform: Arc<dyn Platform>,
-    url: String,
-    /// Those of JAAS.
-    options: Properties,
-    /// With the time at which half of its life is over.
-    last: Mutex<Option<(Arc<Login>, Timestamp)>>,
-}
-
-impl Tokens {
-    /// The options of a grant, each with the property that wins over it.
-    const GRANT: [(&str, &str); 3] = [
-        ("clientId", "sasl.oauthbearer.client.credentials.client.id"),
-        ("clientSecret", "sasl.oauthbearer.client.credentials.client.secret"),
-        ("scope", "sasl.oauthbearer.scope"),
-    ];
-
-    fn new(scope: &Scope<'_>, module: &Module, platform: &Arc<dyn Platform>) -> Result<Self, Mistake> {
-        let missing = || scope.mistake(TOKEN_URL, "it is missing", "name where tokens come from: https://… or file:…");
-        let url = scope.text(TOKEN_URL).ok_or_else(missing)?.to_owned();
-        let options = module.options.iter().map(|(name, value)| (name.as_str(), value.expose()));
-        let options =
-            options.chain(Self::GRANT.into_iter().filter_map(|(option, name)| Some((option, scope.text(name)?))));
-        Ok(Self { platform: Arc::clone(platform), url, options: options.collect(), last: Mutex::default() })
-    }
-
-    async fn login(self: Arc<Self>, env: Env) -> Result<Arc<Login>, String> {
-        let now = env.now().wall;
-        env.in_background(async move {
-            let mut last = lock(&self.last);
-            let fresh = last.take().filter(|(_, until)| now < *until).map_or_else(|| self.fetch(now), Ok)?;
-            Ok(Arc::clone(&last.insert(fresh).0))
-        })
-        .await
-    }
-
-    fn fetch(&self, now: Timestamp) -> Result<(Arc<Login>, Timestamp), String> {
-        let options = self.options.common();
-        let option = |name| options.text(name).unwrap_or_default();
-        let body = self.platform.download(&self.url, &options, Some(Self::GRANT.map(|(name, _)| option(name))));
-        let token = jwt::access_token(&body.map_err(|why| format!("{TOKEN_URL}: {why}"))?).unwrap_or_default();
-        let end = jwt::expiry(&token).ok_or(format!("{TOKEN_URL} gives no JWT with `exp`"))?;
-        let mut login = Login::new(Mechanism::Bearer, "", Secret::new(token));
-        for name in self.options.names() {
-            name.strip_prefix("extension_").into_iter().for_each(|extension| login.extend(extension, option(name)));
-        }
-        Ok((Arc::new(login), Timestamp(now.0.midpoint(end.0))))
-    }
+async fn token(tokens: Arc<Tokens>, env: Env) -> Result<Arc<Login>, String> {
+    let clock = env.clone();
+    env.in_background(async move { tokens.login(|| clock.now().wall) }).await
 }

@@ -1,8 +1,10 @@
-//! Mechanisms, their entries of JAAS, and Java classes that would change them.
+//! Mechanisms, and their entries of JAAS.
+
+use std::collections::BTreeMap;
 
 use security::jaas::{self, Module};
 use security::sasl::Mechanism;
-use security::{Mistake, Scope};
+use security::{Mistake, Scope, Secret};
 use transport::Platform;
 
 use super::names::JAAS_FILE;
@@ -17,57 +19,71 @@ pub fn mechanism(scope: &Scope<'_>, property: &str, name: Option<&str>) -> Resul
     })
 }
 
-/// The entry for a mechanism: its own property, or else from the first of these sections that the file has.
-pub fn module(
+/// What JAAS has for a mechanism. Each mistake is for a caller that needs the options.
+pub enum Entry {
+    Options(BTreeMap<String, Secret>),
+    /// The file has a section, but only for other mechanisms.
+    Lacking(Mistake),
+    /// There is neither the property nor a section.
+    Missing(Mistake),
+}
+
+/// Reads the mechanism's own property, or else the file's section: for a node that of its `listener`.
+pub fn entry(
     scope: &Scope<'_>,
-    sections: &[&str],
+    listener: Option<&str>,
     mechanism: Mechanism,
     platform: &dyn Platform,
-) -> Result<Module, Mistake> {
+) -> Result<Entry, Mistake> {
     let class = mechanism.login_module();
     let cure = format!(
         "an entry is `CLASS required NAME=\"VALUE\" …;`, in a file within `SECTION {{ … }};`. CLASS is {class}. \
          In a property, each line but the last ends with ` \\`"
     );
+    let lacking = format!("it lacks the login module of {}", mechanism.name());
     let own = scope.own();
-    let (source, property, modules) = match (own.text(JAAS), scope.text(JAAS_FILE)) {
-        (Some(text), _) => (&own, JAAS, jaas::module(text).map(|module| vec![module])),
-        (None, Some(path)) => {
-            let file = platform.read_text(path).and_then(|text| jaas::sections(&text));
-            let missing = format!("the file has no section {}", sections.join(" or "));
-            (
-                scope,
-                JAAS_FILE,
-                file.and_then(|mut file| sections.iter().find_map(|name| file.remove(*name)).ok_or(missing)),
-            )
+    if let Some(text) = own.text(JAAS) {
+        return match jaas::module(text) {
+            Ok(module) if module.class == class => Ok(Entry::Options(module.options)),
+            Ok(_) => Err(own.mistake(JAAS, lacking, cure)),
+            Err(why) => Err(own.mistake(JAAS, why, cure)),
+        };
+    }
+    let Some(file) = scope.text(JAAS_FILE).map(str::to_owned).or_else(|| platform.java_property(JAAS_FILE)) else {
+        let is_elsewhere = scope.text(JAAS).is_some();
+        let cause =
+            if is_elsewhere { "it is missing, and counts only with this whole prefix" } else { "it is missing" };
+        return Ok(Entry::Missing(own.mistake(JAAS, cause, cure)));
+    };
+    let mistake = |cause| scope.mistake(JAAS_FILE, cause, &cure);
+    let mut all = read_file(&file, platform).map_err(|why| {
+        if why.ends_with(jaas::UNFILLED) {
+            scope.mistake(JAAS_FILE, why, "set that option in this program's environment, or write the value itself")
+        } else {
+            mistake(why)
         }
-        (None, None) => (&own, JAAS, Err("it is missing".to_owned())),
+    })?;
+    // For Java an empty section is none.
+    all.retain(|_, modules| !modules.is_empty());
+    let sections = match listener {
+        Some(name) => vec![format!("{}.KafkaServer", name.to_lowercase()), "KafkaServer".to_owned()],
+        None => vec!["KafkaClient".to_owned()],
     };
-    let of_class = |all: Vec<Module>| {
-        all.into_iter().find(|it| it.class == class).ok_or(format!("it lacks the login module of {}", mechanism.name()))
+    let Some(mut modules) = sections.iter().find_map(|name| all.remove(name)) else {
+        return Ok(Entry::Missing(mistake(format!("the file has no section {}", sections.join(" or ")))));
     };
-    modules.and_then(of_class).map_err(|cause| source.mistake(property, cause, cure))
+    modules.retain(|module| module.class == class);
+    if modules.is_empty() {
+        return Ok(Entry::Lacking(mistake(lacking)));
+    }
+    // Each entry of the class counts, and the first that has an option wins.
+    Ok(Entry::Options(modules.into_iter().rev().flat_map(|module| module.options).collect()))
 }
 
-/// A class that is not Kafka's own would decide who gets in.
-pub fn refuse_classes(scope: &Scope<'_>) -> Result<(), Mistake> {
-    const PROPERTIES: [&str; 8] = [
-        "principal.builder.class",
-        "sasl.client.callback.handler.class",
-        "sasl.login.callback.handler.class",
-        "sasl.login.class",
-        "sasl.oauthbearer.jwt.retriever.class",
-        "sasl.oauthbearer.jwt.validator.class",
-        "sasl.server.callback.handler.class",
-        "ssl.engine.factory.class",
-    ];
-    let is_foreign =
-        |name: &&str| scope.text(name).is_some_and(|class| !class.starts_with("org.apache.kafka.common.security."));
-    PROPERTIES.into_iter().find(is_foreign).map_or(Ok(()), |name| {
-        Err(scope.mistake(
-            name,
-            "it names a Java class, and Java classes do not run here",
-            "leave it out if Kafka's own conduct will do",
-        ))
-    })
+/// `file` is a path or a URL. A `=` before it tells Java to read no other file.
+fn read_file(file: &str, platform: &dyn Platform) -> Result<BTreeMap<String, Vec<Module>>, String> {
+    let system = |name: &str| platform.java_property(name);
+    let file = jaas::expanded(file.strip_prefix('=').unwrap_or(file), &system);
+    let file = file.ok_or(format!("the file's name {}", jaas::UNFILLED))?;
+    jaas::sections(&platform.read_text(&file)?, &system)
 }

@@ -1,6 +1,7 @@
 //! Everything that makes a node secure.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::sync::Arc;
 
 use metadata::Configs;
@@ -12,9 +13,9 @@ use security::{Mistake, Properties, Scope};
 use transport::client::{Credentials, Peer};
 use transport::{Encryption, Platform, Side, Tls};
 
+use super::classes::refuse_classes;
 use super::client;
 use super::listener::ListenerSecurity;
-use super::modules::refuse_classes;
 use super::names::{AUTHORIZER, FIRST_USERS, acts_on, is_of_stores, without_prefix};
 use super::protocol::Protocol;
 use crate::{Config, ConfigError};
@@ -59,6 +60,17 @@ impl NodeSecurity {
         mistakes.sort_by(|a, b| a.property.cmp(&b.property));
         mistakes.dedup();
         if mistakes.is_empty() { Ok(node) } else { Err(mistakes) }
+    }
+
+    /// What does not keep the node from starting, but is probably not meant.
+    pub fn warnings(&self) -> Vec<Mistake> {
+        let mut warnings = Vec::new();
+        for warning in self.listeners.values().flat_map(|listener| &listener.warnings) {
+            if !warnings.contains(warning) {
+                warnings.push(warning.clone());
+            }
+        }
+        warnings
     }
 
     fn add_listener(&mut self, config: &Config, name: &str) -> Result<(), Mistake> {
@@ -147,10 +159,10 @@ impl NodeSecurity {
         let ends = self.ends().filter(|(name, ..)| *name == listener);
         let ends = ends.map(|(_, side, place)| {
             let new = self.platform.tls(&scope, side)?;
-            let ((subject, hosts), (new_subject, new_hosts)) = (place.current().names(), new.names());
+            let (before, after) = (place.current().names(), new.names());
             for (is_changed, what, unless) in [
-                (subject != new_subject, "another subject", "ssl.allow.dn.changes"),
-                (!hosts.is_subset(&new_hosts), "fewer host names", "ssl.allow.san.changes"),
+                (before.subjects != after.subjects, "another subject", "ssl.allow.dn.changes"),
+                (!before.hosts.is_subset(&after.hosts), "fewer host names", "ssl.allow.san.changes"),
             ] {
                 if is_changed && !scope.flag(unless)? {
                     return Err(scope.mistake(
@@ -170,9 +182,21 @@ impl NodeSecurity {
 /// Where a node has both ends of a listener, each must trust their certificate, or it would lock itself out.
 fn trusts_itself(scope: &Scope<'_>, ends: &[Reloaded<'_>]) -> Result<(), Mistake> {
     let [(_, server), (_, client)] = ends else { return Ok(()) };
-    let trusted = client.trusts(&server.chain()).and_then(|()| server.trusts(&client.chain()));
+    let trusted = trusts_a_key(&**client, &**server).and_then(|()| trusts_a_key(&**server, &**client));
     trusted
         .map_err(|why| scope.mistake("ssl.keystore.location", "nodes would refuse this certificate", why.to_string()))
+}
+
+/// Whether an end trusts any key of its peer. The error is that of the last.
+fn trusts_a_key(end: &dyn Tls, peer: &dyn Tls) -> io::Result<()> {
+    let mut outcome = Ok(());
+    for chain in peer.chains() {
+        outcome = end.trusts(&chain);
+        if outcome.is_ok() {
+            break;
+        }
+    }
+    outcome
 }
 
 fn authorizer(scope: &Scope<'_>) -> Result<Option<Authorizer>, Mistake> {

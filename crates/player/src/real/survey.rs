@@ -8,7 +8,7 @@ use protocol::NodeId;
 use protocol::messages::describe_configs_request::DescribeConfigsResource;
 use protocol::messages::{DescribeConfigsRequest, MetadataRequest};
 use runtime::{Address, Env};
-use transport::client::{ClientOptions, Connection, Credentials, Peer};
+use transport::client::{ClientOptions, Connection, Credentials, Peer, Reason, RpcError};
 
 use super::machines::Node;
 use super::observer::quorum_request;
@@ -58,21 +58,37 @@ pub async fn survey(env: &Env, bootstrap: &[Address]) -> Result<Survey, String> 
 async fn connect(env: &Env, address: &Address) -> Result<Connection, String> {
     let options = ClientOptions { connect_timeout: TIMEOUT, request_timeout: TIMEOUT, ..ClientOptions::new(CLIENT_ID) };
     match env.timeout(TIMEOUT, env.connect(address.clone())).await {
-        Ok(Ok(_)) => Connection::open(env, address.clone(), &options).await.map_err(|error| {
-            match Credentials::installed(env, Peer::Broker).and_then(|it| it.last_failure()) {
-                Some(why) => format!("no secure connection to {address}: {why}"),
-                None => format!("{address} does not answer ({error}); TLS and certificates need --command-config FILE"),
-            }
-        }),
+        Ok(Ok(_)) => {
+            Connection::open(env, address.clone(), &options).await.map_err(|error| no_answer(env, address, &error))
+        }
         Ok(Err(error)) => Err(format!("cannot connect to {address}: {error}")),
         Err(_) => Err(format!("cannot connect to {address} within 5s")),
+    }
+}
+
+/// Why a port that accepts connections has not answered the first request.
+fn no_answer(env: &Env, address: &Address, error: &RpcError) -> String {
+    let Some(credentials) = Credentials::installed(env, Peer::Broker) else {
+        return format!("{address} does not answer ({error}); TLS and certificates need --command-config FILE");
+    };
+    let is_late = matches!(error, RpcError::Connect { reason: Reason::Timeout, .. });
+    match credentials.last_failure() {
+        Some(why) => format!("no secure connection to {address}: {why}"),
+        None if is_late => format!("{address} does not answer ({error})"),
+        // With TLS 1.3 a client's handshake is over before the broker has judged its certificate.
+        None if credentials.encryption().is_some() => format!(
+            "{address} has ended the connection right after the handshake of TLS ({error}). A broker does that if it \
+             refuses the certificate, or if ssl.keystore.location has none of an authority that it asks for; its log \
+             says which"
+        ),
+        None => format!("{address} does not answer ({error}); it may demand TLS: compare security.protocol"),
     }
 }
 
 async fn ask(env: &Env, address: &Address) -> Result<Survey, String> {
     let all = MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
     let mut metadata = connect(env, address).await?.send(&all).await.map_err(|error| {
-        format!("{address} gives no metadata ({error}); it may demand SASL, which needs --command-config FILE")
+        format!("{address} gives no metadata ({error}); it may demand SASL: see security.protocol in the file of --command-config")
     })?;
     metadata.brokers.sort_by_key(|broker| broker.node_id);
     let mut nodes = Vec::new();

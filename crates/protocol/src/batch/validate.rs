@@ -302,6 +302,6 @@ fn blame(batch: &Batch, rules: &Rules) -> Invalid {
             records.push((facts.index, problem));
         }
     });
-    debug_assert!(walked.is_ok() && !records.is_empty(), "it was walked before, and broke a rule");
+    assert!(walked.is_ok() && !records.is_empty(), "it was walked before, and broke a rule");
     Invalid { error, message: "one or more records have been rejected".to_owned(), records }
 }

@@ -33,7 +33,7 @@ pub(super) enum Exchange {
 pub(super) struct Challenged {
     hash: Hash,
     credential: Credential,
-    /// What the last message must begin with. librdkafka before 2.6.1 repeats its own nonce, which is the second form.
+    /// The last message without its proof. librdkafka before 2.6.1 repeats its own nonce, which is the second form.
     beginnings: [String; 2],
     messages: String,
 }
@@ -79,9 +79,26 @@ fn after_header(message: &str) -> Option<(String, &str)> {
     Some((if acts_as.is_empty() { String::new() } else { unescaped(acts_as.strip_prefix("a=")?)? }, rest))
 }
 
+/// As in Kafka, a name is ASCII.
 fn unescaped(name: &str) -> Option<String> {
-    let is_valid = name.split('=').skip(1).all(|behind| behind.starts_with("2C") || behind.starts_with("3D"));
-    is_valid.then(|| name.replace("=2C", ",").replace("=3D", "="))
+    let has_valid_escapes = name.split('=').skip(1).all(|behind| behind.starts_with("2C") || behind.starts_with("3D"));
+    (is_ascii_text(name) && has_valid_escapes).then(|| name.replace("=2C", ",").replace("=3D", "="))
+}
+
+fn is_ascii_text(text: &str) -> bool {
+    !text.is_empty() && text.is_ascii() && !text.contains('\0')
+}
+
+/// Splits the `NAME=VALUE` of an extension.
+fn extension(pair: &str) -> Result<(&str, &str), &'static str> {
+    match pair.split_once('=') {
+        Some((name, value))
+            if !name.is_empty() && name.bytes().all(|it| it.is_ascii_alphabetic()) && is_ascii_text(value) =>
+        {
+            Ok((name, value))
+        }
+        _ => Err("an extension needs a name of letters and a value in ASCII"),
+    }
 }
 
 fn challenge(hash: Hash, message: &str, users: &dyn Users) -> Result<(String, Progress), &'static str> {
@@ -90,25 +107,34 @@ fn challenge(hash: Hash, message: &str, users: &dyn Users) -> Result<(String, Pr
     let mut fields = bare.split(',');
     let mut field =
         |name| fields.next().and_then(|it| it.strip_prefix(name)).filter(|it| !it.is_empty()).ok_or(MALFORMED);
-    let user = unescaped(field("n=")?).ok_or(MALFORMED)?;
+    let user =
+        unescaped(field("n=")?).ok_or("the user's name must be ASCII, with `=2C` for a comma and `=3D` for `=`")?;
     let theirs = field("r=")?;
-    if fields.any(|extension| extension == "tokenauth=true") {
-        return Err("there are no delegation tokens here");
+    if !theirs.bytes().all(|it| it.is_ascii_graphic()) {
+        return Err(MALFORMED);
+    }
+    for pair in fields {
+        let (name, value) = extension(pair)?;
+        if name == "tokenauth" && value.eq_ignore_ascii_case("true") {
+            return Err("there are no delegation tokens here");
+        }
     }
     done(&user, &acts_as, None)?;
     let credential = users.credential(&user, hash).ok_or(WRONG)?;
     let nonce = format!("{theirs}{:032x}", users.nonce());
     let reply = format!("r={nonce},s={},i={}", STANDARD.encode(&credential.salt), credential.iterations);
     let header = STANDARD.encode(&message[..message.len() - bare.len()]);
-    let beginnings = ["", theirs].map(|again| format!("c={header},r={again}{nonce},"));
+    let beginnings = ["", theirs].map(|again| format!("c={header},r={again}{nonce}"));
     let challenged = Challenged { hash, credential, beginnings, messages: format!("{bare},{reply}") };
     Ok((reply, Progress::Next(Exchange::Proof(Box::new(challenged)))))
 }
 
 impl Challenged {
     fn verify(&self, message: &str) -> Option<(String, Progress)> {
-        self.beginnings.iter().find(|beginning| message.starts_with(*beginning))?;
         let (last, proof) = message.rsplit_once(",p=")?;
+        if !self.beginnings.iter().any(|beginning| beginning == last) {
+            return None;
+        }
         let messages = format!("{},{last}", self.messages);
         let is_proof = self.hash.is_proof(&STANDARD.decode(proof).ok()?, &self.credential, &messages);
         (is_proof || hooks::planted!(scram_skips_proof)).then(|| {
@@ -121,9 +147,18 @@ impl Challenged {
 fn bearer(message: &str, users: &dyn Users, now: Timestamp) -> Result<(String, Progress), &'static str> {
     let (acts_as, pairs) = after_header(message).ok_or(MALFORMED)?;
     let pairs = pairs.strip_prefix('\x01').and_then(|it| it.strip_suffix("\x01\x01")).ok_or(MALFORMED)?;
-    let auth = pairs.split('\x01').find_map(|pair| pair.strip_prefix("auth=")?.split_once(' '));
+    let mut auth = None;
+    for pair in pairs.split('\x01') {
+        let (name, value) = extension(pair)?;
+        if value.contains(|it: char| it.is_ascii_control() && !"\t\r\n".contains(it)) {
+            return Err(MALFORMED);
+        }
+        if name == "auth" {
+            auth = value.split_once(' ');
+        }
+    }
     let (_, token) = auth.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).ok_or(MALFORMED)?;
-    Ok(match users.bearer(token.trim_start(), now) {
+    Ok(match users.bearer(token.trim_start_matches(' '), now) {
         Ok((user, until)) => (String::new(), done(&user, &acts_as, Some(until))?),
         Err(why) => (r#"{"status":"invalid_token"}"#.to_owned(), Progress::Next(Exchange::Acknowledgement(why))),
     })

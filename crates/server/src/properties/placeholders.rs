@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 
 use problem::{Problem, Severity, decode};
-use regex::Regex;
+use security::Expression;
 
 use super::java;
 use super::property::{DIRECTORIES, Property};
@@ -21,6 +21,12 @@ const BYTES_MAX: u64 = 1 << 20;
 /// Whether a property configures the providers.
 pub fn is_of_providers(name: &str) -> bool {
     name.strip_prefix(PROVIDERS).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+}
+
+/// Whether `${WORD}` may be meant as text. A directory may have any name, which `paths::doubt` judges, and a mapping
+/// rule names a group so.
+fn may_have_braces(name: &str) -> bool {
+    DIRECTORIES.contains(&name) || name.ends_with("ssl.principal.mapping.rules")
 }
 
 /// Why a placeholder has no value, and what to do about it.
@@ -53,8 +59,7 @@ impl Providers {
         let mut rest = property.value.as_str();
         while let Some((before, behind)) = rest.split_once("${")
             && let Some((inner, behind)) = behind.split_once('}')
-            // A directory may have any name; `paths::doubt` judges it.
-            && (inner.contains(':') || !DIRECTORIES.contains(&property.name.as_str()))
+            && (inner.contains(':') || !may_have_braces(&property.name))
         {
             let value = self.value(inner).map_err(|Unresolved { cause, advice }| {
                 let title = format!("property `{}` cannot be `${{{inner}}}`: {cause}", property.name);
@@ -134,13 +139,10 @@ impl Providers {
         }
         let allowlist = format!("{PROVIDERS}.{provider}.param.allowlist.pattern");
         if let Some(pattern) = self.setting(&allowlist) {
-            // Alone first: a parenthesis too many must not close the group around it.
-            let whole = Regex::new(pattern).and_then(|_| Regex::new(&format!(r"\A(?:{pattern})\z")));
-            let whole = whole.map_err(|_| {
-                let cause = format!("the provider's `{allowlist}` cannot be read as a regular expression");
-                unresolved(cause, "look-around and back-references are not supported")
+            let allowed = Expression::parse(pattern).map_err(|why| {
+                unresolved(format!("the provider's `{allowlist}` cannot be read as a regular expression"), why)
             })?;
-            if !whole.is_match(key) {
+            if allowed.matches(key) != Ok(true) {
                 let advice = format!("`{allowlist}` must match the whole name");
                 return Err(unresolved(format!("the provider may not read the variable `{key}`"), advice));
             }

@@ -90,11 +90,7 @@ async fn authenticate(
         let subject;
         (connection, subject) = encryption.current().accept(connection).await?;
         if let Some(subject) = subject.filter(|_| demands.sasl.is_none()) {
-            user = Some(
-                rules
-                    .user(&subject)
-                    .ok_or_else(|| format!("none of ssl.principal.mapping.rules matches {subject:?}"))?,
-            );
+            user = Some(rules.user(&subject)?);
         }
     }
     let mut admitted = Admitted::anonymous(connection);

@@ -1,0 +1,137 @@
+//! Requests to the issuer, which are repeated after an error that may pass.
+
+use std::sync::Arc;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::Value;
+use transport::{Download, Grant, Side};
+use ureq::http::StatusCode;
+use ureq::unversioned::resolver::DefaultResolver;
+use ureq::unversioned::transport::{Connector as _, TcpConnector};
+use ureq::{Agent, Error};
+
+use super::https::Https;
+use crate::causes::explained;
+use crate::endpoint::Endpoint;
+use crate::store;
+
+const REDIRECTS_MAX: u32 = 5;
+
+/// The most letters of the issuer's reason in a message.
+const REASON_MAX: usize = 300;
+
+/// What Java's URLEncoder encodes.
+const OF_FORMS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'*');
+
+struct Failure {
+    why: String,
+    may_pass: bool,
+}
+
+#[expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "TLS and tokens lie below the seam")]
+pub fn download(download: &Download<'_>) -> Result<Vec<u8>, String> {
+    if download.url.starts_with("file:") {
+        let text = store::read_text(download.url).map_err(|why| format!("{} cannot be read: {why}", download.url))?;
+        return Ok(text.into());
+    }
+    let agent = agent(download);
+    let first = std::time::Instant::now();
+    let mut pause = download.retries.first_pause;
+    loop {
+        let failure = match attempt(&agent, download) {
+            Ok(body) => return Ok(body),
+            Err(failure) => failure,
+        };
+        let left = download.retries.within.saturating_sub(first.elapsed());
+        if !failure.may_pass || left.is_zero() || pause.is_zero() {
+            return Err(problem::secret::hide(&failure.why));
+        }
+        std::thread::sleep(pause.min(left));
+        pause *= 2;
+    }
+}
+
+fn agent(download: &Download<'_>) -> Agent {
+    let config = Agent::config_builder()
+        .timeout_global(Some(download.timeout))
+        .proxy(None)
+        .http_status_as_error(false)
+        // A client's secret goes only where the configuration says, and no redirect leads out of TLS.
+        .max_redirects(if download.grant.is_some() { 0 } else { REDIRECTS_MAX })
+        .https_only(download.url.to_ascii_lowercase().starts_with("https:"));
+    let endpoint = Endpoint::new(&download.tls, Side::Client).map(Arc::new).map_err(|mistake| mistake.to_string());
+    Agent::with_parts(config.build(), TcpConnector::default().chain(Https(endpoint)), DefaultResolver::default())
+}
+
+fn attempt(agent: &Agent, download: &Download<'_>) -> Result<Vec<u8>, Failure> {
+    let mut response = match download.grant {
+        None => agent.get(download.url).call()?,
+        Some(grant) => {
+            let mut form = vec![("grant_type", "client_credentials")];
+            form.extend(grant.scope.as_deref().map(|scope| ("scope", scope)));
+            let request = agent.post(download.url).header("Accept", "application/json");
+            request.header("Authorization", authorization(grant)).send_form(form)?
+        }
+    };
+    let status = response.status();
+    let body = response.body_mut().with_config().limit(store::BYTES_MAX).read_to_vec();
+    if status.is_success() {
+        return Ok(body?);
+    }
+    let mut why = format!("the issuer answers {status}{}", reason(&body.unwrap_or_default()));
+    if let Some(grant) = download.grant {
+        why = why.replace(grant.client_secret.expose(), problem::secret::HIDDEN);
+    }
+    if status.is_redirection() {
+        why += "; a client's secret follows no redirect, so name the URL that it leads to";
+    }
+    let is_busy = [StatusCode::REQUEST_TIMEOUT, StatusCode::TOO_MANY_REQUESTS].contains(&status);
+    Err(Failure { why, may_pass: is_busy || status.is_server_error() })
+}
+
+/// RFC 6749 §2.3.1 wants both parts encoded. Like Kafka we do that only on request, since not all issuers decode them.
+fn authorization(grant: &Grant) -> String {
+    let [id, secret] = [&grant.client_id, grant.client_secret.expose()].map(|part| match grant.encodes_header {
+        true => utf8_percent_encode(part, OF_FORMS).to_string().replace("%20", "+"),
+        false => part.to_owned(),
+    });
+    format!("Basic {}", STANDARD.encode(format!("{id}:{secret}")))
+}
+
+/// What the body of an error says: in the fields of RFC 6749 §5.2, or in Okta's.
+fn reason(body: &[u8]) -> String {
+    let json: Value = serde_json::from_slice(body).unwrap_or_default();
+    let mut reason = String::new();
+    for field in ["error", "error_description", "errorCode", "errorSummary"] {
+        if let Some(text) = json[field].as_str() {
+            reason += ": ";
+            reason.extend(text.chars().take(REASON_MAX).map(|it| if it.is_control() { ' ' } else { it }));
+        }
+    }
+    reason
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        if let Error::Io(error) = &error
+            && let Some(of_tls) = error.get_ref().and_then(|inner| inner.downcast_ref())
+        {
+            let why = format!(
+                "{}. For the issuer only the JAAS options count, like ssl.truststore.location",
+                explained(of_tls)
+            );
+            return Self { why, may_pass: false };
+        }
+        if matches!(error, Error::RequireHttpsOnly(_)) {
+            return Self {
+                why: "the issuer redirects from https to http, which is not followed".to_owned(),
+                may_pass: false,
+            };
+        }
+        let may_pass =
+            matches!(error, Error::Io(_) | Error::Timeout(_) | Error::ConnectionFailed | Error::HostNotFound);
+        Self { why: error.to_string(), may_pass }
+    }
+}
