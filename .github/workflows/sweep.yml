@@ -1,5 +1,6 @@
 # Sweeps the scenario `swarm`. A pull request gets the same 600 seeds each time, and each night 10,000 new ones; a sweep
 # that lacks a seed fails. The artefact `report` has report.html and a shrunk scenario for each group of failures.
+# The night has the guided build, and compares its traces with those of the plain one.
 name: sweep
 
 on:
@@ -17,27 +18,47 @@ concurrency:
 
 env:
   IS_GATE: ${{ github.event_name == 'pull_request' }}
-  # `dist` takes longer to build and runs faster, which pays for the seeds of a night.
-  BUILD_PROFILE: ${{ github.event_name == 'pull_request' && 'release' || 'dist' }}
 
 jobs:
   build:
     runs-on: ubuntu-latest
-    timeout-minutes: 30
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
       - uses: Swatinem/rust-cache@v2
-        with:
-          key: ${{ env.BUILD_PROFILE }}
       - run: |
-          cargo build --locked --profile "$BUILD_PROFILE" --package wavetank-simctl
           mkdir program
-          install -s "target/$BUILD_PROFILE/simctl" program/
           cp scripts/sweep-summary program/
+          if $IS_GATE; then
+            cargo build --locked --release --package wavetank-simctl
+            cp target/release/simctl program/
+          else
+            rustup component add llvm-tools
+            scripts/guided
+            cp target/guided/simctl program/
+          fi
       - uses: actions/upload-artifact@v4
         with:
           name: program
           path: program
+
+  traces:
+    needs: build
+    if: ${{ github.event_name != 'pull_request' }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - uses: Swatinem/rust-cache@v2
+      - uses: actions/download-artifact@v4
+        with:
+          name: program
+          path: program
+      - run: |
+          chmod +x program/simctl
+          cargo build --locked --release --package wavetank-simctl
+          first=$((GITHUB_RUN_NUMBER * 10000))
+          scripts/determinism --builds target/release/simctl program/simctl "$first..$((first + 300))"
 
   shard:
     needs: build

@@ -1,26 +1,28 @@
-# Runs `.ci/run`: format, clippy, all tests, every scenario twice, some random seeds, and real clients.
+# Runs the gate `.ci/run` for each push and pull request, and `.ci/run --all` each night.
 name: test
 
 on:
   push:
   pull_request:
+  schedule:
+    - cron: "47 1 * * *"
+  workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: test-${{ github.ref }}
+  group: test-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.ref != 'refs/heads/main' }}
 
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    # On two cores, a gate with every slow step takes nearly as long as `--all`.
+    timeout-minutes: ${{ contains(fromJSON('["push", "pull_request"]'), github.event_name) && 75 || 120 }}
     steps:
       - uses: actions/checkout@v4
       - uses: Swatinem/rust-cache@v2
         with:
           cache-on-failure: true
-      # `.ci/run` would install it, but only as root.
-      - run: sudo apt-get update -qq && sudo apt-get install -y -qq kcat
-      - run: .ci/run
+      - run: .ci/run ${{ !contains(fromJSON('["push", "pull_request"]'), github.event_name) && '--all' || '' }}

@@ -81,7 +81,9 @@ fn attempt(agent: &Agent, download: &Download<'_>) -> Result<Vec<u8>, Failure> {
         return Ok(body?);
     }
     let mut why = format!("the issuer answers {status}{}", reason(&body.unwrap_or_default()));
-    if let Some(grant) = download.grant {
+    if let Some(grant) = download.grant
+        && !grant.client_secret.expose().is_empty()
+    {
         why = why.replace(grant.client_secret.expose(), problem::secret::HIDDEN);
     }
     if status.is_redirection() {
