@@ -6,7 +6,7 @@ use std::fs::File;
 use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 
-use outside::{Outside, Recording, Replay, check_journal};
+use program_host::{Outside, Recording, Replay, check_journal};
 
 use crate::folder;
 

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use audit::event::Stamped;
-use outside::Outside;
+use program_host::Outside;
 use report::RunResult;
 use scenario::Scenario;
 use sim::{Detail, Evidence, Extras, Options, Outcome};

@@ -54,7 +54,7 @@ fn a_planted_loss_is_found_within_50_seeds() {
     test.assert_passes(1..7);
 
     // A leader that is replaced acknowledges the records that wait for replication.
-    hooks::plant("replicate_result_by_term");
+    instrument::plant("replicate_result_by_term");
     let report =
         (1..=50).map(|seed| test.run(seed).unwrap()).find(|report| !report.passed()).expect("a seed that fails");
     assert!(report.broken().contains(&"leader-complete"), "{report}");

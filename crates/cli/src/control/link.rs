@@ -6,7 +6,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixStream;
 use std::sync::{Arc, mpsc};
 
-use outside::Input;
+use program_host::Input;
 use serde_json::Value;
 use sim::control::{Error, ErrorKind, Request};
 use tokio::sync::oneshot;

@@ -5,7 +5,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::rc::Rc;
 use std::time::Duration;
 
-use outside::Input;
+use program_host::Input;
 use protocol::{Bytes, Chunks};
 use rustix::event::PollFlags;
 use socket2::Socket;

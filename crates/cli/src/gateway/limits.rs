@@ -1,6 +1,6 @@
 //! When a run with programs cannot go on: it needs too much memory, or a program cannot run beside another.
 
-use outside::{Exit, Input, Time};
+use program_host::{Exit, Input, Time};
 use scenario::units::show_size;
 
 use crate::machine;

@@ -18,7 +18,7 @@ use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::time::{Duration, Instant, SystemTime};
 
-use outside::{Exit, Input, Output, Outside, Signal, Time};
+use program_host::{Exit, Input, Output, Outside, Signal, Time};
 use runtime::Address;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 

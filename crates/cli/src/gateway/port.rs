@@ -6,7 +6,7 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::os::fd::{AsFd, BorrowedFd};
 
-use outside::PortState;
+use program_host::PortState;
 use runtime::Address;
 use socket2::{Domain, Socket, Type};
 

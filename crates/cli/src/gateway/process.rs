@@ -11,7 +11,7 @@ use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 use std::rc::Rc;
 
-use outside::{Input, Signal};
+use program_host::{Input, Signal};
 use scenario::Says;
 
 use crate::gateway::keeper;
@@ -59,14 +59,14 @@ pub struct Process {
 
 impl Process {
     pub fn start(launch: &Launch, host: &str, start: u32, bootstrap: &str) -> io::Result<Self> {
-        let fill = |value: &String| outside::fill(value, host, bootstrap);
+        let fill = |value: &String| program_host::fill(value, host, bootstrap);
         let (socket, theirs) = UnixStream::pair()?;
         let mut keeper = Command::new(std::env::current_exe()?)
             .arg0(keeper::NAME)
             .arg(keeper::ARGUMENT)
             .args(&launch.command)
             .env("KAFKA_BOOTSTRAP_SERVERS", bootstrap)
-            .env("WAVETANK_INSTANCE", outside::number(host))
+            .env("WAVETANK_INSTANCE", program_host::number(host))
             // A line that waits in a buffer claims nothing.
             .env("PYTHONUNBUFFERED", "1")
             .envs(launch.env.iter().map(|(name, value)| (name, fill(value))))

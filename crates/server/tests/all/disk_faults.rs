@@ -1,6 +1,6 @@
 //! The program on real disks that are full or fail to write.
 
-#[path = "../../../world/tests/all/conformance/mounted.rs"]
+#[path = "../../../base/world/tests/all/conformance/mounted.rs"]
 mod mounted;
 
 use std::collections::BTreeSet;

@@ -1,7 +1,7 @@
 //! Data directories that Kafka 4.3.1 wrote, undamaged and damaged. The program continues with them, and clients check
 //! the records.
 
-#[path = "../../../storage/tests/all/support/kafka.rs"]
+#[path = "../../../broker/storage/tests/all/support/kafka.rs"]
 mod kafka;
 
 use std::collections::BTreeMap;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use outside::{Input, Output, Outside, Time};
+use program_host::{Input, Output, Outside, Time};
 use runtime::{Env, Host};
 use tokio::sync::Notify;
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 
-use outside::{Input, Time};
+use program_host::{Input, Time};
 use report::Crash;
 use runtime::lock;
 use tokio::sync::{Notify, oneshot};

@@ -16,7 +16,7 @@ mod seeds;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use outside::Outside;
+use program_host::Outside;
 use sim::Extras;
 
 use crate::error::Error;

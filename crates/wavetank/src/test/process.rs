@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use client::ClientConfig;
-use outside::Input;
+use program_host::Input;
 use runtime::{Address, Env};
 use scenario::Program;
 
@@ -38,7 +38,7 @@ impl Process {
     /// A value of the program's `env` in the scenario.
     pub fn var(&self, name: &str) -> Option<String> {
         let bootstrap: Vec<_> = self.config.bootstrap_servers.iter().map(Address::to_string).collect();
-        Some(outside::fill(self.program.env.get(name)?, &self.name, &bootstrap.join(",")))
+        Some(program_host::fill(self.program.env.get(name)?, &self.name, &bootstrap.join(",")))
     }
 
     /// Prints a line for the patterns of the program's `says`.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use client::ClientConfig;
-use outside::Signal;
+use program_host::Signal;
 use runtime::{Address, Env, Host};
 use scenario::Program;
 use tokio::sync::Notify;
@@ -63,8 +63,8 @@ impl Processes {
         let process = Process { env: env.clone(), name, config, program, life: Arc::clone(&life) };
         env.spawn_detached("main", async move {
             match function(process).await {
-                Ok(()) => life.exit(outside::Exit::Code(0), String::new()),
-                Err(error) => life.exit(outside::Exit::Code(1), with_causes(&*error)),
+                Ok(()) => life.exit(program_host::Exit::Code(0), String::new()),
+                Err(error) => life.exit(program_host::Exit::Code(1), with_causes(&*error)),
             }
         });
     }
@@ -79,8 +79,8 @@ impl Processes {
         let Some(life) = self.life(host, start) else { return };
         match signal {
             Signal::Terminate if life.handles_sigterm.load(Relaxed) => life.sigterm.close(),
-            Signal::Terminate => life.exit(outside::Exit::Signal(SIGTERM), String::new()),
-            Signal::Kill => life.exit(outside::Exit::Signal(SIGKILL), String::new()),
+            Signal::Terminate => life.exit(program_host::Exit::Signal(SIGTERM), String::new()),
+            Signal::Kill => life.exit(program_host::Exit::Signal(SIGKILL), String::new()),
             _ => {}
         }
     }

@@ -8,7 +8,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 use std::task::{Poll, Waker};
 
-use outside::{Exit, Input};
+use program_host::{Exit, Input};
 use protocol::{Monotonic, Now};
 use rand_chacha::ChaCha8Rng;
 use runtime::{Address, Connection, Host, Observation, RawDisk, RawListener, TaskHandle, TimerId, Work, lock};

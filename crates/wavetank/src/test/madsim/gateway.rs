@@ -15,7 +15,7 @@ use madsim::net::{NetSim, TcpListener, TcpStream};
 use madsim::runtime::{NodeHandle, Runtime};
 use madsim::task::NodeId;
 use madsim::time::TimeHandle;
-use outside::{Input, Output, Outside, Signal, Time};
+use program_host::{Input, Output, Outside, Signal, Time};
 use protocol::Chunks;
 use runtime::{Connection, lock};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};

@@ -1,0 +1,293 @@
+//! The classic protocol: members join a generation, its leader assigns the partitions, and all get theirs when they
+//! sync.
+
+use std::collections::BTreeMap;
+
+use protocol::messages::join_group_request::JoinGroupRequestProtocol;
+use protocol::messages::leave_group_request::MemberIdentity;
+use protocol::messages::sync_group_request::SyncGroupRequestAssignment;
+use protocol::messages::{
+    HeartbeatRequest, HeartbeatResponse, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, SyncGroupRequest,
+    SyncGroupResponse,
+};
+use protocol::{ErrorCode, Monotonic, Request, Str};
+use transport::client::RpcError;
+
+use super::assignor::{Assignment, assign};
+use super::subscription::{assigned, assignment, subscriber, subscription};
+use super::{Event, GroupConsumer, GroupEvent, NONE, Phase, RpcResult, milliseconds};
+use crate::config::GroupProtocol;
+use crate::metadata::Metadata;
+
+/// The protocol type of consumers. Kafka Connect has its own.
+const CONSUMER: &str = "consumer";
+
+impl GroupConsumer {
+    /// Sends the next request about the membership if it is time. Returns when to look again.
+    pub(super) fn take_part_classic(&mut self, now: Monotonic) -> Monotonic {
+        if self.in_flight {
+            return Monotonic::NEVER;
+        }
+        if self.attempts.not_before > now {
+            return self.attempts.not_before;
+        }
+        let holds = self.giving.is_some() || self.target.is_some() || (self.is_eager() && !self.owned.is_empty());
+        match self.phase {
+            Phase::Away | Phase::Member if self.leaving && self.owned.is_empty() => self.leave_classic(now),
+            Phase::Away => self.join(now),
+            Phase::Member if self.rejoins && !holds && self.polled_at.is_none() => self.join(now),
+            Phase::Member if self.heartbeat_at > now => self.heartbeat_at.min(self.watch(now)),
+            Phase::Member => self.beat(now),
+            // The leader still needs the numbers of partitions.
+            Phase::Syncing => {
+                self.look(self.subscribed());
+                Monotonic::NEVER
+            }
+            Phase::Joining | Phase::Over => Monotonic::NEVER,
+        }
+    }
+
+    fn join(&mut self, now: Monotonic) -> Monotonic {
+        let channel = match self.channel(now) {
+            Ok(channel) => channel,
+            Err(wake_at) => return wake_at,
+        };
+        let config = self.config();
+        let assignor = config.partition_assignment_strategy;
+        let metadata = subscription(&self.topics, &self.held(), self.epoch);
+        let request = JoinGroupRequest {
+            group_id: config.group_id.clone(),
+            session_timeout_ms: milliseconds(config.session_timeout),
+            rebalance_timeout_ms: milliseconds(config.max_poll_interval),
+            member_id: self.id.clone(),
+            group_instance_id: config.group_instance_id.clone(),
+            protocol_type: Str::from_static(CONSUMER),
+            protocols: vec![JoinGroupRequestProtocol {
+                name: Str::from_static(assignor.name()),
+                metadata,
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        // The response comes when all members have joined.
+        let patience = config.max_poll_interval + config.request_timeout;
+        let events = self.events.clone();
+        self.cluster().env().spawn_detached("group-join", async move {
+            let ask = async {
+                let connection = channel.connection().await?;
+                let version = connection.version(JoinGroupRequest::KEY)?;
+                connection.send_within(&request, version, patience).await
+            };
+            let result: Result<JoinGroupResponse, RpcError> = ask.await;
+            events.post(Event::Joined(result));
+        });
+        (self.in_flight, self.rejoins, self.phase) = (true, false, Phase::Joining);
+        self.led.clear();
+        Monotonic::NEVER
+    }
+
+    pub(super) fn joined(&mut self, result: RpcResult<JoinGroupResponse>) {
+        use ErrorCode as E;
+        self.in_flight = false;
+        if self.phase != Phase::Joining {
+            return;
+        }
+        self.phase = Phase::Away;
+        let Ok(response) = result else { return self.on_no_response() };
+        match E::from_code(response.error_code) {
+            E::None => {}
+            E::MemberIdRequired => {
+                self.id = response.member_id.detached();
+                return;
+            }
+            E::UnknownMemberId => return self.expelled(E::UnknownMemberId),
+            E::NotCoordinator | E::CoordinatorNotAvailable => return self.on_no_response(),
+            E::CoordinatorLoadInProgress | E::RebalanceInProgress => return self.wait_longer(),
+            error if error.is_retriable() => return self.wait_longer(),
+            error => return self.fail(error),
+        }
+        self.attempts.succeeded();
+        self.id = response.member_id.detached();
+        self.epoch = response.generation_id;
+        self.phase = Phase::Syncing;
+        self.assigned_by.clear();
+        if response.leader == response.member_id && !response.skip_assignment {
+            self.led = response.members.iter().map(subscriber).collect();
+            self.look(self.subscribed());
+        } else {
+            self.sync(Assignment::new());
+        }
+    }
+
+    /// The topics of all members that this one leads.
+    fn subscribed(&self) -> Vec<Str> {
+        let mut topics: Vec<Str> =
+            self.led.iter().flat_map(|member| &member.topics).chain(&self.topics).cloned().collect();
+        topics.sort();
+        topics.dedup();
+        topics
+    }
+
+    /// The leader knows the numbers of partitions: it assigns, or looks whether it must assign anew.
+    pub(super) fn assign(&mut self, metadata: &Metadata) {
+        // An assignment without a hidden topic would stay when the right is back.
+        let denial = ErrorCode::TopicAuthorizationFailed;
+        if self.subscribed().iter().any(|topic| metadata.topics.get(topic).is_some_and(|it| it.error == denial)) {
+            return self.fail(denial);
+        }
+        let count = |topic: Str| {
+            let known = metadata.topics.get(&topic).filter(|known| known.error.is_ok())?;
+            Some((topic, i32::try_from(known.partitions.len()).unwrap_or(i32::MAX)))
+        };
+        let counts: BTreeMap<Str, i32> = self.subscribed().into_iter().filter_map(count).collect();
+        match self.phase {
+            Phase::Syncing if !self.in_flight && !self.led.is_empty() => {
+                let assignment = assign(self.config().partition_assignment_strategy, &self.led, &counts);
+                self.assigned_by = counts;
+                self.sync(assignment);
+            }
+            Phase::Member if !self.assigned_by.is_empty() && counts != self.assigned_by => {
+                instrument::sometimes!("group_topics_changed");
+                self.join_again();
+            }
+            _ => {}
+        }
+    }
+
+    /// The leader looks from time to time whether its topics have changed. Returns when to look again.
+    fn watch(&mut self, now: Monotonic) -> Monotonic {
+        if self.led.is_empty() || self.looking {
+            return Monotonic::NEVER;
+        }
+        if self.watch_at <= now {
+            self.watch_at = now + self.config().metadata_max_age;
+            self.look(self.subscribed());
+        }
+        self.watch_at
+    }
+
+    fn sync(&mut self, assigned: Assignment) {
+        let now = self.now();
+        self.watch_at = now + self.config().metadata_max_age;
+        let Ok(channel) = self.channel(now) else {
+            self.phase = Phase::Away;
+            return;
+        };
+        let assignments = assigned.into_iter().map(|(member_id, partitions)| SyncGroupRequestAssignment {
+            member_id,
+            assignment: assignment(&partitions),
+            ..Default::default()
+        });
+        let request = SyncGroupRequest {
+            group_id: self.config().group_id.clone(),
+            generation_id: self.epoch,
+            member_id: self.id.clone(),
+            group_instance_id: self.config().group_instance_id.clone(),
+            protocol_type: Some(Str::from_static(CONSUMER)),
+            protocol_name: Some(Str::from_static(self.config().partition_assignment_strategy.name())),
+            assignments: assignments.collect(),
+            ..Default::default()
+        };
+        self.in_flight = true;
+        let events = self.events.clone();
+        channel.submit(request, move |result| events.post(Event::Synced(now, result)));
+    }
+
+    pub(super) fn synced(&mut self, sent: Monotonic, result: RpcResult<SyncGroupResponse>) {
+        use ErrorCode as E;
+        self.in_flight = false;
+        if self.phase != Phase::Syncing {
+            return;
+        }
+        self.phase = Phase::Away;
+        let Ok(response) = result else { return self.on_no_response() };
+        match E::from_code(response.error_code) {
+            E::None => {}
+            E::NotCoordinator | E::CoordinatorNotAvailable => return self.on_no_response(),
+            E::RebalanceInProgress => return,
+            error @ (E::UnknownMemberId | E::IllegalGeneration) => return self.expelled(error),
+            error if error.is_retriable() => return self.wait_longer(),
+            error => return self.fail(error),
+        }
+        let Some(target) = assigned(&response.assignment) else { return self.fail(E::InconsistentGroupProtocol) };
+        (self.phase, self.heard) = (Phase::Member, sent);
+        self.heartbeat_at = self.now() + self.config().heartbeat_interval;
+        if !self.leaving {
+            self.target = Some(target);
+        }
+    }
+
+    fn beat(&mut self, now: Monotonic) -> Monotonic {
+        let channel = match self.channel(now) {
+            Ok(channel) => channel,
+            Err(wake_at) => return wake_at,
+        };
+        let request = HeartbeatRequest {
+            group_id: self.config().group_id.clone(),
+            generation_id: self.epoch,
+            member_id: self.id.clone(),
+            group_instance_id: self.config().group_instance_id.clone(),
+            ..Default::default()
+        };
+        self.in_flight = true;
+        self.heartbeat_at = now + self.config().heartbeat_interval;
+        let events = self.events.clone();
+        channel.submit(request, move |result| events.post(Event::ClassicHeartbeat(now, result)));
+        Monotonic::NEVER
+    }
+
+    pub(super) fn on_classic_heartbeat(&mut self, sent: Monotonic, result: RpcResult<HeartbeatResponse>) {
+        use ErrorCode as E;
+        self.in_flight = false;
+        if self.phase != Phase::Member {
+            return;
+        }
+        let Ok(response) = result else { return self.on_no_response() };
+        match E::from_code(response.error_code) {
+            E::None => {
+                self.attempts.succeeded();
+                self.heard = sent;
+            }
+            E::NotCoordinator | E::CoordinatorNotAvailable => self.on_no_response(),
+            E::RebalanceInProgress if self.rejoins => {}
+            E::RebalanceInProgress => self.join_again(),
+            error @ (E::UnknownMemberId | E::IllegalGeneration) => self.expelled(error),
+            error if error.is_retriable() => self.wait_longer(),
+            error => self.fail(error),
+        }
+    }
+
+    /// The coordinator does not know this member, or not in this generation.
+    pub(super) fn expelled(&mut self, error: ErrorCode) {
+        instrument::sometimes!("group_member_expelled");
+        // With the other protocol the member chooses its id itself, and keeps it.
+        if error == ErrorCode::UnknownMemberId && self.config().group_protocol == GroupProtocol::Classic {
+            self.id = Str::EMPTY;
+        }
+        self.lose();
+    }
+
+    /// The coordinator did not respond, or is another broker now. The membership lasts on.
+    pub(super) fn on_no_response(&mut self) {
+        self.coordinator_is_gone();
+        self.wait_longer();
+    }
+
+    fn leave_classic(&mut self, now: Monotonic) -> Monotonic {
+        let is_static = self.config().group_instance_id.is_some();
+        let (Ok(channel), false) = (self.channel(now), is_static || self.epoch == NONE) else {
+            self.end(GroupEvent::Left);
+            // The event is taken at once.
+            return now;
+        };
+        self.in_flight = true;
+        let events = self.events.clone();
+        channel.submit(self.leave_request(), move |_| events.post(Event::Left));
+        Monotonic::NEVER
+    }
+
+    pub(super) fn leave_request(&self) -> LeaveGroupRequest {
+        let member = MemberIdentity { member_id: self.id.clone(), ..Default::default() };
+        LeaveGroupRequest { group_id: self.config().group_id.clone(), members: vec![member], ..Default::default() }
+    }
+}

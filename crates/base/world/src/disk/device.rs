@@ -1,0 +1,346 @@
+//! One disk of a host with its names and files.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io;
+use std::time::Duration;
+
+use protocol::Chunks;
+use protocol::run_time::nanos;
+use rand_chacha::ChaCha8Rng;
+pub use runtime::Damage;
+use runtime::{DiskOutput, DiskSpace, OpenMode, Packed};
+
+use crate::disk::event::DiskEvent;
+use crate::disk::file::File;
+use crate::disk::names::{Names, Node};
+use crate::disk::profile::{Cost, DiskProfile, SlowDisk};
+use crate::disk::trouble::Troubles;
+use crate::ids::FaultId;
+
+/// One disk of a host. It survives the processes that use it.
+pub(crate) struct Device {
+    pub profile: DiskProfile,
+    pub slowed: Vec<(FaultId, SlowDisk)>,
+    pub names: Names,
+    pub files: BTreeMap<u64, File>,
+    pub next_file: u64,
+    pub next_ticket: u64,
+    /// Handles with an older number belong to a process that has ended.
+    pub handles: u32,
+    /// Fsyncs with an older number were submitted before a power loss and have no effect.
+    pub boot: u32,
+    /// When the last operation on names completes.
+    pub names_done: u64,
+    /// The most bytes that the disk can hold.
+    pub capacity: Option<u64>,
+    pub rng: ChaCha8Rng,
+    /// The faults of this disk.
+    pub troubles: Troubles,
+    /// Faults that had an effect that is not counted yet.
+    pub hits: Vec<FaultId>,
+    /// Files that received a misdirected sector that is not reported yet.
+    pub struck: Vec<u64>,
+    /// Operations that do not complete while the disk is stalled, in order.
+    pub held: VecDeque<Box<DiskEvent>>,
+    /// The process and the fault for which a full disk was last reported.
+    pub full_reported: Option<(u32, FaultId)>,
+    /// Names that are gone although an fsync had called them durable, with the word of the fault.
+    pub vanished: Vec<(String, &'static str)>,
+}
+
+impl Device {
+    pub fn new(profile: DiskProfile, rng: ChaCha8Rng) -> Self {
+        Self {
+            profile,
+            slowed: Vec::new(),
+            names: Names::default(),
+            files: BTreeMap::new(),
+            next_file: 1,
+            next_ticket: 1,
+            handles: 0,
+            boot: 0,
+            names_done: 0,
+            capacity: None,
+            rng,
+            troubles: Troubles::default(),
+            hits: Vec::new(),
+            struck: Vec::new(),
+            held: VecDeque::new(),
+            full_reported: None,
+            vanished: Vec::new(),
+        }
+    }
+
+    pub fn free_if_unused(&mut self, id: u64) {
+        if self.files.get(&id).is_some_and(|file| file.handles == 0 && file.names == 0 && file.pending == 0) {
+            self.files.remove(&id);
+        }
+    }
+
+    pub fn new_file(&mut self) -> u64 {
+        let id = self.next_file;
+        self.next_file += 1;
+        self.files.insert(id, File::default());
+        id
+    }
+
+    /// The number of bytes of all files, including those without a name.
+    pub fn used(&self) -> u64 {
+        self.files.values().map(|file| file.len).sum()
+    }
+
+    /// The number of bytes that the disk can hold, which its own size and its faults limit.
+    fn limit(&self) -> Option<u64> {
+        self.troubles.full().map(|(_, capacity)| capacity).into_iter().chain(self.capacity).min()
+    }
+
+    pub fn space(&self) -> DiskSpace {
+        let total = self.limit().unwrap_or(u64::MAX);
+        DiskSpace { total, free: total.saturating_sub(self.used()) }
+    }
+
+    /// Refuses `more` bytes if they do not fit.
+    pub fn check_room(&mut self, more: u64) -> io::Result<()> {
+        let full = self.troubles.full();
+        let Some(capacity) = self.limit().filter(|_| more > 0) else { return Ok(()) };
+        if self.used() + more <= capacity {
+            return Ok(());
+        }
+        // Deleted files keep their space until the journal is committed. If space is short, that happens before an
+        // operation fails, as in ext4 (`ext4_should_retry_alloc`).
+        if self.troubles.lies().is_none() && self.troubles.lost_names().is_none() {
+            let kept = self.names.settle();
+            self.forget(kept);
+            if self.used() + more <= capacity {
+                return Ok(());
+            }
+        }
+        self.hits.extend(full.filter(|(_, full)| *full == capacity).map(|(fault, _)| fault));
+        Err(io::Error::from_raw_os_error(ENOSPC))
+    }
+
+    /// Refuses an operation if a fault makes it fail.
+    pub fn check_faults(&mut self, cost: Cost) -> io::Result<()> {
+        let fault = self.troubles.fails(cost);
+        self.fail_by(fault)
+    }
+
+    /// The same for a change of names.
+    fn check_names(&mut self) -> io::Result<()> {
+        let fault = self.troubles.fails_names();
+        self.fail_by(fault)
+    }
+
+    fn fail_by(&mut self, fault: Option<FaultId>) -> io::Result<()> {
+        self.hits.extend(fault);
+        fault.map_or(Ok(()), |_| Err(io::Error::from_raw_os_error(EIO)))
+    }
+
+    pub fn file(&mut self, id: u64) -> &mut File {
+        self.files.get_mut(&id).expect("an open file exists")
+    }
+
+    pub fn open(&mut self, now: u64, path: &str, mode: OpenMode) -> io::Result<u64> {
+        let id = match (self.names.get(path)?, mode) {
+            (Some(Node::Dir), _) => return Err(io::ErrorKind::IsADirectory.into()),
+            (Some(Node::File(_)), OpenMode::CreateNew) => return Err(io::ErrorKind::AlreadyExists.into()),
+            (Some(Node::File(id)), _) => {
+                if mode == OpenMode::Truncate {
+                    self.file(id).set_len(0);
+                }
+                id
+            }
+            (None, OpenMode::Existing | OpenMode::ReadOnly) => return Err(io::ErrorKind::NotFound.into()),
+            (None, OpenMode::Create | OpenMode::CreateNew | OpenMode::Truncate) => {
+                self.names.check_parent(path)?;
+                self.check_names()?;
+                // A name needs hardly any space, but it needs some.
+                self.check_room(1)?;
+                let id = self.new_file();
+                self.change(now, vec![(path.to_owned(), Some(Node::File(id)))]);
+                id
+            }
+        };
+        self.file(id).handles += 1;
+        Ok(id)
+    }
+
+    /// Changes names in one step. An fsync of their directories makes the change durable.
+    pub fn change(&mut self, now: u64, changes: Vec<(String, Option<Node>)>) {
+        let op = self.names.change(now, changes);
+        let mut gained = Vec::new();
+        let mut lost = Vec::new();
+        for (before, after) in op {
+            gained.extend(after);
+            lost.extend(before);
+        }
+        for id in gained {
+            self.file(id).names += 1;
+        }
+        for id in lost {
+            let file = self.file(id);
+            file.names -= 1;
+            file.pending += 1;
+        }
+        let old = self.names.take_old(now);
+        self.forget(old);
+    }
+
+    /// Releases files that were kept for a change of names that is durable now.
+    pub fn forget(&mut self, files: Vec<u64>) {
+        for id in files {
+            self.file(id).pending -= 1;
+            self.free_if_unused(id);
+        }
+    }
+
+    pub fn rename(&mut self, now: u64, from: &str, to: &str) -> io::Result<()> {
+        let changes = self.names.rename(from, to)?;
+        self.check_names()?;
+        self.change(now, changes);
+        Ok(())
+    }
+
+    pub fn remove(&mut self, now: u64, path: &str) -> io::Result<()> {
+        match self.names.get(path)? {
+            None => Err(io::ErrorKind::NotFound.into()),
+            Some(Node::Dir) => Err(io::ErrorKind::IsADirectory.into()),
+            Some(Node::File(_)) => {
+                self.check_names()?;
+                self.change(now, vec![(path.to_owned(), None)]);
+                Ok(())
+            }
+        }
+    }
+
+    pub fn create_dir(&mut self, now: u64, path: &str) -> io::Result<()> {
+        let changes = self.names.create_dir(path)?;
+        if !changes.is_empty() {
+            self.change(now, changes);
+        }
+        Ok(())
+    }
+
+    pub fn remove_dir(&mut self, now: u64, path: &str) -> io::Result<()> {
+        let changes = self.names.remove_dir(path)?;
+        self.check_names()?;
+        self.change(now, changes);
+        Ok(())
+    }
+
+    pub fn list(&self, path: &str) -> io::Result<DiskOutput> {
+        let len = |id: u64| self.files.get(&id).map_or(0, |file| file.len);
+        self.names.list(path, len).map(DiskOutput::Entries)
+    }
+}
+
+impl Device {
+    /// How long an operation takes now, and the last fault that slows it.
+    pub fn time(&self, cost: Cost) -> (u64, Option<FaultId>) {
+        let of = |read: Duration, write: Duration, sync: Duration| match cost {
+            Cost::Read => read,
+            Cost::Write => write,
+            Cost::Sync => sync,
+        };
+        let profile = self.profile;
+        let mut time = nanos(of(profile.read, profile.write, profile.sync));
+        let mut slowed_by = None;
+        for (fault, slow) in self.slowed.iter().filter(|(fault, _)| !self.troubles.spares(*fault)) {
+            let absolute = of(
+                slow.read.unwrap_or(profile.read),
+                slow.write.unwrap_or(profile.write),
+                slow.sync.unwrap_or(profile.sync),
+            );
+            let slower = time.max(nanos(absolute)).saturating_mul(u64::from(slow.x));
+            if slower > time {
+                (time, slowed_by) = (slower, Some(*fault));
+            }
+        }
+        (time, slowed_by)
+    }
+
+    /// How many times as long faults make the work of the drive, and an fsync. The drive itself is slower only by a
+    /// factor that several kinds of operations share; a fault that gives each a time delays them without a queue.
+    pub fn slower(&self) -> (f64, f64) {
+        let DiskProfile { read, write, sync } = self.profile;
+        let factors = [(Cost::Read, read), (Cost::Write, write), (Cost::Sync, sync)]
+            .map(|(cost, usual)| self.time(cost).0.max(1) as f64 / nanos(usual).max(1) as f64);
+        let least = factors.into_iter().fold(f64::INFINITY, f64::min);
+        let is_shared = factors.iter().filter(|factor| **factor < least * 1.001).count() > 1;
+        (if is_shared { least } else { 1.0 }, factors[2])
+    }
+
+    /// Replaces the drive by an empty one with the same speed and the same faults.
+    pub fn wipe(&mut self) {
+        self.names = Names::default();
+        self.files.clear();
+        self.handles += 1;
+        self.boot += 1;
+        self.vanished.clear();
+    }
+
+    /// Writes a file that is durable at once.
+    pub fn put(&mut self, now: u64, path: &str, content: Chunks) {
+        self.troubles.of_files.clear();
+        let dir = path.rsplit_once('/').map_or("", |(dir, _)| dir);
+        self.create_dir(now, dir).expect("the path of a file that is somewhere");
+        let id = self.open(now, path, OpenMode::CreateNew).expect("an empty disk has no such file");
+        let file = self.file(id);
+        file.handles -= 1;
+        file.write(0, content);
+        file.layers.clear();
+        let old = self.names.settle();
+        self.forget(old);
+    }
+
+    /// Every file, as it would be after a power loss that takes everything that is not durable.
+    pub fn durable(&self) -> BTreeMap<String, Chunks> {
+        let mut names = self.names.clone();
+        drop(names.undo(0, false));
+        let read = |id: u64| {
+            self.files.get(&id).map(|file| {
+                let (content, len) = file.durable();
+                content.read(0, len)
+            })
+        };
+        names.files().map(|(path, id)| (path.to_owned(), read(id).unwrap_or_default())).collect()
+    }
+
+    /// The bytes that faults have corrupted and that have not been written again.
+    pub fn damage(&self) -> Vec<Damage> {
+        let of =
+            |path: &str, &(from, to, word): &(u64, u64, &'static str)| Damage { path: path.to_owned(), from, to, word };
+        let corrupted = self.names.files().flat_map(|(path, id)| {
+            let damage = self.files.get(&id).map_or(&[][..], |file| &file.damage);
+            damage.iter().map(move |damage| of(path, damage))
+        });
+        let vanished = self.vanished.iter().map(|(path, word)| of(path, &(0, u64::MAX, word)));
+        corrupted.chain(vanished).collect()
+    }
+
+    /// Marks the damage of another disk, of which this one is a copy.
+    pub fn copy_damage(&mut self, damage: Vec<Damage>) {
+        for Damage { path, from, to, word } in damage {
+            let file = self.names.files().find(|(name, _)| *name == path).map(|(_, id)| id);
+            match file {
+                Some(id) => self.file(id).mark_damaged(from, to, word),
+                None => self.vanished.push((path, word)),
+            }
+        }
+    }
+
+    /// Every file, as a process would read it.
+    pub fn contents(&self, wanted: impl Fn(&str) -> bool) -> BTreeMap<String, Chunks> {
+        self.packed_contents(wanted).into_iter().map(|(path, content)| (path, Packed::in_memory(content))).collect()
+    }
+
+    /// The same, where packed bytes stay so.
+    pub fn packed_contents(&self, wanted: impl Fn(&str) -> bool) -> BTreeMap<String, Chunks> {
+        let read = |id: u64| self.files.get(&id).map(|file| file.content.read_packed(0, file.len)).unwrap_or_default();
+        let files = self.names.files().filter(|(path, _)| wanted(path));
+        files.map(|(path, id)| (path.to_owned(), read(id))).collect()
+    }
+}
+
+const EIO: i32 = 5;
+const ENOSPC: i32 = 28;

@@ -1,0 +1,143 @@
+//! Passes facts to a subscriber: what processes report beside their observations, and the messages on connections.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use protocol::run_time::Time;
+use runtime::cause::Cause;
+use runtime::{Fact, Frame, Hindrance, Observation, Outgoing, Route, WireMessage};
+
+use crate::event::FactEvent;
+use crate::fault::clock::ClockFault;
+use crate::fault::disk::DiskFault;
+use crate::fault::process::ProcessFault;
+use crate::fault::registry::Fault;
+use crate::ids::HostId;
+use crate::inner::Inner;
+use crate::net::aim::Swap;
+use crate::net::conn::SocketState;
+use crate::net::ids::{ConnId, PipeId};
+
+/// A task or a disk operation that takes so many ns makes its host [`Fact::Busy`].
+const BUSY: u64 = 10_000_000;
+
+impl Inner {
+    /// The subscriber sees the fact after the lock is released.
+    pub fn report(&mut self, host: HostId, what: Fact) {
+        self.report_message(host, what, false);
+    }
+
+    fn report_message(&mut self, host: HostId, what: Fact, is_forced: bool) {
+        if self.reports_facts {
+            let at = Time(self.now);
+            self.out.facts.push(FactEvent { after: self.trace.events, at, host, what, is_forced });
+        }
+    }
+
+    /// Work of a host that was due at `from` ends at `until`.
+    pub fn report_if_busy(&mut self, host: HostId, from: u64, until: u64) {
+        if until - from >= BUSY {
+            self.report(host, Fact::Busy { until_ns: until });
+        }
+    }
+
+    /// A fault has changed bytes of a file.
+    pub fn report_damage(&mut self, host: HostId, cause: Cause, fault: &str, path: String) {
+        let kind = |path| (Path::parent(path), Path::extension(path));
+        let files = self.host(host).devices.values().flat_map(|device| device.names.files()).map(|(name, _)| name);
+        let next = files.filter(|name| **name > *path && kind(Path::new(*name)) == kind(Path::new(&path))).min();
+        let fact = Fact::FileDamaged { path: path.clone(), next: next.map(str::to_owned) };
+        self.observe(Some(host), cause, Observation::DiskFault { fault: fault.to_owned(), path, error: false });
+        self.report(host, fact);
+    }
+
+    /// A fault begins or ends.
+    pub fn report_hindrance(&mut self, fault: &Fault, begins: bool) {
+        let (host, by) = match fault {
+            Fault::Process(ProcessFault::Pause(host)) => (*host, Hindrance::Standstill),
+            Fault::Disk(DiskFault::Stall { disk }) => (disk.host, Hindrance::DiskStall),
+            Fault::Disk(DiskFault::Full { disk, .. }) => (disk.host, Hindrance::FullDisk),
+            Fault::Clock(ClockFault::Drift { host, .. }) => (*host, Hindrance::Drift),
+            Fault::Clock(ClockFault::Jump { host, .. }) => (*host, Hindrance::ClockJump),
+            Fault::Clock(ClockFault::Offset { host, .. } | ClockFault::Freeze(host)) => (*host, Hindrance::WallClock),
+            _ => return,
+        };
+        self.report(host, Fact::Hindered { by, begins });
+    }
+
+    /// A process will write this message, behind `at` bytes of the stream. Returns the number of bytes up to its end.
+    pub fn message_written(&mut self, id: PipeId, written: &Outgoing<'_>, at: u64) -> u64 {
+        let forced = self.force_response(id, written);
+        let mut outgoing = *written;
+        let mut instead = None;
+        if let Some((request, body, frame)) = &forced {
+            outgoing.frame = Frame { api: request.frame.api, is_answer: true, bytes: frame.len() };
+            (outgoing.version, outgoing.body) = (request.version, body);
+            instead = Some(frame.clone());
+        }
+        let message = self.wire_message(id, &outgoing);
+        if let Some(request) = message.as_ref().filter(|_| !outgoing.frame.is_answer) {
+            instead = self.force_request(id, request, outgoing.expects_response, at);
+        }
+        let end = at + instead.as_ref().map_or(written.frame.bytes, Bytes::len) as u64;
+        if let Some(conn) = self.net.get(id.conn) {
+            let pipe = &mut conn.pipes[id.side];
+            let (writer, is_forced) = (pipe.from, instead.is_some());
+            pipe.swaps.extend(instead.map(|instead| Swap { at, len: written.frame.bytes, instead }));
+            if let Some(message) = &message {
+                pipe.unread.push_back((end, Arc::clone(message), is_forced));
+                self.report_message(writer, Fact::MessageWritten(Arc::clone(message)), is_forced);
+            }
+        }
+        self.announced(id, outgoing.frame, message.as_ref(), at);
+        end
+    }
+
+    /// The message with its route and its request, unless neither a subscriber nor a fault may want it.
+    fn wire_message(&mut self, id: PipeId, outgoing: &Outgoing<'_>) -> Option<Arc<WireMessage>> {
+        let is_wanted = self.reports_facts || !self.net.aims.is_empty();
+        let conn = self.net.get(id.conn).filter(|_| is_wanted)?;
+        let mut route = Route::default();
+        route.from = Arc::clone(&self.hosts[conn.pipes[id.side].from.index()].name);
+        route.to = Arc::clone(&self.hosts[conn.pipes[id.side].to.index()].name);
+        route.connection = id.conn.number();
+        route.port = conn.ends[1].port;
+        let mut message = WireMessage::new(outgoing, route, self.now);
+        if outgoing.frame.is_answer {
+            let place = conn.unanswered.iter().position(|request| request.correlation_id == outgoing.correlation_id);
+            message.request = place.and_then(|place| conn.unanswered.remove(place));
+        }
+        let message = Arc::new(message);
+        if outgoing.expects_response {
+            conn.unanswered.push_back(Arc::clone(&message));
+        }
+        Some(message)
+    }
+
+    /// A process closes a connection that was open at both ends.
+    pub fn report_abandoned(&mut self, id: ConnId) {
+        let Some(conn) = self.net.get(id).filter(|it| it.ends.iter().all(|end| end.state == SocketState::Open)) else {
+            return;
+        };
+        if let Some(request) = conn.unanswered.front().filter(|it| it.read_ns.get().is_some()).cloned() {
+            let server = conn.ends[1].host;
+            let is_forced = conn.forced.front().is_some_and(|it| Arc::ptr_eq(&it.request, &request));
+            self.report_message(server, Fact::RequestAbandoned(request), is_forced);
+        }
+    }
+
+    /// The reader of a pipe has taken so many more bytes.
+    pub fn messages_read(&mut self, id: PipeId, bytes: usize) {
+        let Some(conn) = self.net.get(id.conn) else { return };
+        conn.pipes[id.side].read += bytes as u64;
+        while let Some(pipe) = self.net.get(id.conn).map(|conn| &mut conn.pipes[id.side])
+            && pipe.unread.front().is_some_and(|(end, ..)| *end <= pipe.read)
+            && let Some((_, message, is_forced)) = pipe.unread.pop_front()
+        {
+            let reader = pipe.to;
+            message.read_ns.get_or_init(|| self.now);
+            self.report_message(reader, Fact::MessageRead(message), is_forced);
+        }
+    }
+}

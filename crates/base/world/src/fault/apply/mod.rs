@@ -1,0 +1,127 @@
+//! Begins and ends faults, with a file for each family.
+
+mod clock;
+mod disk;
+mod network;
+mod process;
+
+use std::time::Duration;
+
+use protocol::run_time::{Time, nanos};
+use runtime::{Observation, WireMessage, cause::Cause};
+
+use crate::fault::refinement::Refinement;
+use crate::fault::registry::{Fault, FaultReport};
+use crate::fault::vocabulary::VOCABULARY;
+use crate::ids::{FaultId, HostId};
+use crate::inner::Inner;
+use crate::words::Kind;
+use crate::world::World;
+
+impl World {
+    /// Applies a fault now.
+    pub fn apply(&self, fault: impl Into<Fault>) -> FaultId {
+        let fault = fault.into();
+        let label = fault.word().to_owned();
+        self.apply_as(label, fault)
+    }
+
+    /// Applies a fault now, with a name for reports.
+    pub fn apply_as(&self, label: String, fault: Fault) -> FaultId {
+        self.apply_refined(label, fault, Refinement::default())
+    }
+
+    /// Like [`World::apply_as`], with further arguments.
+    pub fn apply_refined(&self, label: String, fault: Fault, refinement: Refinement) -> FaultId {
+        self.with(|inner| inner.apply(label, fault, refinement))
+    }
+
+    /// Lets a message that a fault holds arrive after this time. Returns whether that is earlier than it would have.
+    pub fn release_message(&self, message: &WireMessage, after: Duration) -> bool {
+        self.with(|inner| inner.release(message, inner.now.saturating_add(nanos(after))))
+    }
+
+    /// Ends a lasting fault. Does nothing if it has ended.
+    pub fn heal(&self, id: FaultId) {
+        self.with(|inner| inner.heal(id));
+    }
+
+    /// Every fault so far.
+    pub fn faults(&self) -> Vec<FaultReport> {
+        self.with(|inner| {
+            inner.count_readings();
+            inner.faults.all.clone()
+        })
+    }
+
+    /// Counts effects of a fault that code outside the world carries out.
+    pub fn count_hits(&self, id: FaultId, hits: u64) {
+        self.with(|inner| (0..hits).for_each(|_| inner.faults.hit(id)));
+    }
+
+    /// The report on one fault.
+    pub fn fault(&self, id: FaultId) -> FaultReport {
+        self.with(|inner| {
+            inner.count_readings();
+            inner.faults.all[id.0 as usize].clone()
+        })
+    }
+}
+
+impl Inner {
+    fn apply(&mut self, label: String, fault: Fault, refinement: Refinement) -> FaultId {
+        let id = FaultId(self.faults.all.len() as u32);
+        let kind = VOCABULARY.iter().position(|word| word.word == fault.word()).unwrap_or_default();
+        let cause = Cause(self.begin(None, Kind::Fault, kind as u64));
+        let what = self.describe(&fault);
+        self.observe(None, cause, Observation::FaultBegan { label: label.clone(), what });
+        self.report_hindrance(&fault, true);
+        let began = Time(self.now);
+        let report = FaultReport { id, label, fault: fault.clone(), began, ended: None, hits: 0, losses: Vec::new() };
+        self.faults.all.push(report);
+        match fault {
+            Fault::Network(fault) => self.apply_network(id, fault, refinement),
+            Fault::Process(fault) => self.apply_process(id, fault),
+            Fault::Disk(fault) => self.apply_disk(id, fault, refinement.files),
+            Fault::Clock(fault) => self.apply_clock(id, fault),
+        }
+        id
+    }
+
+    fn heal(&mut self, id: FaultId) {
+        let now = self.now;
+        let Some(report) = self.faults.all.get_mut(id.0 as usize) else { return };
+        if report.ended.is_some() {
+            return;
+        }
+        report.ended = Some(Time(now));
+        let fault = report.fault.clone();
+        let label = report.label.clone();
+        let cause = Cause(self.begin(None, Kind::Healed, u64::from(id.0)));
+        self.observe(None, cause, Observation::FaultEnded { label });
+        self.report_hindrance(&fault, false);
+        match fault {
+            Fault::Network(fault) => self.heal_network(id, fault),
+            Fault::Process(fault) => self.heal_process(id, fault),
+            Fault::Disk(fault) => self.heal_disk(id, fault),
+            Fault::Clock(fault) => self.heal_clock(id, fault),
+        }
+    }
+
+    /// The fault as a scenario describes it.
+    fn describe(&self, fault: &Fault) -> String {
+        let target = match fault {
+            Fault::Network(fault) => fault.target(self),
+            Fault::Process(fault) => fault.target(self),
+            Fault::Disk(fault) => fault.target(self),
+            Fault::Clock(fault) => fault.target(self),
+        };
+        format!("{} {target}", fault.word())
+    }
+
+    /// The names of hosts, in braces if there are several.
+    fn names(&self, hosts: &[HostId]) -> String {
+        let names: Vec<&str> = hosts.iter().map(|host| &*self.host(*host).name).collect();
+        if let [name] = names[..] { name.to_owned() } else { format!("{{{}}}", names.join(", ")) }
+    }
+}

@@ -1,0 +1,274 @@
+//! Begins and ends faults of links and connections, and takes the steps of those that change by themselves.
+//!
+//! Faults with a chance are drawn when a flight leaves ([`crate::net::link`]).
+
+use protocol::run_time::nanos;
+use runtime::{Observation, cause::Cause};
+
+use crate::fault::network::{Link, Messages, NetworkFault, Plan, ResetOf, Steps};
+use crate::fault::refinement::Refinement;
+use crate::heap::Scheduled;
+use crate::ids::{FaultId, HostId};
+use crate::inner::Inner;
+use crate::net::aim::{Aim, Blow};
+use crate::net::link::LinkProfile;
+use crate::streams::below;
+use crate::words::Kind;
+
+impl NetworkFault {
+    /// The links or hosts of the fault, as a scenario names them.
+    pub(super) fn target(&self, inner: &Inner) -> String {
+        match self {
+            Self::Cut(on)
+            | Self::SlowLink { link: on, .. }
+            | Self::Loss { link: on, .. }
+            | Self::Flap { link: on, .. }
+            | Self::DelayMessages { link: on, .. }
+            | Self::ResetConnections(ResetOf::Link(on)) => on.describe(inner),
+            Self::Isolate(host)
+            | Self::ResetConnections(ResetOf::Host(host))
+            | Self::RefuseConnections(host)
+            | Self::Hang(host) => inner.names(&[*host]),
+            Self::Swizzle { hosts, .. } => inner.names(hosts),
+            Self::LateMessage { of, .. } | Self::LostMessage(of) => of.describe(inner),
+        }
+    }
+}
+
+impl Messages {
+    fn describe(&self, inner: &Inner) -> String {
+        let mut words: Vec<String> = self.kinds.iter().filter_map(|kind| Some(kind.api?.to_string())).collect();
+        words.push(if self.answers { "answers" } else { "requests" }.to_owned());
+        words.push(self.link.describe(inner));
+        words.join(" ")
+    }
+}
+
+impl Link {
+    fn describe(&self, inner: &Inner) -> String {
+        // One set on both sides means every pair in it.
+        if self.both && self.from == self.to && self.from.len() > 1 {
+            return match self.from[..] {
+                [one, two] => format!("{} | {}", inner.names(&[one]), inner.names(&[two])),
+                _ => format!("among {}", inner.names(&self.from)),
+            };
+        }
+        format!("{} {} {}", inner.names(&self.from), if self.both { "|" } else { "->" }, inner.names(&self.to))
+    }
+}
+
+impl Inner {
+    pub(super) fn apply_network(&mut self, id: FaultId, fault: NetworkFault, refinement: Refinement) {
+        match fault {
+            NetworkFault::Cut(link) => self.cut(id, link.pairs()),
+            NetworkFault::Isolate(host) => self.cut_off(id, host),
+            NetworkFault::SlowLink { link, latency, jitter, mbit_s } => {
+                for (from, to) in link.pairs() {
+                    let link = self.net.links.get(self.streams, &self.hosts, from, to);
+                    let own = *link.effective();
+                    let slow = LinkProfile {
+                        latency: latency.unwrap_or(own.latency),
+                        jitter: jitter.unwrap_or(own.jitter),
+                        bytes_per_second: mbit_s.map(|mbit| mbit * 125_000).or(own.bytes_per_second),
+                    };
+                    link.slowed.push((id, slow));
+                }
+            }
+            NetworkFault::Loss { link, share } => {
+                for (from, to) in link.pairs() {
+                    self.net.links.get(self.streams, &self.hosts, from, to).loss.begin(id, share, 0);
+                }
+            }
+            NetworkFault::DelayMessages { link, share, by } => {
+                for (from, to) in link.pairs() {
+                    self.net.links.get(self.streams, &self.hosts, from, to).late.begin(id, share, nanos(by));
+                }
+            }
+            NetworkFault::Flap { link, every } => {
+                let every = nanos(every).max(1);
+                self.cut(id, link.pairs());
+                let key = self.heap.push(self.now.saturating_add(every), Scheduled::Fault(id, 1));
+                self.faults.steps.push(Steps { id, what: Plan::Flap(link, every), keys: vec![key] });
+            }
+            NetworkFault::Swizzle { hosts, lasts } => self.plan_swizzle(id, hosts, nanos(lasts)),
+            NetworkFault::ResetConnections(of) => {
+                let count = match of {
+                    ResetOf::Host(host) => self.reset_where(|a, b| a != b && (a == host || b == host)),
+                    ResetOf::Link(link) => {
+                        let pairs = link.pairs();
+                        self.reset_where(|a, b| pairs.contains(&(a, b)))
+                    }
+                };
+                (0..count).for_each(|_| self.faults.hit(id));
+            }
+            NetworkFault::RefuseConnections(host) => self.host_mut(host).net.refusing.push(id),
+            NetworkFault::Hang(host) => {
+                if let Some(start) = self.host(host).process.as_ref().map(|process| process.start) {
+                    self.host_mut(host).net.hung.push((id, start));
+                }
+            }
+            NetworkFault::LateMessage { of, by } => {
+                let blow = if refinement.holds { Blow::Held(nanos(by)) } else { Blow::Late(nanos(by)) };
+                self.aim(id, of, refinement, blow);
+            }
+            NetworkFault::LostMessage(of) => self.aim(id, of, refinement, Blow::Lost),
+        }
+    }
+
+    fn aim(&mut self, fault: FaultId, of: Messages, Refinement { chooses, forces, .. }: Refinement, blow: Blow) {
+        let pairs = of.link.pairs();
+        self.net.aims.push(Aim { fault, of, chooses, forces, pairs, blow, seen: 0 });
+    }
+
+    /// Draws when each host is cut off and when it is restored.
+    fn plan_swizzle(&mut self, id: FaultId, hosts: Vec<HostId>, lasts: u64) {
+        let mut rng = self.streams.get(&format!("swizzle/{}", self.faults.label(id)));
+        let count = hosts.len() as u64;
+        let cuts = shuffled(hosts, &mut rng);
+        let mut heals = shuffled(cuts.clone(), &mut rng);
+        if heals == cuts && count > 1 {
+            heals.rotate_left(1);
+        }
+        let half = lasts / 2;
+        let mut steps = Vec::new();
+        let mut keys = Vec::new();
+        for (list, start, cut) in [(cuts, 0, true), (heals, half, false)] {
+            for (index, host) in list.into_iter().enumerate() {
+                // Each host has its own part of the half, so that they follow in the order that was drawn.
+                let slot = half / count;
+                let at = self.now + start + slot * index as u64 + below(&mut rng, slot.max(1));
+                keys.push(self.heap.push(at, Scheduled::Fault(id, steps.len() as u32)));
+                steps.push((host, cut));
+            }
+        }
+        self.faults.steps.push(Steps { id, what: Plan::Swizzle(steps), keys });
+    }
+
+    /// Takes the next step of a fault that changes by itself.
+    pub fn fault_step(&mut self, id: FaultId, step: u32) {
+        let cause = Cause(self.begin(None, Kind::Fault, u64::from(step)));
+        let Some(plan) = self.faults.steps.iter().find(|steps| steps.id == id).map(|steps| steps.what.clone()) else {
+            return;
+        };
+        match plan {
+            Plan::Flap(link, every) => {
+                if step.is_multiple_of(2) {
+                    self.cut(id, link.pairs());
+                } else {
+                    self.uncut(id, link.pairs());
+                }
+                let key = self.heap.push(self.now.saturating_add(every), Scheduled::Fault(id, step.wrapping_add(1)));
+                if let Some(steps) = self.faults.steps.iter_mut().find(|steps| steps.id == id) {
+                    steps.keys = vec![key];
+                }
+            }
+            Plan::Swizzle(steps) => {
+                let (host, cut) = steps[step as usize];
+                let name = std::sync::Arc::clone(&self.host(host).name);
+                let what = if cut {
+                    self.cut_off(id, host);
+                    format!("{name} is cut off")
+                } else {
+                    self.put_back(id, host);
+                    format!("{name} is back")
+                };
+                self.observe(None, cause, Observation::Note { what });
+            }
+        }
+    }
+
+    pub(super) fn heal_network(&mut self, id: FaultId, fault: NetworkFault) {
+        match fault {
+            NetworkFault::Cut(link) => self.uncut(id, link.pairs()),
+            NetworkFault::Isolate(host) => self.put_back(id, host),
+            NetworkFault::SlowLink { link, .. } => {
+                for (from, to) in link.pairs() {
+                    self.net.links.get(self.streams, &self.hosts, from, to).slowed.retain(|(fault, _)| *fault != id);
+                }
+            }
+            NetworkFault::Loss { link, .. } => {
+                for (from, to) in link.pairs() {
+                    self.net.links.get(self.streams, &self.hosts, from, to).loss.end(id);
+                }
+            }
+            NetworkFault::DelayMessages { link, .. } => {
+                for (from, to) in link.pairs() {
+                    self.net.links.get(self.streams, &self.hosts, from, to).late.end(id);
+                }
+            }
+            NetworkFault::Flap { link, .. } => {
+                self.end_steps(id);
+                self.uncut(id, link.pairs());
+            }
+            NetworkFault::Swizzle { hosts, .. } => {
+                self.end_steps(id);
+                for host in hosts {
+                    if self.net.links.isolated.contains(&(id, host)) {
+                        self.put_back(id, host);
+                    }
+                }
+            }
+            NetworkFault::ResetConnections(_) => {}
+            NetworkFault::RefuseConnections(host) => self.host_mut(host).net.refusing.retain(|fault| *fault != id),
+            NetworkFault::Hang(host) => {
+                self.host_mut(host).net.hung.retain(|(fault, _)| *fault != id);
+                self.unhang(host);
+            }
+            NetworkFault::LateMessage { .. } | NetworkFault::LostMessage(_) => {
+                self.net.aims.retain(|aim| aim.fault != id);
+            }
+        }
+    }
+
+    fn end_steps(&mut self, id: FaultId) {
+        let Some(index) = self.faults.steps.iter().position(|steps| steps.id == id) else { return };
+        for key in self.faults.steps.swap_remove(index).keys {
+            self.heap.cancel(key);
+        }
+    }
+
+    fn cut(&mut self, id: FaultId, pairs: Vec<(HostId, HostId)>) {
+        for (from, to) in pairs {
+            self.net.links.get(self.streams, &self.hosts, from, to).cuts.push(id);
+        }
+    }
+
+    fn uncut(&mut self, id: FaultId, pairs: Vec<(HostId, HostId)>) {
+        let now = self.now;
+        for (from, to) in pairs {
+            let link = self.net.links.get(self.streams, &self.hosts, from, to);
+            // A swizzle may have cut off both hosts of this link, so only one of its cuts is removed.
+            let Some(index) = link.cuts.iter().position(|fault| *fault == id) else { continue };
+            link.cuts.remove(index);
+            if link.cuts.is_empty() {
+                link.healed_at = now;
+            }
+        }
+    }
+
+    /// Cuts a host off from all others, including those that are added later.
+    fn cut_off(&mut self, id: FaultId, host: HostId) {
+        let pairs = self.all_links_of(host);
+        self.cut(id, pairs);
+        self.net.links.isolated.push((id, host));
+    }
+
+    fn put_back(&mut self, id: FaultId, host: HostId) {
+        self.net.links.isolated.retain(|isolated| *isolated != (id, host));
+        let pairs = self.all_links_of(host);
+        self.uncut(id, pairs);
+    }
+
+    fn all_links_of(&self, host: HostId) -> Vec<(HostId, HostId)> {
+        let others = (0..self.hosts.len() as u32).map(HostId).filter(|other| *other != host);
+        others.flat_map(|other| [(host, other), (other, host)]).collect()
+    }
+}
+
+/// The list in a random order.
+fn shuffled(mut list: Vec<HostId>, rng: &mut rand_chacha::ChaCha8Rng) -> Vec<HostId> {
+    for index in (1..list.len()).rev() {
+        list.swap(index, below(rng, index as u64 + 1) as usize);
+    }
+    list
+}

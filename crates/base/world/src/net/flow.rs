@@ -1,0 +1,406 @@
+//! Sends data through pipes, with acknowledgements, retransmissions, and credits for the window.
+
+use bytes::Bytes;
+use protocol::run_time::nanos;
+
+use crate::heap::Scheduled;
+use crate::inner::Inner;
+use crate::net::aim::Blow;
+use crate::net::ids::{ConnId, PipeId};
+use crate::net::pipe::{Fin, Flight, Hold, Recovery};
+use crate::net::state::Net;
+use crate::words::Kind;
+
+/// How much the network card takes at a time from a pipe whose link has a limit. Pipes share the link in turns of this
+/// size.
+const QUANTUM: usize = 64 * 1024;
+
+impl Inner {
+    /// Sends what a pipe has to send.
+    pub fn transmit(&mut self, id: PipeId) {
+        let now = self.now;
+        let Net { conns, links, .. } = &mut self.net;
+        let Some(conn) = conns[id.conn.slot()].get(id.conn) else { return };
+        let pipe = &mut conn.pipes[id.side];
+        let waits = pipe.stalled || pipe.recovery.as_ref().is_some_and(|recovery| recovery.tries > 0);
+        if waits || (pipe.unsent.is_empty() && pipe.fin != Fin::Queued) {
+            return;
+        }
+        let link = links.get(self.streams, &self.hosts, pipe.from, pipe.to);
+        let mut room = usize::MAX;
+        if link.effective().bytes_per_second.is_some() || self.hardware.has_card(pipe.from, pipe.to) {
+            if pipe.card_free > now {
+                if pipe.transmit.is_none() {
+                    pipe.transmit = Some(self.heap.push(pipe.card_free, Scheduled::Transmit(id)));
+                }
+                return;
+            }
+            room = QUANTUM;
+        }
+        let marks = if pipe.marks.is_empty() { Vec::new() } else { pipe.take_marks(&mut room) };
+        let first_new = pipe.flights.len();
+        if marks.iter().any(|mark| mark.blow == Blow::Lost) {
+            pipe.flights.push_back(Flight { resets: true, ..Flight::of(Bytes::new()) });
+        }
+        let mut bytes_sent = 0;
+        while room > 0
+            && let Some(first) = pipe.unsent.front_mut()
+        {
+            let bytes = if first.len() <= room {
+                pipe.unsent.pop_front().expect("there is a first piece")
+            } else {
+                first.split_to(room)
+            };
+            room -= bytes.len();
+            bytes_sent += bytes.len();
+            pipe.flights.push_back(Flight::of(bytes));
+        }
+        pipe.sent += bytes_sent as u64;
+        if pipe.unsent.is_empty() && pipe.fin == Fin::Queued {
+            pipe.fin = Fin::Sent;
+            pipe.flights.push_back(Flight::of(Bytes::new()));
+        }
+        let passed = self.hardware.pass(now, pipe.from, pipe.to, bytes_sent as u64);
+        let depart = link.occupy(now, bytes_sent).max(passed) + self.hardware.spent();
+        pipe.card_free = depart;
+        let late = link.late.draw();
+        let loss = link.loss.draw();
+        let marked = marks.iter().map(|mark| if let Blow::Late(by) = mark.blow { by } else { 0 }).max();
+        let by = late.map_or(0, |(_, by)| by).saturating_add(marked.unwrap_or(0));
+        let latency = link.draw_latency();
+        let slowed = link.slowed_by(bytes_sent, latency);
+        let arrive = depart.saturating_add(latency).saturating_add(by).max(pipe.last_arrive);
+        pipe.last_arrive = arrive;
+        for index in first_new..pipe.flights.len() {
+            let flight = &mut pipe.flights[index];
+            (flight.depart, flight.arrive, flight.lost) = (depart, arrive, loss.is_some());
+        }
+        let first = &mut pipe.flights[first_new];
+        for mark in &marks {
+            if let Blow::Held(most) = mark.blow {
+                first.arrive = first.arrive.max(arrive.saturating_add(most));
+                first.hold = mark.message.clone().map(|message| Hold { message, due: arrive });
+            }
+        }
+        for fault in slowed.into_iter().chain(late.into_iter().chain(loss).map(|(fault, _)| fault)) {
+            self.faults.hit(fault);
+        }
+        if !pipe.unsent.is_empty() && pipe.transmit.is_none() {
+            pipe.transmit = Some(self.heap.push(pipe.card_free, Scheduled::Transmit(id)));
+        }
+        if pipe.deliver.is_none() {
+            let at = pipe.flights.front().map_or(arrive, |first| first.arrive);
+            pipe.deliver = Some(self.heap.push(at, Scheduled::Deliver(id)));
+        }
+        let from = pipe.from;
+        let to = pipe.to;
+        marks.iter().for_each(|mark| self.struck(mark, from, to));
+    }
+
+    /// Sends lost data again, all at once, when it is known that they will arrive.
+    fn send_again(&mut self, id: PipeId) {
+        let now = self.now;
+        let Net { conns, links, .. } = &mut self.net;
+        let Some(conn) = conns[id.conn.slot()].get(id.conn) else { return };
+        let pipe = &mut conn.pipes[id.side];
+        if !std::mem::take(&mut pipe.stalled) {
+            return;
+        }
+        let link = links.get(self.streams, &self.hosts, pipe.from, pipe.to);
+        let bytes: usize = pipe.flights.iter().map(|flight| flight.bytes.len()).sum();
+        let depart = link.occupy(now, bytes).max(self.hardware.pass(now, pipe.from, pipe.to, bytes as u64));
+        let late = link.late.draw();
+        let by = late.map_or(0, |(_, by)| by);
+        let arrive = depart.saturating_add(link.draw_latency()).saturating_add(by);
+        (pipe.card_free, pipe.last_arrive) = (depart, arrive);
+        for flight in &mut pipe.flights {
+            let arrive = if flight.hold.is_some() { arrive.max(flight.arrive) } else { arrive };
+            (flight.depart, flight.arrive, flight.lost) = (depart, arrive, false);
+        }
+        if let Some((fault, _)) = late {
+            self.faults.hit(fault);
+        }
+        if pipe.deliver.is_none() {
+            let at = pipe.flights.front().map_or(arrive, |first| first.arrive);
+            pipe.deliver = Some(self.heap.push(at, Scheduled::Deliver(id)));
+        }
+    }
+
+    pub fn transmit_due(&mut self, id: PipeId) {
+        let Some(conn) = self.net.get(id.conn) else { return };
+        conn.pipes[id.side].transmit = None;
+        let host = conn.pipes[id.side].from;
+        self.begin(Some(host), Kind::Transmit, 0);
+        self.transmit(id);
+    }
+
+    /// Delivers the first flights of a pipe when they are due.
+    pub fn deliver(&mut self, id: PipeId) {
+        let now = self.now;
+        let Some(conn) = self.net.get(id.conn) else { return };
+        let pipe = &mut conn.pipes[id.side];
+        pipe.deliver = None;
+        let from = pipe.from;
+        let to = pipe.to;
+        let Some((depart, lost)) = pipe.flights.front().map(|flight| (flight.depart, flight.lost)) else { return };
+        if lost || self.is_lost(from, to, depart) {
+            self.begin(Some(to), Kind::Deliver, 0);
+            self.lose_head(id, depart);
+            return;
+        }
+        if id.side == 0 {
+            self.data_completes_handshake(id.conn);
+        }
+        let Some(conn) = self.net.get(id.conn) else { return };
+        if conn.ends[1 - id.side].is_closed() {
+            self.begin(Some(to), Kind::Deliver, 0);
+            self.refuse_data(id, depart);
+            return;
+        }
+        let Some(conn) = self.net.get(id.conn) else { return };
+        let pipe = &mut conn.pipes[id.side];
+        let mut bytes = 0;
+        let mut resets = false;
+        while let Some(first) = pipe.flights.front()
+            && first.arrive <= now
+            && !first.lost
+        {
+            resets = first.resets;
+            if resets {
+                break;
+            }
+            let piece = pipe.flights.pop_front().expect("there is a first flight").bytes;
+            if piece.is_empty() {
+                pipe.eof = true;
+            } else {
+                bytes += piece.len();
+                pipe.received.push_back(piece);
+            }
+        }
+        if let Some(next) = pipe.flights.front() {
+            pipe.deliver = Some(self.heap.push(next.arrive.max(now), Scheduled::Deliver(id)));
+        }
+        let reader = pipe.reader.take();
+        self.counters.deliveries += 1;
+        self.counters.bytes_delivered += bytes as u64;
+        self.begin(Some(to), Kind::Deliver, bytes as u64);
+        self.wake(reader);
+        if resets {
+            self.silence(id);
+            for side in 0..2 {
+                self.heap.push(now, Scheduled::Reset(id.conn, side));
+            }
+            return;
+        }
+        if self.is_hung(id.conn, 1 - id.side) {
+            let hung = self.host(to).net.hung.clone();
+            hung.iter().for_each(|(fault, _)| self.faults.hit(*fault));
+        }
+        if self.drops(to, from) {
+            self.start_recovery(id, depart);
+        } else {
+            self.acknowledged(id);
+        }
+    }
+
+    /// Data from the client complete the handshake as a bare ACK would.
+    fn data_completes_handshake(&mut self, id: ConnId) {
+        if let Some(key) = self.net.get(id).and_then(|conn| conn.handshake.take()) {
+            self.heap.cancel(key);
+            self.enter_backlog(id);
+        }
+    }
+
+    fn lose_head(&mut self, id: PipeId, depart: u64) {
+        if let Some(conn) = self.net.get(id.conn) {
+            conn.pipes[id.side].stalled = true;
+        }
+        self.start_recovery(id, depart);
+    }
+
+    /// Responds to data for a closed socket with RST.
+    fn refuse_data(&mut self, id: PipeId, depart: u64) {
+        let Some(conn) = self.net.get(id.conn) else { return };
+        let from = conn.pipes[id.side].from;
+        let to = conn.pipes[id.side].to;
+        if self.drops(to, from) {
+            self.lose_head(id, depart);
+            return;
+        }
+        if !self.reset_behind_held(PipeId { conn: id.conn, side: 1 - id.side }) {
+            let at = self.now + self.latency(to, from);
+            self.heap.push(at, Scheduled::Reset(id.conn, id.side));
+        }
+        self.silence(id);
+    }
+
+    /// Drops everything that is unsent or on its way.
+    pub fn silence(&mut self, id: PipeId) {
+        let Some(conn) = self.net.get(id.conn) else { return };
+        let mut cancelled = Vec::new();
+        let dropped = conn.pipes[id.side].silence(&mut cancelled);
+        conn.pipes[id.side].stalled = false;
+        for key in cancelled {
+            self.heap.cancel(key);
+        }
+        drop(dropped);
+    }
+
+    /// Starts the retransmission timer, because an acknowledgement will not come.
+    fn start_recovery(&mut self, id: PipeId, depart: u64) {
+        let tcp = self.net.tcp;
+        let Some(conn) = self.net.get(id.conn) else { return };
+        if conn.pipes[id.side].recovery.is_some() || conn.ends[id.side].is_lost() {
+            return;
+        }
+        let from = conn.pipes[id.side].from;
+        let to = conn.pipes[id.side].to;
+        let round_trip = self.latency(from, to) + self.latency(to, from);
+        let rto = nanos(tcp.rto_min).max(2 * round_trip);
+        let key = self.heap.push((depart + rto).max(self.now), Scheduled::Retransmit(id));
+        if let Some(conn) = self.net.get(id.conn) {
+            conn.pipes[id.side].recovery = Some(Recovery { tries: 0, rto, key });
+        }
+    }
+
+    /// Handles an acknowledgement that arrives. It also covers everything before it.
+    fn acknowledged(&mut self, id: PipeId) {
+        let Some(conn) = self.net.get(id.conn) else { return };
+        let pipe = &mut conn.pipes[id.side];
+        if pipe.recovery.is_none() && pipe.lost_credit == 0 {
+            return;
+        }
+        if pipe.stalled {
+            return;
+        }
+        let recovery = pipe.recovery.take();
+        let lost = std::mem::take(&mut pipe.lost_credit);
+        let from = pipe.from;
+        let to = pipe.to;
+        if let Some(recovery) = recovery {
+            self.heap.cancel(recovery.key);
+        }
+        if lost > 0 {
+            let at = self.now + self.latency(to, from);
+            self.give_credit(id, at, lost);
+        }
+        self.transmit(id);
+    }
+
+    pub fn retransmit(&mut self, id: PipeId) {
+        let tcp = self.net.tcp;
+        let Some(conn) = self.net.get(id.conn) else { return };
+        let gone = conn.ends[1 - id.side].is_closed();
+        let pipe = &mut conn.pipes[id.side];
+        let from = pipe.from;
+        let to = pipe.to;
+        let resends = pipe.stalled;
+        let Some(recovery) = &mut pipe.recovery else { return };
+        recovery.tries += 1;
+        let tries = recovery.tries;
+        self.counters.retransmissions += 1;
+        self.begin(Some(from), Kind::Retransmit, u64::from(tries));
+        if tries > tcp.retries {
+            self.time_out(id.conn, id.side);
+            return;
+        }
+        let there = !self.drops(from, to);
+        // The acknowledgement of retransmitted data may be lost too, which is decided when the data arrive.
+        let back = !self.is_cut(to, from) && (resends || !self.is_struck(to, from));
+        if there && back {
+            if gone {
+                let at = self.now + self.latency(from, to) + self.latency(to, from);
+                self.heap.push(at, Scheduled::Reset(id.conn, id.side));
+                self.silence(id);
+                return;
+            }
+            let round_trip = self.latency(from, to) + self.latency(to, from);
+            let Some(conn) = self.net.get(id.conn) else { return };
+            let pipe = &mut conn.pipes[id.side];
+            pipe.recovery = None;
+            let lost = std::mem::take(&mut pipe.lost_credit);
+            if lost > 0 {
+                let at = self.now + round_trip;
+                self.give_credit(id, at, lost);
+            }
+            self.send_again(id);
+            self.transmit(id);
+            return;
+        }
+        if there && !gone {
+            // The data arrive, and their acknowledgement is lost.
+            self.send_again(id);
+        }
+        let Some(conn) = self.net.get(id.conn) else { return };
+        let Some(recovery) = &mut conn.pipes[id.side].recovery else { return };
+        recovery.rto = (recovery.rto * 2).min(nanos(tcp.rto_max));
+        let at = self.now + recovery.rto;
+        recovery.key = self.heap.push(at, Scheduled::Retransmit(id));
+    }
+
+    /// Returns `bytes` to the window at the time `at`.
+    fn give_credit(&mut self, id: PipeId, at: u64, bytes: usize) {
+        let Some(conn) = self.net.get(id.conn) else { return };
+        let pipe = &mut conn.pipes[id.side];
+        match pipe.credits.back_mut() {
+            Some(last) if last.0 >= at => last.1 += bytes,
+            _ => pipe.credits.push_back((at, bytes)),
+        }
+        self.arm_credit(id);
+    }
+
+    /// Schedules the next credit as an event if a writer waits for it.
+    pub fn arm_credit(&mut self, id: PipeId) {
+        let now = self.now;
+        let Some(conn) = self.net.get(id.conn) else { return };
+        let pipe = &mut conn.pipes[id.side];
+        if pipe.writer.is_some()
+            && pipe.credit.is_none()
+            && let Some(&(at, _)) = pipe.credits.front()
+        {
+            pipe.credit = Some(self.heap.push(at.max(now), Scheduled::Credit(id)));
+        }
+        // Nothing is on its way whose acknowledgement could replace lost window updates, so only a probe can.
+        let silent = pipe.flights.is_empty() && pipe.unsent.is_empty() && pipe.credits.is_empty();
+        if silent && pipe.writer.is_some() && pipe.lost_credit > 0 {
+            self.start_recovery(id, now);
+        }
+    }
+
+    pub fn credit(&mut self, id: PipeId) {
+        let Some(conn) = self.net.get(id.conn) else { return };
+        let pipe = &mut conn.pipes[id.side];
+        pipe.credit = None;
+        let host = pipe.from;
+        let writer = pipe.writer.take();
+        self.begin(Some(host), Kind::Credit, 0);
+        self.wake(writer);
+    }
+
+    /// Reports to the writer that the reader has taken `bytes`.
+    pub fn consumed(&mut self, id: PipeId, bytes: usize) {
+        let now = self.now;
+        let Some(conn) = self.net.get(id.conn) else { return };
+        if conn.ends[id.side].is_closed() {
+            return;
+        }
+        let from = conn.pipes[id.side].from;
+        let to = conn.pipes[id.side].to;
+        let cut = self.is_cut(to, from);
+        if cut || self.is_struck(to, from) {
+            let Some(conn) = self.net.get(id.conn) else { return };
+            conn.pipes[id.side].lost_credit += bytes;
+            // If a single window update is lost, only a writer that waits for it must act, because the next
+            // acknowledgement replaces it.
+            if cut {
+                self.start_recovery(id, now);
+            } else {
+                self.arm_credit(id);
+            }
+            return;
+        }
+        let at = now + self.latency(to, from);
+        self.give_credit(id, at, bytes);
+        self.acknowledged(id);
+    }
+}

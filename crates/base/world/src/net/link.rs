@@ -1,0 +1,195 @@
+//! Links, each of which carries data from one host to another in one direction, with the faults that affect it.
+
+use std::time::Duration;
+
+use protocol::run_time::nanos;
+use rand_chacha::ChaCha8Rng;
+
+use crate::host::HostState;
+use crate::ids::{FaultId, HostId};
+use crate::streams::{Streams, below, strikes};
+
+/// The speed of a link in one direction.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct LinkProfile {
+    /// The least time that each flight takes.
+    pub latency: Duration,
+    /// The most that is added to the latency of a flight, with an even distribution.
+    pub jitter: Duration,
+    /// The bandwidth in bytes a second; `None` for no limit.
+    pub bytes_per_second: Option<u64>,
+}
+
+impl Default for LinkProfile {
+    /// The profile `ideal`: 100 µs in each direction, no jitter, no limit.
+    fn default() -> Self {
+        Self { latency: Duration::from_micros(100), jitter: Duration::ZERO, bytes_per_second: None }
+    }
+}
+
+/// The link of a host to itself.
+const LOOPBACK: LinkProfile =
+    LinkProfile { latency: Duration::from_micros(10), jitter: Duration::ZERO, bytes_per_second: None };
+
+/// Faults that hit some of the flights on a link at random. They share a stream of random numbers.
+pub(crate) struct Chance {
+    faults: Vec<Strike>,
+    rng: ChaCha8Rng,
+}
+
+#[derive(Clone, Copy)]
+struct Strike {
+    fault: FaultId,
+    /// The chance of each flight, in parts per million.
+    share: u32,
+    /// How long the fault delays a flight, in nanoseconds.
+    by: u64,
+}
+
+impl Chance {
+    fn new(rng: ChaCha8Rng) -> Self {
+        Self { faults: Vec::new(), rng }
+    }
+
+    pub fn begin(&mut self, fault: FaultId, share: u32, by: u64) {
+        self.faults.push(Strike { fault, share, by });
+    }
+
+    pub fn end(&mut self, fault: FaultId) {
+        self.faults.retain(|strike| strike.fault != fault);
+    }
+
+    /// Draws whether a fault hits the next flight. Returns the first fault that does, and its delay. Every fault takes
+    /// its draw, so that they do not influence each other.
+    pub fn draw(&mut self) -> Option<(FaultId, u64)> {
+        let mut struck = None;
+        for strike in &self.faults {
+            let hits = strikes(&mut self.rng, strike.share);
+            if hits && struck.is_none() {
+                struck = Some((strike.fault, strike.by));
+            }
+        }
+        struck
+    }
+}
+
+/// A link in one direction.
+pub(crate) struct Link {
+    pub profile: LinkProfile,
+    /// Faults that slow it. The last one applies.
+    pub slowed: Vec<(FaultId, LinkProfile)>,
+    /// Faults that cut it. A fault that cuts off both hosts is listed twice.
+    pub cuts: Vec<FaultId>,
+    /// Faults that lose some of the flights.
+    pub loss: Chance,
+    /// Faults that delay some of the flights.
+    pub late: Chance,
+    /// When the last cut ended. Flights that departed before are lost.
+    pub healed_at: u64,
+    /// When the last byte so far will have left.
+    pub busy_until: u64,
+    /// The time that sending has taken while no fault slowed the link.
+    busy: u64,
+    rng: ChaCha8Rng,
+}
+
+impl Link {
+    pub fn effective(&self) -> &LinkProfile {
+        self.slowed.last().map_or(&self.profile, |(_, profile)| profile)
+    }
+
+    pub fn latency(&self) -> u64 {
+        nanos(self.effective().latency)
+    }
+
+    /// Sends `bytes` from `now` on, and returns when the last of them will have left.
+    pub fn occupy(&mut self, now: u64, bytes: usize) -> u64 {
+        let Some(limit) = self.effective().bytes_per_second else { return now };
+        let time = (bytes as u128 * 1_000_000_000).div_ceil(u128::from(limit.max(1)));
+        let time = u64::try_from(time).unwrap_or(u64::MAX);
+        self.busy_until = self.busy_until.max(now).saturating_add(time);
+        if self.slowed.is_empty() {
+            self.busy = self.busy.saturating_add(time);
+        }
+        self.busy_until
+    }
+
+    /// How long the link has been sending so far, without the time in which faults slowed it.
+    fn busy(&self, now: u64) -> u64 {
+        self.busy.saturating_sub(self.busy_until.saturating_sub(now))
+    }
+
+    /// The fault that slows a flight of `bytes` with this latency beyond what the link does at worst.
+    pub fn slowed_by(&self, bytes: usize, latency: u64) -> Option<FaultId> {
+        let (fault, slow) = self.slowed.last()?;
+        let rate = |profile: &LinkProfile| profile.bytes_per_second.unwrap_or(u64::MAX);
+        let late = latency > nanos(self.profile.latency) + nanos(self.profile.jitter);
+        (late || (bytes > 0 && rate(slow) < rate(&self.profile))).then_some(*fault)
+    }
+
+    /// Draws the latency of a flight.
+    pub fn draw_latency(&mut self) -> u64 {
+        let profile = *self.effective();
+        let jitter = nanos(profile.jitter);
+        nanos(profile.latency) + if jitter == 0 { 0 } else { below(&mut self.rng, jitter.saturating_add(1)) }
+    }
+}
+
+/// All links. Each is made when it is first used.
+pub(crate) struct Links {
+    default: LinkProfile,
+    /// The links by sender and receiver.
+    rows: Vec<Vec<Option<Box<Link>>>>,
+    /// Hosts that a fault has cut off from all others.
+    pub isolated: Vec<(FaultId, HostId)>,
+}
+
+impl Links {
+    pub fn new(default: LinkProfile) -> Self {
+        Self { default, rows: Vec::new(), isolated: Vec::new() }
+    }
+
+    /// The links of limited width, with the time that each has been sending so far.
+    pub fn busy(&self, now: u64) -> impl Iterator<Item = (HostId, HostId, u64)> {
+        let number = |index: usize| HostId(u32::try_from(index).expect("fewer hosts than that"));
+        self.rows.iter().enumerate().flat_map(move |(from, row)| {
+            let links = row.iter().enumerate().filter_map(|(to, link)| Some((to, link.as_deref()?)));
+            let limited = links.filter(|(_, link)| link.profile.bytes_per_second.is_some());
+            limited.map(move |(to, link)| (number(from), number(to), link.busy(now)))
+        })
+    }
+
+    #[inline]
+    pub fn get(&mut self, streams: Streams, hosts: &[HostState], from: HostId, to: HostId) -> &mut Link {
+        if !matches!(self.rows.get(from.index()).and_then(|row| row.get(to.index())), Some(Some(_))) {
+            return self.make(streams, hosts, from, to);
+        }
+        self.rows[from.index()][to.index()].as_mut().expect("looked at just now")
+    }
+
+    #[cold]
+    fn make(&mut self, streams: Streams, hosts: &[HostState], from: HostId, to: HostId) -> &mut Link {
+        if self.rows.len() <= from.index() {
+            self.rows.resize_with(from.index() + 1, Vec::new);
+        }
+        let row = &mut self.rows[from.index()];
+        if row.len() <= to.index() {
+            row.resize_with(to.index() + 1, || None);
+        }
+        row[to.index()].get_or_insert_with(|| {
+            let names = format!("{}/{}", hosts[from.index()].name, hosts[to.index()].name);
+            let isolated = self.isolated.iter().filter(|(_, host)| from != to && (*host == from || *host == to));
+            Box::new(Link {
+                profile: if from == to { LOOPBACK } else { self.default },
+                slowed: Vec::new(),
+                cuts: isolated.map(|(fault, _)| *fault).collect(),
+                healed_at: 0,
+                busy_until: 0,
+                busy: 0,
+                loss: Chance::new(streams.get(&format!("loss/{names}"))),
+                late: Chance::new(streams.get(&format!("late/{names}"))),
+                rng: streams.get(&format!("net/{names}")),
+            })
+        })
+    }
+}

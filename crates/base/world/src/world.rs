@@ -1,0 +1,533 @@
+//! The handle of a world, through which tests and scenarios run it.
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::future::{Future, poll_fn};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::pin::{Pin, pin};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
+use std::task::{Poll, Waker};
+use std::time::Duration;
+
+use protocol::run_time::Time;
+use rand_chacha::ChaCha8Rng;
+use runtime::cause::{self, Cause};
+use runtime::{Observation, lock};
+
+use crate::clock::{ClockSetting, EPOCH_MS, HostClock};
+use crate::disk::profile::DiskProfile;
+use crate::event::{Event, FactEvent};
+use crate::executor::{Executor, Node, quietly};
+use crate::fault::registry::Faults;
+use crate::hardware::machine::Hardware;
+use crate::heap::{Heap, Key};
+use crate::host::{End, HostState, Stop};
+use crate::ids::HostId;
+use crate::inner::{Counters, Inner, Out};
+use crate::kernel::Kernel;
+use crate::net::link::LinkProfile;
+use crate::net::ports::HostNet;
+use crate::net::state::{Net, TcpProfile};
+use crate::outside::PortState;
+use crate::strays;
+use crate::streams::Streams;
+use crate::trace::Trace;
+
+/// The settings of a world.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Config {
+    /// The speed of every link without a [`World::set_link`] of its own.
+    pub link: LinkProfile,
+    /// The TCP settings of every host.
+    pub tcp: TcpProfile,
+    /// The speed of every disk without a [`World::set_disk`] of its own.
+    pub disk: DiskProfile,
+}
+
+/// There are no more events, and the run has not ended.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("no event left at {at}s: {tasks} tasks wait for what will never come")]
+pub struct Stalled {
+    /// The time at which it stalled.
+    pub at: Time,
+    /// The number of tasks that wait.
+    pub tasks: u64,
+}
+
+/// A world. Clones are handles of the same world.
+#[derive(Clone)]
+pub struct World(Arc<Shared>);
+
+/// Is called whenever no task is ready, with the time of the next event, and has real clocks and threads. It returns
+/// `false` when that event is due, or `true` after an input that came sooner ([`World::arrive`]) or if it woke a task.
+pub type Pace<'a> = &'a mut dyn FnMut(&World, Option<Time>) -> bool;
+
+type Subscriber = Box<dyn FnMut(&Event) + Send>;
+type FactSubscriber = Box<dyn FnMut(FactEvent) + Send>;
+
+struct Shared {
+    inner: Mutex<Inner>,
+    /// A copy of `Inner::now`, which can be read without the lock.
+    now: AtomicU64,
+    executor: Executor,
+    subscribers: Mutex<Vec<Subscriber>>,
+    fact_subscriber: Mutex<Option<FactSubscriber>>,
+    /// Events that a subscriber caused while it received another one.
+    later: Mutex<Vec<Event>>,
+    has_later: AtomicBool,
+    stalled: AtomicBool,
+    main: Mutex<Option<Waker>>,
+}
+
+thread_local! {
+    /// Empty lists whose memory is used again.
+    static SPARE: Cell<Option<Box<Out>>> = const { Cell::new(None) };
+}
+
+impl std::fmt::Debug for World {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "World({:?})", self.now())
+    }
+}
+
+impl World {
+    /// Runs `f` beside a world with default settings. When `f` has ended, all processes are ended.
+    ///
+    /// # Panics
+    /// If `f` panics; if there are no more events before `f` ends ([`Stalled`]); if the thread is inside a tokio
+    /// runtime, whose timers would end at once without a warning.
+    pub fn run<F: Future>(seed: u64, f: impl FnOnce(Self) -> F) -> F::Output {
+        Self::run_with(seed, Config::default(), f).unwrap_or_else(|stalled| panic!("{stalled}"))
+    }
+
+    /// Like [`World::run`], with settings, and with [`Stalled`] as an error instead of a panic.
+    pub fn run_with<F: Future>(seed: u64, config: Config, f: impl FnOnce(Self) -> F) -> Result<F::Output, Stalled> {
+        Self::run_paced(seed, config, None, f)
+    }
+
+    /// Like [`World::run_with`]. Time moves only as `pace` lets it, if there is one.
+    pub fn run_paced<F: Future>(
+        seed: u64,
+        config: Config,
+        pace: Option<Pace<'_>>,
+        f: impl FnOnce(Self) -> F,
+    ) -> Result<F::Output, Stalled> {
+        assert!(
+            tokio::runtime::Handle::try_current().is_err(),
+            "a world must not run inside a tokio runtime: its timers would end at once"
+        );
+        let streams = Streams { seed };
+        let world = Self::new(streams, config);
+        let mut output = None;
+        let main = Box::pin(async { output = Some(f(world.clone()).await) });
+        world.drive(streams, pace, main)?;
+        Ok(output.expect("the future has ended"))
+    }
+
+    /// Runs the world until `main` ends. It takes any future, so that the compiler makes this once.
+    fn drive(
+        &self,
+        streams: Streams,
+        mut pace: Option<Pace<'_>>,
+        main: Pin<Box<dyn Future<Output = ()> + '_>>,
+    ) -> Result<(), Stalled> {
+        let main = async move {
+            let mut future = pin!(catching(main));
+            let output = poll_fn(|cx| {
+                *lock(&self.0.main) = Some(cx.waker().clone());
+                if self.0.stalled.load(Relaxed) {
+                    return Poll::Ready(Err(Stalled { at: self.now(), tasks: self.0.executor.live() }));
+                }
+                future.as_mut().poll(cx).map(Ok)
+            })
+            .await;
+            self.end_all();
+            output
+        };
+        let mut out = Out::default();
+        let output = self.0.executor.block_on(streams.get("scheduler"), || self.idle(&mut out, &mut pace), main);
+        self.clear();
+        match output {
+            Ok(Ok(())) => Ok(()),
+            Ok(Err(payload)) => resume_unwind(payload),
+            Err(stalled) => Err(stalled),
+        }
+    }
+
+    fn new(streams: Streams, config: Config) -> Self {
+        Self(Arc::new(Shared {
+            inner: Mutex::new(Inner {
+                now: 0,
+                epoch_ms: EPOCH_MS,
+                heap: Heap::default(),
+                hosts: Vec::new(),
+                by_name: BTreeMap::new(),
+                net: Net::new(config.link, config.tcp),
+                hardware: Hardware::default(),
+                faults: Faults::default(),
+                streams,
+                trace: Trace::new(streams.seed),
+                counters: Counters::default(),
+                out: Out::default(),
+                observed: false,
+                reports_facts: false,
+                disk_profile: config.disk,
+                kernel: Kernel::default(),
+                current: 0,
+            }),
+            now: AtomicU64::new(0),
+            executor: Executor::default(),
+            subscribers: Mutex::default(),
+            fact_subscriber: Mutex::default(),
+            later: Mutex::default(),
+            has_later: AtomicBool::new(false),
+            stalled: AtomicBool::new(false),
+            main: Mutex::default(),
+        }))
+    }
+
+    /// Adds a host. Addresses and random streams use its name.
+    ///
+    /// # Panics
+    /// If there is a host of this name.
+    pub fn add_host(&self, name: &str) -> HostId {
+        self.with(|inner| {
+            let host = HostId(inner.hosts.len() as u32);
+            let name: Arc<str> = name.into();
+            let before = inner.by_name.insert(Arc::clone(&name), host);
+            assert!(before.is_none(), "there is a host {name} already");
+            inner.hosts.push(HostState {
+                name,
+                up: true,
+                starts: 0,
+                process: None,
+                last_end: None,
+                end_waiters: Vec::new(),
+                clock: Arc::new(HostClock::new(inner.epoch_ms)),
+                clock_setting: ClockSetting::default(),
+                net: HostNet::default(),
+                devices: BTreeMap::new(),
+                paused: 0,
+                crash_points: Vec::new(),
+                parked: Vec::new(),
+            });
+            host
+        })
+    }
+
+    /// The host of this name.
+    pub fn host(&self, name: &str) -> Option<HostId> {
+        self.with(|inner| inner.by_name.get(name).copied())
+    }
+
+    /// The name of a host.
+    pub fn name(&self, host: HostId) -> Arc<str> {
+        self.with(|inner| Arc::clone(&inner.host(host).name))
+    }
+
+    /// Ends the process on `host`, if one is running. With [`Stop::Lost`] the machine disappears too.
+    pub fn stop(&self, host: HostId, how: Stop) {
+        self.with(|inner| match how {
+            Stop::Exit => inner.end(host, End::Exited, true),
+            Stop::Kill => inner.end(host, End::Killed, true),
+            Stop::Lost => inner.end(host, End::Lost, false),
+        });
+    }
+
+    /// Whether a process runs on `host`.
+    pub fn is_running(&self, host: HostId) -> bool {
+        self.with(|inner| inner.host(host).process.is_some())
+    }
+
+    /// Waits until no process is running on `host`. Returns how the last one ended, or [`End::Exited`] if there was
+    /// none.
+    pub async fn ended(&self, host: HostId) -> End {
+        poll_fn(|cx| {
+            self.with(|inner| {
+                let state = inner.host_mut(host);
+                if state.process.is_none() {
+                    return Poll::Ready(state.last_end.clone().unwrap_or(End::Exited));
+                }
+                if !state.end_waiters.iter().any(|waker| waker.will_wake(cx.waker())) {
+                    state.end_waiters.push(cx.waker().clone());
+                }
+                Poll::Pending
+            })
+        })
+        .await
+    }
+
+    /// Pauses the process on `host`, while its machine goes on. Timers that end meanwhile ring when the process
+    /// resumes.
+    pub fn pause(&self, host: HostId) {
+        self.with(|inner| inner.pause(host));
+    }
+
+    /// Ends one [`World::pause`].
+    pub fn resume(&self, host: HostId) {
+        self.with(|inner| inner.resume(host));
+    }
+
+    /// For a [`Pace`]: moves the time to an input, which comes before the next event. `digest` stands for its content
+    /// in the trace. Tasks are to be woken only after this.
+    pub fn arrive(&self, at: Time, digest: u64) {
+        cause::set(Cause(self.with(|inner| inner.arrive(at, digest))));
+        self.0.now.store(at.0, Relaxed);
+    }
+
+    /// For a [`Pace`]: whether a task was woken, and must run before the time moves.
+    #[doc(hidden)]
+    pub fn has_ready_tasks(&self) -> bool {
+        self.0.executor.has_ready_tasks()
+    }
+
+    /// Whether the process on `host` is paused.
+    pub fn is_paused(&self, host: HostId) -> bool {
+        self.with(|inner| inner.host(host).paused > 0)
+    }
+
+    /// What a connection from one host to a port of another would meet now.
+    pub fn port_state(&self, from: HostId, to: HostId, port: u16) -> PortState {
+        self.with(|inner| inner.port_state(from, to, port))
+    }
+
+    /// Makes this the true date, in ms since 1970. All wall clocks move with it.
+    pub fn set_date(&self, date_ms: i64) {
+        self.with(|inner| inner.set_date(date_ms));
+    }
+
+    /// Sets the clocks of `host`. Faults of clocks add to this setting. The monotonic clock does not jump.
+    pub fn set_clock(&self, host: HostId, setting: ClockSetting) {
+        self.with(|inner| {
+            inner.host_mut(host).clock_setting = setting;
+            inner.adjust_clock(host);
+        });
+    }
+
+    /// The true time.
+    pub fn now(&self) -> Time {
+        Time(self.0.now.load(Relaxed))
+    }
+
+    /// Waits in true time.
+    pub async fn sleep(&self, duration: Duration) {
+        self.sleep_until(self.now() + duration).await;
+    }
+
+    /// Waits in true time.
+    pub async fn sleep_until(&self, at: Time) {
+        let mut timer = WorldTimer { world: self, key: None };
+        poll_fn(|cx| {
+            if self.now() >= at {
+                return Poll::Ready(());
+            }
+            timer.key = Some(self.with(|inner| inner.timer(None, at.0, cx.waker(), timer.key)));
+            Poll::Pending
+        })
+        .await;
+    }
+
+    /// Runs `future` for at most `duration` of true time; `None` if it did not end.
+    pub async fn timeout<F: Future>(&self, duration: Duration, future: F) -> Option<F::Output> {
+        let mut future = pin!(future);
+        let mut sleep = pin!(self.sleep(duration));
+        poll_fn(|cx| match future.as_mut().poll(cx) {
+            Poll::Ready(output) => Poll::Ready(Some(output)),
+            Poll::Pending => sleep.as_mut().poll(cx).map(|()| None),
+        })
+        .await
+    }
+
+    /// The stream of random numbers called `name`.
+    pub fn rng(&self, name: &str) -> ChaCha8Rng {
+        self.with(|inner| inner.streams.get(name))
+    }
+
+    /// Calls `subscriber` with every event from now on, in order, while the lock is not held. It must not panic.
+    pub fn on_event(&self, subscriber: Box<dyn FnMut(&Event) + Send>) {
+        self.with(|inner| inner.observed = true);
+        lock(&self.0.subscribers).push(subscriber);
+    }
+
+    /// Calls `subscriber` with every fact from now on, in order with the events. It must neither panic nor call the
+    /// world.
+    pub fn on_fact(&self, subscriber: Box<dyn FnMut(FactEvent) + Send>) {
+        self.with(|inner| inner.reports_facts = true);
+        *lock(&self.0.fact_subscriber) = Some(subscriber);
+    }
+
+    /// Reports that something happened to the world, or to `host` from outside.
+    pub fn observe(&self, host: Option<HostId>, what: Observation) {
+        let cause = cause::current();
+        if let Some((id, at)) = self.with(|inner| inner.stamp(host, cause, &what)) {
+            self.publish(&[Event { id, at, host, cause, what }]);
+        }
+    }
+
+    /// Makes the node for the tasks of a new process.
+    pub(crate) fn node(&self) -> Node {
+        self.0.executor.node()
+    }
+
+    /// Calls `f` while holding the lock, and then runs what `f` left in [`Out`].
+    pub(crate) fn with<R>(&self, f: impl FnOnce(&mut Inner) -> R) -> R {
+        let mut inner = lock(&self.0.inner);
+        let result = f(&mut inner);
+        if !inner.out.is_empty() {
+            self.release(inner);
+        }
+        result
+    }
+
+    /// Releases the lock, and runs what was left in [`Out`]. It is a function of its own so that it is compiled once.
+    #[inline(never)]
+    fn release(&self, mut inner: MutexGuard<'_, Inner>) {
+        let mut out = SPARE.try_with(Cell::take).ok().flatten().unwrap_or_default();
+        std::mem::swap(&mut inner.out, &mut *out);
+        drop(inner);
+        self.flush(&mut out);
+        if out.is_empty() {
+            // A thread that is ending keeps nothing.
+            let _ending = SPARE.try_with(|spare| spare.set(Some(out)));
+        }
+    }
+
+    /// Moves time until an event wakes a task or completes an operation. `out` is empty and only provides its memory.
+    fn idle(&self, out: &mut Out, pace: &mut Option<Pace<'_>>) {
+        loop {
+            if let Some(pace) = pace {
+                let next = self.with(|inner| inner.heap.next()).map(Time);
+                if strays::outside(|| pace(self, next)) {
+                    return;
+                }
+            }
+            let mut inner = lock(&self.0.inner);
+            let moved = inner.advance();
+            self.0.now.store(inner.now, Relaxed);
+            std::mem::swap(&mut inner.out, out);
+            drop(inner);
+            let concerns = !out.wakes.is_empty() || !out.completions.is_empty();
+            self.flush(out);
+            if !moved {
+                self.0.stalled.store(true, Relaxed);
+                let main = lock(&self.0.main).take();
+                if let Some(waker) = main {
+                    waker.wake();
+                }
+                return;
+            }
+            if concerns {
+                return;
+            }
+        }
+    }
+
+    fn flush(&self, out: &mut Out) {
+        let before = cause::current();
+        if !out.events.is_empty() {
+            self.publish(&out.events);
+            out.events.clear();
+        }
+        if !out.facts.is_empty()
+            && let Some(subscriber) = &mut *lock(&self.0.fact_subscriber)
+        {
+            out.facts.drain(..).for_each(subscriber);
+        }
+        for (event, waker) in out.wakes.drain(..) {
+            cause::set(Cause(event));
+            waker.wake();
+        }
+        for (event, host, start, done, result) in out.completions.drain(..) {
+            cause::set(Cause(event));
+            if let Err(message) = quietly(|| done(result)) {
+                self.with(|inner| {
+                    if inner.is_running(host, start) {
+                        inner.end(host, End::Panicked { task: "disk completion", message }, true);
+                    }
+                });
+            }
+        }
+        cause::set(before);
+        out.garbage.clear();
+    }
+
+    /// Passes events to the subscribers. Events that a subscriber causes follow after it has returned.
+    fn publish(&self, events: &[Event]) {
+        let mut subscribers = match self.0.subscribers.try_lock() {
+            Ok(subscribers) => subscribers,
+            Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
+            Err(TryLockError::WouldBlock) => {
+                // A subscriber caused these events. The running call of this function passes them on.
+                lock(&self.0.later).extend_from_slice(events);
+                self.0.has_later.store(true, Relaxed);
+                return;
+            }
+        };
+        for event in events {
+            subscribers.iter_mut().for_each(|subscriber| subscriber(event));
+        }
+        while self.0.has_later.load(Relaxed) {
+            self.0.has_later.store(false, Relaxed);
+            let later = std::mem::take(&mut *lock(&self.0.later));
+            for event in later {
+                subscribers.iter_mut().for_each(|subscriber| subscriber(&event));
+            }
+        }
+    }
+
+    fn end_all(&self) {
+        let hosts = self.with(|inner| inner.hosts.len() as u32);
+        for host in (0..hosts).map(HostId) {
+            let node = self.with(|inner| {
+                let process = inner.host_mut(host).process.take()?;
+                process.alive.store(false, Relaxed);
+                Some(process.node)
+            });
+            if let Some(node) = node {
+                node.kill();
+            }
+        }
+    }
+
+    /// Drops wakers, completions and subscribers, which refer to the world and would keep it alive.
+    fn clear(&self) {
+        let (events, net, out) = self.with(|inner| {
+            let net = std::mem::replace(&mut inner.net, Net::new(LinkProfile::default(), TcpProfile::default()));
+            let disks = inner.hosts.iter_mut().flat_map(|host| host.devices.values_mut());
+            let held: Vec<_> = disks.flat_map(|device| std::mem::take(&mut device.held)).collect();
+            (inner.heap.clear(), net, (std::mem::take(&mut inner.out), std::mem::take(&mut inner.hardware), held))
+        });
+        drop((events, net, out));
+        lock(&self.0.subscribers).clear();
+        *lock(&self.0.fact_subscriber) = None;
+        *lock(&self.0.main) = None;
+    }
+}
+
+/// A timer of the world. Dropping it removes its registration.
+struct WorldTimer<'a> {
+    world: &'a World,
+    key: Option<Key>,
+}
+
+impl Drop for WorldTimer<'_> {
+    fn drop(&mut self) {
+        if let Some(key) = self.key {
+            let event = self.world.with(|inner| inner.heap.cancel(key));
+            drop(event);
+        }
+    }
+}
+
+/// Runs a future and returns its panic as an error.
+async fn catching<F: Future>(future: F) -> Result<F::Output, Box<dyn std::any::Any + Send>> {
+    let mut future = pin!(future);
+    poll_fn(|cx| match catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx))) {
+        Ok(Poll::Pending) => Poll::Pending,
+        Ok(Poll::Ready(output)) => Poll::Ready(Ok(output)),
+        Err(payload) => Poll::Ready(Err(payload)),
+    })
+    .await
+}

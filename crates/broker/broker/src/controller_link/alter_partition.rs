@@ -1,0 +1,216 @@
+//! AlterPartition: one request carries all waiting changes, and only one request is in flight.
+
+use std::collections::BTreeMap;
+
+use metadata::LeaderRecovery;
+use protocol::messages::alter_partition_request::{AlterPartitionRequest, BrokerState, PartitionData, TopicData};
+use protocol::messages::alter_partition_response::{self, AlterPartitionResponse};
+use protocol::{BrokerEpoch, ErrorCode, LeaderEpoch, Monotonic, NodeId, PartitionEpoch, TopicIdPartition, Uuid};
+use replication::{AlterPartition, AlterResponse};
+use runtime::Inbox;
+
+use super::channel::{Attempt, ControllerChannel};
+use super::status::Shared;
+
+/// A change that a shard requests for the ISR of a partition which it leads.
+pub struct IsrChange {
+    pub partition: TopicIdPartition,
+    /// The new ISR. An entry for this broker itself needs no epoch.
+    pub change: AlterPartition,
+    /// Whether the leader has recovered from an unclean election.
+    pub recovery: LeaderRecovery,
+    /// Called exactly once with the outcome, in the task of this file: it must not wait.
+    pub done: Box<dyn FnOnce(AlterResponse) + Send>,
+}
+
+impl std::fmt::Debug for IsrChange {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "IsrChange({:?} {:?})", self.partition, self.change)
+    }
+}
+
+/// Sends the changes that arrive, until no shard can send any more.
+pub async fn run(node: NodeId, shared: Shared, mut channel: ControllerChannel, mut inbox: Inbox<IsrChange>) {
+    let mut waiting: BTreeMap<TopicIdPartition, IsrChange> = BTreeMap::new();
+    loop {
+        if waiting.is_empty() {
+            match inbox.recv().await {
+                Some(alter) => add(&mut waiting, alter),
+                None => return,
+            }
+        }
+        // Changes that arrived in the meantime are added, also to a request that is repeated. For each partition the
+        // newest one counts.
+        while let Some(alter) = inbox.try_recv() {
+            add(&mut waiting, alter);
+        }
+        let request = request(node, shared.status().epoch, &waiting);
+        match channel.attempt(&request, Monotonic::NEVER).await {
+            Attempt::Answer(response) if response.error_code == ErrorCode::NotController.code() => {
+                instrument::sometimes!("controller_moved");
+            }
+            Attempt::Answer(response) => {
+                respond(std::mem::take(&mut waiting), &response);
+                continue;
+            }
+            Attempt::Hopeless(error) => {
+                tracing::error!(%error, "the request to alter partitions cannot be sent");
+                std::mem::take(&mut waiting).into_values().for_each(|alter| (alter.done)(AlterResponse::Unknown));
+                continue;
+            }
+            Attempt::Again => {}
+        }
+        channel.back_off(Monotonic::NEVER).await;
+    }
+}
+
+fn add(waiting: &mut BTreeMap<TopicIdPartition, IsrChange>, alter: IsrChange) {
+    if let Some(older) = waiting.insert(alter.partition, alter) {
+        (older.done)(AlterResponse::Unknown);
+    }
+}
+
+fn request(node: NodeId, epoch: BrokerEpoch, waiting: &BTreeMap<TopicIdPartition, IsrChange>) -> AlterPartitionRequest {
+    let mut topics: BTreeMap<Uuid, TopicData> = BTreeMap::new();
+    for (id, alter) in waiting {
+        let member = |(member, fetched): &(NodeId, BrokerEpoch)| BrokerState {
+            broker_id: member.0,
+            broker_epoch: if *member == node { epoch.0 } else { fetched.0 },
+            ..Default::default()
+        };
+        let topic =
+            topics.entry(id.topic_id).or_insert_with(|| TopicData { topic_id: id.topic_id, ..Default::default() });
+        topic.partitions.push(PartitionData {
+            partition_index: id.partition,
+            leader_epoch: alter.change.leader_epoch.0,
+            new_isr_with_epochs: alter.change.isr.iter().map(member).collect(),
+            leader_recovery_state: alter.recovery.code(),
+            partition_epoch: alter.change.partition_epoch.0,
+            ..Default::default()
+        });
+    }
+    AlterPartitionRequest {
+        broker_id: node.0,
+        broker_epoch: epoch.0,
+        topics: topics.into_values().collect(),
+        ..Default::default()
+    }
+}
+
+fn respond(waiting: BTreeMap<TopicIdPartition, IsrChange>, response: &AlterPartitionResponse) {
+    let mut responses: BTreeMap<TopicIdPartition, AlterResponse> = BTreeMap::new();
+    if response.error_code == 0 {
+        for topic in &response.topics {
+            for partition in &topic.partitions {
+                let id = TopicIdPartition { topic_id: topic.topic_id, partition: partition.partition_index };
+                responses.insert(id, outcome(partition));
+            }
+        }
+    }
+    // If the whole request is refused, or the response omits a partition, the outcome is unknown.
+    for (id, alter) in waiting {
+        (alter.done)(responses.remove(&id).unwrap_or(AlterResponse::Unknown));
+    }
+}
+
+fn outcome(partition: &alter_partition_response::PartitionData) -> AlterResponse {
+    match ErrorCode::from_code(partition.error_code) {
+        ErrorCode::None => AlterResponse::Committed {
+            leader: NodeId(partition.leader_id),
+            leader_epoch: LeaderEpoch(partition.leader_epoch),
+            partition_epoch: PartitionEpoch(partition.partition_epoch),
+            isr: partition.isr.iter().copied().map(NodeId).collect(),
+        },
+        ErrorCode::IneligibleReplica | ErrorCode::OperationNotAttempted => AlterResponse::NotDone,
+        ErrorCode::UnknownTopicId
+        | ErrorCode::UnknownTopicOrPartition
+        | ErrorCode::FencedLeaderEpoch
+        | ErrorCode::InvalidUpdateVersion
+        | ErrorCode::InvalidRequest
+        | ErrorCode::NewLeaderElected => AlterResponse::Superseded,
+        _ => AlterResponse::Unknown,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{Arc, Mutex};
+
+    use super::*;
+
+    type Outcomes = Arc<Mutex<Vec<(i32, AlterResponse)>>>;
+
+    fn wish(partition: i32, epoch: i32, outcomes: &Outcomes) -> IsrChange {
+        let outcomes = Arc::clone(outcomes);
+        IsrChange {
+            partition: TopicIdPartition { topic_id: Uuid::from_halves(1, 1), partition },
+            change: AlterPartition {
+                leader_epoch: LeaderEpoch(3),
+                partition_epoch: PartitionEpoch(epoch),
+                isr: vec![(NodeId(1), BrokerEpoch::NONE), (NodeId(2), BrokerEpoch(20))],
+            },
+            recovery: LeaderRecovery::Recovered,
+            done: Box::new(move |response| outcomes.lock().expect("one thread").push((partition, response))),
+        }
+    }
+
+    #[test]
+    fn a_newer_change_replaces_the_older_one() {
+        let outcomes = Outcomes::default();
+        let mut waiting = BTreeMap::new();
+        add(&mut waiting, wish(0, 7, &outcomes));
+        add(&mut waiting, wish(0, 8, &outcomes));
+        assert_eq!(*outcomes.lock().expect("one thread"), [(0, AlterResponse::Unknown)]);
+        let request = request(NodeId(1), BrokerEpoch(10), &waiting);
+        let sent = &request.topics[0].partitions[0];
+        assert_eq!((request.broker_epoch, sent.partition_epoch), (10, 8));
+        let epochs: Vec<i64> = sent.new_isr_with_epochs.iter().map(|member| member.broker_epoch).collect();
+        assert_eq!(epochs, [10, 20], "the sender's own epoch is the registration's");
+    }
+
+    #[test]
+    fn each_change_gets_exactly_one_outcome() {
+        let outcomes = Outcomes::default();
+        let mut waiting = BTreeMap::new();
+        for partition in 0..5 {
+            add(&mut waiting, wish(partition, 7, &outcomes));
+        }
+        let answered = |partition_index, code: ErrorCode| alter_partition_response::PartitionData {
+            partition_index,
+            error_code: code.code(),
+            leader_id: 1,
+            leader_epoch: 3,
+            partition_epoch: 8,
+            isr: vec![1, 2],
+            ..Default::default()
+        };
+        let response = AlterPartitionResponse {
+            topics: vec![alter_partition_response::TopicData {
+                topic_id: Uuid::from_halves(1, 1),
+                partitions: vec![
+                    answered(0, ErrorCode::None),
+                    answered(1, ErrorCode::IneligibleReplica),
+                    answered(2, ErrorCode::FencedLeaderEpoch),
+                    answered(3, ErrorCode::UnknownServerError),
+                ],
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        respond(waiting, &response);
+        let committed = AlterResponse::Committed {
+            leader: NodeId(1),
+            leader_epoch: LeaderEpoch(3),
+            partition_epoch: PartitionEpoch(8),
+            isr: vec![NodeId(1), NodeId(2)],
+        };
+        let expected = [
+            (0, committed),
+            (1, AlterResponse::NotDone),
+            (2, AlterResponse::Superseded),
+            (3, AlterResponse::Unknown),
+            (4, AlterResponse::Unknown),
+        ];
+        assert_eq!(*outcomes.lock().expect("one thread"), expected);
+    }
+}

@@ -1,0 +1,73 @@
+//! Requests about transactions. A handler divides them by transactional id, and passes each part to the shard that has
+//! the id's partition of `__transaction_state`.
+//!
+//! | file | has |
+//! |---|---|
+//! | `producers` | InitProducerId with a transactional id, EndTxn |
+//! | `partitions` | AddPartitionsToTxn, AddOffsetsToTxn |
+//! | `offsets` | TxnOffsetCommit |
+//! | `markers` | WriteTxnMarkers |
+//! | `describe` | DescribeTransactions, ListTransactions |
+
+pub mod describe;
+pub mod markers;
+pub mod offsets;
+pub mod partitions;
+pub mod producers;
+
+use config::values::BrokerValues;
+use coordinator::partition_of;
+use coordinator::transactions::{Request, Response};
+use metadata::Image;
+use protocol::{ErrorCode, Str, TopicIdPartition};
+use tokio::sync::oneshot;
+
+use super::HandlerContext;
+use super::groups::Submitted;
+use crate::shard::requests::verification::Transactional;
+use crate::shard::{ShardMessage, TRANSACTIONS_TOPIC};
+
+/// The partition with the records of a transactional id; `None` before the topic exists.
+pub fn partition(image: &Image, id: &str) -> Option<TopicIdPartition> {
+    let topic = image.topic_named(TRANSACTIONS_TOPIC)?;
+    let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
+    Some(TopicIdPartition { topic_id: topic.id, partition: partition_of(id, count) })
+}
+
+/// What a partition asks the coordinator before it takes data of a transaction. `None` if it asks nothing.
+pub fn to_verify(broker: &HandlerContext, image: &Image, id: Str, joins: bool) -> Option<Transactional> {
+    let verifies = || {
+        let value = BrokerValues::new(image, &broker.config).value("transaction.partition.verification.enable");
+        value.is_none_or(|value| !value.trim().eq_ignore_ascii_case("false"))
+            && !instrument::planted!(late_produce_hangs_txn)
+    };
+    (joins || verifies()).then_some(Transactional { id, joins })
+}
+
+#[doc(hidden)]
+pub use to_verify as question;
+
+/// Passes a request to the coordinator of a transactional id.
+fn ask(broker: &HandlerContext, image: &Image, id: &str, request: Request) -> Submitted<Response> {
+    match partition(image, id) {
+        Some(partition) => ask_partition(broker, partition, request),
+        None => Submitted::Now(Box::new(request.refused(ErrorCode::NotCoordinator))),
+    }
+}
+
+/// Passes a request to the coordinator of one partition of `__transaction_state`.
+fn ask_partition(broker: &HandlerContext, partition: TopicIdPartition, request: Request) -> Submitted<Response> {
+    let (reply, response) = oneshot::channel();
+    let shard = broker.shards.owner(TRANSACTIONS_TOPIC, partition.partition);
+    let request = Box::new(request);
+    broker.shards.post(shard, ShardMessage::CoordinateTransaction { partition, request, reply });
+    Submitted::Soon(response)
+}
+
+/// The error code for a client. Old versions know no PRODUCER_FENCED.
+const fn known(error_code: i16, knows_fenced: bool) -> i16 {
+    if !knows_fenced && error_code == ErrorCode::ProducerFenced.code() {
+        return ErrorCode::InvalidProducerEpoch.code();
+    }
+    error_code
+}

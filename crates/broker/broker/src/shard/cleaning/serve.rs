@@ -1,0 +1,118 @@
+//! What a shard does for the cleaner.
+
+use std::collections::BTreeMap;
+
+use protocol::{Offset, TopicIdPartition};
+use replication::Role;
+use runtime::{Observation, effect};
+
+use super::request::{Candidate, CleaningEnd, CleaningJob, CleaningRequest, LogId};
+use crate::shard::partition::state::HostedPartition;
+use crate::shard::partition::waiting::Purpose;
+use crate::shard::rules;
+use crate::shard::state::{Shard, Slot};
+
+impl Shard {
+    pub fn cleaning(&mut self, request: CleaningRequest) {
+        match request {
+            CleaningRequest::Survey(reply) => drop(reply.send(self.survey())),
+            CleaningRequest::Begin(log, reply) => {
+                if let Some(job) = self.begin_cleaning(log) {
+                    let _ = reply.send(Box::new(job));
+                }
+            }
+            CleaningRequest::Replace(log, segment, reply) => {
+                let Some(hosted) = hosted(&mut self.slots, log) else { return };
+                let partition = hosted.name.clone();
+                let end = segment.end();
+                self.ctx.env.observe(Observation::LogCleaned { partition, end });
+                self.ctx.env.before(effect!("partition.replace"));
+                let ticket = hosted.log.replace(segment);
+                self.ctx.env.after(effect!("partition.replace"));
+                hosted.tickets.insert(ticket, Purpose::Replace(reply));
+                hosted.settle(&mut self.ctx);
+            }
+            CleaningRequest::End(log, end) => self.end_cleaning(log, end),
+        }
+    }
+
+    /// Lets a log take records again that has waited for the checkpoint of its first dirty offset.
+    pub fn lowered_stored(&mut self, log: LogId) {
+        let Some(hosted) = hosted(&mut self.slots, log) else { return };
+        hosted.cleaning.lowered_stored();
+        hosted.retry(&mut self.ctx);
+        hosted.settle(&mut self.ctx);
+    }
+
+    fn survey(&mut self) -> Vec<Candidate> {
+        if !std::mem::replace(&mut self.has_surveyed, true) {
+            // The recovery points must be in their checkpoint before that of the cleaner is first written.
+            self.report(true);
+        }
+        let now = self.ctx.now.wall;
+        let Some(image) = self.image.as_ref().filter(|_| self.stopping.is_none()) else { return Vec::new() };
+        let open = self.slots.values().filter_map(|slot| match slot {
+            Slot::Open(hosted, _) => Some(&**hosted),
+            _ => None,
+        });
+        let candidate = |hosted: &HostedPartition| {
+            let _span = tracing::trace_span!("cleaner", partition = %hosted.name).entered();
+            let rules = rules::cleaning(image, &self.ctx.config, &hosted.name.topic);
+            let dirty = hosted.log.dirty(hosted.cleaning.cleaned, hosted.cleanable_end(), now, &rules);
+            let log = (hosted.id, hosted.opening);
+            Candidate { log, name: hosted.name.clone(), dirty, is_due: dirty.is_due(&rules) }
+        };
+        open.filter(|hosted| hosted.can_be_cleaned()).map(candidate).collect()
+    }
+
+    fn begin_cleaning(&mut self, log: LogId) -> Option<CleaningJob> {
+        let image = self.image.clone().filter(|_| self.stopping.is_none())?;
+        let hosted = hosted(&mut self.slots, log).filter(|hosted| hosted.can_be_cleaned())?;
+        let _span = tracing::trace_span!("cleaner", partition = %hosted.name).entered();
+        let rules = rules::cleaning(&image, &self.ctx.config, &hosted.name.topic);
+        let dirty = hosted.log.dirty(hosted.cleaning.cleaned, hosted.cleanable_end(), self.ctx.now.wall, &rules);
+        let mut plan = hosted.log.plan_cleaning(&dirty);
+        plan.keeps_markers = image.partition(log.0).is_none_or(|it| it.isr.len() < it.replicas.len());
+        Some(CleaningJob { plan, delete_retention_ms: rules.delete_retention_ms, alive: hosted.cleaning.begin() })
+    }
+
+    fn end_cleaning(&mut self, log: LogId, end: CleaningEnd) {
+        let stopping = self.stopping.is_some();
+        let Some(hosted) = hosted(&mut self.slots, log) else { return };
+        hosted.cleaning.end(end);
+        if stopping {
+            return;
+        }
+        // Retention has waited for the cleaner.
+        hosted.retain(&mut self.ctx);
+        if matches!(end, CleaningEnd::Clean(_)) {
+            self.report(false);
+        }
+    }
+}
+
+fn hosted(slots: &mut BTreeMap<TopicIdPartition, Slot>, (partition, opening): LogId) -> Option<&mut HostedPartition> {
+    match slots.get_mut(&partition) {
+        Some(Slot::Open(hosted, _)) if hosted.opening == opening => Some(hosted),
+        _ => None,
+    }
+}
+
+impl HostedPartition {
+    fn can_be_cleaned(&self) -> bool {
+        let is_idle = !self.cleaning.is_running && !self.is_cutting();
+        let is_sound = !self.cleaning.has_failed && !self.closed && self.view.role != Role::Offline;
+        self.log.config().compacted && is_idle && is_sound
+    }
+
+    /// Everything below is committed and decided. An uncommitted record could otherwise remove a committed one and then
+    /// be cut.
+    fn cleanable_end(&self) -> Offset {
+        // KAFKA-13194: without an open transaction nothing but the end of the log was a bound.
+        let is_decided = self.view.last_stable_offset == self.view.high_watermark;
+        if instrument::planted!(clean_past_hw) && is_decided {
+            return self.view.log_end_offset;
+        }
+        self.view.last_stable_offset
+    }
+}

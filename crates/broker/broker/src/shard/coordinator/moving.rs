@@ -1,0 +1,125 @@
+//! Moves groups to the partition where clients look for them.
+//!
+//! After it has loaded its log, a coordinator hands the offsets of groups that belong elsewhere over to their
+//! coordinator, as commits. An offset that was committed there meanwhile stays. Then it deletes the group.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use coordinator::{Offsets, Request, partition_of};
+use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
+use protocol::messages::{OffsetCommitRequest, OffsetFetchRequest};
+use protocol::{ErrorCode, Request as _, Str, TopicIdPartition};
+use tokio::sync::oneshot;
+use transport::client::{Channel, RpcError};
+
+use crate::shard::message::ShardMessage;
+use crate::shard::requests::moves::Move;
+use crate::shard::state::{Shard, Slot};
+
+/// The newest versions in which topics have names.
+const NAMED: i16 = 9;
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const LONGEST_PAUSE: Duration = Duration::from_secs(60);
+
+impl Shard {
+    /// Moves the groups of coordinators that have just loaded their log, if they belong elsewhere.
+    pub fn move_groups(&mut self) {
+        for Move { partition, tries } in std::mem::take(&mut self.ctx.moves) {
+            let (Some(Slot::Open(hosted, _)), Some(image)) = (self.slots.get(&partition), &self.image) else {
+                continue;
+            };
+            let (Some(coordinator), Some(topic)) = (&hosted.coordinator, image.topic(partition.topic_id)) else {
+                continue;
+            };
+            let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
+            let misplaced = coordinator.machine.misplaced(partition.partition, count);
+            if misplaced.is_empty() {
+                continue;
+            }
+            instrument::sometimes!("groups_moved");
+            let leaders = misplaced.into_iter().map(|(group, offsets)| {
+                let leader = topic.partitions.get(&partition_of(&group, count)).map(|it| it.leader);
+                (group, offsets, leader.filter(|leader| !leader.is_none()))
+            });
+            let leaders: Vec<_> = leaders.collect();
+            tracing::info!(partition = %hosted.name, groups = leaders.len(), "groups move to the partitions where clients look for them");
+            let mut groups = Vec::new();
+            for (group, offsets, leader) in leaders {
+                let channel = leader.and_then(|leader| self.coordinator_channel(leader));
+                groups.push((group, offsets, channel));
+            }
+            let env = self.ctx.env.clone();
+            let post = self.ctx.post.clone();
+            self.ctx.env.spawn_detached("group-mover", async move {
+                let mut is_done = true;
+                for (group, offsets, channel) in groups {
+                    let moved = match channel {
+                        Some(channel) => hand_over(&channel, &group, &offsets).await,
+                        None => Ok(false),
+                    };
+                    if matches!(moved, Ok(true)) {
+                        post.post(ShardMessage::GroupMoved { partition, group });
+                    } else {
+                        is_done = false;
+                    }
+                }
+                if !is_done {
+                    env.sleep(FIRST_PAUSE.saturating_mul(1 << tries.min(16)).min(LONGEST_PAUSE)).await;
+                    post.post(ShardMessage::MoveGroups(Move { partition, tries: tries + 1 }));
+                }
+            });
+        }
+    }
+
+    /// The coordinator of a group has its offsets, so this one forgets them.
+    pub fn group_moved(&mut self, partition: TopicIdPartition, group: Str) {
+        // A group that had members is deleted after the next load, when their sessions are over.
+        let (reply, _) = oneshot::channel();
+        self.coordinate::<coordinator::Coordinator>(partition, Box::new(Request::Delete(group)), reply);
+    }
+}
+
+/// Commits the offsets that the group does not have yet. Returns whether its coordinator took them.
+async fn hand_over(channel: &Channel, group: &Str, offsets: &Offsets) -> Result<bool, RpcError> {
+    let connection = channel.connection().await?;
+    let wanted = OffsetFetchRequestGroup { group_id: group.clone(), topics: None, ..Default::default() };
+    let request = OffsetFetchRequest { groups: vec![wanted], require_stable: true, ..Default::default() };
+    let version = connection.version(OffsetFetchRequest::KEY)?.min(NAMED);
+    let mut response = connection.send_version(&request, version).await?;
+    let Some(known) = response.groups.pop().filter(|group| group.error_code == 0) else { return Ok(false) };
+    let known: BTreeSet<(&Str, i32)> = known
+        .topics
+        .iter()
+        .flat_map(|topic| topic.partitions.iter().map(|partition| (&topic.name, partition.partition_index)))
+        .collect();
+    let mut topics: Vec<OffsetCommitRequestTopic> = Vec::new();
+    for ((topic, partition), value) in offsets.iter().filter(|((topic, index), _)| !known.contains(&(topic, *index))) {
+        if topics.last().is_none_or(|last| last.name != *topic) {
+            topics.push(OffsetCommitRequestTopic { name: topic.clone(), ..Default::default() });
+        }
+        let partition = OffsetCommitRequestPartition {
+            partition_index: *partition,
+            committed_offset: value.offset,
+            committed_leader_epoch: value.leader_epoch,
+            committed_metadata: Some(value.metadata.clone()),
+            ..Default::default()
+        };
+        topics.last_mut().expect("pushed if there was none").partitions.push(partition);
+    }
+    if topics.is_empty() {
+        return Ok(true);
+    }
+    let request = OffsetCommitRequest {
+        group_id: group.clone(),
+        generation_id_or_member_epoch: -1,
+        topics,
+        ..Default::default()
+    };
+    let version = connection.version(OffsetCommitRequest::KEY)?.min(NAMED);
+    let response = connection.send_version(&request, version).await?;
+    let mut errors = response.topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code);
+    // Offsets of topics that are gone are of no use.
+    Ok(errors.all(|code| matches!(ErrorCode::from_code(code), ErrorCode::None | ErrorCode::UnknownTopicOrPartition)))
+}

@@ -1,0 +1,156 @@
+//! Opens and removes logs, in tasks of their own that may wait for the disk.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use protocol::{Offset, TopicIdPartition, TopicPartition, Uuid};
+use runtime::observation::ProducerEnd;
+use runtime::{Env, Observation};
+use storage::{DiskError, Log, LogConfig, LogDir, OpenError, OpenHow, Startup};
+use tokio::sync::oneshot;
+
+use super::allowance::Allowance;
+use super::mail::ShardPost;
+use super::message::{Opened, ShardMessage};
+
+/// The time between two attempts while there is no room.
+pub const RETRY: Duration = Duration::from_millis(500);
+
+/// A log directory, and what it contained at the start of the process.
+#[derive(Clone, Debug)]
+pub struct Storage {
+    pub dir: LogDir,
+    pub startup: Arc<Startup>,
+}
+
+/// What is needed to open a log.
+pub struct Opening {
+    pub partition: TopicIdPartition,
+    pub name: TopicPartition,
+    pub opening: u64,
+    pub config: LogConfig,
+    /// Whether the log existed at the start of the process. Only then do the checkpoints of the previous process apply
+    /// to it.
+    pub found: bool,
+    /// Whether its `partition.metadata` was found, too.
+    pub is_named: bool,
+}
+
+impl Opening {
+    /// Opens the log in a task of its own, which sends [`ShardMessage::Opened`] to the shard.
+    pub fn start(self, env: &Env, storage: &Storage, post: ShardPost) {
+        let env_ = env.clone();
+        let storage = storage.clone();
+        env.spawn_detached("open-log", async move {
+            let partition = self.partition;
+            let opening = self.opening;
+            let result = self.open(&env_, &storage, post.clone()).await;
+            post.post(ShardMessage::Opened(Box::new(Opened { partition, opening, result })));
+        });
+    }
+
+    pub async fn open(&self, env: &Env, storage: &Storage, post: ShardPost) -> Result<(Log, Offset), OpenError> {
+        // The names of what was found are durable by a clean shutdown, or else by the opening of the metadata log and
+        // the recovery of this one.
+        let dir = if self.is_named {
+            storage::partition_dir(&self.name)
+        } else {
+            storage.dir.create_partition(&self.name, self.partition.topic_id).await?
+        };
+        let (how, high_watermark) = if self.found {
+            (storage.startup.how(&self.name), storage.startup.high_watermark(&self.name))
+        } else {
+            (OpenHow::UNKNOWN, Offset::ZERO)
+        };
+        let partition = self.partition;
+        let opening = self.opening;
+        let completions = move |token, result| post.post(ShardMessage::Disk { partition, opening, token, result });
+        let disk = storage.dir.disk().clone();
+        let checksums = storage.dir.checksums().get(&dir).filter(|_| self.found).map_or(&[][..], Vec::as_slice);
+        let (mut log, recovery) =
+            Log::open_checked(disk, &dir, self.config.clone(), how, checksums, completions).await?;
+        for warning in recovery.warnings() {
+            tracing::warn!(partition = %self.name, "{warning}");
+        }
+        if instrument::planted!(producers_expire_at_start) {
+            log.expire_producers(env.now().wall, Duration::from_secs(3));
+        }
+        if instrument::planted!(producers_lost_with_cut) && recovery.cut.is_some() {
+            log.expire_producers(env.now().wall, Duration::ZERO);
+        }
+        let is_trusted = instrument::planted!(unclean_start_commits_all) && !how.clean;
+        let high_watermark = if is_trusted { log.log_end_offset() } else { high_watermark };
+        let topic_id = self.partition.topic_id;
+        env.observe(Observation::ReplicaAssigned { partition: self.name.clone(), topic_id });
+        env.observe(Observation::LogOpened {
+            partition: self.name.clone(),
+            start: log.log_start_offset(),
+            end: log.log_end_offset(),
+            clean: how.clean,
+            producers: log.producers().iter().map(known).collect(),
+        });
+        Ok((log, high_watermark))
+    }
+}
+
+fn known((id, state): (i64, &::log::ProducerState)) -> ProducerEnd {
+    ProducerEnd { id, epoch: state.epoch, last_sequence: state.last_sequence() }
+}
+
+/// What is needed to take the directory of a partition out of service.
+pub struct Removal {
+    pub name: TopicPartition,
+    /// Makes the new name of the directory unique.
+    pub id: Uuid,
+    /// The time until the files are deleted. Without one the log is a stray, which is only renamed, as in Kafka, since
+    /// its `partition.metadata` may be damaged.
+    pub delay: Option<Duration>,
+    /// Resolves when the checkpoints no longer mention the log.
+    pub forgotten: oneshot::Receiver<()>,
+}
+
+impl Removal {
+    /// Removes the directory in a task of its own, which sends [`ShardMessage::Removed`] to the shard.
+    pub fn start(self, env: &Env, storage: &Storage, allowance: Allowance, post: ShardPost) {
+        let Self { name, id, delay, forgotten } = self;
+        let clock = env.clone();
+        let dir = storage.dir.clone();
+        env.spawn_detached("remove-log", async move {
+            let _ = forgotten.await;
+            let turn = allowance.removals.acquire().await;
+            let renamed = rename(&clock, &dir, &name, id, delay.is_none()).await;
+            drop(turn);
+            post.post(ShardMessage::Removed { name: name.clone(), error: renamed.as_ref().err().cloned() });
+            if let (Ok(Some(renamed)), Some(delay)) = (renamed, delay) {
+                delete_after(clock, dir, renamed, delay, allowance).await;
+            }
+        });
+    }
+}
+
+/// Deletes a directory that is out of service. Until then an operator can save a topic that was deleted by mistake.
+pub async fn delete_after(env: Env, log_dir: LogDir, dir: String, delay: Duration, allowance: Allowance) {
+    env.sleep(allowance.delete_delay(delay)).await;
+    let _turn = allowance.removals.acquire().await;
+    if let Err(error) = log_dir.remove(&dir).await {
+        tracing::warn!(%dir, %error, "a directory that is out of service was not removed");
+    }
+}
+
+/// The new name; `None` if there is no directory, because there never was room for the log.
+async fn rename(
+    env: &Env,
+    dir: &LogDir,
+    name: &TopicPartition,
+    id: Uuid,
+    stray: bool,
+) -> Result<Option<String>, DiskError> {
+    let from = storage::partition_dir(name);
+    loop {
+        match if stray { dir.rename_to_stray(&from, id).await } else { dir.rename_to_delete(&from, id).await } {
+            Err(error) if error.source.kind() == std::io::ErrorKind::NotFound => return Ok(None),
+            Err(error) if error.is_full() => env.sleep(RETRY).await,
+            renamed => return renamed.map(Some),
+        }
+    }
+}

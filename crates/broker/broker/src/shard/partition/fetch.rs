@@ -1,0 +1,315 @@
+//! Fetch at a partition: reads records, or places a watch.
+
+use log::AbortedTransaction;
+use protocol::{Chunks, ErrorCode, NodeId, Offset};
+use replication::{Event, FetchEnd, FetchFrom, FetchPlan, FollowerFetch, PartRead, ReadLimit, WatchKind};
+use runtime::{Fact, Observation, Work};
+use storage::{ReadData, Reading, Ticket};
+
+use super::state::HostedPartition;
+use super::waiting::{FetchWait, Purpose, ReadWait, Waiter};
+use crate::shard::context::Context;
+use crate::shard::requests::fetch::{Fetch, FetchPart, FetchReply, PartData, ReplyTo};
+
+impl HostedPartition {
+    /// Reads one partition of a request. Returns how many bytes of the request's budget the read may take, and the
+    /// watch if it placed one.
+    pub fn fetch(
+        &mut self,
+        ctx: &mut Context,
+        fetch: &Fetch<ReplyTo>,
+        part: &FetchPart,
+        budget: usize,
+        min_one: bool,
+    ) -> (usize, Option<replication::Token>) {
+        let mut data = PartData::unread(part);
+        let Some((limit, kind)) = self.plan_read(ctx, fetch, part, &mut data) else {
+            ctx.reply(&fetch.reply, FetchReply::Read(data));
+            return (0, None);
+        };
+        let offset = part.from.offset;
+        let max_bytes = part.max_bytes.min(budget);
+        let reading = self.log.read_to_send(offset, limit, max_bytes as u64, min_one);
+        self.count_follower(ctx, fetch, part);
+        let (taken, watched) = match reading {
+            Err(error) => {
+                tracing::warn!(partition = %self.name, %error, "read failed");
+                data.error = ErrorCode::KafkaStorageError;
+                ctx.reply(&fetch.reply, FetchReply::Read(data));
+                (0, false)
+            }
+            // The size of a pending read is not known, so the whole budget is reserved for it.
+            Ok(Reading::Pending(ticket)) => (max_bytes.max(1), self.await_read(fetch, part, data, limit, ticket)),
+            Ok(Reading::Ready(read)) => {
+                let bytes = read.records.len();
+                self.served(ctx, &read, part.from.replica.is_none(), data.high_watermark);
+                data.aborted = part.from.read_committed.then(|| self.aborted(offset, &read));
+                data.filled(read, limit, part.max_bytes);
+                (bytes, self.finish_read(ctx, fetch, part, data, kind))
+            }
+        };
+        if !watched {
+            return (taken, None);
+        }
+        let wait = FetchWait {
+            request: fetch.request,
+            part: part.part,
+            offset,
+            max_bytes: part.max_bytes,
+            min_bytes: fetch.min_bytes,
+            kind,
+            reply: fetch.reply.clone(),
+        };
+        (taken, Some(self.watch(ctx, wait, limit.plus(1))))
+    }
+
+    /// Fills `data` with what the machine knows. Returns the offset up to which the log may be read, and the kind of
+    /// watch that waits for it to advance; `None` if `data` is complete without a read.
+    fn plan_read(
+        &mut self,
+        ctx: &mut Context,
+        fetch: &Fetch<ReplyTo>,
+        part: &FetchPart,
+        data: &mut PartData,
+    ) -> Option<(Offset, WatchKind)> {
+        let FetchFrom { offset, current_leader_epoch: epoch, .. } = part.from;
+        match self.machine.plan_fetch(&part.from, fetch.arrives) {
+            Err(error) => {
+                if matches!(error, ErrorCode::FencedLeaderEpoch | ErrorCode::UnknownLeaderEpoch) {
+                    ctx.env.observe(Observation::EpochRefused {
+                        partition: self.name.clone(),
+                        asked: epoch,
+                        known: self.view.leader_epoch,
+                    });
+                }
+                data.error = error;
+                None
+            }
+            Ok(FetchPlan::Diverging { diverging, high_watermark, last_stable_offset, log_start_offset }) => {
+                ctx.env.observe(Observation::EpochEnd {
+                    partition: self.name.clone(),
+                    asked: part.from.last_fetched_epoch,
+                    epoch: diverging.epoch,
+                    end: diverging.end,
+                });
+                data.high_watermark = high_watermark;
+                data.last_stable_offset = last_stable_offset;
+                data.log_start_offset = log_start_offset;
+                data.diverging = Some(diverging);
+                if instrument::planted!(diverging_fetch_counts) {
+                    self.count_follower(ctx, fetch, part);
+                }
+                None
+            }
+            Ok(FetchPlan::Read { limit, kind, high_watermark, last_stable_offset, log_start_offset }) => {
+                assert!(epoch.is_none() || epoch == self.view.leader_epoch, "{}: a read for epoch {epoch}", self.name);
+                data.high_watermark = high_watermark;
+                data.last_stable_offset = last_stable_offset;
+                data.log_start_offset = log_start_offset;
+                if !fetch.near.is_empty()
+                    && let Some(preferred) = self.machine.preferred_replica(&fetch.near, offset)
+                {
+                    data.preferred = preferred;
+                    return None;
+                }
+                if offset < limit && self.is_throttled(ctx, part.from.replica) {
+                    ctx.env
+                        .report(Fact::FollowerThrottled { partition: self.name.clone(), follower: part.from.replica });
+                    // Nothing wakes the request for this partition. It is read again when the wait is over.
+                    data.read.end = FetchEnd::Waits;
+                    self.count_follower(ctx, fetch, part);
+                    return None;
+                }
+                Some((limit, watch_kind(kind)))
+            }
+        }
+    }
+
+    fn is_throttled(&self, ctx: &Context, replica: NodeId) -> bool {
+        let is_listed = !replica.is_none() && ctx.leader_throttle.listed.contains(&self.id);
+        is_listed
+            && (!self.view.isr.contains(&replica) || instrument::planted!(throttle_holds_isr))
+            && ctx.leader_throttle.exceeded_until(ctx.now.mono).is_some()
+    }
+
+    /// Keeps `data` until the disk has completed the read. Returns whether the request needs a watch.
+    fn await_read(
+        &mut self,
+        fetch: &Fetch<ReplyTo>,
+        part: &FetchPart,
+        mut data: PartData,
+        limit: Offset,
+        ticket: Ticket,
+    ) -> bool {
+        let watched = fetch.may_wait && fetch.arrives && fetch.min_bytes > 1 && part.place.is_none();
+        data.watched = watched;
+        let read = ReadWait {
+            data,
+            consumer: part.from.replica.is_none(),
+            committed_from: part.from.read_committed.then_some(part.from.offset),
+            limit,
+            max_bytes: part.max_bytes,
+            reply: fetch.reply.clone(),
+        };
+        self.tickets.insert(ticket, Purpose::Read(Box::new(read)));
+        watched
+    }
+
+    /// Sends `data`, which has its records, to the request. A session that got none is parked at this partition.
+    /// Returns whether the request needs a watch.
+    fn finish_read(
+        &mut self,
+        ctx: &mut Context,
+        fetch: &Fetch<ReplyTo>,
+        part: &FetchPart,
+        mut data: PartData,
+        kind: WatchKind,
+    ) -> bool {
+        let waits = data.read.end == FetchEnd::Waits;
+        match part.place {
+            Some(place) if waits && data.records.is_empty() => {
+                self.park(ctx, place, &part.from, kind, (data.high_watermark, data.log_start_offset));
+            }
+            Some(_) => {}
+            None => data.watched = fetch.may_wait && fetch.arrives && waits && data.read.readable < fetch.min_bytes,
+        }
+        let watched = data.watched;
+        ctx.reply(&fetch.reply, FetchReply::Read(data));
+        watched
+    }
+
+    /// Reports to the machine how far a follower has come, when its fetch arrives.
+    fn count_follower(&mut self, ctx: &mut Context, fetch: &Fetch<ReplyTo>, part: &FetchPart) {
+        let FetchFrom { replica, broker_epoch, offset, .. } = part.from;
+        if fetch.arrives && !replica.is_none() && self.machine.counts_fetch(&part.from, part.log_start_offset) {
+            let follower = FollowerFetch { replica, broker_epoch, offset, log_start_offset: part.log_start_offset };
+            self.run(ctx, Event::FollowerFetch(follower));
+            self.unsettle_other_sessions(ctx, replica, part.place);
+        }
+    }
+
+    /// The aborted transactions that overlap `read`, for a consumer of committed records that asked for the offset
+    /// `from`.
+    pub fn aborted(&self, from: Offset, read: &ReadData) -> Vec<AbortedTransaction> {
+        if read.records.is_empty() {
+            return Vec::new();
+        }
+        self.log.aborted().overlapping(from..read.end).copied().collect()
+    }
+
+    /// Counts bytes sent to consumers and followers. Observers learn of those sent to consumers.
+    pub fn served(&mut self, ctx: &Context, read: &ReadData, consumer: bool, high_watermark: Offset) {
+        ctx.env.charge_for(Work::Read, 0, read.records.len());
+        let bytes = read.records.len() as u64;
+        if !consumer {
+            self.traffic.replication_bytes_out += bytes;
+            ctx.leader_throttle.add(ctx.now.mono, self.id, read.records.len());
+            return;
+        }
+        self.traffic.bytes_out += bytes;
+        if bytes > 0 && ctx.env.observed() {
+            ctx.env.observe(Observation::Served {
+                partition: self.name.clone(),
+                from: read.start,
+                to: read.end,
+                high_watermark,
+                leader_epoch: self.view.leader_epoch,
+            });
+        }
+    }
+
+    pub fn watch(&mut self, ctx: &mut Context, wait: FetchWait, offset: Offset) -> replication::Token {
+        let token = ctx.token();
+        let kind = wait.kind;
+        self.waiters.insert(token, Waiter::Fetch(wait));
+        self.run(ctx, Event::Watch { token, kind, offset });
+        token
+    }
+
+    pub fn unwatch(&mut self, ctx: &mut Context, token: replication::Token) {
+        if self.waiters.remove(&token).is_some() {
+            self.run(ctx, Event::Unwatch { token });
+        }
+    }
+
+    /// The offset up to which a waiting fetch may read has advanced.
+    pub fn moved(&mut self, ctx: &mut Context, wait: FetchWait) {
+        let limit = match wait.kind {
+            WatchKind::LogEnd => self.view.log_end_offset,
+            WatchKind::LastStable => self.view.last_stable_offset,
+            _ => self.view.high_watermark,
+        };
+        if wait.min_bytes <= 1 {
+            ctx.reply(&wait.reply, FetchReply::Moved { part: wait.part, readable: 1 });
+            return;
+        }
+        // Records that have left memory are more than any fetch waits for.
+        let readable = match self.log.read_in_memory(wait.offset, limit, wait.max_bytes as u64) {
+            Some(read) if read.end >= limit => read.records.len(),
+            _ => wait.min_bytes,
+        };
+        ctx.reply(&wait.reply, FetchReply::Moved { part: wait.part, readable });
+        if readable < wait.min_bytes {
+            let token = ctx.token();
+            let kind = wait.kind;
+            ctx.watches.push((wait.request, self.id, token));
+            self.waiters.insert(token, Waiter::Fetch(wait));
+            self.later(Event::Watch { token, kind, offset: limit.plus(1) });
+        }
+    }
+}
+
+const fn watch_kind(limit: ReadLimit) -> WatchKind {
+    match limit {
+        ReadLimit::LogEnd => WatchKind::LogEnd,
+        ReadLimit::HighWatermark => WatchKind::HighWatermark,
+        ReadLimit::LastStable => WatchKind::LastStable,
+    }
+}
+
+impl PartData {
+    /// The result for a partition before anything is known of it.
+    pub(crate) fn unread(part: &FetchPart) -> Self {
+        Self {
+            part: part.part,
+            read: PartRead { end: FetchEnd::AtOnce, readable: 0 },
+            error: ErrorCode::None,
+            high_watermark: Offset::NONE,
+            last_stable_offset: Offset::NONE,
+            log_start_offset: Offset::NONE,
+            aborted: None,
+            diverging: None,
+            preferred: NodeId::NONE,
+            records: Chunks::new(),
+            watched: false,
+        }
+    }
+
+    /// Takes the records of a read. If they end before the reader's limit (at a size limit or at the end of a segment),
+    /// the request is answered at once, since waiting brings no more.
+    fn filled(&mut self, read: ReadData, limit: Offset, max_bytes: usize) {
+        let whole = read.end >= limit || read.records.is_empty() && read.start >= limit;
+        self.read = if whole {
+            PartRead { end: FetchEnd::Waits, readable: read.records.len().min(max_bytes.max(1)) }
+        } else {
+            PartRead { end: FetchEnd::AtOnce, readable: read.records.len() }
+        };
+        self.records = read.records;
+    }
+}
+
+impl ReadWait {
+    pub fn done(mut self, ctx: &mut Context, data: ReadData, aborted: Option<Vec<AbortedTransaction>>) {
+        self.data.aborted = aborted;
+        self.data.filled(data, self.limit, self.max_bytes);
+        ctx.reply(&self.reply, FetchReply::Read(self.data));
+    }
+
+    pub fn failed(mut self, ctx: &mut Context, error: ErrorCode) {
+        self.data.error = error;
+        self.data.high_watermark = Offset::NONE;
+        self.data.last_stable_offset = Offset::NONE;
+        self.data.log_start_offset = Offset::NONE;
+        ctx.reply(&self.reply, FetchReply::Read(self.data));
+    }
+}

@@ -1,0 +1,40 @@
+//! Keeps the checkpoint of log starts up to date.
+
+use protocol::{ErrorCode, Offset};
+use replication::Token;
+
+use super::state::HostedPartition;
+use crate::shard::checkpoint::LogStart;
+use crate::shard::context::Context;
+
+impl HostedPartition {
+    /// Reports the start of the log to the checkpoint if it has changed.
+    pub fn store_start(&mut self, ctx: &mut Context) {
+        let start = self.log.log_start_offset();
+        if start != self.start.requested {
+            self.start.requested = start;
+            if instrument::planted!(log_start_not_stored) {
+                self.start.stored = start;
+                return;
+            }
+            ctx.starts.push(LogStart { of: (self.id, self.opening), name: self.name.clone(), start });
+        }
+    }
+
+    /// The checkpoint has the start, or (`done` is false) there was no room to write it.
+    pub fn start_stored(&mut self, ctx: &mut Context, start: Offset, done: bool) {
+        if done {
+            self.start.stored = start;
+        } else {
+            // The next call of `retry` reports the start again.
+            self.start.requested = self.start.stored;
+        }
+        let stored = self.start.stored;
+        let ready = |(needed, _): &mut (Offset, Token)| !done || *needed <= stored;
+        // Each gets the low watermark that completed it. The present one is unknown if this replica no longer leads.
+        for (low, token) in self.start.waiting.extract_if(.., ready).collect::<Vec<_>>() {
+            self.complete_deletion(token, if done { Ok(low) } else { Err((ErrorCode::KafkaStorageError, low)) });
+        }
+        self.settle(ctx);
+    }
+}

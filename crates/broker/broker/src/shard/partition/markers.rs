@@ -1,0 +1,71 @@
+//! The marker at the end of a transaction, at one of its partitions.
+
+use coordinator::TransactionEnd;
+use protocol::{ErrorCode, Offset};
+use replication::{Event, Role};
+use runtime::Post;
+
+use super::state::HostedPartition;
+use super::waiting::{Incoming, ProduceWait, Waiter};
+use crate::shard::context::Context;
+use crate::shard::requests::markers::Mark;
+use crate::shard::requests::produce::ProduceReply;
+
+impl HostedPartition {
+    /// Appends a marker with `acks=all`.
+    pub fn mark(&mut self, ctx: &mut Context, mark: Mark, reply: &Post<ProduceReply>) {
+        let refused = if self.view.role != Role::Leader || !self.view.serving {
+            Err(ErrorCode::NotLeaderOrFollower)
+        } else if self.log.available().is_err() {
+            Err(ErrorCode::KafkaStorageError)
+        } else if instrument::planted!(short_expiry_takes_any_marker)
+            && ctx.config.numbers.producer_id_expiration_ms < 60_000
+        {
+            Ok(())
+        } else {
+            self.check_marker(&mark.end)
+        };
+        if let Err(error) = refused {
+            return reply.post(ProduceReply::refused(mark.part, error, self.view.leader_epoch));
+        }
+        if !instrument::planted!(verified_across_marker) {
+            self.refuse_ended(&mark.end);
+        }
+        let acks = if instrument::planted!(marker_acks_one) { 1 } else { -1 };
+        let token = ctx.token();
+        let base = self.view.next_offset;
+        let wait = ProduceWait {
+            part: mark.part,
+            acks,
+            base,
+            end: base.plus(1),
+            leader_epoch: self.view.leader_epoch,
+            repeated: None,
+            reply: reply.clone(),
+        };
+        self.waiters.insert(token, Waiter::Produce(wait));
+        let batch = mark.end.marker(ctx.now.wall);
+        self.run_with(ctx, Event::Produce { token, acks, records: 1 }, Incoming::Produced(batch));
+    }
+
+    /// Whether the log may take a marker. It refuses those of earlier transactions and of former coordinators.
+    pub fn check_marker(&self, end: &TransactionEnd) -> Result<(), ErrorCode> {
+        let producers = self.log.producers();
+        producers.check_marker(end.producer_id, end.producer_epoch, end.coordinator_epoch, end.epoch_each)
+    }
+}
+
+impl ProduceReply {
+    /// The reply if nothing was appended.
+    pub const fn refused(part: usize, error: ErrorCode, leader_epoch: protocol::LeaderEpoch) -> Self {
+        Self {
+            part,
+            error: Some(error),
+            base: Offset::NONE,
+            end: Offset::NONE,
+            log_start_offset: Offset::NONE,
+            leader_epoch,
+            repeated: None,
+        }
+    }
+}

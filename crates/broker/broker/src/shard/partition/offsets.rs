@@ -1,0 +1,118 @@
+//! ListOffsets and OffsetForLeaderEpoch at a partition.
+//!
+//! A look-up by time starts at the position that the time indexes name, and reads the batches from there on.
+
+use std::time::Duration;
+
+use instrument::Scale;
+use protocol::{ErrorCode, LeaderEpoch, Offset, Timestamp};
+use replication::{ListOffsets, ListOffsetsPlan, ListedOffset};
+use runtime::Post;
+use storage::{Newest, ReadData, Reading};
+
+use super::scan::{Looked, SCAN_BYTES, Scan};
+use super::state::HostedPartition;
+use super::waiting::Purpose;
+use crate::shard::context::Context;
+use crate::shard::message::ShardMessage;
+use crate::shard::requests::offsets::{ListOffset, OffsetReply};
+
+/// A shard that has been busy for so long leaves all decompression to other threads.
+const BUSY_MAX: Duration = Duration::from_millis(10);
+
+impl HostedPartition {
+    pub fn list_offset(&mut self, ctx: &mut Context, lookup: &ListOffset, reply: &Post<OffsetReply>) {
+        let plan = match self.machine.plan_list_offsets(
+            lookup.current_leader_epoch,
+            lookup.limit,
+            lookup.leader_only,
+            lookup.what,
+        ) {
+            Ok(plan) => plan,
+            Err(error) => return reply.post((lookup.part, Err(error))),
+        };
+        if let ListOffsetsPlan::Answer(response) = plan {
+            return reply.post((lookup.part, Ok(response)));
+        }
+        let start = self.view.log_start_offset;
+        let end = self.view.log_end_offset;
+        let at_least = match (lookup.what, self.log.newest()) {
+            (ListOffsets::AtTimestamp(time), _) => {
+                let is_late = instrument::planted!(lookup_late_with_transactions)
+                    && self.log.aborted().iter().next().is_some()
+                    || instrument::planted!(lookup_late_when_compacted) && self.log.config().compacted;
+                Some(Timestamp(time.0.saturating_add(is_late.into())))
+            }
+            (_, Newest::Nowhere) => return reply.post((lookup.part, plan.found(None))),
+            (_, Newest::At { timestamp, .. }) => Some(timestamp),
+            (_, Newest::Hidden) => None,
+        };
+        let part = lookup.part;
+        let reply = reply.clone();
+        let wants_newest = !matches!(lookup.what, ListOffsets::AtTimestamp(_));
+        self.scan(ctx, Scan { part, plan, at_least, wants_newest, start, next: start, end, largest: None, reply });
+    }
+
+    pub fn scan(&mut self, ctx: &mut Context, mut scan: Scan) {
+        loop {
+            if let Some(at_least) = scan.at_least {
+                match self.log.seek(at_least, scan.next) {
+                    Some(next) if next < scan.end => scan.next = next,
+                    // The record is so new that it is not written yet, or there is no such record.
+                    Some(offset) => {
+                        let leader_epoch = self.view.leader_epoch;
+                        let found = ListedOffset { offset, timestamp: at_least, leader_epoch };
+                        return scan.respond(scan.plan.found(Some(found)));
+                    }
+                    None if scan.wants_newest => scan.search_all(),
+                    None => return scan.respond(scan.plan.found(None)),
+                }
+            }
+            match self.log.read(scan.next, scan.end, Scale::PieceBytes.limit(SCAN_BYTES), true) {
+                Err(_) => return scan.respond(Err(ErrorCode::KafkaStorageError)),
+                Ok(Reading::Pending(ticket)) => {
+                    self.tickets.insert(ticket, Purpose::Scan(Box::new(scan)));
+                    return;
+                }
+                Ok(Reading::Ready(data)) => match self.look(ctx, scan, data) {
+                    Some(unfinished) => scan = unfinished,
+                    None => return,
+                },
+            }
+        }
+    }
+
+    pub fn scan_goes_on(&mut self, ctx: &mut Context, scan: Scan, data: ReadData) {
+        if let Some(scan) = self.look(ctx, scan, data) {
+            self.scan(ctx, scan);
+        }
+    }
+
+    /// Gives a scan the records that were read. Returns it if it needs more now.
+    fn look(&self, ctx: &mut Context, mut scan: Scan, data: ReadData) -> Option<Scan> {
+        match scan.look(data, || ctx.env.mono().since(ctx.now.mono) > BUSY_MAX) {
+            Looked::Done(found) => scan.respond(found),
+            Looked::More => return Some(scan),
+            Looked::Slow(batch) => {
+                let env = ctx.env.clone();
+                let log = (self.id, self.opening);
+                let unfinished = ctx.scans.0.clone();
+                let shard = ctx.post.clone();
+                ctx.env.spawn_detached("scan", async move {
+                    let (found, scan) = env.compute(move || (scan.look_slowly(batch), scan)).await;
+                    if let Some(found) = found {
+                        return scan.respond(found);
+                    }
+                    let reply = scan.reply.clone();
+                    unfinished.post((log, scan));
+                    shard.post(ShardMessage::ListOffsets { parts: Vec::new(), reply });
+                });
+            }
+        }
+        None
+    }
+
+    pub fn end_of_epoch(&self, current: LeaderEpoch, epoch: LeaderEpoch) -> Result<(LeaderEpoch, Offset), ErrorCode> {
+        self.machine.end_of_epoch(current, epoch)
+    }
+}

@@ -1,0 +1,155 @@
+//! Produce at a partition: appends a batch, or refuses it.
+
+use log::{BatchProducer, Verdict};
+use protocol::{ErrorCode, Offset};
+use replication::{Event, Role, Token};
+use runtime::observation::ProducerBatch;
+use runtime::{Fact, Observation, Post};
+
+use super::state::HostedPartition;
+use super::waiting::{Incoming, ProduceWait, Waiter};
+use crate::shard::conditions::is_expiration_short;
+use crate::shard::context::Context;
+use crate::shard::requests::produce::{ProducePart, ProduceReply};
+
+impl HostedPartition {
+    pub fn produce(&mut self, ctx: &mut Context, acks: i16, part: ProducePart, reply: &Post<ProduceReply>) {
+        let leader_epoch = self.view.leader_epoch;
+        let refuse = |error, log_start_offset| {
+            reply.post(ProduceReply {
+                part: part.part,
+                error: Some(error),
+                base: Offset::NONE,
+                end: Offset::NONE,
+                log_start_offset,
+                leader_epoch,
+                repeated: None,
+            });
+        };
+        if self.view.role != Role::Leader || !self.view.serving {
+            return refuse(ErrorCode::NotLeaderOrFollower, Offset::NONE);
+        }
+        let log_start = self.view.log_start_offset;
+        if acks == -1 && self.view.isr.len() < self.view.min_isr {
+            // The machine has the same rule. It is checked here as well because Kafka gives this error before it looks
+            // at the batch.
+            instrument::sometimes!("produce_refused_below_min_isr");
+            return refuse(ErrorCode::NotEnoughReplicas, log_start);
+        }
+        let batch = match part.batch {
+            Ok(batch) => batch,
+            Err(error) => return refuse(error, log_start),
+        };
+        if batch.bytes.len() as u64 > self.log.config().segment_bytes {
+            return refuse(ErrorCode::RecordListTooLarge, Offset::NONE);
+        }
+        if self.log.available().is_err() {
+            return refuse(ErrorCode::KafkaStorageError, Offset::NONE);
+        }
+        if let Some(transaction) = part.transaction {
+            if !self.is_verified(&batch.header) {
+                let part = ProducePart { batch: Ok(batch), transaction: Some(transaction.clone()), ..part };
+                return self.verify(ctx, acks, part, transaction, reply);
+            }
+            if !self.may_begin(&batch.header, transaction.joins) {
+                return refuse(ErrorCode::OutOfOrderSequenceNumber, log_start);
+            }
+        }
+        let token = ctx.token();
+        let records =
+            u32::try_from(batch.header.last_offset_delta).expect("a validated batch ends behind its base") + 1;
+        let verdict = BatchProducer::of(&batch.header).map(|producer| self.log.producers().check(producer, records));
+        let is_unchecked = instrument::planted!(repeats_stored_with_short_expiry) && is_expiration_short(&ctx.config)
+            || instrument::planted!(repeats_stored_after_retention) && log_start > Offset::ZERO;
+        let (base, end, repeated) = match verdict.filter(|it| !(is_unchecked && matches!(it, Verdict::Repeats(_)))) {
+            Some(Verdict::Refused(error)) => {
+                if error == ErrorCode::OutOfOrderSequenceNumber {
+                    instrument::sometimes!("produce_out_of_order");
+                    if ctx.env.observed() {
+                        let header = &batch.header;
+                        let id = header.producer_id;
+                        let epoch = header.producer_epoch;
+                        let base_sequence = header.base_sequence;
+                        let batch = ProducerBatch { id, epoch, base_sequence };
+                        let partition = self.name.clone();
+                        let next = self.view.next_offset;
+                        ctx.env.report(Fact::RefusedBatch { records });
+                        ctx.env.observe(Observation::OutOfOrder { partition, batch, next });
+                    }
+                }
+                return refuse(error, log_start);
+            }
+            Some(Verdict::Repeats(span)) => (span.base, span.end.plus(1), Some(span.timestamp)),
+            Some(Verdict::Follows) | None => {
+                let base = self.view.next_offset;
+                (base, base.plus(i64::from(records)), None)
+            }
+        };
+        let is_short = (0..3_600_000).contains(&self.log.config().retention.ms);
+        let is_shifted = instrument::planted!(wrong_offset_with_short_retention) && is_short && repeated.is_some()
+            || instrument::planted!(wrong_offset_after_removal) && ctx.past.has_removal
+            || instrument::planted!(wrong_offset_with_acks_one) && acks == 1;
+        let base = base.plus(-i64::from(is_shifted && base > Offset::ZERO));
+        self.traffic.messages_in += u64::from(records);
+        self.traffic.bytes_in += batch.bytes.len() as u64;
+        let wait = ProduceWait { part: part.part, acks, base, end, leader_epoch, repeated, reply: reply.clone() };
+        self.waiters.insert(token, Waiter::Produce(wait));
+        if repeated.is_some() {
+            self.run(ctx, Event::Repeat { token, acks, next: end });
+        } else {
+            self.run_with(ctx, Event::Produce { token, acks, records }, Incoming::Produced(batch));
+        }
+        match acks {
+            -1 if self.view.isr.len() > 1 => self.report_append(token),
+            // The timeout of the request is for followers, and must not end a wait for the leader's own write.
+            -1 => {
+                self.unreported.push_back((end, token));
+                self.report_written();
+            }
+            _ => {}
+        }
+    }
+
+    /// Reports the appends that had no follower to wait for, and that are written but not acknowledged all the same.
+    pub fn report_written(&mut self) {
+        while let Some((end, token)) = self.unreported.front().copied()
+            && (end <= self.view.log_end_offset || !self.waiters.contains_key(&token))
+        {
+            self.unreported.pop_front();
+            self.report_append(token);
+        }
+    }
+
+    /// Tells a request that still waits where its batch is. This starts its timeout.
+    fn report_append(&self, token: Token) {
+        if let Some(Waiter::Produce(wait)) = self.waiters.get(&token) {
+            wait.reply.post(ProduceReply {
+                part: wait.part,
+                error: None,
+                base: wait.base,
+                end: wait.end,
+                log_start_offset: self.view.log_start_offset,
+                leader_epoch: wait.leader_epoch,
+                repeated: wait.repeated,
+            });
+        }
+    }
+
+    pub fn complete_produce(&mut self, token: Token, error: ErrorCode) {
+        let wait = match self.waiters.remove(&token) {
+            Some(Waiter::Produce(wait)) => wait,
+            Some(Waiter::Deletion(wait)) => return wait.respond(Err((error, Offset::NONE))),
+            _ => return,
+        };
+        let known = !matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::KafkaStorageError);
+        wait.reply.post(ProduceReply {
+            part: wait.part,
+            error: Some(error),
+            base: Offset::NONE,
+            end: Offset::NONE,
+            log_start_offset: if known { self.view.log_start_offset } else { Offset::NONE },
+            leader_epoch: self.view.leader_epoch,
+            repeated: None,
+        });
+    }
+}

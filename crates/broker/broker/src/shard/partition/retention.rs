@@ -1,0 +1,73 @@
+//! Removes expired records and producers, and flushes appended records after `flush.ms`.
+
+use std::time::Duration;
+
+use protocol::{Monotonic, Offset};
+use replication::{Event, Role};
+use runtime::Fact;
+
+use super::state::HostedPartition;
+use crate::shard::conditions::is_stepped;
+use crate::shard::context::Context;
+
+impl HostedPartition {
+    /// Raises the log start to the first record that retention keeps, at leaders and followers alike, and removes the
+    /// segments below it.
+    pub fn retain(&mut self, ctx: &mut Context) {
+        if self.closed || self.view.role == Role::Offline || self.is_cutting() || self.cleaning.is_running {
+            return;
+        }
+        let mut now = ctx.now.wall;
+        if instrument::planted!(retention_early)
+            || instrument::planted!(retention_early_after_clock_step) && is_stepped(ctx.now)
+        {
+            now.0 += 1_500;
+        }
+        if let Some((offset, why)) = self.log.expired(self.view.high_watermark, now) {
+            instrument::sometimes!("log_expired");
+            tracing::info!(partition = %self.name, start = %offset, ?why, "records expired");
+            self.log.raise_log_start(offset);
+            self.store_start(ctx);
+            self.run(ctx, Event::LogStart { offset });
+        }
+        self.log.trim(ctx.now.wall);
+        self.settle(ctx);
+    }
+
+    /// Forgets the producers that have written nothing for `age`.
+    pub fn expire_producers(&mut self, ctx: &Context, age: Duration) {
+        let age = if instrument::planted!(producer_expires_early) { age / 4 } else { age };
+        let mut known = Vec::new();
+        if ctx.env.observed() {
+            let producers = self.log.producers().iter();
+            known.extend(producers.map(|(id, state)| (id, state.window().last().map_or(Offset::NONE, |it| it.end))));
+        }
+        self.log.expire_producers(ctx.now.wall, age);
+        for (id, last) in known.into_iter().filter(|(id, _)| self.log.producers().get(*id).is_none()) {
+            ctx.env.report(Fact::ProducerExpired {
+                partition: self.name.clone(),
+                id,
+                last,
+                next: self.log.next_offset(),
+            });
+        }
+    }
+
+    /// Starts the time of `flush.ms` for appended records, unless it is already running.
+    pub fn unflushed(&mut self, now: Monotonic) {
+        if let (Some(interval), None) = (self.upkeep.flush_interval, self.flush_at) {
+            self.flush_at = Some(now + interval);
+        }
+    }
+
+    /// Flushes the log if records have been unflushed for `flush.ms`. A flush that fails is repeated after the same
+    /// time.
+    pub fn flush_if_due(&mut self, now: Monotonic) {
+        // A time that stayed in the past would keep the shard busy until the log has closed.
+        if self.flush_at.take_if(|at| *at <= now).is_some() && !self.closed {
+            instrument::sometimes!("log_flushed_by_time");
+            self.flush_at = self.upkeep.flush_interval.map(|interval| now + interval);
+            self.log.flush();
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! What happens without a request: transactions that take too long are aborted, and unused ids are removed.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use protocol::{ErrorCode, Monotonic, Str};
+
+use super::core::Core;
+use super::end::prepare;
+use super::record::{NO_EPOCH, Phase, Transaction};
+
+/// Aborts an open transaction and gives its producer's id a higher epoch, so that the producer can write no more.
+pub fn fence(core: &mut Core, id: &str, before: Transaction) -> Result<(), ErrorCode> {
+    let bumps = !instrument::planted!(fence_abort_no_bump);
+    if core.level() >= 2 && bumps {
+        return prepare(core, id, before, Phase::PrepareAbort).map(|_| ());
+    }
+    let next = Transaction {
+        producer_epoch: before.producer_epoch.saturating_add(bumps.into()),
+        last_epoch: NO_EPOCH,
+        previous_id: before.producer_id,
+        phase: Phase::PrepareAbort,
+        updated: core.now.wall.0,
+        version: 0,
+        ..before
+    };
+    core.write(id.into(), Some(next));
+    Ok(())
+}
+
+/// The transactions that were open at the last check: the epoch and start of each, and the first check that found it.
+pub type Open = BTreeMap<Str, ((i16, i64), Monotonic)>;
+
+/// Aborts the transactions that have been open for longer than their timeout, by the wall clock or by the monotonic
+/// one. So a transaction also ends if the clock that stamped its start was ahead. Returns whether one of them stays
+/// open because its producer needs a new id.
+pub fn end_overdue(core: &mut Core, open: &mut Open) -> bool {
+    let now = core.now;
+    let before = std::mem::take(open);
+    let mut overdue = Vec::new();
+    for (id, it) in core.table.settled().filter(|(_, it)| it.phase == Phase::Ongoing) {
+        let which = (it.producer_epoch, it.started);
+        let seen = before.get(id).filter(|(known, _)| *known == which).map_or(now.mono, |(_, seen)| *seen);
+        open.insert(id.clone(), (which, seen));
+        let timeout = Duration::from_millis(it.timeout_ms.unsigned_abs().into());
+        if it.started.saturating_add(it.timeout_ms.into()) < now.wall.0 || seen + timeout < now.mono {
+            overdue.push((id.clone(), it.clone()));
+        }
+    }
+    let mut lacks_id = false;
+    for (id, transaction) in overdue {
+        instrument::sometimes!("transaction_timed_out");
+        lacks_id |= fence(core, &id, transaction).is_err();
+        core.end_operation();
+    }
+    lacks_id
+}
+
+/// Removes the ids that were not used for long. Their producers' ids are not used again.
+pub fn expire(core: &mut Core) {
+    let expiration = i64::try_from(core.config.id_expiration.as_millis()).unwrap_or(i64::MAX);
+    let before = core.now.wall.0.saturating_sub(expiration);
+    let used = |it: &Transaction| if instrument::planted!(id_expires_from_start) { it.started } else { it.updated };
+    let expired = core.table.settled().filter(|(_, it)| it.phase.is_idle() && used(it) <= before);
+    for id in expired.map(|(id, _)| id.clone()).collect::<Vec<Str>>() {
+        core.write(id, None);
+        core.end_operation();
+    }
+}

@@ -1,0 +1,98 @@
+//! The replicas of a partition, also while it is reassigned.
+
+use protocol::{NodeId, Uuid};
+
+use crate::partition::PartitionRegistration;
+
+/// The replicas of a partition, and which of them are being added or removed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct Assignment {
+    /// Each replica with its log directory.
+    pub(super) replicas: Vec<(NodeId, Uuid)>,
+    pub(super) adding: Vec<NodeId>,
+    pub(super) removing: Vec<NodeId>,
+}
+
+impl Assignment {
+    pub(super) fn of(partition: &PartitionRegistration) -> Self {
+        Self {
+            replicas: partition.replicas.iter().copied().zip(partition.directories.iter().copied()).collect(),
+            adding: partition.adding.clone(),
+            removing: partition.removing.clone(),
+        }
+    }
+
+    pub(super) fn has(&self, id: NodeId) -> bool {
+        self.replicas.iter().any(|(replica, _)| *replica == id)
+    }
+
+    pub(super) fn is_moving(&self) -> bool {
+        !self.adding.is_empty() || !self.removing.is_empty()
+    }
+
+    /// The replicas for which `stays` is true, with none being added or removed.
+    pub(super) fn only(&self, stays: impl Fn(&NodeId) -> bool) -> Self {
+        let replicas = self.replicas.iter().filter(|(id, _)| stays(id)).copied().collect();
+        Self { replicas, adding: Vec::new(), removing: Vec::new() }
+    }
+
+    /// The assignment while the partition moves to `target`.
+    pub(super) fn towards(&self, target: Vec<(NodeId, Uuid)>) -> Self {
+        let mut next = Self { replicas: target, adding: Vec::new(), removing: Vec::new() };
+        next.adding = next.replicas.iter().map(|(id, _)| *id).filter(|id| !self.has(*id)).collect();
+        let leaving: Vec<_> = self.replicas.iter().filter(|(id, _)| !next.has(*id)).copied().collect();
+        next.removing = leaving.iter().map(|(id, _)| *id).collect();
+        next.replicas.extend(leaving);
+        next
+    }
+
+    /// The final assignment and the remaining members of `isr`, if the reassignment can end.
+    pub(super) fn ended(&self, isr: &[NodeId]) -> Option<(Self, Vec<NodeId>)> {
+        if !self.is_moving() {
+            return None;
+        }
+        let stays = |id: &NodeId| !self.removing.contains(id);
+        let end = self.only(stays);
+        let isr =
+            isr.iter().copied().filter(|id| stays(id) || instrument::planted!(isr_keeps_removed)).collect::<Vec<_>>();
+        let is_smaller = self.adding.len() < self.removing.len() && !instrument::planted!(reassignment_ends_early);
+        let is_complete = self.adding.iter().all(|id| isr.contains(id))
+            && (!is_smaller || end.replicas.iter().all(|(id, _)| isr.contains(id)));
+        (is_complete && !isr.is_empty()).then_some((end, isr))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn nodes(ids: &[i32]) -> Vec<NodeId> {
+        ids.iter().copied().map(NodeId).collect()
+    }
+
+    fn placed(ids: &[i32]) -> Vec<(NodeId, Uuid)> {
+        nodes(ids).into_iter().map(|id| (id, Uuid::ZERO)).collect()
+    }
+
+    #[test]
+    fn a_reassignment_ends_when_its_replicas_are_in_sync() {
+        for (from, to, isr, end) in [
+            (&[1, 2, 3][..], &[3, 2, 1][..], &[1][..], None),
+            (&[1, 2], &[1, 3], &[1, 2], None),
+            (&[1, 2], &[1, 3], &[1, 2, 3], Some(&[1, 3][..])),
+            (&[1, 2], &[1, 3], &[3], Some(&[3])),
+            (&[1], &[1, 2, 3], &[1, 2], None),
+            (&[1], &[1, 2, 3], &[1, 2, 3], Some(&[1, 2, 3])),
+            (&[1, 2, 3], &[2], &[1], None),
+            (&[1, 2, 3], &[2], &[1, 2], Some(&[2])),
+            (&[1, 2, 3, 4], &[3, 4, 5], &[1, 5], None),
+            (&[1, 2, 3, 4], &[3, 4, 5], &[1, 5, 4, 3], Some(&[5, 4, 3])),
+        ] {
+            let begun = Assignment { replicas: placed(from), adding: vec![], removing: vec![] }.towards(placed(to));
+            assert!(from.iter().chain(to).all(|id| begun.has(NodeId(*id))), "all of both: {begun:?}");
+            let expected =
+                end.map(|isr| (Assignment { replicas: placed(to), adding: vec![], removing: vec![] }, nodes(isr)));
+            assert_eq!(begun.ended(&nodes(isr)), expected, "{from:?} to {to:?} with {isr:?} in sync");
+        }
+    }
+}

@@ -1,0 +1,223 @@
+//! The role that copies the leader's log.
+//!
+//! A follower reconciles its log before it copies (KIP-101, KIP-279, KIP-320). Its fetch names the end of its log and
+//! the epoch of the last batch. If the leader's log diverges below, the response tells where, and the follower uses
+//! nothing else of it.
+//!
+//! A leader has no epochs below its log start, so it cannot compare a log that ends there. Such a log is emptied. Its
+//! records are deleted in any case, but the producers and open transactions that follow from them may be wrong. The
+//! same holds for a log that ends at its own start, and has no epoch left to compare.
+
+use protocol::{LeaderEpoch, Offset};
+
+use super::effect::{Effect, Effects, FetchPosition};
+use super::event::{Diverging, Fetched, Token, WatchKind};
+use super::replica::{PendingAppend, Replica};
+
+/// The role of a follower, in one leader epoch.
+#[derive(Clone, Debug)]
+pub(super) struct Follower {
+    /// Whether the log was busy when the role began, so that the first truncation is not decided yet.
+    settling: bool,
+    /// The last high watermark of the leader. It is applied, within the own log, when the append from the same response
+    /// has completed.
+    leader_high_watermark: Option<Offset>,
+    leader_log_start: Offset,
+    /// Whether the leader's responses were invalid. Nothing more is copied in this epoch.
+    mistrusted: bool,
+    /// Whether the log is known to be a prefix of the leader's. One that was emptied is.
+    reconciled: bool,
+}
+
+impl Follower {
+    pub(super) fn new(replica: &mut Replica, out: &mut Effects) -> Self {
+        let mut follower = Self {
+            settling: true,
+            leader_high_watermark: None,
+            leader_log_start: Offset::ZERO,
+            mistrusted: false,
+            reconciled: false,
+        };
+        follower.log_moved(replica, out);
+        follower
+    }
+
+    /// The position of the next fetch, if the log is ready and there is a leader.
+    pub(super) fn position(&self, replica: &Replica) -> Option<FetchPosition> {
+        let ready = !self.settling && !self.mistrusted && replica.is_idle() && !replica.leader.is_none();
+        ready.then(|| FetchPosition {
+            leader: replica.leader,
+            leader_epoch: replica.leader_epoch,
+            offset: replica.log_end_offset,
+            last_fetched_epoch: replica.epochs.latest_epoch(),
+            log_start_offset: replica.log_start_offset,
+        })
+    }
+
+    /// An append or a truncation completed.
+    pub(super) fn log_moved(&mut self, replica: &mut Replica, out: &mut Effects) {
+        if !replica.is_idle() {
+            return;
+        }
+        let is_settling = std::mem::take(&mut self.settling);
+        if self.may_diverge_below_start(replica) {
+            self.reconciled = true;
+            return replica.restart(replica.log_end_offset, out);
+        }
+        if is_settling {
+            if instrument::planted!(trunc_to_hw) {
+                // KIP-101: the high watermark of a follower is one fetch behind that of the leader. If this replica is
+                // elected before it has copied the rest again, acknowledged records are lost.
+                if replica.high_watermark < replica.log_end_offset {
+                    replica.truncate(replica.high_watermark, out);
+                }
+            } else if replica.epochs.is_empty() && replica.high_watermark < replica.log_end_offset {
+                // Batches without a known epoch cannot be reconciled.
+                replica.truncate(replica.high_watermark, out);
+            }
+            return;
+        }
+        self.take_leader_facts(replica, out);
+    }
+
+    pub(super) fn fetched(&mut self, replica: &mut Replica, fetched: Fetched, out: &mut Effects) {
+        // A response counts only if the follower would send the same fetch now (KAFKA-13207).
+        let requested = self.position(replica);
+        let is_unchecked = instrument::planted!(former_leader_truncates) && fetched.diverging.is_some();
+        let differs = |now: FetchPosition| now.offset != fetched.offset || now.leader_epoch != fetched.leader_epoch;
+        if requested.is_none_or(|now| differs(now) && !is_unchecked) {
+            return;
+        }
+        if let Some(diverging) = fetched.diverging {
+            // Nothing else in the response is used, because its high watermark may lie in the part that is cut
+            // (KAFKA-14704).
+            instrument::sometimes!("follower_diverged");
+            if instrument::planted!(hw_before_truncate)
+                && replica.high_watermark < fetched.high_watermark.min(replica.log_end_offset)
+            {
+                self.leader_high_watermark = Some(fetched.high_watermark);
+                return self.take_leader_facts(replica, out);
+            }
+            let to = truncation_offset(replica, diverging);
+            self.reconciled |= to < replica.log_start_offset;
+            replica.truncate(to, out);
+            return;
+        }
+        self.leader_high_watermark = Some(fetched.high_watermark);
+        self.leader_log_start = fetched.log_start_offset;
+
+        // Batches of a later epoch than that of the fetch are left for the next fetch (KAFKA-18723).
+        let batches = fetched.batches.iter().take_while(|batch| batch.leader_epoch <= fetched.leader_epoch).count();
+        let batches = &fetched.batches[..batches];
+        let end = replica.log_end_offset;
+        if let Some(first) = batches.first().filter(|first| first.base < end) {
+            let is_obsolete = replica.log_start_offset.max(fetched.log_start_offset) >= end;
+            if is_obsolete && first.last >= end && !instrument::planted!(start_inside_batch) {
+                // The start of the leader's log lies inside this batch. The copy contains the whole batch, so it begins
+                // with its base offset.
+                replica.restart(first.base, out);
+            } else {
+                self.mistrust("a batch below the log's end", out);
+                return;
+            }
+        } else if fetched.log_start_offset >= end && self.may_diverge(replica) {
+            replica.restart(end, out);
+        }
+        self.reconciled = true;
+        if batches.is_empty() {
+            self.log_moved(replica, out);
+            return;
+        }
+        let base = replica.next_offset;
+        let mut next = base;
+        for batch in batches {
+            if batch.base < next || batch.last < batch.base {
+                self.mistrust("offsets that do not rise", out);
+                return;
+            }
+            next = batch.last.plus(1);
+        }
+        // Batches of old formats have no epoch.
+        for batch in batches.iter().filter(|batch| !batch.leader_epoch.is_none()) {
+            replica.epochs.assign(batch.leader_epoch, batch.base);
+        }
+        replica.next_offset = next;
+        replica.appends.push_back(PendingAppend { token: Token::NONE, acks: 0, next });
+        out.push(Effect::Append { token: Token::NONE, base, next, stamp: None, batches: batches.len() });
+    }
+
+    /// Whether the log may have records that the leader never had.
+    fn may_diverge(&self, replica: &Replica) -> bool {
+        let end = replica.log_end_offset;
+        // Outside the ISR a high watermark proves nothing, because the election may have been unclean.
+        let is_committed = replica.high_watermark == end && replica.isr.contains(&replica.id);
+        let is_from_leader = replica.epochs.latest_epoch() == replica.leader_epoch;
+        replica.log_start_offset < end && !(self.reconciled || is_committed || is_from_leader)
+    }
+
+    /// Whether the log has nothing but deleted records, which no fetch can compare. They may still be in its segment.
+    fn may_diverge_below_start(&self, replica: &Replica) -> bool {
+        let end = replica.log_end_offset;
+        let is_all_deleted = end > Offset::ZERO && replica.log_start_offset == end && replica.epochs.is_empty();
+        is_all_deleted && !self.reconciled && !replica.leader.is_none() && !replica.isr.contains(&replica.id)
+    }
+
+    /// The leader refused the fetch offset. `start` and `end` are the range of its log.
+    pub(super) fn leader_range(
+        &mut self,
+        replica: &mut Replica,
+        leader_epoch: LeaderEpoch,
+        start: Offset,
+        end: Offset,
+        out: &mut Effects,
+    ) {
+        if self.position(replica).is_none_or(|now| now.leader_epoch != leader_epoch) {
+            return;
+        }
+        if end < replica.log_end_offset {
+            self.reconciled |= end < replica.log_start_offset;
+            replica.truncate(end, out);
+        } else if start > replica.log_end_offset {
+            self.reconciled = true;
+            replica.restart(start, out);
+        }
+    }
+
+    /// Applies the leader's high watermark within the own log, so that it may fall, and the leader's log start if it is
+    /// committed here.
+    fn take_leader_facts(&mut self, replica: &mut Replica, out: &mut Effects) {
+        let Some(offset) = self.leader_high_watermark.take() else { return };
+        let offset = offset.clamp(replica.log_start_offset, replica.log_end_offset);
+        if offset != replica.high_watermark {
+            if offset < replica.high_watermark {
+                instrument::sometimes!("follower_high_watermark_fell");
+            }
+            replica.high_watermark = offset;
+            replica.fire_reached(WatchKind::HighWatermark, offset, out);
+        }
+        if self.leader_log_start > replica.log_start_offset && self.leader_log_start <= replica.high_watermark {
+            replica.raise_log_start(self.leader_log_start);
+            out.push(Effect::RaiseLogStart { to: self.leader_log_start });
+        }
+    }
+
+    fn mistrust(&mut self, why: &'static str, out: &mut Effects) {
+        self.mistrusted = true;
+        out.push(Effect::Mistrust { why });
+    }
+}
+
+/// Where to cut the log (KIP-279). If the log has the leader's epoch, it is cut at the lower one of both ends of this
+/// epoch. If it has only smaller epochs, it is cut at the end of the largest of them, and the next fetch compares
+/// again. If it has none of them, it is cut at the leader's end.
+fn truncation_offset(replica: &Replica, leader: Diverging) -> Offset {
+    let own_end = replica.log_end_offset;
+    if instrument::planted!(kip279_no_epoch_in_reply) {
+        return leader.end.min(own_end);
+    }
+    match replica.epochs.end_offset_for(leader.epoch, own_end) {
+        Some((epoch, end)) if epoch == leader.epoch => end.min(leader.end).min(own_end),
+        Some((epoch, end)) if epoch < leader.epoch => end.min(own_end),
+        _ => leader.end.min(own_end),
+    }
+}

@@ -1,0 +1,179 @@
+//! Plans of fetches and ListOffsets, which do not change the partition.
+
+use protocol::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, Timestamp};
+
+use super::event::Diverging;
+use super::plan::{FetchFrom, FetchPlan, ListOffsets, ListOffsetsPlan, ListedOffset, ReadLimit};
+use super::replica::Replica;
+use super::{Partition, RoleState};
+
+impl Partition {
+    /// How to respond to a fetch. `arrives` is whether this is the request's first read; only then a follower's
+    /// registration is checked.
+    ///
+    /// # Errors
+    /// FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, NOT_LEADER_OR_FOLLOWER, OFFSET_OUT_OF_RANGE.
+    pub fn plan_fetch(&self, from: &FetchFrom, arrives: bool) -> Result<FetchPlan, ErrorCode> {
+        let replica = &self.replica;
+        self.check_epoch(from.current_leader_epoch).inspect_err(|error| match error {
+            ErrorCode::FencedLeaderEpoch => instrument::sometimes!("fetch_fenced_leader_epoch"),
+            _ => instrument::sometimes!("fetch_unknown_leader_epoch"),
+        })?;
+        match &self.role {
+            RoleState::Leader(leader) if leader.is_serving() => {}
+            RoleState::Follower(_) if !from.leader_only => {}
+            _ => return Err(ErrorCode::NotLeaderOrFollower),
+        }
+        let is_follower = !from.replica.is_none();
+        if is_follower {
+            if !replica.replicas.contains(&from.replica) || from.replica == replica.id {
+                return Err(if from.current_leader_epoch.is_none() {
+                    ErrorCode::NotLeaderOrFollower
+                } else {
+                    ErrorCode::UnknownLeaderEpoch
+                });
+            }
+            if arrives && replica.is_stale(from.replica, from.broker_epoch) {
+                instrument::sometimes!("fetch_stale_broker_epoch");
+                return Err(ErrorCode::NotLeaderOrFollower);
+            }
+        }
+        if !from.last_fetched_epoch.is_none() && !instrument::planted!(trunc_hw_divergence) {
+            let Some((epoch, end)) = replica.epochs.end_offset_for(from.last_fetched_epoch, replica.log_end_offset)
+            else {
+                return Err(ErrorCode::OffsetOutOfRange);
+            };
+            if from.offset < replica.log_start_offset {
+                return Err(ErrorCode::OffsetOutOfRange);
+            }
+            if epoch < from.last_fetched_epoch || end < from.offset {
+                instrument::sometimes!("diverging_epoch_answered");
+                return Ok(FetchPlan::Diverging {
+                    diverging: Diverging { epoch, end },
+                    high_watermark: replica.high_watermark,
+                    last_stable_offset: replica.last_stable_offset,
+                    log_start_offset: replica.log_start_offset,
+                });
+            }
+        }
+        if from.offset < replica.log_start_offset || from.offset > replica.log_end_offset {
+            return Err(ErrorCode::OffsetOutOfRange);
+        }
+        let (limit, kind) = if is_follower {
+            (replica.log_end_offset, ReadLimit::LogEnd)
+        } else if instrument::planted!(dirty_visible) && !replica.watches.has_kind(super::WatchKind::Replicated) {
+            (replica.log_end_offset, ReadLimit::HighWatermark)
+        } else if from.read_committed {
+            (replica.last_stable_offset, ReadLimit::LastStable)
+        } else {
+            (replica.high_watermark, ReadLimit::HighWatermark)
+        };
+        Ok(FetchPlan::Read {
+            limit,
+            kind,
+            high_watermark: replica.high_watermark,
+            last_stable_offset: replica.last_stable_offset,
+            log_start_offset: replica.log_start_offset,
+        })
+    }
+
+    /// Whether a served fetch counts as the progress of a follower whose log begins at `start`. It does not if all its
+    /// records lie below the epochs of this log: they may diverge, so it must drop them before it joins the ISR.
+    pub fn counts_fetch(&self, from: &FetchFrom, start: Offset) -> bool {
+        let epoch = from.last_fetched_epoch;
+        let is_uncompared = !epoch.is_none() && epoch < self.replica.earliest_epoch() && start < from.offset;
+        !is_uncompared || self.replica.isr.contains(&from.replica)
+    }
+
+    /// How to respond to a ListOffsets. `limit` is the end for this reader. With `leader_only` a follower refuses; only
+    /// requests with the replica id -2, which are for debugging, can read from any replica.
+    ///
+    /// # Errors
+    /// FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, NOT_LEADER_OR_FOLLOWER, OFFSET_NOT_AVAILABLE.
+    pub fn plan_list_offsets(
+        &self,
+        current_leader_epoch: LeaderEpoch,
+        limit: ReadLimit,
+        leader_only: bool,
+        what: ListOffsets,
+    ) -> Result<ListOffsetsPlan, ErrorCode> {
+        let replica = &self.replica;
+        self.check_epoch(current_leader_epoch)?;
+        let epoch_start = match &self.role {
+            RoleState::Leader(leader) if leader.is_serving() => leader.epoch_start(),
+            RoleState::Follower(_) if !leader_only => Offset::NONE,
+            _ => return Err(ErrorCode::NotLeaderOrFollower),
+        };
+        let (end, is_consumer) = match limit {
+            ReadLimit::LogEnd => (replica.log_end_offset, false),
+            ReadLimit::HighWatermark => (replica.high_watermark, true),
+            ReadLimit::LastStable => (replica.last_stable_offset, true),
+        };
+        let uncertain = is_consumer && epoch_start > replica.high_watermark;
+        let listed = |offset, leader_epoch| {
+            ListOffsetsPlan::Answer(ListedOffset { offset, timestamp: Timestamp::NONE, leader_epoch })
+        };
+        Ok(match what {
+            // KIP-207: otherwise a new leader would return its own high watermark, which may be lower than one that
+            // clients have seen.
+            ListOffsets::Latest if uncertain && !instrument::planted!(latest_goes_back) => {
+                return Err(ErrorCode::OffsetNotAvailable);
+            }
+            ListOffsets::Latest => listed(end, replica.leader_epoch),
+            ListOffsets::Earliest => listed(replica.log_start_offset, replica.earliest_epoch()),
+            ListOffsets::Tiered => ListOffsetsPlan::Answer(ListedOffset::NONE),
+            ListOffsets::AtTimestamp(_) if instrument::planted!(lookup_past_last_stable) && is_consumer => {
+                ListOffsetsPlan::LookUp { limit: replica.high_watermark, uncertain }
+            }
+            ListOffsets::MaxTimestamp | ListOffsets::AtTimestamp(_) => {
+                ListOffsetsPlan::LookUp { limit: end, uncertain }
+            }
+        })
+    }
+
+    /// The end of an epoch in this leader's log (OffsetForLeaderEpoch): the largest epoch that is at most `epoch`, and
+    /// its end. Both are none if `epoch` is above all known ones.
+    ///
+    /// # Errors
+    /// FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, NOT_LEADER_OR_FOLLOWER.
+    pub fn end_of_epoch(
+        &self,
+        current_leader_epoch: LeaderEpoch,
+        epoch: LeaderEpoch,
+    ) -> Result<(LeaderEpoch, Offset), ErrorCode> {
+        self.check_epoch(current_leader_epoch)?;
+        match &self.role {
+            RoleState::Leader(leader) if leader.is_serving() => Ok(self
+                .replica
+                .epochs
+                .end_offset_for(epoch, self.replica.log_end_offset)
+                .unwrap_or((LeaderEpoch::NONE, Offset::NONE))),
+            _ => Err(ErrorCode::NotLeaderOrFollower),
+        }
+    }
+
+    fn check_epoch(&self, requested: LeaderEpoch) -> Result<(), ErrorCode> {
+        let known = self.replica.leader_epoch;
+        if requested.is_none() || requested == known || instrument::planted!(no_fetch_epoch_fencing) {
+            Ok(())
+        } else if requested < known {
+            Err(ErrorCode::FencedLeaderEpoch)
+        } else {
+            Err(ErrorCode::UnknownLeaderEpoch)
+        }
+    }
+}
+
+impl Replica {
+    /// Whether a fetch comes from a registration that has been replaced (KIP-903).
+    fn is_stale(&self, id: NodeId, epoch: BrokerEpoch) -> bool {
+        !epoch.is_none() && self.brokers.get(&id).is_some_and(|broker| epoch < broker.epoch)
+    }
+
+    fn earliest_epoch(&self) -> LeaderEpoch {
+        match self.epochs.earliest() {
+            Some(first) if first.start <= self.log_start_offset => first.epoch,
+            _ => LeaderEpoch::NONE,
+        }
+    }
+}

@@ -1,0 +1,376 @@
+//! [`LogDir`]: one log directory, as a broker finds it at its start and leaves it at its end.
+//!
+//! ```text
+//! meta.properties                    cluster, node and directory that it belongs to
+//! .kafka_cleanshutdown               written last and removed first: proves a clean shutdown
+//! recovery-point-offset-checkpoint   replication-offset-checkpoint   log-start-offset-checkpoint
+//! cleaner-offset-checkpoint          the first dirty offsets of compacted logs
+//! <topic>-<partition>/               partition.metadata, leader-epoch-checkpoint, segments
+//! ```
+
+use std::io;
+use std::sync::Arc;
+
+use log::OffsetCheckpoint;
+use protocol::{BrokerEpoch, Chunks, Offset, TopicPartition, Uuid};
+use runtime::{DirEntry, Disk};
+
+use crate::checksums::{INDEX_CHECKSUMS, IndexChecksums};
+use crate::config::{Cleaner, OpenHow};
+use crate::error::{DiskError, OpenError, describe_damage};
+use crate::names::{DirKind, FileName, Kind, join, partition_dir, renamed_dir};
+use crate::properties::MetaProperties;
+
+/// The checkpoint files of a log directory.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Checkpoint {
+    /// The offsets below which the logs are durable. Written every `log.flush.offset.checkpoint.interval.ms` and at
+    /// shutdown.
+    RecoveryPoint,
+    /// The high watermarks. Written every 5 s and at shutdown.
+    Replication,
+    /// The log starts that lie above the base of the first segment.
+    LogStart,
+    /// The offsets up to which compacted logs are clean. Written after each cleaning.
+    Cleaner,
+}
+
+impl Checkpoint {
+    /// The name of its file in the log directory.
+    pub const fn file(self) -> &'static str {
+        match self {
+            Self::RecoveryPoint => "recovery-point-offset-checkpoint",
+            Self::Replication => "replication-offset-checkpoint",
+            Self::LogStart => "log-start-offset-checkpoint",
+            Self::Cleaner => CLEANER,
+        }
+    }
+}
+
+/// A partition's directory.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct FoundPartition {
+    pub dir: String,
+    /// The partition that the directory's name tells.
+    pub partition: TopicPartition,
+    /// The topic id in `partition.metadata`. Kafka treats a directory without this file as a stray.
+    pub topic_id: Option<Uuid>,
+    /// Whether the directory has records but no valid `partition.metadata`. This is damage, because the file is written
+    /// before the first record.
+    pub is_nameless: bool,
+    /// What is wrong with `partition.metadata`, if it exists but is not valid.
+    pub damage: Option<String>,
+}
+
+/// What a broker finds in a log directory at its start.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Startup {
+    /// `None` if the directory is new.
+    pub properties: Option<MetaProperties>,
+    /// The broker epoch of the last process, if it shut down cleanly. The marker of the clean shutdown is removed
+    /// already.
+    pub clean: Option<BrokerEpoch>,
+    /// The offsets below which the logs are durable.
+    pub recovery_points: OffsetCheckpoint,
+    pub high_watermarks: OffsetCheckpoint,
+    /// The log starts.
+    pub log_starts: OffsetCheckpoint,
+    /// The offsets up to which compacted logs are clean; `None` if no cleaner has ever run, neither Kafka's nor this
+    /// project's.
+    pub cleaned: Option<OffsetCheckpoint>,
+    /// Whether [`LogDir::claim_cleaner`] was called and Kafka has not opened the directory since.
+    pub is_claimed: bool,
+    /// The partitions, by directory name.
+    pub partitions: Vec<FoundPartition>,
+    /// The directories of deleted topics, which [`LogDir::remove`] removes.
+    pub to_delete: Vec<String>,
+    /// Files that could not be read and count as empty, each with the reason.
+    pub notes: Vec<String>,
+}
+
+impl Startup {
+    /// What is known of the log of `partition` before it is opened.
+    pub fn how(&self, partition: &TopicPartition) -> OpenHow {
+        let offset = |checkpoint: &OffsetCheckpoint| checkpoint.offsets.get(partition).copied().unwrap_or(Offset::ZERO);
+        OpenHow {
+            clean: self.clean.is_some(),
+            recovery_point: offset(&self.recovery_points),
+            log_start: offset(&self.log_starts),
+            high_watermark: self.high_watermark(partition),
+            cleaner: match &self.cleaned {
+                None => Cleaner::Absent,
+                Some(_) if self.is_claimed => Cleaner::Absent,
+                Some(cleaned) if cleaned.offsets.contains_key(partition) => Cleaner::Worked,
+                Some(_) => Cleaner::Present,
+            },
+            ..OpenHow::UNKNOWN
+        }
+    }
+
+    /// The high watermark of `partition` in the checkpoint; 0 if there is none. It must be limited to the log's start
+    /// and end.
+    pub fn high_watermark(&self, partition: &TopicPartition) -> Offset {
+        self.high_watermarks.offsets.get(partition).copied().unwrap_or(Offset::ZERO)
+    }
+}
+
+/// A log directory, which is the root of a disk.
+#[derive(Clone, Debug)]
+pub struct LogDir {
+    disk: Disk,
+    checksums: Arc<IndexChecksums>,
+}
+
+impl LogDir {
+    /// Reads the directory. The marker of a clean shutdown is removed durably before this returns.
+    ///
+    /// A malformed checkpoint counts as empty, with a note, because the logs contain nearly all of it too.
+    pub async fn open(disk: Disk) -> Result<(Self, Startup), OpenError> {
+        let mut dir = Self { disk, checksums: Arc::default() };
+        let clean = dir.take_clean().await?;
+        let properties = match dir.text(META_PROPERTIES).await? {
+            None => None,
+            Some(text) => Some(MetaProperties::parse(&text).map_err(|why| {
+                let why = describe_damage(&text, why);
+                malformed(
+                    META_PROPERTIES,
+                    format!(
+                        "{why}\n  write it anew with the lines `version=1`, `node.id=` and this node's id, `cluster.id=` and what the other \
+                         nodes have there; the only node of a cluster may take any"
+                    ),
+                )
+            })?),
+        };
+        let mut notes = Vec::new();
+        let recovery_points = dir.lenient(Checkpoint::RecoveryPoint, &mut notes).await?;
+        let log_starts = dir.lenient(Checkpoint::LogStart, &mut notes).await?;
+        let high_watermarks = dir.lenient(Checkpoint::Replication, &mut notes).await?;
+        let cleaned = match dir.text(CLEANER).await {
+            Err(OpenError::Malformed { .. }) => Some(OffsetCheckpoint::default()),
+            read => read?.map(|text| OffsetCheckpoint::parse(text.as_bytes()).unwrap_or_default()),
+        };
+        let is_claimed = cleaned.is_some() && dir.text(CLAIM).await.is_ok_and(|text| text.is_some());
+        let mut partitions = Vec::new();
+        let mut to_delete = Vec::new();
+        for entry in dir.disk.list("").await.map_err(|error| DiskError::new("list", "", None, error))? {
+            match DirKind::parse(&entry.name).filter(|_| entry.is_dir) {
+                Some(DirKind::Partition(partition)) => {
+                    let (topic_id, damage) = match dir.topic_id(&entry.name).await {
+                        Err(OpenError::Malformed { why, .. }) => (None, Some(why)),
+                        read => (read?, None),
+                    };
+                    let is_nameless = topic_id.is_none() && dir.has_records(&entry.name).await?;
+                    partitions.push(FoundPartition { dir: entry.name, partition, topic_id, is_nameless, damage });
+                }
+                Some(DirKind::Delete) => to_delete.push(entry.name),
+                Some(DirKind::Future | DirKind::Stray) | None => {}
+            }
+        }
+        if !partitions.is_empty() {
+            match dir.read_checksums().await {
+                Err(OpenError::Malformed { path, why }) => notes.push(format!("{path}: {why}; read as empty")),
+                read => dir.checksums = Arc::new(read?),
+            }
+        }
+        let startup = Startup {
+            properties,
+            clean,
+            recovery_points,
+            high_watermarks,
+            log_starts,
+            cleaned,
+            is_claimed,
+            partitions,
+            to_delete,
+            notes,
+        };
+        Ok((dir, startup))
+    }
+
+    pub const fn disk(&self) -> &Disk {
+        &self.disk
+    }
+
+    /// The checksums that the directory had when it was opened.
+    pub fn checksums(&self) -> &IndexChecksums {
+        &self.checksums
+    }
+
+    async fn read_checksums(&self) -> Result<IndexChecksums, OpenError> {
+        let Some(text) = self.text(INDEX_CHECKSUMS).await? else { return Ok(IndexChecksums::new()) };
+        serde_json::from_str(&text).map_err(|error| malformed(INDEX_CHECKSUMS, error.to_string()))
+    }
+
+    /// Writes the checksums of all logs durably.
+    pub async fn write_checksums(&self, checksums: &IndexChecksums) -> Result<(), DiskError> {
+        self.replace_own(INDEX_CHECKSUMS, serde_json::to_string(checksums).expect("names and numbers")).await
+    }
+
+    async fn take_clean(&self) -> Result<Option<BrokerEpoch>, OpenError> {
+        let text = match self.text(CLEAN_SHUTDOWN).await {
+            Err(OpenError::Malformed { .. }) => String::new(),
+            read => match read? {
+                Some(text) => text,
+                None => return Ok(None),
+            },
+        };
+        let failed = |error| DiskError::new("remove", CLEAN_SHUTDOWN, None, error);
+        if !instrument::planted!(clean_flag_late_delete) {
+            self.disk.remove(CLEAN_SHUTDOWN).await.map_err(failed)?;
+        }
+        self.disk.sync_dir("").await.map_err(failed)?;
+        let marker: Result<CleanShutdown, _> = serde_json::from_str(&text);
+        // A marker that cannot be read does not prove a clean shutdown.
+        Ok(marker.ok().filter(|marker| marker.version == 0).map(|marker| BrokerEpoch(marker.broker_epoch)))
+    }
+
+    /// Writes the marker of a clean shutdown. This must be the last step, after all logs are closed and all checkpoints
+    /// are written.
+    pub async fn mark_clean(&self, epoch: BrokerEpoch) -> Result<(), DiskError> {
+        let marker = CleanShutdown { version: 0, broker_epoch: epoch.0 };
+        let text = serde_json::to_string(&marker).expect("plain numbers");
+        self.replace(CLEAN_SHUTDOWN, text).await
+    }
+
+    /// Writes `meta.properties`.
+    pub async fn write_properties(&self, properties: &MetaProperties) -> Result<(), DiskError> {
+        self.replace(META_PROPERTIES, properties.print()).await
+    }
+
+    /// Writes a checkpoint durably. A checkpoint must not be written twice at the same time.
+    pub async fn write_checkpoint(&self, which: Checkpoint, content: &OffsetCheckpoint) -> Result<(), DiskError> {
+        self.replace(which.file(), content.print()).await
+    }
+
+    /// Notes that no gap in a log above its recovery point can come from Kafka's cleaner. This must happen before
+    /// [`Checkpoint::Cleaner`] is first written, and after the recovery points were.
+    ///
+    /// The note is a file in the directory of the metadata log whose name ends with `.deleted`. Kafka removes such
+    /// files when it opens a log, so the note is gone once Kafka has used the directory again.
+    pub async fn claim_cleaner(&self) -> Result<(), DiskError> {
+        self.replace_own(CLAIM, String::new()).await
+    }
+
+    /// Writes a file that Kafka does not have. Without a metadata log the directory does without it, as Kafka's does.
+    async fn replace_own(&self, path: &str, text: String) -> Result<(), DiskError> {
+        match self.replace(path, text).await {
+            Err(error) if error.source.kind() == io::ErrorKind::NotFound => Ok(()),
+            done => done,
+        }
+    }
+
+    /// Reads a checkpoint. A missing file has no entries.
+    pub async fn checkpoint(&self, which: Checkpoint) -> Result<OffsetCheckpoint, OpenError> {
+        let text = self.text(which.file()).await?.unwrap_or_default();
+        OffsetCheckpoint::parse(text.as_bytes())
+            .map_err(|error| malformed(which.file(), describe_damage(&text, error.to_string())))
+    }
+
+    async fn lenient(&self, which: Checkpoint, notes: &mut Vec<String>) -> Result<OffsetCheckpoint, OpenError> {
+        match self.checkpoint(which).await {
+            Err(OpenError::Malformed { path, why }) => {
+                notes.push(format!("{path}: {why}; read as empty"));
+                Ok(OffsetCheckpoint::default())
+            }
+            other => other,
+        }
+    }
+
+    /// Creates the directory of a new partition with its `partition.metadata` and makes both durable. The log may get
+    /// its first batch only afterwards, because a replica without the topic's id is a stray at the next start. Returns
+    /// the name of the directory, which may exist already with the same id.
+    pub async fn create_partition(&self, partition: &TopicPartition, topic_id: Uuid) -> Result<String, OpenError> {
+        let dir = partition_dir(partition);
+        let failed = |error| DiskError::new("create", dir.as_str(), None, error);
+        self.disk.create_dir(&dir).await.map_err(failed)?;
+        let path = join(&dir, PARTITION_METADATA);
+        match self.topic_id(&dir).await {
+            Err(error @ OpenError::Disk(_)) => return Err(error),
+            Ok(Some(id)) if id != topic_id => {
+                return Err(malformed(&path, format!("topic_id is {id}, not {topic_id}")));
+            }
+            // The content was durable before the file got its name, but the name may not be.
+            Ok(Some(_)) => self.disk.sync_dir(&dir).await.map_err(failed)?,
+            Ok(None) | Err(_) => self.replace(&path, format!("version: 0\ntopic_id: {topic_id}")).await?,
+        }
+        self.disk.sync_dir("").await.map_err(failed)?;
+        Ok(dir)
+    }
+
+    /// Renames the directory of a partition durably, to mark it for deletion. Returns the new name.
+    pub async fn rename_to_delete(&self, dir: &str, id: Uuid) -> Result<String, DiskError> {
+        self.rename(dir, renamed_dir(dir, id, "delete")).await
+    }
+
+    /// Renames the directory of a partition durably, to mark it as a stray. Returns the new name.
+    pub async fn rename_to_stray(&self, dir: &str, id: Uuid) -> Result<String, DiskError> {
+        self.rename(dir, renamed_dir(dir, id, "stray")).await
+    }
+
+    async fn rename(&self, dir: &str, to: String) -> Result<String, DiskError> {
+        let failed = |error| DiskError::new("rename", dir, None, error);
+        self.disk.rename(dir, &to).await.map_err(failed)?;
+        self.disk.sync_dir("").await.map_err(failed)?;
+        Ok(to)
+    }
+
+    /// Removes a directory with all its files.
+    pub async fn remove(&self, dir: &str) -> Result<(), DiskError> {
+        self.disk.remove_dir(dir).await.map_err(|error| DiskError::new("remove", dir, None, error))
+    }
+
+    async fn has_records(&self, dir: &str) -> Result<bool, OpenError> {
+        let files = self.disk.list(dir).await.map_err(|error| DiskError::new("list", dir, None, error))?;
+        // A log that begins above 0 has had records, whose offsets must not be used again.
+        let has = |file: &DirEntry| {
+            let name = FileName::parse(&file.name).filter(|name| name.kind == Kind::Log);
+            name.is_some_and(|name| file.len > 0 || name.base > Offset::ZERO)
+        };
+        Ok(files.iter().any(has))
+    }
+
+    async fn topic_id(&self, dir: &str) -> Result<Option<Uuid>, OpenError> {
+        let path = join(dir, PARTITION_METADATA);
+        let Some(text) = self.text(&path).await? else { return Ok(None) };
+        let mut lines = text.lines();
+        let version = lines.next().and_then(|line| line.strip_prefix("version: "));
+        let id = lines.next().and_then(|line| line.strip_prefix("topic_id: ")).and_then(Uuid::parse);
+        match (version, id) {
+            (Some("0"), Some(id)) => Ok(Some(id)),
+            _ => Err(malformed(&path, describe_damage(&text, format!("`{}` names no topic", text.escape_debug())))),
+        }
+    }
+
+    async fn replace(&self, path: &str, text: String) -> Result<(), DiskError> {
+        let done = self.disk.replace(path, Chunks::from(text.into_bytes())).await;
+        done.map_err(|error| DiskError::new("write", path, None, error))
+    }
+
+    async fn text(&self, path: &str) -> Result<Option<String>, OpenError> {
+        match self.disk.read_all(path).await {
+            Ok(chunks) => match String::from_utf8(chunks.to_vec()) {
+                Ok(text) => Ok(Some(text)),
+                Err(_) => Err(malformed(path, "not UTF-8".to_owned())),
+            },
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(DiskError::new("read", path, None, error).into()),
+        }
+    }
+}
+
+fn malformed(path: &str, why: String) -> OpenError {
+    OpenError::Malformed { path: path.to_owned(), why }
+}
+
+#[derive(serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct CleanShutdown {
+    version: i32,
+    broker_epoch: i64,
+}
+
+const META_PROPERTIES: &str = "meta.properties";
+const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
+const CLEANER: &str = "cleaner-offset-checkpoint";
+const CLAIM: &str = "__cluster_metadata-0/no-cleaner-of-kafka.deleted";
+const PARTITION_METADATA: &str = "partition.metadata";

@@ -1,0 +1,97 @@
+//! Finds the end of a segment's batches.
+
+use ::log::{BadBatch, Outcome};
+use protocol::Offset;
+
+use super::{Found, Loader, failed_at};
+use crate::error::OpenError;
+use crate::scan::Scan;
+
+impl Loader<'_> {
+    /// Reads batches from the position of `found.walk` to the end or to the first invalid one. Returns `false` if
+    /// `first` is given and the first batch has another last offset.
+    pub(super) async fn walk(
+        &mut self,
+        found: &mut Found,
+        first: Option<Offset>,
+        crc: bool,
+    ) -> Result<bool, OpenError> {
+        let path = found.segment.path(self.dir);
+        let file = found.file.clone();
+        let mut scan = Scan::new(self.disk, &file, found.walk.position, found.len);
+        let mut expected = first;
+        loop {
+            let position = found.walk.position;
+            let mut batch = match scan.next().await.map_err(failed_at("read", &path, position))? {
+                None => break,
+                Some(batch) => batch,
+            };
+            let mut is_last = false;
+            let mut overlaps = false;
+            if let (Ok(batch), None) = (&mut batch, expected)
+                && batch.span.magic == 2
+            {
+                let next = scan.peek().await.map_err(failed_at("read", &path, position))?.or(found.next);
+                is_last = next.is_none();
+                let next = next.or_else(|| self.stopped_at().filter(|_| scan.is_done()));
+                if batch.span.base != found.walk.end {
+                    self.restore_base(found, batch, next).await?;
+                }
+                // The log would end with this batch. If its offsets are damaged, that end claims records that it lacks.
+                overlaps = found.next.is_none() && next.is_some_and(|next| next < batch.span.end());
+            }
+            if let Ok(batch) = &mut batch
+                && expected.is_none_or(|last| last == batch.span.last)
+            {
+                self.restore_epoch(found, batch).await?;
+            }
+            let checked = batch.and_then(|batch| {
+                let span = batch.span;
+                if (crc || overlaps) && !instrument::planted!(recovery_skips_crc) {
+                    batch.check_crc()?;
+                }
+                // The CRC does not cover the base offset. Compaction never removes offsets before the newest batch, so
+                // only the copy of a compacted log may have such a gap. An offset more than 2^31 above the base cannot
+                // belong to this segment.
+                let leaps = is_last && span.base > found.walk.end && span.end() > self.how.high_watermark;
+                let compacted = self.config.compacted || self.how.compacted(self.config);
+                if (leaps && !found.trusted && !compacted) || span.last.0 - found.segment.base.0 > i64::from(i32::MAX) {
+                    return Err(BadBatch::Offsets { base: span.base, last: span.last, expected: found.walk.end });
+                }
+                if span.epoch > self.how.epoch_max {
+                    return Err(BadBatch::Future { epoch: span.epoch, latest: self.how.epoch_max });
+                }
+                found.walk.step(&span)?;
+                Ok(span)
+            });
+            match checked {
+                Ok(span) if expected.take().is_some_and(|last| last != span.last) => return Ok(false),
+                Ok(span) => {
+                    self.recovery.batches += u64::from(crc);
+                    if found.rebuilt {
+                        found.segment.note(&span, position, self.config.index_interval_bytes);
+                    } else {
+                        found.segment.time.note(span.last, span.max_timestamp, false);
+                    }
+                    let marker = span.producer.and_then(|producer| producer.marker);
+                    if marker.is_some_and(|marker| marker.outcome == Outcome::Abort) {
+                        self.aborting.insert(found.segment.base);
+                    }
+                    self.note_epoch(&span);
+                }
+                Err(_) if expected.is_some() => return Ok(false),
+                Err(bad) => {
+                    found.bad = Some(bad);
+                    break;
+                }
+            }
+        }
+        // The expected batch does not exist: the index points behind the end.
+        Ok(expected.is_none())
+    }
+
+    /// Where the log ended at a clean stop, if the checkpoint and the name of the producers' last snapshot agree on it.
+    fn stopped_at(&self) -> Option<Offset> {
+        self.snapshots.last().copied().filter(|at| self.how.clean && *at == self.how.recovery_point)
+    }
+}

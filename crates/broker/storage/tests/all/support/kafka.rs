@@ -1,0 +1,260 @@
+//! Log directories from Kafka 4.3.1, and what Kafka read in them.
+//!
+//! They are in `tests/golden/disk` at the root of the repository. `WAVETANK_GOLDEN` names another directory with the
+//! structure of `tests/golden`. This module does not depend on their content.
+
+#![allow(dead_code, reason = "each test uses a part")]
+
+use std::path::{Path, PathBuf};
+
+use protocol::Bytes;
+use protocol::batch::{Batch, ControlRecord, TimestampType};
+use serde_json::{Value, json};
+
+#[expect(clippy::disallowed_methods, reason = "tests find their inputs by the environment")]
+pub fn disks() -> PathBuf {
+    match std::env::var("WAVETANK_GOLDEN") {
+        Ok(path) => PathBuf::from(path),
+        Err(_) => PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../../tests/golden"),
+    }
+    .join("disk")
+}
+
+/// The log directory of one node, and the records that Kafka read there.
+#[derive(Clone, Debug)]
+pub struct Left {
+    pub data: PathBuf,
+    expected: PathBuf,
+}
+
+impl Left {
+    /// The partitions that Kafka read, by the names of their directories.
+    pub fn partitions(&self) -> Vec<String> {
+        let names = names(&self.expected).into_iter();
+        // There are also lists of batches, and the records of metadata snapshots.
+        let beside = |name: &str| name.ends_with(".batches") || name.starts_with("__cluster_metadata-0.");
+        names.filter_map(|name| name.strip_suffix(".jsonl").filter(|name| !beside(name)).map(str::to_owned)).collect()
+    }
+
+    /// The partitions whose records were recorded, with the ends of their logs at the clean shutdown.
+    pub fn ends(&self) -> Vec<(String, i64)> {
+        let text = String::from_utf8(read(&self.data.join("recovery-point-offset-checkpoint"))).expect("text");
+        let end = |line: &str| {
+            let mut words = line.split(' ');
+            let name = format!("{}-{}", words.next()?, words.next()?);
+            Some((name, words.next()?.parse().ok()?))
+        };
+        let noted = self.partitions();
+        text.lines().filter_map(end).filter(|(name, _)| noted.contains(name)).collect()
+    }
+
+    pub fn records(&self, partition: &str) -> Vec<Value> {
+        lines(&self.expected.join(format!("{partition}.jsonl")))
+    }
+
+    /// The batches of a partition, if they were recorded.
+    pub fn batches(&self, partition: &str) -> Option<Vec<Value>> {
+        let path = self.expected.join(format!("{partition}.batches.jsonl"));
+        path.exists().then(|| lines(&path))
+    }
+}
+
+/// The clusters that were shut down, by name, with the directories of their nodes: `data` with `expected`, or `data1`,
+/// `data2`, … with `text1/expected`, ….
+pub fn clusters() -> Vec<(String, Vec<Left>)> {
+    let nodes = |case: &Path| -> Vec<Left> {
+        let left = |name: String| {
+            let node = name.strip_prefix("data")?;
+            let expected = if node.is_empty() { "expected".to_owned() } else { format!("text{node}/expected") };
+            Some(Left { data: case.join(name), expected: case.join(expected) })
+        };
+        let whole = |left: &Left| left.data.join("meta.properties").exists() && left.expected.exists();
+        names(case).into_iter().filter_map(left).filter(whole).collect()
+    };
+    let cases = names(&disks()).into_iter().filter(|name| disks().join(name).is_dir());
+    let clusters = cases.map(|name| (name.clone(), nodes(&disks().join(name))));
+    clusters.filter(|(_, nodes)| !nodes.is_empty()).collect()
+}
+
+/// A damaged directory and how Kafka handled it, from a line of `unclean/results.jsonl`.
+pub struct Damaged {
+    pub name: String,
+    /// Kafka's results.
+    described: Value,
+}
+
+/// The partition that was damaged.
+pub const CRASH: &str = "crash-0";
+
+/// All damaged directories that have the partition [`CRASH`].
+pub fn damaged() -> Vec<Damaged> {
+    let all = lines(&disks().join("unclean/results.jsonl")).into_iter();
+    let of_crash = all.filter(|described| described["before"].is_object());
+    of_crash
+        .map(|described| Damaged { name: described["case"].as_str().expect("a name").to_owned(), described })
+        .collect()
+}
+
+/// The records and the batches of [`CRASH`] before the damage.
+pub fn undamaged() -> Left {
+    let expected = disks().join("unclean/kill.text/expected");
+    Left { data: PathBuf::new(), expected }
+}
+
+impl Damaged {
+    /// Unpacks the directory into `to`.
+    pub fn unpack(&self, to: &Path) {
+        unpack_gz(&format!("unclean/{}.tar.gz", self.name), to);
+    }
+
+    /// The end of the log in Kafka; `None` if Kafka did not start.
+    pub fn end(&self) -> Option<i64> {
+        let offsets = self.described["offsets"][0].as_str()?;
+        let mut words = offsets.split(' ').skip_while(|word| *word != "end").skip(1);
+        Some(words.next().expect("an end").parse().expect("a number"))
+    }
+
+    /// The last record that Kafka's consumer read, and whether the consumer ended with an error.
+    pub fn read(&self) -> Option<(i64, bool)> {
+        let read = self.described["read"][0].as_str()?;
+        let last = read.split("last ").nth(1).expect("a last offset").split(' ').next().expect("a word");
+        Some((last.parse().expect("a number"), read.contains(" then ")))
+    }
+
+    /// Whether the directory had the marker of a clean shutdown.
+    pub fn was_clean(&self) -> bool {
+        self.described["base"] == "clean"
+    }
+
+    /// Whether a segment is missing between others.
+    pub fn has_hole(&self) -> bool {
+        let mut whole = damaged().into_iter().filter(|other| other.name == "kill").flat_map(|kill| kill.segments());
+        let there = self.segments();
+        whole.any(|base| there.first() < Some(&base) && Some(&base) < there.last() && !there.contains(&base))
+    }
+
+    /// The segments that were there, by their first offsets.
+    pub fn segments(&self) -> Vec<i64> {
+        let names = self.described["before"].as_object().expect("files").keys();
+        let mut bases: Vec<i64> = names.filter_map(|name| name.strip_suffix(".log")?.parse().ok()).collect();
+        bases.sort_unstable();
+        bases
+    }
+}
+
+#[expect(clippy::disallowed_methods, reason = "tests read files")]
+pub fn read(path: &Path) -> Vec<u8> {
+    std::fs::read(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+}
+
+#[expect(clippy::disallowed_methods, reason = "tests write files")]
+pub fn write(path: &Path, bytes: &[u8]) {
+    std::fs::create_dir_all(path.parent().expect("inside a directory")).expect("a directory for a test's input");
+    std::fs::write(path, bytes).expect("a test's input");
+}
+
+fn names(directory: &Path) -> Vec<String> {
+    let entries = std::fs::read_dir(directory).unwrap_or_else(|error| panic!("{}: {error}", directory.display()));
+    let mut names: Vec<_> =
+        entries.map(|entry| entry.expect("an entry").file_name().to_string_lossy().into_owned()).collect();
+    names.sort();
+    names
+}
+
+fn lines(path: &Path) -> Vec<Value> {
+    let text = String::from_utf8(read(path)).expect("text");
+    text.lines().map(|line| serde_json::from_str(line).expect("one object a line")).collect()
+}
+
+/// Copies a directory for a test, because opening a log changes it.
+pub fn copy(from: &Path, to: &Path) {
+    std::fs::create_dir_all(to).expect("a directory for a test's input");
+    for name in names(from) {
+        let from = from.join(&name);
+        let to = to.join(&name);
+        if from.is_dir() { copy(&from, &to) } else { write(&to, &read(&from)) }
+    }
+}
+
+/// The one JSON object in a file.
+pub fn object(name: &str) -> Value {
+    serde_json::from_slice(&read(&disks().join(name))).expect("an object")
+}
+
+/// Unpacks an archive of plain files and folders under `to`, without its first path component.
+pub fn unpack_gz(name: &str, to: &Path) {
+    let packed = read(&disks().join(name));
+    let mut tar = Vec::new();
+    std::io::Read::read_to_end(&mut flate2::read::GzDecoder::new(&packed[..]), &mut tar).expect("a gzip file");
+    unpack(&tar, to);
+}
+
+/// Unpacks `tar` (plain files and folders) under `to`, without its first path component.
+fn unpack(tar: &[u8], to: &Path) {
+    let mut at = 0;
+    while tar[at] != 0 {
+        let header = &tar[at..at + 512];
+        let text = |from: usize, len: usize| {
+            let bytes = &header[from..from + len];
+            let end = bytes.iter().position(|byte| *byte == 0).unwrap_or(len);
+            std::str::from_utf8(&bytes[..end]).expect("plain names").trim().to_owned()
+        };
+        let size = usize::from_str_radix(&text(124, 12), 8).expect("an octal size");
+        let name = text(0, 100);
+        let kind = header[156];
+        assert!(matches!(kind, b'0' | b'5' | b'x') && text(345, 155).is_empty(), "{name} is of kind {kind}");
+        at += 512;
+        if kind == b'x' {
+            // The extended headers contain times here, but no names or sizes.
+            let more = String::from_utf8_lossy(&tar[at..at + size]);
+            assert!(!more.contains(" path=") && !more.contains(" size="), "{more}");
+        }
+        if kind == b'0' {
+            let (_, name) = name.split_once('/').expect("under data/");
+            write(&to.join(name), &tar[at..at + size]);
+        }
+        at += size.next_multiple_of(512);
+    }
+}
+
+fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// The records of a batch in the form in which Kafka's were recorded.
+pub fn records(batch: &Batch) -> Vec<Value> {
+    let header = &batch.header;
+    let part = |part: &Option<Bytes>| part.as_ref().map(|bytes| hex(bytes));
+    let is_create_time = header.timestamp_type() == TimestampType::CreateTime;
+    let records = batch.records().expect("records that can be decompressed");
+    records
+        .map(|record| {
+            let record = record.expect("a record");
+            let control = header.is_control().then(|| ControlRecord::kind_of(&record).expect("a known type").name());
+            let headers: Vec<_> =
+                record.headers.iter().map(|header| json!([hex(&header.key), part(&header.value)])).collect();
+            json!({
+                "offset": record.offset.0, "timestamp": record.timestamp.0, "key": part(&record.key),
+                "value": part(&record.value), "headers": headers, "producerId": header.producer_id,
+                "producerEpoch": header.producer_epoch, "sequence": record.sequence,
+                "transactional": header.is_transactional(), "control": control, "leaderEpoch": header.leader_epoch.0,
+                "codec": header.codec().expect("a known codec").name(),
+                "timestampType": if is_create_time { "CreateTime" } else { "LogAppendTime" },
+                "batch": header.base_offset.0,
+            })
+        })
+        .collect()
+}
+
+/// Checks that the batches have these records, apart from batches before the first record: the log may begin inside its
+/// first segment.
+pub fn assert_records(batches: &[Batch], expected: &[Value], what: &str) {
+    let first = batches.first().map_or(i64::MAX, |batch| batch.header.base_offset.0);
+    let below = |record: &&Value| record["batch"].as_i64().expect("an offset") < first;
+    let expected: Vec<_> = expected.iter().skip_while(below).collect();
+    let found: Vec<Value> = batches.iter().flat_map(records).collect();
+    for (found, expected) in found.iter().zip(&expected) {
+        assert_eq!(found, *expected, "{what}");
+    }
+    assert_eq!(found.len(), expected.len(), "{what}");
+}

@@ -1,0 +1,89 @@
+//! C-ACK1: a record that was acknowledged with acks=1 is in its leader's log, and is lost only with that leader.
+//!
+//! Before the record is committed, it is lost if a leader is elected that does not have it. The probe
+//! `acks_one_lost` counts such records. C-DUP and C-ORD judge what is promised with acks=0.
+
+use check::Violation;
+use check::fate::{Fate, Fates};
+use history::hosts::HostOf;
+use history::{Run, Seconds, Send, SendOutcome};
+use protocol::{LeaderEpoch, Offset, TopicPartition};
+
+use crate::event::Stamped;
+use crate::replication::memory::{Acked, Memory};
+
+impl Memory {
+    pub(super) fn acknowledged_by_one(
+        &mut self,
+        event: &Stamped,
+        partition: &TopicPartition,
+        base: Offset,
+        last: Offset,
+        epoch: LeaderEpoch,
+    ) {
+        self.acks_one.judged += 1;
+        let known = self.partition(partition);
+        known.acks_one.entry(base).or_default().push(Acked { last, epoch, node: event.node, at_ns: event.at_ns });
+        // The response may leave after the leader was deposed and its log was cut, but not before the batch was
+        // appended.
+        let appended = known.first_seen.get(&(base, epoch)).is_some_and(|(_, seen, ..)| *seen == last);
+        if !appended {
+            self.acks_one.breach(|| {
+                Violation::new("a batch was acknowledged with acks=1 that its leader's log did not have")
+                    .with("batch", format!("{partition} offsets {} to {}, epoch {epoch}", base.0, last.0))
+                    .at(event)
+            });
+        }
+    }
+
+    /// Checks that lost records had a reason to be lost.
+    pub(super) fn judge_acks_one(&mut self, run: &Run<'_>) {
+        let fates = Fates::new(run);
+        for send in run.history.sends.iter().filter(|send| send.acks == 1) {
+            let SendOutcome::Ok(offset) = send.outcome else { continue };
+            self.acks_one.judged += 1;
+            let lost = match fates.of(send, offset) {
+                Fate::There => continue,
+                Fate::Excused(why) => Err(why),
+                Fate::DeletedEarly(_) | Fate::Gone(_) => self.illegally_lost(send, offset),
+            };
+            let (acked, why) = match lost {
+                Ok(wrong) => wrong,
+                Err(excuse) => {
+                    self.acks_one.excuse_judged(excuse);
+                    continue;
+                }
+            };
+            self.acks_one.breach(|| {
+                let mut violation = Violation::new("a record acknowledged with acks=1 is gone without a reason")
+                    .with("record", format!("{} offset {}", send.partition, offset.0))
+                    .with(
+                        "acknowledged",
+                        format!("by {} in epoch {} at {}", HostOf(acked.node.0), acked.epoch, Seconds(acked.at_ns)),
+                    )
+                    .with("but", why);
+                violation.partition = Some(send.partition.clone());
+                violation.at_ns = Some(acked.at_ns);
+                violation
+            });
+        }
+    }
+
+    /// The acknowledgement of a record that is gone, and why it should be there. `Err` is its excuse.
+    fn illegally_lost(&self, send: &Send, offset: Offset) -> Result<(Acked, &'static str), &'static str> {
+        let unseen = "no leader was seen to acknowledge it";
+        let known = self.partitions.get(&send.partition).ok_or(unseen)?;
+        let batches = known.acks_one.range(..=offset).rev().flat_map(|(_, batches)| batches.iter().rev());
+        let mut timely = batches.filter(|acked| (send.sent_ns..=send.done_ns).contains(&acked.at_ns));
+        let acked = *timely.find(|acked| acked.last >= offset).ok_or(unseen)?;
+        if known.led.get(&acked.epoch).is_some_and(|(_, high_watermark)| *high_watermark > offset) {
+            return Ok((acked, "its leader's high watermark had passed it"));
+        }
+        let mut later = known.began.iter().filter(|(epoch, _)| **epoch > acked.epoch);
+        if later.any(|(_, began)| *began <= (acked.epoch, offset)) {
+            instrument::sometimes!("acks_one_lost");
+            return Err("a leader was elected before it had copied the record");
+        }
+        Ok((acked, "every leader since has had it"))
+    }
+}

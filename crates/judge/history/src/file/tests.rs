@@ -1,0 +1,153 @@
+//! The format: what is accepted, what is refused and how, and that the manual has all of it.
+
+use protocol::Offset;
+
+use super::*;
+use crate::clients::{SendOutcome, Value};
+use crate::run::Run;
+
+const PAGE: &str = include_str!("../../../../../docs/history.md");
+
+const HEAD: &str = r#"{"type": "history", "version": 1}
+{"type": "topic", "name": "orders", "partitions": 2}
+{"type": "load", "name": "app"}
+"#;
+const END: &str = r#"{"type": "end"}"#;
+const SEND: &str = r#"{"type": "send", "load": "app", "topic": "orders", "value": 7, "outcome": "unknown", "sent_ns": 5, "done_ns": 6}"#;
+
+/// A line of each type.
+const ALL: &str = include_str!("every_line.jsonl");
+
+fn file(lines: &[&str]) -> String {
+    format!("{HEAD}{}\n{END}\n", lines.join("\n"))
+}
+
+fn refusal(bytes: impl AsRef<[u8]>) -> String {
+    read(bytes.as_ref()).expect_err("a refusal").to_string()
+}
+
+fn written(run: &Run<'_>) -> String {
+    let mut bytes = Vec::new();
+    write(run, &mut bytes).unwrap();
+    String::from_utf8(bytes).unwrap()
+}
+
+#[test]
+fn every_field_is_written_as_it_was_read() {
+    assert_eq!(written(&read(ALL.as_bytes()).unwrap()), ALL);
+}
+
+#[test]
+fn the_manual_has_every_type_of_line_with_every_field() {
+    let lines: Vec<serde_json::Value> = ALL.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    for (kind, _) in read::TYPES {
+        let row = PAGE.lines().find(|row| row.starts_with(&format!("| `{kind}` |"))).expect(kind);
+        let samples: Vec<_> = lines.iter().filter(|line| line["type"] == *kind).collect();
+        assert!(!samples.is_empty(), "no sample of {kind}");
+        let shared = ["type", "load", "client", "generation", "heard_ns"];
+        for name in samples.iter().flat_map(|line| line.as_object().unwrap().keys()) {
+            assert!(shared.contains(&name.as_str()) || row.contains(&format!("`{name}`")), "{kind}: {name}");
+        }
+    }
+}
+
+#[test]
+fn the_files_of_several_clients_are_put_in_the_order_of_time() {
+    let run = read(
+        file(&[
+            r#"{"type": "read", "load": "app", "topic": "orders", "partition": 1, "offset": 3, "value": "x", "at_ns": 9}"#,
+            r#"{"type": "read", "load": "app", "topic": "orders", "partition": 1, "offset": 0, "value": "7", "at_ns": 8, "seek": true}"#,
+            SEND,
+            r#"{"type": "send", "load": "app", "topic": "orders", "partition": 0, "value": "a", "outcome": "ok", "offset": 0, "sent_ns": 1, "done_ns": 2}"#,
+        ])
+        .as_bytes(),
+    )
+    .unwrap();
+    let history = &run.history;
+    let sends: Vec<_> =
+        history.sends.iter().map(|it| (it.id, run.show(Value::Of(it.id)), it.partition.partition)).collect();
+    assert_eq!(sends, [(0, r#"value "a""#.to_owned(), 0), (1, "value 7".to_owned(), 1)]);
+    assert_eq!(history.sends[0].outcome, SendOutcome::Ok(Offset(0)));
+    assert_eq!(history.send_of(history.reads[0].value).map(|send| send.id), Some(1));
+    assert_eq!(
+        (history.send_of(history.reads[1].value), run.show(history.reads[1].value)),
+        (None, r#"value "x""#.to_owned())
+    );
+    assert_eq!((Vec::from_iter(run.seeks.clone()), run.ended_ns), (vec![0], 9));
+}
+
+#[test]
+fn other_spellings_give_the_same_history() {
+    let clean = file(&[SEND]);
+    let same =
+        |text: String| assert_eq!(written(&read(text.as_bytes()).unwrap()), written(&read(clean.as_bytes()).unwrap()));
+    same(format!("\u{feff}{}", clean.replace('\n', "\r\n\r\n")));
+    same(
+        clean
+            .replace(r#""partitions": 2"#, r#""partitions": 2, "retention_ms": -1"#)
+            .replace("6}", r#"6, "offset": -1001}"#),
+    );
+    same(clean.trim_end().to_owned());
+    same(clean.replace(r#""sent_ns": 5"#, r#""sent_ns": 5.0, "key": null, "_pid": [1]"#));
+    same(clean.replace(r#""done_ns": 6"#, r#""done_ns": "6""#).replace("orders", r"\u006frders"));
+}
+
+#[test]
+fn a_mistake_is_named_with_its_place_and_a_suggestion() {
+    let with = |from: &str, to: &str| refusal(file(&[&SEND.replace(from, to)]));
+    assert_eq!(with("send", "sned"), "line 4, column 10: unknown `type` `sned`; did you mean `send`?");
+    assert_eq!(
+        with("sent_ns", "sentNs"),
+        "line 4, column 1: this line needs `sent_ns`; is `sentNs` a misspelling of it?"
+    );
+    assert!(
+        with("6}", r#"6, "ofset": 1}"#)
+            .ends_with("unknown field `ofset` (your own begin with `_`); did you mean `offset`?")
+    );
+    assert!(with("6}", r#"6, "value": 8}"#).ends_with("`value` is there twice"));
+    assert!(with("orders", "order").starts_with("line 4, column 42: the topic `order` has no line `topic`"));
+    assert!(with("6}", r#"6, "partition": 2}"#).ends_with("`partition` must be a whole number from 0 to 1, not `2`"));
+    assert!(with("5,", "5.5,").contains("`sent_ns` must be a whole number"));
+    assert!(with("unknown", "ok").ends_with("this line needs `offset`"));
+    assert!(with("6}", r#"6, "transaction": "t"}"#).ends_with(r#"the transaction "t" has no line `transaction`"#));
+    assert!(with("6}", "6,}").starts_with("line 4, column 113: trailing comma"));
+    assert!(refusal(file(&[SEND, SEND])).contains("line 4 has sent this value already"));
+}
+
+#[test]
+fn a_file_that_is_cut_or_in_another_encoding_is_refused() {
+    let clean = file(&[SEND]);
+    for end in 0..clean.trim_end().len() {
+        refusal(&clean[..end]);
+    }
+    assert!(refusal(format!("{HEAD}{SEND}\n")).contains("may be cut off"));
+    assert!(refusal(format!("{clean}{SEND}")).contains("behind the line `end`"));
+    assert!(refusal(SEND).contains("a history begins with"));
+    assert!(refusal(clean.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>()).contains("UTF-16"));
+    assert!(refusal(b"{\"type\": \"caf\xe9\"}").starts_with("line 1, column 14: this is not UTF-8"));
+    assert!(refusal([0x1f, 0x8b, 8]).contains("compressed"));
+    assert!(refusal(vec![b' '; 17 << 20]).contains("longer than 16 MiB"));
+}
+
+#[test]
+fn sends_are_in_the_order_of_their_order_or_else_of_their_time() {
+    let first = |one: &str, two: &str| {
+        let later =
+            SEND.replace(r#"7, "outcome": "unknown", "sent_ns": 5"#, r#"8, "outcome": "unknown", "sent_ns": 6"#);
+        let lines = [later.replace('}', two), SEND.replace('}', one)];
+        read(file(&[&lines[0], &lines[1]]).as_bytes()).map(|run| run.show(Value::Of(0))).ok()
+    };
+    assert_eq!(first(r#", "due_ns": 2}"#, r#", "due_ns": 1}"#).as_deref(), Some("value 7"));
+    assert_eq!(first(r#", "order": 2}"#, r#", "order": 1}"#).as_deref(), Some("value 8"));
+    assert_eq!(first(r#", "order": 2}"#, "}"), None);
+}
+
+#[test]
+fn a_read_back_that_contradicts_itself_is_refused() {
+    let line = |rest: &str| format!(r#"{{"topic": "orders", "partition": 0, {rest}}}"#);
+    let range = |start, end| line(&format!(r#""type": "read_back", "start": {start}, "end": {end}"#));
+    let record = line(r#""type": "record", "offset": 2, "value": 7"#);
+    assert!(refusal(file(&[&range(3, 2)])).contains("`end` must be at least `start`"));
+    assert!(refusal(file(&[&range(0, 2), &record])).contains("at offset 2, outside"));
+    assert!(refusal(file(&[&record])).contains("orders/0 has no line `read_back`"));
+}

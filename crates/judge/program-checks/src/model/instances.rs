@@ -1,0 +1,163 @@
+//! The programs and their instances: which process runs, what it has said, and how it has ended.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use check::StoryLine;
+use program_host::{Exit, Happening};
+use protocol::{ApiKey, Str};
+use report::ProcessExit;
+
+use crate::subject::Subject;
+use crate::words::{line, shown};
+
+/// One process of an instance.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct Process {
+    /// The index of its program.
+    pub program: usize,
+    /// The index of its host.
+    pub instance: usize,
+    /// It grows whenever a process of the host starts or ends.
+    start: u32,
+}
+
+/// A line of a program that claims something.
+pub(crate) struct Said {
+    pub at_ns: u64,
+    pub by: Process,
+    pub text: String,
+}
+
+pub(crate) struct Instance {
+    pub host: Arc<str>,
+    pub process: Process,
+    /// When and how its last process ended, whether it had been asked to, and its last lines.
+    pub exit: Option<(u64, Exit, bool, String)>,
+}
+
+/// What is known of a program beside its records and its groups.
+pub(crate) struct Program {
+    pub subject: Subject,
+    pub requests: u64,
+    pub first_request_ns: Option<u64>,
+    pub said: Vec<Said>,
+    pub exits: Vec<ProcessExit>,
+    /// Why bytes that it has sent were no request.
+    pub no_requests: BTreeSet<String>,
+    /// How often a connection ended at once behind a request of this API and version; `None` once one was answered.
+    pub abandoned: BTreeMap<(ApiKey, i16), Option<u32>>,
+    pub created: BTreeSet<String>,
+    /// The topics that Metadata has called unknown.
+    pub unknown_topics: BTreeSet<Str>,
+}
+
+#[derive(Default)]
+pub(crate) struct Instances {
+    pub programs: Vec<Program>,
+    pub all: Vec<Instance>,
+    by_host: BTreeMap<Arc<str>, usize>,
+    /// Faults and the ends of processes, in order of time.
+    pub incidents: Vec<StoryLine>,
+    /// The last incident about its host when a process ended.
+    ends: BTreeMap<Process, usize>,
+    /// When the world was behind the wall clock, and by how much.
+    pub behind: Vec<(u64, u64)>,
+}
+
+/// Whether an incident happened on a host, or names it.
+pub(crate) fn is_about(incident: &StoryLine, host: &str) -> bool {
+    *incident.host == *host || incident.text.split([' ', ',']).any(|word| word == host)
+}
+
+impl Instances {
+    /// A program whose name is known gets one more instance.
+    pub fn add(&mut self, subject: Subject, host: &str) {
+        let known = self.programs.iter().position(|program| program.subject.name == subject.name);
+        let program = known.unwrap_or_else(|| {
+            self.programs.push(Program {
+                subject,
+                requests: 0,
+                first_request_ns: None,
+                said: Vec::new(),
+                exits: Vec::new(),
+                no_requests: BTreeSet::new(),
+                abandoned: BTreeMap::new(),
+                created: BTreeSet::new(),
+                unknown_topics: BTreeSet::new(),
+            });
+            self.programs.len() - 1
+        });
+        let instance = self.all.len();
+        self.by_host.insert(host.into(), instance);
+        self.all.push(Instance { host: host.into(), process: Process { program, instance, start: 0 }, exit: None });
+    }
+
+    /// The present process of a host; `None` if it is no program's.
+    pub fn on(&self, host: &str) -> Option<Process> {
+        Some(self.all[*self.by_host.get(host)?].process)
+    }
+
+    pub fn host(&self, process: Process) -> &str {
+        &self.all[process.instance].host
+    }
+
+    pub fn is_present(&self, process: Process) -> bool {
+        self.all[process.instance].process == process
+    }
+
+    pub fn of(&self, program: usize) -> impl Iterator<Item = &Instance> {
+        self.all.iter().filter(move |instance| instance.process.program == program)
+    }
+
+    /// The process of this host ends by the last incident about it.
+    pub fn strike(&mut self, host: &str) {
+        self.ends.extend(self.on(host).zip(self.incidents.iter().rposition(|incident| is_about(incident, host))));
+    }
+
+    /// A process of this host has started or ended.
+    pub fn turn(&mut self, host: &str) {
+        if let Some(instance) = self.by_host.get(host) {
+            self.all[*instance].process.start += 1;
+        }
+    }
+
+    /// The fault or the exit that has ended a process.
+    pub fn end_of(&self, process: Process) -> Option<StoryLine> {
+        self.ends.get(&process).map(|index| self.incidents[*index].clone())
+    }
+
+    /// The sum of what the world was behind the wall clock in this time.
+    pub fn behind_ns(&self, from_ns: u64, to_ns: u64) -> u64 {
+        self.behind.iter().filter(|(at_ns, _)| (from_ns..=to_ns).contains(at_ns)).map(|(_, ns)| ns).sum()
+    }
+
+    pub fn note(&mut self, at_ns: u64, host: &str, what: &Happening) {
+        if let Happening::Behind(ns) = what {
+            self.behind.push((at_ns, *ns));
+        }
+        let Some(by) = self.on(host) else { return };
+        let program = &mut self.programs[by.program];
+        match what {
+            Happening::Started => {
+                self.all[by.instance].exit = None;
+                self.turn(host);
+            }
+            Happening::Said(text) => program.said.push(Said { at_ns, by, text: text.clone() }),
+            Happening::SentNoRequest(why) => drop(program.no_requests.insert(shown(why))),
+            Happening::Exited { exit, was_asked, last_lines } => {
+                if !was_asked {
+                    let mut row = ProcessExit::default();
+                    (row.at_ns, row.host, row.how) = (at_ns, host.to_owned(), exit.to_string());
+                    (row.is_success, row.last_lines) = (*exit == Exit::Code(0), last_lines.clone());
+                    program.exits.push(row);
+                    self.incidents.push(line(at_ns, host, shown(&exit.to_string())));
+                    self.strike(host);
+                }
+                self.all[by.instance].exit = Some((at_ns, exit.clone(), *was_asked, last_lines.clone()));
+                self.turn(host);
+            }
+            _ => {}
+        }
+    }
+}

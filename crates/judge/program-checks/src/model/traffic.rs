@@ -1,0 +1,199 @@
+//! Takes the events, facts and notes of a run, and passes each to the part of the model that it is about.
+
+use std::sync::Arc;
+
+use program_host::Happening;
+use protocol::batch::{Batch, ControlRecord, ControlType};
+use protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, MetadataResponse};
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use protocol::{ApiKey, ErrorCode, LeaderEpoch, NodeId, Str};
+use runtime::{Fact, Observation, WireMessage};
+
+use crate::model::fetches::Fetches;
+use crate::model::groups::{Exchange, Groups};
+use crate::model::instances::{Instances, Process};
+use crate::model::log::{Kind, Write};
+use crate::model::logs::{LogId, Logs};
+use crate::model::records::Records;
+use crate::model::sends::Sends;
+use crate::subject::Subject;
+use crate::words::{MILLISECOND, line};
+
+/// A connection that ends so soon after a broker has read a request may have been closed because of it.
+const AT_ONCE: u64 = 20 * MILLISECOND;
+
+/// What the programs of a run have done so far. The second topic of a name must be called `NAME~2` in events and facts.
+#[derive(Default)]
+pub struct Traffic {
+    pub(crate) instances: Instances,
+    pub(crate) logs: Logs,
+    pub(crate) records: Records,
+    pub(crate) sends: Sends,
+    pub(crate) fetches: Fetches,
+    pub(crate) groups: Groups,
+}
+
+impl Traffic {
+    /// Follows a host from now on, as an instance of this program.
+    pub fn follow(&mut self, subject: Subject, host: &str) {
+        let is_new = self.instances.programs.iter().all(|known| known.subject.name != subject.name);
+        for pipeline in subject.pipeline.iter().filter(|_| is_new) {
+            self.records.keep(&pipeline.from, &pipeline.by);
+            self.records.keep(&pipeline.to, &pipeline.by);
+        }
+        self.instances.add(subject, host);
+    }
+
+    /// A topic that no program creates is compacted.
+    pub fn compacts(&mut self, topic: &str) {
+        self.logs.compacted.insert(topic.to_owned());
+    }
+
+    /// Something has happened outside the world.
+    pub fn note(&mut self, at_ns: u64, host: &str, what: &Happening) {
+        self.instances.note(at_ns, host, what);
+    }
+
+    pub fn event(&mut self, at_ns: u64, host: &Arc<str>, node: NodeId, what: &Observation) {
+        match what {
+            Observation::ProcessStarted => self.instances.turn(host),
+            Observation::ProcessEnded { .. } => {
+                self.instances.strike(host);
+                self.instances.turn(host);
+                self.sends.forget(host);
+            }
+            Observation::FaultBegan { what, .. } => self.instances.incidents.push(line(at_ns, "fault", what)),
+            Observation::FaultStruck { label, what } => {
+                self.instances.incidents.push(line(at_ns, "fault", format!("{label} strikes: {what}")));
+            }
+            _ => self.logs.observe(at_ns, (host, node), what),
+        }
+    }
+
+    pub fn fact(&mut self, at_ns: u64, host: &Arc<str>, node: NodeId, what: &Fact) {
+        match what {
+            Fact::MessageWritten(message) if message.frame.is_answer => self.response_written(at_ns, message),
+            Fact::MessageWritten(message) => self.request_written(message),
+            Fact::MessageRead(message) if message.frame.is_answer => self.response_read(at_ns, message),
+            Fact::MessageRead(message) => self.request_read(at_ns, message),
+            Fact::RequestAbandoned(request) => self.abandoned(at_ns, request),
+            // A twin of a broker is no node until it takes over.
+            Fact::BatchWritten { partition, leader_epoch, base, batch } if !node.is_none() => {
+                let log = self.logs.id(partition);
+                self.written(at_ns, (host, node), log, (*leader_epoch, base.0), batch)
+            }
+            _ => None,
+        };
+    }
+
+    fn request_written(&mut self, request: &WireMessage) -> Option<()> {
+        let by = self.instances.on(&request.route.from)?;
+        let program = &mut self.instances.programs[by.program];
+        program.requests += 1;
+        program.first_request_ns.get_or_insert(request.written_ns);
+        match request.frame.api {
+            ApiKey::Produce => self.sends.sent(by, request, &self.logs, &mut self.records),
+            ApiKey::Fetch => self.fetches.asked(by, request, &self.logs),
+            ApiKey::EndTxn => self.sends.ending(request),
+            _ => None,
+        }
+    }
+
+    fn request_read(&mut self, at_ns: u64, request: &WireMessage) -> Option<()> {
+        let client = self.instances.on(&request.route.from);
+        if client.is_some() && request.frame.api == ApiKey::Produce {
+            self.sends.arrive(request);
+        }
+        self.groups.arrive(&Exchange { at_ns, client, request, logs: &self.logs })
+    }
+
+    fn response_written(&mut self, at_ns: u64, response: &WireMessage) -> Option<()> {
+        let request = response.request.as_deref()?;
+        let client = self.instances.on(&response.route.to);
+        self.groups.answered(&Exchange { at_ns, client, request, logs: &self.logs }, response);
+        let Process { program: index, .. } = client?;
+        let program = &mut self.instances.programs[index];
+        program.abandoned.insert((request.frame.api, request.version), None);
+        match request.frame.api {
+            ApiKey::Produce => self.sends.answered(request),
+            ApiKey::EndTxn => self.sends.ended(index, request, response)?,
+            ApiKey::CreateTopics => {
+                for topic in &request.decode::<CreateTopicsRequest>().filter(|it| !it.validate_only)?.topics {
+                    let policy = topic.configs.iter().find(|config| config.name == "cleanup.policy");
+                    let compacts = policy.and_then(|it| it.value.as_ref()).is_some_and(|it| it.contains("compact"));
+                    self.logs.compacted.extend(compacts.then(|| topic.name.to_string()));
+                }
+                let created = response.decode::<CreateTopicsResponse>()?.topics.iter().filter(|it| it.error_code == 0);
+                program.created.extend(created.map(|topic| topic.name.to_string()));
+            }
+            ApiKey::Metadata => {
+                let topics = response.decode::<MetadataResponse>()?.topics.iter();
+                let unknown = topics.filter(|topic| topic.error_code == ErrorCode::UnknownTopicOrPartition.code());
+                program.unknown_topics.extend(unknown.filter_map(|topic| topic.name.as_ref().map(Str::detached)));
+            }
+            _ => {}
+        }
+        Some(())
+    }
+
+    fn response_read(&mut self, at_ns: u64, response: &WireMessage) -> Option<()> {
+        let by = self.instances.on(&response.route.to)?;
+        match response.frame.api {
+            ApiKey::Produce => self.sends.responded(at_ns, response, &self.logs),
+            ApiKey::Fetch => self.fetches.got(at_ns, by, response, &self.logs),
+            _ => None,
+        }
+    }
+
+    fn abandoned(&mut self, at_ns: u64, request: &WireMessage) -> Option<()> {
+        let by = self.instances.on(&request.route.from)?;
+        // A client that ends does not wait for these responses.
+        let is_awaited = request.frame.api != ApiKey::LeaveGroup;
+        if is_awaited && at_ns - request.read_ns.get()? <= AT_ONCE {
+            let abandoned = &mut self.instances.programs[by.program].abandoned;
+            *abandoned.entry((request.frame.api, request.version)).or_insert(Some(0)).as_mut()? += 1;
+        }
+        Some(())
+    }
+
+    fn written(
+        &mut self,
+        at_ns: u64,
+        leader: (&Arc<str>, NodeId),
+        id: LogId,
+        (epoch, base): (LeaderEpoch, i64),
+        batch: &Batch,
+    ) -> Option<()> {
+        let (header, log) = (&batch.header, &self.logs[id]);
+        let producer = header.producer_id;
+        let kind = if header.is_control() {
+            let commits = ControlRecord::kind_of(&batch.records().ok()?.next()?.ok()?)? == ControlType::Commit;
+            Kind::Marker { producer, commits }
+        } else if header.is_transactional() {
+            Kind::Transactional { producer }
+        } else {
+            Kind::Plain
+        };
+        let offsets = base..base + i64::from(header.last_offset_delta) + 1;
+        let mut write = Write { offsets, records: 0..0, epoch, at_ns, kind, send: None };
+        match log.topic() {
+            _ if header.is_control() => {}
+            TRANSACTIONS_TOPIC => {}
+            OFFSETS_TOPIC => self.groups.written(batch, (id, log.writes.len()), &self.logs),
+            topic => {
+                write.records = self.records.add(topic, batch);
+                write.send = self.sends.written((leader.0, id), log.writes.len(), |send| {
+                    let is_alike = send.is_idempotent == header.has_producer()
+                        && send.transaction.is_none_or(|(own, _)| own == producer);
+                    is_alike && self.records.are_equal(&send.records, &write.records)
+                });
+                if let Some(send) = write.send {
+                    self.records.truncate(write.records.start);
+                    write.records = self.sends.all[send].records.clone();
+                }
+            }
+        }
+        self.logs.all[id].write(leader, write);
+        Some(())
+    }
+}

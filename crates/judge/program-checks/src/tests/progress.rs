@@ -1,0 +1,227 @@
+//! Programs that stall, finish, or recover.
+
+use program_host::Happening;
+use protocol::messages::LeaveGroupRequest;
+
+use crate::case::Case;
+use crate::model::log::Log;
+use crate::recovery::after;
+use crate::tests::lab::Lab;
+use crate::tests::lab::Then::{Acked, Refused};
+use crate::words::{MILLISECOND, SECOND};
+
+/// A writer when a fault begins.
+fn writer() -> Lab {
+    let mut lab = Lab::new("");
+    lab.write_steadily(20);
+    lab.fault();
+    lab
+}
+
+/// A group that has committed each record at once.
+fn reader() -> Lab {
+    let mut lab = Lab::new("");
+    lab.assign("app-1");
+    for offset in 0..5 {
+        lab.pass(100);
+        lab.load("a");
+        lab.fetch(offset..offset + 1, true);
+        lab.commit(offset + 1);
+    }
+    lab
+}
+
+#[test]
+fn a_writer_that_is_silent_after_a_failed_send_has_stalled() {
+    let mut lab = writer();
+    lab.send("orders", "a", Refused);
+    assert_eq!(lab.wait(|_| {}), 60);
+    lab.assert_broken("stalled", "app has written nothing for 62", "failed send");
+}
+
+#[test]
+fn a_writer_may_go_on_or_have_finished() {
+    let mut lab = writer();
+    lab.send("orders", "a", Refused);
+    assert_eq!(lab.wait(|lab| lab.write_steadily(1)), 1);
+    lab.assert_clean("(stalled, 1)");
+    let mut lab = writer();
+    lab.send("orders", "a", Refused);
+    lab.send("orders", "a", Acked);
+    lab.wait(|_| {});
+    lab.assert_clean("it may have finished");
+    let mut lab = writer();
+    lab.write_steadily(30);
+    assert_eq!(lab.wait(|_| {}), 0);
+    lab.assert_clean("(stalled, 1)");
+}
+
+#[test]
+fn a_writer_that_has_gone_on_after_a_failure_may_finish_with_one() {
+    let mut lab = writer();
+    lab.send("orders", "a", Refused);
+    lab.write_steadily(15);
+    lab.send("orders", "b", Refused);
+    lab.wait(|_| {});
+    lab.assert_clean("it may have finished");
+}
+
+#[test]
+fn a_writer_that_one_partition_keeps_refusing_has_not_caught_up() {
+    let mut lab = writer();
+    lab.wait(|lab| {
+        (0..10).for_each(|_| lab.send("invoices", "a", Refused));
+        lab.write_steadily(1);
+    });
+    lab.assert_clean("invoices/0 has refused its last 10 sends");
+}
+
+#[test]
+fn a_program_that_fails_at_each_start_has_stalled() {
+    let mut lab = writer();
+    lab.wait(|lab| lab.exit(1, false));
+    lab.assert_broken("stalled", "written nothing", "after each start");
+}
+
+#[test]
+fn a_group_whose_lag_does_not_fall_has_stalled_unless_the_machine_was_busy() {
+    let stall = |is_fetched, meanwhile: fn(&mut Lab)| {
+        let mut lab = reader();
+        lab.load("a b c");
+        lab.fetch(5..8, is_fetched);
+        assert_eq!(lab.wait(meanwhile), 66);
+        lab
+    };
+    stall(false, |_| {}).assert_broken("stalled", "3 records behind from orders/0 offset 5", "fetches no more");
+    stall(true, |_| {}).assert_broken("stalled", "3 records behind", "nothing is committed");
+    stall(true, |lab| lab.send("invoices", "a", Acked)).assert_clean("and at work");
+    stall(true, |lab| lab.note(&Happening::Behind(SECOND))).assert_clean("the machine was busy");
+    let once = |lab: &mut Lab| {
+        if lab.now / SECOND == 30 {
+            lab.note(&Happening::Behind(SECOND));
+        }
+    };
+    stall(true, once).assert_broken("stalled", "3 records behind", "nothing is committed");
+}
+
+#[test]
+fn a_group_that_reads_a_record_again_and_again_has_stalled_although_it_writes() {
+    let mut lab = reader();
+    lab.load("a");
+    lab.wait(|lab| {
+        (0..3).for_each(|_| lab.fetch(5..6, true));
+        lab.send("invoices", "a", Acked);
+    });
+    lab.assert_broken("stalled", "1 record behind", "again and again");
+}
+
+#[test]
+fn a_new_process_may_wait_for_its_assignment_if_it_has_asked_for_one() {
+    let restart = |meanwhile: fn(&mut Lab)| {
+        let mut lab = reader();
+        lab.load("a");
+        lab.note(&Happening::Started);
+        lab.wait(meanwhile);
+        lab
+    };
+    restart(Lab::join).assert_clean("was still 1 record behind");
+    restart(|_| {}).assert_broken("stalled", "1 record behind", "fetches no more");
+}
+
+#[test]
+fn markers_and_a_last_few_records_are_no_lag() {
+    let mut lab = reader();
+    lab.producer = Some((7, true));
+    lab.load("a b c");
+    lab.end_transaction(false);
+    assert_eq!(lab.wait(|_| {}), 0);
+    lab.assert_clean("(stalled, 1)");
+    let mut lab = reader();
+    lab.load("a b");
+    lab.fetch(5..7, true);
+    assert_eq!(lab.wait(|_| {}), 1);
+    lab.assert_clean("had not committed its last 2 records");
+}
+
+#[test]
+fn a_group_is_not_blamed_for_an_open_transaction_before_its_records() {
+    let mut lab = reader();
+    lab.producer = Some((7, true));
+    lab.load("open");
+    lab.producer = None;
+    lab.load("a b c");
+    lab.wait(|_| {});
+    lab.assert_clean("was still 3 records behind");
+}
+
+#[test]
+fn a_reader_may_leave_its_group_while_all_is_calm() {
+    let leave = |is_calm: bool| {
+        let mut lab = reader();
+        (!is_calm).then(|| lab.fault());
+        lab.request("orders", 1, &LeaveGroupRequest { group_id: "billing".into(), ..Default::default() });
+        lab.load("a");
+        lab.wait(|_| {});
+        lab
+    };
+    leave(true).assert_clean("it may have finished");
+    leave(false).assert_broken("stalled", "1 record behind", "max.poll.interval.ms");
+}
+
+/// In ms.
+fn recovery(lab: &Lab, limit_ns: u64) -> Result<u64, String> {
+    let fates: Vec<_> = lab.traffic.logs.all.iter().map(Log::fates).collect();
+    let case = Case { traffic: &lab.traffic, ending: lab.ending(), fates: &fates, index: 0 };
+    after(case, "f", limit_ns).map(|nanos| nanos / MILLISECOND)
+}
+
+#[test]
+fn a_writer_has_recovered_when_its_pause_ends() {
+    let mut lab = writer();
+    assert!(recovery(&lab, SECOND).is_err());
+    lab.pass(3_000);
+    lab.note(&Happening::Behind(SECOND));
+    lab.write_steadily(5);
+    assert_eq!(recovery(&lab, 5 * SECOND), Ok(3_106));
+    assert!(recovery(&lab, 4 * SECOND).is_err_and(|why| why.contains("busy")));
+    let mut lab = writer();
+    lab.write_steadily(30);
+    assert_eq!(recovery(&lab, SECOND), Ok(0));
+}
+
+#[test]
+fn a_reader_has_recovered_when_it_has_committed_the_late_records() {
+    let mut lab = reader();
+    lab.pass(1);
+    lab.fault();
+    lab.load("a b");
+    assert!(recovery(&lab, SECOND).is_err());
+    for offset in [6, 7] {
+        lab.pass(2_000);
+        lab.commit(offset);
+    }
+    assert_eq!(recovery(&lab, SECOND), Ok(4_008));
+}
+
+#[test]
+fn a_run_without_a_verdict_names_a_busy_machine() {
+    let mut lab = Lab::new("");
+    lab.note(&Happening::Behind(SECOND - 1));
+    assert!(!lab.verdict().obstacles[0].contains("busy"));
+    lab.note(&Happening::Behind(12 * SECOND));
+    assert!(lab.verdict().obstacles[0].contains("the machine was busy, and responses came 12.0s late"));
+}
+
+#[test]
+fn a_group_that_has_jumped_past_its_committed_offset_does_not_pass() {
+    let obstacles = |from| {
+        let mut lab = reader();
+        lab.load("a");
+        lab.load("b");
+        lab.fetch(from..7, true);
+        lab.wait(|_| {});
+        lab.verdict().obstacles.join("")
+    };
+    assert_eq!(obstacles(5), "");
+    assert!(obstacles(6).contains("has committed orders/0 offset 5, and goes on at 7"), "{}", obstacles(6));
+}

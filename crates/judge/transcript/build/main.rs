@@ -1,0 +1,100 @@
+//! Generates `layouts.rs` from the schemas of `protocol`: a table of the fields of each message, with their roles.
+
+#![expect(
+    clippy::disallowed_methods,
+    clippy::disallowed_macros,
+    reason = "a build script reads its inputs and speaks to cargo over standard output"
+)]
+
+#[expect(dead_code, reason = "the codecs need more of a schema than this table")]
+#[path = "../../../base/protocol/build/parse.rs"]
+mod parse;
+mod roles;
+
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+
+use parse::{Field, Kind, Message, Struct, Type, Versions};
+
+const SCHEMAS: &str = "../../base/protocol/schemas";
+
+fn main() -> Result<(), String> {
+    println!("cargo::rerun-if-changed={SCHEMAS}");
+    let root = Path::new(SCHEMAS);
+    let entries = std::fs::read_dir(root.join("rpc")).map_err(|error| error.to_string())?;
+    let mut apis: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
+    apis.sort();
+    let family = |name: &str| vec![root.join(format!("{name}.schema"))];
+    let mut out = String::new();
+    for (table, files) in [
+        ("APIS", apis),
+        ("GROUPS", family("group")),
+        ("TRANSACTIONS", family("transaction")),
+        ("CONSUMERS", family("consumer_protocol")),
+    ] {
+        let _ = writeln!(out, "pub static {table}: &[Layout] = &[");
+        for file in files {
+            out.extend(parse::file(&file)?.iter().filter(|it| is_in_use(&it.root.name)).map(layout));
+        }
+        out.push_str("];\n");
+    }
+    let folder = std::env::var("OUT_DIR").map_err(|error| error.to_string())?;
+    std::fs::write(Path::new(&folder).join("layouts.rs"), out).map_err(|error| error.to_string())
+}
+
+fn read(path: &Path) -> Result<String, String> {
+    std::fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))
+}
+
+fn is_in_use(name: &str) -> bool {
+    !["Share", "Streams", "Telemetry", "Subscription"].iter().any(|part| name.contains(part))
+}
+
+fn layout(message: &Message) -> String {
+    format!(
+        "Layout {{ name: {:?}, key: {}, is_second: {}, flexible: {}, fields: {} }},\n",
+        message.root.name,
+        message.key.unwrap_or(0),
+        matches!(message.kind, Kind::Response | Kind::CoordinatorValue),
+        range(message.flexible),
+        fields(message, &message.root)
+    )
+}
+
+fn range(versions: Versions) -> String {
+    format!("Versions({}, {})", versions.first, versions.last)
+}
+
+fn fields(message: &Message, owner: &Struct) -> String {
+    let rows: Vec<String> = owner.fields.iter().map(|it| field(message, owner, it)).collect();
+    format!("&[{}]", rows.join(",\n"))
+}
+
+fn field(message: &Message, owner: &Struct, field: &Field) -> String {
+    format!(
+        "Field {{ label: {:?}, role: Role::{}, ty: {}, versions: {}, nullable: {}, tagged: {}, tag: {}, usual: {:?} }}",
+        roles::label(field),
+        roles::role(owner, field),
+        type_of(message, &field.ty),
+        range(field.versions),
+        range(field.nullable),
+        range(field.tagged),
+        field.tag,
+        roles::usual(field)
+    )
+}
+
+fn type_of(message: &Message, ty: &Type) -> String {
+    match ty {
+        Type::Bool | Type::Int8 => "Type::Int8".to_owned(),
+        Type::Uint16 => "Type::Int16".to_owned(),
+        Type::Uint32 => "Type::Int32".to_owned(),
+        Type::Float64 => "Type::Int64".to_owned(),
+        Type::Array(element) => format!("Type::Array(&{})", type_of(message, element)),
+        Type::Struct(name) => {
+            let inner = message.structs.iter().find(|it| it.name == *name).expect("the parser has checked it");
+            format!("Type::Struct({})", fields(message, inner))
+        }
+        plain => format!("Type::{plain:?}"),
+    }
+}

@@ -1,0 +1,115 @@
+//! Planted bugs: historical mistakes that a build with the feature `planted` can repeat, to prove that a check finds
+//! them. A `planted!` without a row, and a row that no `planted!` names, fail a test of the crate `tidy`.
+
+mod controllers;
+mod delayed;
+mod excused_groups;
+mod excused_records;
+mod groups;
+mod logs;
+mod nondeterminism;
+mod replication;
+mod row;
+mod security;
+mod transactions;
+mod unseen;
+
+use instrument::same;
+pub use instrument::{chosen, is_planted};
+pub use row::Plant;
+
+const PARTS: &[&[Plant]] = &[
+    replication::PLANTS,
+    controllers::PLANTS,
+    logs::PLANTS,
+    groups::PLANTS,
+    transactions::PLANTS,
+    unseen::PLANTS,
+    excused_groups::PLANTS,
+    excused_records::PLANTS,
+    delayed::PLANTS,
+    security::PLANTS,
+    nondeterminism::PLANTS,
+];
+
+const COUNT: usize = {
+    let mut part = 0;
+    let mut count = 0;
+    while part < PARTS.len() {
+        count += PARTS[part].len();
+        part += 1;
+    }
+    count
+};
+
+/// All bugs that can be planted.
+pub const PLANTS: &[Plant] = &{
+    let mut all = [PARTS[0][0]; COUNT];
+    let mut part = 0;
+    let mut at = 0;
+    while part < PARTS.len() {
+        all.split_at_mut(at).1.split_at_mut(PARTS[part].len()).0.copy_from_slice(PARTS[part]);
+        at += PARTS[part].len();
+        part += 1;
+    }
+    all
+};
+
+/// Chooses the planted bug of this process. The error lists the bugs that this build can plant.
+pub fn plant(name: &str) -> Result<(), String> {
+    let known = || PLANTS.iter().map(|plant| plant.name).collect::<Vec<_>>().join(", ");
+    if !instrument::CAN_PLANT {
+        return Err("this build cannot plant bugs (feature `planted` is off)".to_owned());
+    }
+    let row = PLANTS.iter().find(|plant| plant.name == name);
+    instrument::plant(row.ok_or_else(|| format!("unknown bug `{name}`; known: {}", known()))?.name);
+    Ok(())
+}
+
+/// The row of a name, for [`planted!`], which looks it up at compile time.
+///
+/// # Panics
+/// If there is no such row.
+#[must_use]
+pub const fn row_of(name: &str) -> usize {
+    let mut row = 0;
+    while row < PLANTS.len() {
+        if same(PLANTS[row].name, name) {
+            return row;
+        }
+        row += 1;
+    }
+    panic!("no such bug: give it a row in `probe::PLANTS`")
+}
+
+/// Whether the bug of this row is on; use [`planted!`].
+#[inline]
+#[must_use]
+pub fn is_row_planted(row: usize) -> bool {
+    PLANTS.get(row).is_some_and(|plant| is_planted(plant.name))
+}
+
+/// `true` if the bug of this name is planted in this run: `if planted!(trunc_to_hw) { wrong } else { right }`. A name
+/// that is not a row of [`PLANTS`] does not compile.
+#[macro_export]
+macro_rules! planted {
+    ($name:ident) => {
+        $crate::plants::is_row_planted(const { $crate::plants::row_of(stringify!($name)) })
+    };
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn names_of_bugs_are_unique() {
+        for (row, plant) in super::PLANTS.iter().enumerate() {
+            assert_eq!(super::row_of(plant.name), row, "{} has two rows", plant.name);
+        }
+    }
+
+    #[test]
+    fn the_error_for_an_unknown_bug_lists_the_known() {
+        let error = super::plant("no_such_bug").unwrap_err();
+        assert!(error.contains("feature `planted` is off") || error.contains("trunc_to_hw"), "{error}");
+    }
+}

@@ -1,0 +1,290 @@
+//! All branches that a sweep should reach, in one table, and their counts.
+//!
+//! [`Probe`] is a row of [`PROBES`]. A `sometimes!` without a row, and a row that no `sometimes!` names, fail a test of
+//! the crate `tidy`. A sweep lists the branches that it never reached ([`never_reached`]), because a passing run proves
+//! nothing about code that it did not execute.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use instrument::Counter;
+pub use instrument::same;
+
+/// A branch that a sweep should reach.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Probe {
+    /// The name in `sometimes!` and in a scenario's `reach`.
+    pub name: &'static str,
+    /// What has happened when the branch is counted, in one sentence.
+    pub about: &'static str,
+}
+
+const fn probe(name: &'static str, about: &'static str) -> Probe {
+    Probe { name, about }
+}
+
+/// All branches, by part of the system.
+pub const PROBES: &[Probe] = &[
+    // The quorum.
+    probe("quorum_leader", "a node won an election of the metadata quorum"),
+    probe("quorum_candidate", "a voter began a new epoch with its own vote"),
+    probe("quorum_pre_vote_refused", "a voter refused a pre-vote request (KIP-996)"),
+    probe(
+        "quorum_pre_vote_lost",
+        "a majority refused a voter's pre-vote requests, and it returned to its former state",
+    ),
+    probe("quorum_gave_way", "one of two voters that asked for pre-votes at the same time let the other go first"),
+    probe("quorum_vote_refused", "a voter refused a candidate's vote request"),
+    probe("quorum_split_vote", "a candidate's election timeout passed without a majority for any candidate"),
+    probe("quorum_epoch_fenced", "a request of the quorum named an epoch that is over"),
+    probe("quorum_fetch_timeout", "a voter heard nothing from its leader for a fetch timeout"),
+    probe("quorum_check_quorum", "a leader resigned because a majority had not fetched"),
+    probe("quorum_resigned", "a leader gave up its epoch"),
+    probe("quorum_successor", "a voter learned that its leader resigns, and which voters should succeed it"),
+    probe("quorum_diverging_answered", "a leader told a follower where their logs diverge"),
+    probe("quorum_truncated", "a follower cut the end of its metadata log, which its leader does not have"),
+    probe("quorum_state_behind_log", "a node found epochs in its log that its quorum-state file does not know"),
+    probe("quorum_disk_full", "a node of the quorum waited until its disk had space again"),
+    probe("quorum_disk_stalled", "a leader of the quorum resigned because its disk did not complete an append"),
+    probe("quorum_stopped_full", "a process stopped while the quorum waited for space on the disk"),
+    probe("quorum_candidate_again", "a node found its own vote at its start and continued the election in that epoch"),
+    probe("quorum_snapshot_written", "a node wrote a snapshot of its metadata"),
+    probe("quorum_log_trimmed", "a node removed its metadata log below its second snapshot"),
+    probe(
+        "quorum_snapshot_answered",
+        "a leader named a snapshot to a follower, because the leader's log begins too late",
+    ),
+    probe("quorum_snapshot_fetched", "a follower fetched the last piece of its leader's snapshot"),
+    probe("quorum_snapshot_gone", "a leader no longer had the snapshot that it had named"),
+    probe("quorum_snapshot_full", "the disk had no space for a snapshot of the metadata"),
+    probe("quorum_snapshot_damaged", "a node found a damaged snapshot at its start and did not use it"),
+    probe("quorum_log_behind_snapshot", "a node found a snapshot at its start that its log does not reach"),
+    // The controller.
+    probe("broker_session_expired", "the controller fenced a broker whose session had expired"),
+    probe("broker_duplicate_refused", "a second process tried to register the id of a broker whose session is valid"),
+    probe("broker_registered_again", "a new incarnation of a known broker registered"),
+    probe("broker_same_incarnation", "a broker registered again, because the response was lost"),
+    probe("heartbeat_stale_epoch", "a heartbeat named a registration that has been replaced"),
+    probe("controlled_shutdown", "a broker asked for a controlled shutdown while it led partitions"),
+    probe("alter_stale_broker_epoch", "a leader whose registration has been replaced asked for a change of the ISR"),
+    probe("alter_fenced_leader_epoch", "a former leader asked for a change of the ISR"),
+    probe("alter_old_partition_epoch", "a leader asked for a change of an ISR that is no longer the current one"),
+    probe("alter_unknown_epoch", "a leader knew an epoch that the controller does not know"),
+    probe(
+        "alter_ineligible_replica",
+        "a leader asked for an ISR with a replica that must not be in it (KIP-841, KIP-903)",
+    ),
+    probe("last_isr_member_kept", "the last member of an ISR was fenced and stayed in it"),
+    probe("partition_leaderless", "no member of a partition's ISR could lead it"),
+    probe("eligible_leader_elected", "an eligible replica was elected, because the ISR was empty (KIP-966)"),
+    probe(
+        "last_known_leader_elected",
+        "the last leader was elected, because no replica was in sync or eligible (KIP-966)",
+    ),
+    probe("unclean_leader_elected", "a replica outside the ISR was elected"),
+    // Replication.
+    probe("fetch_fenced_leader_epoch", "a fetch named a leader epoch that is over"),
+    probe("fetch_unknown_leader_epoch", "a fetch named a leader epoch that this broker does not know yet"),
+    probe("fetch_stale_broker_epoch", "a follower fetched with a registration that has been replaced (KIP-903)"),
+    probe("diverging_epoch_answered", "a leader told a follower where their logs diverge (KIP-595)"),
+    probe("follower_diverged", "a follower learned that its log diverges from its leader's"),
+    probe("follower_truncated", "a follower cut its log"),
+    probe("follower_restarted", "a follower emptied its log and continued at the start of its leader's"),
+    probe("follower_high_watermark_fell", "a follower applied a high watermark of its leader that is below its own"),
+    probe("fetch_session_evicted", "a broker evicted a fetch session to make room for another"),
+    probe("fetch_session_refused", "a broker had no room for a fetch session"),
+    probe("fetch_session_not_found", "a fetch named a session that its broker does not have"),
+    probe("fetch_session_epoch_refused", "a fetch was not the next one of its session, because a response was lost"),
+    probe("fetch_session_mistrusted", "a leader's response had partitions that the follower's session does not have"),
+    probe("full_fetch_after_error", "a follower began a new fetch session, because its leader refused the old one"),
+    probe("isr_expansion_asked", "a leader asked to add a follower that has caught up to the ISR"),
+    probe("isr_shrink_asked", "a leader asked to remove slow followers from the ISR"),
+    probe("isr_changed", "a leader learned that its change of the ISR is committed"),
+    probe("isr_change_refused", "a leader learned that its change of the ISR was refused"),
+    probe("isr_change_superseded", "a leader asked for a change of an ISR that had changed already"),
+    probe("isr_change_unknown", "a leader did not learn the result of its change of the ISR"),
+    probe("produce_repeats_in_flight", "a producer repeated a batch that was still being appended"),
+    probe("produce_repeats_committed", "a producer repeated a batch that was acknowledged already"),
+    probe("produce_out_of_order", "a leader refused a batch that does not follow its producer's last one"),
+    probe(
+        "produce_refused_below_min_isr",
+        "a produce with acks=all was refused, because too few replicas were in sync",
+    ),
+    probe("produce_too_few_after_append", "the ISR became too small after a produce was appended"),
+    probe("produce_lost_leadership", "a leader was replaced while a produce waited for replication"),
+    probe("produce_timed_out", "a produce was not replicated within its time"),
+    probe("fetch_timed_out", "a fetch that waited ended because its time was over"),
+    // A broker's channels to the controller.
+    probe("controller_unknown", "a broker had a request for the controller but did not know the controller"),
+    probe("controller_moved", "a broker sent a request to a node that is no longer the active controller"),
+    probe("controller_request_lost", "a broker's request to the controller got no response"),
+    probe("controller_given_up", "a broker gave up a request to the controller, because its time was over"),
+    probe("broker_superseded", "a broker learned that another process has registered its id, and stopped"),
+    probe("broker_saw_itself_fenced", "a running broker learned that it is fenced"),
+    // Storage.
+    probe("checkpoint_written", "a broker wrote a checkpoint with offsets of its logs"),
+    probe("log_rolled", "a log began a new segment"),
+    probe("log_rolled_by_time", "a log began a new segment because of segment.ms"),
+    probe("log_expired", "retention raised a log's start"),
+    probe("log_flushed_by_time", "a log was flushed because of flush.ms"),
+    probe("log_trimmed", "a segment below a log's start was removed"),
+    probe("log_read_outrun_by_retention", "a segment was removed while it was read"),
+    probe("log_segments_replaced", "a cleaned segment took the place of those that it was made of"),
+    probe("log_segments_joined", "compaction joined small segments into one"),
+    probe("cleaned_segment_outrun", "a log was cut or trimmed before a cleaned segment could take its place"),
+    probe("log_roll_waits_for_flush", "appends to a new segment waited for the old one to be durable"),
+    probe("log_read_superseded", "a truncation ended a read"),
+    probe(
+        "log_index_distrusted",
+        "an index entry pointed to a position without a batch, and the index was not used any more",
+    ),
+    probe("log_cut", "a log was cut at a batch"),
+    probe("log_recovered_unclean", "a log was opened after an unclean shutdown, and its batches were checked"),
+    probe("log_torn_tail_cut", "opening a log found bytes at its end that are not a batch, and cut them"),
+    probe("log_cut_kept", "opening a log kept what it cut in a file beside it"),
+    probe("log_base_offset_restored", "opening a log restored the damaged base offset or leader epoch of a batch"),
+    probe("log_segments_dropped", "opening a log removed segments behind a cut or a gap"),
+    probe("log_index_rebuilt", "opening a log rebuilt an index"),
+    probe("producers_rebuilt_after_cut", "a cut removed batches of producers, and the producers' states were restored"),
+    probe(
+        "log_snapshot_dropped",
+        "a snapshot of producers was damaged, or above what is valid after an unclean shutdown",
+    ),
+    probe("log_epochs_rebuilt", "opening a log read its leader epochs from the batches"),
+    probe("log_short_write", "the disk wrote only a part of an append, and the rest followed"),
+    probe("log_full", "an append failed for lack of space"),
+    probe("log_open_full", "a log could not be opened for lack of space, and another attempt followed"),
+    probe("log_begins_anew_full", "a log that was emptied waited for space for its first file"),
+    probe("log_flush_full", "a flush failed for lack of space"),
+    probe("log_read_failed", "the disk failed a read for a fetch"),
+    probe("log_read_spoilt", "a fetch reached a damaged batch, which was not returned"),
+    probe("log_broken", "the disk failed a log, which takes no further requests"),
+    // Clients.
+    probe("producer_retried", "a producer sent a batch again"),
+    probe(
+        "producer_began_anew",
+        "a leader refused the sequence number of a producer's oldest batch, and a new epoch began",
+    ),
+    probe("producer_learned_leader", "a refused producer learned the leader from the response and used it at once"),
+    probe("producer_gave_up", "a producer's time for a batch was over"),
+    probe("consumer_out_of_range", "a consumer's position was outside of its leader's log"),
+    probe("consumer_refused", "a consumer's fetch of a partition was refused, and the consumer repeated it"),
+    // Counted by the checkers.
+    probe("acks_one_lost", "a record acknowledged with acks=1 was lost with its leader, which is allowed"),
+    // Groups of consumers.
+    probe("group_session_expired", "a coordinator removed a member of a classic group whose session had expired"),
+    probe("member_too_late_to_join", "a rebalance ended without a member that had not joined again in time"),
+    probe("member_too_late_to_sync", "a coordinator removed a member that had not asked for its assignment in time"),
+    probe("static_member_replaced", "a static member came back under a new id without a rebalance (KIP-345)"),
+    probe("group_commit_timed_out", "the records of a group were not committed in time, and the client got an error"),
+    probe("group_append_failed", "a disk refused the records of a coordinator, whose groups began again"),
+    probe("group_log_unreadable", "a coordinator could not read the log of its groups, and tried again later"),
+    probe(
+        "group_log_written_by_others",
+        "a coordinator loaded its log again because another writer had appended to it",
+    ),
+    probe("groups_moved", "a coordinator moved groups to the partition where clients look for them"),
+    probe("offsets_expired", "a coordinator removed offsets that were not renewed for their retention"),
+    probe("consumer_group_assigned", "a coordinator assigned the partitions of a consumer group (KIP-848)"),
+    probe("consumer_must_revoke", "a coordinator asked a consumer to give up partitions"),
+    probe("consumer_waits_for_partitions", "a consumer waited for partitions that others still owned"),
+    probe("consumer_session_expired", "a coordinator removed a consumer whose session had expired"),
+    probe("consumer_too_late", "a consumer did not give up partitions, join or ask for its assignment in time"),
+    probe("static_consumer_returned", "a static member of a consumer group came back and kept its partitions"),
+    probe("topic_regex_resolved", "a coordinator looked for the topics that the regular expressions of a group match"),
+    probe("group_upgraded", "a classic group with members became a consumer group"),
+    probe("group_downgraded", "a consumer group became a classic one, because only classic members were left"),
+    probe("transaction_timed_out", "a coordinator aborted a transaction after its timeout"),
+    probe("transaction_fenced", "a new producer of a transactional id aborted the open transaction of the former one"),
+    probe("consumer_sent_to_follower", "a leader sent a consumer to a replica in its rack (KIP-392)"),
+    probe("unstable_offset", "a consumer had to wait for the end of a transaction that has an offset for it"),
+    probe("group_coordinator_lost", "a member of a group had to look for its coordinator again"),
+    probe("group_member_expelled", "a member of a group learned that its group had gone on without it"),
+    probe("group_partitions_lost", "a member of a group stopped to read partitions that may have another owner"),
+    probe("group_topics_changed", "the leader of a group found another number of partitions, and let all join again"),
+];
+
+static COUNTERS: LazyLock<[Counter; PROBES.len()]> =
+    LazyLock::new(|| std::array::from_fn(|row| Counter::new(PROBES[row].name)));
+
+/// The row of a name, for [`sometimes!`](crate::sometimes), which looks it up at compile time.
+///
+/// # Panics
+/// If there is no such row.
+#[must_use]
+pub const fn index_of(name: &str) -> usize {
+    let mut index = 0;
+    while index < PROBES.len() {
+        if same(PROBES[index].name, name) {
+            return index;
+        }
+        index += 1;
+    }
+    panic!("no such probe: give it a row in `probe::PROBES`")
+}
+
+/// Counts a branch; use [`sometimes!`](crate::sometimes).
+pub fn count(index: usize) {
+    COUNTERS[index].count();
+}
+
+/// How often the branch of this name was reached in this process; `None` if there is no such probe.
+#[must_use]
+pub fn times(name: &str) -> Option<u64> {
+    let index = PROBES.iter().position(|probe| probe.name == name)?;
+    Some(times_of_row(index))
+}
+
+/// How often the branch in this row of [`PROBES`] was reached in this process.
+#[must_use]
+pub fn times_of_row(index: usize) -> u64 {
+    COUNTERS[index].times()
+}
+
+/// Every branch reached in this process, with its count.
+#[must_use]
+pub fn reached() -> BTreeMap<&'static str, u64> {
+    instrument::reached()
+}
+
+/// Every branch not reached in this process, in the order of the table.
+pub fn never_reached() -> impl Iterator<Item = &'static Probe> {
+    PROBES.iter().zip(&*COUNTERS).filter(|(_, counter)| counter.times() == 0).map(|(probe, _)| probe)
+}
+
+/// Counts that this branch was reached: `sometimes!("isr_changed")`. A name that is not a row of
+/// [`PROBES`](crate::PROBES) does not compile.
+#[macro_export]
+macro_rules! sometimes {
+    ($name:literal) => {{
+        const PROBE: usize = $crate::probes::index_of($name);
+        $crate::probes::count(PROBE)
+    }};
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn probe_names_are_unique_and_descriptions_one_sentence() {
+        for (index, probe) in PROBES.iter().enumerate() {
+            assert_eq!(index_of(probe.name), index, "{} has two rows", probe.name);
+            let plain = probe.name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
+            assert!(plain, "{} is no plain name", probe.name);
+            assert!(!probe.about.is_empty() && !probe.about.ends_with('.'), "{}: {}", probe.name, probe.about);
+        }
+    }
+
+    #[test]
+    fn reached_branches_are_counted() {
+        assert!(never_reached().any(|probe| probe.name == "log_full"));
+        for _ in 0..2 {
+            instrument::sometimes!("log_full");
+        }
+        sometimes!("log_full");
+        assert_eq!((times("log_full"), reached().get("log_full")), (Some(3), Some(&3)));
+        assert!(never_reached().all(|probe| probe.name != "log_full"));
+        assert_eq!(times("no_such_probe"), None);
+    }
+}

@@ -1,0 +1,346 @@
+//! The hosts of a run and the programs on them.
+//!
+//! [`SimulatedCluster`] starts and stops processes. A scenario of echo loads runs echo servers instead of brokers.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use audit::HostDisk;
+use history::hosts::{DEVICE, node_id, twin_of};
+use load::echo;
+use load::start::ClientHosts;
+use program_host::Instance;
+use protocol::NodeId;
+use runtime::Env;
+use scenario::Scenario;
+use scenario::hardware::{client_threads, disk_of, link, machine_of, pauses_of, stalls_of};
+use tokio::sync::Notify;
+use world::{HostId, LinkProfile, World};
+
+use crate::secure::Secure;
+
+pub use load::start::ClientProgram;
+pub use scenario::hardware::world_config;
+
+/// The link between two hosts of one machine. Its time is CPU time.
+const WITHIN_MACHINE: LinkProfile =
+    LinkProfile { latency: Duration::from_micros(1), jitter: Duration::ZERO, bytes_per_second: None };
+
+pub struct SimulatedCluster {
+    world: World,
+    /// Hosts of the cluster by name.
+    nodes: BTreeMap<String, HostId>,
+    /// Hosts of twins by name.
+    twins: BTreeMap<String, HostId>,
+    /// Hosts of clients by name.
+    clients: BTreeMap<String, HostId>,
+    envs: BTreeMap<String, Env>,
+    program: Box<dyn Program>,
+    /// What clients do when they are started again, by host.
+    clients_do: BTreeMap<String, ClientProgram>,
+    /// The instances of programs, by host.
+    instances: BTreeMap<String, Instance>,
+    before_start: Box<dyn FnMut(&HostDisk)>,
+    /// Whether those who get its disks can read [packed](runtime::Packed) files.
+    pub(crate) keeps_packed: bool,
+    pub(crate) secure: Option<Secure>,
+}
+
+impl Drop for SimulatedCluster {
+    fn drop(&mut self) {
+        self.envs.values().for_each(release);
+    }
+}
+
+/// A process that has ended and its credentials would keep each other in memory.
+fn release(env: &Env) {
+    env.locals().into_iter().for_each(runtime::Locals::clear);
+}
+
+impl ClientHosts for SimulatedCluster {
+    fn env(&self, host: &str) -> Option<&Env> {
+        Self::env(self, host)
+    }
+
+    fn run_client(&mut self, host: &str, program: ClientProgram) {
+        Self::run_client(self, host, program);
+    }
+}
+
+/// The program on the hosts of a cluster.
+pub trait Program {
+    /// A process of `host` has started.
+    fn start(&mut self, host: &str, env: Env);
+
+    /// Asks the process of `host` to stop cleanly.
+    fn stop(&mut self, host: &str);
+
+    /// Whether the process of `host` has stopped cleanly.
+    fn has_stopped(&self, host: &str) -> bool;
+
+    /// Whether the process of `host` cannot go on and should end.
+    fn has_failed(&self, host: &str) -> bool;
+
+    /// Notified when a process cannot go on, so that it can be ended at once.
+    fn failures(&self) -> Arc<Notify>;
+
+    /// The number of requests that all processes have answered.
+    fn responses(&self) -> u64;
+}
+
+impl SimulatedCluster {
+    /// Adds the hosts of a scenario without starting anything. `named` is called for every host.
+    pub fn new(
+        world: &World,
+        scenario: &Scenario,
+        program: Box<dyn Program>,
+        clients: &[String],
+        mut named: impl FnMut(HostId, &str, NodeId),
+    ) -> Self {
+        let mut nodes = BTreeMap::new();
+        for host in scenario.cluster.hosts() {
+            let id = world.add_host(&host);
+            named(id, &host, node_id(&host));
+            nodes.insert(host, id);
+        }
+        let clients = clients
+            .iter()
+            .map(|name| {
+                let id = world.add_host(name);
+                named(id, name, NodeId::NONE);
+                (name.clone(), id)
+            })
+            .collect();
+        let cluster = Self {
+            world: world.clone(),
+            nodes,
+            twins: BTreeMap::new(),
+            clients,
+            envs: BTreeMap::new(),
+            program,
+            clients_do: BTreeMap::new(),
+            instances: BTreeMap::new(),
+            before_start: Box::new(|_| {}),
+            keeps_packed: false,
+            secure: Secure::of(scenario),
+        };
+        cluster.hardware(scenario);
+        cluster
+    }
+
+    /// Applies the hardware that differs from host to host. A link between two hosts has the slower profile of both.
+    fn hardware(&self, scenario: &Scenario) {
+        let costs = &scenario.hardware.costs;
+        self.world.set_kernel(costs.kernel);
+        for (name, host) in self.nodes.iter().chain(&self.clients) {
+            self.place(scenario, name, *host);
+        }
+        let all = link(&scenario.hardware.link, LinkProfile::default());
+        for (name, (spec, _)) in &scenario.hardware.hosts {
+            let Some(host) = self.nodes.get(name) else { continue };
+            let profile = link(spec, all);
+            for other in self.nodes.values().chain(self.clients.values()).filter(|other| *other != host) {
+                self.join(*host, *other, profile);
+            }
+            if disk_of(scenario, name) != disk_of(scenario, "") {
+                self.world.set_disk(*host, DEVICE, disk_of(scenario, name));
+            }
+        }
+        for (name, host) in self.nodes.iter().filter(|_| !costs.shared.is_empty()) {
+            let beside = self
+                .nodes
+                .iter()
+                .chain(&self.clients)
+                .filter(|(other, _)| costs.machine_of(other) == costs.machine_of(name));
+            for (_, other) in beside {
+                self.join(*host, *other, WITHIN_MACHINE);
+            }
+        }
+    }
+
+    /// Adds the host of a further client.
+    pub(crate) fn add_client(&mut self, scenario: &Scenario, name: &str) -> HostId {
+        let host = self.world.add_host(name);
+        self.clients.insert(name.to_owned(), host);
+        self.place(scenario, name, host);
+        let all = link(&scenario.hardware.link, LinkProfile::default());
+        for (node, (spec, _)) in &scenario.hardware.hosts {
+            self.nodes.get(node).into_iter().for_each(|node| self.join(*node, host, link(spec, all)));
+        }
+        host
+    }
+
+    fn place(&self, scenario: &Scenario, name: &str, host: HostId) {
+        let costs = &scenario.hardware.costs;
+        if !costs.are_none() {
+            self.world.place(host, costs.machine_of(name), machine_of(scenario, name));
+        }
+        if let Some(threads) = client_threads(scenario, name).filter(|_| !self.nodes.contains_key(name)) {
+            self.world.set_threads(host, threads);
+        }
+        if let Some((length, every)) = pauses_of(scenario, name).filter(|_| self.nodes.contains_key(name)) {
+            self.world.set_pauses(host, length, every);
+        }
+        if let Some((length, every)) = stalls_of(scenario, name) {
+            self.world.set_stalls(host, length, every);
+        }
+    }
+
+    fn join(&self, one: HostId, other: HostId, profile: LinkProfile) {
+        self.world.set_link(one, other, profile);
+        self.world.set_link(other, one, profile);
+    }
+
+    /// The world's number of a host.
+    pub fn id(&self, host: &str) -> Option<HostId> {
+        let clients = || self.clients.get(host);
+        self.nodes.get(host).or_else(|| self.twins.get(host)).or_else(clients).copied()
+    }
+
+    /// The names of the hosts of the cluster.
+    pub fn names(&self) -> impl Iterator<Item = &String> {
+        self.nodes.keys()
+    }
+
+    /// Starts a process on a host unless one runs there. Returns whether it did.
+    pub fn start(&mut self, host: &str) -> bool {
+        let Some(id) = self.id(host) else { return false };
+        if self.world.is_running(id) {
+            return false;
+        }
+        let serves = self.nodes.contains_key(host) || self.twins.contains_key(host);
+        if serves {
+            let disk = self.disk(host, id);
+            (self.before_start)(&disk);
+        }
+        let env = self.world.start(id);
+        self.secure.iter().for_each(|secure| secure.equip(host, &env));
+        self.envs.insert(host.to_owned(), env.clone()).iter().for_each(release);
+        if serves {
+            self.program.start(host, env);
+        } else if let Some(program) = self.clients_do.get(host) {
+            program(&env);
+        }
+        true
+    }
+
+    /// Starts the program of a client, now and whenever its host is started again.
+    pub fn run_client(&mut self, host: &str, program: ClientProgram) {
+        if let Some(env) = self.envs.get(host) {
+            program(env);
+        }
+        self.clients_do.insert(host.to_owned(), program);
+    }
+
+    /// The same for the instance of a program.
+    pub(crate) fn run_instance(&mut self, instance: &Instance) {
+        let own = instance.clone();
+        self.run_client(instance.host(), Box::new(move |env| own.run(env)));
+        self.instances.insert(instance.host().to_owned(), instance.clone());
+    }
+
+    pub fn is_up(&self, host: &str) -> bool {
+        self.id(host).is_some_and(|id| self.world.is_running(id))
+    }
+
+    /// The environment of the last process that was started on a host.
+    pub fn env(&self, host: &str) -> Option<&Env> {
+        self.envs.get(host)
+    }
+
+    /// The host of a host's twin. `None` if a process runs there already.
+    pub fn add_twin(&mut self, host: &str) -> Option<HostId> {
+        let name = twin_of(host);
+        let world = &self.world;
+        let id = *self.twins.entry(name).or_insert_with_key(|name| world.add_host(name));
+        (!self.world.is_running(id)).then_some(id)
+    }
+
+    /// Asks a process to stop cleanly.
+    pub fn ask_to_stop(&mut self, host: &str) {
+        match self.instances.get(host) {
+            Some(instance) => instance.stop(),
+            None => self.program.stop(host),
+        }
+    }
+
+    /// Whether a process has stopped cleanly, so that the next one can start on its host.
+    pub fn has_stopped(&self, host: &str) -> bool {
+        !self.is_up(host)
+            || self.instances.get(host).map_or_else(|| self.program.has_stopped(host), Instance::has_stopped)
+    }
+}
+
+impl SimulatedCluster {
+    /// Notified when a process cannot go on.
+    pub fn failures(&self) -> Arc<Notify> {
+        self.program.failures()
+    }
+
+    /// Ends the processes that cannot go on. A real process would return from its main function.
+    pub fn end_failed_processes(&self) {
+        for (host, id) in self.nodes.iter().chain(&self.twins) {
+            if self.world.is_running(*id) && self.program.has_failed(host) {
+                self.world.stop(*id, world::Stop::Exit);
+            }
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn bury(&self) {
+        self.end_failed_processes();
+    }
+
+    /// The number of requests that all processes have answered.
+    pub fn responses(&self) -> u64 {
+        self.program.responses()
+    }
+
+    /// Calls `f` with a node's disk right before a process starts there.
+    pub fn before_start(&mut self, f: impl FnMut(&HostDisk) + 'static) {
+        self.before_start = Box::new(f);
+    }
+
+    /// The files of every node's disk. They are shared with the world, not copied.
+    pub fn disks(&self) -> Vec<HostDisk> {
+        self.nodes.iter().map(|(host, id)| self.disk(host, *id)).collect()
+    }
+
+    fn disk(&self, host: &str, id: HostId) -> HostDisk {
+        let files = if self.keeps_packed {
+            self.world.packed_files(id, DEVICE, |_| true)
+        } else {
+            self.world.files(id, DEVICE)
+        };
+        let damage = self.world.damage(id, DEVICE);
+        HostDisk { host: host.into(), node: node_id(host), files, damage }
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct EchoServers;
+
+impl Program for EchoServers {
+    fn start(&mut self, _host: &str, env: Env) {
+        env.spawn_detached("server", echo::serve(env.clone()));
+    }
+
+    fn stop(&mut self, _host: &str) {}
+
+    fn has_stopped(&self, _host: &str) -> bool {
+        true
+    }
+
+    fn has_failed(&self, _host: &str) -> bool {
+        false
+    }
+
+    fn failures(&self) -> Arc<Notify> {
+        Arc::default()
+    }
+
+    fn responses(&self) -> u64 {
+        0
+    }
+}

@@ -1,0 +1,119 @@
+//! Connects the judge of programs to a run. It needs no outside: any host can be followed.
+
+use std::sync::{Arc, Mutex};
+
+use check::{Finding, Judgement};
+use program_checks::{Ending, Standing, Subject, Traffic, Verdict, Wait};
+use program_host::{Bridge, Note};
+use report::measure::FaultSpan;
+use runtime::lock;
+use scenario::timers::{self, SECOND};
+use scenario::{Load, LoadOptions, Scenario, Work, client_host, setup};
+use world::World;
+
+use crate::control::is_open;
+use crate::ending;
+use crate::timeline::Driver;
+use crate::watch::Watch;
+
+/// The time between two looks at how far the programs have come.
+const LOOK_EVERY: u64 = SECOND / 10;
+
+/// The least time that the cluster gets to become whole, and the patience with a load that is judged like a program.
+const PATIENCE: u64 = 60 * SECOND;
+
+/// What the judge says of the programs of a run.
+#[derive(Default)]
+pub(crate) struct Judged {
+    pub verdict: Verdict,
+    /// For each objective of the scenario: its value if it is `recover(PROGRAM)`, or why there is none.
+    pub recoveries: Vec<Option<Result<f64, String>>>,
+}
+
+/// What follows the programs of a scenario; `None` if it has none. `with_loads`: whether loads count as programs.
+pub(crate) fn traffic(scenario: &Scenario, bridge: Option<&Bridge>, with_loads: bool) -> Option<Arc<Mutex<Traffic>>> {
+    if scenario.programs().is_empty() && !with_loads {
+        return None;
+    }
+    let mut traffic = Traffic::default();
+    setup::setup(scenario).compacted.keys().for_each(|topic| traffic.compacts(topic));
+    for program in scenario.programs() {
+        program.hosts().for_each(|host| traffic.follow(program.into(), &host));
+    }
+    for (load, subject) in scenario.loads.iter().filter(|_| with_loads).filter_map(|it| Some((it, subject_of(it)?))) {
+        (0..load.clients).for_each(|client| traffic.follow(subject.clone(), &client_host(&load.name.value, client)));
+    }
+    let traffic = Arc::new(Mutex::new(traffic));
+    if let Some(bridge) = bridge {
+        let traffic = Arc::clone(&traffic);
+        bridge.subscribe(Box::new(move |Note { at, host, what, .. }| lock(&traffic).note(at.0, &host, &what)));
+    }
+    Some(traffic)
+}
+
+/// A load as a program, unless it is told to make a program's mistakes. Only a plain reader outlasts the phases.
+fn subject_of(load: &Load) -> Option<Subject> {
+    let LoadOptions { shape, copies_to, .. } = &load.habits;
+    let patience = match &load.work {
+        Work::Produce(produce) if produce.idempotent => None,
+        Work::Consume { .. } => (copies_to.is_none() && !shape.handling.works()).then_some(PATIENCE),
+        _ => return None,
+    };
+    shape.unusual.is_none().then(|| Subject::guest(&load.name.value, patience))
+}
+
+fn ending_of<'a>(scenario: &Scenario, faults: &'a [FaultSpan]) -> Ending<'a> {
+    let mut ending = Ending::default();
+    (ending.faults, ending.keep) = (faults, scenario.expect.keep);
+    ending.consumer_session_ns = timers::ms(scenario, "group.consumer.session.timeout.ms");
+    ending
+}
+
+/// After the healing: waits until the cluster is whole, and then until the programs have caught up or their time is up.
+pub(crate) async fn await_caught_up(
+    world: &World,
+    scenario: &Scenario,
+    watch: &Arc<Mutex<Watch>>,
+    driver: &mut Driver<'_>,
+    is_interrupted: &dyn Fn() -> bool,
+) {
+    let Some(traffic) = lock(watch).programs.traffic.clone() else { return };
+    let patience = scenario.programs().iter().map(|program| program.patience).fold(PATIENCE, u64::max);
+    if !ending::await_whole(world, watch, driver, world.now().0.saturating_add(patience)).await {
+        return;
+    }
+    let since_ns = world.now().0;
+    while !is_interrupted() {
+        let wait = Wait { since_ns, now_ns: world.now().0 };
+        let standing = Standing::of(&lock(&traffic), ending_of(scenario, &driver.timeline.faults), wait);
+        if standing.is_final() {
+            lock(watch).programs.standing = Some(standing);
+            return;
+        }
+        driver.wait_until(wait.now_ns + LOOK_EVERY).await;
+    }
+}
+
+/// `findings` are those about the cluster. `is_cut_short`: whether the programs could not finish.
+pub(crate) fn judge(
+    scenario: &Scenario,
+    watch: &Watch,
+    faults: &[FaultSpan],
+    findings: &[Finding],
+    is_cut_short: bool,
+) -> Judged {
+    let Some(traffic) = watch.programs.traffic.as_deref().map(lock) else { return Judged::default() };
+    let mut ending = ending_of(scenario, faults);
+    ending.is_cut_short = is_cut_short;
+    let broken = findings.iter().find(|finding| matches!(finding.judgement, Judgement::Violated(_)));
+    let breach = broken.map(|finding| format!("{} is broken", finding.slug));
+    let breach = breach.or_else(|| Some(format!("{} has crashed", watch.processes.crashes.first()?.host)));
+    let mut verdict = program_checks::judge(&traffic, ending, watch.programs.standing.as_ref(), breach.as_deref());
+    // What has cut the run short is its obstacle.
+    verdict.obstacles.retain(|_| !is_cut_short);
+    // A cluster that is served needs no client from outside if it has loads.
+    let is_unused = verdict.programs.iter().all(|program| program.activity.requests == 0);
+    verdict.obstacles.retain(|_| !(is_unused && is_open(scenario) && !scenario.loads.is_empty()));
+    let recoveries = scenario.expect.slo.iter().map(|slo| program_checks::recovery(&traffic, ending, slo)).collect();
+    Judged { verdict, recoveries }
+}

@@ -1,0 +1,141 @@
+//! The programs of the user in a run: they start when the cluster has formed, and end before the logs are read back.
+//!
+//! In between the world follows the wall clock.
+
+pub(crate) mod judge;
+pub(crate) mod observed;
+
+use std::pin::pin;
+use std::sync::{Arc, Mutex};
+
+use futures_util::future::select;
+use program_host::{Bridge, Exit, Instance};
+use report::duration;
+use scenario::{Life, Program, Scenario};
+use world::{Time, World};
+
+use crate::cluster::SimulatedCluster;
+use crate::timeline::Driver;
+use crate::watch::Watch;
+
+/// An instance that has ended so often before its first request is given up.
+const FALSE_STARTS: u32 = 3;
+
+/// The instances of all programs.
+pub(crate) struct Programs<'a> {
+    world: World,
+    scenario: &'a Scenario,
+    bridge: Bridge,
+    instances: Vec<(&'a Program, Instance)>,
+}
+
+impl<'a> Programs<'a> {
+    pub fn new(world: &World, scenario: &'a Scenario, bridge: Bridge, cluster: &SimulatedCluster) -> Self {
+        let id = |host: &String| cluster.id(host).expect("a host of the scenario");
+        let servers: Vec<_> = scenario.cluster.broker_hosts().iter().map(id).collect();
+        let mut instances = Vec::new();
+        for program in scenario.programs() {
+            let new = |host| Instance::new(&bridge, world, id(&host), &servers, program.life == Life::Service);
+            instances.extend(program.hosts().map(|host| (program, new(host))));
+        }
+        Self { world: world.clone(), scenario, bridge, instances }
+    }
+
+    fn of(&self, lives: &'static [Life]) -> impl Iterator<Item = &(&'a Program, Instance)> {
+        self.instances.iter().filter(|(program, _)| lives.contains(&program.life))
+    }
+
+    /// Starts the programs, and waits for the first request of each instance.
+    pub async fn start(&self, cluster: &mut SimulatedCluster) {
+        self.bridge.begin();
+        let began = self.world.now().0;
+        let starting = || self.of(&[Life::Service, Life::Once]);
+        starting().for_each(|(_, instance)| cluster.run_instance(instance));
+        for (program, instance) in starting() {
+            let has_begun = || instance.status().has_sent_request || self.is_over();
+            self.until(began.saturating_add(program.startup), has_begun).await;
+        }
+    }
+
+    fn is_over(&self) -> bool {
+        let suites = || self.of(&[Life::Once]);
+        self.obstacle().is_some() || suites().next().is_some() && suites().all(|(_, it)| it.status().ended.is_some())
+    }
+
+    /// Why the run cannot do what it is for.
+    fn obstacle(&self) -> Option<String> {
+        self.bridge.interruption().or_else(|| {
+            self.instances.iter().find_map(|(program, instance)| {
+                let (host, status) = (instance.host(), instance.status());
+                let has_waited = program.startup > 0 && !status.has_sent_request;
+                match status.ended {
+                    Some(exit @ Exit::NotStarted(_)) => Some(format!("{host} {exit}")),
+                    _ if has_waited && status.exits >= FALSE_STARTS => {
+                        Some(format!("{host} ended {FALSE_STARTS} times before it had sent a request"))
+                    }
+                    _ => None,
+                }
+            })
+        })
+    }
+
+    /// The first instance that has not sent a request within its `startup`, in a sentence.
+    pub fn silent(&self) -> Option<String> {
+        let awaited = self.of(&[Life::Service, Life::Once]).filter(|(program, _)| program.startup > 0);
+        let (program, instance) = { awaited }.find(|(_, instance)| !instance.status().has_sent_request)?;
+        let secure = self.scenario.security().map_or("", |_| ", as [security] demands; its log says why TLS failed");
+        Some(format!(
+            "{} sent no request within {}: it must connect to $KAFKA_BOOTSTRAP_SERVERS (see `env` and `startup`){secure}",
+            instance.host(),
+            duration(program.startup)
+        ))
+    }
+
+    /// After the healing: lets the programs catch up, stops them, and runs the checks `at_end`. Returns what keeps the
+    /// run from passing.
+    pub async fn end(&self, watch: &Arc<Mutex<Watch>>, driver: &mut Driver<'_>, has_played: bool) -> Option<String> {
+        let obstacle = self.obstacle().or_else(|| self.silent().filter(|_| !has_played));
+        if obstacle.is_none() {
+            let is_interrupted = || self.obstacle().is_some();
+            judge::await_caught_up(&self.world, self.scenario, watch, driver, &is_interrupted).await;
+            self.await_ends(&[Life::Once]).await;
+        }
+        self.stop(&[Life::Service, Life::Once]).await;
+        if obstacle.is_none() {
+            self.of(&[Life::AtEnd]).for_each(|(_, instance)| driver.cluster().run_instance(instance));
+            self.await_ends(&[Life::AtEnd]).await;
+            self.stop(&[Life::AtEnd]).await;
+        }
+        self.bridge.end();
+        obstacle.or_else(|| self.obstacle())
+    }
+
+    /// Waits until these programs have ended by themselves, each at most for its patience.
+    async fn await_ends(&self, lives: &'static [Life]) {
+        let began = self.world.now().0;
+        for (program, instance) in self.of(lives) {
+            let has_ended = || instance.status().ended.is_some() || self.obstacle().is_some();
+            self.until(began.saturating_add(program.patience), has_ended).await;
+        }
+    }
+
+    async fn stop(&self, lives: &'static [Life]) {
+        self.of(lives).for_each(|(_, instance)| instance.stop());
+        self.until(u64::MAX, || self.of(lives).all(|(_, instance)| instance.has_stopped())).await;
+    }
+
+    /// Waits until something is so, at most until `due`.
+    async fn until(&self, due: u64, is_so: impl Fn() -> bool) {
+        while !is_so() && self.world.now().0 < due {
+            select(pin!(self.bridge.changed()), pin!(self.world.sleep_until(Time(due)))).await;
+        }
+    }
+}
+
+/// Lets the phases pass, unless the programs end the run sooner.
+pub(crate) async fn until_over(programs: Option<&Programs<'_>>, phases: impl Future) {
+    match programs {
+        Some(programs) => drop(select(pin!(phases), pin!(programs.until(u64::MAX, || programs.is_over()))).await),
+        None => drop(phases.await),
+    }
+}

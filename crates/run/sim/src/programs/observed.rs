@@ -1,0 +1,35 @@
+//! What a run keeps of its programs, for their judge and for the checks of the cluster.
+
+use std::sync::{Arc, Mutex};
+
+use audit::ProgramRecords;
+use audit::event::{Stamped, StampedFact};
+use program_checks::{Standing, Traffic};
+use runtime::lock;
+
+/// It stays empty in a run without programs.
+#[derive(Default)]
+pub(crate) struct Observed {
+    /// The records that they have written.
+    pub records: Option<ProgramRecords>,
+    /// What they do.
+    pub traffic: Option<Arc<Mutex<Traffic>>>,
+    /// How far they had come when the wait for them ended.
+    pub standing: Option<Standing>,
+}
+
+impl Observed {
+    /// Takes an event of a node.
+    pub fn event(&self, event: &Stamped) {
+        if let Some(traffic) = &self.traffic {
+            lock(traffic).event(event.at_ns, &event.host, event.node, &event.what);
+        }
+    }
+
+    pub fn fact(&mut self, fact: &StampedFact) {
+        self.records.iter_mut().for_each(|records| records.observe(&fact.what));
+        if let Some(traffic) = &self.traffic {
+            lock(traffic).fact(fact.at_ns, &fact.host, fact.node, &fact.what);
+        }
+    }
+}

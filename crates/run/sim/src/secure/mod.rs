@@ -1,0 +1,67 @@
+//! Gives the processes of a world what `[security]` says: TLS, a user, and its login.
+
+mod tls;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use audit::Policy;
+use load::access::logins;
+use program_host::Bridge;
+use runtime::{Env, lock};
+use scenario::{Scenario, Security};
+use security::sasl::Mechanism;
+use transport::client::{Credentials, Peer};
+use transport::{Encryption, Platform};
+
+use tls::{Expired, Model};
+
+pub struct Secure {
+    security: Arc<Security>,
+    expired: Expired,
+    /// Programs outside the world get real certificates.
+    pub bridge: Option<Bridge>,
+}
+
+impl Secure {
+    pub fn of(scenario: &Scenario) -> Option<Self> {
+        Some(Self { security: Arc::new(scenario.security()?.clone()), expired: Expired::default(), bridge: None })
+    }
+
+    /// A process has started. A node replaces its credentials by those of its properties.
+    pub fn equip(&self, host: &str, env: &Env) {
+        let Self { security, expired, .. } = self;
+        let tls = Model { env: env.clone(), security: Arc::clone(security), expired: Arc::clone(expired) };
+        env.locals().expect("a process of a world").set(tls.clone());
+        let user = security.user_on(host);
+        let mechanism = security.sasl().map(|it| if user == Security::ADMIN { Mechanism::Plain } else { it });
+        let encryption = security.protocol.has_tls().then(|| Encryption::new(Arc::new(tls)));
+        Credentials::new(encryption, mechanism.map(|it| logins(it, user, Security::PASSWORD)))
+            .install(env, Peer::Broker);
+    }
+
+    pub fn set_expired(&self, hosts: BTreeSet<String>) {
+        self.bridge.iter().for_each(|bridge| bridge.set_expired(hosts.clone()));
+        *lock(&self.expired) = hosts;
+    }
+}
+
+/// Where the node of this process gets its TLS.
+pub fn platform(env: &Env) -> Arc<dyn Platform> {
+    match env.locals().and_then(runtime::Locals::get::<Model>) {
+        Some(model) => model,
+        None => Arc::new(()),
+    }
+}
+
+/// What the checks hold the nodes to.
+pub fn policy(scenario: &Scenario) -> Policy {
+    let mut policy = Policy::default();
+    if let Some(security) = scenario.security().cloned() {
+        let super_users = security.super_users(scenario).into_iter().map(Into::into);
+        policy.super_users = security.has_authorizer().then(|| super_users.collect());
+        policy.needs_login = security.protocol.has_sasl();
+        policy.user_on = Some(Box::new(move |host| security.user_on(host).into()));
+    }
+    policy
+}

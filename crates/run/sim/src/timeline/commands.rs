@@ -1,0 +1,222 @@
+//! Carries out the commands to a run.
+
+use std::collections::BTreeMap;
+
+use player::faults;
+use program_checks::Subject;
+use program_host::Instance;
+use protocol::NodeId;
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use runtime::lock;
+use scenario::{Action, Life, Scenario, Spanned, Topic, quoted, setup};
+use world::HostId;
+
+use crate::brokers;
+use crate::control::desk::{Command, Desk};
+use crate::control::export::export;
+use crate::control::log::Log;
+use crate::control::waits::{Moment, Wait};
+use crate::control::{Error, ErrorKind, Fault, Host, OnStart, Request, Response, Since};
+use crate::timeline::driver::Driver;
+
+/// The most faults of a run, with those that heal.
+const FAULTS_MAX: usize = 10_000;
+/// The most programs and clients of a run.
+const CLIENTS_MAX: usize = 64;
+/// The most waits at a time. One whose client has gone stays until its timeout.
+const WAITS_MAX: usize = 1_000;
+/// The times of faults in an exported scenario are multiples of so many ns.
+const MILLISECOND: u64 = 1_000_000;
+
+/// What became of a request.
+enum Done {
+    Now(Response),
+    Later(Wait),
+}
+
+impl Driver<'_> {
+    /// From now on the run takes commands.
+    pub(crate) fn open_desk(&mut self, desk: Desk) {
+        self.with_watch(|watch| watch.log = Some(Log::new(desk.bell.clone())));
+        self.usage.is_served = desk.verdict.is_some() && desk.bridge.is_some();
+        self.desk = Some(desk);
+    }
+
+    /// Carries out the commands that have come, and answers the waits that are over. Returns whether any had come.
+    pub(super) async fn serve(&mut self) -> bool {
+        let Some(mut desk) = self.desk.take() else { return false };
+        let mut has_served = false;
+        while let Some(command) = desk.take() {
+            has_served = true;
+            match command {
+                Command::Host(name, on_start, reply) => drop(reply.send(self.add_host(&name, on_start))),
+                Command::Request(request, asker) => match self.carry_out(request, &desk).await {
+                    Ok(Done::Later(wait)) => desk.waits.push((wait, asker)),
+                    Ok(Done::Now(response)) => asker.reply(Ok(response)),
+                    Err(error) => asker.reply(Err(error)),
+                },
+            }
+        }
+        for (mut wait, asker) in std::mem::take(&mut desk.waits) {
+            match self.at_moment(&desk, |moment| wait.examine(moment)) {
+                Some(response) => asker.reply(response),
+                None => desk.waits.push((wait, asker)),
+            }
+        }
+        self.desk = Some(desk);
+        has_served
+    }
+
+    async fn carry_out(&mut self, request: Request, desk: &Desk) -> Result<Done, Error> {
+        Ok(Done::Now(match request {
+            Request::Status => Response::Status(self.status()),
+            Request::Fault(keys) => Response::Fault(self.add_fault(&keys).await?),
+            Request::Heal(label) => Response::Fault(self.heal(&label).await?),
+            Request::Hits(label) => Response::Fault(self.fault_status(&label)?),
+            Request::Client(name) => Response::Client { host: self.add_instance(&name, desk)? },
+            Request::Export => Response::Scenario(export(&self.timeline.grown, desk.own_phases, self.played_ns())),
+            Request::Verdict => {
+                let ends_itself = || ErrorKind::Refused.because("this run ends by itself, and then gives its verdict");
+                desk.verdict.as_ref().ok_or_else(ends_itself)?.notify_one();
+                // They have no processes that could end.
+                let suites = self.timeline.grown.programs().iter().filter(|program| program.life == Life::Once);
+                suites.flat_map(|program| program.hosts()).for_each(|host| self.cluster.ask_to_stop(&host));
+                Response::Ending
+            }
+            Request::Events { after, timeout_ns } => {
+                return Ok(Done::Later(self.at_moment(desk, |moment| Wait::for_any(after, timeout_ns, moment))));
+            }
+            Request::Wait { event, since, timeout_ns } => {
+                if desk.waits.len() >= WAITS_MAX {
+                    return Err(ErrorKind::Refused.because(format!("{WAITS_MAX} waits have not ended yet")));
+                }
+                if let Since::Fault(label) = &since {
+                    self.fault_status(label)?;
+                }
+                self.learn_topics();
+                let new = |moment: Moment<'_>| Wait::new(&event, since, timeout_ns, &self.timeline.grown, moment);
+                return self.at_moment(desk, new).map(Done::Later);
+            }
+        }))
+    }
+
+    fn at_moment<R>(&self, desk: &Desk, look: impl FnOnce(Moment<'_>) -> R) -> R {
+        // The first window is that of the setup.
+        let have_phases_ended = self.timeline.windows.len() > desk.own_phases + 1;
+        self.with_watch(|watch| {
+            let log = watch.log.as_ref().expect("a run with a desk has a log");
+            look(Moment { now: self.now(), log, is_whole: &|| self.is_whole(watch), have_phases_ended })
+        })
+    }
+
+    /// The time since the first phase began.
+    fn played_ns(&self) -> u64 {
+        self.now() - self.timeline.windows.first().map_or(0, |setup| setup.end_ns)
+    }
+
+    async fn add_fault(&mut self, keys: &str) -> Result<Fault, Error> {
+        self.learn_topics();
+        let at_ns = self.played_ns() / MILLISECOND * MILLISECOND;
+        let grown = self.timeline.grown.to_mut();
+        let index = grown.faults.len();
+        if index >= FAULTS_MAX {
+            return Err(ErrorKind::Refused.because(format!("a run has at most {FAULTS_MAX} faults")));
+        }
+        let told = told_to_checks(grown);
+        grown.add_fault(keys, at_ns).map_err(|message| ErrorKind::Invalid.because(message))?;
+        let line = grown.faults[index].clone();
+        let (misses, skipped) = (self.timeline.misses.len(), self.timeline.skipped.len());
+        let refusal = if told == told_to_checks(grown) {
+            if matches!(line.action, Action::Heal(_)) && line.on.is_none() {
+                self.with_watch(|watch| watch.log.iter_mut().for_each(|log| log.begins(&line.label)));
+            }
+            let spans = self.timeline.faults.len();
+            faults::begin_line(self, index).await;
+            let has_begun = self.timeline.faults.len() > spans || matches!(line.action, Action::Heal(_));
+            let skipped = self.timeline.skipped.drain(skipped..).next().map(|row| row.why);
+            skipped.or_else(|| if has_begun { None } else { self.timeline.misses.drain(misses..).next() })
+        } else {
+            Some("the checks must know of this fault from the start: put it into the scenario".to_owned())
+        };
+        if let Some(why) = refusal {
+            self.timeline.grown.to_mut().remove_last_fault();
+            return Err(ErrorKind::Refused.because(why));
+        }
+        self.fault_status(&line.label)
+    }
+
+    /// The hits of a heal are the faults that it has ended.
+    async fn heal(&mut self, label: &str) -> Result<Fault, Error> {
+        let active = self.active_count();
+        let heal = self.add_fault(&format!("heal = {}", quoted(label))).await?;
+        Ok(Fault { what: format!("heal {label}"), hits: active - self.active_count(), ..heal })
+    }
+
+    /// Adds the topics that clients or faults have created to the scenario, so that faults can name them.
+    fn learn_topics(&mut self) {
+        let mut sizes: BTreeMap<String, (u32, usize)> = BTreeMap::new();
+        self.with_watch(|watch| {
+            for (partition, state) in &watch.cluster.partitions {
+                sizes.entry(partition.topic.to_string()).or_insert((0, state.replicas.len())).0 += 1;
+            }
+        });
+        let is_known =
+            |name: &str| [OFFSETS_TOPIC, TRANSACTIONS_TOPIC].contains(&name) || self.scenario.topic(name).is_some();
+        sizes.retain(|name, _| !is_known(name));
+        let topics = &mut self.timeline.grown.to_mut().topics;
+        for (name, (partitions, replicas)) in sizes {
+            match topics.iter_mut().find(|topic| topic.name.value == name) {
+                Some(topic) => topic.partitions = topic.partitions.max(partitions),
+                None => {
+                    let (name, replicas) = (Spanned::new(name, 0..0), Spanned::new(replicas as u32, 0..0));
+                    topics.push(Topic { name, partitions, replicas, config: BTreeMap::new() });
+                }
+            }
+        }
+    }
+
+    /// The host of the client or the instance with this name. A new one has ports, but no process.
+    fn add_instance(&mut self, name: &str, desk: &Desk) -> Result<String, Error> {
+        let bridge = desk.bridge.as_ref().ok_or_else(|| ErrorKind::Refused.because("this run has no ports"))?;
+        let hosts = [name.to_owned(), format!("{name}-1")];
+        if let Some(host) = hosts.into_iter().find(|host| self.timeline.grown.program_on(host).is_some()) {
+            return Ok(host);
+        }
+        let (host, id) = self.add_client(name, "once = true")?;
+        let servers: Vec<HostId> =
+            self.scenario.cluster.broker_hosts().iter().filter_map(|it| self.cluster.id(it)).collect();
+        self.cluster.run_instance(&Instance::new(bridge, &self.world, id, &servers, false));
+        Ok(host)
+    }
+
+    fn add_host(&mut self, name: &str, on_start: OnStart) -> Result<Host, Error> {
+        let (name, _) = self.add_client(name, "")?;
+        self.cluster.run_client(&name, on_start);
+        let env = self.cluster.env(&name).cloned().expect("it was started");
+        Ok(Host { name, env, bootstrap: brokers::bootstrap(self.scenario) })
+    }
+
+    /// Adds a program with these keys to the scenario, and starts the host of its instance.
+    fn add_client(&mut self, name: &str, keys: &str) -> Result<(String, HostId), Error> {
+        let host = format!("{name}-1");
+        if self.cluster.id(&host).is_some() {
+            return Err(ErrorKind::Refused.because(format!("there is a host {host} already")));
+        } else if self.timeline.grown.programs().len() >= CLIENTS_MAX {
+            return Err(ErrorKind::Refused.because(format!("a run has at most {CLIENTS_MAX} clients")));
+        }
+        self.timeline.grown.to_mut().add_program(name, keys).map_err(|message| ErrorKind::Invalid.because(message))?;
+        let id = self.cluster.add_client(self.scenario, &host);
+        self.with_watch(|watch| {
+            watch.name_host(id.0, &host, NodeId::NONE);
+            watch.programs.traffic.iter().for_each(|traffic| lock(traffic).follow(Subject::guest(name, None), &host));
+        });
+        self.cluster.start(&host);
+        Ok((host, id))
+    }
+}
+
+/// What the checks that follow a run have learnt from its faults before it began.
+fn told_to_checks(scenario: &Scenario) -> impl PartialEq + use<> {
+    let setup = setup::setup(scenario);
+    (setup.compacted, setup::unclean_topics(scenario), setup.clocks_lie && setup.producers_expire_ms.is_some())
+}

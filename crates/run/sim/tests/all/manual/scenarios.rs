@@ -1,0 +1,429 @@
+//! The pages about scenarios and the reader of scenarios.
+//!
+//! The reader is asked as a user would ask it: its refusal of a key or word that cannot be names all that can.
+
+use std::collections::BTreeSet;
+
+use report::{Build, Verdict};
+use scenario::{
+    ChaosWord, Files, Problems, ReachKind, Reading, Setting, Source, Spanned, code, fault_is_here, fault_words, read,
+    read_with, units,
+};
+use sim::cluster::world_config;
+use sim::{Options, run};
+use toml::{Table, Value};
+
+use crate::manual::page::{self, Section, assert_same, codes, first_column, section, sections};
+
+const PAGE: &str = concat!(
+    include_str!("../../../../../../docs/scenarios.md"),
+    include_str!("../../../../../../docs/cluster.md"),
+    include_str!("../../../../../../docs/loads.md"),
+    include_str!("../../../../../../docs/faults.md"),
+    include_str!("../../../../../../docs/chaos.md"),
+);
+
+/// What stands around an example that is a part of a scenario.
+const REST: &str = r#"
+schema = 2
+name = "example"
+about = "What stands around a part of a scenario."
+[cluster]
+brokers = 3
+racks = { east = ["b1"] }
+[topics.orders]
+partitions = 2
+replicas = 3
+[load.writers]
+produce = "orders"
+rate = "50/s"
+[load.readers]
+consume = "orders"
+[load.members]
+consume = "orders"
+group = "billing"
+[timeline]
+phases = [{ name = "steady", for = "30s" }, { name = "after", for = "5s" }]
+[expect]
+"#;
+
+/// Headings with a table of keys, each with the table of a scenario that has these keys.
+const KEYS: &[(&str, &str)] = &[
+    ("Top level", ""),
+    ("Cluster", "[cluster]"),
+    ("Hardware", "[hardware]"),
+    ("Link", "[hardware.link]"),
+    ("Disk", "[hardware.disk]"),
+    ("CPU", "[hardware.cpu]"),
+    ("Security", "[security]"),
+    ("Topics", "[topics.extra]"),
+    ("A load that produces", "[load.writers]\ntransaction = 5"),
+    ("A load that consumes", "[load.readers]\ngroup = \"billing\""),
+    ("A pipeline", "[topics.ledger]\n[load.booking]\ntransact = { from = \"orders\", to = \"ledger\" }"),
+    ("An unusual load", "[load.odd]\nunusual = \"groups\""),
+    ("A load of echoes", "[load.ping]\necho = \"b1 -> b2\"\nrate = \"1/s\""),
+    ("Timeline", "[timeline]"),
+    ("Phases", "[[timeline.phases]]\nname = \"steady\"\nfor = \"30s\""),
+    ("Chaos: random faults", "[chaos]\nwindow = \"steady\"\nevery = \"2s\"\nmenu = { kill = 1 }"),
+    ("Expect", "[expect]"),
+];
+
+/// Keys that every fault takes.
+const OF_EVERY_FAULT: &[&str] = &["at", "label", "within_budget", "on", "skip", "times", "wait"];
+
+/// Headings with a table of keys of faults.
+const KEYS_OF_FAULTS: &[&str] = &["Faults", "Faults that follow an event", "Keys of faults"];
+
+const IMPOSSIBLE: &str = "no_such_thing";
+
+fn toml(text: &str) -> Table {
+    text.parse().unwrap_or_else(|error| panic!("{error}\n{text}"))
+}
+
+/// Puts a part over a scenario; lists are replaced.
+fn merge(scenario: &mut Table, part: &Table) {
+    for (key, value) in part {
+        match (scenario.get_mut(key).and_then(Value::as_table_mut), value.as_table()) {
+            (Some(old), Some(new)) => merge(old, new),
+            _ => {
+                scenario.insert(key.clone(), value.clone());
+            }
+        }
+    }
+}
+
+/// Whether an example can be run as it stands.
+fn is_whole(example: &Table) -> bool {
+    ["name", "cluster", "timeline", "expect"].iter().all(|key| example.contains_key(*key))
+}
+
+/// The text of an example, with the rest of a scenario around a part.
+fn whole(example: &Table) -> String {
+    if is_whole(example) {
+        return example.to_string();
+    }
+    let mut scenario = toml(REST);
+    let loads = example.get("load").and_then(Value::as_table);
+    if loads.is_some_and(|loads| loads.contains_key("ping")) {
+        // Echoes need no cluster.
+        scenario.remove("topics");
+        scenario.remove("load");
+    }
+    merge(&mut scenario, example);
+    scenario.to_string()
+}
+
+/// The files that examples name. All have the same rates and properties.
+struct Named;
+
+impl Files for Named {
+    fn read(&self, name: &str) -> Result<(String, Vec<u8>), String> {
+        Ok((name.to_owned(), b"0,100\n66,100".to_vec()))
+    }
+
+    fn settings(&self, file: &Source, _: &mut Problems) -> Vec<Setting> {
+        let setting = if file.path.starts_with("client") { ["acks", "all"] } else { ["node.id", "1"] };
+        vec![setting.map(|text| Spanned::new(text.to_owned(), 0..0)).into()]
+    }
+}
+
+fn good(example: &Table) -> Reading {
+    read_with("example.toml", whole(example).as_bytes(), &[], Some(&Named))
+        .unwrap_or_else(|refused| panic!("{}\n{example}", refused.problems.render(&refused.source, false)))
+}
+
+/// The words that the reader lists below `heading` when it refuses an example; nothing if it does not.
+fn named(example: &Table, heading: &str) -> Option<Vec<String>> {
+    let refused = read("example.toml", whole(example).as_bytes(), &[]).err()?;
+    let mut notes = refused.problems.list.iter().flat_map(|problem| &problem.notes);
+    let list = notes.find_map(|note| note.strip_prefix(heading)?.strip_prefix(": "))?;
+    // A comma in brackets belongs to its word.
+    let mut depth = 0;
+    let ends_word = |letter: char| {
+        depth += i32::from(letter == '(') - i32::from(letter == ')');
+        letter == ',' && depth == 0
+    };
+    Some(list.split(ends_word).map(|word| word.trim().to_owned()).collect())
+}
+
+/// A part of a scenario: a place of [`KEYS`], and there `key = value`, if any.
+fn part(place: &str, key: &str, value: &str) -> Table {
+    let mut lines: Vec<String> =
+        place.lines().filter(|line| !line.starts_with(&format!("{key} ="))).map(str::to_owned).collect();
+    if !key.is_empty() {
+        lines.push(format!("{key} = {value}"));
+    }
+    toml(&lines.join("\n"))
+}
+
+fn examples(page: &[Section]) -> Vec<Table> {
+    page.iter().flat_map(|section| &section.examples).map(|text| toml(text)).collect()
+}
+
+/// Every fault line of the examples.
+fn fault_lines(page: &[Section]) -> Vec<Table> {
+    let mut lines = Vec::new();
+    for example in examples(page) {
+        let faults = example.get("timeline").and_then(|timeline| timeline.get("faults")).and_then(Value::as_array);
+        lines.extend(faults.into_iter().flatten().filter_map(Value::as_table).cloned());
+    }
+    lines
+}
+
+/// The fault word of a line: of a `roll`, `pause` is a key.
+fn word_of(line: &Table) -> &'static str {
+    let is_it = |word: &&str| line.contains_key(*word) && (*word != "pause" || !line.contains_key("roll"));
+    fault_words().find(is_it).unwrap_or_else(|| panic!("no fault in {line}"))
+}
+
+/// A part of a scenario with one fault, and one that it may heal.
+fn with_fault(line: &Table) -> Table {
+    let split = "{ at = \"steady\", cut = \"b1 | b2\", label = \"to-heal\" }";
+    let mut part = toml(&format!("cluster.controllers = 3\ntimeline.faults = [{split}]"));
+    let faults = part["timeline"]["faults"].as_array_mut().expect("a list");
+    faults.push(changed(line, "at", Some("\"steady\"")).into());
+    part
+}
+
+/// A line with another value, or without the key.
+fn changed(line: &Table, key: &str, value: Option<&str>) -> Table {
+    let mut line = line.clone();
+    line.remove(key);
+    if let Some(value) = value {
+        merge(&mut line, &part("", key, value));
+    }
+    line
+}
+
+/// The rows of a section's table of keys: the keys, the values, the default.
+fn key_rows<'a>(page: &'a [Section], title: &str) -> Vec<(Vec<&'a str>, &'a str, &'a str)> {
+    let table = section(page, title).tables.iter().find(|table| table.head == ["key", "value", "default", "meaning"]);
+    let table = table.unwrap_or_else(|| panic!("no table of keys below `{title}`"));
+    table.rows.iter().map(|row| (codes(&row[0]), row[1].as_str(), row[2].as_str())).collect()
+}
+
+/// A default that is a value, not a sentence.
+fn literal(cell: &str) -> Option<&str> {
+    cell.strip_prefix('`')?.strip_suffix('`').filter(|value| !value.contains('`'))
+}
+
+/// The words among the values of a cell: `"all"`.
+fn words(cell: &str) -> impl Iterator<Item = &str> {
+    codes(cell).into_iter().filter_map(|code| code.strip_prefix('"')?.strip_suffix('"'))
+}
+
+/// What is built and done, every default spelt out.
+fn meaning(part: &Table) -> String {
+    let scenario = good(part).scenario;
+    // Of hardware a scenario keeps what was said. The world that follows has the defaults, too.
+    let resolved = scenario.resolved();
+    let lines = resolved.lines().filter(|line| !line.starts_with("link = ") && !line.starts_with("disk = "));
+    format!("{}\n{:?}", lines.collect::<Vec<_>>().join("\n"), world_config(&scenario))
+}
+
+/// Compares the values and the default of one row with the reader's. `with` gives the scenario where the key has this
+/// value.
+fn assert_row(key: &str, values: &str, default: &str, with: &dyn Fn(Option<&str>) -> Table) {
+    let nonsense = with(Some(&format!("{IMPOSSIBLE:?}")));
+    if let Some(known) = named(&nonsense, "words here") {
+        assert_same(key, words(values), known.iter().map(String::as_str));
+    }
+    if let Some(default) = literal(default) {
+        assert_eq!(meaning(&with(Some(default))), meaning(&with(None)), "`{key}` is not {default} by default");
+    }
+}
+
+#[test]
+fn every_example_is_good() {
+    let examples = examples(&sections(PAGE));
+    assert!(examples.len() >= 20, "{} examples", examples.len());
+    for example in examples {
+        let problems = good(&example).problems.list;
+        // The rest of a scenario says nothing of hardware, so that the page's defaults can be seen.
+        let warnings = problems.iter().filter(|problem| problem.code != code::IDEAL_HARDWARE);
+        let warnings: Vec<&String> = warnings.map(|problem| &problem.title).collect();
+        assert!(warnings.is_empty(), "{warnings:?}\n{example}");
+    }
+}
+
+#[test]
+fn whole_examples_run_and_pass() {
+    let page = sections(PAGE);
+    let examples: Vec<Table> = examples(&page).into_iter().filter(is_whole).collect();
+    assert!(!examples.is_empty(), "the page has no whole scenario");
+    for example in examples {
+        let build = Build { version: String::new(), commit: String::new(), profile: "test".to_owned() };
+        let options =
+            Options { path: "example.toml".to_owned(), sets: Vec::new(), seed: 1, trace: None, build, record: None };
+        let result = run(&good(&example).scenario, &options, &mut |_| ()).expect("a run").result;
+        assert!(result.verdict == Verdict::Pass, "{:?} {:?}\n{example}", result.verdict, result.why);
+    }
+}
+
+#[test]
+fn tables_have_the_keys_that_the_reader_takes() {
+    let page = sections(PAGE);
+    for (title, place) in KEYS {
+        let known = named(&part(place, IMPOSSIBLE, "1"), "keys here").expect("the reader names the keys");
+        let rows = key_rows(&page, title);
+        // Keys that are named after a host are read, as the examples show, and not listed.
+        let listed = rows.iter().flat_map(|(keys, ..)| keys).filter(|key| !key.ends_with("b3"));
+        assert_same(title, listed.copied(), known.iter().map(String::as_str));
+    }
+}
+
+#[test]
+fn words_and_defaults_of_keys_are_the_readers() {
+    let page = sections(PAGE);
+    for (title, place) in KEYS {
+        for (keys, values, default) in key_rows(&page, title) {
+            let with = |value: Option<&str>| part(place, value.map_or("", |_| keys[0]), value.unwrap_or_default());
+            assert_row(keys[0], values, default, &with);
+        }
+    }
+    let lines = fault_lines(&page);
+    for (keys, values, default) in KEYS_OF_FAULTS.iter().flat_map(|title| key_rows(&page, title)) {
+        for key in keys {
+            let has_key = |line: &&Table| line.contains_key(key) && word_of(line) != key;
+            let line = lines.iter().find(has_key).unwrap_or_else(|| panic!("no example with `{key}`"));
+            assert_row(key, values, default, &|value| with_fault(&changed(line, key, value)));
+        }
+    }
+}
+
+#[test]
+fn every_key_stands_in_an_example() {
+    fn collect(value: &Value, found: &mut BTreeSet<String>) {
+        match value {
+            Value::Table(table) => {
+                found.extend(table.keys().cloned());
+                table.iter().for_each(|(_, value)| collect(value, found));
+            }
+            Value::Array(list) => list.iter().for_each(|value| collect(value, found)),
+            _ => {}
+        }
+    }
+    let page = sections(PAGE);
+    let mut found = BTreeSet::new();
+    examples(&page).into_iter().for_each(|example| collect(&example.into(), &mut found));
+    for (title, _) in KEYS {
+        for key in key_rows(&page, title).iter().flat_map(|(keys, ..)| keys) {
+            assert!(found.contains(*key), "{title}: no example with `{key}`");
+        }
+    }
+}
+
+#[test]
+fn every_fault_has_a_row_with_its_keys_and_an_example() {
+    let page = sections(PAGE);
+    let lines = fault_lines(&page);
+    let of_faults = |table: &&page::Table| table.head == ["fault", "of", "keys", "what happens"];
+    let rows: Vec<&Vec<String>> =
+        page.iter().flat_map(|section| &section.tables).filter(of_faults).flat_map(|table| &table.rows).collect();
+    let listed = rows.iter().flat_map(|row| codes(&row[0]));
+    assert_same("faults", listed, fault_words().filter(|word| fault_is_here(word)));
+    let mut of_some = BTreeSet::new();
+    for row in rows {
+        let word = codes(&row[0])[0];
+        let line = lines.iter().find(|line| word_of(line) == word).unwrap_or_else(|| panic!("no example of `{word}`"));
+        let nonsense = with_fault(&changed(line, IMPOSSIBLE, Some("1")));
+        let known = named(&nonsense, "keys here").expect("the reader names the keys");
+        let own = known.iter().map(String::as_str).filter(|key| *key != word && !OF_EVERY_FAULT.contains(key));
+        assert_same(word, codes(&row[2]), own);
+        of_some.extend(codes(&row[2]));
+    }
+    let explained = KEYS_OF_FAULTS.iter().flat_map(|title| key_rows(&page, title));
+    let explained: Vec<&str> = explained.flat_map(|(keys, ..)| keys).collect();
+    assert_same("keys of faults", explained, of_some.into_iter().chain(OF_EVERY_FAULT.iter().copied()));
+}
+
+#[test]
+fn effects_are_those_of_the_machines() {
+    let page = sections(PAGE);
+    let table = &section(&page, "Effects for `crash_at`").tables[0];
+    let listed: Vec<(&str, &str)> = table.rows.iter().map(|row| (codes(&row[0])[0], row[1].as_str())).collect();
+    let known: Vec<(&str, &str)> = runtime::effect::EFFECTS.iter().map(|effect| (effect.name, effect.about)).collect();
+    assert_eq!(listed, known);
+}
+
+#[test]
+fn hosts_and_links_are_read_as_the_page_says() {
+    let page = sections(PAGE);
+    let tables = &section(&page, "Hosts and links").tables;
+    for (table, word) in tables.iter().zip(["isolate", "cut", "lost_message"]) {
+        for term in first_column(table) {
+            good(&with_fault(&toml(&format!("at = \"steady\"\n{word} = \"{term}\""))));
+        }
+    }
+    let nonsense = with_fault(&toml(&format!("at = \"steady\"\nisolate = \"{IMPOSSIBLE}\"")));
+    let known = named(&nonsense, "host terms").expect("the reader names the terms");
+    // The word of a term that is no host's name: `leader` of `leader(orders/0)`.
+    let word = |term: &&str| !term.ends_with(|last: char| last.is_ascii_digit());
+    let listed = first_column(&tables[0]).into_iter().filter(word).map(|term| term.split('(').next().unwrap_or(term));
+    let known = known.iter().map(String::as_str).filter(word).map(|term| term.split('(').next().unwrap_or(term));
+    assert_same("host terms", listed, known);
+}
+
+#[test]
+fn units_are_read_as_the_page_says() {
+    let page = sections(PAGE);
+    let table = &section(&page, "Units").tables[0];
+    for row in &table.rows {
+        let read = |text: &str| match row[0].as_str() {
+            "time" => units::duration(text).map(|_| ()),
+            "rate" => units::rate(text).map(|_| ()),
+            "size" => units::size(text).map(|_| ()),
+            "share" => units::share(text).map(|_| ()),
+            other => panic!("no quantity `{other}`"),
+        };
+        let listed = codes(&row[1]);
+        for text in listed.iter().map(|unit| format!("1{unit}")).chain(words(&row[2]).map(str::to_owned)) {
+            assert_eq!(read(&text), Ok(()), "{text}");
+        }
+        let refusal = read("1 no such unit").expect_err("no unit");
+        let known =
+            refusal.label.as_deref().and_then(|label| label.split_once("a unit: ")).map_or("", |(_, list)| list);
+        let missing: Vec<&str> = known.split(", ").filter(|unit| !unit.is_empty() && !listed.contains(unit)).collect();
+        assert!(missing.is_empty(), "{}: the page lacks {missing:?}", row[0]);
+    }
+}
+
+#[test]
+fn objectives_and_events_are_the_readers() {
+    let page = sections(PAGE);
+    let nonsense = part("[expect]", "slo", &format!("[\"{IMPOSSIBLE} <= 1s\"]"));
+    let known = named(&nonsense, "metrics").expect("the reader names the metrics");
+    let base = |metric: &str| metric.split('.').next().unwrap_or_default().to_owned();
+    let listed: Vec<String> = first_column(&section(&page, "Objectives").tables[0]).into_iter().map(base).collect();
+    let known: Vec<String> = known.iter().map(|metric| base(metric)).collect();
+    assert_same("metrics", listed.iter().map(String::as_str), known.iter().map(String::as_str));
+    let statistics = PAGE.lines().find(|line| line.starts_with("Instead of `p99`")).expect("the other statistics");
+    for metric in codes(statistics).into_iter().flat_map(|name| [format!("produce.{name}"), format!("e2e.{name}")]) {
+        good(&part("[expect]", "slo", &format!("[\"{metric} <= 5s\"]")));
+    }
+    let events = first_column(&section(&page, "Events to reach").tables[0]);
+    assert_same("events", events, ReachKind::ALL.iter().map(|(word, _)| *word));
+}
+
+#[test]
+fn what_seeds_draw_has_its_rows() {
+    let page = sections(PAGE);
+    let drawn = first_column(&section(&page, "What each fault draws").tables[0]);
+    assert_same(
+        "drawn faults",
+        drawn,
+        ChaosWord::ALL.iter().map(|word| word.word()).chain(["expire_certificate", "change_password", "revoke"]),
+    );
+    let known = |path: &str| {
+        let nonsense = toml(&format!("[swarm]\n{path}{IMPOSSIBLE} = [1, 2]"));
+        named(&nonsense, "what can be drawn here").expect("the reader names what can be drawn")
+    };
+    let table = &section(&page, "Swarm: random values").tables[0];
+    for row in &table.rows {
+        let path = codes(&row[0])[0].replace("topics.NAME", "topics.orders").replace("load.NAME", "load.writers");
+        let inner = known(&format!("{path}."));
+        assert_same(&path, codes(&row[1]), inner.iter().map(String::as_str));
+    }
+    let roots = first_column(table).into_iter().map(|path| path.split('.').next().unwrap_or(path));
+    assert_same("swarm", roots, known("").iter().map(String::as_str));
+}

@@ -1,0 +1,194 @@
+//! Which crates may use which others.
+
+use crate::sources::{crates, read};
+
+/// The picture of ARCHITECTURE.md: for each crate the crates of this project that it may use.
+const MAY_USE: &[(&str, &[&str])] = &[
+    ("protocol", &[]),
+    ("instrument", &[]),
+    ("probe", &["instrument"]),
+    ("problem", &[]),
+    ("security", &["protocol", "instrument"]),
+    ("tls", &["protocol", "problem", "security", "runtime", "transport"]),
+    ("log", &["protocol", "instrument"]),
+    ("timeline", &["protocol", "instrument"]),
+    ("raft", &["protocol", "instrument", "log", "timeline"]),
+    ("metadata", &["protocol", "instrument", "security", "log", "timeline"]),
+    ("replication", &["protocol", "instrument", "log", "timeline"]),
+    ("coordinator", &["protocol", "instrument", "security", "timeline", "metadata"]),
+    ("runtime", &["protocol", "instrument"]),
+    ("transport", &["protocol", "instrument", "security", "runtime"]),
+    ("storage", &["protocol", "instrument", "runtime", "log"]),
+    (
+        "broker",
+        &[
+            "protocol",
+            "instrument",
+            "log",
+            "timeline",
+            "raft",
+            "metadata",
+            "replication",
+            "coordinator",
+            "runtime",
+            "transport",
+            "storage",
+            "security",
+            "config",
+        ],
+    ),
+    ("server", &["protocol", "problem", "metadata", "runtime", "storage", "transport", "broker", "security", "tls"]),
+    ("client", &["protocol", "instrument", "runtime", "transport"]),
+    ("world", &["protocol", "instrument", "runtime"]),
+    ("program_host", &["protocol", "runtime", "transport", "world"]),
+    ("config", &["protocol", "security", "metadata", "coordinator", "runtime", "transport"]),
+    ("history", &["protocol", "problem"]),
+    ("check", &["protocol", "history"]),
+    ("audit", &["protocol", "instrument", "runtime", "history", "check"]),
+    ("transcript", &["protocol", "runtime", "history"]),
+    (
+        "scenario",
+        &["protocol", "security", "probe", "problem", "runtime", "world", "client", "config", "history", "check"],
+    ),
+    ("load", &["protocol", "security", "runtime", "transport", "client", "history", "check", "scenario"]),
+    ("report", &["protocol", "probe", "runtime", "world", "config", "history", "check", "audit", "scenario"]),
+    ("program_checks", &["protocol", "runtime", "history", "check", "scenario", "report", "program_host"]),
+    (
+        "player",
+        &[
+            "protocol",
+            "runtime",
+            "transport",
+            "audit",
+            "world",
+            "client",
+            "history",
+            "check",
+            "scenario",
+            "load",
+            "report",
+        ],
+    ),
+    (
+        "sim",
+        &[
+            "security",
+            "config",
+            "transport",
+            "protocol",
+            "probe",
+            "runtime",
+            "world",
+            "client",
+            "config",
+            "broker",
+            "history",
+            "check",
+            "audit",
+            "scenario",
+            "load",
+            "report",
+            "player",
+            "transcript",
+            "program_host",
+            "program_checks",
+        ],
+    ),
+    ("harness", &["runtime", "history", "check", "audit", "scenario", "report", "player", "sim"]),
+    (
+        "wavetank",
+        &[
+            "protocol",
+            "runtime",
+            "world",
+            "client",
+            "broker",
+            "server",
+            "probe",
+            "history",
+            "check",
+            "scenario",
+            "report",
+            "sim",
+            "program_host",
+            "tls",
+        ],
+    ),
+    (
+        "cli",
+        &[
+            "tls",
+            "protocol",
+            "instrument",
+            "probe",
+            "runtime",
+            "transport",
+            "server",
+            "history",
+            "check",
+            "audit",
+            "scenario",
+            "report",
+            "player",
+            "sim",
+            "transcript",
+            "program_host",
+            "client",
+            "problem",
+            "wavetank",
+        ],
+    ),
+    ("simctl", &["cli"]),
+    ("cargo_features", &["instrument"]),
+    ("tidy", &[]),
+    ("releases", &[]),
+];
+
+/// Crates that decide. They do no IO, so they use no library that could.
+const PURE: &[&str] = &[
+    "protocol",
+    "instrument",
+    "probe",
+    "problem",
+    "log",
+    "timeline",
+    "raft",
+    "metadata",
+    "replication",
+    "coordinator",
+    "history",
+    "check",
+    "program_checks",
+];
+/// Libraries that do IO.
+const IO: &[&str] = &["tokio", "tempfile", "futures-util"];
+
+fn dependencies(name: &str) -> Vec<String> {
+    let manifest: toml::Table = read(&crates()[name].join("Cargo.toml")).parse().expect("a manifest");
+    let table = manifest.get("dependencies").and_then(|table| table.as_table());
+    table.map_or(Vec::new(), |table| table.keys().cloned().collect())
+}
+
+#[test]
+fn crates_use_only_what_the_picture_allows() {
+    let ours: Vec<&str> = MAY_USE.iter().map(|(name, _)| *name).collect();
+    let mut wrong = Vec::new();
+    for (name, allowed) in MAY_USE {
+        for dependency in dependencies(name) {
+            if ours.contains(&dependency.as_str()) && !allowed.contains(&dependency.as_str()) {
+                wrong.push(format!("{name} -> {dependency}"));
+            }
+            if PURE.contains(name) && IO.contains(&dependency.as_str()) {
+                wrong.push(format!("{name} decides, and {dependency} does IO"));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "not in the picture of ARCHITECTURE.md: {wrong:#?}");
+}
+
+#[test]
+fn every_crate_is_in_the_picture() {
+    let mut known: Vec<&str> = MAY_USE.iter().map(|(name, _)| *name).collect();
+    known.sort_unstable();
+    assert_eq!(crates().into_keys().collect::<Vec<_>>(), known);
+}
