@@ -199,7 +199,7 @@ fn of_load(plan: &Scenario, load: &Load, stretches: &[Stretch<'_>]) -> Estimate 
     let (Pace { rate: fixed, record, .. }, produce) = match &load.work {
         Work::Produce(produce) => (produce.pace, Some(produce)),
         Work::Echo { pace, .. } => (*pace, None),
-        Work::Consume { .. } => return Estimate::default(),
+        Work::Consume { .. } | Work::Unusual { .. } => return Estimate::default(),
     };
     let shape = &load.habits.shape;
     let topic = produce.map(|produce| produce.topic.value.as_str());

@@ -1,12 +1,15 @@
 //! The paths of earlier releases, in which one crate held scenarios, loads, checks, reports and the simulated cluster.
 //!
-//! Nothing is defined here, and nothing is added. New programs use the crate `wavetank`.
+//! A function here only converts its arguments and calls today's. Nothing is added: new programs use the crate
+//! `wavetank`.
 
 #![doc(hidden)]
 
 pub use ::history::hosts;
 pub use ::report::measure;
-pub use ::scenario;
+
+pub mod run;
+pub mod scenario;
 
 pub mod checker {
     pub use audit::{Checker, Crashes, HostDisk, RunEnd, all, judge};
@@ -37,24 +40,7 @@ pub use ::history;
 
 pub mod report {
     pub use ::report::*;
-    pub use scenario::timers::Bound;
-}
-
-pub mod run {
-    pub use player::local as real;
-    pub use scenario::timers;
-    pub use sim::*;
-
-    pub mod budget {
-        pub use sim::budget::{BudgetRefusal as Refusal, *};
-    }
-
-    pub mod cluster {
-        pub use history::hosts::{DEVICE, host_of, is_broker, node_id, node_name, original_of, twin_of};
-        pub use scenario::hardware::{disk, disk_of, link};
-        pub use scenario::setup::setup;
-        pub use sim::cluster::{SimulatedCluster as Cluster, *};
-    }
+    pub use ::scenario::timers::Bound;
 }
 
 pub mod topics {

@@ -12,7 +12,7 @@ use crate::event::FactEvent;
 use crate::fault::clock::ClockFault;
 use crate::fault::disk::DiskFault;
 use crate::fault::process::ProcessFault;
-use crate::fault::registry::Fault;
+use crate::fault::registry::AnyFault;
 use crate::ids::HostId;
 use crate::inner::Inner;
 use crate::net::aim::Swap;
@@ -53,14 +53,16 @@ impl Inner {
     }
 
     /// A fault begins or ends.
-    pub fn report_hindrance(&mut self, fault: &Fault, begins: bool) {
+    pub fn report_hindrance(&mut self, fault: &AnyFault, begins: bool) {
         let (host, by) = match fault {
-            Fault::Process(ProcessFault::Pause(host)) => (*host, Hindrance::Standstill),
-            Fault::Disk(DiskFault::Stall { disk }) => (disk.host, Hindrance::DiskStall),
-            Fault::Disk(DiskFault::Full { disk, .. }) => (disk.host, Hindrance::FullDisk),
-            Fault::Clock(ClockFault::Drift { host, .. }) => (*host, Hindrance::Drift),
-            Fault::Clock(ClockFault::Jump { host, .. }) => (*host, Hindrance::ClockJump),
-            Fault::Clock(ClockFault::Offset { host, .. } | ClockFault::Freeze(host)) => (*host, Hindrance::WallClock),
+            AnyFault::Process(ProcessFault::Pause(host)) => (*host, Hindrance::Standstill),
+            AnyFault::Disk(DiskFault::Stall { disk }) => (disk.host, Hindrance::DiskStall),
+            AnyFault::Disk(DiskFault::Full { disk, .. }) => (disk.host, Hindrance::FullDisk),
+            AnyFault::Clock(ClockFault::Drift { host, .. }) => (*host, Hindrance::Drift),
+            AnyFault::Clock(ClockFault::Jump { host, .. }) => (*host, Hindrance::ClockJump),
+            AnyFault::Clock(ClockFault::Offset { host, .. } | ClockFault::Freeze(host)) => {
+                (*host, Hindrance::WallClock)
+            }
             _ => return,
         };
         self.report(host, Fact::Hindered { by, begins });

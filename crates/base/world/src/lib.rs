@@ -31,6 +31,7 @@ mod kernel;
 mod net;
 mod outside;
 mod process;
+mod released;
 mod strays;
 mod streams;
 mod tape;
@@ -52,10 +53,11 @@ pub use crate::{
     fault::{
         clock::ClockFault,
         disk::{DiskFault, Drive},
+        forced::{ForceError, Respond, StandIn, StandInFor},
         network::{Link, MessageKind, Messages, NetworkFault, ResetOf},
         process::ProcessFault,
-        refinement::{Chooser, Forcing, Refinement, Respond, StandIn, StandInFor},
-        registry::{Fault, FaultReport},
+        refinement::{Chooser, Refinement},
+        registry::{AnyFault, FaultState},
         vocabulary::{By, VOCABULARY, Word},
     },
     hardware::{
@@ -71,6 +73,7 @@ pub use crate::{
     kernel::Kernel,
     net::{link::LinkProfile, state::TcpProfile},
     outside::PortState,
+    released::{Fault, FaultReport},
     streams::{below, stream},
     tape::{SentFrame, Tape},
     trace::{CHECKPOINT_EVERY, Checkpoint, Recorded, TraceHash},

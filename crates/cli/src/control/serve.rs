@@ -50,10 +50,12 @@ pub fn serve(arguments: &ServeArguments, file: &Path, terminal: &mut Terminal) -
 fn read(file: &Path, sets: &[String], terminal: &mut Terminal) -> Option<Scenario> {
     let mut scenario = read_all_with(load, &[file.to_owned()], sets, terminal)?.pop()?.scenario;
     // Nobody starts these programs, so nothing waits for them.
-    scenario.programs_mut().retain(|program| program.life != Life::AtEnd);
-    scenario.programs_mut().iter_mut().for_each(|program| program.startup = 0);
+    scenario.programs.retain(|program| program.life != Life::AtEnd);
+    for program in &mut scenario.programs {
+        program.startup = 0;
+    }
     if scenario.programs().is_empty() {
-        scenario.add_program(APP, "once = true").map_err(|why| terminal.error(&why)).ok()?;
+        scenario.add_program(APP, "once = true").map_err(|why| terminal.error(&why.to_string())).ok()?;
     }
     add_open_phase(&mut scenario, true);
     Some(scenario)

@@ -133,7 +133,7 @@ pub fn less_load(case: &Case, least: u64) -> Vec<Scenario> {
 
 /// A load has no bursts, silences, new processes or transactions.
 pub fn steady_loads(case: &Case) -> Vec<Scenario> {
-    let usual = (0..case.plan.loads.len()).filter(|index| case.plan.loads[*index].habits.shape.unusual.is_none());
+    let usual = (0..case.plan.loads.len()).filter(|index| case.plan.loads[*index].unusual().is_none());
     usual.map(|index| case.with(|plan| plan.loads[index].habits = Default::default())).collect()
 }
 
@@ -156,11 +156,10 @@ pub fn without_properties(case: &Case, size: usize) -> Vec<Scenario> {
 }
 
 pub fn plain_hardware(case: &Case) -> Vec<Scenario> {
-    let plain = case.with(|plan| {
-        plan.hardware = Hardware::default();
-        for fault in &case.plan.faults {
-            plan.set_details(fault.label.clone(), case.plan.details(&fault.label).clone());
-        }
-    });
-    vec![plain, case.with(|plan| plan.cluster.host_config.clear())]
+    vec![case.with(|plan| plan.hardware = Hardware::default()), case.with(|plan| plan.cluster.host_config.clear())]
+}
+
+/// The listeners are plain.
+pub fn without_security(case: &Case) -> Vec<Scenario> {
+    vec![case.with(|plan| plan.security = None)]
 }

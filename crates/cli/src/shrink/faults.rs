@@ -1,6 +1,6 @@
 //! Plans with fewer, shorter and plainer faults.
 
-use scenario::{Action, At, FaultLine, Scenario};
+use scenario::{Action, At, Scenario};
 
 use super::case::{Case, SECOND, due, renamed};
 
@@ -57,10 +57,8 @@ pub fn shorter(case: &Case) -> Vec<Scenario> {
 
 /// One fault is not narrowed to some messages or files, and holds none until a state.
 pub fn without_details(case: &Case) -> Vec<Scenario> {
-    let without = |fault: &FaultLine| {
-        case.with(|plan| plan.set_details(fault.label.clone(), case.plan.details(&fault.label).essential()))
-    };
-    case.plan.faults.iter().map(without).collect()
+    let without = |index: usize| case.with(|plan| plan.faults[index].details = scenario::Details::default());
+    (0..case.plan.faults.len()).map(without).collect()
 }
 
 /// All faults have round times, and their words as labels.
@@ -82,9 +80,6 @@ pub fn plainer(case: &Case) -> Vec<Scenario> {
             .filter(|(_, it)| it.label.starts_with("chaos-") || it.label.starts_with("copy-"))
         {
             fault.label = format!("{}-{}", fault.action.word(), index + 1);
-        }
-        for (index, fault) in case.plan.faults.iter().enumerate() {
-            plan.set_details(plan.faults[index].label.clone(), case.plan.details(&fault.label).clone());
         }
     });
     vec![rounded(SECOND / 10), rounded(SECOND / 1_000), labelled, case.with(|plan| plan.max_concurrent = None)]

@@ -168,6 +168,7 @@ impl<'a> Search<'a> {
         self.apply(&|case| cluster::less_load(case, 5))?;
         self.apply(&cluster::steady_loads)?;
         self.apply(&cluster::plain_hardware)?;
+        self.apply(&cluster::without_security)?;
         self.apply(&faults::plainer)
     }
 

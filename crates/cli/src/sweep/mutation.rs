@@ -47,10 +47,7 @@ pub fn mutate(plan: &Scenario, donor: &Scenario, window: &str, rng: &mut Rng) ->
                 let source = if choice < 70 { plan } else { donor };
                 let from = &source.faults;
                 let some = from.iter().skip(rng.index(from.len())).filter(|it| is_drawn(it)).take(1 + rng.index(5));
-                let mut copies = relabelled(some.clone().cloned().collect(), rng);
-                for (copy, fault) in copies.iter().zip(some) {
-                    changed.set_details(copy.label.clone(), source.details(&fault.label).clone());
-                }
+                let mut copies = relabelled(some.cloned().collect(), rng);
                 let by = rng.below(length / MILLISECOND) * MILLISECOND;
                 copies.iter_mut().for_each(|fault| shift(fault, by));
                 drawn.extend(copies);

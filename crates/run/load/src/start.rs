@@ -79,6 +79,7 @@ pub fn load_infos(scenario: &Scenario) -> Vec<LoadInfo> {
                     ..info(name, &topic.value, false, 0)
                 },
                 Work::Echo { .. } => info(name, &echo_partition(name).topic, true, 0),
+                Work::Unusual { .. } => info(name, "", false, 0),
             }
         })
         .chain(core)
@@ -162,7 +163,7 @@ impl Loads<'_> {
                 let records = self.records(&client, &effective);
                 let records = records.map(|records| compressed(records, &mut client.config, &mut compression));
                 match &load.work {
-                    _ if load.habits.shape.unusual.is_some() => {
+                    Work::Unusual { .. } => {
                         let rng = self.rng(&client, "acts");
                         unusual::start(&client.env, scenario, self.recorder, id, client.config, rng);
                     }

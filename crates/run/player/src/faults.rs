@@ -7,7 +7,7 @@ use history::hosts::node_id;
 use report::SkippedRow;
 use report::measure::FaultSpan;
 use scenario::timers::nanos;
-use scenario::{Action, Details, FaultLine, Heal, Sides};
+use scenario::{Action, FaultLine, Heal, Sides};
 
 use crate::resolve::Resolver;
 use crate::target::{Begun, Fault, Refusal, Target};
@@ -33,8 +33,7 @@ pub(crate) async fn begin<'a>(target: &mut impl Target<'a>, line: &FaultLine, cu
         _ => target.rng(&format!("fault/{}", line.label)),
     };
     let cluster = &target.timeline().scenario.cluster;
-    let details = target.timeline().grown.details(&line.label).clone();
-    let action = &line.action.at_worst(&details);
+    let action = &line.action.at_worst();
     let there = cue.and_then(|cue| cue.there.as_deref());
     let ((hosts, sides), leaders) =
         target.with_roles(|roles| (Resolver { cluster, roles, rng, there }.of(action), roles.leaders())).await;
@@ -43,7 +42,7 @@ pub(crate) async fn begin<'a>(target: &mut impl Target<'a>, line: &FaultLine, cu
     let has_no_host = hosts.is_empty() && sides.as_ref().is_none_or(|(from, to)| from.is_empty() || to.is_empty());
     match action {
         Action::Heal(which) => return heal(target, which, sides.as_ref()),
-        Action::Topic(_) | Action::Upgrade(_) => {}
+        Action::Topic(_) | Action::Upgrade(_) | Action::Security(_) => {}
         _ if has_no_host && line.within_budget => {
             let refusal = Refusal { reason: "nobody", why: "there is no such host now".to_owned() };
             return skip(target, line, line.action.word().to_owned(), refusal);
@@ -55,7 +54,7 @@ pub(crate) async fn begin<'a>(target: &mut impl Target<'a>, line: &FaultLine, cu
         _ => {}
     }
 
-    let mut what = describe(line, &details, &hosts, sides.as_ref());
+    let mut what = describe(line, &hosts, sides.as_ref());
     let involved = match &sides {
         Some((from, to)) => from.iter().chain(to.iter().filter(|host| !from.contains(host))).cloned().collect(),
         None => hosts.clone(),
@@ -178,7 +177,7 @@ fn heal<'a>(target: &mut impl Target<'a>, which: &Heal, sides: Option<&Sides>) {
 }
 
 /// A fault in the form of a scenario, with resolved hosts.
-fn describe(line: &FaultLine, details: &Details, hosts: &[String], links: Option<&Sides>) -> String {
+fn describe(line: &FaultLine, hosts: &[String], links: Option<&Sides>) -> String {
     let word = format!("{} {}", line.action.word(), line.action.before_link());
     let word = word.trim_end();
     let side = |list: &[String]| match list {
@@ -189,12 +188,10 @@ fn describe(line: &FaultLine, details: &Details, hosts: &[String], links: Option
         scenario::Target::Link(link) if link.value.one_way => "->",
         _ => "|",
     };
-    if let Some(fault) = &details.security {
-        return format!("{word} {}", fault.subject().unwrap_or_else(|| side(hosts)));
-    }
     match &line.action {
         Action::Topic(action) => return format!("{word} {}", action.topic.value),
         Action::Upgrade(upgrade) => return format!("{word} {}", upgrade.feature),
+        Action::Security(fault) => return format!("{word} {}", fault.subject().unwrap_or_else(|| side(hosts))),
         _ => {}
     }
     match links {

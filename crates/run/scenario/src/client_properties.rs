@@ -145,17 +145,28 @@ impl Of {
     }
 }
 
+/// A property of clients has a value of another form. The text says what is allowed.
+#[derive(Debug, thiserror::Error)]
+pub enum WrongForm {
+    #[error("a whole number, {least} or more")]
+    Number { least: i64 },
+    #[error("true or false")]
+    Flag,
+    #[error("{}", allowed.join(", "))]
+    Word { allowed: Vec<&'static str> },
+}
+
 impl Form {
-    /// The value for a load, if it needs one. `Err` says what is allowed.
-    pub fn read(self, text: &str) -> Result<Option<TomlValue>, String> {
+    /// The value for a load, if it needs one.
+    pub fn read(self, text: &str) -> Result<Option<TomlValue>, WrongForm> {
         let number = |least: i64| {
             let number = text.parse::<i64>().ok().filter(|number| (least..1 << 40).contains(number));
-            number.ok_or_else(|| format!("a whole number, {least} or more"))
+            number.ok_or(WrongForm::Number { least })
         };
         Ok(Some(match self {
             Self::Text => TomlValue::Text(text.to_owned()),
             Self::Presence => TomlValue::Boolean(true),
-            Self::Flag => TomlValue::Boolean(text.to_ascii_lowercase().parse().map_err(|_| "true or false")?),
+            Self::Flag => TomlValue::Boolean(text.to_ascii_lowercase().parse().map_err(|_| WrongForm::Flag)?),
             Self::Count(least) => TomlValue::Integer(number(least)?),
             Self::Millis => TomlValue::Text(format!("{}ms", number(0)?)),
             Self::Bytes => TomlValue::Text(format!("{}B", number(0)?)),
@@ -164,7 +175,10 @@ impl Form {
                 // The first of a list counts, and a class needs no package.
                 let first = text.split(',').next().and_then(|first| first.trim().rsplit('.').next());
                 let found = words.iter().find(|(word, _)| first.is_some_and(|it| word.eq_ignore_ascii_case(it)));
-                match found.ok_or_else(|| Vec::from_iter(words.iter().map(|(word, _)| *word)).join(", "))?.1 {
+                let Some((_, meant)) = found else {
+                    return Err(WrongForm::Word { allowed: words.iter().map(|(word, _)| *word).collect() });
+                };
+                match *meant {
                     "" => return Ok(None),
                     word => word.parse().map_or_else(|_| TomlValue::Text(word.to_owned()), TomlValue::Integer),
                 }

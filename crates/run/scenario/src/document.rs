@@ -9,7 +9,7 @@ use toml::de::{DeTable, DeValue};
 
 use crate::asked::{Asked, Expected, Listener};
 use crate::diagnostic::{Problem, Problems, Source, Spanned, Suggest, code};
-use crate::units::{self, Refusal};
+use crate::units::{self, ParseError};
 
 /// A value with its place.
 #[derive(Clone, PartialEq, Debug)]
@@ -204,13 +204,13 @@ impl<'a> Fields<'a> {
         text(&entry.node, key, problems)
     }
 
-    /// The text of a key, parsed by `read`. A refusal is reported at its exact place.
+    /// The text of a key, parsed by `read`. An error is reported at its exact place.
     pub fn read<T>(
         &mut self,
         key: &'static str,
         problems: &mut Problems,
         source: &Source,
-        read: impl FnOnce(&str) -> Result<T, Refusal>,
+        read: impl FnOnce(&str) -> Result<T, ParseError>,
     ) -> Option<Spanned<T>> {
         let entry = self.expecting(key, Expected::Text)?;
         if let TomlValue::Integer(_) | TomlValue::Float(_) = entry.node.value {
@@ -391,23 +391,23 @@ fn wrong_type<'a>(
         .label(format!("this is {found}"))
 }
 
-/// Parses the string at `span`. A refusal is reported at its place within the string.
+/// Parses the string at `span`. An error is reported at its place within the string.
 pub fn read_at<T>(
     text: &str,
     span: Range<usize>,
     problems: &mut Problems,
     source: &Source,
-    read: impl FnOnce(&str) -> Result<T, Refusal>,
+    read: impl FnOnce(&str) -> Result<T, ParseError>,
 ) -> Option<Spanned<T>> {
     match read(text) {
         Ok(value) => Some(Spanned::new(value, span)),
-        Err(refusal) => {
-            let place = within(&span, refusal.at.clone(), text, source);
-            let problem = problems.error(refusal.code, place, refusal.title);
-            if let Some(label) = refusal.label {
+        Err(error) => {
+            let place = within(&span, error.at.clone(), text, source);
+            let problem = problems.error(error.code, place, error.title);
+            if let Some(label) = error.label {
                 problem.label(label);
             }
-            problem.notes.extend(refusal.notes);
+            problem.notes.extend(error.notes);
             None
         }
     }

@@ -33,8 +33,10 @@ impl<'a> Effective<'a> {
     /// All values that a key has on any node at any time.
     pub fn values(&self, topic: &Topic, key: &str) -> BTreeSet<String> {
         let altered = self.scenario.faults.iter().filter_map(|fault| match &fault.action {
-            Action::Topic(TopicAction { topic: of, order: TopicOrder::AlterConfig(config) }) => {
-                config.get(key).filter(|_| of.value == topic.name.value)
+            Action::Topic(TopicAction { topic: of, order: TopicOrder::AlterConfig(config) })
+                if of.value == topic.name.value =>
+            {
+                config.get(key)
             }
             _ => None,
         });

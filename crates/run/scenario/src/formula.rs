@@ -4,10 +4,10 @@ use world::{Price, Quantiles};
 
 use crate::diagnostic::code;
 use crate::model::shape::{PhaseRate, Ramp, RateStep, Rise};
-use crate::units::{self, Refusal, show_duration, show_rate, show_size};
+use crate::units::{self, ParseError, show_duration, show_rate, show_size};
 
 /// A reader of `units`.
-pub(super) type Unit = fn(&str) -> Result<u64, Refusal>;
+pub(super) type Unit = fn(&str) -> Result<u64, ParseError>;
 
 /// The shortest step of a ramp, in ns.
 const STEP_MIN: u64 = 100_000_000;
@@ -45,8 +45,8 @@ impl<'a> Part<'a> {
         Some(Self::new(rest.text.strip_suffix(')')?, rest.at).split(","))
     }
 
-    fn read(self, unit: Unit) -> Result<u64, Refusal> {
-        unit(self.text).map_err(|refusal| refusal.shifted(self.at))
+    fn read(self, unit: Unit) -> Result<u64, ParseError> {
+        unit(self.text).map_err(|error| error.shifted(self.at))
     }
 
     fn count(self) -> Option<u64> {
@@ -57,40 +57,43 @@ impl<'a> Part<'a> {
         units::percent(&format!("{}%", self.text))
     }
 
-    fn refuse(self, title: &str, form: &str) -> Refusal {
-        Refusal::new(code::OUT_OF_RANGE, self.at..self.at + self.text.len(), title).label(format!("like `{form}`"))
+    fn refuse(self, title: &str, form: &str) -> ParseError {
+        ParseError::new(code::OUT_OF_RANGE, self.at..self.at + self.text.len(), title).label(format!("like `{form}`"))
     }
 }
 
 /// The size of a record's value. It holds the number of its send, and enough other bytes to detect foreign ones.
-pub(super) fn record_size(text: &str) -> Result<u64, Refusal> {
+pub(super) fn record_size(text: &str) -> Result<u64, ParseError> {
     match units::size(text)? {
         bytes @ 16..=0x10_0000 => Ok(bytes),
-        bytes => Err(Refusal::new(code::OUT_OF_RANGE, 0..text.len(), format!("a record of {bytes} bytes"))
+        bytes => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), format!("a record of {bytes} bytes"))
             .label("from 16B to 1MiB")),
     }
 }
 
 /// A time that hardware takes. Sums of such times do not overflow.
-pub(super) fn short_time(text: &str) -> Result<u64, Refusal> {
+pub(super) fn short_time(text: &str) -> Result<u64, ParseError> {
     match units::duration(text)? {
         nanos @ ..=3_600_000_000_000 => Ok(nanos),
-        _ => Err(Refusal::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{text}` is too long")).label("at most 1h")),
+        _ => {
+            Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{text}` is too long")).label("at most 1h"))
+        }
     }
 }
 
 /// The work between two pauses or stalls.
-pub(super) fn interval(text: &str) -> Result<u64, Refusal> {
+pub(super) fn interval(text: &str) -> Result<u64, ParseError> {
     match short_time(text)? {
         nanos @ 1_000_000.. => Ok(nanos),
         _ => {
-            Err(Refusal::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{text}` is too short")).label("at least 1ms"))
+            Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{text}` is too short"))
+                .label("at least 1ms"))
         }
     }
 }
 
 /// `-20% .. +15%`, in whole percent.
-pub(super) fn errors(text: &str) -> Result<[i32; 2], Refusal> {
+pub(super) fn errors(text: &str) -> Result<[i32; 2], ParseError> {
     const FORM: &str = "-20% .. +15%";
     let whole = Part::new(text, 0);
     let end = |part: Part<'_>| {
@@ -105,7 +108,7 @@ pub(super) fn errors(text: &str) -> Result<[i32; 2], Refusal> {
 }
 
 /// A value, `uniform(A..B)`, `lognormal(p50=A, p99=B)` or `quantiles(p0=A, p50=B, p99.9=C)`.
-pub(super) fn distribution(text: &str, unit: Unit) -> Result<Quantiles, Refusal> {
+pub(super) fn distribution(text: &str, unit: Unit) -> Result<Quantiles, ParseError> {
     let whole = Part::new(text, 0);
     let Some((word, _)) = whole.cut("(") else { return unit(text).map(Quantiles::fixed) };
     let arguments = whole.arguments(word.text).unwrap_or_default();
@@ -117,7 +120,7 @@ pub(super) fn distribution(text: &str, unit: Unit) -> Result<Quantiles, Refusal>
         let (share, value) = named.ok_or_else(|| part.refuse("this is no quantile", "p99.9=VALUE"))?;
         Ok((share, value.read(unit)?))
     };
-    let points = || arguments.iter().map(point).collect::<Result<Vec<_>, Refusal>>();
+    let points = || arguments.iter().map(point).collect::<Result<Vec<_>, ParseError>>();
     match word.text {
         "quantiles" => Quantiles::new(points()?)
             .ok_or_else(|| whole.refuse("quantiles and their values must rise", "quantiles(p0=A, p50=B, p99.9=C)")),
@@ -129,14 +132,14 @@ pub(super) fn distribution(text: &str, unit: Unit) -> Result<Quantiles, Refusal>
             whole.refuse("this takes a median, and a p99 of 1 to 10,000 times as much", "lognormal(p50=A, p99=B)")
         }),
         "uniform" => {
-            let refusal = || whole.refuse("this takes a range that rises", "uniform(A..B)");
-            let ends = arguments.first().filter(|_| arguments.len() == 1).and_then(|range| range.cut(".."));
-            let (from, to) = ends.ok_or_else(refusal)?;
+            let error = || whole.refuse("this takes a range that rises", "uniform(A..B)");
+            let [range] = &arguments[..] else { return Err(error()) };
+            let (from, to) = range.cut("..").ok_or_else(error)?;
             let from = from.read(unit)?;
             let to = to.read(unit)?;
-            let width = to.checked_sub(from).ok_or_else(refusal)?;
+            let width = to.checked_sub(from).ok_or_else(error)?;
             Quantiles::new((0..=20).map(|step| (step * 50_000, from + width * u64::from(step) / 20)).collect())
-                .ok_or_else(refusal)
+                .ok_or_else(error)
         }
         other => Err(word.refuse(&format!("`{other}` is no distribution"), "lognormal(p50=A, p99=B)").suggest(
             other,
@@ -161,7 +164,7 @@ pub(super) fn show_distribution(table: &Quantiles, show: fn(u64) -> String) -> S
 }
 
 /// `2us + 40ns/record + 90ns/KiB`.
-pub(super) fn price(text: &str) -> Result<Price, Refusal> {
+pub(super) fn price(text: &str) -> Result<Price, ParseError> {
     let mut price = Price::default();
     for term in Part::new(text, 0).split("+") {
         let (time, sum) = match term.cut("/") {
@@ -184,7 +187,7 @@ pub fn show_price(price: Price) -> String {
 }
 
 /// A percentage that may be above 100 %, in hundredths.
-pub(super) fn factor(text: &str) -> Result<u64, Refusal> {
+pub(super) fn factor(text: &str) -> Result<u64, ParseError> {
     let known = units::percent(text.trim()).filter(|hundredths| (1..=10_000_000).contains(hundredths));
     known.ok_or_else(|| Part::new(text, 0).refuse("this is no percentage from 0.01% to 100000%", "70%"))
 }
@@ -193,7 +196,7 @@ pub(super) fn show_factor(hundredths: u64) -> String {
     format!("{}%", hundredths as f64 / 100.0)
 }
 
-fn rate_or_none(text: &str) -> Result<u64, Refusal> {
+fn rate_or_none(text: &str) -> Result<u64, ParseError> {
     if text.trim() == "0/s" { Ok(0) } else { units::rate(text) }
 }
 
@@ -202,7 +205,7 @@ fn show_rate_or_none(rate: u64) -> String {
 }
 
 /// A rate, `70% of capacity`, or a ramp.
-pub(super) fn phase_rate(text: &str) -> Result<PhaseRate, Refusal> {
+pub(super) fn phase_rate(text: &str) -> Result<PhaseRate, ParseError> {
     const FORM: &str = "2k/s .. 60k/s step 2k/s every 1s";
     let whole = Part::new(text, 0);
     if let Some((share, of)) = whole.cut(" of ") {
@@ -238,7 +241,7 @@ pub(super) fn show_phase_rate(rate: PhaseRate) -> String {
 }
 
 /// `steps(0s: 100/s, 5s: 2k/s of 300B)`.
-pub(super) fn steps(text: &str) -> Result<Vec<RateStep>, Refusal> {
+pub(super) fn steps(text: &str) -> Result<Vec<RateStep>, ParseError> {
     const FORM: &str = "steps(0s: 100/s, 5s: 2k/s of 300B)";
     let steps = timed(text, FORM, |from, rest| {
         let (rate, size) = rest.cut(" of ").map_or((rest, None), |(rate, size)| (rate, Some(size)));
@@ -251,8 +254,8 @@ pub(super) fn steps(text: &str) -> Result<Vec<RateStep>, Refusal> {
 fn timed<T>(
     text: &str,
     form: &str,
-    read: impl Fn(u64, Part<'_>) -> Result<T, Refusal>,
-) -> Result<Vec<(u64, T)>, Refusal> {
+    read: impl Fn(u64, Part<'_>) -> Result<T, ParseError>,
+) -> Result<Vec<(u64, T)>, ParseError> {
     let whole = Part::new(text, 0);
     let mut steps = Vec::<(u64, T)>::new();
     for part in whole.arguments("steps").ok_or_else(|| whole.refuse("steps stand in parentheses", form))? {
@@ -275,7 +278,7 @@ pub(super) fn show_steps(steps: &[RateStep]) -> String {
 }
 
 /// `steps(0s: 2, 20s: 6)`: from which time on a group has so many members.
-pub(super) fn members(text: &str) -> Result<Vec<(u64, u32)>, Refusal> {
+pub(super) fn members(text: &str) -> Result<Vec<(u64, u32)>, ParseError> {
     const FORM: &str = "steps(0s: 2, 20s: 6)";
     let steps = timed(text, FORM, |_, count| {
         let known = count.count().filter(|count| *count <= 1_000).map(|count| count as u32);
@@ -288,16 +291,16 @@ pub(super) fn members(text: &str) -> Result<Vec<(u64, u32)>, Refusal> {
 }
 
 /// `burst(500, 2s)`: the number of records, and the time between two bursts.
-pub(super) fn burst(text: &str) -> Result<(u64, u64), Refusal> {
+pub(super) fn burst(text: &str) -> Result<(u64, u64), ParseError> {
     let whole = Part::new(text, 0);
-    let refusal = || whole.refuse("a burst has 1 to 1,000,000 records, every 1ms or less often", "burst(500, 2s)");
-    let [count, every] = whole.arguments("burst").unwrap_or_default()[..] else { return Err(refusal()) };
+    let error = || whole.refuse("a burst has 1 to 1,000,000 records, every 1ms or less often", "burst(500, 2s)");
+    let [count, every] = whole.arguments("burst").unwrap_or_default()[..] else { return Err(error()) };
     let every = every.cut("every").map_or(every, |(_, time)| time).read(short_time)?;
-    Ok((count.count().filter(|count| *count <= 1_000_000 && every >= 1_000_000).ok_or_else(refusal)?, every))
+    Ok((count.count().filter(|count| *count <= 1_000_000 && every >= 1_000_000).ok_or_else(error)?, every))
 }
 
 /// `zipf(10000, 1.1)`: the number of keys, and the exponent in hundredths.
-pub(super) fn zipf(text: &str) -> Result<(u64, u64), Refusal> {
+pub(super) fn zipf(text: &str) -> Result<(u64, u64), ParseError> {
     let whole = Part::new(text, 0);
     match whole.arguments("zipf").unwrap_or_default()[..] {
         [keys, exponent] => keys.count().zip(exponent.hundredths().filter(|exponent| (1..=1_000).contains(exponent))),
@@ -339,7 +342,7 @@ mod tests {
                 zipf(&text).map(|(keys, _)| keys > 0),
             ];
             for result in results {
-                prop_assert!(result.unwrap_or_else(|refusal| text.get(refusal.at).is_some()), "{text}");
+                prop_assert!(result.unwrap_or_else(|error| text.get(error.at).is_some()), "{text}");
             }
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use runtime::Work;
 use world::{CpuProfile, DiskProfile, DriveProfile, LinkProfile, MachineProfile, Price, Quantiles};
 
-use crate::model::costs::{Figure, Figures};
+use crate::model::costs::{Figure, Figures, NamedFigure};
 use crate::model::{DiskSpec, LinkSpec, Scenario};
 
 /// The profile of a link. Values that the scenario does not set are those of `over`.
@@ -46,7 +46,11 @@ fn fsyncs_of(scenario: &Scenario, host: &str) -> Quantiles {
     let of = |spec: &DiskSpec, figures: Option<&Figures>| {
         spec.fsync.map(Quantiles::fixed).or_else(|| {
             figures?.iter().find_map(|figure| {
-                if let (_, "fsync", Figure::Times(times)) = figure { Some(times.clone()) } else { None }
+                if let NamedFigure { key: "fsync", figure: Figure::Times(times), .. } = figure {
+                    Some(times.clone())
+                } else {
+                    None
+                }
             })
         })
     };

@@ -29,6 +29,7 @@ mod presets;
 mod property;
 pub mod reach;
 mod reader;
+pub mod released;
 mod resolved;
 mod rights;
 mod schema;
@@ -62,8 +63,6 @@ pub use model::content::{Template, Values};
 pub use model::costs::Costs;
 pub use model::handling::{CommitAt, Handling, SlowRecord};
 pub use model::load_options::LoadOptions;
-#[doc(hidden)]
-pub use model::load_options::LoadOptions as Habits;
 pub use model::program::{Copies, Identity, Life, Pattern, Program, Promise, Says};
 pub use model::program_checks::{PROGRAM_CHECKS, ProgramCheck};
 pub use model::security::{Right, Security};
@@ -74,6 +73,7 @@ pub use model::{
     Pace, Phase, Produce, Reach, Scenario, Timers, Topic, Work, client_host,
 };
 pub use reach::{EventTerm, ReachKind};
+pub use reader::added::BadAddition;
 pub use schema::json_schema;
 pub use scope::Scope;
 pub use slo::{Limit, Metric, Op, Placed, Slo, Statistic, When};

@@ -23,7 +23,6 @@ impl LoadOption {
     /// Whether loads of this kind have the key.
     pub(super) const fn is_of(self, load: &Load) -> bool {
         match load.work {
-            _ if load.habits.shape.unusual.is_some() => false,
             Work::Produce(_) | Work::Consume { .. } if matches!(self, Self::RequestTimeout) => true,
             Work::Produce(_) => !matches!(self, Self::Isolation | Self::Rack | Self::Fetch | Self::FetchWait),
             Work::Consume { .. } if load.habits.transacts() => {
@@ -44,7 +43,7 @@ impl LoadOption {
                     Self::Silence | Self::Lifetime | Self::Isolation | Self::Rack | Self::Fetch | Self::FetchWait
                 )
             }
-            Work::Echo { .. } => false,
+            Work::Echo { .. } | Work::Unusual { .. } => false,
         }
     }
 
@@ -121,7 +120,7 @@ pub(super) fn lines(load: &Load) -> String {
     let members: Vec<_> = members.iter().map(|(from, count)| format!("{}: {count}", show_duration(*from))).collect();
     let headers: Vec<_> =
         shape.headers.iter().map(|(name, it)| format!("{} = {}", key(name), quoted(&it.text))).collect();
-    let copies = shape.sizes.as_ref().filter(|_| load.habits.copies_to.is_some());
+    let copies = if load.habits.copies_to.is_some() { shape.sizes.as_ref() } else { None };
     let others = [
         ("process", time.as_ref().map(|time| quoted(&show_distribution(time, show_duration)))),
         ("slow_record", slow),

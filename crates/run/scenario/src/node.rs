@@ -159,12 +159,21 @@ pub fn node_properties(
     properties
 }
 
+/// A node cannot start with the properties that a scenario gives it.
+#[derive(Debug, thiserror::Error)]
+#[error("the configuration of {host}: {}", Vec::from_iter(errors.iter().map(ToString::to_string)).join("; "))]
+#[non_exhaustive]
+pub struct BadConfiguration {
+    pub host: String,
+    pub errors: Vec<config::ConfigError>,
+}
+
 /// The configuration of a host. Like that of a real node it consists of properties only.
-pub fn config(scenario: &Scenario, host: &str) -> Result<Config, String> {
+pub fn config(scenario: &Scenario, host: &str) -> Result<Config, BadConfiguration> {
     let properties = node_properties(scenario, host, &|host, port| Address::new(host, port));
     let pairs = properties.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     let config = config::secure::config_of(&Vec::from_iter(pairs))
-        .map_err(|errors| errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))?;
+        .map_err(|errors| BadConfiguration { host: host.to_owned(), errors })?;
     let descriptors_max = scenario.hardware.costs.kernel.open_files.unwrap_or(config.descriptors_max);
     Ok(Config { descriptors_max, ..config })
 }

@@ -33,7 +33,9 @@ pub(super) fn of_values(root: &mut Vec<Entry>, changes: &[Change], problems: &mu
             ["cluster", table, name] if table.starts_with("config") => clearing.property(change, table, name, problems),
             // The drawn timeouts are made for the scenario's own timers.
             ["cluster", "timers"] => {
-                FAST.iter().for_each(|(name, _)| clearing.remove_draw(&["cluster", "config", name]))
+                for (name, _) in FAST {
+                    clearing.remove_draw(&["cluster", "config", name]);
+                }
             }
             ["cluster", "conduct"] => {
                 for table in clearing.keys("cluster") {
@@ -50,7 +52,9 @@ pub(super) fn of_values(root: &mut Vec<Entry>, changes: &[Change], problems: &mu
             // A seed adapts these to the values that it draws.
             ["load", load, "assignor"] => clearing.remove_draw(&["load", load, "protocol"]),
             ["load", load, "idempotent"] if clearing.value(&path) == Some(&TomlValue::Boolean(true)) => {
-                ["acks", "in_flight"].iter().for_each(|key| clearing.remove_draw(&["load", load, key]));
+                for key in ["acks", "in_flight"] {
+                    clearing.remove_draw(&["load", load, key]);
+                }
             }
             _ => {}
         }
@@ -67,7 +71,9 @@ pub(super) fn in_scenario(scenario: &mut Scenario, changes: &[Change], problems:
     let change = |path: [&str; 3]| changes.iter().find(|change| change.path == path);
     for load in scenario.loads.iter_mut().filter(|load| change(["load", &load.name.value, "record"]).is_some()) {
         if let RateSource::Steps(steps) = &mut load.habits.shape.rate {
-            steps.iter_mut().for_each(|step| step.record = None);
+            for step in steps {
+                step.record = None;
+            }
         }
     }
     let Some(line) = scenario.swarm.iter().find(|line| line.key == Key::Brokers) else { return };
@@ -130,7 +136,9 @@ impl Clearing<'_> {
         tables.retain(|key| key == table || is_of_all && key.starts_with("config_"));
         let stronger = inheritance::overriding(name);
         for table in &tables {
-            stronger.iter().chain([&name]).for_each(|name| self.remove(&["cluster", table, name]));
+            for name in stronger.iter().chain([&name]) {
+                self.remove(&["cluster", table, name]);
+            }
         }
         let is_left = |other: &&&str| [table, "config"].iter().any(|it| self.value(&["cluster", it, other]).is_some());
         if let Some(other) = stronger.iter().find(is_left) {
@@ -138,7 +146,9 @@ impl Clearing<'_> {
             problems.error(code::NOT_TOGETHER, change.span.clone(), title).label(format!("set `{other}` instead"));
         }
         if !is_of_all {
-            stronger.iter().for_each(|other| self.remove_draw(&["cluster", "config", other]));
+            for other in stronger.iter() {
+                self.remove_draw(&["cluster", "config", other]);
+            }
         }
         if name == Conduct::PROPERTY && is_of_all {
             self.remove(&["cluster", "conduct"]);

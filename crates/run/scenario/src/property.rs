@@ -25,16 +25,16 @@ pub(super) const OURS: &[&str] = &[
     "security.inter.broker.protocol",
 ];
 
-/// The properties of security and quotas that a scenario sets as numbers, each with its least and its greatest value.
-const OF_SECURITY: &[(&str, u64, u64)] = &[
-    ("connections.max.reauth.ms", 0, u64::MAX / 2),
-    ("connection.failed.authentication.delay.ms", 0, i32::MAX as u64),
-    ("quota.window.num", 1, 3_600),
-    ("quota.window.size.seconds", 1, 3_600),
-    ("controller.quota.window.num", 1, 3_600),
-    ("controller.quota.window.size.seconds", 1, 3_600),
-    ("replication.quota.window.num", 1, 3_600),
-    ("replication.quota.window.size.seconds", 1, 3_600),
+/// The properties of security and quotas that a scenario sets as numbers, each with its range.
+const OF_SECURITY: &[(&str, std::ops::RangeInclusive<u64>)] = &[
+    ("connections.max.reauth.ms", 0..=u64::MAX / 2),
+    ("connection.failed.authentication.delay.ms", 0..=i32::MAX as u64),
+    ("quota.window.num", 1..=3_600),
+    ("quota.window.size.seconds", 1..=3_600),
+    ("controller.quota.window.num", 1..=3_600),
+    ("controller.quota.window.size.seconds", 1..=3_600),
+    ("replication.quota.window.num", 1..=3_600),
+    ("replication.quota.window.size.seconds", 1..=3_600),
 ];
 pub(super) const ALLOWS_UNLISTED: &str = "allow.everyone.if.no.acl.found";
 
@@ -77,24 +77,16 @@ pub(super) fn range_in_worlds(name: &str) -> Option<&'static RangeInclusive<u32>
     Scale::ALL.iter().find(|(_, known, _)| *known == name).map(|(.., range)| range)
 }
 
-/// `None` for a property of something else.
-fn check_of_security(name: &str, value: &str) -> Option<Result<(), PropertyProblem>> {
-    let (is_valid, wanted) = match OF_SECURITY.iter().find(|(known, ..)| *known == name) {
-        Some((_, from, to)) => {
-            (value.parse().is_ok_and(|it| (*from..=*to).contains(&it)), format!("a whole number from {from} to {to}"))
-        }
-        None if name == ALLOWS_UNLISTED => (value.to_lowercase().parse::<bool>().is_ok(), "true or false".to_owned()),
-        None => return is_of_security_table(name).then(|| Err(PropertyProblem::Idle(SECURITY_TABLE.to_owned()))),
-    };
-    Some(if is_valid { Ok(()) } else { Err(PropertyProblem::Value(wanted)) })
-}
-
 pub(super) const SECURITY_TABLE: &str = "a world has TLS, SASL and ACLs by [security]: `security.protocol=SASL_SSL`, \
     `security.mechanism=SCRAM-SHA-512`, `security.acls=['needed']`";
 
 /// Whether `[security]` takes the place of a property.
 pub(super) fn is_of_security_table(name: &str) -> bool {
     config::secure::acts_on(name) && !name.contains("max.connection")
+}
+
+fn wants(is_valid: bool, wanted: String) -> Result<(), PropertyProblem> {
+    if is_valid { Ok(()) } else { Err(PropertyProblem::Value(wanted)) }
 }
 
 /// Whether `name = value` may be set.
@@ -106,13 +98,19 @@ pub(super) fn check(of: PropertyOf, name: &str, value: &str) -> Result<(), Prope
         && let Some(range) = range_in_worlds(name)
     {
         let is_valid = value.trim().parse().is_ok_and(|value| range.contains(&value));
-        let wanted = || PropertyProblem::Value(format!("a whole number from {} to {}", range.start(), range.end()));
-        return is_valid.then_some(()).ok_or_else(wanted);
+        return wants(is_valid, format!("a whole number from {} to {}", range.start(), range.end()));
     }
-    if of == PropertyOf::Node
-        && let Some(checked) = check_of_security(name, value.trim())
-    {
-        return checked;
+    if of == PropertyOf::Node {
+        if let Some((_, range)) = OF_SECURITY.iter().find(|(known, _)| *known == name) {
+            let is_valid = value.trim().parse().is_ok_and(|value| range.contains(&value));
+            return wants(is_valid, format!("a whole number from {} to {}", range.start(), range.end()));
+        }
+        if name == ALLOWS_UNLISTED {
+            return wants(value.trim().to_lowercase().parse::<bool>().is_ok(), "true or false".to_owned());
+        }
+        if is_of_security_table(name) {
+            return Err(PropertyProblem::Idle(SECURITY_TABLE.to_owned()));
+        }
     }
     let standing = if of == PropertyOf::Node { names::of_node(name) } else { names::of_topic(name) };
     match standing {

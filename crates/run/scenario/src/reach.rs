@@ -6,7 +6,7 @@ use protocol::TopicPartition;
 
 use crate::diagnostic::{closest, code};
 use crate::term;
-use crate::units::Refusal;
+use crate::units::ParseError;
 
 /// What may happen.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -123,11 +123,11 @@ pub fn is_about(topic: Option<&str>, partition: Option<i32>, happened: Option<&T
 }
 
 /// Reads an event.
-pub fn read(text: &str) -> Result<EventTerm, Refusal> {
+pub fn read(text: &str) -> Result<EventTerm, ParseError> {
     let (word, scope) = match text.split_once('(') {
         Some((word, rest)) => match rest.strip_suffix(')') {
             Some(scope) => (word, Some(scope.trim())),
-            None => return Err(Refusal::new(code::BAD_REACH, 0..text.len(), format!("`{text}` lacks a `)`"))),
+            None => return Err(ParseError::new(code::BAD_REACH, 0..text.len(), format!("`{text}` lacks a `)`"))),
         },
         None => (text, None),
     };
@@ -135,18 +135,18 @@ pub fn read(text: &str) -> Result<EventTerm, Refusal> {
         let known: Vec<&str> = ReachKind::ALL.iter().map(|(word, _)| *word).collect();
         let probes: Vec<&str> = probe::PROBES.iter().map(|probe| probe.name).collect();
         let what = format!("nothing called `{word}` can be reached");
-        let mut refusal =
-            Refusal::new(code::BAD_REACH, 0..word.len(), what).suggest(word, "what can be reached", &known);
-        refusal.notes.push("also the branches that `simctl list --probes` names".to_owned());
+        let mut error =
+            ParseError::new(code::BAD_REACH, 0..word.len(), what).suggest(word, "what can be reached", &known);
+        error.notes.push("also the branches that `simctl list --probes` names".to_owned());
         if let Some(best) = closest(word, &probes)
-            && refusal.label.is_none()
+            && error.label.is_none()
         {
-            refusal.label = Some(format!("did you mean `{best}`?"));
+            error.label = Some(format!("did you mean `{best}`?"));
         }
-        return Err(refusal);
+        return Err(error);
     };
     if scope.is_some() && !kind.has_scope() {
-        return Err(Refusal::new(code::BAD_REACH, word.len()..text.len(), format!("`{word}` has no scope")));
+        return Err(ParseError::new(code::BAD_REACH, word.len()..text.len(), format!("`{word}` has no scope")));
     }
     let (topic, partition) = match scope.map(|scope| (scope, term::partition(scope))) {
         None => (None, None),

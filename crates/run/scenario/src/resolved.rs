@@ -4,14 +4,17 @@ use std::fmt::Write;
 
 use config::Conduct;
 
-use crate::fault::{Action, At, Details, FaultLine, Heal, Target, Trigger};
+use crate::fault::{Action, At, FaultLine, Heal, Target, Trigger};
 use crate::formula::{show_distribution, show_factor, show_phase_rate, show_price, show_steps};
 use crate::load_options;
-use crate::model::costs::{Figure, IDEAL};
+use crate::model::chaos::Chaos;
+use crate::model::costs::{Figure, IDEAL, NamedFigure};
 use crate::model::program::{Copies, Life, Program};
 use crate::model::security::{NEEDED, Security};
 use crate::model::shape::{RateSource, Shape};
-use crate::model::{Arrivals, DiskSpec, GROUP_PROTOCOLS, Keys, LinkSpec, Load, Pace, Phase, Scenario, Work};
+use crate::model::{
+    Arrivals, Cluster, DiskSpec, Expect, GROUP_PROTOCOLS, Hardware, Keys, LinkSpec, Load, Pace, Phase, Scenario, Work,
+};
 use crate::toml_text::{key, list, properties, quoted, table};
 use crate::units::{show_duration, show_rate, show_share, show_size};
 
@@ -29,48 +32,8 @@ impl Scenario {
         writeln!(out, "about = {}", quoted(&self.about))?;
         writeln!(out, "tags = {}", list(self.tags.iter().map(|tag| quoted(tag))))?;
 
-        writeln!(out, "\n[cluster]")?;
-        writeln!(out, "brokers = {}", self.cluster.brokers)?;
-        writeln!(out, "controllers = {}", self.cluster.controllers)?;
-        writeln!(out, "timers = \"{}\"", self.cluster.timers.word())?;
-        let mut config = self.cluster.config.clone();
-        if config.remove(Conduct::PROPERTY).is_some() {
-            writeln!(out, "conduct = \"{}\"", self.cluster.conduct().word())?;
-        }
-        writeln!(out, "config = {}", properties(&config))?;
-        for (host, config) in &self.cluster.host_config {
-            writeln!(out, "config_{host} = {}", properties(config))?;
-        }
-
-        writeln!(out, "\n[hardware]")?;
-        let costs = &self.hardware.costs;
-        for (key, text) in [
-            ("profile", costs.preset.or(Some(IDEAL))),
-            ("name", costs.name.as_deref()),
-            ("compared", costs.compared.as_deref()),
-            ("prices_of", costs.are_kafkas.then_some("kafka")),
-        ] {
-            out.extend(text.map(|text| format!("{key} = {}\n", quoted(text))));
-        }
-        if !costs.errors.is_empty() {
-            let ranges = costs.errors.iter().map(|(key, [low, high])| format!("{key} = \"{low:+}% .. {high:+}%\""));
-            writeln!(out, "errors = {}", table(&ranges.collect::<Vec<_>>()))?;
-        }
-        out.extend(costs.kernel.sendfile.map(|bytes| format!("sendfile = \"{}\"\n", show_size(bytes))));
-        out.extend(costs.kernel.open_files.map(|limit| format!("open_files = {limit}\n")));
-        if !costs.shared.is_empty() {
-            let machines = costs
-                .shared
-                .iter()
-                .map(|(name, hosts)| format!("{} = {}", key(name), list(hosts.iter().map(|host| quoted(&host.value)))));
-            writeln!(out, "hosts = {}", table(&machines.collect::<Vec<_>>()))?;
-        }
-        hardware(out, &self.hardware.link, &self.hardware.disk, &costs.all)?;
-        for (host, (link, disk)) in &self.hardware.hosts {
-            writeln!(out, "\n[hardware.{host}]")?;
-            hardware(out, link, disk, costs.hosts.get(host).map_or(&[], Vec::as_slice))?;
-        }
-
+        write_cluster(out, &self.cluster)?;
+        write_hardware(out, &self.hardware)?;
         if let Some(security) = self.security() {
             write_security(out, security)?;
         }
@@ -87,43 +50,9 @@ impl Scenario {
             write_program(out, program)?;
         }
 
-        writeln!(out, "\n[timeline]")?;
-        writeln!(out, "phases = [")?;
-        for phase in &self.phases {
-            writeln!(out, "  {},", phase_line(phase))?;
-        }
-        writeln!(out, "]\nfaults = [")?;
-        for fault in &self.faults {
-            writeln!(out, "  {},", fault_line(fault, self.details(&fault.label)))?;
-        }
-        writeln!(out, "]")?;
-        if let Some(max_concurrent) = self.max_concurrent {
-            writeln!(out, "max_concurrent = {max_concurrent}")?;
-        }
-        if self.core_first {
-            writeln!(out, "core_first = true")?;
-        }
-        if self.early_end {
-            writeln!(out, "early_end = true")?;
-        }
-        if self.fail_fast {
-            writeln!(out, "fail_fast = true")?;
-        }
-
+        write_timeline(out, self)?;
         if let Some(chaos) = &self.chaos {
-            writeln!(out, "\n[chaos]")?;
-            writeln!(out, "window = {}", quoted(&chaos.window.value))?;
-            writeln!(out, "every = \"{}\"", chaos.every)?;
-            writeln!(out, "swarm = {}", chaos.swarm)?;
-            writeln!(out, "on_event = \"{}\"", show_share(chaos.on_event))?;
-            writeln!(out, "chains = \"{}\"", show_share(chaos.chains))?;
-            writeln!(out, "service = \"{}\"", show_share(chaos.service))?;
-            writeln!(out, "max_concurrent = {}", chaos.max_concurrent)?;
-            writeln!(out, "heal_at_end = {}", chaos.heal_at_end)?;
-            let menu =
-                chaos.menu.iter().map(|(word, weight)| (word.word(), *weight)).chain(costs.security_menu.clone());
-            let menu = Vec::from_iter(menu.map(|(word, weight)| format!("{word} = {weight}")));
-            writeln!(out, "menu = {}", table(&menu))?;
+            write_chaos(out, chaos)?;
         }
         if !self.swarm.is_empty() {
             writeln!(out, "\n[swarm]")?;
@@ -132,19 +61,111 @@ impl Scenario {
             }
         }
 
-        writeln!(out, "\n[expect]")?;
-        if self.expect.safety.is_empty() {
-            writeln!(out, "safety = \"all\"")?;
-        } else {
-            writeln!(out, "safety = {}", list(self.expect.safety.iter().map(|slug| quoted(slug))))?;
-        }
-        writeln!(out, "slo = {}", list(self.expect.slo.iter().map(|slo| quoted(&slo.text.value))))?;
-        writeln!(out, "keep = \"{}\"", self.expect.keep)?;
-        writeln!(out, "reach = {}", list(self.expect.reach.iter().map(|reach| quoted(&reach.text.value))))?;
-        let allow = self.expect.allow.iter();
-        let allow = allow.map(|allow| format!("{{ what = {}, why = {} }}", quoted(&allow.what), quoted(&allow.why)));
-        writeln!(out, "allow = {}", list(allow))
+        write_expect(out, &self.expect)
     }
+}
+
+fn write_cluster(out: &mut String, cluster: &Cluster) -> std::fmt::Result {
+    writeln!(out, "\n[cluster]")?;
+    writeln!(out, "brokers = {}", cluster.brokers)?;
+    writeln!(out, "controllers = {}", cluster.controllers)?;
+    writeln!(out, "timers = \"{}\"", cluster.timers.word())?;
+    let mut config = cluster.config.clone();
+    if config.remove(Conduct::PROPERTY).is_some() {
+        writeln!(out, "conduct = \"{}\"", cluster.conduct().word())?;
+    }
+    writeln!(out, "config = {}", properties(&config))?;
+    for (host, config) in &cluster.host_config {
+        writeln!(out, "config_{host} = {}", properties(config))?;
+    }
+    Ok(())
+}
+
+fn write_hardware(out: &mut String, hardware: &Hardware) -> std::fmt::Result {
+    writeln!(out, "\n[hardware]")?;
+    let costs = &hardware.costs;
+    for (key, text) in [
+        ("profile", costs.preset.or(Some(IDEAL))),
+        ("name", costs.name.as_deref()),
+        ("compared", costs.compared.as_deref()),
+        ("prices_of", costs.are_kafkas.then_some("kafka")),
+    ] {
+        out.extend(text.map(|text| format!("{key} = {}\n", quoted(text))));
+    }
+    if !costs.errors.is_empty() {
+        let ranges = costs.errors.iter().map(|(key, [low, high])| format!("{key} = \"{low:+}% .. {high:+}%\""));
+        writeln!(out, "errors = {}", table(&ranges.collect::<Vec<_>>()))?;
+    }
+    out.extend(costs.kernel.sendfile.map(|bytes| format!("sendfile = \"{}\"\n", show_size(bytes))));
+    out.extend(costs.kernel.open_files.map(|limit| format!("open_files = {limit}\n")));
+    if !costs.shared.is_empty() {
+        let machines = costs
+            .shared
+            .iter()
+            .map(|(name, hosts)| format!("{} = {}", key(name), list(hosts.iter().map(|host| quoted(&host.value)))));
+        writeln!(out, "hosts = {}", table(&machines.collect::<Vec<_>>()))?;
+    }
+    write_devices(out, &hardware.link, &hardware.disk, &costs.all)?;
+    for (host, (link, disk)) in &hardware.hosts {
+        writeln!(out, "\n[hardware.{host}]")?;
+        write_devices(out, link, disk, costs.hosts.get(host).map_or(&[], Vec::as_slice))?;
+    }
+    Ok(())
+}
+
+fn write_timeline(out: &mut String, scenario: &Scenario) -> std::fmt::Result {
+    writeln!(out, "\n[timeline]")?;
+    writeln!(out, "phases = [")?;
+    for phase in &scenario.phases {
+        writeln!(out, "  {},", phase_line(phase))?;
+    }
+    writeln!(out, "]\nfaults = [")?;
+    for fault in &scenario.faults {
+        writeln!(out, "  {},", fault_line(fault))?;
+    }
+    writeln!(out, "]")?;
+    if let Some(max_concurrent) = scenario.max_concurrent {
+        writeln!(out, "max_concurrent = {max_concurrent}")?;
+    }
+    if scenario.core_first {
+        writeln!(out, "core_first = true")?;
+    }
+    if scenario.early_end {
+        writeln!(out, "early_end = true")?;
+    }
+    if scenario.fail_fast {
+        writeln!(out, "fail_fast = true")?;
+    }
+    Ok(())
+}
+
+fn write_chaos(out: &mut String, chaos: &Chaos) -> std::fmt::Result {
+    writeln!(out, "\n[chaos]")?;
+    writeln!(out, "window = {}", quoted(&chaos.window.value))?;
+    writeln!(out, "every = \"{}\"", chaos.every)?;
+    writeln!(out, "swarm = {}", chaos.swarm)?;
+    writeln!(out, "on_event = \"{}\"", show_share(chaos.on_event))?;
+    writeln!(out, "chains = \"{}\"", show_share(chaos.chains))?;
+    writeln!(out, "service = \"{}\"", show_share(chaos.service))?;
+    writeln!(out, "max_concurrent = {}", chaos.max_concurrent)?;
+    writeln!(out, "heal_at_end = {}", chaos.heal_at_end)?;
+    let menu = Vec::from_iter(chaos.menu.iter().map(|(word, weight)| format!("{} = {weight}", word.word())));
+    writeln!(out, "menu = {}", table(&menu))
+}
+
+fn write_expect(out: &mut String, expect: &Expect) -> std::fmt::Result {
+    writeln!(out, "\n[expect]")?;
+    if expect.safety.is_empty() {
+        writeln!(out, "safety = \"all\"")?;
+    } else {
+        writeln!(out, "safety = {}", list(expect.safety.iter().map(|slug| quoted(slug))))?;
+    }
+    writeln!(out, "slo = {}", list(expect.slo.iter().map(|slo| quoted(&slo.text.value))))?;
+    writeln!(out, "keep = \"{}\"", expect.keep)?;
+    writeln!(out, "reach = {}", list(expect.reach.iter().map(|reach| quoted(&reach.text.value))))?;
+    let allow = expect.allow.iter();
+    let allow = allow.map(|allow| format!("{{ what = {}, why = {} }}", quoted(&allow.what), quoted(&allow.why)));
+    writeln!(out, "allow = {}", list(allow))
 }
 
 fn write_security(out: &mut String, security: &Security) -> std::fmt::Result {
@@ -190,7 +211,7 @@ fn write_program(out: &mut String, program: &Program) -> std::fmt::Result {
     writeln!(out, "patience = \"{}\"", show_duration(program.patience))
 }
 
-fn hardware(out: &mut String, link: &LinkSpec, disk: &DiskSpec, figures: &[(&str, &str, Figure)]) -> std::fmt::Result {
+fn write_devices(out: &mut String, link: &LinkSpec, disk: &DiskSpec, figures: &[NamedFigure]) -> std::fmt::Result {
     let mut fields = Vec::new();
     for (key, value) in [("latency", link.latency), ("jitter", link.jitter)] {
         fields.extend(value.map(|nanos| format!("{key} = \"{}\"", show_duration(nanos))));
@@ -202,7 +223,7 @@ fn hardware(out: &mut String, link: &LinkSpec, disk: &DiskSpec, figures: &[(&str
         fields.extend(value.map(|nanos| format!("{key} = \"{}\"", show_duration(nanos))));
     }
     let mut lines = String::new();
-    for (part, key, figure) in figures {
+    for NamedFigure { table: part, key, figure } in figures {
         let value = match figure {
             Figure::Count(count) => count.to_string(),
             Figure::Time(nanos) => quoted(&show_duration(*nanos)),
@@ -248,9 +269,8 @@ fn write_load(out: &mut String, load: &Load) -> std::fmt::Result {
             writeln!(out, "timeout = \"{}\"", show_duration(produce.timeout))?;
             writeln!(out, "in_flight = {}", produce.in_flight)?;
         }
-        Work::Consume { .. } if load.consumed().is_none() => {
-            let (kind, rate) = load.habits.shape.unusual.expect("every other such load has a topic");
-            writeln!(out, "unusual = \"{}\"\nrate = \"{}\"", kind.word(), show_rate(rate))?;
+        Work::Unusual { kind, rate } => {
+            writeln!(out, "unusual = \"{}\"\nrate = \"{}\"", kind.word(), show_rate(*rate))?;
         }
         Work::Consume { topic, group } => {
             let topic = quoted(&topic.value);
@@ -318,7 +338,7 @@ fn phase_line(phase: &Phase) -> String {
 }
 
 /// A fault line in the form of a scenario.
-fn fault_line(fault: &FaultLine, details: &Details) -> String {
+fn fault_line(fault: &FaultLine) -> String {
     let at = match &fault.at.value {
         At::Absolute(at) => show_duration(*at),
         At::Phase(name, 0) => name.clone(),
@@ -326,11 +346,15 @@ fn fault_line(fault: &FaultLine, details: &Details) -> String {
     };
     let mut fields = vec![format!("at = {}", quoted(&at))];
     fields.extend(fault.on.iter().flat_map(Trigger::arguments));
-    match &details.security {
-        Some(security) => fields.push(format!("{} = {}", fault.action.word(), security.value())),
-        None => fields.extend(action_fields(&fault.action)),
+    fields.push(format!("{} = {}", fault.action.word(), subject(&fault.action)));
+    // Digests are taken of this text, so the order of the keys stays.
+    if let Action::ForceError(_) = fault.action {
+        fields.extend(fault.details.arguments());
+        fields.extend(fault.action.arguments());
+    } else {
+        fields.extend(fault.action.arguments());
+        fields.extend(fault.details.arguments());
     }
-    fields.extend(details.arguments());
     fields.extend(fault.lasts.map(|lasts| format!("for = \"{}\"", show_duration(lasts))));
     fields.extend(fault.restart_after.map(|after| format!("restart_after = \"{}\"", show_duration(after))));
     if fault.within_budget {
@@ -340,23 +364,18 @@ fn fault_line(fault: &FaultLine, details: &Details) -> String {
     table(&fields)
 }
 
-fn action_fields(action: &Action) -> Vec<String> {
-    let word = action.word();
-    let mut fields = vec![match action.target() {
-        Target::Hosts([host]) if !matches!(action, Action::Process(_)) => {
-            format!("{word} = {}", quoted(&host.value.to_string()))
-        }
-        Target::Hosts(hosts) => {
-            format!("{word} = {}", list(hosts.iter().map(|host| quoted(&host.value.to_string()))))
-        }
-        Target::Link(link) => format!("{word} = {}", quoted(&format!("{}{}", action.before_link(), link.value))),
+/// The value of a fault's word: its hosts, its link, or what else it acts on.
+pub(crate) fn subject(action: &Action) -> String {
+    match action.target() {
+        Target::Hosts([host]) if !matches!(action, Action::Process(_)) => quoted(&host.value.to_string()),
+        Target::Hosts(hosts) => list(hosts.iter().map(|host| quoted(&host.value.to_string()))),
+        Target::Link(link) => quoted(&format!("{}{}", action.before_link(), link.value)),
         Target::Nobody => match action {
-            Action::Heal(Heal::Label(label)) => format!("{word} = {}", quoted(&label.value)),
-            Action::Upgrade(upgrade) => format!("{word} = {}", quoted(upgrade.feature)),
-            Action::Topic(action) => format!("{word} = {}", quoted(&action.topic.value)),
-            _ => format!("{word} = \"all\""),
+            Action::Heal(Heal::Label(label)) => quoted(&label.value),
+            Action::Upgrade(upgrade) => quoted(upgrade.feature),
+            Action::Topic(action) => quoted(&action.topic.value),
+            Action::Security(fault) => fault.value(),
+            _ => quoted("all"),
         },
-    }];
-    fields.extend(action.arguments());
-    fields
+    }
 }

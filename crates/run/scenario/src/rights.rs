@@ -4,21 +4,21 @@ use security::acl::{Operation, Resource};
 
 use crate::diagnostic::code;
 use crate::model::security::{OPERATIONS, RESOURCES, Right};
-use crate::units::Refusal;
+use crate::units::ParseError;
 
 const NAME_MAX: usize = 1_000;
 
 /// `allow RIGHT` or `deny RIGHT`.
-pub fn acl(text: &str) -> Result<(Right, bool), Refusal> {
+pub fn acl(text: &str) -> Result<(Right, bool), ParseError> {
     let (first, rest) = text.trim_start().split_once(' ').unwrap_or((text, ""));
     let allows = word(text, first, "permission", &[("allow", true), ("deny", false)]);
     let allows = allows.map_err(|it| it.label("an ACL is `needed`, or like `allow writers write topic orders`"))?;
     Ok((right(rest).map_err(|it| it.shifted(text.len() - rest.len()))?, allows))
 }
 
-pub fn right(text: &str) -> Result<Right, Refusal> {
+pub fn right(text: &str) -> Result<Right, ParseError> {
     let wrong = |why: &str| {
-        Refusal::new(code::BAD_TERM, 0..text.len(), why)
+        ParseError::new(code::BAD_TERM, 0..text.len(), why)
             .label("a right is like `writers write topic orders`, `* read group app-*` or `app describe cluster`")
     };
     let words = Vec::from_iter(text.split_whitespace());
@@ -43,12 +43,12 @@ pub fn right(text: &str) -> Result<Right, Refusal> {
 }
 
 /// Kafka's spellings are good too: `DescribeConfigs`, `TRANSACTIONAL_ID`.
-fn word<T: Copy>(text: &str, found: &str, what: &str, words: &[(&str, T)]) -> Result<T, Refusal> {
+fn word<T: Copy>(text: &str, found: &str, what: &str, words: &[(&str, T)]) -> Result<T, ParseError> {
     let bare = |word: &str| word.replace(['-', '_'], "").to_lowercase();
     words.iter().find(|(word, _)| bare(word) == bare(found)).map(|it| it.1).ok_or_else(|| {
         let at = found.as_ptr().addr() - text.as_ptr().addr();
         let known = Vec::from_iter(words.iter().map(|it| it.0));
-        Refusal::new(code::UNKNOWN_WORD, at..at + found.len(), format!("`{found}` is no {what}")).suggest(
+        ParseError::new(code::UNKNOWN_WORD, at..at + found.len(), format!("`{found}` is no {what}")).suggest(
             found,
             "words here",
             &known,

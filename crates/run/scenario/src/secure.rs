@@ -19,7 +19,7 @@ impl Security {
 
     /// They have all rights and no quotas. The models of most unusual clients know neither.
     pub fn super_users<'a>(&'a self, scenario: &'a Scenario) -> BTreeSet<&'a str> {
-        let is_free = |load: &&Load| load.habits.shape.unusual.is_some_and(|(kind, _)| kind != Unusual::Access);
+        let is_free = |load: &&Load| load.unusual().is_some_and(|kind| kind != Unusual::Access);
         let loads = scenario.loads.iter().filter(is_free).map(|load| self.user_of(&load.name.value));
         loads.chain([Self::NODE, Self::ADMIN]).collect()
     }
@@ -29,35 +29,54 @@ impl Security {
         let of_programs = scenario.programs().iter().flat_map(|program| {
             [Topic, Group, TransactionalId].map(|kind| Right::new(self.user_of(&program.name.value), All, kind, "*"))
         });
-        let needed = scenario.loads.iter().flat_map(|load| self.needed_by(load)).chain(of_programs);
-        let named = self.acls.iter().flatten().map(|it| it.value.clone());
-        needed.filter(|_| self.grants_needed).map(|right| (right, true)).chain(named).collect()
+        let mut acls = Vec::new();
+        if self.grants_needed {
+            let needed = scenario.loads.iter().flat_map(|load| self.needed_by(load)).chain(of_programs);
+            acls.extend(needed.map(|right| (right, true)));
+        }
+        acls.extend(self.acls.iter().flatten().map(|it| it.value.clone()));
+        acls
     }
 
     pub(crate) fn needed_by(&self, load: &Load) -> Vec<Right> {
         let name = &load.name.value;
         let right = |operation, resource, of: &str| Right::new(self.user_of(name), operation, resource, of);
-        if let Some((Unusual::Access, _)) = load.habits.shape.unusual {
+        if load.unusual() == Some(Unusual::Access) {
             let own = (0..load.clients).map(|client| right(All, Topic, &format!("{}-*", client_host(name, client))));
             return own.chain([Alter, AlterConfigs].map(|operation| right(operation, Cluster, ""))).collect();
         }
-        let rights = [
-            load.written().map(|topic| right(Write, Topic, &topic.value)),
-            load.consumed().map(|topic| right(Read, Topic, &topic.value)),
-            load.group().map(|group| right(Read, Group, &group.name)),
-            load.habits.transacts().then(|| right(Write, TransactionalId, &format!("{name}-*"))),
-            (load.habits.offsets > 0).then(|| right(Read, Group, &format!("{name}-*"))),
-            load.written().filter(|_| load.habits.offsets > 0).map(|topic| right(Read, Topic, &topic.value)),
-        ];
-        rights.into_iter().flatten().collect()
+        let mut rights = Vec::new();
+        if let Some(topic) = load.written() {
+            rights.push(right(Write, Topic, &topic.value));
+        }
+        if let Some(topic) = load.consumed() {
+            rights.push(right(Read, Topic, &topic.value));
+        }
+        if let Some(group) = load.group() {
+            rights.push(right(Read, Group, &group.name));
+        }
+        if load.habits.transacts() {
+            rights.push(right(Write, TransactionalId, &format!("{name}-*")));
+        }
+        if load.habits.offsets > 0 {
+            rights.push(right(Read, Group, &format!("{name}-*")));
+            if let Some(topic) = load.written() {
+                rights.push(right(Read, Topic, &topic.value));
+            }
+        }
+        rights
     }
 
     /// Nodes and the harness log in by PLAIN, since SCRAM needs the metadata.
     pub(crate) fn properties(&self, scenario: &Scenario) -> Vec<(&'static str, String)> {
-        let (protocol, plain, password) = (self.protocol.name(), Mechanism::Plain, Self::PASSWORD);
-        let users = self.users(scenario).into_iter().filter(|_| self.mechanism == plain);
-        let users = users.chain([Self::NODE, Self::ADMIN]).map(|user| format!(" 'user_{user}'='{password}'"));
-        let (module, users) = (plain.login_module(), String::from_iter(users));
+        let protocol = self.protocol.name();
+        let plain = Mechanism::Plain;
+        let password = Self::PASSWORD;
+        let users = if self.mechanism == plain { self.users(scenario) } else { BTreeSet::new() };
+        let users =
+            users.into_iter().chain([Self::NODE, Self::ADMIN]).map(|user| format!(" 'user_{user}'='{password}'"));
+        let users = String::from_iter(users);
+        let module = plain.login_module();
         let jaas = format!("{module} required username='{}' password='{password}'{users};", Self::NODE);
         let mut mechanisms = vec![plain.name(), self.mechanism.name()];
         mechanisms.dedup();

@@ -60,7 +60,7 @@ pub(super) fn apply_lines<'a>(
 ) -> Vec<Change> {
     let mut changes = Vec::new();
     for (at, line) in lines {
-        if let Some((entry, span, is_name)) = read(root, line, at, problems) {
+        if let Some(Setting { entry, span, is_name }) = read(root, line, at, problems) {
             let leaves = tree::leaves(std::slice::from_ref(&entry)).into_iter();
             changes.extend(leaves.map(|path| Change { path, span: span.clone(), is_name }));
             tree::merge(root, vec![entry]);
@@ -69,8 +69,17 @@ pub(super) fn apply_lines<'a>(
     changes
 }
 
-/// The entry of a line that begins at `at`, the place of its key, and whether that is only the name of a property.
-fn read(root: &[Entry], line: &str, at: usize, problems: &mut Problems) -> Option<(Entry, Range<usize>, bool)> {
+/// One line of the command line.
+struct Setting {
+    entry: Entry,
+    /// The place of its key.
+    span: Range<usize>,
+    /// Whether the key is only the name of a property.
+    is_name: bool,
+}
+
+/// Reads a line that begins at `at`.
+fn read(root: &[Entry], line: &str, at: usize, problems: &mut Problems) -> Option<Setting> {
     let Some((key, value)) = line.split_once('=') else {
         problems.error(code::SYNTAX, at..at + line.len(), "this has no value").label("the form is KEY=VALUE");
         return None;
@@ -110,7 +119,7 @@ fn read(root: &[Entry], line: &str, at: usize, problems: &mut Problems) -> Optio
     while let Some(key) = keys.pop() {
         let entry = Entry { key: key.value, key_span: key.span.clone(), node };
         if keys.is_empty() {
-            return Some((entry, span, is_name));
+            return Some(Setting { entry, span, is_name });
         }
         node = TomlNode { span: key.span, value: TomlValue::Table(vec![entry]) };
     }
@@ -169,7 +178,9 @@ fn join_names(root: &[Entry], keys: &mut Vec<Key>, from: usize) -> bool {
             .find(|end| known.contains(&joined(&keys[name..*end]).value.as_str()))
             .filter(|end| table == "load" || keys.get(*end).is_none_or(is_key_of_topic) || *end + 1 == keys.len())
             .or_else(|| ends().find(|end| table == "topics" && keys.get(*end).is_some_and(is_key_of_topic)));
-        end.into_iter().for_each(|end| join(keys, name..end));
+        if let Some(end) = end {
+            join(keys, name..end);
+        }
     }
     let config = match table.as_str() {
         "cluster" => name,
@@ -190,7 +201,7 @@ fn meant(root: &[Entry], name: &str) -> Option<String> {
         return None;
     }
     let of_clients = PROPERTIES.iter().find(|(property, _, key, _)| *property == name || *key == name);
-    let of_clients = of_clients.filter(|_| names::of_node(name) == Standing::Unknown);
+    let of_clients = if names::of_node(name) == Standing::Unknown { of_clients } else { None };
     let first = |table: &str, has: &dyn Fn(&str) -> bool| {
         tree::keys(root, &[table]).into_iter().find(|name| has(name)).map_or("NAME".to_owned(), toml_text::key)
     };

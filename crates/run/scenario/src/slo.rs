@@ -3,7 +3,7 @@
 use std::fmt;
 
 use crate::diagnostic::{Spanned, code};
-use crate::units::{self, Refusal};
+use crate::units::{self, ParseError};
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Slo {
@@ -193,8 +193,8 @@ impl<'a> Words<'a> {
 }
 
 /// Reads an objective. The caller sets the span of its [`Slo::text`], which is empty.
-pub fn read(text: &str) -> Result<Slo, Refusal> {
-    let refuse = |at: std::ops::Range<usize>, title: String| Refusal::new(code::BAD_SLO, at, title);
+pub fn read(text: &str) -> Result<Slo, ParseError> {
+    let refuse = |at: std::ops::Range<usize>, title: String| ParseError::new(code::BAD_SLO, at, title);
     let Some((symbol_at, symbol, op)) = OPERATORS
         .iter()
         .filter_map(|(symbol, op)| text.find(symbol).map(|at| (at, *symbol, *op)))
@@ -260,7 +260,7 @@ pub fn read(text: &str) -> Result<Slo, Refusal> {
     Ok(Slo { text: Spanned::new(text.to_owned(), 0..0), metric, scope, when, op, value })
 }
 
-fn metric(name: &str, at: std::ops::Range<usize>) -> Result<Metric, Refusal> {
+fn metric(name: &str, at: std::ops::Range<usize>) -> Result<Metric, ParseError> {
     let statistic = |word: &str| STATISTICS.iter().find(|(known, _)| *known == word).map(|(_, statistic)| *statistic);
     match name {
         "throughput" => return Ok(Metric::Throughput),
@@ -288,14 +288,14 @@ fn metric(name: &str, at: std::ops::Range<usize>) -> Result<Metric, Refusal> {
         }
     });
     found.ok_or_else(|| {
-        Refusal::new(code::BAD_SLO, at, format!("unknown metric `{name}`")).suggest(name, "metrics", METRICS)
+        ParseError::new(code::BAD_SLO, at, format!("unknown metric `{name}`")).suggest(name, "metrics", METRICS)
     })
 }
 
-fn limit(text: &str, start: usize, name: &str, metric: Metric) -> Result<Limit, Refusal> {
+fn limit(text: &str, start: usize, name: &str, metric: Metric) -> Result<Limit, ParseError> {
     let at = start..start + text.len();
     let refuse = |label: &str| {
-        Refusal::new(code::BAD_SLO, at.clone(), format!("`{text}` cannot be compared with `{name}`")).label(label)
+        ParseError::new(code::BAD_SLO, at.clone(), format!("`{text}` cannot be compared with `{name}`")).label(label)
     };
     if let Some((percent, phase)) = text.split_once(" of ") {
         let Some(hundredths) = units::percent(percent.trim()) else {

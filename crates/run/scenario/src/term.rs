@@ -4,7 +4,7 @@ use std::fmt;
 use std::ops::Range;
 
 use crate::diagnostic::{self, code};
-use crate::units::Refusal;
+use crate::units::ParseError;
 
 /// One or more hosts.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -141,26 +141,28 @@ const WORDS: &[&str] = &[
 const PARENTHESES_MAX: usize = 8;
 
 /// Reads a host term.
-pub fn node(text: &str) -> Result<NodeTerm, Refusal> {
+pub fn node(text: &str) -> Result<NodeTerm, ParseError> {
     node_within(text, 0..text.len())
 }
 
-fn node_within(whole: &str, range: Range<usize>) -> Result<NodeTerm, Refusal> {
+fn node_within(whole: &str, range: Range<usize>) -> Result<NodeTerm, ParseError> {
     let range = trim(whole, range);
     let text = &whole[range.clone()];
     if let Some((at, _)) = text.match_indices('(').nth(PARENTHESES_MAX) {
         let at = range.start + at;
-        let refusal = Refusal::new(code::BAD_TERM, at..at + 1, "this term is nested too deeply");
-        return Err(refusal.label(format!("at most {PARENTHESES_MAX} parentheses; `except(except(b1))` is `b1`")));
+        let error = ParseError::new(code::BAD_TERM, at..at + 1, "this term is nested too deeply");
+        return Err(error.label(format!("at most {PARENTHESES_MAX} parentheses; `except(except(b1))` is `b1`")));
     }
     let word = text.split('(').next().unwrap_or_default().trim_end();
-    let inside = || -> Result<Range<usize>, Refusal> {
+    let inside = || -> Result<Range<usize>, ParseError> {
         let open = text.find('(');
         match (open, text.ends_with(')')) {
             (Some(open), true) => Ok(range.start + open + 1..range.end - 1),
-            _ => {
-                Err(Refusal::new(code::BAD_TERM, range.clone(), format!("`{word}` needs its argument in parentheses")))
-            }
+            _ => Err(ParseError::new(
+                code::BAD_TERM,
+                range.clone(),
+                format!("`{word}` needs its argument in parentheses"),
+            )),
         }
     };
     match word {
@@ -174,7 +176,7 @@ fn node_within(whole: &str, range: Range<usize>) -> Result<NodeTerm, Refusal> {
         "leader" | "follower" => {
             let inner = trim(whole, inside()?);
             let (topic, partition) = partition(&whole[inner.clone()]).ok_or_else(|| {
-                Refusal::new(code::BAD_TERM, inner.clone(), format!("`{}` is no partition", &whole[inner.clone()]))
+                ParseError::new(code::BAD_TERM, inner.clone(), format!("`{}` is no partition", &whole[inner.clone()]))
                     .label(format!("a topic and a number: `{word}(orders/0)`"))
             })?;
             Ok(if word == "leader" { NodeTerm::Leader(topic, partition) } else { NodeTerm::Follower(topic, partition) })
@@ -184,8 +186,8 @@ fn node_within(whole: &str, range: Range<usize>) -> Result<NodeTerm, Refusal> {
             let inner = trim(whole, inside()?);
             let group = &whole[inner.clone()];
             if group.is_empty() {
-                let refusal = Refusal::new(code::BAD_TERM, range, "`coordinator()` names no group");
-                return Err(refusal.label("like `coordinator(billing)`"));
+                let error = ParseError::new(code::BAD_TERM, range, "`coordinator()` names no group");
+                return Err(error.label("like `coordinator(billing)`"));
             }
             Ok(NodeTerm::Coordinator(group.to_owned()))
         }
@@ -194,30 +196,30 @@ fn node_within(whole: &str, range: Range<usize>) -> Result<NodeTerm, Refusal> {
         _ => {
             let known =
                 ["leader", "follower", "coordinator", "controller", "any", "minority", "majority", "except", "rack"];
-            let mut refusal = Refusal::new(code::BAD_TERM, range, format!("`{text}` names no host"));
+            let mut error = ParseError::new(code::BAD_TERM, range, format!("`{text}` names no host"));
             if let Some(best) = diagnostic::closest(word, &known) {
-                refusal = refusal.label(format!("did you mean `{best}`?"));
+                error = error.label(format!("did you mean `{best}`?"));
             }
-            refusal.notes.push(format!("host terms: {}", WORDS.join(", ")));
-            Err(refusal)
+            error.notes.push(format!("host terms: {}", WORDS.join(", ")));
+            Err(error)
         }
     }
 }
 
 /// Reads a link term.
-pub fn link(text: &str) -> Result<LinkTerm, Refusal> {
+pub fn link(text: &str) -> Result<LinkTerm, ParseError> {
     let (at, width, one_way) = match (text.find("->"), text.find('|')) {
         (Some(at), None) => (at, 2, true),
         (None, Some(at)) => (at, 1, false),
         _ => {
-            return Err(Refusal::new(code::BAD_TERM, 0..text.len(), format!("`{text}` is no link"))
+            return Err(ParseError::new(code::BAD_TERM, 0..text.len(), format!("`{text}` is no link"))
                 .label("two sides: `b1 -> b2` one way, `b1 | {b2, b3}` both ways"));
         }
     };
     Ok(LinkTerm { from: side(text, 0..at)?, to: side(text, at + width..text.len())?, one_way })
 }
 
-fn side(whole: &str, range: Range<usize>) -> Result<Vec<NodeTerm>, Refusal> {
+fn side(whole: &str, range: Range<usize>) -> Result<Vec<NodeTerm>, ParseError> {
     let range = trim(whole, range);
     let text = &whole[range.clone()];
     let Some(inner) = text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')) else {

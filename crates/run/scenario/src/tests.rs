@@ -526,7 +526,7 @@ fn unusual_loads_and_keys_of_the_protocol_read_back() {
         let shape = &scenario.loads[1].habits.shape;
         assert_eq!((shape.api_version, shape.backoff, shape.fetch_min), (Some(7), Some(5_000_000), Some(2_048)));
         assert_eq!((shape.has_fetch_session, shape.fetch_max), (Some(true), None));
-        assert_eq!(scenario.loads[2].habits.shape.unusual, Some((Unusual::Admin, 3_000)));
+        assert_eq!(scenario.loads[2].work, Work::Unusual { kind: Unusual::Admin, rate: 3_000 });
     }
     assert_eq!(problems(&text.replace("api_version = 7", "api_version = 7\ngroup = \"g\"")).1, [code::NOT_TOGETHER]);
 }

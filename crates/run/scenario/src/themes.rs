@@ -149,7 +149,10 @@ fn apply(plain: &Scenario, themes: &[&Vec<Entry>], text: &str, seed: Option<u64>
         lint::lint(&checked, &root, &mut problems, &source);
     }
     problems.list.retain(|problem| problem.severity == Severity::Error);
-    scenario.filter(|_| problems.list.is_empty()).ok_or(problems.list)
+    match scenario {
+        Some(scenario) if problems.list.is_empty() => Ok(scenario),
+        _ => Err(problems.list),
+    }
 }
 
 /// A line `path = value` for each value, each behind a line break.

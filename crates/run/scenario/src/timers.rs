@@ -13,6 +13,8 @@ use crate::fault::{Action, FaultLine, NetworkAction};
 use crate::hardware::{machine_of, world_config};
 use crate::model::{Group, Load, Scenario, Timers, Work};
 use crate::node;
+pub use protocol::run_time::{SECOND, nanos};
+
 pub use crate::node::{FAST, properties};
 
 /// The longest unavailability that the configuration explains, and its terms.
@@ -79,7 +81,7 @@ pub fn outcome_bound(scenario: &Scenario) -> u64 {
         .map(|load| match &load.work {
             Work::Produce(produce) => produce.timeout,
             Work::Echo { timeout, .. } => *timeout,
-            Work::Consume { .. } => 0,
+            Work::Consume { .. } | Work::Unusual { .. } => 0,
         })
         .max()
         .unwrap_or(0);
@@ -109,7 +111,10 @@ fn longest(scenario: &Scenario, timeout: impl Fn(&ClientConfig) -> Duration) -> 
 pub fn session_of(scenario: &Scenario, group: &Group) -> u64 {
     let loads = scenario.loads.iter().filter(|load| load.group().is_some_and(|it| it.name == group.name));
     let classic = loads.map(|load| nanos(client_of(scenario, load).session_timeout)).min();
-    classic.filter(|_| group.protocol == GroupProtocol::Classic).unwrap_or(group_session(scenario, group.protocol))
+    match classic {
+        Some(session) if group.protocol == GroupProtocol::Classic => session,
+        _ => group_session(scenario, group.protocol),
+    }
 }
 
 /// How long a member of any group may be silent before it is removed, in ns.
@@ -327,12 +332,6 @@ fn partitions(scenario: &Scenario, written: Written) -> u64 {
 fn size(scenario: &Scenario, name: &str) -> u64 {
     node::numbers(scenario, name).min().unwrap_or(1).max(1).unsigned_abs()
 }
-
-pub fn nanos(duration: Duration) -> u64 {
-    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
-}
-
-pub const SECOND: u64 = 1_000_000_000;
 
 #[cfg(test)]
 mod tests {

@@ -1,6 +1,6 @@
 //! Reads and writes durations, rates, sizes and shares in the form that people use.
 //!
-//! A [`Refusal`] says which bytes of the text are wrong, and why; the caller knows where the text is.
+//! A [`ParseError`] says which bytes of the text are wrong, and why; the caller knows where the text is.
 
 use std::fmt;
 use std::ops::Range;
@@ -9,7 +9,7 @@ use crate::diagnostic::{closest, code};
 
 /// Why a text was refused.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Refusal {
+pub struct ParseError {
     /// A code of [`code`].
     pub code: &'static str,
     /// Bytes of the text.
@@ -22,7 +22,7 @@ pub struct Refusal {
     pub notes: Vec<String>,
 }
 
-impl Refusal {
+impl ParseError {
     pub fn new(code: &'static str, at: Range<usize>, title: impl Into<String>) -> Self {
         Self { code, at, title: title.into(), label: None, notes: Vec::new() }
     }
@@ -44,7 +44,7 @@ impl Refusal {
         self
     }
 
-    /// The refusal for a longer text, in which the refused one begins at `by`.
+    /// The error for a longer text, in which the refused one begins at `by`.
     #[must_use]
     pub fn shifted(mut self, by: usize) -> Self {
         self.at = self.at.start + by..self.at.end + by;
@@ -83,10 +83,10 @@ fn factor(units: Units, unit: &str) -> Option<u64> {
 }
 
 /// `5s`, `1.5ms`, `200 µs`, `10min` in ns.
-pub fn duration(text: &str) -> Result<u64, Refusal> {
+pub fn duration(text: &str) -> Result<u64, ParseError> {
     let written = Quantity::new(text);
     let refuse = |at: Range<usize>, title: String| {
-        Err(Refusal::new(code::BAD_DURATION, at, title)
+        Err(ParseError::new(code::BAD_DURATION, at, title)
             .label("a duration is a number and a unit: ns, us, ms, s, min, h"))
     };
     let Quantity { number, unit, .. } = written;
@@ -95,7 +95,7 @@ pub fn duration(text: &str) -> Result<u64, Refusal> {
     }
     if unit == "M" {
         return Err(
-            Refusal::new(code::BAD_DURATION, written.unit_at(), "`M` may be minutes or months").label("write `min`")
+            ParseError::new(code::BAD_DURATION, written.unit_at(), "`M` may be minutes or months").label("write `min`")
         );
     }
     let Some(factor) = factor(DURATIONS, unit) else {
@@ -108,10 +108,10 @@ pub fn duration(text: &str) -> Result<u64, Refusal> {
 }
 
 /// `2k/s`, `500/s`, `1.5M/s` in thousandths of an operation per second.
-pub fn rate(text: &str) -> Result<u64, Refusal> {
+pub fn rate(text: &str) -> Result<u64, ParseError> {
     let written = Quantity::new(text);
     let refuse = |at: Range<usize>, title: String| {
-        Err(Refusal::new(code::BAD_RATE, at, title).label("a rate is a number and a unit: /s, k/s, M/s"))
+        Err(ParseError::new(code::BAD_RATE, at, title).label("a rate is a number and a unit: /s, k/s, M/s"))
     };
     let Quantity { number, unit, .. } = written;
     let (scale, each) = unit.split_once('/').map_or((unit, ""), |(scale, each)| (scale.trim(), each.trim()));
@@ -121,7 +121,7 @@ pub fn rate(text: &str) -> Result<u64, Refusal> {
         "k" | "K" => Some(1_000_000),
         "M" => Some(1_000_000_000),
         "m" => {
-            return Err(Refusal::new(code::BAD_RATE, written.unit_at(), "`m` may be thousandths or millions")
+            return Err(ParseError::new(code::BAD_RATE, written.unit_at(), "`m` may be thousandths or millions")
                 .label("write `M/s` for millions a second"));
         }
         _ => None,
@@ -137,10 +137,10 @@ pub fn rate(text: &str) -> Result<u64, Refusal> {
 }
 
 /// `1KiB`, `64B`, `1MB` in bytes.
-pub fn size(text: &str) -> Result<u64, Refusal> {
+pub fn size(text: &str) -> Result<u64, ParseError> {
     let written = Quantity::new(text);
     let refuse = |at: Range<usize>, title: String| {
-        Err(Refusal::new(code::BAD_SIZE, at, title)
+        Err(ParseError::new(code::BAD_SIZE, at, title)
             .label("a size is a number and a unit: B, KiB, MiB, GiB, kB, MB, GB"))
     };
     let Quantity { number, unit, .. } = written;
@@ -153,7 +153,7 @@ pub fn size(text: &str) -> Result<u64, Refusal> {
         let letter = unit[..1].to_uppercase();
         let decimal = if letter == "K" { "kB".to_owned() } else { format!("{letter}B") };
         let label = format!("write `{decimal}` for powers of 1000, `{letter}iB` for those of 1024");
-        return Err(Refusal::new(code::BAD_SIZE, written.unit_at(), title).label(label));
+        return Err(ParseError::new(code::BAD_SIZE, written.unit_at(), title).label(label));
     }
     let Some(factor) = factor(SIZES, unit) else {
         return refuse(written.unit_at(), written.unknown("size"));
@@ -191,30 +191,34 @@ impl fmt::Display for Distribution {
 }
 
 /// `2s`, `exp(2s)`, `uniform(1s..3s)`.
-pub fn distribution(text: &str) -> Result<Distribution, Refusal> {
+pub fn distribution(text: &str) -> Result<Distribution, ParseError> {
     let forms = "`2s` (always), `exp(2s)` (the mean) or `uniform(1s..3s)`";
     let positive = |text: &str, at: usize| match duration(text.trim()) {
-        Ok(0) => Err(Refusal::new(code::OUT_OF_RANGE, at..at + text.len(), "an interval of no length")),
+        Ok(0) => Err(ParseError::new(code::OUT_OF_RANGE, at..at + text.len(), "an interval of no length")),
         Ok(nanos) => Ok(nanos),
-        Err(refusal) => Err(refusal.shifted(at + (text.len() - text.trim_start().len())).label(forms)),
+        Err(error) => Err(error.shifted(at + (text.len() - text.trim_start().len())).label(forms)),
     };
     let Some((word, rest)) = text.split_once('(') else { return positive(text, 0).map(Distribution::Fixed) };
     let inner_at = word.len() + 1;
     let Some(inner) = rest.strip_suffix(')') else {
-        return Err(Refusal::new(code::BAD_DURATION, 0..text.len(), format!("`{text}` lacks a `)`")).label(forms));
+        return Err(ParseError::new(code::BAD_DURATION, 0..text.len(), format!("`{text}` lacks a `)`")).label(forms));
     };
     match word.trim() {
         "exp" => positive(inner, inner_at).map(Distribution::Exp),
         "uniform" => {
             let Some((from, to)) = inner.split_once("..") else {
-                return Err(Refusal::new(code::BAD_DURATION, inner_at..inner_at + inner.len(), "a range has two ends")
-                    .label("like `uniform(1s..3s)`"));
+                return Err(ParseError::new(
+                    code::BAD_DURATION,
+                    inner_at..inner_at + inner.len(),
+                    "a range has two ends",
+                )
+                .label("like `uniform(1s..3s)`"));
             };
             let to_at = inner_at + from.len() + 2;
             let from = positive(from, inner_at)?;
             let to = positive(to, to_at)?;
             if from > to {
-                return Err(Refusal::new(
+                return Err(ParseError::new(
                     code::OUT_OF_RANGE,
                     inner_at..text.len() - 1,
                     "the range ends before it begins",
@@ -223,34 +227,37 @@ pub fn distribution(text: &str) -> Result<Distribution, Refusal> {
             Ok(Distribution::Uniform(from, to))
         }
         other => {
-            Err(Refusal::new(code::BAD_DURATION, 0..word.len(), format!("`{other}` is no distribution")).label(forms))
+            Err(ParseError::new(code::BAD_DURATION, 0..word.len(), format!("`{other}` is no distribution"))
+                .label(forms))
         }
     }
 }
 
 /// `5%`, `0.01%`, `100%` in parts per million; never 0.
-pub fn share(text: &str) -> Result<u32, Refusal> {
+pub fn share(text: &str) -> Result<u32, ParseError> {
     let label = "a share is a percentage above 0% and up to 100%: `5%`, `0.1%`";
     match percent(text).map(|hundredths| hundredths * 100) {
         Some(share @ 1..=1_000_000) => Ok(u32::try_from(share).expect("at most a million")),
-        Some(_) => Err(Refusal::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{text}` is no share")).label(label)),
-        None => Err(Refusal::new(code::BAD_SHARE, 0..text.len(), format!("`{text}` is no share")).label(label)),
+        Some(_) => {
+            Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{text}` is no share")).label(label))
+        }
+        None => Err(ParseError::new(code::BAD_SHARE, 0..text.len(), format!("`{text}` is no share")).label(label)),
     }
 }
 
 /// Like [`share`], or `0%`.
-pub fn share_or_none(text: &str) -> Result<u32, Refusal> {
+pub fn share_or_none(text: &str) -> Result<u32, ParseError> {
     if percent(text) == Some(0) { Ok(0) } else { share(text) }
 }
 
 /// `5s`, `-250ms` in ns; never 0.
-pub fn signed_duration(text: &str) -> Result<i64, Refusal> {
+pub fn signed_duration(text: &str) -> Result<i64, ParseError> {
     let (back, rest) = text.strip_prefix(['-', '−']).map_or((false, text), |rest| (true, rest));
     let shift = text.len() - rest.len();
-    let nanos = duration(rest).map_err(|refusal| refusal.shifted(shift))?;
+    let nanos = duration(rest).map_err(|error| error.shifted(shift))?;
     match i64::try_from(nanos) {
         Ok(nanos) if nanos > 0 => Ok(if back { -nanos } else { nanos }),
-        _ => Err(Refusal::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{text}` moves no clock"))
+        _ => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{text}` moves no clock"))
             .label("forward like `5s` or back like `-5s`")),
     }
 }
@@ -391,7 +398,7 @@ mod tests {
 
     #[test]
     fn ambiguous_units_are_refused() {
-        for (refusal, said) in [
+        for (error, said) in [
             (duration("5M").unwrap_err(), "`M` may be minutes or months"),
             (rate("5m/s").unwrap_err(), "`m` may be thousandths or millions"),
             (size("1K").unwrap_err(), "`K` may be powers of 1000 or of 1024"),
@@ -399,7 +406,7 @@ mod tests {
             (duration("1,5s").unwrap_err(), "a comma in `1,5s`"),
             (rate("1,000/s").unwrap_err(), "a comma in `1,000/s`"),
         ] {
-            assert!(refusal.title.starts_with(said), "{refusal:?}");
+            assert!(error.title.starts_with(said), "{error:?}");
         }
     }
 

@@ -49,7 +49,7 @@ impl Brokers {
     pub fn new(scenario: &Scenario) -> Result<Self, String> {
         let mut configs = BTreeMap::new();
         for host in scenario.cluster.hosts() {
-            let config = node::config(scenario, &host).map_err(|why| format!("the configuration of {host}: {why}"))?;
+            let config = node::config(scenario, &host).map_err(|error| error.to_string())?;
             let properties = node::node_properties(scenario, &host, &|host, port| Address::new(host, port));
             configs.insert(host, (config, Properties::from_iter(properties)));
         }

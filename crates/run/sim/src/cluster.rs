@@ -91,7 +91,7 @@ pub trait Program {
 
 impl SimulatedCluster {
     /// Adds the hosts of a scenario without starting anything. `named` is called for every host.
-    pub fn new(
+    pub(crate) fn add_hosts(
         world: &World,
         scenario: &Scenario,
         program: Box<dyn Program>,
@@ -285,11 +285,6 @@ impl SimulatedCluster {
                 self.world.stop(*id, world::Stop::Exit);
             }
         }
-    }
-
-    #[doc(hidden)]
-    pub fn bury(&self) {
-        self.end_failed_processes();
     }
 
     /// The number of requests that all processes have answered.

@@ -27,6 +27,7 @@ mod holds;
 mod outcome;
 mod overload;
 mod programs;
+mod released;
 mod secure;
 mod stages;
 mod start;

@@ -249,7 +249,7 @@ impl<'a> Stage<'a> {
         let program: Box<dyn Program> =
             if scenario.needs_cluster() { Box::new(Brokers::new(scenario)?) } else { Box::new(EchoServers) };
         let clients = start::client_hosts(scenario);
-        let mut hosts = SimulatedCluster::new(world, scenario, program, &clients, |id, name, node| {
+        let mut hosts = SimulatedCluster::add_hosts(world, scenario, program, &clients, |id, name, node| {
             watched().name_host(id.0, name, node);
         });
         hosts.keeps_packed = true;

@@ -1,11 +1,12 @@
 //! Faults, with the words of the table in `docs/world.md`.
 //!
-//! [`registry::Fault`] has a variant and a file for each family of faults. `apply` begins and ends them. The effect of
+//! [`registry::AnyFault`] has a variant and a file for each family of faults. `apply` begins and ends them. The effect of
 //! a fault on an operation is in the code of that operation: `net`, `disk`, `clock`, `process`.
 
 mod apply;
 pub(crate) mod clock;
 pub(crate) mod disk;
+pub(crate) mod forced;
 pub(crate) mod network;
 pub(crate) mod process;
 pub(crate) mod refinement;

@@ -68,10 +68,6 @@ pub struct MessageKind {
 }
 
 impl Messages {
-    /// The `nth` by which a `lost_message` is a `force_error`, since the enums of faults cannot grow. No message has
-    /// this number, so none is lost.
-    pub const FORCED: Option<u64> = Some(0);
-
     /// Whether a frame on a connection to this port is one of them. Its way is examined elsewhere.
     pub(crate) fn has(&self, frame: Frame, port: u16) -> bool {
         let is_of = |kind: &MessageKind| {
@@ -134,8 +130,7 @@ pub enum NetworkFault {
     Hang(HostId),
     /// `late_message`: these messages arrive late, and so does what follows them in their stream.
     LateMessage { of: Messages, by: Duration },
-    /// `lost_message`: these messages never arrive. In their place both ends of the connection get an RST. With
-    /// [`Messages::FORCED`] it is `force_error`: the [`Forcing`](crate::Forcing) of its refinement responds to them.
+    /// `lost_message`: these messages never arrive. In their place both ends of the connection get an RST.
     LostMessage(Messages),
 }
 
@@ -179,7 +174,6 @@ impl NetworkFault {
             Self::Swizzle { .. } => "swizzle",
             Self::Hang(_) => "hang",
             Self::LateMessage { .. } => "late_message",
-            Self::LostMessage(Messages { nth: Messages::FORCED, .. }) => "force_error",
             Self::LostMessage(_) => "lost_message",
         }
     }

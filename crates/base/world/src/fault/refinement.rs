@@ -1,6 +1,5 @@
-//! What narrows a fault to some messages or files, or lets it hold messages or respond to them.
+//! What narrows a fault to some messages or files, or lets it hold messages.
 
-use protocol::{ApiKey, Chunks};
 use runtime::WireMessage;
 
 use crate::disk::glob::Glob;
@@ -18,29 +17,4 @@ pub struct Refinement {
     pub holds: bool,
     /// Of faults that slow operations of a disk or make them fail: only those on these files.
     pub files: Option<Glob>,
-    /// Of `force_error`: how it responds.
-    pub forces: Option<Forcing>,
 }
-
-/// How `force_error` responds to requests. Its functions must not call the world.
-pub struct Forcing {
-    /// The name of the error.
-    pub error: &'static str,
-    /// To how many requests; `None` for all.
-    pub times: Option<u64>,
-    pub stand_in: StandInFor,
-}
-
-/// Gives the stand-in of a request; `None` if the response to it cannot have the error.
-pub type StandInFor = Box<dyn Fn(&WireMessage) -> Option<StandIn> + Send>;
-
-/// A request without an effect, which the server reads instead of one that gets an error.
-pub struct StandIn {
-    pub api: ApiKey,
-    pub version: i16,
-    pub body: Chunks,
-    pub respond: Respond,
-}
-
-/// Makes the body of the forced response. It gets that of the server's response to the stand-in.
-pub type Respond = Box<dyn FnOnce(&Chunks) -> Chunks + Send>;

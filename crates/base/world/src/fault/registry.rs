@@ -6,14 +6,16 @@ use crate::disk::glob::Glob;
 use crate::disk::loss::PowerLoss;
 use crate::fault::clock::{ClockFault, WrongClock};
 use crate::fault::disk::DiskFault;
+use crate::fault::forced::ForceError;
 use crate::fault::network::{NetworkFault, Steps};
 use crate::fault::process::ProcessFault;
 use crate::ids::{FaultId, HostId};
 
-/// A fault. [`World::apply`](crate::World::apply) begins it, and [`World::heal`](crate::World::heal) ends it if it
-/// lasts.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Fault {
+/// A fault. [`World::apply_refined`](crate::World::apply_refined) begins it, and [`World::heal`](crate::World::heal)
+/// ends it if it lasts.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum AnyFault {
     /// A fault of links or connections.
     Network(NetworkFault),
     /// A fault of a process or a machine.
@@ -22,9 +24,10 @@ pub enum Fault {
     Disk(DiskFault),
     /// A fault of clocks.
     Clock(ClockFault),
+    ForceError(ForceError),
 }
 
-impl Fault {
+impl AnyFault {
     /// The word of the fault in scenarios.
     pub const fn word(&self) -> &'static str {
         match self {
@@ -32,41 +35,43 @@ impl Fault {
             Self::Process(fault) => fault.word(),
             Self::Disk(fault) => fault.word(),
             Self::Clock(fault) => fault.word(),
+            Self::ForceError(_) => "force_error",
         }
     }
 }
 
-impl From<NetworkFault> for Fault {
+impl From<NetworkFault> for AnyFault {
     fn from(fault: NetworkFault) -> Self {
         Self::Network(fault)
     }
 }
 
-impl From<ProcessFault> for Fault {
+impl From<ProcessFault> for AnyFault {
     fn from(fault: ProcessFault) -> Self {
         Self::Process(fault)
     }
 }
 
-impl From<DiskFault> for Fault {
+impl From<DiskFault> for AnyFault {
     fn from(fault: DiskFault) -> Self {
         Self::Disk(fault)
     }
 }
 
-impl From<ClockFault> for Fault {
+impl From<ClockFault> for AnyFault {
     fn from(fault: ClockFault) -> Self {
         Self::Clock(fault)
     }
 }
 
 /// What became of a fault.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct FaultReport {
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct FaultState {
     pub id: FaultId,
     /// The name of the fault in reports.
     pub label: String,
-    pub fault: Fault,
+    pub fault: AnyFault,
     /// When it began.
     pub began: Time,
     /// When it was healed; `None` while it lasts.
@@ -82,7 +87,7 @@ pub struct FaultReport {
 
 #[derive(Default)]
 pub(crate) struct Faults {
-    pub all: Vec<FaultReport>,
+    pub all: Vec<FaultState>,
     /// For each pause the number of the process start that it affects.
     pub paused: Vec<(FaultId, u32)>,
     /// Faults that change by themselves.

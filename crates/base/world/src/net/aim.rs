@@ -5,8 +5,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use runtime::{Frame, WireMessage};
 
+use crate::fault::forced::{ForceError, Respond};
 use crate::fault::network::Messages;
-use crate::fault::refinement::{Chooser, Forcing, Respond};
+use crate::fault::refinement::Chooser;
 use crate::ids::{FaultId, HostId};
 
 /// A fault that waits for frames.
@@ -14,9 +15,8 @@ pub(crate) struct Aim {
     pub fault: FaultId,
     pub of: Messages,
     pub chooses: Option<Chooser>,
-    pub forces: Option<Forcing>,
     pub pairs: Vec<(HostId, HostId)>,
-    pub blow: Blow,
+    pub effect: Effect,
     /// How many of these frames there were.
     pub seen: u64,
 }
@@ -28,6 +28,13 @@ impl Aim {
             && self.of.has(frame, port)
             && self.chooses.as_ref().is_none_or(|chooses| message.is_some_and(chooses))
     }
+}
+
+/// What a fault does with the frames that it waits for.
+pub(crate) enum Effect {
+    Strike(Blow),
+    /// Its `times` counts down.
+    Force(ForceError),
 }
 
 /// What happens to a frame.

@@ -10,9 +10,9 @@ use bytes::{BufMut, Bytes, BytesMut};
 use protocol::Chunks;
 use runtime::{Outgoing, WireMessage};
 
-use crate::fault::refinement::StandIn;
+use crate::fault::forced::StandIn;
 use crate::inner::Inner;
-use crate::net::aim::{Blow, Forced, Mark};
+use crate::net::aim::{Blow, Effect, Forced, Mark};
 use crate::net::ids::PipeId;
 
 impl Inner {
@@ -27,14 +27,20 @@ impl Inner {
     ) -> Option<Bytes> {
         let conn = self.net.conns[id.conn.slot()].get(id.conn)?;
         let pipe = &mut conn.pipes[id.side];
-        let (fault, error, stand_in) = self.net.aims.iter_mut().find_map(|aim| {
-            let is_left = aim.forces.as_ref()?.times != Some(0);
-            let is_meant = is_left && aim.is_at((pipe.from, pipe.to), request.route.port, request.frame, Some(request));
-            let forcing = aim.forces.as_mut().filter(|_| is_meant)?;
-            let stand_in = (forcing.stand_in)(request)?;
-            forcing.times = forcing.times.map(|times| times - 1);
-            Some((aim.fault, forcing.error, stand_in))
-        })?;
+        let mut found = None;
+        for aim in &mut self.net.aims {
+            let is_meant = aim.is_at((pipe.from, pipe.to), request.route.port, request.frame, Some(request));
+            if let Effect::Force(force) = &mut aim.effect
+                && is_meant
+                && force.times != Some(0)
+                && let Some(stand_in) = (force.stand_in)(request, force.code)
+            {
+                force.times = force.times.map(|times| times - 1);
+                found = Some((aim.fault, force.code.name(), stand_in));
+                break;
+            }
+        }
+        let (fault, error, stand_in) = found?;
         if !is_awaited {
             pipe.marks.push_back(Mark { at, fault, blow: Blow::Lost, frame: request.frame, message: None });
             return None;

@@ -10,7 +10,7 @@ use runtime::{Fact, Frame, Observation, WireMessage, cause::Cause};
 
 use crate::ids::{FaultId, HostId};
 use crate::inner::Inner;
-use crate::net::aim::{Blow, Mark};
+use crate::net::aim::{Blow, Effect, Mark};
 use crate::net::ids::PipeId;
 use crate::tape::SentFrame;
 
@@ -30,18 +30,13 @@ impl Inner {
             let port = conn.ends[1].port;
             let pipe = &mut conn.pipes[id.side];
             for aim in &mut aims {
+                let Effect::Strike(blow) = aim.effect else { continue };
                 if !aim.is_at((pipe.from, pipe.to), port, frame, message.map(|message| &**message)) {
                     continue;
                 }
                 aim.seen += 1;
                 if aim.of.nth.is_none_or(|nth| nth == aim.seen) {
-                    pipe.marks.push_back(Mark {
-                        at,
-                        fault: aim.fault,
-                        blow: aim.blow,
-                        frame,
-                        message: message.cloned(),
-                    });
+                    pipe.marks.push_back(Mark { at, fault: aim.fault, blow, frame, message: message.cloned() });
                 }
             }
         }

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use protocol::ErrorCode;
 use runtime::{Side, effect};
 use world::{
-    By, ClockFault, DiskFault, Drive, Fault, Glob, HostId, Link, Lose, Messages, NetworkFault, ProcessFault, ResetOf,
-    VOCABULARY, Which,
+    AnyFault, By, ClockFault, DiskFault, Drive, Fault, ForceError, Glob, HostId, Link, Lose, Messages, NetworkFault,
+    ProcessFault, ResetOf, VOCABULARY, Which,
 };
 
 const DOC: &str = include_str!("../../../../../docs/world.md");
@@ -30,8 +31,11 @@ fn the_table_has_every_fault_that_can_happen() {
 
 #[test]
 fn every_word_of_the_world_is_a_fault() {
-    let faults: BTreeSet<&str> =
+    let mut faults: BTreeSet<&str> =
         network().chain(process()).chain(disk()).chain(clock()).map(|fault| fault.word()).collect();
+    let forced =
+        ForceError::new(Link::between(HostId(0), HostId(1)), Vec::new(), ErrorCode::NotController, |_, _| None);
+    faults.insert(AnyFault::ForceError(forced).word());
     assert_eq!(faults, words(&[By::World]));
 }
 
@@ -54,7 +58,6 @@ fn network() -> impl Iterator<Item = Fault> {
         NetworkFault::Hang(host),
         NetworkFault::LateMessage { of: of(), by: Duration::from_secs(1) },
         NetworkFault::LostMessage(of()),
-        NetworkFault::LostMessage(Messages { nth: Messages::FORCED, ..of() }),
     ];
     faults.into_iter().map(|fault| match fault {
         NetworkFault::Cut(_) | NetworkFault::Isolate(_) | NetworkFault::SlowLink { .. } => fault.into(),

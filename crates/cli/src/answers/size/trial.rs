@@ -92,16 +92,8 @@ impl Planner<'_> {
 /// The scenario with a broker that shuts down at the start, and stays away.
 fn without(scenario: &Scenario, host: &str) -> Result<Scenario, CommandError> {
     let mut plan = scenario.clone();
-    plan.faults.push(FaultLine {
-        at: Spanned::new(At::Absolute(DOWN_FROM_NS), 0..0),
-        on: None,
-        action: Action::Process(ProcessAction::Stop(vec![Spanned::new(NodeTerm::Host(host.to_owned()), 0..0)])),
-        lasts: None,
-        restart_after: None,
-        within_budget: false,
-        label: "with-broker-down".to_owned(),
-        span: 0..0,
-    });
+    let stop = ProcessAction::Stop(vec![Spanned::new(NodeTerm::Host(host.to_owned()), 0..0)]);
+    plan.faults.push(FaultLine::new(At::Absolute(DOWN_FROM_NS), Action::Process(stop), "with-broker-down".to_owned()));
     Ok(cluster::made(&plan.name, &plan.resolved(), &[], false)?.scenario)
 }
 

@@ -56,7 +56,7 @@ pub(super) fn make(env: &Env, loads: Loads<'_>) -> (Shared, Vec<Writing>, Vec<Co
         match &load.work {
             Work::Produce(produce) => maker.add_producers(index, load, produce),
             Work::Consume { topic, .. } => maker.add_consumers(index, load, &topic.value),
-            Work::Echo { .. } => {}
+            Work::Echo { .. } | Work::Unusual { .. } => {}
         }
     }
     let Maker { partitions, pool, mut counts, sources, writers, producers, consumers, .. } = maker;

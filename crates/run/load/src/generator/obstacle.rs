@@ -27,7 +27,7 @@ fn key_of(load: &Load) -> Option<&'static str> {
     let (habits, shape) = (&load.habits, &load.habits.shape);
     let keys = [
         (matches!(load.work, Work::Echo { .. }), "echo"),
-        (shape.unusual.is_some(), "unusual"),
+        (load.unusual().is_some(), "unusual"),
         (habits.copies_to.is_some(), "transact"),
         (habits.transaction > 0, "transaction"),
         (habits.burst > 1, "burst"),

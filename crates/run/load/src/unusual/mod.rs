@@ -28,7 +28,7 @@ use caller::Caller;
 
 /// Starts a client, if its load is an unusual one.
 pub fn start(env: &Env, scenario: &Scenario, recorder: &Recorder, id: ClientId, config: ClientConfig, rng: ChaCha8Rng) {
-    let Some((kind, rate)) = scenario.loads[usize::from(id.load)].habits.shape.unusual else { return };
+    let scenario::Work::Unusual { kind, rate } = scenario.loads[usize::from(id.load)].work else { return };
     let caller = Caller::new(env, scenario, recorder, (id, rate), config, rng);
     match kind {
         Unusual::Groups => env.spawn_detached("unusual members", groups::run(caller)),

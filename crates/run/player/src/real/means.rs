@@ -45,7 +45,6 @@ impl Abilities {
 
     /// `Err` says why the fault is not possible.
     pub fn means(&self, plan: &Scenario, fault: &FaultLine) -> Result<Means, String> {
-        let details = plan.details(&fault.label);
         let only_simulated = |what: &str| Err(format!("{what} needs the simulation"));
         if fault.on.is_some() {
             return only_simulated("`on`");
@@ -70,12 +69,15 @@ impl Abilities {
             Action::Heal(_) => return Ok(Means::Player),
             Action::Client(_) => return Ok(Means::Clients),
             Action::Upgrade(_) => return only_simulated("a change of the cluster's features"),
+            Action::ForceError(_) | Action::Security(_) => return only_simulated(&format!("`{word}`")),
             Action::Topic(action) => {
                 let is_own =
                     plan.topic(&action.topic.value).is_some() || matches!(action.order, TopicOrder::Create { .. });
                 return if is_own { Ok(Means::Administrator) } else { only_simulated("a change of another's topic") };
             }
-            _ if *details != Details::default() => return only_simulated("a choice of messages or files by content"),
+            _ if fault.details != Details::default() => {
+                return only_simulated("a choice of messages or files by content");
+            }
             Action::Process(ProcessAction::CrashAt { .. } | ProcessAction::Twin(_)) => {
                 return only_simulated(&format!("`{word}`"));
             }

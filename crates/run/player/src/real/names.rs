@@ -114,7 +114,7 @@ impl Names {
                     rename(&mut topic.value);
                     group.iter_mut().for_each(|group| rename(&mut group.name));
                 }
-                Work::Echo { .. } => {}
+                Work::Echo { .. } | Work::Unusual { .. } => {}
             }
         }
         real

@@ -294,7 +294,7 @@ impl<'a> Target<'a> for Real<'a> {
                     name: name.as_str().into(),
                     topic: self.real.topic(&name).cloned(),
                     order: action.order.clone(),
-                    is_unclean: self.plan.details(&line.label).unclean,
+                    is_unclean: line.details.unclean,
                     is_undone,
                 };
                 let (change, reverse) = (change(false), change(true));

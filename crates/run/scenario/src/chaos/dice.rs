@@ -127,7 +127,7 @@ mod tests {
     #[test]
     fn a_logarithmic_draw_has_its_middle_at_the_geometric_mean() {
         let mut dice = Dice::new(1, "test");
-        let low = (0..4_000).filter(|_| dice.log(10, 100_000) < 1_000).count();
+        let low = std::iter::repeat_with(|| dice.log(10, 100_000)).take(4_000).filter(|drawn| *drawn < 1_000).count();
         assert!((1_850..2_150).contains(&low), "{low} of 4000 are below 1000");
     }
 

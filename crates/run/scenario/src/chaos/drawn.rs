@@ -1,5 +1,7 @@
 //! A fault that is drawn, and the ways to make one.
 
+pub(super) use protocol::run_time::{MILLISECOND as MS, SECOND as S};
+
 use crate::chaos::dice::Dice;
 use crate::chaos::messages::Exchange;
 use crate::chaos::targets::placeless;
@@ -20,10 +22,6 @@ impl DrawnFault {
         self
     }
 }
-
-pub(super) const MS: u64 = 1_000_000;
-
-pub(super) const S: u64 = 1_000 * MS;
 
 /// A fault without a duration.
 pub(super) fn at_once(action: impl Into<Action>) -> DrawnFault {

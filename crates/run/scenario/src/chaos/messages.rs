@@ -3,7 +3,7 @@
 use protocol::ApiKey;
 
 use crate::chaos::dice::Dice;
-use crate::chaos::targets::{Targets, placeless};
+use crate::chaos::targets::{DrawnPartition, Targets, placeless};
 use crate::fault::{Awaited, Content, Details, MessageTerm, WITH_PARTITIONS};
 use crate::term::{self, LinkTerm, NodeTerm};
 
@@ -32,43 +32,53 @@ pub(super) enum Pair {
     Verifier,
 }
 
-/// Requests with their frequency relative to the others.
-type Talk = (u64, Pair, &'static [ApiKey]);
+/// Some requests between a pair of hosts.
+#[derive(Clone, Copy)]
+struct Requests {
+    /// Their frequency relative to the others.
+    weight: u64,
+    pair: Pair,
+    apis: &'static [ApiKey],
+}
+
+const fn requests(weight: u64, pair: Pair, apis: &'static [ApiKey]) -> Requests {
+    Requests { weight, pair, apis }
+}
 
 /// Requests that are worth a fault.
-const TALKS: &[Talk] = &[
-    (8, Pair::Follower, &[ApiKey::Fetch]),
-    (1, Pair::Follower, &[]),
-    (9, Pair::Leader, &[ApiKey::AlterPartition]),
-    (4, Pair::Broker, &[ApiKey::BrokerHeartbeat]),
-    (2, Pair::Broker, &[ApiKey::BrokerRegistration]),
-    (1, Pair::Broker, &[ApiKey::AllocateProducerIds]),
-    (1, Pair::Broker, &[ApiKey::Fetch]),
-    (1, Pair::Broker, &[]),
-    (4, Pair::Voter, &[ApiKey::Fetch]),
-    (1, Pair::Voter, &[ApiKey::FetchSnapshot]),
-    (3, Pair::Voters, &[ApiKey::Vote]),
-    (2, Pair::Voters, &[ApiKey::BeginQuorumEpoch]),
-    (1, Pair::Voters, &[ApiKey::EndQuorumEpoch]),
-    (5, Pair::Producer, &[ApiKey::Produce]),
-    (1, Pair::Producer, &[ApiKey::InitProducerId]),
-    (6, Pair::Member, &[ApiKey::Heartbeat, ApiKey::ConsumerGroupHeartbeat]),
-    (6, Pair::Member, &[ApiKey::OffsetCommit]),
-    (1, Pair::Member, &[ApiKey::OffsetFetch]),
-    (2, Pair::Member, &[ApiKey::JoinGroup, ApiKey::ConsumerGroupHeartbeat]),
-    (3, Pair::Member, &[ApiKey::SyncGroup, ApiKey::ConsumerGroupHeartbeat]),
-    (1, Pair::Member, &[ApiKey::LeaveGroup]),
+const OF_ALL_LOADS: &[Requests] = &[
+    requests(8, Pair::Follower, &[ApiKey::Fetch]),
+    requests(1, Pair::Follower, &[]),
+    requests(9, Pair::Leader, &[ApiKey::AlterPartition]),
+    requests(4, Pair::Broker, &[ApiKey::BrokerHeartbeat]),
+    requests(2, Pair::Broker, &[ApiKey::BrokerRegistration]),
+    requests(1, Pair::Broker, &[ApiKey::AllocateProducerIds]),
+    requests(1, Pair::Broker, &[ApiKey::Fetch]),
+    requests(1, Pair::Broker, &[]),
+    requests(4, Pair::Voter, &[ApiKey::Fetch]),
+    requests(1, Pair::Voter, &[ApiKey::FetchSnapshot]),
+    requests(3, Pair::Voters, &[ApiKey::Vote]),
+    requests(2, Pair::Voters, &[ApiKey::BeginQuorumEpoch]),
+    requests(1, Pair::Voters, &[ApiKey::EndQuorumEpoch]),
+    requests(5, Pair::Producer, &[ApiKey::Produce]),
+    requests(1, Pair::Producer, &[ApiKey::InitProducerId]),
+    requests(6, Pair::Member, &[ApiKey::Heartbeat, ApiKey::ConsumerGroupHeartbeat]),
+    requests(6, Pair::Member, &[ApiKey::OffsetCommit]),
+    requests(1, Pair::Member, &[ApiKey::OffsetFetch]),
+    requests(2, Pair::Member, &[ApiKey::JoinGroup, ApiKey::ConsumerGroupHeartbeat]),
+    requests(3, Pair::Member, &[ApiKey::SyncGroup, ApiKey::ConsumerGroupHeartbeat]),
+    requests(1, Pair::Member, &[ApiKey::LeaveGroup]),
 ];
 
 /// The same of transactions.
-const OF_TRANSACTIONS: &[Talk] = &[
-    (4, Pair::Transactor, &[ApiKey::EndTxn]),
-    (3, Pair::Transactor, &[ApiKey::Produce]),
-    (2, Pair::Transactor, &[ApiKey::TxnOffsetCommit]),
-    (1, Pair::Transactor, &[ApiKey::InitProducerId]),
-    (1, Pair::Transactor, &[ApiKey::AddPartitionsToTxn, ApiKey::AddOffsetsToTxn]),
-    (2, Pair::Verifier, &[ApiKey::AddPartitionsToTxn]),
-    (4, Pair::Coordinator, &[ApiKey::WriteTxnMarkers]),
+const OF_TRANSACTIONS: &[Requests] = &[
+    requests(4, Pair::Transactor, &[ApiKey::EndTxn]),
+    requests(3, Pair::Transactor, &[ApiKey::Produce]),
+    requests(2, Pair::Transactor, &[ApiKey::TxnOffsetCommit]),
+    requests(1, Pair::Transactor, &[ApiKey::InitProducerId]),
+    requests(1, Pair::Transactor, &[ApiKey::AddPartitionsToTxn, ApiKey::AddOffsetsToTxn]),
+    requests(2, Pair::Verifier, &[ApiKey::AddPartitionsToTxn]),
+    requests(4, Pair::Coordinator, &[ApiKey::WriteTxnMarkers]),
 ];
 
 /// Requests or responses between hosts that have something to decide.
@@ -145,8 +155,8 @@ impl Targets {
     /// Messages that are responses once in `answers_one_in` times. One time in three they are of transactions, if a
     /// load has any. `None` if there are no hosts for them.
     pub fn exchange(&self, answers_one_in: u64, dice: &mut Dice) -> Option<Exchange> {
-        let talks = if self.transacts() && dice.one_in(3) { OF_TRANSACTIONS } else { TALKS };
-        self.exchange_of(talks, answers_one_in, dice)
+        let table = if self.transacts() && dice.one_in(3) { OF_TRANSACTIONS } else { OF_ALL_LOADS };
+        self.exchange_of(table, answers_one_in, dice)
     }
 
     /// The same of transactions only.
@@ -154,14 +164,16 @@ impl Targets {
         self.exchange_of(OF_TRANSACTIONS, answers_one_in, dice)
     }
 
-    fn exchange_of(&self, talks: &[Talk], answers_one_in: u64, dice: &mut Dice) -> Option<Exchange> {
-        let weights: Vec<u64> = talks.iter().map(|(weight, ..)| *weight).collect();
-        let (_, pair, apis) = talks[dice.weighted(&weights)?];
+    fn exchange_of(&self, table: &[Requests], answers_one_in: u64, dice: &mut Dice) -> Option<Exchange> {
+        let weights: Vec<u64> = table.iter().map(|requests| requests.weight).collect();
+        let Requests { pair, apis, .. } = table[dice.weighted(&weights)?];
         let answers = dice.one_in(answers_one_in);
-        let (topic, index, has_followers) = self.partition(dice)?;
+        let DrawnPartition { topic, index, has_followers } = self.partition(dice)?;
         let leader = NodeTerm::Leader(topic.clone(), index);
         let one = |hosts: &[NodeTerm], dice: &mut Dice| vec![dice.pick(hosts).clone()];
-        let (brokers, voters, quorum) = (self.all_brokers(), self.all_voters(), vec![NodeTerm::Controller]);
+        let brokers = self.all_brokers();
+        let voters = self.all_voters();
+        let quorum = vec![NodeTerm::Controller];
         let (requesters, responders, roles) = match pair {
             Pair::Follower if !has_followers => return None,
             Pair::Follower => (vec![NodeTerm::Follower(topic.clone(), index)], vec![leader.clone()], vec![leader]),

@@ -5,20 +5,20 @@ use crate::chaos::dice::Dice;
 use crate::chaos::drawn::{DrawnFault, MS, S, at_once};
 use crate::chaos::targets::Targets;
 use crate::chaos::{events, security, service, swarm};
-use crate::diagnostic::Spanned;
-use crate::fault::{Action, At, Details, FaultLine, Heal, Trigger, TriggerEvent, Upgrade};
+use crate::fault::{Action, At, FaultLine, Heal, Trigger, TriggerEvent, Upgrade};
 use crate::model::Scenario;
 use crate::model::chaos::{Chaos, ChaosWord};
 use crate::units::Distribution;
 
 /// The plan of a seed.
 #[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
 pub struct Plan {
     /// An ordinary scenario. Only what a run always draws itself is left to the seed.
     pub scenario: Scenario,
     /// What `[swarm]` drew: the place and the value of each line.
     pub drawn: Vec<(String, String)>,
-    /// The words of the menu that this seed uses.
+    /// The words of the menu that this seed uses, without those of security.
     pub taken: Vec<ChaosWord>,
     /// The words of the menu that this seed leaves out.
     pub left_out: Vec<ChaosWord>,
@@ -59,6 +59,10 @@ fn strike(plan: &mut Plan, chaos: &Chaos, seed: u64) {
     let dice = |name: &str| Dice::new(seed, &format!("chaos/{name}"));
     let mut weights = Vec::new();
     for (word, weight) in &chaos.menu {
+        if word.is_of_security() {
+            weights.push(u64::from(*weight) * 1_000);
+            continue;
+        }
         let name = word.word();
         if chaos.swarm && dice(&format!("out/{name}")).one_in(2) {
             plan.left_out.push(*word);
@@ -68,15 +72,13 @@ fn strike(plan: &mut Plan, chaos: &Chaos, seed: u64) {
         let times = if chaos.swarm { dice(&format!("weight/{name}")).log(250, 4_000) } else { 1_000 };
         weights.push(u64::from(*weight) * times);
     }
-    let of_security = &std::mem::take(&mut plan.scenario.hardware.costs.security_menu);
-    weights.extend(of_security.iter().map(|(_, weight)| u64::from(*weight) * 1_000));
     if chaos.swarm {
         plan.pace = dice("pace").log(333, 3_000);
     }
     let index = plan.scenario.phases.iter().position(|phase| phase.name.value == chaos.window.value);
     let Some(index) = index else { return };
     let length = plan.scenario.phases[index].length;
-    let mut lines = Lines { chaos, of_security, length, drawn: Vec::new() };
+    let mut lines = Lines { chaos, length, drawn: Vec::new() };
     if dice("out/service").share(chaos.service) {
         lines.add_steps(0, service::draw(&mut plan.scenario, length, &mut dice("service")));
     } else {
@@ -85,23 +87,12 @@ fn strike(plan: &mut Plan, chaos: &Chaos, seed: u64) {
     plan.scenario.max_concurrent = Some(chaos.max_concurrent);
     // Freezing nodes gives most partitions a new leader epoch, which also ends whatever was stuck in the old one.
     plan.scenario.core_first = !(chaos.swarm && dice("out/core").one_in(3));
-    for (line, details) in lines.drawn {
-        plan.scenario.set_details(line.label.clone(), details);
-        plan.scenario.faults.push(line);
-    }
+    plan.scenario.faults.extend(lines.drawn);
     if chaos.heal_at_end
         && let Some(next) = plan.scenario.phases.get(index + 1)
     {
-        plan.scenario.faults.push(FaultLine {
-            at: Spanned::new(At::Phase(next.name.value.clone(), 0), 0..0),
-            on: None,
-            action: Action::Heal(Heal::All),
-            lasts: None,
-            restart_after: None,
-            within_budget: false,
-            label: "chaos-heal".to_owned(),
-            span: 0..0,
-        });
+        let at = At::Phase(next.name.value.clone(), 0);
+        plan.scenario.faults.push(FaultLine::new(at, Action::Heal(Heal::All), "chaos-heal".to_owned()));
     }
 }
 
@@ -121,7 +112,8 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
     let (share_of_chains, kinds) = chains::mixture(chaos, &targets, &mut of_chains);
     let mut at = 0u64;
     // When the last fault so far begins, and the times at which there is room for a further chain.
-    let (mut last, mut pauses) = (0, Vec::new());
+    let mut last = 0;
+    let mut pauses = Vec::new();
     while lines.drawn.len() < FAULTS_MAX {
         let interval = match chaos.every {
             Distribution::Fixed(nanos) => nanos,
@@ -146,7 +138,8 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
         }
         let Some(chosen) = which.weighted(weights) else { break };
         let Some(&word) = plan.taken.get(chosen) else {
-            let (word, _) = lines.of_security[chosen - plan.taken.len()];
+            // Only the words of security follow, which are the last of the menu.
+            let (word, _) = chaos.menu[chosen + plan.left_out.len()];
             if let Some(hit) = security::draw(word, &plan.scenario, &targets, &mut of_security) {
                 lines.add(at, None, hit);
             }
@@ -159,7 +152,9 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
             .then(|| events::follow(&mut hit.action, length - at, &mut of_events));
         let crash = events::crash_after(&hit, &lines.next_label(word.word()), length - at, &mut of_words[chosen]);
         lines.add(at, on, hit);
-        next.into_iter().for_each(|(after, hit)| lines.add(at + after, None, hit));
+        for (after, hit) in next {
+            lines.add(at + after, None, hit);
+        }
         if let Some((hit, on)) = crash {
             lines.add(at, Some(on), hit);
         }
@@ -180,11 +175,9 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
 /// The faults of a plan.
 struct Lines<'a> {
     chaos: &'a Chaos,
-    /// The further words of the menu. No seed leaves them out.
-    of_security: &'a [(&'static str, u32)],
     /// The length of the window, in ns.
     length: u64,
-    drawn: Vec<(FaultLine, Details)>,
+    drawn: Vec<FaultLine>,
 }
 
 impl Lines<'_> {
@@ -196,9 +189,12 @@ impl Lines<'_> {
     /// lost for ever with it. So this needs a plan in which no disk is replaced.
     fn name_voters(&mut self, dice: &mut Dice) {
         use ChaosWord::{BitRot, FsyncLie, MisdirectedWrite, Wipe};
-        let mut words = self.drawn.iter().filter_map(|(line, _)| ChaosWord::of(&line.action));
+        let mut words = self.drawn.iter().filter_map(|line| ChaosWord::of(&line.action));
         let keeps_disks = !words.any(|word| matches!(word, BitRot | FsyncLie | MisdirectedWrite | Wipe));
-        if let Some(upgrade) = Upgrade::highest("kraft.version").filter(|_| keeps_disks && dice.one_in(3)) {
+        if let Some(upgrade) = Upgrade::highest("kraft.version")
+            && keeps_disks
+            && dice.one_in(3)
+        {
             self.add(dice.even(0, self.length / 2) / MS * MS, None, at_once(Action::Upgrade(upgrade)));
         }
     }
@@ -214,7 +210,7 @@ impl Lines<'_> {
             let is_of_messages = on.is_none() && !fault.action.before_link().is_empty();
             self.add(at + after, on, fault);
             if is_of_messages {
-                last_of_messages = self.drawn.get(before).map(|(line, _)| line.label.clone());
+                last_of_messages = self.drawn.get(before).map(|line| line.label.clone());
             }
         }
     }
@@ -223,20 +219,18 @@ impl Lines<'_> {
     /// even if this seed leaves out its word.
     fn add(&mut self, at: u64, on: Option<Trigger>, hit: DrawnFault) {
         let word = hit.action.word();
-        let is_listed = hit.details.security.is_some() || self.chaos.menu.iter().any(|(known, _)| known.word() == word);
+        let is_listed = self.chaos.menu.iter().any(|(known, _)| known.word() == word);
         if at >= self.length || !is_listed {
             return;
         }
-        let line = FaultLine {
-            at: Spanned::new(At::Phase(self.chaos.window.value.clone(), at), 0..0),
+        let begins = At::Phase(self.chaos.window.value.clone(), at);
+        self.drawn.push(FaultLine {
             on: on.map(|on| Trigger { wait: on.wait.map(|wait| wait.min(self.length - at)), ..on }),
-            action: hit.action,
+            details: hit.details,
             lasts: hit.lasts,
             restart_after: hit.restart_after,
             within_budget: true,
-            label: self.next_label(word),
-            span: 0..0,
-        };
-        self.drawn.push((line, hit.details));
+            ..FaultLine::new(begins, hit.action, self.next_label(word))
+        });
     }
 }

@@ -72,6 +72,8 @@ impl ChaosWord {
                 targets.topic(dice)?;
                 at_once(Action::Upgrade(Upgrade::highest(dice.pick::<&str>(&["metadata.version", ELR_FEATURE]))?))
             }
+            // These depend on more than the hosts: see `security::draw`.
+            Self::ExpireCertificate | Self::ChangePassword | Self::Revoke => return None,
             Self::Rest => {
                 let client = placeless(targets.client(dice)?);
                 lasting(ClientAction::Rest(vec![client]), dice.log(200 * MS, 10 * S))
@@ -109,13 +111,10 @@ impl ChaosWord {
                 let by = dice.log(20 * MS, 5 * S);
                 lasting(NetworkAction::DelayMessages { link, share, by }, dice.log(500 * MS, 15 * S))
             }
-            Self::ResetConnections => {
-                let link = targets.link(dice).filter(|_| dice.one_in(2));
-                at_once(match link {
-                    Some(link) => NetworkAction::ResetLink(placeless(link)),
-                    None => NetworkAction::ResetHosts(targets.some(dice)),
-                })
-            }
+            Self::ResetConnections => at_once(match targets.link(dice) {
+                Some(link) if dice.one_in(2) => NetworkAction::ResetLink(placeless(link)),
+                _ => NetworkAction::ResetHosts(targets.some(dice)),
+            }),
             Self::RefuseConnections => {
                 lasting(NetworkAction::RefuseConnections(targets.some(dice)), dice.log(100 * MS, 10 * S))
             }
@@ -203,7 +202,7 @@ impl ChaosWord {
                 let hosts = targets.some(dice);
                 let lose = *dice.pick(&[Lose::Unsynced, Lose::Unsynced, Lose::Mix, Lose::Mix, Lose::Nothing]);
                 let torn_write = *dice.pick(&[None, Some(512), Some(4096)]);
-                let torn_write = torn_write.filter(|_| lose != Lose::Nothing);
+                let torn_write = if lose == Lose::Nothing { None } else { torn_write };
                 returning(ProcessAction::PowerOff { hosts, lose, torn_write }, dice.log(100 * MS, 10 * S))
             }
             _ => unreachable!("{self:?} is no fault of processes"),

@@ -13,7 +13,7 @@ use protocol::ApiKey;
 use crate::chaos::chains::{Step, between, messages};
 use crate::chaos::dice::Dice;
 use crate::chaos::drawn::{DrawnFault, MS, S, at_once, lasting, returning};
-use crate::chaos::targets::{Targets, placeless};
+use crate::chaos::targets::{DrawnPartition, Targets, placeless};
 use crate::fault::{Action, DiskAction, MessageTerm, NetworkAction, ProcessAction, Slower};
 use crate::model::{Scenario, Timers};
 use crate::term::{LinkTerm, NodeTerm};
@@ -42,7 +42,9 @@ pub(super) fn draw(scenario: &mut Scenario, length: u64, dice: &mut Dice) -> Vec
 fn owe(scenario: &mut Scenario, has_standing: bool) {
     scenario.expect.keep = Keep::Service;
     // A quota may hold records back for longer than a failover.
-    scenario.hardware.costs.security.iter_mut().for_each(|security| security.quotas.clear());
+    if let Some(security) = &mut scenario.security {
+        security.quotas.clear();
+    }
     let spare = 1 + u32::from(has_standing);
     for topic in &mut scenario.topics {
         let replicas = topic.replicas.value.max(2 + spare).min(scenario.cluster.brokers);
@@ -88,7 +90,7 @@ fn standing(targets: &Targets, dice: &mut Dice) -> Option<Action> {
 }
 
 fn fault(lasts: u64, targets: &Targets, dice: &mut Dice) -> Option<DrawnFault> {
-    let (topic, partition, _) = targets.partition(dice)?;
+    let DrawnPartition { topic, index: partition, .. } = targets.partition(dice)?;
     let leader = NodeTerm::Leader(topic.clone(), partition);
     let follower = NodeTerm::Follower(topic, partition);
     let host = placeless(dice.pick(&[leader.clone(), follower.clone(), NodeTerm::Controller]).clone());

@@ -87,8 +87,8 @@ pub fn least(scenario: &Scenario) -> Scenario {
 pub fn corners(scenario: &Scenario) -> impl Iterator<Item = Scenario> {
     let mut base = Scenario { swarm: Vec::new(), chaos: None, ..scenario.clone() };
     for line in &scenario.swarm {
-        let clients = Some(Drawn::Number(1)).filter(|_| line.key == Key::Clients);
-        put(&mut base, line, &clients.unwrap_or_else(|| line.least()));
+        let least = if line.key == Key::Clients { Drawn::Number(1) } else { line.least() };
+        put(&mut base, line, &least);
     }
     let decides = |line: &&SwarmLine| {
         use Key::{Assignor, NodeProperty, Protocol, Timers, TopicProperty};
@@ -122,7 +122,9 @@ fn fit(scenario: &mut Scenario) {
     }
     // A load without clients is left out.
     for load in scenario.loads.extract_if(.., |load| load.clients == 0) {
-        scenario.hardware.costs.security.iter_mut().for_each(|security| security.forget(&load.name.value));
+        if let Some(security) = &mut scenario.security {
+            security.forget(&load.name.value);
+        }
         for names in scenario.phases.iter_mut().flat_map(|phase| [&mut phase.pause, &mut phase.resume]) {
             names.retain(|name| name.value != load.name.value);
         }
@@ -138,7 +140,7 @@ fn fit(scenario: &mut Scenario) {
             Work::Consume { group: Some(group), .. } if !group.assignor.fits(group.protocol) => {
                 group.assignor = GroupAssignor::first(group.protocol);
             }
-            Work::Consume { .. } | Work::Echo { .. } => {}
+            Work::Consume { .. } | Work::Echo { .. } | Work::Unusual { .. } => {}
         }
     }
 }
@@ -167,8 +169,8 @@ pub fn put(scenario: &mut Scenario, line: &SwarmLine, drawn: &Drawn) -> Option<(
         Key::NodeProperty => {
             cluster.config.insert(last, property());
         }
-        Key::SecurityProtocol => hardware.costs.security.as_mut()?.protocol = config::secure::Protocol::named(word)?,
-        Key::Mechanism => hardware.costs.security.as_mut()?.mechanism = security::sasl::Mechanism::named(word)?,
+        Key::SecurityProtocol => scenario.security.as_mut()?.protocol = config::secure::Protocol::named(word)?,
+        Key::Mechanism => scenario.security.as_mut()?.mechanism = security::sasl::Mechanism::named(word)?,
         Key::LinkLatency => hardware.link.latency = Some(number),
         Key::LinkJitter => hardware.link.jitter = Some(number),
         Key::LinkMbit => hardware.link.mbit_s = Some(number),
@@ -190,7 +192,7 @@ pub fn put(scenario: &mut Scenario, line: &SwarmLine, drawn: &Drawn) -> Option<(
         Key::Timeout => match &mut load?.work {
             Work::Produce(produce) => produce.timeout = number,
             Work::Echo { timeout, .. } => *timeout = number,
-            Work::Consume { .. } => return None,
+            Work::Consume { .. } | Work::Unusual { .. } => return None,
         },
         Key::Commit | Key::Protocol | Key::Assignor | Key::Static => {
             let Work::Consume { group: Some(group), .. } = &mut load?.work else { return None };
@@ -226,6 +228,6 @@ fn pace(load: &mut Load, key: Key) -> Option<&mut Pace> {
     match &mut load.work {
         Work::Produce(produce) => Some(&mut produce.pace),
         Work::Echo { pace, .. } => Some(pace),
-        Work::Consume { .. } => None,
+        Work::Consume { .. } | Work::Unusual { .. } => None,
     }
 }

@@ -6,7 +6,7 @@ use protocol::topics::TRANSACTIONS_TOPIC;
 use crate::chaos::dice::Dice;
 use crate::diagnostic::Spanned;
 use crate::model::program::{Life, Promise};
-use crate::model::{Load, Scenario, Timers, Work, client_host};
+use crate::model::{Load, Scenario, Timers, Topic, Work, client_host};
 use crate::node;
 use crate::term::{LinkTerm, NodeTerm};
 
@@ -14,8 +14,7 @@ use crate::term::{LinkTerm, NodeTerm};
 pub(super) struct Targets {
     hosts: Vec<String>,
     brokers: u32,
-    /// Topics with their numbers of partitions and replicas.
-    topics: Vec<(String, u32, u32)>,
+    topics: Vec<Topic>,
     /// The hosts of clients.
     clients: Vec<String>,
     /// Those of them that are members of groups.
@@ -33,6 +32,12 @@ pub(super) struct Targets {
     pub timers: Timers,
 }
 
+pub(super) struct DrawnPartition {
+    pub topic: String,
+    pub index: i32,
+    pub has_followers: bool,
+}
+
 impl Targets {
     /// The targets in a scenario whose values of `[swarm]` are already drawn.
     pub fn new(scenario: &Scenario) -> Self {
@@ -47,16 +52,14 @@ impl Targets {
             let of = |name: &String| (name.clone(), program.hosts().collect());
             groups.extend(program.group.as_ref().map(of));
             producers.extend(program.copies.as_ref().map(|copies| of(&copies.to.value)));
-            transactors.extend(program.hosts().filter(|_| program.promises.contains(&Promise::ExactlyOnce)));
+            if program.promises.contains(&Promise::ExactlyOnce) {
+                transactors.extend(program.hosts());
+            }
         }
         Self {
             hosts: scenario.cluster.hosts(),
             brokers: scenario.cluster.brokers,
-            topics: scenario
-                .topics
-                .iter()
-                .map(|topic| (topic.name.value.clone(), topic.partitions, topic.replicas.value))
-                .collect(),
+            topics: scenario.topics.clone(),
             clients: scenario.client_hosts(),
             members: scenario.member_hosts(),
             groups,
@@ -93,7 +96,10 @@ impl Targets {
     /// A coordinator of transactions or of a group.
     pub fn coordinator(&self, dice: &mut Dice) -> Option<NodeTerm> {
         let of_group = self.group(dice).map(|(group, _)| NodeTerm::Coordinator(group.to_owned()));
-        self.transaction_coordinator(dice).filter(|_| of_group.is_none() || dice.one_in(2)).or(of_group)
+        match self.transaction_coordinator(dice) {
+            Some(of_transactions) if of_group.is_none() || dice.one_in(2) => Some(of_transactions),
+            _ => of_group,
+        }
     }
 
     /// A group with the hosts of members.
@@ -118,19 +124,18 @@ impl Targets {
             .then(|| (NodeTerm::Host(dice.pick(&self.transactors).clone()), self.all_brokers()))
     }
 
-    /// A partition, and whether it has followers.
-    pub fn partition(&self, dice: &mut Dice) -> Option<(String, i32, bool)> {
+    pub fn partition(&self, dice: &mut Dice) -> Option<DrawnPartition> {
         if self.topics.is_empty() || !self.needs_cluster {
             return None;
         }
-        let (topic, partitions, replicas) = dice.pick(&self.topics);
-        let partition = i32::try_from(dice.below(u64::from(*partitions))).unwrap_or(0);
-        Some((topic.clone(), partition, *replicas > 1))
+        let topic = dice.pick(&self.topics);
+        let index = i32::try_from(dice.below(u64::from(topic.partitions))).unwrap_or(0);
+        Some(DrawnPartition { topic: topic.name.value.clone(), index, has_followers: topic.replicas.value > 1 })
     }
 
     /// A topic of the scenario.
     pub fn topic(&self, dice: &mut Dice) -> Option<String> {
-        self.partition(dice).map(|(topic, ..)| topic)
+        self.partition(dice).map(|partition| partition.topic)
     }
 
     /// Another number of replicas for a topic: at least two if there are two brokers.
@@ -147,14 +152,18 @@ impl Targets {
     /// One host: any broker, the leader or a follower of a partition, the active controller, a coordinator, or a host
     /// by name.
     pub fn one(&self, dice: &mut Dice) -> NodeTerm {
-        if let Some(coordinator) = self.coordinator(dice).filter(|_| dice.one_in(6)) {
+        if let Some(coordinator) = self.coordinator(dice)
+            && dice.one_in(6)
+        {
             return coordinator;
         }
         let kind = dice.below(10);
         let partition = self.partition(dice);
         match (kind, partition) {
-            (0..=2, Some((topic, partition, _))) => NodeTerm::Leader(topic, partition),
-            (3..=4, Some((topic, partition, true))) => NodeTerm::Follower(topic, partition),
+            (0..=2, Some(DrawnPartition { topic, index: partition, .. })) => NodeTerm::Leader(topic, partition),
+            (3..=4, Some(DrawnPartition { topic, index: partition, has_followers: true })) => {
+                NodeTerm::Follower(topic, partition)
+            }
             (5..=6, _) if self.needs_cluster => NodeTerm::Controller,
             (7..=8, _) => NodeTerm::Host(dice.pick(&self.hosts).clone()),
             _ => NodeTerm::Any,
@@ -163,12 +172,18 @@ impl Targets {
 
     /// A host of the cluster like [`Self::one`], or one time in four a member of a group.
     pub fn one_or_member(&self, dice: &mut Dice) -> NodeTerm {
-        self.member(dice).filter(|_| dice.one_in(4)).unwrap_or_else(|| self.one(dice))
+        match self.member(dice) {
+            Some(member) if dice.one_in(4) => member,
+            _ => self.one(dice),
+        }
     }
 
     /// Hosts of the cluster like [`Self::some`], or one time in four a member of a group.
     pub fn some_or_member(&self, dice: &mut Dice) -> Vec<Spanned<NodeTerm>> {
-        self.member(dice).filter(|_| dice.one_in(4)).map_or_else(|| self.some(dice), |member| vec![placeless(member)])
+        match self.member(dice) {
+            Some(member) if dice.one_in(4) => vec![placeless(member)],
+            _ => self.some(dice),
+        }
     }
 
     /// A client that a coordinator knows, if there is any.
@@ -191,8 +206,10 @@ impl Targets {
             return None;
         }
         Some(match (kind, partition) {
-            (0, Some((topic, partition, _))) => NodeTerm::Leader(topic, partition),
-            (1, Some((topic, partition, true))) => NodeTerm::Follower(topic, partition),
+            (0, Some(DrawnPartition { topic, index: partition, .. })) => NodeTerm::Leader(topic, partition),
+            (1, Some(DrawnPartition { topic, index: partition, has_followers: true })) => {
+                NodeTerm::Follower(topic, partition)
+            }
             _ => NodeTerm::Any,
         })
     }
@@ -248,10 +265,10 @@ impl Targets {
         let named = |list: Vec<String>| list.into_iter().map(NodeTerm::Host).collect::<Vec<_>>();
         let except = |term: &NodeTerm| vec![NodeTerm::Except(Box::new(term.clone()))];
         let (from, to) = match (kind, partition) {
-            (0..=1, Some((topic, partition, true))) => {
+            (0..=1, Some(DrawnPartition { topic, index: partition, has_followers: true })) => {
                 (vec![NodeTerm::Leader(topic.clone(), partition)], vec![NodeTerm::Follower(topic, partition)])
             }
-            (2, Some((topic, partition, _))) if self.brokers > 1 => {
+            (2, Some(DrawnPartition { topic, index: partition, .. })) if self.brokers > 1 => {
                 let leader = NodeTerm::Leader(topic, partition);
                 (vec![leader.clone()], except(&leader))
             }

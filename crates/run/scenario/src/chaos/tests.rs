@@ -65,10 +65,15 @@ load.writers.arrivals = ["uniform", "poisson"]
 safety = "all"
 "#;
 
+/// The words that a cluster without `[security]` can draw.
+fn plain_words() -> impl Iterator<Item = &'static ChaosWord> {
+    ChaosWord::ALL.iter().filter(|word| !word.is_of_security())
+}
+
 /// The valid scenario with every word in its menu.
 fn with_every_word() -> Scenario {
     let menu = GOOD.split_once("menu   = ").unwrap().1.lines().next().unwrap();
-    let words: Vec<String> = ChaosWord::ALL.iter().map(|word| format!("{} = 1", word.word())).collect();
+    let words: Vec<String> = plain_words().map(|word| format!("{} = 1", word.word())).collect();
     let all = format!("{{ {} }}", words.join(", "));
     good(&GOOD.replacen(menu, &all, 1).replacen("exp(2s)", "exp(500ms)", 1).replacen(
         "swarm  = true",
@@ -132,7 +137,7 @@ fn a_seed_always_gives_the_same_plan() {
 fn half_of_the_seeds_leave_out_a_word() {
     let scenario = with_every_word();
     let plans: Vec<Plan> = (0..400).map(|seed| scenario.plan(seed)).collect();
-    for word in ChaosWord::ALL {
+    for word in plain_words() {
         let name = word.word();
         let out = plans.iter().filter(|plan| plan.left_out.contains(word)).count();
         assert!((160..240).contains(&out), "{name} is left out by {out} of 400");

@@ -15,19 +15,19 @@ pub enum ClientAction {
 }
 
 impl ClientAction {
-    pub(super) const fn word(&self) -> &'static str {
+    pub(crate) const fn word(&self) -> &'static str {
         match self {
             Self::Rest(_) => "rest",
         }
     }
 
-    pub(super) fn target(&self) -> Target<'_> {
+    pub(crate) fn target(&self) -> Target<'_> {
         match self {
             Self::Rest(clients) => Target::Hosts(clients),
         }
     }
 
-    pub(super) const fn has_length(&self) -> bool {
+    pub(crate) const fn has_length(&self) -> bool {
         match self {
             Self::Rest(_) => true,
         }

@@ -34,7 +34,7 @@ pub enum ClockAction {
 }
 
 impl ClockAction {
-    pub(super) const fn word(&self) -> &'static str {
+    pub(crate) const fn word(&self) -> &'static str {
         match self {
             Self::Offset { .. } => "clock_offset",
             Self::Drift { .. } => "clock_drift",
@@ -43,7 +43,7 @@ impl ClockAction {
         }
     }
 
-    pub(super) fn target(&self) -> Target<'_> {
+    pub(crate) fn target(&self) -> Target<'_> {
         match self {
             Self::Offset { hosts, .. } | Self::Drift { hosts, .. } | Self::Jump { hosts, .. } | Self::Freeze(hosts) => {
                 Target::Hosts(hosts)
@@ -51,7 +51,7 @@ impl ClockAction {
         }
     }
 
-    pub(super) const fn has_length(&self) -> bool {
+    pub(crate) const fn has_length(&self) -> bool {
         match self {
             Self::Offset { .. } | Self::Drift { .. } | Self::Freeze(_) => true,
             Self::Jump { .. } => false,

@@ -6,15 +6,14 @@ use crate::diagnostic::{Problems, Source, Spanned, code};
 use crate::document::Fields;
 use crate::fault::content::{Content, WITH_PARTITIONS};
 use crate::fault::disk;
-use crate::fault::forced::{self, ForcedError};
+use crate::fault::forced;
 use crate::fault::message::MessageTerm;
-use crate::fault::security::{self, SecurityFault};
 use crate::fault::until::{self, Until};
 use crate::term;
 use crate::toml_text::quoted;
-use crate::units::Refusal;
+use crate::units::ParseError;
 
-/// Further keys of a fault line. The default has none.
+/// The keys that several faults take, and without which each is still the same fault. The default has none.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct Details {
@@ -28,34 +27,28 @@ pub struct Details {
     pub files: Option<String>,
     /// `unclean`: partitions without a leader get one that is not in sync.
     pub unclean: bool,
-    /// `code` and `times` of `force_error`.
-    pub forced: Option<ForcedError>,
-    /// What `expire_certificate`, `change_password` or `revoke` names.
-    pub security: Option<SecurityFault>,
 }
 
 impl Details {
-    pub(crate) const NONE: Self =
-        Self { with: None, of: None, until: None, files: None, unclean: false, forced: None, security: None };
-
-    /// Only the keys without which the fault would be another one.
-    #[must_use]
-    pub fn essential(&self) -> Self {
-        Self { forced: self.forced, security: self.security.clone(), ..Self::NONE }
-    }
-
     /// The keys in the form of a scenario.
-    pub(crate) fn arguments(&self) -> impl Iterator<Item = String> {
-        let texts = [
-            ("with", self.with.map(|content| content.word().to_owned())),
-            ("of", self.of.as_ref().map(|of| format!("{}/{}", of.value.0, of.value.1))),
-            ("until", self.until.as_ref().map(|until| until.value.to_string())),
-            ("files", self.files.clone()),
-        ];
-        let texts = texts.into_iter().filter_map(|(key, text)| Some(format!("{key} = {}", quoted(&text?))));
-        texts
-            .chain(self.unclean.then(|| "unclean = true".to_owned()))
-            .chain(self.forced.into_iter().flat_map(ForcedError::arguments))
+    pub(crate) fn arguments(&self) -> Vec<String> {
+        let mut keys = Vec::new();
+        if let Some(content) = self.with {
+            keys.push(format!("with = {}", quoted(content.word())));
+        }
+        if let Some(Spanned { value: (topic, partition), .. }) = &self.of {
+            keys.push(format!("of = {}", quoted(&format!("{topic}/{partition}"))));
+        }
+        if let Some(until) = &self.until {
+            keys.push(format!("until = {}", quoted(&until.value.to_string())));
+        }
+        if let Some(files) = &self.files {
+            keys.push(format!("files = {}", quoted(files)));
+        }
+        if self.unclean {
+            keys.push("unclean = true".to_owned());
+        }
+        keys
     }
 }
 
@@ -70,9 +63,6 @@ pub(super) fn read(
     let mut details = Details::default();
     match word {
         "late_message" | "lost_message" | forced::WORD => {
-            if word == forced::WORD {
-                details.forced = forced::read(messages, fields, problems);
-            }
             let with = fields.word("with", Content::WORDS, &[], problems);
             details.of = fields.read("of", problems, source, partition);
             if word == "late_message" {
@@ -90,15 +80,14 @@ pub(super) fn read(
             details.files = fields.read("files", problems, source, disk::glob).map(|files| files.value);
         }
         "elect_leaders" => details.unclean = fields.boolean("unclean", problems).is_some_and(|found| found.value),
-        _ if security::WORDS.contains(&word) => details.security = security::read(word, fields, problems, source),
         _ => {}
     }
     details
 }
 
-fn partition(text: &str) -> Result<(String, i32), Refusal> {
+fn partition(text: &str) -> Result<(String, i32), ParseError> {
     term::partition(text).ok_or_else(|| {
-        Refusal::new(code::BAD_TERM, 0..text.len(), format!("`{text}` is no partition"))
+        ParseError::new(code::BAD_TERM, 0..text.len(), format!("`{text}` is no partition"))
             .label("a topic and a number: `orders/0`")
     })
 }

@@ -69,7 +69,7 @@ pub enum Slower {
 }
 
 impl DiskAction {
-    pub(super) const fn word(&self) -> &'static str {
+    pub(crate) const fn word(&self) -> &'static str {
         match self {
             Self::Slow { .. } => "slow_disk",
             Self::Stall(_) => "stall_disk",
@@ -86,7 +86,7 @@ impl DiskAction {
         }
     }
 
-    pub(super) fn target(&self) -> Target<'_> {
+    pub(crate) fn target(&self) -> Target<'_> {
         match self {
             Self::Slow { host, .. }
             | Self::Stall(host)
@@ -103,7 +103,7 @@ impl DiskAction {
         }
     }
 
-    pub(super) const fn has_length(&self) -> bool {
+    pub(crate) const fn has_length(&self) -> bool {
         !matches!(self, Self::BitRot { .. })
     }
 
@@ -245,34 +245,34 @@ fn which(
 }
 
 /// Reads a host or its disk: `b2` or `b2:/data`. Each node has one disk, which is called `data`.
-fn disk(text: &str) -> Result<NodeTerm, units::Refusal> {
+fn disk(text: &str) -> Result<NodeTerm, units::ParseError> {
     let Some((host, device)) = text.rsplit_once(":/") else { return term::node(text) };
     if device != DEVICE {
         let at = text.len() - device.len() - 1..text.len();
-        return Err(units::Refusal::new(code::BAD_TERM, at, format!("no node has a disk `/{device}`"))
+        return Err(units::ParseError::new(code::BAD_TERM, at, format!("no node has a disk `/{device}`"))
             .label(format!("every node has one disk, `/{DEVICE}`")));
     }
     term::node(host)
 }
 
-pub(super) fn glob(text: &str) -> Result<String, units::Refusal> {
+pub(super) fn glob(text: &str) -> Result<String, units::ParseError> {
     if text.is_empty() || text.starts_with('/') {
-        return Err(units::Refusal::new(code::BAD_TERM, 0..text.len(), format!("`{text}` names no file"))
+        return Err(units::ParseError::new(code::BAD_TERM, 0..text.len(), format!("`{text}` names no file"))
             .label("a pattern like `*.log`, or `orders-*/*.log` with the directory"));
     }
     Ok(text.to_owned())
 }
 
-fn slower(text: &str) -> Result<Slower, units::Refusal> {
+fn slower(text: &str) -> Result<Slower, units::ParseError> {
     match text.trim().strip_prefix(['x', 'X', '×']) {
         Some(times) => match units::percent(&format!("{}%", times.trim())) {
             Some(hundredths) if hundredths > 0 => Ok(Slower::Times(hundredths * 10)),
-            _ => Err(units::Refusal::new(code::BAD_DURATION, 0..text.len(), format!("`{text}` is no factor"))
+            _ => Err(units::ParseError::new(code::BAD_DURATION, 0..text.len(), format!("`{text}` is no factor"))
                 .label("like `x40`")),
         },
-        None => units::duration(text).map(Slower::Takes).map_err(|mut refusal| {
-            refusal.label = Some("a duration like `20ms`, or a factor like `x40`".to_owned());
-            refusal
+        None => units::duration(text).map(Slower::Takes).map_err(|mut error| {
+            error.label = Some("a duration like `20ms`, or a factor like `x40`".to_owned());
+            error
         }),
     }
 }

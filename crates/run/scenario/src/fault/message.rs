@@ -5,9 +5,10 @@ use std::ops::Range;
 
 use protocol::ApiKey;
 
-use crate::diagnostic::{Spanned, closest, code};
+use crate::diagnostic::{Problems, Source, Spanned, closest, code};
+use crate::document::Fields;
 use crate::term::{self, LinkTerm};
-use crate::units::Refusal;
+use crate::units::ParseError;
 
 /// Messages on links.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -22,7 +23,7 @@ pub struct MessageTerm {
     pub link: Spanned<LinkTerm>,
 }
 
-/// The words for the two ways. The first of each is written back.
+/// The words for the two ways.
 const WAYS: &[(&str, bool)] = &[
     ("requests", false),
     ("answers", true),
@@ -44,7 +45,7 @@ impl MessageTerm {
             [api] => words.push(api.to_string()),
             apis => words.push(format!("{{{}}}", apis.iter().map(ApiKey::to_string).collect::<Vec<_>>().join(", "))),
         }
-        words.push(WAYS[usize::from(self.answers)].0.to_owned());
+        words.push(if self.answers { "answers" } else { "requests" }.to_owned());
         words.join(" ")
     }
 }
@@ -55,26 +56,42 @@ impl fmt::Display for MessageTerm {
     }
 }
 
+/// Reads the message term of a key, and gives its link a place.
+pub(super) fn of_key(
+    name: &'static str,
+    fields: &mut Fields<'_>,
+    problems: &mut Problems,
+    source: &Source,
+    read: fn(&str) -> Result<MessageTerm, ParseError>,
+) -> Option<MessageTerm> {
+    let mut of = fields.read(name, problems, source, read)?;
+    of.value.link.span = of.span;
+    Some(of.value)
+}
+
 /// Reads a message term. The link has no place yet.
-pub(super) fn read(text: &str) -> Result<MessageTerm, Refusal> {
+pub(super) fn read(text: &str) -> Result<MessageTerm, ParseError> {
     let Some((way, answers)) = way(text) else {
-        let refusal = Refusal::new(code::BAD_TERM, 0..text.len(), format!("`{text}` names no messages"));
-        return Err(refusal.label("like `Fetch requests b2 -> b1`, `AlterPartition answers controller -> b2`"));
+        let error = ParseError::new(code::BAD_TERM, 0..text.len(), format!("`{text}` names no messages"));
+        return Err(error.label("like `Fetch requests b2 -> b1`, `AlterPartition answers controller -> b2`"));
     };
     around(text, way, answers)
 }
 
 /// Reads a term in which the word `requests` may be left out: `Produce app-1 -> b1`.
-pub(super) fn read_short(text: &str) -> Result<MessageTerm, Refusal> {
+pub(super) fn read_short(text: &str) -> Result<MessageTerm, ParseError> {
     let first = word_at(text, 0);
-    let end = text.find('}').filter(|_| text[first.clone()].starts_with('{')).map_or(first.end, |at| at + 1);
+    let end = match text.find('}') {
+        Some(at) if text[first.clone()].starts_with('{') => at + 1,
+        _ => first.end,
+    };
     let (way, answers) = way(text).unwrap_or((end..end, false));
     around(text, way, answers)
 }
 
 /// Reads the APIs before the word for the way, and the link behind it.
-fn around(text: &str, way: Range<usize>, answers: bool) -> Result<MessageTerm, Refusal> {
-    let link = term::link(&text[way.end..]).map_err(|refusal| refusal.shifted(way.end))?;
+fn around(text: &str, way: Range<usize>, answers: bool) -> Result<MessageTerm, ParseError> {
+    let link = term::link(&text[way.end..]).map_err(|error| error.shifted(way.end))?;
     let first = word_at(text, 0);
     let controller = &text[first.clone()] == CONTROLLER;
     let apis = apis(text, if controller { first.end } else { 0 }..way.start)?;
@@ -105,7 +122,7 @@ fn word_at(text: &str, at: usize) -> Range<usize> {
 }
 
 /// Reads `Fetch`, `{Fetch, Vote}` or nothing.
-fn apis(text: &str, at: Range<usize>) -> Result<Vec<ApiKey>, Refusal> {
+fn apis(text: &str, at: Range<usize>) -> Result<Vec<ApiKey>, ParseError> {
     let part = &text[at.clone()];
     let whole = part.trim();
     if whole.is_empty() {
@@ -124,15 +141,15 @@ fn apis(text: &str, at: Range<usize>) -> Result<Vec<ApiKey>, Refusal> {
     names.collect()
 }
 
-fn api(text: &str, at: Range<usize>) -> Result<ApiKey, Refusal> {
+fn api(text: &str, at: Range<usize>) -> Result<ApiKey, ParseError> {
     let name = text[at.clone()].trim();
     let known = ApiKey::ALL.iter().find(|api| api.name() == name);
     known.copied().ok_or_else(|| {
         let names: Vec<&str> = ApiKey::ALL.iter().map(|api| api.name()).collect();
-        let refusal = Refusal::new(code::UNKNOWN_WORD, at, format!("Kafka has no API `{name}`"));
+        let error = ParseError::new(code::UNKNOWN_WORD, at, format!("Kafka has no API `{name}`"));
         match closest(name, &names) {
-            Some(best) => refusal.label(format!("did you mean `{best}`?")),
-            None => refusal.suggest(name, "APIs", &names),
+            Some(best) => error.label(format!("did you mean `{best}`?")),
+            None => error.suggest(name, "APIs", &names),
         }
     })
 }
@@ -160,8 +177,8 @@ mod tests {
     #[test]
     fn a_wrong_term_is_reported_at_its_place() {
         let refused = |text: &str| read(text).expect_err("a mistake");
-        let refusal = refused("Ftech requests b1 -> b2");
-        assert_eq!((refusal.at, refusal.label.as_deref()), (0..5, Some("did you mean `Fetch`?")));
+        let error = refused("Ftech requests b1 -> b2");
+        assert_eq!((error.at, error.label.as_deref()), (0..5, Some("did you mean `Fetch`?")));
         assert_eq!(refused("{Fetch, Vot} requests b1 -> b2").at, 7..11);
         assert_eq!(refused("Fetch requests b1 -> x").at, 21..22);
         assert_eq!(refused("Fetch b1 -> b2").code, code::BAD_TERM);

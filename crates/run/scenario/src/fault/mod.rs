@@ -66,18 +66,20 @@ pub fn is_here(word: &str) -> bool {
         topic::WORDS,
         client::WORDS,
         security::WORDS,
-        &["heal", upgrade::WORD],
+        &["heal", upgrade::WORD, forced::WORD],
     ];
     families.iter().any(|family| family.contains(&word))
 }
 
 /// One line of `faults`.
 #[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
 pub struct FaultLine {
     pub at: Spanned<At>,
     /// `on`: the fault does not strike at that time, but follows an event after it.
     pub on: Option<Trigger>,
     pub action: Action,
+    pub details: Details,
     /// The duration in ns. `None` means until the end of the run, or for ever if the fault has no end.
     pub lasts: Option<u64>,
     /// After how many ns a stopped host is started again.
@@ -91,6 +93,23 @@ pub struct FaultLine {
     pub span: Range<usize>,
 }
 
+impl FaultLine {
+    /// A fault that stands in no file, and has no further keys.
+    pub fn new(at: At, action: Action, label: String) -> Self {
+        Self {
+            at: Spanned::new(at, 0..0),
+            on: None,
+            action,
+            details: Details::default(),
+            lasts: None,
+            restart_after: None,
+            within_budget: false,
+            label,
+            span: 0..0,
+        }
+    }
+}
+
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum At {
     /// ns after the start of the first phase.
@@ -99,6 +118,7 @@ pub enum At {
     Phase(String, u64),
 }
 
+/// What a fault does. The enums of the first families are released and cannot grow: a new fault gets a variant here.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Action {
     Network(NetworkAction),
@@ -111,8 +131,11 @@ pub enum Action {
     Client(ClientAction),
     /// Ends other faults.
     Heal(Heal),
-    /// An administrator raises the level of a feature. It also stands for the faults that [`Details::security`] has.
+    /// An administrator raises the level of a feature.
     Upgrade(Upgrade),
+    ForceError(ForcedError),
+    /// A fault of certificates, passwords or rights.
+    Security(SecurityFault),
 }
 
 impl From<NetworkAction> for Action {
@@ -173,8 +196,9 @@ impl Action {
             Self::Topic(action) => action.word(),
             Self::Client(action) => action.word(),
             Self::Heal(_) => "heal",
-            Self::Upgrade(Upgrade { feature: word, level: security::NO_LEVEL }) => word,
             Self::Upgrade(_) => upgrade::WORD,
+            Self::ForceError(_) => forced::WORD,
+            Self::Security(fault) => fault.word(),
         }
     }
 
@@ -187,16 +211,17 @@ impl Action {
             Self::Clock(action) => action.target(),
             Self::Client(action) => action.target(),
             Self::Heal(Heal::Link(link)) => Target::Link(link),
-            Self::Heal(_) | Self::Topic(_) | Self::Upgrade(_) => Target::Nobody,
+            Self::ForceError(forced) => Target::Link(&forced.requests.link),
+            Self::Heal(_) | Self::Topic(_) | Self::Upgrade(_) | Self::Security(_) => Target::Nobody,
         }
     }
 
     /// The action that says which hosts the fault hits, and how hard at worst. A host with an expired certificate may
     /// become as unreachable as one that hangs.
     #[must_use]
-    pub fn at_worst(&self, details: &Details) -> Self {
-        match &details.security {
-            Some(SecurityFault::ExpireCertificate(hosts)) => NetworkAction::Hang(hosts.clone()).into(),
+    pub fn at_worst(&self) -> Self {
+        match self {
+            Self::Security(SecurityFault::ExpireCertificate(hosts)) => NetworkAction::Hang(hosts.clone()).into(),
             _ => self.clone(),
         }
     }
@@ -206,9 +231,11 @@ impl Action {
         self.messages().map_or(String::new(), |of| format!("{} ", of.which()))
     }
 
-    const fn messages(&self) -> Option<&MessageTerm> {
+    /// The messages that are meant, if not a whole link is.
+    pub(crate) const fn messages(&self) -> Option<&MessageTerm> {
         match self {
             Self::Network(action) => action.messages(),
+            Self::ForceError(forced) => Some(&forced.requests),
             _ => None,
         }
     }
@@ -238,8 +265,8 @@ impl Action {
             Self::Clock(action) => action.has_length(),
             Self::Topic(action) => action.has_length(),
             Self::Client(action) => action.has_length(),
-            Self::Upgrade(upgrade) => upgrade.level == security::NO_LEVEL,
-            Self::Heal(_) => false,
+            Self::ForceError(_) | Self::Security(_) => true,
+            Self::Heal(_) | Self::Upgrade(_) => false,
         }
     }
 
@@ -252,13 +279,14 @@ impl Action {
             Self::Clock(action) => action.arguments(),
             Self::Topic(action) => action.arguments(),
             Self::Upgrade(upgrade) => vec![format!("level = {}", upgrade.level)],
-            Self::Client(_) | Self::Heal(_) => Vec::new(),
+            Self::ForceError(forced) => forced.arguments(),
+            Self::Client(_) | Self::Heal(_) | Self::Security(_) => Vec::new(),
         }
     }
 }
 
 /// Reads one line of `faults`.
-pub fn read(node: &TomlNode, problems: &mut Problems, source: &Source) -> Option<(FaultLine, Details)> {
+pub fn read(node: &TomlNode, problems: &mut Problems, source: &Source) -> Option<FaultLine> {
     let entries = document::table(node, "faults", problems)?;
     let mut fields = Fields::new("a fault", node.span.clone(), entries);
     let at = fields.read("at", problems, source, read_at_term);
@@ -317,17 +345,17 @@ pub fn read(node: &TomlNode, problems: &mut Problems, source: &Source) -> Option
     fields.hint("restart_after", "for");
     fields.title = format!("the fault `{name}`");
     fields.finish(problems);
-    let line = FaultLine {
+    Some(FaultLine {
         at: at?,
         on,
         action: action?,
+        details,
         lasts: lasts.map(|lasts| lasts.value),
         restart_after: restart_after.map(|after| after.value),
         within_budget: within_budget.is_some_and(|within| within.value),
         label: label.unwrap_or_else(|| name.to_owned()),
         span: node.span.clone(),
-    };
-    Some((line, details))
+    })
 }
 
 fn read_action(
@@ -352,7 +380,10 @@ fn read_action(
         return topic::read(name, fields, problems, source).map(Action::Topic);
     }
     if security::WORDS.contains(&name) {
-        return Some(Action::Upgrade(security::carrier(name)));
+        return security::read(name, fields, problems, source).map(Action::Security);
+    }
+    if name == forced::WORD {
+        return forced::read(fields, problems, source).map(Action::ForceError);
     }
     if name == upgrade::WORD {
         return upgrade::read(fields, problems).map(Action::Upgrade);
@@ -360,7 +391,10 @@ fn read_action(
     if client::WORDS.contains(&name) {
         return client::read(name, fields, problems, source).map(Action::Client);
     }
-    (name == "heal").then(|| heal(name, fields, problems, source)).flatten().map(Action::Heal)
+    if name == "heal" {
+        return heal(name, fields, problems, source).map(Action::Heal);
+    }
+    None
 }
 
 fn heal(name: &'static str, fields: &mut Fields<'_>, problems: &mut Problems, source: &Source) -> Option<Heal> {
@@ -374,14 +408,14 @@ fn heal(name: &'static str, fields: &mut Fields<'_>, problems: &mut Problems, so
     })
 }
 
-fn read_at_term(text: &str) -> Result<At, units::Refusal> {
+fn read_at_term(text: &str) -> Result<At, units::ParseError> {
     if text.starts_with(|c: char| c.is_ascii_digit()) {
         return units::duration(text).map(At::Absolute);
     }
     let (phase, offset) = match text.split_once('+') {
         Some((phase, rest)) => {
-            let offset = units::duration(rest.trim())
-                .map_err(|refusal| refusal.shifted(text.len() - rest.trim_start().len()))?;
+            let offset =
+                units::duration(rest.trim()).map_err(|error| error.shifted(text.len() - rest.trim_start().len()))?;
             (phase.trim_end(), offset)
         }
         None => (text.trim(), 0),

@@ -1,14 +1,11 @@
 //! Faults of links and connections.
 
-use world::Messages;
-
 use crate::diagnostic::{Problems, Source, Spanned, code};
 use crate::document::{Fields, TomlValue, duration};
-use crate::fault::forced;
 use crate::fault::message::{self, MessageTerm};
 use crate::fault::target::{Target, hosts, one, share};
 use crate::term::{self, LinkTerm, NodeTerm};
-use crate::units::{Refusal, show_duration, show_share};
+use crate::units::{show_duration, show_share};
 
 pub(super) const WORDS: &[&str] = &[
     "cut",
@@ -23,7 +20,6 @@ pub(super) const WORDS: &[&str] = &[
     "hang",
     "late_message",
     "lost_message",
-    forced::WORD,
 ];
 
 /// What happens to links.
@@ -82,8 +78,7 @@ pub enum NetworkAction {
         /// The delay, in ns.
         by: u64,
     },
-    /// Messages are lost together with their connections. With [`Messages::FORCED`] as `nth` it is `force_error`: they
-    /// get the error of its [`Details`](crate::Details).
+    /// Messages are lost together with their connections.
     LostMessage {
         of: MessageTerm,
         /// Only one of them, counted from 1.
@@ -92,7 +87,7 @@ pub enum NetworkAction {
 }
 
 impl NetworkAction {
-    pub(super) const fn word(&self) -> &'static str {
+    pub(crate) const fn word(&self) -> &'static str {
         match self {
             Self::Cut(_) => "cut",
             Self::Isolate(_) => "isolate",
@@ -105,12 +100,11 @@ impl NetworkAction {
             Self::Swizzle(_) => "swizzle",
             Self::Hang(_) => "hang",
             Self::LateMessage { .. } => "late_message",
-            Self::LostMessage { nth: Messages::FORCED, .. } => forced::WORD,
             Self::LostMessage { .. } => "lost_message",
         }
     }
 
-    pub(super) fn target(&self) -> Target<'_> {
+    pub(crate) fn target(&self) -> Target<'_> {
         match self {
             Self::Cut(link)
             | Self::SlowLink { link, .. }
@@ -126,7 +120,7 @@ impl NetworkAction {
         }
     }
 
-    pub(super) const fn has_length(&self) -> bool {
+    pub(crate) const fn has_length(&self) -> bool {
         match self {
             Self::ResetLink(_) | Self::ResetHosts(_) => false,
             Self::Cut(_)
@@ -164,8 +158,7 @@ impl NetworkAction {
             | Self::ResetHosts(_)
             | Self::RefuseConnections(_)
             | Self::Swizzle(_)
-            | Self::Hang(_)
-            | Self::LostMessage { nth: Messages::FORCED, .. } => Vec::new(),
+            | Self::Hang(_) => Vec::new(),
             Self::LateMessage { nth, by, .. } => {
                 let nth = nth.map(|nth| format!("nth = {nth}"));
                 nth.into_iter().chain([format!("by = \"{}\"", show_duration(*by))]).collect()
@@ -244,10 +237,6 @@ pub(super) fn read(
             let (of, nth) = messages(name, fields, problems, source)?;
             NetworkAction::LostMessage { of, nth }
         }
-        forced::WORD => NetworkAction::LostMessage {
-            of: term_of(name, fields, problems, source, forced::requests)?,
-            nth: Messages::FORCED,
-        },
         "swizzle" => {
             let list = hosts(name, fields, problems, source)?;
             if !fields.has("for") {
@@ -271,24 +260,11 @@ fn messages(
 ) -> Option<(MessageTerm, Option<u64>)> {
     let has_nth = fields.has("nth");
     let nth = fields.integer("nth", 1..=1_000_000, problems).and_then(|nth| u64::try_from(nth.value).ok());
-    let of = term_of(name, fields, problems, source, message::read)?;
+    let of = message::of_key(name, fields, problems, source, message::read)?;
     if has_nth && nth.is_none() {
         return None;
     }
     Some((of, nth.or(if fields.has("for") { None } else { Some(1) })))
-}
-
-/// Reads a message term, and gives its link a place.
-fn term_of(
-    name: &'static str,
-    fields: &mut Fields<'_>,
-    problems: &mut Problems,
-    source: &Source,
-    read: fn(&str) -> Result<MessageTerm, Refusal>,
-) -> Option<MessageTerm> {
-    let mut of = fields.read(name, problems, source, read)?;
-    of.value.link.span = of.span;
-    Some(of.value)
 }
 
 /// Reads a duration that is required and not 0.

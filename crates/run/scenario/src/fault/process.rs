@@ -59,7 +59,7 @@ const SIDES: &[(&str, Side)] = &[("before", Side::Before), ("after", Side::After
 const LOSE_WORDS: &[(&str, Lose)] = &[("unsynced", Lose::Unsynced), ("mix", Lose::Mix), ("nothing", Lose::Nothing)];
 
 impl ProcessAction {
-    pub(super) const fn word(&self) -> &'static str {
+    pub(crate) const fn word(&self) -> &'static str {
         match self {
             Self::Kill(_) => "kill",
             Self::Stop(_) => "stop",
@@ -72,7 +72,7 @@ impl ProcessAction {
         }
     }
 
-    pub(super) fn target(&self) -> Target<'_> {
+    pub(crate) fn target(&self) -> Target<'_> {
         match self {
             Self::Kill(hosts)
             | Self::Stop(hosts)
@@ -93,7 +93,7 @@ impl ProcessAction {
         }
     }
 
-    pub(super) const fn has_length(&self) -> bool {
+    pub(crate) const fn has_length(&self) -> bool {
         match self {
             Self::Pause(_) | Self::Twin(_) | Self::CrashAt { .. } => true,
             Self::Kill(_) | Self::Stop(_) | Self::PowerOff { .. } | Self::Roll { .. } | Self::Wipe(_) => false,
@@ -145,7 +145,7 @@ pub(super) fn read(
                 if bytes >= 512 && bytes.is_power_of_two() {
                     return Ok(bytes);
                 }
-                Err(units::Refusal::new(code::OUT_OF_RANGE, 0..text.len(), "`torn_write` is the size of a page")
+                Err(units::ParseError::new(code::OUT_OF_RANGE, 0..text.len(), "`torn_write` is the size of a page")
                     .label("a power of two from 512B"))
             });
             ProcessAction::PowerOff {
@@ -178,22 +178,22 @@ pub(super) fn read(
     })
 }
 
-/// Reads `machine.effect`. If it is unknown, the refusal lists the effects of the machine, or the machines.
-fn effect_point(text: &str) -> Result<EffectPoint, units::Refusal> {
+/// Reads `machine.effect`. If it is unknown, the error lists the effects of the machine, or the machines.
+fn effect_point(text: &str) -> Result<EffectPoint, units::ParseError> {
     if let Some(point) = EffectPoint::find(text) {
         return Ok(point);
     }
     let names: Vec<&str> = EFFECTS.iter().map(|effect| effect.name).collect();
-    let refusal = units::Refusal::new(code::UNKNOWN_WORD, 0..text.len(), format!("no machine has an effect `{text}`"));
-    let mut refusal = match closest(text, &names) {
-        Some(best) => refusal.label(format!("did you mean `{best}`?")),
-        None => refusal.label("`machine.effect`, like `quorum.persist`"),
+    let error = units::ParseError::new(code::UNKNOWN_WORD, 0..text.len(), format!("no machine has an effect `{text}`"));
+    let mut error = match closest(text, &names) {
+        Some(best) => error.label(format!("did you mean `{best}`?")),
+        None => error.label("`machine.effect`, like `quorum.persist`"),
     };
     let mut machines: Vec<&str> = names.iter().filter_map(|name| name.split('.').next()).collect();
     machines.dedup();
     for machine in machines {
         let effects = names.iter().filter_map(|name| name.strip_prefix(machine)?.strip_prefix('.'));
-        refusal.notes.push(format!("{machine}: {}", effects.collect::<Vec<_>>().join(", ")));
+        error.notes.push(format!("{machine}: {}", effects.collect::<Vec<_>>().join(", ")));
     }
-    Err(refusal)
+    Err(error)
 }

@@ -1,25 +1,19 @@
 //! Faults of certificates, passwords and rights.
-//!
-//! [`Action`](super::Action) is released and cannot grow. So such a fault is an [`Upgrade`] to no level, whose feature
-//! is the fault's word, and its [`Details`](super::Details) have the rest.
 
 use crate::diagnostic::{Problems, Source, Spanned};
 use crate::document::Fields;
 use crate::fault::target::hosts;
-use crate::fault::upgrade::Upgrade;
 use crate::model::security::{Right, Security};
 use crate::rights;
 use crate::term::NodeTerm;
 use crate::toml_text::{list, quoted};
 
-pub(crate) const EXPIRE_CERTIFICATE: &str = "expire_certificate";
-pub(crate) const CHANGE_PASSWORD: &str = "change_password";
-pub(crate) const WORDS: &[&str] = &[EXPIRE_CERTIFICATE, CHANGE_PASSWORD, "revoke"];
-
-pub(crate) const NO_LEVEL: i16 = i16::MIN;
+const EXPIRE_CERTIFICATE: &str = "expire_certificate";
+const CHANGE_PASSWORD: &str = "change_password";
+const REVOKE: &str = "revoke";
+pub(super) const WORDS: &[&str] = &[EXPIRE_CERTIFICATE, CHANGE_PASSWORD, REVOKE];
 
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum SecurityFault {
     /// Peers refuse the certificates of these hosts in new handshakes.
     ExpireCertificate(Vec<Spanned<NodeTerm>>),
@@ -30,6 +24,14 @@ pub enum SecurityFault {
 }
 
 impl SecurityFault {
+    pub(super) const fn word(&self) -> &'static str {
+        match self {
+            Self::ExpireCertificate(_) => EXPIRE_CERTIFICATE,
+            Self::ChangePassword(_) => CHANGE_PASSWORD,
+            Self::Revoke(_) => REVOKE,
+        }
+    }
+
     /// The user or the right.
     pub fn subject(&self) -> Option<String> {
         match self {
@@ -48,17 +50,21 @@ impl SecurityFault {
     }
 }
 
-/// What a fault needs of `[security]`, also in words.
-pub(crate) fn precondition(word: &str) -> (fn(&Security) -> bool, &'static str) {
-    match word {
-        EXPIRE_CERTIFICATE => (|it| it.protocol.has_tls(), "the protocol SSL or SASL_SSL"),
-        CHANGE_PASSWORD => (Security::has_scram, "SASL and the mechanism SCRAM-SHA-256 or SCRAM-SHA-512"),
-        _ => (Security::has_authorizer, "`acls`"),
-    }
+/// What a fault needs of `[security]`.
+pub(crate) struct Precondition {
+    pub is_met: fn(&Security) -> bool,
+    /// The same in words.
+    pub what: &'static str,
 }
 
-pub(crate) const fn carrier(word: &'static str) -> Upgrade {
-    Upgrade { feature: word, level: NO_LEVEL }
+pub(crate) fn precondition(word: &str) -> Precondition {
+    match word {
+        EXPIRE_CERTIFICATE => Precondition { is_met: |it| it.protocol.has_tls(), what: "the protocol SSL or SASL_SSL" },
+        CHANGE_PASSWORD => {
+            Precondition { is_met: Security::has_scram, what: "SASL and the mechanism SCRAM-SHA-256 or SCRAM-SHA-512" }
+        }
+        _ => Precondition { is_met: Security::has_authorizer, what: "`acls`" },
+    }
 }
 
 pub(super) fn read(

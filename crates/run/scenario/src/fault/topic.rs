@@ -74,7 +74,7 @@ impl TopicOrder {
 }
 
 impl TopicAction {
-    pub(super) const fn word(&self) -> &'static str {
+    pub(crate) const fn word(&self) -> &'static str {
         match self.order {
             TopicOrder::Create { .. } => "create_topic",
             TopicOrder::Delete => "delete_topic",
@@ -87,7 +87,7 @@ impl TopicAction {
         }
     }
 
-    pub(super) const fn has_length(&self) -> bool {
+    pub(crate) const fn has_length(&self) -> bool {
         match self.order {
             TopicOrder::Create { .. } | TopicOrder::Delete | TopicOrder::AlterConfig(_) => true,
             TopicOrder::Recreate

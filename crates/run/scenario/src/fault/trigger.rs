@@ -5,7 +5,7 @@ use std::fmt;
 use crate::diagnostic::{Problems, Source, Spanned, code};
 use crate::document::{Fields, duration};
 use crate::reach::{self, EventTerm};
-use crate::units::{self, Refusal, show_duration};
+use crate::units::{self, ParseError, show_duration};
 
 /// What a fault follows. It waits for that from its time (`at`) on.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -95,17 +95,16 @@ pub(super) fn show_delay(delay: u64) -> String {
 }
 
 /// Splits a text into an event and the time after it.
-pub(super) fn split_delay(text: &str) -> Result<(&str, u64), Refusal> {
+pub(super) fn split_delay(text: &str) -> Result<(&str, u64), ParseError> {
     // A label may have a `+`, but what follows the last parenthesis is no label.
     let end = text.rfind(')').map_or(0, |at| at + 1);
     let Some((before, after)) = text[end..].split_once('+') else { return Ok((text.trim_end(), 0)) };
-    let delay =
-        units::duration(after.trim()).map_err(|refusal| refusal.shifted(text.len() - after.trim_start().len()))?;
+    let delay = units::duration(after.trim()).map_err(|error| error.shifted(text.len() - after.trim_start().len()))?;
     Ok((text[..end + before.len()].trim_end(), delay))
 }
 
 /// Reads an event and the time after it.
-pub(crate) fn event(text: &str) -> Result<(TriggerEvent, u64), Refusal> {
+pub(crate) fn event(text: &str) -> Result<(TriggerEvent, u64), ParseError> {
     let (event, delay) = split_delay(text)?;
     let label = event.strip_prefix(STRUCK).and_then(|rest| rest.strip_prefix('(')?.strip_suffix(')'));
     let event = match label {

@@ -6,7 +6,7 @@ use crate::diagnostic::{closest, code};
 use crate::fault::trigger::{self, show_delay};
 use crate::reach::{self, EventTerm};
 use crate::term::{self, NodeTerm};
-use crate::units::Refusal;
+use crate::units::ParseError;
 
 /// When a held message is released.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -68,18 +68,18 @@ impl fmt::Display for Until {
     }
 }
 
-pub(super) fn read(text: &str) -> Result<Until, Refusal> {
+pub(super) fn read(text: &str) -> Result<Until, ParseError> {
     let (state, delay) = trigger::split_delay(text)?;
     Ok(Until { state: awaited(state)?, delay })
 }
 
-fn awaited(text: &str) -> Result<Awaited, Refusal> {
+fn awaited(text: &str) -> Result<Awaited, ParseError> {
     if let Some((_, state)) = PLAIN.iter().find(|(word, _)| *word == text) {
         return Ok(state.clone());
     }
     let (word, inner) = text.split_once('(').map_or((text, None), |(word, rest)| (word, rest.strip_suffix(')')));
-    let refuse = |title: String| Refusal::new(code::BAD_TERM, 0..text.len(), title);
-    let role = || match inner.map(term::node).transpose().map_err(|refusal| refusal.shifted(word.len() + 1))? {
+    let refuse = |title: String| ParseError::new(code::BAD_TERM, 0..text.len(), title);
+    let role = || match inner.map(term::node).transpose().map_err(|error| error.shifted(word.len() + 1))? {
         Some(role @ (NodeTerm::Leader(..) | NodeTerm::Coordinator(_) | NodeTerm::Controller)) => Ok(role),
         _ => Err(refuse(format!("`{word}` needs a role in parentheses"))
             .label("`leader(orders/0)`, `coordinator(billing)` or `controller`")),
@@ -92,12 +92,12 @@ fn awaited(text: &str) -> Result<Awaited, Refusal> {
         _ => match reach::read(text) {
             Ok(event) if event.kind.has_host() => Ok(Awaited::Event(event)),
             Ok(_) => Err(refuse("no message is held until a probe".to_owned()).label("take an event or a state")),
-            Err(mut refusal) => {
+            Err(mut error) => {
                 if let Some(best) = closest(word, WORDS) {
-                    refusal.label = Some(format!("did you mean `{best}`?"));
+                    error.label = Some(format!("did you mean `{best}`?"));
                 }
-                refusal.notes = vec![format!("states: {}; or an event to reach", WORDS.join(", "))];
-                Err(refusal)
+                error.notes = vec![format!("states: {}; or an event to reach", WORDS.join(", "))];
+                Err(error)
             }
         },
     }

@@ -96,7 +96,7 @@ pub(super) fn translate(
             Ok(_) => {}
             Err(wanted) => {
                 let title = format!("`{property}` cannot be `{}`", value.value);
-                problems.error(code::OUT_OF_RANGE, value.span.clone(), title).label(wanted);
+                problems.error(code::OUT_OF_RANGE, value.span.clone(), title).label(wanted.to_string());
             }
         }
     }

@@ -83,7 +83,7 @@ impl<'a> Description<'a> {
         let roles = self.value("process.roles");
         let is_zookeepers = roles.is_none() && self.value("zookeeper.connect").is_some();
         let is_apart = is_zookeepers || matches!(roles, Some("broker" | "controller"));
-        let voters = self.count("controller.quorum.voters").filter(|_| !is_zookeepers);
+        let voters = if is_zookeepers { None } else { self.count("controller.quorum.voters") };
         // One name often stands for several hosts, and a quorum has an odd number of them.
         let named = self.count(if is_zookeepers { "zookeeper.connect" } else { SERVERS });
         let quorum = voters.or(named.filter(|names| [3, 5, 7, 9].contains(names))).unwrap_or(USUAL);
@@ -158,9 +158,12 @@ impl<'a> Description<'a> {
 
     /// `[security]`, by the first listener that is secure.
     fn security(&mut self) -> Option<Entry> {
+        if !self.takes_security() {
+            return None;
+        }
         let items = |name| self.value(name).unwrap_or_default().split(',').map(str::trim);
         let listeners = items("listeners").filter_map(|it| Some(it.split_once(':')?.0));
-        let mut protocols = listeners.filter(|_| self.takes_security()).filter_map(|name| {
+        let mut protocols = listeners.filter_map(|name| {
             let mut map = items("listener.security.protocol.map").filter_map(|it| it.split_once(':'));
             Protocol::named(map.find(|it| it.0.trim().eq_ignore_ascii_case(name)).map_or(name, |it| it.1))
         });

@@ -136,7 +136,9 @@ impl Includer<'_> {
     fn lines(&mut self, load: &mut [Entry]) -> Result<(), Refused> {
         let names_file = text(load, "value").is_some_and(|(value, _)| value.starts_with(FILE));
         if names_file && load.iter().all(|entry| entry.key != "lines") {
-            load.iter_mut().filter(|entry| entry.key == "value").for_each(|entry| "lines".clone_into(&mut entry.key));
+            for entry in load.iter_mut().filter(|entry| entry.key == "value") {
+                "lines".clone_into(&mut entry.key);
+            }
         }
         let Some((name, span)) = text(load, "lines") else { return Ok(()) };
         let lines = self.read(name.strip_prefix(FILE).unwrap_or(name), &span, |_, source, problems| {
@@ -248,7 +250,11 @@ fn put_below(own: &mut Vec<Entry>, below: Vec<Entry>, span: &Range<usize>) {
 fn relocate(node: &mut TomlNode, span: &Range<usize>) {
     node.span = span.clone();
     match &mut node.value {
-        TomlValue::List(nodes) => nodes.iter_mut().for_each(|node| relocate(node, span)),
+        TomlValue::List(nodes) => {
+            for node in nodes {
+                relocate(node, span);
+            }
+        }
         TomlValue::Table(entries) => {
             let below = std::mem::take(entries);
             put_below(entries, below, span);

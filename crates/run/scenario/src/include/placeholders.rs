@@ -32,7 +32,10 @@ pub(super) fn drop_unneeded(
     matters: impl Fn(&str, (&str, &mut Severity)) -> bool,
 ) {
     problems.list.retain_mut(|problem| {
-        let at = problem.place.as_ref().filter(|_| problem.code == code::UNRESOLVED).and_then(|it| it.span.as_ref());
+        if problem.code != code::UNRESOLVED {
+            return true;
+        }
+        let at = problem.place.as_ref().and_then(|it| it.span.as_ref());
         let Some(index) = settings.iter().position(|(_, value)| Some(&value.span) == at) else { return true };
         let (name, value) = settings.remove(index);
         matters(&name.value, (&value.value, &mut problem.severity))
@@ -47,7 +50,9 @@ pub(super) fn hide_resolved(settings: &[Setting], source: &Source, problems: &mu
                 .list
                 .iter_mut()
                 .filter(|it| it.place.as_ref().is_some_and(|it| it.start() == value.span.start));
-            about.for_each(|problem| problem.hide(&value.value));
+            for problem in about {
+                problem.hide(&value.value);
+            }
         }
     }
 }

@@ -6,6 +6,8 @@
 
 use std::time::Duration;
 
+use protocol::run_time::nanos;
+
 use crate::diagnostic::{Spanned, code};
 use crate::fault::{
     Action, ClockAction, DiskAction, FaultLine, Heal, NetworkAction, ProcessAction, Slower, Target, TopicOrder,
@@ -13,6 +15,7 @@ use crate::fault::{
 use crate::hardware::{disk_of, link};
 use crate::lint::context::Lint;
 use crate::model::{LinkSpec, Scenario};
+use crate::resolved::subject;
 use crate::term::{LinkTerm, NodeTerm};
 use crate::units::show_duration;
 
@@ -48,8 +51,12 @@ impl Lint<'_> {
     pub(super) fn contradictions(&mut self) {
         let scenario = self.scenario;
         let lines = || scenario.faults.iter().filter(|line| !line.within_budget);
-        lines().for_each(|line| self.with_itself(line));
-        lines().for_each(|line| self.reaches_no_server(line));
+        for line in lines() {
+            self.with_itself(line);
+        }
+        for line in lines() {
+            self.reaches_no_server(line);
+        }
         // After a phase with `until`, the times of later phases are unknown.
         let phases = scenario.phases.len();
         if scenario.phases.iter().take(phases.saturating_sub(1)).any(|phase| phase.until_no_lag) {
@@ -101,11 +108,7 @@ impl Lint<'_> {
 
     /// Reports messages that are never sent, because no host at that end of the link answers such requests.
     fn reaches_no_server(&mut self, line: &FaultLine) {
-        let Action::Network(NetworkAction::LateMessage { of, .. } | NetworkAction::LostMessage { of, .. }) =
-            &line.action
-        else {
-            return;
-        };
+        let Some(of) = line.action.messages() else { return };
         let LinkTerm { from, to, one_way } = &of.link.value;
         let cluster = &self.scenario.cluster;
         let brokers = cluster.broker_hosts();
@@ -228,7 +231,8 @@ fn does_it_already(before: &[ActiveFault<'_>], now: &ActiveFault<'_>) -> Option<
             NetworkAction::LateMessage { nth: Some(_), .. } | NetworkAction::LostMessage { nth: Some(_), .. }
         )
     );
-    let adds_up = strikes_once || matches!(now.line.action, Action::Clock(_) | Action::Topic(_));
+    let adds_up =
+        strikes_once || matches!(now.line.action, Action::Clock(_) | Action::Topic(_) | Action::ForceError(_));
     if !now.line.action.has_length() || adds_up {
         return None;
     }
@@ -264,7 +268,10 @@ fn makes_no_disk_slower(scenario: &Scenario, before: &[ActiveFault<'_>], now: &A
     for (operation, new) in new.iter().enumerate().filter_map(|(at, new)| Some((at, (*new)?))) {
         let others = before.iter().filter(|act| act.covers(now)).filter_map(|act| {
             let (host, slow) = slow_disk(scenario, &act.line.action)?;
-            Some((slow[operation].filter(|_| host == name)?, Some(act)))
+            if host != name {
+                return None;
+            }
+            Some((slow[operation]?, Some(act)))
         });
         let slowest = others.chain([(own[operation], None)]).max_by_key(|(takes, _)| *takes);
         let (takes, by) = slowest.filter(|(takes, _)| new <= *takes)?;
@@ -334,12 +341,7 @@ fn is_meant(heal: &Heal, line: &FaultLine) -> bool {
 
 /// An action in the form of a scenario.
 fn words(action: &Action) -> String {
-    let target = match action.target() {
-        Target::Hosts(hosts) => words_of(hosts),
-        Target::Link(link) => format!("{}{}", action.before_link(), link.value),
-        Target::Nobody => String::new(),
-    };
-    format!("{} {target} {}", action.word(), action.arguments().join(" "))
+    format!("{} {} {}", action.word(), subject(action), action.arguments().join(" "))
 }
 
 fn words_of(hosts: &[Spanned<NodeTerm>]) -> String {
@@ -356,8 +358,4 @@ fn slow_disk<'a>(scenario: &Scenario, action: &'a Action) -> Option<(&'a str, [O
         Slower::Times(thousandths) => Some(nanos(own).saturating_mul(thousandths) / 1_000),
     };
     Some((name, [takes(read, own.read), takes(write, own.write), takes(fsync, own.sync)]))
-}
-
-fn nanos(duration: Duration) -> u64 {
-    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use crate::diagnostic::{Spanned, Suggest, code};
 use crate::document::within;
-use crate::fault::{Action, At, Awaited, FaultLine, Heal, ProcessAction, Target, TriggerEvent};
+use crate::fault::{Action, At, Awaited, FaultLine, Heal, ProcessAction, TriggerEvent};
 use crate::lint::context::{Lint, terms};
 use crate::reach::EventTerm;
 use crate::term::NodeTerm;
@@ -58,7 +58,9 @@ impl Lint<'_> {
                 continue;
             }
             let clients = match fault.action {
-                Action::Network(_) | Action::Process(ProcessAction::Pause(_)) => self.scenario.client_hosts(),
+                Action::Network(_) | Action::ForceError(_) | Action::Process(ProcessAction::Pause(_)) => {
+                    self.scenario.client_hosts()
+                }
                 // Other clients cannot begin anew.
                 Action::Process(ProcessAction::Kill(_)) => self.scenario.member_hosts(),
                 Action::Process(ProcessAction::Stop(_)) => self.scenario.service_hosts(),
@@ -82,7 +84,9 @@ impl Lint<'_> {
     /// Checks the event that a fault follows, and who means its host.
     fn follows(&mut self, fault: &FaultLine) {
         let event = fault.on.as_ref().map(|on| &on.event);
-        event.into_iter().for_each(|event| self.event(event));
+        if let Some(event) = event {
+            self.event(event);
+        }
         let has_host = matches!(event, Some(Spanned { value: TriggerEvent::Reached(it), .. }) if it.kind.has_host());
         if let Some((_, span)) = terms(&fault.action).into_iter().find(|(term, _)| term.is_there() && !has_host) {
             self.problems
@@ -120,7 +124,7 @@ impl Lint<'_> {
 
     /// Checks the partitions and groups that the further keys of a fault name.
     fn details(&mut self, fault: &FaultLine) {
-        let details = self.scenario.details(&fault.label);
+        let details = &fault.details;
         if let Some(Spanned { value: (topic, partition), span }) = &details.of {
             self.partition(topic, Some(*partition), span.clone());
         }
@@ -139,14 +143,13 @@ impl Lint<'_> {
 
     /// Checks whose requests get forced errors.
     fn forced(&mut self, fault: &FaultLine) {
-        let (Target::Link(link), Some(_)) = (fault.action.target(), self.scenario.details(&fault.label).forced) else {
-            return;
-        };
+        let Action::ForceError(forced) = &fault.action else { return };
+        let link = &forced.requests.link;
         for sender in &link.value.from {
             let load =
                 self.scenario.client_on(&sender.to_string()).map(|(load, _)| &self.scenario.loads[usize::from(load)]);
             let why = match sender {
-                _ if load.is_some_and(|load| load.habits.shape.unusual.is_some()) => {
+                _ if load.is_some_and(|load| load.unusual().is_some()) => {
                     "an unusual load judges the brokers' responses"
                 }
                 NodeTerm::Host(host) if !self.scenario.cluster.hosts().contains(host) => continue,

@@ -64,7 +64,9 @@ fn once(scenario: &Scenario, problems: &mut Problems, source: &Source) {
     lint.cluster();
     lint.topics();
     lint.loads();
-    scenario.loads.iter().for_each(|load| lint.clients(load));
+    for load in &scenario.loads {
+        lint.clients(load);
+    }
     lint.programs();
     lint.security();
     lint.nothing_to_read();
@@ -177,9 +179,12 @@ impl Lint<'_> {
                     }
                 }
                 Work::Consume { .. } => {
-                    load.consumed().into_iter().chain(load.written()).for_each(|topic| self.topic_of_load(topic));
+                    for topic in load.consumed().into_iter().chain(load.written()) {
+                        self.topic_of_load(topic);
+                    }
                     self.rack_of_load(load);
                 }
+                Work::Unusual { .. } => {}
                 Work::Echo { from, to, .. } => {
                     for host in [from, to] {
                         if !hosts.contains(&host.value) {

@@ -53,7 +53,7 @@ impl Lint<'_> {
                         meant.then_some(produce.pace.rate)
                     }
                     Work::Echo { pace, .. } => Some(pace.rate),
-                    Work::Consume { .. } => None,
+                    Work::Consume { .. } | Work::Unusual { .. } => None,
                 });
                 let offered: u64 = rates.sum();
                 // A pipeline has no rate of its own.

@@ -301,8 +301,8 @@ fn topics(scenario: &Scenario, found: &mut Vec<Obstacle>) {
             let name = &load.name.value;
             let least = smallest_batch(load, produce);
             for key in ["max.message.bytes", "segment.bytes"] {
-                match effective.limits(topic, key).max().filter(|_| produce.topic.value == topic.name.value) {
-                    Some(limit) if limit < least => {
+                match effective.limits(topic, key).max() {
+                    Some(limit) if produce.topic.value == topic.name.value && limit < least => {
                         let label = format!("no record of `{name}` fits: a batch of one has {least} bytes or more");
                         report(Severity::Error, &[key], limit, label);
                     }

@@ -28,9 +28,10 @@ impl Lint<'_> {
             let mut named: Vec<&str> = Vec::new();
             let mut unnamed = 0;
             for (other_index, other) in self.scenario.faults.iter().enumerate() {
-                let Some((start, stop)) = window(other).filter(|_| !other.within_budget && other.on.is_none()) else {
+                if other.within_budget || other.on.is_some() {
                     continue;
-                };
+                }
+                let Some((start, stop)) = window(other) else { continue };
                 let before = start < from || (start == from && other_index <= index);
                 if !before || stop <= from {
                     continue;

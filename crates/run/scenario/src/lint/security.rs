@@ -8,8 +8,8 @@ use security::quota::Key;
 
 use crate::diagnostic::Spanned;
 use crate::diagnostic::{Suggest, code};
-use crate::fault::security::precondition;
-use crate::fault::{FaultLine, SecurityFault};
+use crate::fault::security::{Precondition, precondition};
+use crate::fault::{Action, FaultLine, SecurityFault};
 use crate::lint::context::Lint;
 use crate::model::Load;
 use crate::model::security::{Right, Security};
@@ -23,12 +23,14 @@ const SCRAM_LEVEL: i64 = 11;
 impl Lint<'_> {
     pub(super) fn security(&mut self) {
         let scenario = self.scenario;
-        for load in scenario.loads.iter().filter(|it| matches!(it.habits.shape.unusual, Some((Unusual::Access, _)))) {
+        for load in scenario.loads.iter().filter(|it| it.unusual() == Some(Unusual::Access)) {
             self.needs(|it| it.grants_needed, &load.name.span, "`acls = [\"needed\"]`");
         }
-        for (word, _) in &scenario.hardware.costs.security_menu {
-            let (has, what) = precondition(word);
-            if !scenario.security().is_some_and(has) {
+        let menu = scenario.chaos.iter().flat_map(|chaos| &chaos.menu);
+        for (word, _) in menu.filter(|(word, _)| word.is_of_security()) {
+            let word = word.word();
+            let Precondition { is_met, what } = precondition(word);
+            if !scenario.security().is_some_and(is_met) {
                 let title = format!("`{word}` is drawn only with {what} in [security]");
                 self.problems.warning(code::IN_VAIN, self.find(word), title);
             }
@@ -46,7 +48,9 @@ impl Lint<'_> {
         let users = &security.users(scenario) - &security.super_users(scenario);
         for (user, quotas) in security.quotas.iter().filter(|(user, _)| user.value != Security::DEFAULT) {
             self.user(&users, &user.value, &user.span);
-            quotas.keys().for_each(|key| self.quota(security, user, *key));
+            for key in quotas.keys() {
+                self.quota(security, user, *key);
+            }
         }
         for acl in security.acls.iter().flatten() {
             self.right(&users, &acl.value.0, &acl.span);
@@ -94,7 +98,10 @@ impl Lint<'_> {
 
     /// A load that is never let in would make a run that says nothing.
     fn missing_rights(&mut self, security: &Security) {
-        let Some(acls) = security.acls.as_ref().filter(|_| !self.problems.has_errors()) else { return };
+        if self.problems.has_errors() {
+            return;
+        }
+        let Some(acls) = &security.acls else { return };
         let unlisted = self.scenario.cluster.config.get(ALLOWS_UNLISTED);
         let allows_unlisted = unlisted.is_some_and(|it| it.trim().eq_ignore_ascii_case("true"));
         for load in &self.scenario.loads {
@@ -120,9 +127,9 @@ impl Lint<'_> {
 
     pub(super) fn security_fault(&mut self, line: &FaultLine) {
         let scenario = self.scenario;
-        let Some(fault) = &scenario.details(&line.label).security else { return };
-        let (has, what) = precondition(line.action.word());
-        self.needs(has, &line.span, what);
+        let Action::Security(fault) = &line.action else { return };
+        let Precondition { is_met, what } = precondition(line.action.word());
+        self.needs(is_met, &line.span, what);
         match fault {
             SecurityFault::ExpireCertificate(hosts) => {
                 let clients = scenario.client_hosts();
@@ -162,7 +169,8 @@ impl Lint<'_> {
     }
 
     fn right(&mut self, users: &BTreeSet<&str>, right: &Right, span: &Range<usize>) {
-        let (scenario, name) = (self.scenario, &*right.name);
+        let scenario = self.scenario;
+        let name = &*right.name;
         if right.user != "*" {
             self.user(users, &right.user, span);
         }

@@ -40,7 +40,10 @@ impl Lint<'_> {
         };
         let awake = |load: &&Load| phase.is_none_or(|phase| !self.scenario.pauses(&load.name.value, phase));
         let is_of_program = slo.metric == Metric::Recover && slo.scope.is_some();
-        let Some(scope) = scope.filter(|_| !is_of_program) else { return };
+        if is_of_program {
+            return;
+        }
+        let Some(scope) = scope else { return };
         let loads = &self.scenario.loads;
         let written = || {
             let written = loads.iter().filter(awake).filter_map(|load| Some((load, load.written()?)));

@@ -1,7 +1,9 @@
 //! The values of `[chaos]`.
 
 use crate::diagnostic::Spanned;
-use crate::fault::{Action, ClientAction, ClockAction, DiskAction, NetworkAction, ProcessAction, TopicOrder};
+use crate::fault::{
+    Action, ClientAction, ClockAction, DiskAction, NetworkAction, ProcessAction, SecurityFault, TopicOrder,
+};
 use crate::units::Distribution;
 
 /// `[chaos]`.
@@ -11,7 +13,8 @@ pub struct Chaos {
     pub window: Spanned<String>,
     /// `every`: the time from one fault to the next.
     pub every: Distribution,
-    /// `menu`: the words with their weights, in order of the file. Invariant: no weight is 0.
+    /// `menu`: the words with their weights, in order of the file. Invariant: no weight is 0, and the words of security
+    /// come last.
     pub menu: Vec<(ChaosWord, u32)>,
     /// `swarm`: each seed leaves out each word with probability one half, and draws other weights and another mean
     /// interval.
@@ -29,6 +32,7 @@ pub struct Chaos {
     pub heal_at_end: bool,
 }
 
+/// Defines the enum `ChaosWord`.
 macro_rules! words {
     ($($name:ident = $word:literal;)*) => {
         /// A word that `menu` may have.
@@ -47,9 +51,16 @@ macro_rules! words {
                     $(Self::$name => $word,)*
                 }
             }
+
+            /// The word with this name.
+            pub fn named(name: &str) -> Option<Self> {
+                Self::ALL.iter().copied().find(|word| word.word() == name)
+            }
         }
     };
 }
+
+pub(crate) use words;
 
 words! {
     Cut = "cut";
@@ -98,12 +109,15 @@ words! {
     LostMessage = "lost_message";
     AddPartitions = "add_partitions";
     Upgrade = "upgrade";
+    ExpireCertificate = "expire_certificate";
+    ChangePassword = "change_password";
+    Revoke = "revoke";
 }
 
 impl ChaosWord {
-    /// The word with this name.
-    pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|word| word.word() == name)
+    /// Whether it is a fault of certificates, passwords or rights. No seed leaves those out of its menu.
+    pub const fn is_of_security(self) -> bool {
+        matches!(self, Self::ExpireCertificate | Self::ChangePassword | Self::Revoke)
     }
 
     /// The word of an action. The match has no wildcard: a new action needs its rule, or the reason why no seed draws
@@ -164,8 +178,13 @@ impl ChaosWord {
                 TopicOrder::Reassign | TopicOrder::ReassignWith { .. } => Self::Reassign,
                 TopicOrder::AddPartitions(_) => Self::AddPartitions,
             },
-            // These have their rules in `chaos::security`.
-            Action::Upgrade(upgrade) if upgrade.level == crate::fault::security::NO_LEVEL => return None,
+            Action::Security(fault) => match fault {
+                SecurityFault::ExpireCertificate(_) => Self::ExpireCertificate,
+                SecurityFault::ChangePassword(_) => Self::ChangePassword,
+                SecurityFault::Revoke(_) => Self::Revoke,
+            },
+            // Which errors a client must survive is for its scenario to say.
+            Action::ForceError(_) => return None,
             Action::Upgrade(_) => Self::Upgrade,
             Action::Client(ClientAction::Rest(_)) => Self::Rest,
             // `heal_at_end` decides when faults are healed.

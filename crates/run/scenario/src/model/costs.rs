@@ -5,9 +5,6 @@ use std::collections::BTreeMap;
 use world::{Kernel, Price, Quantiles};
 
 use crate::diagnostic::Spanned;
-use crate::fault::Details;
-use crate::model::program::Program;
-use crate::model::security::Security;
 
 /// The profile without costs.
 pub const IDEAL: &str = "ideal";
@@ -34,18 +31,18 @@ pub struct Costs {
     pub(crate) hosts: BTreeMap<String, Figures>,
     /// `sendfile` and `open_files`.
     pub kernel: Kernel,
-    /// What `Scenario::details` gives. It is no hardware, but no other part of a scenario can get further fields.
-    pub(crate) details_of_faults: BTreeMap<String, Details>,
-    /// What `Scenario::programs` gives, here for the same reason.
-    pub(crate) programs: Vec<Program>,
-    /// The same for `Scenario::security`.
-    pub(crate) security: Option<Security>,
-    /// The words of `menu` in `[chaos]` that a `ChaosWord` cannot name, with their weights.
-    pub(crate) security_menu: Vec<(&'static str, u32)>,
 }
 
-/// The figures that are set, each with its table and its key.
-pub(crate) type Figures = Vec<(&'static str, &'static str, Figure)>;
+/// The figures that are set.
+pub(crate) type Figures = Vec<NamedFigure>;
+
+/// `cpu.cores = 4`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct NamedFigure {
+    pub table: &'static str,
+    pub key: &'static str,
+    pub figure: Figure,
+}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Figure {
@@ -72,7 +69,7 @@ impl Costs {
     /// The figures of a host in a table, its own ones first.
     pub(crate) fn of(&self, host: &str, table: &str) -> Vec<(&'static str, &Figure)> {
         let figures = self.hosts.get(host).into_iter().flatten().chain(&self.all);
-        figures.filter(|(known, ..)| *known == table).map(|(_, key, figure)| (*key, figure)).collect()
+        figures.filter(|named| named.table == table).map(|named| (named.key, &named.figure)).collect()
     }
 
     /// The name of a host's machine.

@@ -20,13 +20,15 @@ use client::GroupProtocol;
 use config::Conduct;
 use history::Keep;
 
+use self::security::Security;
 use crate::diagnostic::Spanned;
-use crate::fault::{Details, FaultLine};
+use crate::fault::FaultLine;
 use crate::reach::ReachKind;
 use crate::slo::Slo;
 use chaos::Chaos;
 use load_options::LoadOptions;
 use program::{Life, Program};
+use shape::Unusual;
 use swarm::SwarmLine;
 
 /// A valid scenario file.
@@ -44,10 +46,14 @@ pub struct Scenario {
     pub cluster: Cluster,
     /// `[hardware]`.
     pub hardware: Hardware,
+    /// `[security]`; `None` if the listeners are plain.
+    pub security: Option<Security>,
     /// `[topics.NAME]`, in order of the file.
     pub topics: Vec<Topic>,
     /// `[load.NAME]`, in order of the file.
     pub loads: Vec<Load>,
+    /// `[program.NAME]`, in order of the file.
+    pub programs: Vec<Program>,
     /// `phases` of `[timeline]`.
     pub phases: Vec<Phase>,
     /// `faults` of `[timeline]`, in order of the file.
@@ -237,7 +243,15 @@ impl Load {
     /// The topic that it reads.
     pub const fn consumed(&self) -> Option<&Spanned<String>> {
         match &self.work {
-            Work::Consume { topic, .. } if self.habits.shape.unusual.is_none() => Some(topic),
+            Work::Consume { topic, .. } => Some(topic),
+            _ => None,
+        }
+    }
+
+    /// What its clients deal with, if they are unusual ones.
+    pub const fn unusual(&self) -> Option<Unusual> {
+        match self.work {
+            Work::Unusual { kind, .. } => Some(kind),
             _ => None,
         }
     }
@@ -269,6 +283,8 @@ pub enum Work {
         /// How long a response may take.
         timeout: u64,
     },
+    /// `unusual = "groups"`: clients that send what no library would, and judge the responses.
+    Unusual { kind: Unusual, rate: u64 },
 }
 
 /// How often a load sends, and how much.
@@ -454,30 +470,8 @@ pub fn client_host(load: &str, client: u32) -> String {
 }
 
 impl Scenario {
-    /// The further keys of the fault with this label.
-    pub fn details(&self, label: &str) -> &Details {
-        static NONE: Details = Details::NONE;
-        self.hardware.costs.details_of_faults.get(label).unwrap_or(&NONE)
-    }
-
-    /// Sets them. Whoever renames a fault, copies it from another scenario or replaces the hardware must do that.
-    pub fn set_details(&mut self, label: String, details: Details) {
-        let all = &mut self.hardware.costs.details_of_faults;
-        if details == Details::NONE {
-            all.remove(&label);
-        } else {
-            all.insert(label, details);
-        }
-    }
-
-    /// `[program.NAME]`, in order of the file.
     pub fn programs(&self) -> &[Program] {
-        &self.hardware.costs.programs
-    }
-
-    /// Whoever replaces the hardware must set them again.
-    pub const fn programs_mut(&mut self) -> &mut Vec<Program> {
-        &mut self.hardware.costs.programs
+        &self.programs
     }
 
     /// The program of which this host is an instance.
@@ -520,8 +514,8 @@ impl Scenario {
     }
 
     /// The kinds of the unusual loads.
-    pub fn unusual(&self) -> impl Iterator<Item = shape::Unusual> {
-        self.loads.iter().filter_map(|load| Some(load.habits.shape.unusual?.0))
+    pub fn unusual(&self) -> impl Iterator<Item = Unusual> {
+        self.loads.iter().filter_map(Load::unusual)
     }
 
     /// The groups of all loads.
@@ -530,8 +524,8 @@ impl Scenario {
     }
 
     /// `None` if the listeners are plain.
-    pub const fn security(&self) -> Option<&security::Security> {
-        self.hardware.costs.security.as_ref()
+    pub const fn security(&self) -> Option<&Security> {
+        self.security.as_ref()
     }
 
     /// The names of loads and programs.

@@ -94,11 +94,15 @@ impl Security {
     /// Takes out what is said of a load that a seed leaves out.
     pub(crate) fn forget(&mut self, load: &str) {
         let user = self.user_of(load).to_owned();
-        self.users.iter_mut().for_each(|(_, clients)| clients.retain(|it| it.value != load));
+        for (_, clients) in &mut self.users {
+            clients.retain(|it| it.value != load);
+        }
         self.users.retain(|(_, clients)| !clients.is_empty());
         if self.users.iter().all(|(shared, _)| *shared != user) {
             self.quotas.retain(|(of, _)| of.value != user);
-            self.acls.iter_mut().for_each(|acls| acls.retain(|it| it.value.0.user != user));
+            if let Some(acls) = &mut self.acls {
+                acls.retain(|it| it.value.0.user != user);
+            }
         }
     }
 }

@@ -36,8 +36,6 @@ pub struct Shape {
     pub fetch_min: Option<u64>,
     /// `fetch_max`, in bytes.
     pub fetch_max: Option<u64>,
-    /// `unusual`, with the load's rate. The work of such a load is to consume a topic without a name.
-    pub unusual: Option<(Unusual, u64)>,
     pub handling: Handling,
     pub content: Values,
     /// `headers`, each with its name.

@@ -11,10 +11,18 @@ use crate::toml_text::{self, quoted};
 use crate::tree;
 use crate::units::show_duration;
 
+/// What was to be added has errors. Its text shows them with their places.
+#[derive(Debug, thiserror::Error)]
+#[error("{}", problems.render(request, false).trim_end())]
+pub struct BadAddition {
+    problems: Problems,
+    request: Source,
+}
+
 impl Scenario {
     /// Appends a fault that begins `at_ns` after the first phase did. `keys` are those of a line of `faults`, without
-    /// `at`. `Err` is the text of the errors, and then nothing has changed.
-    pub fn add_fault(&mut self, keys: &str, at_ns: u64) -> Result<(), String> {
+    /// `at`. After an error nothing has changed.
+    pub fn add_fault(&mut self, keys: &str, at_ns: u64) -> Result<(), BadAddition> {
         let keys = keys.trim();
         let text = if keys.starts_with('{') { format!("fault = {keys}") } else { format!("fault = {{ {keys} }}") };
         let before = self.faults.len();
@@ -28,30 +36,18 @@ impl Scenario {
                 }
                 entries.push(tree::entry("at", TomlValue::Text(show_duration(at_ns))));
             }
-            let (mut line, details) = fault::read(&entry.node, cx.problems, cx.source)?;
+            let mut line = fault::read(&entry.node, cx.problems, cx.source)?;
             if line.label == line.action.word() {
                 line.label = self.free_label(line.action.word());
-            }
-            let is_taken = self.faults.iter().any(|known| known.label == line.label);
-            if !is_taken {
-                self.set_details(line.label.clone(), details);
             }
             self.faults.push(line);
             lint::last_fault(self, cx.problems, cx.source);
             Some(())
         });
-        if added.is_err() && self.faults.len() > before {
-            self.remove_last_fault();
+        if added.is_err() {
+            self.faults.truncate(before);
         }
         added
-    }
-
-    /// Undoes [`Self::add_fault`].
-    pub fn remove_last_fault(&mut self) {
-        let Some(line) = self.faults.pop() else { return };
-        if self.faults.iter().all(|known| known.label != line.label) {
-            self.set_details(line.label, fault::Details::default());
-        }
     }
 
     /// The second `kill` is called `kill-2`.
@@ -67,7 +63,7 @@ impl Scenario {
     }
 
     /// Reads an event as `on` takes it. Returns it with the ns that are to pass after it.
-    pub fn read_event(&self, text: &str) -> Result<(TriggerEvent, u64), String> {
+    pub fn read_event(&self, text: &str) -> Result<(TriggerEvent, u64), BadAddition> {
         read(format!("event = {}", quoted(text)), |entry, cx| {
             let entries = [entry];
             let mut fields = Fields::new("a wait", 0..0, &entries);
@@ -79,28 +75,33 @@ impl Scenario {
     }
 
     /// Appends a program with one instance. `keys` are those of its table.
-    pub fn add_program(&mut self, name: &str, keys: &str) -> Result<(), String> {
-        let before = self.programs().len();
+    pub fn add_program(&mut self, name: &str, keys: &str) -> Result<(), BadAddition> {
+        let before = self.programs.len();
         let added = read(format!("{} = {{ {keys} }}", toml_text::key(name)), |entry, cx| {
-            self.programs_mut().push(program::read(&entry, cx)?);
+            self.programs.push(program::read(&entry, cx)?);
             lint::programs(self, cx.problems, cx.source);
             Some(())
         });
-        added.inspect_err(|_| self.programs_mut().truncate(before))
+        added.inspect_err(|_| self.programs.truncate(before))
     }
 }
 
 /// Reads a document with one key.
-fn read<T>(text: String, read: impl FnOnce(Entry, &mut Context<'_>) -> Option<T>) -> Result<T, String> {
+fn read<T>(text: String, read: impl FnOnce(Entry, &mut Context<'_>) -> Option<T>) -> Result<T, BadAddition> {
     let source = Source { path: "request".to_owned(), sets_from: text.len(), text };
     let mut problems = Problems::default();
     let mut entries = document::parse(&source, &mut problems).into_iter();
-    let (first, second) = (entries.next(), entries.next());
-    if let Some(second) = second {
+    let first = entries.next();
+    if let Some(second) = entries.next() {
         problems.error(code::SYNTAX, second.key_span, "a request has one fault");
     }
-    let first = first.filter(|_| !problems.has_errors());
-    let value = first.and_then(|entry| read(entry, &mut Context { problems: &mut problems, source: &source }));
+    if let Some(entry) = first
+        && !problems.has_errors()
+        && let Some(value) = read(entry, &mut Context { problems: &mut problems, source: &source })
+        && !problems.has_errors()
+    {
+        return Ok(value);
+    }
     problems.sort();
-    value.filter(|_| !problems.has_errors()).ok_or_else(|| problems.render(&source, false).trim_end().to_owned())
+    Err(BadAddition { problems, request: source })
 }

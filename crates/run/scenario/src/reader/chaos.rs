@@ -4,7 +4,6 @@ use history::Keep;
 
 use crate::diagnostic::{Problems, Source, Spanned, Suggest, code};
 use crate::document::{self, Entry, Fields, TomlValue};
-use crate::fault::security;
 use crate::model::chaos::{Chaos, ChaosWord};
 use crate::reader::timeline::KEEP_WORDS;
 use crate::{fault, units};
@@ -17,14 +16,13 @@ pub const NOT_RANDOM: &[(&str, &str)] = &[
 
 /// The words that `menu` may have.
 pub fn words() -> impl Iterator<Item = &'static str> {
-    ChaosWord::ALL.iter().map(|word| word.word()).chain(security::WORDS.iter().copied())
+    ChaosWord::ALL.iter().map(|word| word.word())
 }
 
 /// Reads `[chaos]` and its `keep`, which belongs to the scenario.
 pub(super) fn read(
     entry: &Entry,
     entries: &[Entry],
-    security_menu: &mut Vec<(&'static str, u32)>,
     problems: &mut Problems,
     source: &Source,
 ) -> (Option<Chaos>, Option<Spanned<Keep>>) {
@@ -37,9 +35,8 @@ pub(super) fn read(
     let every = fields.read("every", problems, source, units::distribution);
     let every = fields.require("every", every, problems);
     let menu = fields.get("menu").map(|entry| menu(entry, problems));
-    let menu = fields.require("menu", menu, problems).unwrap_or_default();
-    security_menu.extend(menu.iter().filter(|(word, _)| security::WORDS.contains(word)));
-    let menu = menu.into_iter().filter_map(|(word, weight)| Some((ChaosWord::named(word)?, weight))).collect();
+    let mut menu = fields.require("menu", menu, problems).unwrap_or_default();
+    menu.sort_by_key(|(word, _)| word.is_of_security());
     let swarm = fields.boolean("swarm", problems);
     let [on_event, chains, service] = ["on_event", "chains", "service"]
         .map(|key| fields.read(key, problems, source, units::share_or_none).map_or(0, |share| share.value));
@@ -65,7 +62,7 @@ pub(super) fn read(
 }
 
 /// Reads `{ kill = 4, cut = 5 }`: words with weights.
-pub fn menu(entry: &Entry, problems: &mut Problems) -> Vec<(&'static str, u32)> {
+pub fn menu(entry: &Entry, problems: &mut Problems) -> Vec<(ChaosWord, u32)> {
     let form = "a table of words and weights: menu = { kill = 4, cut = 5 }: of nine faults, four are kills";
     let TomlValue::Table(entries) = &entry.node.value else {
         problems
@@ -83,9 +80,9 @@ pub fn menu(entry: &Entry, problems: &mut Problems) -> Vec<(&'static str, u32)> 
     entries.iter().filter_map(|entry| menu_line(entry, problems)).collect()
 }
 
-fn menu_line(entry: &Entry, problems: &mut Problems) -> Option<(&'static str, u32)> {
+fn menu_line(entry: &Entry, problems: &mut Problems) -> Option<(ChaosWord, u32)> {
     let key = entry.key.as_str();
-    let Some(word) = words().find(|word| *word == key) else {
+    let Some(word) = ChaosWord::named(key) else {
         let span = entry.key_span.clone();
         if let Some((_, why)) = NOT_RANDOM.iter().find(|(word, _)| *word == key) {
             problems.error(code::UNKNOWN_WORD, span, format!("`{key}` cannot be drawn at random")).label(*why);

@@ -7,7 +7,7 @@ use crate::model::content::{Piece, Template, Values};
 use crate::model::shape::RateSource;
 use crate::model::{Load, Work};
 use crate::reader::context::Context;
-use crate::units::{self, Refusal};
+use crate::units::{self, ParseError};
 
 pub(super) const KEYS: [&str; 6] = ["compressible", "template", "value", "lines", "headers", "record"];
 
@@ -57,13 +57,13 @@ pub(super) fn read(fields: &mut Fields<'_>, load: &mut Load, cx: &mut Context<'_
 }
 
 /// `4x`, or the share that compression saves: `75%`. In hundredths.
-fn ratio(text: &str) -> Result<u64, Refusal> {
+fn ratio(text: &str) -> Result<u64, ParseError> {
     let ratio = match text.trim().strip_suffix(['x', 'X', '×']) {
         Some(times) => units::percent(&format!("{}%", times.trim())),
         None => units::percent(text).and_then(|saved| 1_000_000u64.checked_div(10_000u64.checked_sub(saved)?)),
     };
     ratio.filter(|ratio| (100..=2_000).contains(ratio)).ok_or_else(|| {
-        Refusal::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{text}` is no ratio of compression"))
+        ParseError::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{text}` is no ratio of compression"))
             .label("from `1x` to `20x`; `4x` and `75%` both leave a quarter")
     })
 }
@@ -82,33 +82,33 @@ fn lines(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Option<Spanned<Values
 }
 
 /// A template in which `{id}` needs no `$`. A `value` that names a file has become `lines` before.
-fn value(text: &str) -> Result<Template, Refusal> {
+fn value(text: &str) -> Result<Template, ParseError> {
     // The first reading has the right places for its mistakes.
     template(text)?;
     template(&text.replace("${id}", "{id}").replace("{id}", "${id}"))
 }
 
 /// A text with fields like `${int(1..100)}`.
-fn template(text: &str) -> Result<Template, Refusal> {
+fn template(text: &str) -> Result<Template, ParseError> {
     let mut pieces = Vec::new();
     let mut at = 0;
     while let Some(start) = text[at..].find("${").map(|found| at + found) {
         let Some(end) = text[start..].find('}').map(|found| start + found + 1) else {
-            return Err(Refusal::new(code::SYNTAX, start..text.len(), "this field has no end").label("add `}`"));
+            return Err(ParseError::new(code::SYNTAX, start..text.len(), "this field has no end").label("add `}`"));
         };
         pieces.push(Piece::Text(text[at..start].to_owned()));
-        pieces.push(field(&text[start + 2..end - 1]).map_err(|refusal| refusal.shifted(start + 2))?);
+        pieces.push(field(&text[start + 2..end - 1]).map_err(|error| error.shifted(start + 2))?);
         at = end;
     }
     pieces.push(Piece::Text(text[at..].to_owned()));
     let template = Template { text: text.to_owned(), pieces };
     if template.size() > TEXT_MAX {
-        return Err(Refusal::new(code::OUT_OF_RANGE, 0..text.len(), "this text is too long").label("at most 1MiB"));
+        return Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), "this text is too long").label("at most 1MiB"));
     }
     Ok(template)
 }
 
-fn field(text: &str) -> Result<Piece, Refusal> {
+fn field(text: &str) -> Result<Piece, ParseError> {
     let (name, argument) = text.split_once('(').map_or((text, None), |(name, rest)| (name, rest.strip_suffix(')')));
     let number = |text: &str| text.trim().replace('_', "").parse::<i64>().ok();
     let (piece, form) = match name.trim() {
@@ -130,12 +130,13 @@ fn field(text: &str) -> Result<Piece, Refusal> {
             (count.filter(|count| *count <= TEXT_MAX).map(Piece::Letters), "(20)")
         }
         other => {
-            let refusal = Refusal::new(code::UNKNOWN_WORD, 0..name.len(), format!("no such field: `{other}`"));
-            return Err(refusal.suggest(other, "fields", &FIELDS));
+            let error = ParseError::new(code::UNKNOWN_WORD, 0..name.len(), format!("no such field: `{other}`"));
+            return Err(error.suggest(other, "fields", &FIELDS));
         }
     };
-    piece.filter(|_| !form.is_empty() || text == name).ok_or_else(|| {
-        Refusal::new(code::OUT_OF_RANGE, 0..text.len(), "this field has wrong arguments")
-            .label(format!("like `${{{}{form}}}`", name.trim()))
-    })
+    match piece {
+        Some(piece) if !form.is_empty() || text == name => Ok(piece),
+        _ => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), "this field has wrong arguments")
+            .label(format!("like `${{{}{form}}}`", name.trim()))),
+    }
 }

@@ -2,7 +2,7 @@
 
 use crate::diagnostic::{Problems, Source, Spanned, code};
 use crate::document::{Fields, TomlValue, text};
-use crate::units::Refusal;
+use crate::units::ParseError;
 
 pub(super) struct Context<'a> {
     pub(super) problems: &'a mut Problems,
@@ -10,13 +10,13 @@ pub(super) struct Context<'a> {
 }
 
 /// Reads a name that is also a valid name of a folder.
-pub(super) fn file_name(text: &str) -> Result<String, Refusal> {
+pub(super) fn file_name(text: &str) -> Result<String, ParseError> {
     let good = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' || c == '_';
     match text.char_indices().find(|(_, c)| !good(*c)) {
         None if !text.is_empty() && text.len() <= 80 => Ok(text.to_owned()),
-        Some((at, c)) => Err(Refusal::new(code::OUT_OF_RANGE, at..at + c.len_utf8(), format!("`{c}` in a name"))
+        Some((at, c)) => Err(ParseError::new(code::OUT_OF_RANGE, at..at + c.len_utf8(), format!("`{c}` in a name"))
             .label("lower-case letters, digits, `-` and `_`")),
-        None => Err(Refusal::new(code::OUT_OF_RANGE, 0..text.len(), "a name has 1 to 80 characters")),
+        None => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), "a name has 1 to 80 characters")),
     }
 }
 

@@ -6,11 +6,11 @@ use runtime::Work;
 
 use crate::diagnostic::{Problems, Source};
 use crate::document::{Entry, Fields, duration, table};
-use crate::model::costs::{Figure, Figures, IDEAL};
+use crate::model::costs::{Figure, Figures, IDEAL, NamedFigure};
 use crate::model::{DiskSpec, Hardware, LinkSpec};
 use crate::presets::PRESETS;
 use crate::reader::context::{Context, host_lists};
-use crate::units::{self, Refusal};
+use crate::units::{self, ParseError};
 use crate::{formula, term};
 
 /// The values of the profile are among the entries by now.
@@ -38,11 +38,14 @@ pub(crate) fn read(span: Range<usize>, entries: &[Entry], problems: &mut Problem
     costs.kernel.sendfile = fields.read("sendfile", cx.problems, source, units::size).map(|found| found.value);
     let open_files = fields.integer("open_files", 64..=1 << 20, cx.problems);
     costs.kernel.open_files = open_files.and_then(|found| found.value.try_into().ok());
-    (hardware.link, hardware.disk, costs.all) = parts(&mut fields, cx);
+    let of_all = parts(&mut fields, cx);
+    hardware.link = of_all.link;
+    hardware.disk = of_all.disk;
+    costs.all = of_all.figures;
     for extra in fields.rest(term::is_host) {
         if let Some(inner) = table(&extra.node, &extra.key, cx.problems) {
             let mut inner = Fields::new(format!("[hardware.{}]", extra.key), extra.key_span.clone(), inner);
-            let (link, disk, figures) = parts(&mut inner, cx);
+            let Machine { link, disk, figures } = parts(&mut inner, cx);
             inner.finish(cx.problems);
             hardware.hosts.insert(extra.key.clone(), (link, disk));
             costs.hosts.insert(extra.key.clone(), figures);
@@ -70,21 +73,30 @@ impl Part<'_, '_> {
     }
 
     fn count(&mut self, key: &'static str, most: i64) {
-        let found = self.number(key, most);
-        self.figures.extend(found.map(|count| (self.name, key, Figure::Count(count))));
+        if let Some(count) = self.number(key, most) {
+            self.figures.push(NamedFigure { table: self.name, key, figure: Figure::Count(count) });
+        }
     }
 
-    fn figure(&mut self, key: &'static str, read: fn(&str) -> Result<Figure, Refusal>) {
-        let found = self.fields.read(key, self.cx.problems, self.cx.source, read);
-        self.figures.extend(found.map(|found| (self.name, key, found.value)));
+    fn figure(&mut self, key: &'static str, read: fn(&str) -> Result<Figure, ParseError>) {
+        if let Some(found) = self.fields.read(key, self.cx.problems, self.cx.source, read) {
+            self.figures.push(NamedFigure { table: self.name, key, figure: found.value });
+        }
     }
 }
 
-fn times(text: &str) -> Result<Figure, Refusal> {
+fn times(text: &str) -> Result<Figure, ParseError> {
     formula::distribution(text, formula::short_time).map(Figure::Times)
 }
 
-fn parts(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> (LinkSpec, DiskSpec, Figures) {
+/// What a table says of all hosts, or of one.
+struct Machine {
+    link: LinkSpec,
+    disk: DiskSpec,
+    figures: Figures,
+}
+
+fn parts(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Machine {
     let mut link = LinkSpec::default();
     let mut disk = DiskSpec::default();
     let mut figures = Figures::new();
@@ -131,7 +143,9 @@ fn parts(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> (LinkSpec, DiskSpec, 
         part.figure("wake_up", times);
         part.figure("pause", times);
         part.figure("pause_every", |text| formula::interval(text).map(Figure::Time));
-        Work::WORDS.iter().for_each(|(word, _)| part.figure(word, |text| formula::price(text).map(Figure::Price)));
+        for (word, _) in Work::WORDS {
+            part.figure(word, |text| formula::price(text).map(Figure::Price));
+        }
     });
-    (link, disk, figures)
+    Machine { link, disk, figures }
 }

@@ -16,7 +16,7 @@ use crate::model::{
 };
 use crate::reader::context::Context;
 use crate::reader::{content, handling, swarm};
-use crate::units::{self, Refusal};
+use crate::units::{self, ParseError};
 use crate::{formula, term};
 
 const KINDS: [&str; 5] = ["produce", "consume", "transact", "echo", "unusual"];
@@ -66,7 +66,7 @@ pub(super) fn load(entry: &Entry, all: &[Entry], conduct: Conduct, cx: &mut Cont
             options.reads_committed = true;
             consume(&mut fields, from, Some(&entry.key), &mut options.shape, cx)
         }
-        Some("unusual") => unusual(&mut fields, entry, &mut options.shape, cx),
+        Some("unusual") => unusual(&mut fields, entry, cx),
         Some(_) => echo(&mut fields, cx),
         None => {
             if !fields.has("admin") {
@@ -151,7 +151,8 @@ fn read_protocol(fields: &mut Fields<'_>, load: &mut Load, cx: &mut Context<'_>)
     if api == ApiKey::Fetch {
         shape.has_fetch_session = fields.boolean("fetch_session", cx.problems).map(|found| found.value);
         let mut size = |key| fields.read(key, cx.problems, cx.source, units::size).map(|found| found.value);
-        (shape.fetch_min, shape.fetch_max) = (size("fetch_min"), size("fetch_max"));
+        shape.fetch_min = size("fetch_min");
+        shape.fetch_max = size("fetch_max");
     }
     let versions = i64::from(api.min_version())..=i64::from(api.max_version());
     let version = if is_pipeline { None } else { fields.integer("api_version", versions, cx.problems) };
@@ -165,7 +166,7 @@ fn read_protocol(fields: &mut Fields<'_>, load: &mut Load, cx: &mut Context<'_>)
     cx.problems.error(code::NOT_TOGETHER, version.span, "this load cannot have this `api_version`").label(why);
 }
 
-fn unusual(fields: &mut Fields<'_>, entry: &Entry, shape: &mut Shape, cx: &mut Context<'_>) -> Option<Work> {
+fn unusual(fields: &mut Fields<'_>, entry: &Entry, cx: &mut Context<'_>) -> Option<Work> {
     if !entry.key.bytes().all(|letter| letter.is_ascii_alphanumeric() || b"._-".contains(&letter)) {
         cx.problems
             .error(code::OUT_OF_RANGE, entry.key_span.clone(), "the topics of this load cannot be named after it")
@@ -173,8 +174,7 @@ fn unusual(fields: &mut Fields<'_>, entry: &Entry, shape: &mut Shape, cx: &mut C
     }
     let rate = fields.read("rate", cx.problems, cx.source, units::rate).map_or(UNUSUAL_RATE, |found| found.value);
     let kind = fields.word("unusual", Unusual::WORDS, &[], cx.problems)?;
-    shape.unusual = Some((kind.value, rate));
-    Some(Work::Consume { topic: Spanned::new(String::new(), kind.span), group: None })
+    Some(Work::Unusual { kind: kind.value, rate })
 }
 
 /// Reads rate, arrivals and size. An invalid value is reported and replaced, so that no problems follow from a
@@ -183,8 +183,10 @@ fn pace(fields: &mut Fields<'_>, shape: &mut Shape, cx: &mut Context<'_>) -> Pac
     let rate = fields.read("rate", cx.problems, cx.source, |text| match text {
         "phase" => Ok((RateSource::Phases, None)),
         _ if text.starts_with("steps") => Ok((RateSource::Steps(formula::steps(text)?), None)),
-        _ if text.contains("..") => Err(Refusal::new(code::BAD_RATE, 0..text.len(), "a ramp is the `rate` of a phase")
-            .label("write `rate = \"phase\"` here")),
+        _ if text.contains("..") => {
+            Err(ParseError::new(code::BAD_RATE, 0..text.len(), "a ramp is the `rate` of a phase")
+                .label("write `rate = \"phase\"` here"))
+        }
         _ => Ok((RateSource::Fixed, Some(units::rate(text)?))),
     });
     let (rate, arrivals) = if fields.peek("arrivals").starts_with("burst") {
@@ -263,7 +265,7 @@ fn produce(fields: &mut Fields<'_>, shape: &mut Shape, conduct: Conduct, cx: &mu
     })
 }
 
-fn keys(text: &str, shape: &mut Shape) -> Result<Keys, Refusal> {
+fn keys(text: &str, shape: &mut Shape) -> Result<Keys, ParseError> {
     match text {
         "none" => Ok(Keys::None),
         "seq" => Ok(Keys::Seq),
@@ -279,7 +281,7 @@ fn keys(text: &str, shape: &mut Shape) -> Result<Keys, Refusal> {
             .filter(|number| *number > 0)
             .map(Keys::Uniform)
             .ok_or_else(|| {
-                Refusal::new(code::UNKNOWN_WORD, 0..text.len(), format!("no such keys: `{text}`"))
+                ParseError::new(code::UNKNOWN_WORD, 0..text.len(), format!("no such keys: `{text}`"))
                     .label("`none`, `seq`, `uniform(1000)` or `zipf(1000, 1.1)`")
             }),
     }
@@ -312,7 +314,7 @@ fn consume(
     cx: &mut Context<'_>,
 ) -> Option<Work> {
     let name = fields.read("group", cx.problems, cx.source, |text| match text {
-        "" => Err(Refusal::new(code::OUT_OF_RANGE, 0..0, "a group needs a name")),
+        "" => Err(ParseError::new(code::OUT_OF_RANGE, 0..0, "a group needs a name")),
         name => Ok(name.to_owned()),
     });
     let every = if pipeline.is_some() { TRANSACTION_EVERY } else { Group::COMMIT };
@@ -358,16 +360,18 @@ fn consume(
 }
 
 /// `every 1s`.
-fn commit(text: &str, is_of_pipeline: bool) -> Result<u64, Refusal> {
+fn commit(text: &str, is_of_pipeline: bool) -> Result<u64, ParseError> {
     let Some(time) = text.strip_prefix("every ") else {
         let others = if is_of_pipeline { "" } else { ", `after work` or `before work`" };
-        return Err(Refusal::new(code::UNKNOWN_WORD, 0..text.len(), format!("no such `commit`: `{text}`"))
+        return Err(ParseError::new(code::UNKNOWN_WORD, 0..text.len(), format!("no such `commit`: `{text}`"))
             .label(format!("like `every 1s`{others}")));
     };
     match units::duration(time) {
-        Ok(0) => Err(Refusal::new(code::OUT_OF_RANGE, 0..text.len(), "a commit takes time").label("like `every 1s`")),
+        Ok(0) => {
+            Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), "a commit takes time").label("like `every 1s`"))
+        }
         Ok(time) => Ok(time),
-        Err(refusal) => Err(refusal.shifted(text.len() - time.len())),
+        Err(error) => Err(error.shifted(text.len() - time.len())),
     }
 }
 
@@ -378,7 +382,7 @@ fn echo(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Option<Work> {
             (true, [term::NodeTerm::Host(from)], [term::NodeTerm::Host(to)]) if from != to => {
                 Ok((from.clone(), to.clone()))
             }
-            _ => Err(Refusal::new(code::BAD_TERM, 0..text.len(), "an echo goes from one host to another")
+            _ => Err(ParseError::new(code::BAD_TERM, 0..text.len(), "an echo goes from one host to another")
                 .label("like `b2 -> b1`")),
         }
     });

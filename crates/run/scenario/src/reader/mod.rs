@@ -1,6 +1,6 @@
 //! Turns a document into a [`Scenario`], table by table.
 
-mod added;
+pub(crate) mod added;
 pub(super) mod chaos;
 mod content;
 mod context;
@@ -48,11 +48,11 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
 
     let cluster = top.table("cluster", cx.problems).map(|(entry, entries)| cluster(entry, entries, timers, &mut cx));
     let cluster = top.require("cluster", cluster, cx.problems);
-    let mut hardware = match top.table("hardware", cx.problems) {
+    let hardware = match top.table("hardware", cx.problems) {
         Some((entry, entries)) => hardware::read(entry.key_span.clone(), entries, cx.problems, source),
         None => Hardware::default(),
     };
-    hardware.costs.security =
+    let security =
         top.table("security", cx.problems).and_then(|(entry, entries)| security::read(entry, entries, &mut cx));
     let topics = match top.table("topics", cx.problems) {
         Some((_, entries)) => entries.iter().filter_map(|entry| topic(entry, root, &mut cx)).collect(),
@@ -70,7 +70,7 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
     let timeline = top.table("timeline", cx.problems).map(|(entry, entries)| timeline(entry, entries, &mut cx));
     let timeline = top.require("timeline", timeline, cx.problems);
     let (chaos, chaos_keep) = match top.table("chaos", cx.problems) {
-        Some((entry, entries)) => chaos::read(entry, entries, &mut hardware.costs.security_menu, cx.problems, source),
+        Some((entry, entries)) => chaos::read(entry, entries, cx.problems, source),
         None => (None, None),
     };
     let swarm = match top.table("swarm", cx.problems) {
@@ -84,8 +84,7 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
     top.get("themes");
     top.finish(cx.problems);
 
-    let Timeline { phases, faults, details, max_concurrent, core_first, early_end, fail_fast } =
-        timeline.unwrap_or_default();
+    let Timeline { phases, faults, max_concurrent, core_first, early_end, fail_fast } = timeline.unwrap_or_default();
     // A file of rates may be far longer than the scenario, whose text is in every report.
     let length = phases.iter().fold(0_u64, |sum, phase| sum.saturating_add(phase.length));
     for load in &mut loads {
@@ -93,15 +92,17 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
             steps.retain(|step| step.from <= length);
         }
     }
-    let mut scenario = Scenario {
+    Some(Scenario {
         schema: schema?,
         name: name?.value,
         about: about?.value.to_owned(),
         tags: tags.into_iter().map(|tag| tag.value).collect(),
         cluster: cluster?,
         hardware,
+        security,
         topics,
         loads,
+        programs,
         phases,
         faults,
         max_concurrent,
@@ -111,12 +112,7 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
         chaos,
         swarm,
         expect: expect?,
-    };
-    *scenario.programs_mut() = programs;
-    for (index, details) in details.into_iter().enumerate() {
-        scenario.set_details(scenario.faults[index].label.clone(), details);
-    }
-    Some(scenario)
+    })
 }
 
 /// `default`: the timeouts of a file that does not name any.

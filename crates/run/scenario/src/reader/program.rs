@@ -8,7 +8,7 @@ use crate::diagnostic::{Spanned, Suggest, code};
 use crate::document::{Entry, Fields, duration, read_at, table};
 use crate::model::program::{Copies, Identity, Life, Pattern, Program, Promise, Says};
 use crate::reader::context::{Context, file_name};
-use crate::units::Refusal;
+use crate::units::ParseError;
 
 const STARTUP: u64 = 30_000_000_000;
 const PATIENCE: u64 = 60_000_000_000;
@@ -36,7 +36,9 @@ pub(super) fn read(entry: &Entry, cx: &mut Context<'_>) -> Option<Program> {
     let patience = duration(&mut fields, "patience", cx.problems, cx.source);
     let mut of_copies =
         promises.iter().map(|it| &it.span).chain(filters.iter().filter(|it| it.value).map(|it| &it.span));
-    if let Some(span) = of_copies.next().filter(|_| !fields.has("copies")) {
+    if let Some(span) = of_copies.next()
+        && !fields.has("copies")
+    {
         cx.problems
             .error(code::NOT_TOGETHER, span.clone(), "this is about copies, and the program has none")
             .label("add `copies = { from = \"orders\", to = \"invoices\", match = \"key\" }`");
@@ -109,13 +111,13 @@ fn copies(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Option<Copies> {
     Some(Copies { from: from?, to: to?, by: by?.value })
 }
 
-fn identity(text: &str) -> Result<Identity, Refusal> {
+fn identity(text: &str) -> Result<Identity, ParseError> {
     match (text, text.split_once(':')) {
         ("key", _) => Ok(Identity::Key),
         ("value", _) => Ok(Identity::Value),
         (_, Some(("header", name))) if !name.is_empty() => Ok(Identity::Header(name.to_owned())),
         (_, Some(("json", pointer))) if pointer.starts_with('/') => Ok(Identity::Json(pointer.to_owned())),
-        _ => Err(Refusal::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{text}` is no part of a record"))
+        _ => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{text}` is no part of a record"))
             .label("`key`, `value`, `header:NAME`, or a JSON pointer like `json:/id`")),
     }
 }
@@ -143,11 +145,11 @@ fn says(fields: &mut Fields<'_>, cx: &mut Context<'_>) -> Says {
     Says { accepted, done }
 }
 
-fn pattern(text: &str) -> Result<Pattern, Refusal> {
-    let refusal = |title: String| Refusal::new(code::OUT_OF_RANGE, 0..text.len(), title);
+fn pattern(text: &str) -> Result<Pattern, ParseError> {
+    let error = |title: String| ParseError::new(code::OUT_OF_RANGE, 0..text.len(), title);
     match Regex::new(text) {
         Ok(regex) if regex.captures_len() > 1 => Ok(Pattern(regex)),
-        Ok(_) => Err(refusal("this pattern names no record".to_owned()).label(r"put a group around it: 'sent (\S+)'")),
-        Err(error) => Err(refusal("this is no regular expression".to_owned()).label(error.to_string())),
+        Ok(_) => Err(error("this pattern names no record".to_owned()).label(r"put a group around it: 'sent (\S+)'")),
+        Err(why) => Err(error("this is no regular expression".to_owned()).label(why.to_string())),
     }
 }

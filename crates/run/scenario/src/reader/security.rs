@@ -11,7 +11,7 @@ use crate::document::{Entry, Fields, read_at, table};
 use crate::model::security::{NEEDED, Security};
 use crate::reader::context::{Context, file_name, host_lists};
 use crate::rights;
-use crate::units::{self, Refusal};
+use crate::units::{self, ParseError};
 
 const ACLS_MAX: usize = 100_000;
 
@@ -38,8 +38,8 @@ pub(super) fn read(entry: &Entry, entries: &[Entry], cx: &mut Context<'_>) -> Op
     let quotas = fields.table("quotas", cx.problems).map_or(&[][..], |(_, entries)| entries);
     let quotas = Vec::from_iter(quotas.iter().filter_map(|entry| quotas_of(entry, cx)));
     fields.finish(cx.problems);
-    if let Some(mechanism) =
-        mechanism.as_ref().filter(|_| protocol.as_ref().is_some_and(|it| it.value == Protocol::Ssl))
+    if let Some(mechanism) = &mechanism
+        && protocol.as_ref().is_some_and(|it| it.value == Protocol::Ssl)
     {
         cx.problems
             .warning(code::IN_VAIN, mechanism.span.clone(), "the protocol SSL has no mechanism")
@@ -83,9 +83,10 @@ fn quotas_of(user: &Entry, cx: &mut Context<'_>) -> Option<(Spanned<String>, BTr
 }
 
 /// In thousandths.
-fn quota(key: Key, text: &str) -> Result<u64, Refusal> {
+fn quota(key: Key, text: &str) -> Result<u64, ParseError> {
     let is_bytes = matches!(key, Key::Produce | Key::Fetch);
-    let value = match text.strip_suffix('%').filter(|_| key == Key::RequestTime).unwrap_or(text).parse::<f64>() {
+    let digits = if key == Key::RequestTime { text.strip_suffix('%').unwrap_or(text) } else { text };
+    let value = match digits.parse::<f64>() {
         Err(_) if is_bytes => units::size(text.strip_suffix("/s").unwrap_or(text))? as f64,
         number => number.unwrap_or_default(),
     };
@@ -97,7 +98,8 @@ fn quota(key: Key, text: &str) -> Result<u64, Refusal> {
     } else {
         "a number from 0.001 to 1e12"
     };
-    Err(Refusal::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{}` cannot be `{text}`", key.name())).label(wanted))
+    Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), format!("`{}` cannot be `{text}`", key.name()))
+        .label(wanted))
 }
 
 #[cfg(test)]

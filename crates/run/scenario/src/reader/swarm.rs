@@ -6,7 +6,7 @@ use crate::diagnostic::{Problems, Source, Suggest, closest, code};
 use crate::document::{Entry, TomlNode, TomlValue, read_at};
 use crate::model::swarm::{Choice, Drawn, Key, Kind, PLACES, SwarmLine};
 use crate::property::{self, PropertyProblem};
-use crate::units::{self, Refusal};
+use crate::units::{self, ParseError};
 
 /// Reads `[swarm]`.
 pub(super) fn read(entries: &[Entry], problems: &mut Problems, source: &Source) -> Vec<SwarmLine> {
@@ -128,57 +128,55 @@ impl Reader<'_> {
 }
 
 /// `1..5`, `log(1KiB..1MiB)`.
-fn range(text: &str, key: Key, name: &str) -> Result<Choice, Refusal> {
+fn range(text: &str, key: Key, name: &str) -> Result<Choice, ParseError> {
     let whole = || 0..text.len();
     let (inner, at, log) = match text.strip_prefix("log(") {
         Some(rest) => match rest.strip_suffix(')') {
             Some(inner) => (inner, 4, true),
-            None => return Err(Refusal::new(code::OUT_OF_RANGE, whole(), format!("`{text}` lacks a `)`"))),
+            None => return Err(ParseError::new(code::OUT_OF_RANGE, whole(), format!("`{text}` lacks a `)`"))),
         },
         None => (text, 0, false),
     };
     let (from, to) = inner.split_once("..").unwrap_or((inner, ""));
     let to_at = at + from.len() + 2;
-    let end = |text: &str, at: usize| -> Result<u64, Refusal> {
+    let end = |text: &str, at: usize| -> Result<u64, ParseError> {
         let trimmed = text.trim();
         match value(trimmed, key, name) {
             Ok(Drawn::Number(number)) => Ok(number),
             Ok(Drawn::Word(word)) => {
-                Err(Refusal::new(code::OUT_OF_RANGE, at..at + text.len(), format!("`{word}` is no end of a range"))
+                Err(ParseError::new(code::OUT_OF_RANGE, at..at + text.len(), format!("`{word}` is no end of a range"))
                     .label("words stand in a list: [\"one\", \"two\"]"))
             }
-            Err(refusal) => Err(refusal.shifted(at + (text.len() - text.trim_start().len()))),
+            Err(error) => Err(error.shifted(at + (text.len() - text.trim_start().len()))),
         }
     };
     let from = end(from, at)?;
     let to = end(to, to_at)?;
     if from > to {
-        return Err(Refusal::new(code::OUT_OF_RANGE, whole(), "the range ends before it begins"));
+        return Err(ParseError::new(code::OUT_OF_RANGE, whole(), "the range ends before it begins"));
     }
     if log && from == 0 {
-        return Err(Refusal::new(code::OUT_OF_RANGE, whole(), "a logarithmic range cannot begin at 0")
+        return Err(ParseError::new(code::OUT_OF_RANGE, whole(), "a logarithmic range cannot begin at 0")
             .label("begin at the smallest that makes a difference, or take the log away"));
     }
     Ok(if log { Choice::Log(from, to) } else { Choice::Even(from, to) })
 }
 
 /// One value of a key.
-pub(super) fn value(text: &str, key: Key, name: &str) -> Result<Drawn, Refusal> {
+pub(super) fn value(text: &str, key: Key, name: &str) -> Result<Drawn, ParseError> {
     let whole = || 0..text.len();
-    let within = |number: u64, range: &RangeInclusive<u64>| {
-        if range.contains(&number) {
-            return Ok(Drawn::Number(number));
-        }
-        Err(Refusal::new(code::OUT_OF_RANGE, whole(), format!("`{name}` = {text} is out of range")).label(format!(
-            "from {} to {}",
-            range.start(),
-            range.end()
-        )))
-    };
+    let within =
+        |number: u64, range: &RangeInclusive<u64>| {
+            if range.contains(&number) {
+                return Ok(Drawn::Number(number));
+            }
+            Err(ParseError::new(code::OUT_OF_RANGE, whole(), format!("`{name}` = {text} is out of range"))
+                .label(format!("from {} to {}", range.start(), range.end())))
+        };
     match key.kind() {
         Kind::Count(range) => match text.parse() {
             Ok(number) => within(number, &range),
-            Err(_) => Err(Refusal::new(code::WRONG_TYPE, whole(), format!("`{text}` is no whole number"))),
+            Err(_) => Err(ParseError::new(code::WRONG_TYPE, whole(), format!("`{text}` is no whole number"))),
         },
         Kind::Duration => units::duration(text).map(Drawn::Number),
         Kind::Share => units::share_or_none(text).map(|share| Drawn::Number(share.into())),
@@ -186,7 +184,7 @@ pub(super) fn value(text: &str, key: Key, name: &str) -> Result<Drawn, Refusal> 
         Kind::Rate => units::rate(text).map(Drawn::Number),
         Kind::Size(range) => within(units::size(text)?, &range),
         Kind::Word(words) if words.contains(&text) => Ok(Drawn::Word(text.to_owned())),
-        Kind::Word(words) => Err(Refusal::new(code::UNKNOWN_WORD, whole(), format!("`{name}` cannot be `{text}`"))
+        Kind::Word(words) => Err(ParseError::new(code::UNKNOWN_WORD, whole(), format!("`{name}` cannot be `{text}`"))
             .suggest(text, "words here", words)),
         Kind::Property(of) => {
             let number = if text.parse::<i64>().is_err() && name.ends_with(".bytes") {
@@ -202,27 +200,28 @@ pub(super) fn value(text: &str, key: Key, name: &str) -> Result<Drawn, Refusal> 
                 Ok(()) => Ok(drawn),
                 Err(PropertyProblem::Name) => {
                     let known = property::names(of);
-                    let mut refusal = Refusal::new(
+                    let mut error = ParseError::new(
                         code::UNKNOWN_PROPERTY,
                         whole(),
                         format!("`{name}` is no property that this version acts on"),
                     );
                     if let Some(best) = closest(name, &known) {
-                        refusal = refusal.label(format!("did you mean `{best}`?"));
+                        error = error.label(format!("did you mean `{best}`?"));
                     } else {
-                        refusal.notes.push("`simctl check --properties` lists the supported ones".to_owned());
+                        error.notes.push("`simctl check --properties` lists the supported ones".to_owned());
                     }
-                    Err(refusal)
+                    Err(error)
                 }
                 Err(PropertyProblem::Ours) => {
-                    Err(Refusal::new(code::UNKNOWN_PROPERTY, whole(), format!("`{name}` follows from the scenario"))
+                    Err(ParseError::new(code::UNKNOWN_PROPERTY, whole(), format!("`{name}` follows from the scenario"))
                         .label("take this line out"))
                 }
                 Err(PropertyProblem::Idle(why)) => {
-                    Err(Refusal::new(code::UNKNOWN_PROPERTY, whole(), format!("`{name}` has no effect")).label(why))
+                    Err(ParseError::new(code::UNKNOWN_PROPERTY, whole(), format!("`{name}` has no effect")).label(why))
                 }
                 Err(PropertyProblem::Value(wanted)) => {
-                    Err(Refusal::new(code::OUT_OF_RANGE, whole(), format!("`{name}` cannot be `{text}`")).label(wanted))
+                    Err(ParseError::new(code::OUT_OF_RANGE, whole(), format!("`{name}` cannot be `{text}`"))
+                        .label(wanted))
                 }
             }
         }

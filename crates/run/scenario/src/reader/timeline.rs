@@ -12,15 +12,13 @@ use crate::model::shape::Pacing;
 use crate::model::{Allow, Expect, Phase, Reach};
 use crate::reach::{self, EventTerm};
 use crate::reader::context::{Context, file_name};
-use crate::units::{self, Refusal};
+use crate::units::{self, ParseError};
 use crate::{fault, formula, slo};
 
 #[derive(Default)]
 pub(super) struct Timeline {
     pub phases: Vec<Phase>,
     pub faults: Vec<fault::FaultLine>,
-    /// Those of each fault.
-    pub details: Vec<fault::Details>,
     pub max_concurrent: Option<u32>,
     pub core_first: bool,
     pub early_end: bool,
@@ -42,8 +40,7 @@ pub(super) fn timeline(entry: &Entry, entries: &[Entry], cx: &mut Context<'_>) -
             .label("at least one is needed");
     }
     let list = fields.list("faults", cx.problems).unwrap_or_default();
-    let (mut faults, details): (Vec<_>, Vec<_>) =
-        list.iter().filter_map(|node| fault::read(node, cx.problems, cx.source)).unzip();
+    let mut faults: Vec<_> = list.iter().filter_map(|node| fault::read(node, cx.problems, cx.source)).collect();
     let max_concurrent = fields.integer("max_concurrent", 1..=99, cx.problems);
     let core_first = fields.boolean("core_first", cx.problems);
     let early_end = fields.boolean("early_end", cx.problems);
@@ -53,7 +50,6 @@ pub(super) fn timeline(entry: &Entry, entries: &[Entry], cx: &mut Context<'_>) -
     Timeline {
         phases,
         faults,
-        details,
         max_concurrent: max_concurrent.and_then(|found| u32::try_from(found.value).ok()),
         core_first: core_first.is_some_and(|found| found.value),
         early_end: early_end.is_some_and(|found| found.value),
@@ -81,7 +77,7 @@ fn phase(node: &TomlNode, cx: &mut Context<'_>) -> Option<Phase> {
     let name = fields.read("name", cx.problems, cx.source, file_name);
     let name = fields.require("name", name, cx.problems);
     let length = fields.read("for", cx.problems, cx.source, |text| match units::duration(text)? {
-        0 => Err(Refusal::new(code::OUT_OF_RANGE, 0..text.len(), "a phase of no length")),
+        0 => Err(ParseError::new(code::OUT_OF_RANGE, 0..text.len(), "a phase of no length")),
         length => Ok(length),
     });
     let length = fields.require("for", length, cx.problems);
@@ -94,7 +90,7 @@ fn phase(node: &TomlNode, cx: &mut Context<'_>) -> Option<Phase> {
         let most =
             limit("lag==").filter(|lag| *lag == 0).or_else(|| limit("lag<=")).or_else(|| limit("lag<")?.checked_sub(1));
         most.ok_or_else(|| {
-            Refusal::new(code::UNKNOWN_WORD, 0..text.len(), format!("no such end of a phase: `{text}`"))
+            ParseError::new(code::UNKNOWN_WORD, 0..text.len(), format!("no such end of a phase: `{text}`"))
                 .label("`lag == 0` or `lag < 1000`")
         })
     });

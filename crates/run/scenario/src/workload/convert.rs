@@ -32,7 +32,9 @@ fn table(key: &str, span: &Range<usize>, entries: Vec<Entry>) -> Entry {
 pub(super) fn document(workload: &Workload, stem: &str) -> Vec<Entry> {
     let Workload { topics: count, subscriptions, producers, .. } = workload;
     let name = workload.name.clone().unwrap_or_else(|| Spanned::new(stem.to_owned(), count.span.clone()));
-    let (mut topics, mut loads, mut readers) = (Vec::new(), Vec::new(), Vec::new());
+    let mut topics = Vec::new();
+    let mut loads = Vec::new();
+    let mut readers = Vec::new();
     for number in 0..count.value {
         let topic = format!("topic-{number}");
         topics.push(table(&topic, &count.span, vec![whole("partitions", &workload.partitions)]));
@@ -45,7 +47,8 @@ pub(super) fn document(workload: &Workload, stem: &str) -> Vec<Entry> {
             readers.push(TomlNode { span: span.clone(), value: TomlValue::Text(group) });
         }
     }
-    let (at, minutes) = (&name.span, &workload.minutes.span);
+    let at = &name.span;
+    let minutes = &workload.minutes.span;
     vec![
         entry("schema", at, TomlValue::Integer(2)),
         text("name", at, slug(&name.value)),

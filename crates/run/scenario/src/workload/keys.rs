@@ -117,7 +117,9 @@ impl Workload {
                 .error(code::OUT_OF_RANGE, self.subscriptions.span.clone(), format!("these are {groups} subscriptions"))
                 .label(format!("all topics together may have {MOST_GROUPS}"));
         }
-        if let Some(backlog) = self.backlog.as_ref().filter(|_| self.rate.value == 0 || groups == 0) {
+        if let Some(backlog) = &self.backlog
+            && (self.rate.value == 0 || groups == 0)
+        {
             problems
                 .error(code::NOT_TOGETHER, backlog.span.clone(), "a backlog needs consumers and a fixed rate")
                 .label("`producerRate`, `subscriptionsPerTopic` and `consumerPerSubscription` must be above 0");

@@ -42,7 +42,8 @@ pub(super) fn document(source: &Source, problems: &mut Problems) -> (Vec<Entry>,
 /// The entry of a line of `--set` that begins at `at`, if its key is one of a workload or resembles one.
 fn setting(at: usize, line: &str) -> Option<Entry> {
     let (written, value) = line.split_once('=')?;
-    let (key, word) = (written.trim(), value.trim());
+    let key = written.trim();
+    let word = value.trim();
     let is_table = word.starts_with('{');
     if is_table || key.contains('.') || closest(key, &keys::KEYS).is_none() {
         return None;

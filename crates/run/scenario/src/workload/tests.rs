@@ -80,7 +80,8 @@ fn no_damaged_workload_panics() {
     for round in 0..1_000 {
         let mut letters: Vec<char> = [STEADY, BACKLOG][round % 2].chars().collect();
         let mut piece = || pieces[random.random_range(..pieces.len())];
-        let (first, second) = (piece(), piece());
+        let first = piece();
+        let second = piece();
         let at = random.random_range(..letters.len() - 3);
         letters.splice(at..at + random.random_range(..3usize), first.chars());
         let set = format!("{}={second}", super::keys::KEYS[random.random_range(..super::keys::KEYS.len())]);

@@ -49,7 +49,7 @@ pub struct Impact {
 
 impl Impact {
     /// The effect of `action` on these hosts, or on the link between these sides.
-    pub fn of(
+    pub(crate) fn of_action(
         action: &Action,
         hosts: &[String],
         sides: Option<&(Vec<String>, Vec<String>)>,
@@ -162,6 +162,9 @@ impl Impact {
             },
             // Replicas of a new topic are placed on sound disks, and clients have none.
             Action::Topic(_) | Action::Upgrade(_) | Action::Client(_) | Action::Heal(_) => {}
+            Action::ForceError(_) => impact.worse_link(sides),
+            // Passwords and rights are those of clients. For a certificate see `Action::at_worst`.
+            Action::Security(_) => {}
         }
         // Clients have no replicas.
         impact.away.remove(&NodeId::NONE);

@@ -50,10 +50,10 @@ impl Wait {
             WHOLE => Awaited::Whole,
             PHASES_ENDED => Awaited::PhasesEnded,
             _ => {
-                let (event, delay) = scenario.read_event(text).map_err(|message| {
+                let (event, delay) = scenario.read_event(text).map_err(|error| {
                     let state = closest(text, &[WHOLE, PHASES_ENDED]);
                     let hint = state.map(|state| format!("there is no event `{text}`: did you mean `{state}`?"));
-                    ErrorKind::Invalid.because(hint.unwrap_or(message))
+                    ErrorKind::Invalid.because(hint.unwrap_or_else(|| error.to_string()))
                 })?;
                 Awaited::Event(event, delay)
             }

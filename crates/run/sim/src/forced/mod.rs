@@ -19,18 +19,12 @@ mod transactions;
 
 use protocol::{ApiKey, Chunks, ErrorCode};
 use runtime::WireMessage;
-use scenario::ForcedError;
-use world::{Forcing, StandIn};
+use world::StandIn;
 
 use self::refusal::Refusal;
 
-/// The error as the world takes it.
-pub fn forcing(ForcedError { code, times, .. }: ForcedError) -> Forcing {
-    Forcing { error: code.name(), times, stand_in: Box::new(move |request| stand_in(request, code)) }
-}
-
 /// `None` if the request is malformed, or if its response has no place for the error.
-fn stand_in(request: &WireMessage, error: ErrorCode) -> Option<StandIn> {
+pub fn stand_in(request: &WireMessage, error: ErrorCode) -> Option<StandIn> {
     let refusal = Refusal::new(request, error)?;
     if request.frame.api == ApiKey::Metadata {
         return partitions::metadata(&refusal);

@@ -59,7 +59,7 @@ fn subject_of(load: &Load) -> Option<Subject> {
         Work::Consume { .. } => (copies_to.is_none() && !shape.handling.works()).then_some(PATIENCE),
         _ => return None,
     };
-    shape.unusual.is_none().then(|| Subject::guest(&load.name.value, patience))
+    Some(Subject::guest(&load.name.value, patience))
 }
 
 fn ending_of<'a>(scenario: &Scenario, faults: &'a [FaultSpan]) -> Ending<'a> {

@@ -17,7 +17,7 @@ impl Driver<'_> {
         let now = self.now();
         let (reason, why) = if let Some(host) = down {
             ("nobody", format!("{host} is down already"))
-        } else if self.timeline.grown.details(&line.label).unclean && self.scenario.expect.keep != Keep::Nothing {
+        } else if line.details.unclean && self.scenario.expect.keep != Keep::Nothing {
             ("budget", "an unclean leader may lack committed records".to_owned())
         } else if impact.harms_data().next().is_some() && self.is_placing_replicas() {
             ("budget", "partitions are being created, and they rely on the disks that are sound now".to_owned())

@@ -8,12 +8,12 @@ use runtime::Observation;
 use scenario::hardware::disk_of;
 use scenario::node::{CONTROLLER_PORT, PORT};
 use scenario::{
-    Action, ClientAction, ClockAction, DiskAction, FaultLine, LinkTerm, MessageTerm, NetworkAction, ProcessAction,
-    Sides, Slower,
+    Action, ClientAction, ClockAction, DiskAction, FaultLine, ForcedError, LinkTerm, MessageTerm, NetworkAction,
+    ProcessAction, Sides, Slower,
 };
 use world::{
-    ClockFault, DiskFault, Drive, Fault, Glob, Link, MessageKind, Messages, NetworkFault, ProcessFault, Refinement,
-    ResetOf,
+    AnyFault, ClockFault, DiskFault, Drive, ForceError, Glob, Link, MessageKind, Messages, NetworkFault, ProcessFault,
+    Refinement, ResetOf,
 };
 
 use crate::forced;
@@ -37,8 +37,9 @@ impl Driver<'_> {
             Action::Process(action) => self.process(action, line, hosts, index, &mut down),
             Action::Disk(action) => self.disk(action, hosts),
             Action::Clock(action) => self.clock(action, hosts),
+            Action::ForceError(forced) => self.force_error(forced, links),
             // These begin once the timeline has them.
-            Action::Upgrade(_) if self.timeline.grown.details(&line.label).security.is_some() => Vec::new(),
+            Action::Security(_) => Vec::new(),
             Action::Upgrade(upgrade) => {
                 self.upgrade(index, line, *upgrade);
                 Vec::new()
@@ -60,10 +61,9 @@ impl Driver<'_> {
 
     /// The details of a fault, as the world takes them.
     fn refinement(&self, line: &FaultLine) -> Refinement {
-        let details = self.timeline.grown.details(&line.label);
+        let details = &line.details;
         let mut refinement = Refinement::default();
         refinement.chooses = self.chooser(details);
-        refinement.forces = details.forced.map(forced::forcing);
         refinement.files = details.files.as_deref().map(Glob::new);
         if let (Some(until), Action::Network(NetworkAction::LateMessage { by, .. })) = (&details.until, &line.action) {
             refinement.holds = true;
@@ -72,7 +72,13 @@ impl Driver<'_> {
         refinement
     }
 
-    fn network(&self, action: &NetworkAction, line: &FaultLine, hosts: &[String], links: Option<&Sides>) -> Vec<Fault> {
+    fn network(
+        &self,
+        action: &NetworkAction,
+        line: &FaultLine,
+        hosts: &[String],
+        links: Option<&Sides>,
+    ) -> Vec<AnyFault> {
         let faults = match (action, links) {
             (NetworkAction::Cut(term), Some(sides)) => vec![NetworkFault::Cut(self.link(&term.value, sides))],
             (NetworkAction::SlowLink { link: term, latency, jitter, mbit_s }, Some(sides)) => {
@@ -128,7 +134,15 @@ impl Driver<'_> {
                 None,
             ) => Vec::new(),
         };
-        faults.into_iter().map(Fault::from).collect()
+        faults.into_iter().map(AnyFault::from).collect()
+    }
+
+    fn force_error(&self, forced: &ForcedError, links: Option<&Sides>) -> Vec<AnyFault> {
+        let Some(sides) = links else { return Vec::new() };
+        let Messages { link, kinds, .. } = self.messages(&forced.requests, None, sides);
+        let mut fault = ForceError::new(link, kinds, forced.code, forced::stand_in);
+        fault.times = forced.times;
+        vec![AnyFault::ForceError(fault)]
     }
 
     fn process(
@@ -138,7 +152,7 @@ impl Driver<'_> {
         hosts: &[String],
         index: usize,
         down: &mut Vec<String>,
-    ) -> Vec<Fault> {
+    ) -> Vec<AnyFault> {
         let faults = match action {
             ProcessAction::Pause(_) => self.ids(hosts).into_iter().map(ProcessFault::Pause).collect(),
             ProcessAction::Kill(_) => {
@@ -182,10 +196,10 @@ impl Driver<'_> {
                 Vec::new()
             }
         };
-        faults.into_iter().map(Fault::from).collect()
+        faults.into_iter().map(AnyFault::from).collect()
     }
 
-    fn disk(&self, action: &DiskAction, hosts: &[String]) -> Vec<Fault> {
+    fn disk(&self, action: &DiskAction, hosts: &[String]) -> Vec<AnyFault> {
         let mut faults = Vec::new();
         for host in hosts {
             let Some(id) = self.cluster.id(host) else { continue };
@@ -216,17 +230,17 @@ impl Driver<'_> {
                 DiskAction::ZeroTail(_) => DiskFault::ZeroTail { disk },
             });
         }
-        faults.into_iter().map(Fault::from).collect()
+        faults.into_iter().map(AnyFault::from).collect()
     }
 
-    fn clock(&self, action: &ClockAction, hosts: &[String]) -> Vec<Fault> {
+    fn clock(&self, action: &ClockAction, hosts: &[String]) -> Vec<AnyFault> {
         let fault = |host| match action {
             ClockAction::Offset { by, .. } => ClockFault::Offset { host, by: *by },
             ClockAction::Drift { ppm, .. } => ClockFault::Drift { host, ppm: *ppm },
             ClockAction::Jump { by, .. } => ClockFault::Jump { host, by: *by },
             ClockAction::Freeze(_) => ClockFault::Freeze(host),
         };
-        self.ids(hosts).into_iter().map(fault).map(Fault::from).collect()
+        self.ids(hosts).into_iter().map(fault).map(AnyFault::from).collect()
     }
 
     fn ids(&self, hosts: &[String]) -> Vec<world::HostId> {

@@ -123,7 +123,7 @@ impl Driver<'_> {
             return Err(ErrorKind::Refused.because(format!("a run has at most {FAULTS_MAX} faults")));
         }
         let told = told_to_checks(grown);
-        grown.add_fault(keys, at_ns).map_err(|message| ErrorKind::Invalid.because(message))?;
+        grown.add_fault(keys, at_ns).map_err(|error| ErrorKind::Invalid.because(error.to_string()))?;
         let line = grown.faults[index].clone();
         let (misses, skipped) = (self.timeline.misses.len(), self.timeline.skipped.len());
         let refusal = if told == told_to_checks(grown) {
@@ -139,7 +139,7 @@ impl Driver<'_> {
             Some("the checks must know of this fault from the start: put it into the scenario".to_owned())
         };
         if let Some(why) = refusal {
-            self.timeline.grown.to_mut().remove_last_fault();
+            self.timeline.grown.to_mut().faults.pop();
             return Err(ErrorKind::Refused.because(why));
         }
         self.fault_status(&line.label)
@@ -204,7 +204,11 @@ impl Driver<'_> {
         } else if self.timeline.grown.programs().len() >= CLIENTS_MAX {
             return Err(ErrorKind::Refused.because(format!("a run has at most {CLIENTS_MAX} clients")));
         }
-        self.timeline.grown.to_mut().add_program(name, keys).map_err(|message| ErrorKind::Invalid.because(message))?;
+        self.timeline
+            .grown
+            .to_mut()
+            .add_program(name, keys)
+            .map_err(|error| ErrorKind::Invalid.because(error.to_string()))?;
         let id = self.cluster.add_client(self.scenario, &host);
         self.with_watch(|watch| {
             watch.name_host(id.0, &host, NodeId::NONE);

@@ -127,12 +127,12 @@ impl<'a> Driver<'a> {
 
     /// Whether a fault had any effect, as far as the world knows.
     pub(super) fn mattered(&self, applied: &Applied) -> bool {
-        applied.ids.is_empty() || applied.ids.iter().any(|id| self.world.fault(*id).hits > 0)
+        applied.ids.is_empty() || applied.ids.iter().any(|id| self.world.fault_state(*id).hits > 0)
     }
 
     /// The faults as they happened, with the number of their effects.
     pub fn take_faults(&mut self) -> Vec<FaultSpan> {
-        let reports = self.world.faults();
+        let reports = self.world.fault_states();
         for (span, applied) in self.timeline.faults.iter_mut().zip(&self.applied) {
             span.hits += applied.ids.iter().map(|id| reports[id.0 as usize].hits).sum::<u64>();
         }

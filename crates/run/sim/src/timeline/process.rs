@@ -66,7 +66,7 @@ impl Driver<'_> {
         for mut armed in std::mem::take(&mut self.processes.armed) {
             let index = armed.index;
             match armed.down {
-                None if self.world.fault(armed.id).hits > 0 => {
+                None if self.world.fault_state(armed.id).hits > 0 => {
                     armed.down = Some(now);
                     let active = &mut self.timeline.active[index];
                     if active.down.is_empty() {

@@ -2,7 +2,7 @@
 
 use load::access::Change;
 use runtime::Observation;
-use scenario::{Security, SecurityFault};
+use scenario::{Action, Security, SecurityFault};
 use security::sasl::Mechanism;
 
 use crate::timeline::driver::Driver;
@@ -44,7 +44,7 @@ impl Driver<'_> {
                 fault.hits = fault.hosts.len() as u64;
                 return Some(());
             }
-            _ => return None,
+            (SecurityFault::ChangePassword(_), _) => return None,
         };
         let index = Some(index).filter(|it| !self.timeline.active[*it].ended);
         self.topics.jobs.push(Job {
@@ -58,6 +58,10 @@ impl Driver<'_> {
     }
 
     fn security_fault(&self, index: usize) -> Option<&SecurityFault> {
-        self.timeline.grown.details(&self.timeline.faults[index].label).security.as_ref()
+        let label = &self.timeline.faults[index].label;
+        match &self.timeline.grown.faults.iter().find(|line| line.label == *label)?.action {
+            Action::Security(fault) => Some(fault),
+            _ => None,
+        }
     }
 }

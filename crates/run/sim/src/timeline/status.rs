@@ -81,7 +81,7 @@ impl Driver<'_> {
             hosts: span.hosts.clone(),
             began_ns: Some(span.start_ns),
             ended_ns: (!self.is_active(index)).then_some(ended_ns),
-            hits: span.hits + applied.ids.iter().map(|id| self.world.fault(*id).hits).sum::<u64>(),
+            hits: span.hits + applied.ids.iter().map(|id| self.world.fault_state(*id).hits).sum::<u64>(),
         }
     }
 

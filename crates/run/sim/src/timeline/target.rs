@@ -49,8 +49,8 @@ impl<'a> Target<'a> for Driver<'a> {
 
     fn begin(&mut self, fault: &Fault<'_>) -> Result<Begun, Refusal> {
         let Fault { index, line, hosts, sides, involved, .. } = *fault;
-        let action = line.action.at_worst(self.timeline.grown.details(&line.label));
-        let impact = Impact::of(&action, hosts, sides, &self.scenario.cluster);
+        let action = line.action.at_worst();
+        let impact = Impact::of_action(&action, hosts, sides, &self.scenario.cluster);
         if line.within_budget {
             self.admit(line, hosts, &impact)?;
         }
@@ -66,7 +66,7 @@ impl<'a> Target<'a> for Driver<'a> {
         let goes_on = matches!(&line.action, Action::Process(action) if action.goes_on());
         let instant = down.is_empty() && !line.action.has_length() && !goes_on;
         // A fault that holds messages must leave room for those that bring its state about.
-        applied.counted = line.within_budget && !instant && self.timeline.grown.details(&line.label).until.is_none();
+        applied.counted = line.within_budget && !instant && line.details.until.is_none();
         applied.is_instant = instant;
         if instant {
             let mattered = self.mattered(&applied);

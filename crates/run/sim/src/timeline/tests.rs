@@ -60,7 +60,7 @@ allow = [{{ what = "quorum-loss", why = "there is none" }}]
         let watched = || lock(&watch);
         let reports = WorldReports::default();
         let mut names = BTreeMap::new();
-        let mut hosts = SimulatedCluster::new(&world, &scenario, Box::new(EchoServers), &[], |id, name, node| {
+        let mut hosts = SimulatedCluster::add_hosts(&world, &scenario, Box::new(EchoServers), &[], |id, name, node| {
             watched().name_host(id.0, name, node);
             names.insert(id, name.to_owned());
         });

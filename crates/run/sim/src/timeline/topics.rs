@@ -40,9 +40,7 @@ impl Driver<'_> {
                 (JobKind::Alter(set), Some(JobKind::Alter(back)))
             }
             TopicOrder::DeleteRecords { leave } => (JobKind::DeleteRecords(*leave), None),
-            TopicOrder::ElectLeaders => {
-                (JobKind::Elect { unclean: self.timeline.grown.details(&line.label).unclean }, None)
-            }
+            TopicOrder::ElectLeaders => (JobKind::Elect { unclean: line.details.unclean }, None),
             TopicOrder::Reassign => (JobKind::Reassign { replicas: None, cancel_after: None }, None),
             &TopicOrder::ReassignWith { replicas, cancel_after } => {
                 (JobKind::Reassign { replicas, cancel_after }, None)

@@ -182,7 +182,7 @@ proptest! {
         let mut scenario = before.clone();
         match scenario.add_fault(&damaged, 0) {
             Ok(()) => prop_assert_eq!(scenario.faults.len(), 1),
-            Err(why) => prop_assert!(why.starts_with("error") && scenario == before, "{why}"),
+            Err(why) => prop_assert!(why.to_string().starts_with("error") && scenario == before, "{why}"),
         }
         prop_assert!(before.read_event(&text).is_err());
     }

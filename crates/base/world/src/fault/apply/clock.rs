@@ -6,7 +6,7 @@ use runtime::Fact;
 
 use crate::clock::ClockSetting;
 use crate::fault::clock::{ClockFault, WrongClock};
-use crate::fault::registry::Fault;
+use crate::fault::registry::AnyFault;
 use crate::ids::{FaultId, HostId};
 use crate::inner::Inner;
 
@@ -51,7 +51,7 @@ impl Inner {
     fn readings(&self, id: FaultId, host: HostId) -> u64 {
         let clock = &self.host(host).clock;
         match self.faults.all[id.0 as usize].fault {
-            Fault::Clock(ClockFault::Drift { .. }) => clock.reads(),
+            AnyFault::Clock(ClockFault::Drift { .. }) => clock.reads(),
             _ => clock.wall_reads(),
         }
     }
@@ -61,9 +61,9 @@ impl Inner {
         let ClockSetting { mut offset, mut drift_ppm, mut frozen } = self.host(host).clock_setting;
         for wrong in self.faults.wrong_clocks.iter().filter(|wrong| wrong.host == host) {
             match self.faults.all[wrong.id.0 as usize].fault {
-                Fault::Clock(ClockFault::Offset { by, .. }) => offset = offset.saturating_add(by),
-                Fault::Clock(ClockFault::Drift { ppm, .. }) => drift_ppm = drift_ppm.saturating_add(ppm),
-                Fault::Clock(ClockFault::Freeze(_)) => frozen = true,
+                AnyFault::Clock(ClockFault::Offset { by, .. }) => offset = offset.saturating_add(by),
+                AnyFault::Clock(ClockFault::Drift { ppm, .. }) => drift_ppm = drift_ppm.saturating_add(ppm),
+                AnyFault::Clock(ClockFault::Freeze(_)) => frozen = true,
                 _ => {}
             }
         }

@@ -9,7 +9,7 @@ use crate::disk::device::Device;
 use crate::disk::glob::Glob;
 use crate::disk::profile::SlowDisk;
 use crate::fault::disk::{DiskFault, Drive};
-use crate::fault::registry::{Fault, FaultReport, Faults};
+use crate::fault::registry::{AnyFault, FaultState, Faults};
 use crate::ids::{FaultId, HostId};
 use crate::inner::Inner;
 use crate::streams::Streams;
@@ -43,7 +43,7 @@ impl Faults {
     /// Applies the present faults to a disk that is used for the first time.
     pub fn of_disk(&self, host: HostId, name: &str, streams: Streams, device: &mut Device) {
         for report in self.all.iter().filter(|report| report.ended.is_none()) {
-            if let Fault::Disk(fault) = &report.fault
+            if let AnyFault::Disk(fault) = &report.fault
                 && fault.disk().is(host, name)
             {
                 device.begin(report.id, fault, streams.get(&self.stream(report.id, name)));
@@ -55,11 +55,11 @@ impl Faults {
     /// can be added and removed without changing it.
     fn stream(&self, id: FaultId, device: &str) -> String {
         let report = &self.all[id.0 as usize];
-        let of = |report: &FaultReport| match &report.fault {
-            Fault::Disk(fault) => (fault.word(), fault.disk().host),
+        let of = |report: &FaultState| match &report.fault {
+            AnyFault::Disk(fault) => (fault.word(), fault.disk().host),
             _ => ("", HostId(u32::MAX)),
         };
-        let same = |other: &&FaultReport| other.label == report.label && of(other) == of(report);
+        let same = |other: &&FaultState| other.label == report.label && of(other) == of(report);
         let before = self.all[..id.0 as usize].iter().filter(same).count();
         let (word, host) = of(report);
         format!("{word}/{}/{before}/{}/{device}", report.label, host.0)

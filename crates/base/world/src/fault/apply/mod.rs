@@ -11,28 +11,17 @@ use protocol::run_time::{Time, nanos};
 use runtime::{Observation, WireMessage, cause::Cause};
 
 use crate::fault::refinement::Refinement;
-use crate::fault::registry::{Fault, FaultReport};
+use crate::fault::registry::{AnyFault, FaultState};
 use crate::fault::vocabulary::VOCABULARY;
 use crate::ids::{FaultId, HostId};
 use crate::inner::Inner;
+use crate::net::aim::Effect;
 use crate::words::Kind;
 use crate::world::World;
 
 impl World {
-    /// Applies a fault now.
-    pub fn apply(&self, fault: impl Into<Fault>) -> FaultId {
-        let fault = fault.into();
-        let label = fault.word().to_owned();
-        self.apply_as(label, fault)
-    }
-
-    /// Applies a fault now, with a name for reports.
-    pub fn apply_as(&self, label: String, fault: Fault) -> FaultId {
-        self.apply_refined(label, fault, Refinement::default())
-    }
-
-    /// Like [`World::apply_as`], with further arguments.
-    pub fn apply_refined(&self, label: String, fault: Fault, refinement: Refinement) -> FaultId {
+    /// Applies a fault now. `label` is its name in reports.
+    pub fn apply_refined(&self, label: String, fault: AnyFault, refinement: Refinement) -> FaultId {
         self.with(|inner| inner.apply(label, fault, refinement))
     }
 
@@ -47,7 +36,7 @@ impl World {
     }
 
     /// Every fault so far.
-    pub fn faults(&self) -> Vec<FaultReport> {
+    pub fn fault_states(&self) -> Vec<FaultState> {
         self.with(|inner| {
             inner.count_readings();
             inner.faults.all.clone()
@@ -59,8 +48,8 @@ impl World {
         self.with(|inner| (0..hits).for_each(|_| inner.faults.hit(id)));
     }
 
-    /// The report on one fault.
-    pub fn fault(&self, id: FaultId) -> FaultReport {
+    /// What became of one fault.
+    pub fn fault_state(&self, id: FaultId) -> FaultState {
         self.with(|inner| {
             inner.count_readings();
             inner.faults.all[id.0 as usize].clone()
@@ -69,7 +58,7 @@ impl World {
 }
 
 impl Inner {
-    fn apply(&mut self, label: String, fault: Fault, refinement: Refinement) -> FaultId {
+    fn apply(&mut self, label: String, fault: AnyFault, refinement: Refinement) -> FaultId {
         let id = FaultId(self.faults.all.len() as u32);
         let kind = VOCABULARY.iter().position(|word| word.word == fault.word()).unwrap_or_default();
         let cause = Cause(self.begin(None, Kind::Fault, kind as u64));
@@ -77,13 +66,14 @@ impl Inner {
         self.observe(None, cause, Observation::FaultBegan { label: label.clone(), what });
         self.report_hindrance(&fault, true);
         let began = Time(self.now);
-        let report = FaultReport { id, label, fault: fault.clone(), began, ended: None, hits: 0, losses: Vec::new() };
+        let report = FaultState { id, label, fault: fault.clone(), began, ended: None, hits: 0, losses: Vec::new() };
         self.faults.all.push(report);
         match fault {
-            Fault::Network(fault) => self.apply_network(id, fault, refinement),
-            Fault::Process(fault) => self.apply_process(id, fault),
-            Fault::Disk(fault) => self.apply_disk(id, fault, refinement.files),
-            Fault::Clock(fault) => self.apply_clock(id, fault),
+            AnyFault::Network(fault) => self.apply_network(id, fault, refinement),
+            AnyFault::Process(fault) => self.apply_process(id, fault),
+            AnyFault::Disk(fault) => self.apply_disk(id, fault, refinement.files),
+            AnyFault::Clock(fault) => self.apply_clock(id, fault),
+            AnyFault::ForceError(fault) => self.aim(id, fault.requests(), refinement, Effect::Force(fault)),
         }
         id
     }
@@ -101,20 +91,22 @@ impl Inner {
         self.observe(None, cause, Observation::FaultEnded { label });
         self.report_hindrance(&fault, false);
         match fault {
-            Fault::Network(fault) => self.heal_network(id, fault),
-            Fault::Process(fault) => self.heal_process(id, fault),
-            Fault::Disk(fault) => self.heal_disk(id, fault),
-            Fault::Clock(fault) => self.heal_clock(id, fault),
+            AnyFault::Network(fault) => self.heal_network(id, fault),
+            AnyFault::Process(fault) => self.heal_process(id, fault),
+            AnyFault::Disk(fault) => self.heal_disk(id, fault),
+            AnyFault::Clock(fault) => self.heal_clock(id, fault),
+            AnyFault::ForceError(_) => self.net.aims.retain(|aim| aim.fault != id),
         }
     }
 
     /// The fault as a scenario describes it.
-    fn describe(&self, fault: &Fault) -> String {
+    fn describe(&self, fault: &AnyFault) -> String {
         let target = match fault {
-            Fault::Network(fault) => fault.target(self),
-            Fault::Process(fault) => fault.target(self),
-            Fault::Disk(fault) => fault.target(self),
-            Fault::Clock(fault) => fault.target(self),
+            AnyFault::Network(fault) => fault.target(self),
+            AnyFault::Process(fault) => fault.target(self),
+            AnyFault::Disk(fault) => fault.target(self),
+            AnyFault::Clock(fault) => fault.target(self),
+            AnyFault::ForceError(fault) => fault.requests().describe(self),
         };
         format!("{} {target}", fault.word())
     }

@@ -10,7 +10,7 @@ use crate::fault::refinement::Refinement;
 use crate::heap::Scheduled;
 use crate::ids::{FaultId, HostId};
 use crate::inner::Inner;
-use crate::net::aim::{Aim, Blow};
+use crate::net::aim::{Aim, Blow, Effect};
 use crate::net::link::LinkProfile;
 use crate::streams::below;
 use crate::words::Kind;
@@ -36,7 +36,7 @@ impl NetworkFault {
 }
 
 impl Messages {
-    fn describe(&self, inner: &Inner) -> String {
+    pub(super) fn describe(&self, inner: &Inner) -> String {
         let mut words: Vec<String> = self.kinds.iter().filter_map(|kind| Some(kind.api?.to_string())).collect();
         words.push(if self.answers { "answers" } else { "requests" }.to_owned());
         words.push(self.link.describe(inner));
@@ -109,15 +109,15 @@ impl Inner {
             }
             NetworkFault::LateMessage { of, by } => {
                 let blow = if refinement.holds { Blow::Held(nanos(by)) } else { Blow::Late(nanos(by)) };
-                self.aim(id, of, refinement, blow);
+                self.aim(id, of, refinement, Effect::Strike(blow));
             }
-            NetworkFault::LostMessage(of) => self.aim(id, of, refinement, Blow::Lost),
+            NetworkFault::LostMessage(of) => self.aim(id, of, refinement, Effect::Strike(Blow::Lost)),
         }
     }
 
-    fn aim(&mut self, fault: FaultId, of: Messages, Refinement { chooses, forces, .. }: Refinement, blow: Blow) {
+    pub(super) fn aim(&mut self, fault: FaultId, of: Messages, refinement: Refinement, effect: Effect) {
         let pairs = of.link.pairs();
-        self.net.aims.push(Aim { fault, of, chooses, forces, pairs, blow, seen: 0 });
+        self.net.aims.push(Aim { fault, of, chooses: refinement.chooses, pairs, effect, seen: 0 });
     }
 
     /// Draws when each host is cut off and when it is restored.

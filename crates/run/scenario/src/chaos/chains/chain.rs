@@ -8,7 +8,7 @@ use world::Lose;
 use crate::chaos::dice::Dice;
 use crate::chaos::drawn::{DrawnFault, MS, S, lasting, returning};
 use crate::chaos::events::delay;
-use crate::chaos::targets::{Targets, placeless};
+use crate::chaos::targets::{DrawnPartition, Targets, placeless};
 use crate::fault::{Action, ClientAction, MessageTerm, NetworkAction, ProcessAction, Trigger, TriggerEvent};
 use crate::model::chaos::ChaosWord;
 use crate::reach::{EventTerm, ReachKind};
@@ -54,7 +54,7 @@ pub fn between(apis: &[ApiKey], answers: bool, requesters: Vec<NodeTerm>, respon
 impl<'a> Chain<'a> {
     /// A chain without steps. `None` if the scenario has no partition.
     pub fn new(targets: &'a Targets, dice: &'a mut Dice) -> Option<Self> {
-        let (topic, partition, _) = targets.partition(dice)?;
+        let DrawnPartition { topic, index: partition, .. } = targets.partition(dice)?;
         Some(Self { targets, dice, topic, partition, now: 0, steps: Vec::new(), quiet: 0 })
     }
 

@@ -114,7 +114,8 @@ impl Chain<'_> {
 
     /// One of the next operations on these files fails, or the disk is full.
     pub fn fail(&mut self, host: NodeTerm, files: &str) {
-        let (host, which) = (placeless(host), Which::Nth(self.dice.log(1, 5)));
+        let host = placeless(host);
+        let which = Which::Nth(self.dice.log(1, 5));
         let lasts = 4_500 * MS;
         let action = match self.dice.below(4) {
             0 => DiskAction::ReadError(host, which),

@@ -84,7 +84,8 @@ fn provoke(chain: &mut Chain<'_>, exchange: &mut Exchange, requester: &NodeTerm)
             let is_of_quorum = exchange.pair == Pair::Voter;
             let hosts = if is_of_quorum { chain.targets.all_voters() } else { chain.targets.all_brokers() };
             let link = &mut exchange.of.link.value;
-            (link.from, link.to) = (hosts.clone(), hosts);
+            link.from = hosts.clone();
+            link.to = hosts;
             let role = if is_of_quorum { NodeTerm::Controller } else { chain.leader() };
             chain.depose(&role, None);
         }

@@ -76,7 +76,10 @@ pub fn missed_metadata(chain: &mut Chain<'_>) -> Option<()> {
 
 /// A broker loses its session while a twin waits to register. It learns of that late.
 pub fn superseded(chain: &mut Chain<'_>) -> Option<()> {
-    let host = chain.targets.one_without_a_vote(chain.dice).filter(|_| !chain.targets.brokers_vote())?;
+    let host = chain.targets.one_without_a_vote(chain.dice)?;
+    if chain.targets.brokers_vote() {
+        return None;
+    }
     let apis = chain.pick::<&[ApiKey]>(&[&[ApiKey::BrokerHeartbeat], &[]]);
     let mut of = between(apis, false, vec![host.clone()], chain.targets.all_voters());
     of.controller = true;

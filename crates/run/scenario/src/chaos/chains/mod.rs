@@ -33,29 +33,43 @@ use standing::{last_replica, partial_cut, slow_background};
 /// Adds the steps of one kind of chain. `None` if the scenario has nothing that it could strike.
 type Kind = fn(&mut Chain<'_>) -> Option<()>;
 
-/// The kinds of chains, with their frequency relative to the others, and whether they need a load with transactions.
-const KINDS: &[(u64, Kind, bool)] = &[
-    (4, failover, false),
-    (4, rejoin, false),
-    (3, absence, false),
-    (5, rebalance, false),
-    (3, election, false),
-    (3, restart, false),
-    (3, unreplicated, false),
-    (2, straggler, false),
-    (10, outdated, false),
-    (3, coordinator_failover, false),
-    (2, controller_failover, false),
-    (2, wrong_clock, false),
-    (2, partial_cut, false),
-    (2, slow_background, false),
-    (2, last_replica, false),
-    (6, damaged_files, false),
-    (6, failing_files, false),
-    (9, outdated_transaction, true),
-    (9, late_transaction, true),
-    (3, paused_transaction, true),
-    (7, unreplicated_transaction, true),
+struct WeightedKind {
+    /// Its frequency relative to the others.
+    weight: u64,
+    draw: Kind,
+    needs_transactions: bool,
+}
+
+const fn kind(weight: u64, draw: Kind) -> WeightedKind {
+    WeightedKind { weight, draw, needs_transactions: false }
+}
+
+const fn of_transactions(weight: u64, draw: Kind) -> WeightedKind {
+    WeightedKind { weight, draw, needs_transactions: true }
+}
+
+const KINDS: &[WeightedKind] = &[
+    kind(4, failover),
+    kind(4, rejoin),
+    kind(3, absence),
+    kind(5, rebalance),
+    kind(3, election),
+    kind(3, restart),
+    kind(3, unreplicated),
+    kind(2, straggler),
+    kind(10, outdated),
+    kind(3, coordinator_failover),
+    kind(2, controller_failover),
+    kind(2, wrong_clock),
+    kind(2, partial_cut),
+    kind(2, slow_background),
+    kind(2, last_replica),
+    kind(6, damaged_files),
+    kind(6, failing_files),
+    of_transactions(9, outdated_transaction),
+    of_transactions(9, late_transaction),
+    of_transactions(3, paused_transaction),
+    of_transactions(7, unreplicated_transaction),
 ];
 
 /// The kinds that a swarm puts between its other faults, so that they make none of these rarer.
@@ -64,8 +78,7 @@ const FILLERS: &[Kind] =
 
 /// The share of a seed's draws that are chains, in parts per million, and the weight of each kind.
 pub(super) fn mixture(chaos: &Chaos, targets: &Targets, dice: &mut Dice) -> (u32, Vec<u64>) {
-    let weight =
-        |(weight, _, transacts): &(u64, Kind, bool)| if *transacts && !targets.transacts() { 0 } else { *weight };
+    let weight = |kind: &WeightedKind| if kind.needs_transactions && !targets.transacts() { 0 } else { kind.weight };
     let weights: Vec<u64> = KINDS.iter().map(weight).collect();
     if !chaos.swarm || chaos.chains == 0 {
         return (chaos.chains, weights);
@@ -80,7 +93,7 @@ pub(super) fn mixture(chaos: &Chaos, targets: &Targets, dice: &mut Dice) -> (u32
 
 /// Draws a chain of the kind with this index. Also returns for how many ns nothing else is to be drawn.
 pub(super) fn draw(kind: usize, targets: &Targets, dice: &mut Dice) -> (Vec<Step>, u64) {
-    draw_kind(KINDS[kind].1, targets, dice)
+    draw_kind(KINDS[kind].draw, targets, dice)
 }
 
 /// Draws a chain for a time without other faults.
@@ -93,7 +106,9 @@ fn draw_kind(kind: Kind, targets: &Targets, dice: &mut Dice) -> (Vec<Step>, u64)
     let Some(Chain { mut steps, quiet, .. }) = chain else { return (Vec::new(), 0) };
     // Chains are made for fast timers. With Kafka's a broker's session is six times as long.
     let factor = if targets.timers == Timers::Kafka { 6 } else { 1 };
-    steps.iter_mut().for_each(|step| stretch(step, factor));
+    for step in &mut steps {
+        stretch(step, factor);
+    }
     (steps, quiet * factor)
 }
 
@@ -104,5 +119,7 @@ fn stretch(step: &mut Step, factor: u64) {
     };
     let wait = step.on.as_mut().and_then(|on| on.wait.as_mut());
     let times = [Some(&mut step.after), step.fault.lasts.as_mut(), step.fault.restart_after.as_mut(), wait, by];
-    times.into_iter().flatten().for_each(|time| *time *= factor);
+    for time in times.into_iter().flatten() {
+        *time *= factor;
+    }
 }

@@ -42,8 +42,8 @@ pub fn straggler(chain: &mut Chain<'_>) -> Option<()> {
     outlive_time_out(chain, of);
     let delay = chain.dice.log(10 * MS, S);
     let on = Some(chain.struck(delay));
-    match chain.targets.group(chain.dice).filter(|_| matches!(writer, NodeTerm::Coordinator(_))) {
-        Some((_, members)) if !chain.dice.one_in(4) => {
+    match chain.targets.group(chain.dice) {
+        Some((_, members)) if matches!(writer, NodeTerm::Coordinator(_)) && !chain.dice.one_in(4) => {
             let member = NodeTerm::Host(chain.pick(members));
             chain.lose_member(member, on);
         }
@@ -54,7 +54,7 @@ pub fn straggler(chain: &mut Chain<'_>) -> Option<()> {
 
 /// A request of a transaction arrives during a later one, of the same producer or of its successor.
 pub fn late_transaction(chain: &mut Chain<'_>) -> Option<()> {
-    let (of, producer, _) = transactional_request(chain)?;
+    let TransactionalRequests { of, producer, .. } = transactional_request(chain)?;
     outlive_time_out(chain, of);
     if chain.dice.one_in(6) {
         let delay = delay(chain.dice);
@@ -65,7 +65,7 @@ pub fn late_transaction(chain: &mut Chain<'_>) -> Option<()> {
 
 /// A producer goes on with its transaction when its group, or its coordinator, has given it up.
 pub fn paused_transaction(chain: &mut Chain<'_>) -> Option<()> {
-    let (of, producer, _) = transactional_request(chain)?;
+    let TransactionalRequests { of, producer, .. } = transactional_request(chain)?;
     chain.delay_next(of, 20 * MS);
     let time = chain.dice.log(3_200 * MS, 6 * S);
     chain.push(Some(chain.struck(0)), lasting(ProcessAction::Pause(vec![placeless(producer)]), time));
@@ -74,7 +74,7 @@ pub fn paused_transaction(chain: &mut Chain<'_>) -> Option<()> {
 
 /// A broker writes a part of a transaction, and is gone before a follower has it.
 pub fn unreplicated_transaction(chain: &mut Chain<'_>) -> Option<()> {
-    let (of, _, brokers) = transactional_request(chain)?;
+    let TransactionalRequests { of, brokers, .. } = transactional_request(chain)?;
     let group = chain.targets.group(chain.dice).map(|(group, _)| NodeTerm::Coordinator(group.to_owned()));
     let writers: Vec<NodeTerm> = [chain.pick(&brokers), chain.leader()].into_iter().chain(group).collect();
     let writer = chain.pick(&writers);
@@ -82,21 +82,27 @@ pub fn unreplicated_transaction(chain: &mut Chain<'_>) -> Option<()> {
     Some(())
 }
 
-/// Some requests of a transactional producer, that producer, and the brokers.
-fn transactional_request(chain: &mut Chain<'_>) -> Option<(MessageTerm, NodeTerm, Vec<NodeTerm>)> {
+/// Some requests of a transactional producer to the brokers.
+struct TransactionalRequests {
+    of: MessageTerm,
+    producer: NodeTerm,
+    brokers: Vec<NodeTerm>,
+}
+
+fn transactional_request(chain: &mut Chain<'_>) -> Option<TransactionalRequests> {
     let (producer, brokers) = chain.targets.transactor(chain.dice)?;
     let link = placeless(LinkTerm { from: vec![producer.clone()], to: brokers.clone(), one_way: true });
     let of = MessageTerm { controller: false, apis: chain.pick(OF_TRANSACTIONS).to_vec(), answers: false, link };
-    Some((of, producer, brokers))
+    Some(TransactionalRequests { of, producer, brokers })
 }
 
 /// The requests of a producer or of a member, and the broker that takes them.
 fn request(chain: &mut Chain<'_>) -> Option<(MessageTerm, NodeTerm)> {
-    let (apis, client, writer) = match chain.targets.group(chain.dice).filter(|_| !chain.dice.one_in(3)) {
-        Some((group, members)) => {
+    let (apis, client, writer) = match chain.targets.group(chain.dice) {
+        Some((group, members)) if !chain.dice.one_in(3) => {
             (chain.pick(OF_MEMBERS), chain.pick(members), NodeTerm::Coordinator(group.to_owned()))
         }
-        None => (&[ApiKey::Produce][..], chain.targets.producer(&chain.topic, chain.dice)?, chain.leader()),
+        _ => (&[ApiKey::Produce][..], chain.targets.producer(&chain.topic, chain.dice)?, chain.leader()),
     };
     Some((messages(apis, false, NodeTerm::Host(client), writer.clone()), writer))
 }

@@ -154,10 +154,15 @@ pub fn controller_failover(chain: &mut Chain<'_>) -> Option<()> {
 /// A node writes times of a wrong clock and decides by them. Then a client falls silent, or a successor reads them.
 pub fn wrong_clock(chain: &mut Chain<'_>) -> Option<()> {
     let other = chain.pick(&[chain.leader(), NodeTerm::Controller]);
-    let role = chain.targets.coordinator(chain.dice).filter(|_| !chain.dice.one_in(3)).unwrap_or(other);
+    let role = match chain.targets.coordinator(chain.dice) {
+        Some(coordinator) if !chain.dice.one_in(3) => coordinator,
+        _ => other,
+    };
     chain.mislead(role.clone(), None);
     chain.pass(100 * MS, 2 * S);
-    if let Some(member) = chain.targets.member(chain.dice).filter(|_| chain.dice.one_in(2)) {
+    if let Some(member) = chain.targets.member(chain.dice)
+        && chain.dice.one_in(2)
+    {
         chain.lose_member(member, None);
     }
     if chain.dice.one_in(2) {

@@ -14,8 +14,10 @@ use crate::term::{LinkTerm, NodeTerm};
 
 /// Some hosts cannot reach each other, or only slowly, while all others can. Later a role moves.
 pub fn partial_cut(chain: &mut Chain<'_>) -> Option<()> {
-    let coordinator = chain.targets.coordinator(chain.dice).filter(|_| chain.dice.one_in(3));
-    let role = coordinator.unwrap_or_else(|| chain.leader());
+    let role = match chain.targets.coordinator(chain.dice) {
+        Some(coordinator) if chain.dice.one_in(3) => coordinator,
+        _ => chain.leader(),
+    };
     let voters = chain.targets.all_voters();
     let (from, to) = match chain.dice.below(3) {
         0 => (NodeTerm::Controller, chain.pick(&voters)),
@@ -55,7 +57,7 @@ pub fn slow_background(chain: &mut Chain<'_>) -> Option<()> {
     let files = chain.pick(files::BACKGROUND);
     let time = Some(Slower::Takes(chain.dice.log(50 * MS, 2 * S)));
     // Appends stay fast.
-    let write = time.filter(|_| !files.ends_with("/*") && files != "*.log");
+    let write = if files.ends_with("/*") || files == "*.log" { None } else { time };
     stay(chain, DiskAction::Slow { host: host.clone(), read: time, write, fsync: time }.into(), Some(files));
     for _ in 0..chain.dice.even(1, 3) {
         chain.pass(500 * MS, 4 * S);

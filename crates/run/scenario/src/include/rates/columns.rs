@@ -112,7 +112,7 @@ fn take_time(grid: &Grid, values: &mut Vec<Column>) -> Result<(Column, Option<us
     let time = values.remove(time.ok_or_else(|| {
         grid.mistake_in_head("no column has the time", "name it `time` or `second`; a title needs no second cell")
     })?);
-    let clock = values.iter().position(has_clock).filter(|_| !has_clock(&time));
+    let clock = if has_clock(&time) { None } else { values.iter().position(has_clock) };
     Ok((time, clock.map(|at| values.remove(at).place)))
 }
 

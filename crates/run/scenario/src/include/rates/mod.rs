@@ -11,6 +11,8 @@ mod tests;
 mod times;
 mod unit;
 
+use protocol::run_time::SECOND;
+
 use crate::diagnostic::{Problems, code};
 use crate::model::shape::RateStep;
 use crate::units::{show_duration, show_rate};
@@ -22,14 +24,15 @@ use numbers::Notation;
 const RECORDS_MAX: f64 = 1e8;
 /// With this many errors the rest of a file is not read.
 const ERRORS_MAX: usize = 10;
-const SECOND: u64 = 1_000_000_000;
 
 /// Times count from the first row. A row holds until the next one, and the last one as long as the one before it.
 /// `phases` is the length of all phases in ns.
 pub(super) fn read(text: &str, phases: Option<u64>, problems: &mut Problems) -> Vec<RateStep> {
     match steps(text, problems) {
         Ok(steps) if !problems.has_errors() => {
-            phases.into_iter().for_each(|phases| compare_lengths(&steps, phases, problems));
+            if let Some(phases) = phases {
+                compare_lengths(&steps, phases, problems);
+            }
             return steps;
         }
         Ok(_) => {}
@@ -82,7 +85,10 @@ fn step(row: &Row, from: u64, columns: &Columns, notation: Notation) -> Result<O
         return Err(row.mistake("this load is too large", "at most 100,000,000 records a second"));
     }
     let bytes = columns.bytes.as_ref().map(|bytes| bytes.per_second(row, notation)).transpose()?.flatten();
-    let record = bytes.filter(|_| records > 0.0).map(|bytes| (bytes / records).round() as u64);
+    let record = match bytes {
+        Some(bytes) if records > 0.0 => Some((bytes / records).round() as u64),
+        _ => None,
+    };
     if let Some(size @ (..16 | 0x10_0001..)) = record {
         let title = format!("a record would have {size} bytes, not 16B to 1MiB");
         return Err(row.mistake(title, "`bytes` are those of all records in a second"));

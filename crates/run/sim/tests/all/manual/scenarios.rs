@@ -409,11 +409,7 @@ fn objectives_and_events_are_the_readers() {
 fn what_seeds_draw_has_its_rows() {
     let page = sections(PAGE);
     let drawn = first_column(&section(&page, "What each fault draws").tables[0]);
-    assert_same(
-        "drawn faults",
-        drawn,
-        ChaosWord::ALL.iter().map(|word| word.word()).chain(["expire_certificate", "change_password", "revoke"]),
-    );
+    assert_same("drawn faults", drawn, ChaosWord::ALL.iter().map(|word| word.word()));
     let known = |path: &str| {
         let nonsense = toml(&format!("[swarm]\n{path}{IMPOSSIBLE} = [1, 2]"));
         named(&nonsense, "what can be drawn here").expect("the reader names what can be drawn")

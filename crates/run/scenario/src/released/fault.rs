@@ -1,0 +1,176 @@
+//! A line of `faults` with the released families.
+
+use std::ops::Range;
+
+use crate::diagnostic::Spanned;
+use crate::fault::{
+    self as current, At, ClientAction, ClockAction, Details, DiskAction, Heal, NetworkAction, ProcessAction, Target,
+    TopicAction, Trigger, Upgrade,
+};
+use crate::term::NodeTerm;
+
+/// One line of `faults`.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct FaultLine {
+    pub at: Spanned<At>,
+    pub on: Option<Trigger>,
+    pub action: Action,
+    pub lasts: Option<u64>,
+    pub restart_after: Option<u64>,
+    pub within_budget: bool,
+    pub label: String,
+    pub span: Range<usize>,
+}
+
+impl FaultLine {
+    /// `None` for a newer family.
+    pub(super) fn of(line: current::FaultLine) -> Option<Self> {
+        let current::FaultLine { at, on, action, lasts, restart_after, within_budget, label, span, .. } = line;
+        Some(Self { at, on, action: Action::of(action)?, lasts, restart_after, within_budget, label, span })
+    }
+
+    /// It has the details of the line of `origin` with its label and its word.
+    pub(super) fn current(self, origin: &[current::FaultLine]) -> current::FaultLine {
+        let Self { at, on, action, lasts, restart_after, within_budget, label, span } = self;
+        let details = match origin.iter().find(|line| line.label == label && line.action.word() == action.word()) {
+            Some(line) => line.details.clone(),
+            None => Details::default(),
+        };
+        let action = action.current();
+        current::FaultLine { at, on, action, details, lasts, restart_after, within_budget, label, span }
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Action {
+    Network(NetworkAction),
+    Process(ProcessAction),
+    Disk(DiskAction),
+    Clock(ClockAction),
+    Topic(TopicAction),
+    Client(ClientAction),
+    Heal(Heal),
+    Upgrade(Upgrade),
+}
+
+impl From<NetworkAction> for Action {
+    fn from(action: NetworkAction) -> Self {
+        Self::Network(action)
+    }
+}
+
+impl From<ProcessAction> for Action {
+    fn from(action: ProcessAction) -> Self {
+        Self::Process(action)
+    }
+}
+
+impl From<DiskAction> for Action {
+    fn from(action: DiskAction) -> Self {
+        Self::Disk(action)
+    }
+}
+
+impl From<ClockAction> for Action {
+    fn from(action: ClockAction) -> Self {
+        Self::Clock(action)
+    }
+}
+
+impl From<TopicAction> for Action {
+    fn from(action: TopicAction) -> Self {
+        Self::Topic(action)
+    }
+}
+
+impl From<ClientAction> for Action {
+    fn from(action: ClientAction) -> Self {
+        Self::Client(action)
+    }
+}
+
+impl Action {
+    fn of(action: current::Action) -> Option<Self> {
+        Some(match action {
+            current::Action::Network(action) => Self::Network(action),
+            current::Action::Process(action) => Self::Process(action),
+            current::Action::Disk(action) => Self::Disk(action),
+            current::Action::Clock(action) => Self::Clock(action),
+            current::Action::Topic(action) => Self::Topic(action),
+            current::Action::Client(action) => Self::Client(action),
+            current::Action::Heal(action) => Self::Heal(action),
+            current::Action::Upgrade(action) => Self::Upgrade(action),
+            _ => return None,
+        })
+    }
+
+    /// The same as today's type.
+    pub fn current(&self) -> current::Action {
+        match self.clone() {
+            Self::Network(action) => current::Action::Network(action),
+            Self::Process(action) => current::Action::Process(action),
+            Self::Disk(action) => current::Action::Disk(action),
+            Self::Clock(action) => current::Action::Clock(action),
+            Self::Topic(action) => current::Action::Topic(action),
+            Self::Client(action) => current::Action::Client(action),
+            Self::Heal(action) => current::Action::Heal(action),
+            Self::Upgrade(action) => current::Action::Upgrade(action),
+        }
+    }
+
+    pub const fn word(&self) -> &'static str {
+        match self {
+            Self::Network(action) => action.word(),
+            Self::Process(action) => action.word(),
+            Self::Disk(action) => action.word(),
+            Self::Clock(action) => action.word(),
+            Self::Topic(action) => action.word(),
+            Self::Client(action) => action.word(),
+            Self::Heal(_) => "heal",
+            Self::Upgrade(_) => "upgrade",
+        }
+    }
+
+    pub fn target(&self) -> Target<'_> {
+        match self {
+            Self::Network(action) => action.target(),
+            Self::Process(action) => action.target(),
+            Self::Disk(action) => action.target(),
+            Self::Clock(action) => action.target(),
+            Self::Client(action) => action.target(),
+            Self::Heal(Heal::Link(link)) => Target::Link(link),
+            Self::Heal(_) | Self::Topic(_) | Self::Upgrade(_) => Target::Nobody,
+        }
+    }
+
+    pub fn before_link(&self) -> String {
+        self.current().before_link()
+    }
+
+    pub fn downs(&self) -> &[Spanned<NodeTerm>] {
+        match self.target() {
+            Target::Hosts(hosts) if !self.current().downs().is_empty() => hosts,
+            _ => &[],
+        }
+    }
+
+    pub const fn may_stop(&self) -> bool {
+        matches!(self, Self::Disk(action) if action.may_stop())
+    }
+
+    pub const fn has_length(&self) -> bool {
+        match self {
+            Self::Network(action) => action.has_length(),
+            Self::Process(action) => action.has_length(),
+            Self::Disk(action) => action.has_length(),
+            Self::Clock(action) => action.has_length(),
+            Self::Topic(action) => action.has_length(),
+            Self::Client(action) => action.has_length(),
+            Self::Heal(_) | Self::Upgrade(_) => false,
+        }
+    }
+
+    pub fn arguments(&self) -> Vec<String> {
+        self.current().arguments()
+    }
+}

@@ -1,0 +1,60 @@
+//! A load with the released kinds of work.
+
+use crate::diagnostic::Spanned;
+use crate::model::load_options::LoadOptions;
+use crate::model::{self as current, Group, Pace, Produce};
+
+/// `[load.NAME]`.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Load {
+    pub name: Spanned<String>,
+    pub clients: u32,
+    pub work: Work,
+    pub habits: LoadOptions,
+}
+
+/// What a load does.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Work {
+    Produce(Produce),
+    Consume { topic: Spanned<String>, group: Option<Group> },
+    Echo { from: Spanned<String>, to: Spanned<String>, pace: Pace, timeout: u64 },
+}
+
+impl Load {
+    /// `None` for a newer kind of work.
+    pub(super) fn of(load: current::Load) -> Option<Self> {
+        let work = match load.work {
+            current::Work::Produce(produce) => Work::Produce(produce),
+            current::Work::Consume { topic, group } => Work::Consume { topic, group },
+            current::Work::Echo { from, to, pace, timeout } => Work::Echo { from, to, pace, timeout },
+            _ => return None,
+        };
+        Some(Self { name: load.name, clients: load.clients, work, habits: load.habits })
+    }
+
+    pub(super) fn current(self) -> current::Load {
+        let work = match self.work {
+            Work::Produce(produce) => current::Work::Produce(produce),
+            Work::Consume { topic, group } => current::Work::Consume { topic, group },
+            Work::Echo { from, to, pace, timeout } => current::Work::Echo { from, to, pace, timeout },
+        };
+        current::Load { name: self.name, clients: self.clients, work, habits: self.habits }
+    }
+
+    /// The topic that it writes to.
+    pub const fn written(&self) -> Option<&Spanned<String>> {
+        match &self.work {
+            Work::Produce(produce) => Some(&produce.topic),
+            _ => self.habits.copies_to.as_ref(),
+        }
+    }
+
+    /// The group of its clients.
+    pub const fn group(&self) -> Option<&Group> {
+        match &self.work {
+            Work::Consume { group, .. } => group.as_ref(),
+            _ => None,
+        }
+    }
+}
