@@ -49,13 +49,17 @@ pub struct SimulatedCluster {
 
 impl Drop for SimulatedCluster {
     fn drop(&mut self) {
-        self.envs.values().for_each(release);
+        for env in self.envs.values() {
+            release(env);
+        }
     }
 }
 
 /// A process that has ended and its credentials would keep each other in memory.
 fn release(env: &Env) {
-    env.locals().into_iter().for_each(runtime::Locals::clear);
+    if let Some(locals) = env.locals() {
+        locals.clear();
+    }
 }
 
 impl ClientHosts for SimulatedCluster {
@@ -147,7 +151,10 @@ impl SimulatedCluster {
                 self.world.set_disk(*host, DEVICE, disk_of(scenario, name));
             }
         }
-        for (name, host) in self.nodes.iter().filter(|_| !costs.shared.is_empty()) {
+        if costs.shared.is_empty() {
+            return;
+        }
+        for (name, host) in &self.nodes {
             let beside = self
                 .nodes
                 .iter()
@@ -166,7 +173,9 @@ impl SimulatedCluster {
         self.place(scenario, name, host);
         let all = link(&scenario.hardware.link, LinkProfile::default());
         for (node, (spec, _)) in &scenario.hardware.hosts {
-            self.nodes.get(node).into_iter().for_each(|node| self.join(*node, host, link(spec, all)));
+            if let Some(node) = self.nodes.get(node) {
+                self.join(*node, host, link(spec, all));
+            }
         }
         host
     }
@@ -176,10 +185,11 @@ impl SimulatedCluster {
         if !costs.are_none() {
             self.world.place(host, costs.machine_of(name), machine_of(scenario, name));
         }
-        if let Some(threads) = client_threads(scenario, name).filter(|_| !self.nodes.contains_key(name)) {
+        let is_node = self.nodes.contains_key(name);
+        if !is_node && let Some(threads) = client_threads(scenario, name) {
             self.world.set_threads(host, threads);
         }
-        if let Some((length, every)) = pauses_of(scenario, name).filter(|_| self.nodes.contains_key(name)) {
+        if is_node && let Some((length, every)) = pauses_of(scenario, name) {
             self.world.set_pauses(host, length, every);
         }
         if let Some((length, every)) = stalls_of(scenario, name) {
@@ -215,8 +225,12 @@ impl SimulatedCluster {
             (self.before_start)(&disk);
         }
         let env = self.world.start(id);
-        self.secure.iter().for_each(|secure| secure.equip(host, &env));
-        self.envs.insert(host.to_owned(), env.clone()).iter().for_each(release);
+        if let Some(secure) = &self.secure {
+            secure.equip(host, &env);
+        }
+        if let Some(ended) = self.envs.insert(host.to_owned(), env.clone()) {
+            release(&ended);
+        }
         if serves {
             self.program.start(host, env);
         } else if let Some(program) = self.clients_do.get(host) {

@@ -101,7 +101,8 @@ fn named(message: &WireMessage) -> Option<Vec<Named>> {
     let mut add = |name: &Str, id: Uuid, indexes: &mut dyn Iterator<Item = i32>| {
         all.extend(indexes.map(|index| (name.clone(), id, index)));
     };
-    let (no_name, no_id) = (Str::default(), Uuid::default());
+    let no_name = Str::default();
+    let no_id = Uuid::default();
     match (message.frame.api, message.frame.is_answer) {
         (ApiKey::Produce, false) => {
             for topic in &message.decode::<m::ProduceRequest>()?.topic_data {

@@ -42,7 +42,9 @@ pub fn observe(event: &Observation) {
 pub fn during<T>(run: impl FnOnce() -> T) -> T {
     let chosen = probe::chosen();
     let result = run();
-    chosen.into_iter().for_each(plant);
+    if let Some(bug) = chosen {
+        plant(bug);
+    }
     result
 }
 

@@ -54,7 +54,9 @@ pub(super) async fn replace_disks(
                 // that needs it never recovers. But its disk may not be replaced before that voter has recovered.
                 // Therefore the leader is stopped, and the others elect a node that can read the log.
                 let unread = left.iter().find(|node| several && leads(**node) && since + bound.total_ns <= now);
-                unread.into_iter().for_each(|node| driver.take_down(&host_of(*node)));
+                if let Some(node) = unread {
+                    driver.take_down(&host_of(*node));
+                }
                 driver.wait_until(now + SECOND / 10).await;
             }
         }

@@ -35,7 +35,8 @@ pub struct Evidence {
 pub(super) fn transcribe(world: &World, recorder: &Recorder) -> impl Drop {
     world.keep_backtraces();
     world.on_event(Box::new({
-        let (world, recorder) = (world.clone(), recorder.clone());
+        let world = world.clone();
+        let recorder = recorder.clone();
         move |event| {
             let Some(host) = event.host else { return };
             recorder.event(

@@ -33,7 +33,8 @@ pub(super) async fn end(
         driver.wait_until(world.now().0 + timers::SECOND / 2).await;
     }
     // The search for a coordinator may wait behind a Fetch that is throttled.
-    let (began, bound) = (world.now().0, timers::group_bound(scenario));
+    let began = world.now().0;
+    let bound = timers::group_bound(scenario);
     let unmuted = || lock(watch).muted_until.get(&ApiKey::Fetch).copied().unwrap_or(0);
     let due = || unmuted().clamp(began, began + RECOVERY_MAX_NS) + bound;
     while world.now().0 < due() && !recorder.are_groups_whole(world.now().0) {

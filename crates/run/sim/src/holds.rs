@@ -54,7 +54,8 @@ impl Held {
         if again.written_ns <= first.written_ns || kind(again) != kind(first) {
             return false;
         }
-        let (before, now) = (content::partitions(first), content::partitions(again));
+        let before = content::partitions(first);
+        let now = content::partitions(again);
         let is_shared = |one| now.iter().any(|other| content::is_same(one, other));
         (before.is_empty() || before.iter().any(is_shared)) && !content::has(response, Content::Error)
     }

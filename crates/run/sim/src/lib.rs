@@ -43,7 +43,7 @@ use scenario::{Scenario, hardware};
 use transcript::{Recorder, Transcript};
 use world::{Pace, World};
 
-use control::desk::Desk;
+use control::queue::CommandQueue;
 
 pub use evidence::{Detail, Evidence};
 pub use outcome::{Options, Outcome, Recorded};
@@ -150,18 +150,25 @@ pub fn carry_out_with(
     let _scaled = probe::Scaled::new(|scale| scenario::node::scaled(scenario, scale));
     let date_ms = outside.as_mut().map(|outside| outside.date_ms());
     let bridge = outside.is_some().then(|| Bridge::new(PORT));
-    let desk = (bridge.is_some() || function.is_some()).then(|| Desk::new(bridge.clone(), scenario));
+    let queue = (bridge.is_some() || function.is_some()).then(|| CommandQueue::new(bridge.clone(), scenario));
     let mut pace = outside
         .zip(bridge.clone())
         .map(|(outside, bridge)| move |world: &World, next| bridge.exchange(outside, world, next));
     let collected = delayed_plants::during(|| {
         World::run_paced(options.seed, config, pace.as_mut().map(|pace| pace as Pace<'_>), |world| {
             // The cluster forms in no time. It begins so much earlier, that its clocks never have to go back.
-            date_ms
-                .into_iter()
-                .for_each(|date_ms| world.set_date(date_ms - (start::FORM_NS / 1_000_000).cast_signed()));
-            let kept = stages::Kept { detail, history: keeps_history, transcript, judges_loads };
-            stages::carry_out(world, scenario, options, kept, stages::Guests { bridge, desk, function }, progress)
+            if let Some(date_ms) = date_ms {
+                world.set_date(date_ms - (start::FORM_NS / 1_000_000).cast_signed());
+            }
+            let kept = stages::Retain { detail, history: keeps_history, transcript, judges_loads };
+            stages::carry_out(
+                world,
+                scenario,
+                options,
+                kept,
+                stages::Participants { bridge, queue, function },
+                progress,
+            )
         })
     });
     let mut collected = collected.map_err(RunError::Stalled)?.map_err(RunError::Configuration)?;

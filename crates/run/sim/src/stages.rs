@@ -30,7 +30,7 @@ use crate::brokers::{self, Brokers};
 use crate::budget::{self, Budget};
 use crate::cluster::{EchoServers, Program, SimulatedCluster};
 use crate::control::Function;
-use crate::control::desk::Desk;
+use crate::control::queue::CommandQueue;
 use crate::ending::RECOVERY_MAX_NS;
 use crate::evidence::{self, Detail, Evidence};
 use crate::fail_fast::FailFast;
@@ -86,7 +86,7 @@ pub(super) struct Collected {
 }
 
 /// What a run keeps beyond its result.
-pub(super) struct Kept<'a> {
+pub(super) struct Retain<'a> {
     pub(super) detail: Detail,
     pub(super) history: bool,
     pub(super) transcript: Option<&'a transcript::Recorder>,
@@ -94,9 +94,9 @@ pub(super) struct Kept<'a> {
 }
 
 /// Who takes part in a run beside its scenario.
-pub(super) struct Guests<'a> {
+pub(super) struct Participants<'a> {
     pub(super) bridge: Option<Bridge>,
-    pub(super) desk: Option<Desk>,
+    pub(super) queue: Option<CommandQueue>,
     pub(super) function: Option<Function<'a>>,
 }
 
@@ -105,13 +105,15 @@ pub(super) async fn carry_out(
     world: World,
     scenario: &Scenario,
     options: &Options,
-    Kept { detail, history: keeps_history, transcript, judges_loads }: Kept<'_>,
-    Guests { bridge, desk, function }: Guests<'_>,
+    Retain { detail, history: keeps_history, transcript, judges_loads }: Retain<'_>,
+    Participants { bridge, queue, function }: Participants<'_>,
     progress: &mut dyn FnMut(u64),
 ) -> Result<Collected, String> {
     let traffic = judge::traffic(scenario, bridge.as_ref(), judges_loads);
     let mut stage = Stage::build(&world, scenario, options, bridge, progress)?;
-    desk.into_iter().for_each(|desk| stage.driver.open_desk(desk));
+    if let Some(queue) = queue {
+        stage.driver.take_commands(queue);
+    }
     lock(&stage.watch).programs.traffic = traffic;
     world.record_frames(Tape::new(detail.most, detail.until_ns));
     lock(&stage.watch).traffic = Tape::new(detail.most, detail.until_ns);
@@ -253,7 +255,9 @@ impl<'a> Stage<'a> {
             watched().name_host(id.0, name, node);
         });
         hosts.keeps_packed = true;
-        hosts.secure.iter_mut().for_each(|secure| secure.bridge.clone_from(&bridge));
+        if let Some(secure) = &mut hosts.secure {
+            secure.bridge.clone_from(&bridge);
+        }
         hosts.before_start({
             let watch = Arc::clone(&watch);
             move |disk| lock(&watch).before_start(disk)
@@ -272,7 +276,9 @@ impl<'a> Stage<'a> {
     async fn form(&mut self) -> Formed {
         let busy = Busy::now(&self.world, self.scenario);
         let result = start::form(&self.world, self.scenario, &self.setup, &self.watch, &mut self.driver).await;
-        if let Some(programs) = self.programs.as_ref().filter(|_| result.is_ok()) {
+        if let Some(programs) = &self.programs
+            && result.is_ok()
+        {
             // Time is still skipped, so that programs need not wait for the first phase.
             self.world.sleep_until(Time((self.world.now().0 / SECOND + 1) * SECOND - 1)).await;
             programs.start(self.driver.cluster()).await;
@@ -315,7 +321,7 @@ impl<'a> Stage<'a> {
                 };
                 loads.start_echo(hosts);
                 loads.start(hosts);
-                let commands = self.driver.desk.as_ref().map(|desk| desk.until_over(function));
+                let commands = self.driver.queue.as_ref().map(|queue| queue.until_over(function));
                 let phases = until_over(self.programs.as_ref(), player::phases::play(&mut self.driver));
                 let phases = async {
                     match commands {
@@ -331,11 +337,12 @@ impl<'a> Stage<'a> {
                 lock(&self.watch).processes.crashes.push(crash);
             }
         }
-        if let Some(desk) = self.driver.desk.take() {
-            desk.close();
+        if let Some(queue) = self.driver.queue.take() {
+            queue.close();
             // Commands may have set clocks, or changed how long records are kept.
             let Setup { clocks_lie, kept, .. } = setup::setup(&self.driver.timeline.grown);
-            (self.setup.clocks_lie, self.setup.kept) = (clocks_lie, kept);
+            self.setup.clocks_lie = clocks_lie;
+            self.setup.kept = kept;
         }
         let loads_ended_ns = self.world.now().0;
         let struck = self.driver.busy_before.is_some();
@@ -413,7 +420,8 @@ impl<'a> Stage<'a> {
             };
             // Replicas differ in what they have compacted, so all readings of a partition must be of one leader.
             loop {
-                let (began_ns, before) = (Some(world.now().0), leader_epochs());
+                let began_ns = Some(world.now().0);
+                let before = leader_epochs();
                 read_back =
                     read_back::read_back(scenario, &env, bootstrap.clone(), recorder, &partitions, timeout).await;
                 read_back.began_ns = began_ns;
@@ -500,7 +508,9 @@ impl<'a> Stage<'a> {
         watch.topics().rename_run_end(&mut end);
         let mut checkers = watch.take_checkers();
         audit::gather_facts(&mut checkers, &mut end);
-        watch.programs.records.take().into_iter().for_each(|records| records.add_to(&mut end));
+        if let Some(records) = watch.programs.records.take() {
+            records.add_to(&mut end);
+        }
         end.set_overloaded(overloaded.unwrap_or_default());
         let mut findings = match &mut checkers {
             // Without a cluster there is nothing to judge.

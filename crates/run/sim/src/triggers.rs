@@ -32,13 +32,13 @@ pub struct Triggers {
     come: Vec<Cue>,
     pub holds: Holds,
     /// Notified when an event has come.
-    bell: Arc<Notify>,
+    wake: Arc<Notify>,
 }
 
 impl Triggers {
     /// Notified when [`Self::take`] or [`Holds::take_due`] has something to return.
-    pub fn bell(&self) -> Arc<Notify> {
-        Arc::clone(&self.bell)
+    pub fn wake(&self) -> Arc<Notify> {
+        Arc::clone(&self.wake)
     }
 
     /// The fault of this line waits from now on.
@@ -65,24 +65,24 @@ impl Triggers {
         };
         self.come(at_ns, (!node.is_none()).then(|| host_of(node)), is);
         self.holds.hit(kind, partition, at_ns);
-        self.ring_for_holds();
+        self.wake_for_holds();
     }
 
     /// Shows an event to the held messages.
     pub fn observe(&mut self, event: &Stamped) {
         self.holds.observe(event);
-        self.ring_for_holds();
+        self.wake_for_holds();
     }
 
     /// The same for a fact.
     pub fn fact(&mut self, fact: &Fact, at_ns: u64) {
         self.holds.fact(fact, at_ns);
-        self.ring_for_holds();
+        self.wake_for_holds();
     }
 
-    fn ring_for_holds(&self) {
+    fn wake_for_holds(&self) {
         if self.holds.has_due() {
-            self.bell.notify_one();
+            self.wake.notify_one();
         }
     }
 
@@ -113,7 +113,7 @@ impl Triggers {
             waiting.seen += 1;
             if let Some(before) = waiting.seen.checked_sub(skip + 1) {
                 self.come.push(Cue { line: waiting.line, before, at_ns, there: there.clone() });
-                self.bell.notify_one();
+                self.wake.notify_one();
             }
         }
     }
@@ -133,16 +133,24 @@ impl Triggers {
     }
 }
 
-/// The event that an observation is by itself, with its partition and its node. The other events are differences
-/// between two observations.
-pub fn event_of(event: &Stamped) -> Option<(ReachKind, Option<&TopicPartition>, NodeId)> {
-    let here = |kind| Some((kind, None, event.node));
+/// An event that `reach` and `on` can name.
+pub struct NamedEvent<'a> {
+    pub kind: ReachKind,
+    pub partition: Option<&'a TopicPartition>,
+    pub node: NodeId,
+}
+
+/// The event that an observation is by itself. The other events are differences between two observations.
+pub fn event_of(event: &Stamped) -> Option<NamedEvent<'_>> {
+    let here = |kind| Some(NamedEvent { kind, partition: None, node: event.node });
     match &event.what {
         Observation::Isr { partition, committed, maximal, .. } => {
             let joining = maximal.iter().find(|node| !committed.contains(node))?;
-            Some((ReachKind::IsrJoining, Some(partition), *joining))
+            Some(NamedEvent { kind: ReachKind::IsrJoining, partition: Some(partition), node: *joining })
         }
-        Observation::LogCleaned { partition, .. } => Some((ReachKind::Compacted, Some(partition), event.node)),
+        Observation::LogCleaned { partition, .. } => {
+            Some(NamedEvent { kind: ReachKind::Compacted, partition: Some(partition), node: event.node })
+        }
         Observation::ProcessStarted if !event.node.is_none() => here(ReachKind::Started),
         Observation::QuorumState { role: QuorumRole::Candidate, .. } => here(ReachKind::ElectionBegan),
         Observation::QuorumState { role: QuorumRole::Unattached, voted, .. }

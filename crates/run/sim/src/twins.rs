@@ -118,7 +118,7 @@ impl Twins {
             }
             return Origin::Node(node);
         };
-        let found = pair.found[which].take_if(|_| registered);
+        let found = if registered { pair.found[which].take() } else { None };
         match found {
             _ if which == pair.is_node => Origin::Node(pair.node),
             Some(disk) if !is_superseded => {

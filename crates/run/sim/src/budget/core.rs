@@ -59,7 +59,7 @@ impl Budget {
     pub fn lacking(&self, partition: &TopicPartition, core: &BTreeSet<NodeId>) -> Option<NodeId> {
         let known = self.partitions.get(partition)?;
         let (inside, outside): (Vec<NodeId>, Vec<NodeId>) = known.replicas.iter().partition(|id| core.contains(id));
-        outside.first().copied().filter(|_| inside.len() < known.min_isr)
+        if inside.len() < known.min_isr { outside.first().copied() } else { None }
     }
 
     /// The voters that a core also needs: while the disk of a voter is replaced, every other voter must remember what

@@ -93,8 +93,14 @@ impl Budget {
                 node.before = node.epoch;
                 node.starts += 1;
             }
-            Observation::ProcessEnded { .. } => (node.running, node.serving) = (false, false),
-            Observation::BrokerRunning { epoch } => (node.serving, node.epoch) = (true, Some(epoch.0)),
+            Observation::ProcessEnded { .. } => {
+                node.running = false;
+                node.serving = false;
+            }
+            Observation::BrokerRunning { epoch } => {
+                node.serving = true;
+                node.epoch = Some(epoch.0);
+            }
             Observation::BrokerFenced { .. } => node.serving = false,
             Observation::BrokerCommitted { epoch, fenced, .. } => {
                 // Observations of an earlier incarnation say nothing about this one.

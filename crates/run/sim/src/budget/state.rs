@@ -281,7 +281,9 @@ impl Budget {
                 !damage.by.is_empty()
             };
             self.forgetful.retain(forgive);
-            self.partitions.values_mut().for_each(|partition| partition.damaged.retain(forgive));
+            for partition in self.partitions.values_mut() {
+                partition.damaged.retain(forgive);
+            }
         }
         self.recalm(now);
     }

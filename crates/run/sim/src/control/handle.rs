@@ -21,7 +21,7 @@ pub(crate) type OnStart = Box<dyn Fn(&Env) + Send>;
 pub struct Control {
     /// `None` when the phases are over.
     orders: Arc<Mutex<Option<VecDeque<Order>>>>,
-    bell: Arc<Notify>,
+    wake: Arc<Notify>,
 }
 
 /// A client host of the world.
@@ -53,8 +53,8 @@ macro_rules! ask {
 }
 
 impl Control {
-    pub(crate) fn new(bell: Arc<Notify>) -> Self {
-        Self { orders: Arc::new(Mutex::new(Some(VecDeque::new()))), bell }
+    pub(crate) fn new(wake: Arc<Notify>) -> Self {
+        Self { orders: Arc::new(Mutex::new(Some(VecDeque::new()))), wake }
     }
 
     pub(crate) fn take(&self) -> Option<Order> {
@@ -68,7 +68,7 @@ impl Control {
     async fn order<T>(&self, order: impl FnOnce(oneshot::Sender<Result<T, Error>>) -> Order) -> Result<T, Error> {
         let (reply, response) = oneshot::channel();
         lock(&self.orders).as_mut().ok_or_else(Error::ended)?.push_back(order(reply));
-        self.bell.notify_one();
+        self.wake.notify_one();
         response.await.map_err(|_| Error::ended())?
     }
 

@@ -42,7 +42,7 @@ pub(crate) struct Traffic {
 
 pub(crate) struct Log {
     events: Vec<(Event, Kind)>,
-    bell: Arc<Notify>,
+    wake: Arc<Notify>,
     /// Where each fault first began, by its label.
     pub began: BTreeMap<String, Mark>,
     pub traffic: BTreeMap<TopicPartition, Traffic>,
@@ -52,10 +52,10 @@ pub(crate) struct Log {
 }
 
 impl Log {
-    /// `bell` is notified of each event.
-    pub fn new(bell: Arc<Notify>) -> Self {
+    /// `wake` is notified of each event.
+    pub fn new(wake: Arc<Notify>) -> Self {
         let (began, traffic, groups, offsets) = Default::default();
-        Self { events: Vec::new(), bell, began, traffic, groups, offsets }
+        Self { events: Vec::new(), wake, began, traffic, groups, offsets }
     }
 
     /// The number of the last event.
@@ -75,7 +75,7 @@ impl Log {
 
     fn push(&mut self, at_ns: u64, host: String, text: String, kind: Kind) {
         self.events.push((Event { number: self.last() + 1, at_ns, host, text }, kind));
-        self.bell.notify_one();
+        self.wake.notify_one();
     }
 
     /// Takes an event that a scenario can name.

@@ -3,13 +3,13 @@
 //! They come from outside as JSON, which a journal repeats, or from a [`Function`] inside the world by a [`Control`].
 //! The driver carries them out (`timeline/commands.rs`). A run that cannot get commands has none of this.
 
-pub(crate) mod desk;
 pub(crate) mod export;
 mod handle;
 pub(crate) mod log;
 mod messages;
 mod offsets;
 mod open;
+pub(crate) mod queue;
 pub(crate) mod waits;
 
 pub(crate) use handle::OnStart;

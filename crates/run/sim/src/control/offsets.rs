@@ -42,7 +42,9 @@ impl Offsets {
     }
 
     pub fn forget_topic(&mut self, topic: &str) {
-        self.committed.values_mut().for_each(|offsets| offsets.retain(|partition, _| partition.topic != topic));
+        for offsets in self.committed.values_mut() {
+            offsets.retain(|partition, _| partition.topic != topic);
+        }
     }
 
     pub fn forget_group(&mut self, group: &Str) {

@@ -21,7 +21,15 @@ pub fn add_open_phase(scenario: &mut Scenario, measure: bool) {
     while scenario.phases.iter().any(|phase| phase.name.value == name) {
         name.push_str("-end");
     }
-    let (name, pacing) = (Spanned::new(name, 0..0), Pacing::default());
-    let (pause, resume) = Default::default();
-    scenario.phases.push(Phase { name, length: LENGTH, measure, pause, resume, until_no_lag: false, pacing });
+    let name = Spanned::new(name, 0..0);
+    let pacing = Pacing::default();
+    scenario.phases.push(Phase {
+        name,
+        length: LENGTH,
+        measure,
+        pause: Vec::new(),
+        resume: Vec::new(),
+        until_no_lag: false,
+        pacing,
+    });
 }

@@ -1,5 +1,7 @@
 //! Commands that wait for an event, or for a state of the cluster.
 
+use std::task::Poll;
+
 use scenario::units::show_duration;
 use scenario::{EventTerm, ReachKind, Scenario, TriggerEvent, closest};
 
@@ -32,11 +34,17 @@ enum Awaited {
     PhasesEnded,
 }
 
+/// From where a wait looks on.
+enum Start {
+    At(Mark),
+    /// The fault with this label has not begun yet.
+    WithFault(String),
+}
+
 pub(crate) struct Wait {
     text: String,
     awaited: Awaited,
-    /// From where it looks on, or the label of a fault that has not begun yet.
-    from: Result<Mark, String>,
+    from: Start,
     /// What it has found, and when it is over.
     found: Option<(Event, u64)>,
     timeout_ns: u64,
@@ -59,12 +67,12 @@ impl Wait {
             }
         };
         let from = match since {
-            Since::Now => Ok(at.log.mark()),
-            Since::Fault(label) => Err(label),
+            Since::Now => Start::At(at.log.mark()),
+            Since::Fault(label) => Start::WithFault(label),
             Since::Event(_) if probe_of(&awaited).is_some() => {
                 return Err(ErrorKind::Invalid.because("probes have no numbers: let `since` name a fault"));
             }
-            Since::Event(after) => Ok(Mark { after, ..at.log.mark() }),
+            Since::Event(after) => Start::At(Mark { after, ..at.log.mark() }),
         };
         Ok(Self {
             text: text.to_owned(),
@@ -78,7 +86,7 @@ impl Wait {
 
     /// A wait for the events after the one with this number. It never fails.
     pub fn for_any(after: u64, timeout_ns: u64, at: Moment<'_>) -> Self {
-        let from = Ok(Mark { after, ..at.log.mark() });
+        let from = Start::At(Mark { after, ..at.log.mark() });
         let due = at.now.saturating_add(timeout_ns);
         Self { text: String::new(), awaited: Awaited::AnyEvent, from, found: None, timeout_ns, due }
     }
@@ -91,13 +99,18 @@ impl Wait {
     }
 
     /// The response, once the wait is over.
-    pub fn examine(&mut self, at: Moment<'_>) -> Option<Result<Response, Error>> {
-        if let Some(mark) = self.from.as_ref().err().and_then(|label| at.log.began.get(label)) {
-            self.from = Ok(mark.clone());
+    pub fn examine(&mut self, at: Moment<'_>) -> Poll<Result<Response, Error>> {
+        if let Start::WithFault(label) = &self.from
+            && let Some(mark) = at.log.began.get(label)
+        {
+            self.from = Start::At(mark.clone());
         }
-        if let (Awaited::AnyEvent, Ok(from)) = (&self.awaited, &self.from) {
+        if let (Awaited::AnyEvent, Start::At(from)) = (&self.awaited, &self.from) {
             let events: Vec<Event> = at.log.after(from.after).take(EVENTS_MAX).cloned().collect();
-            return (!events.is_empty() || self.due <= at.now).then_some(Ok(Response::Events(events)));
+            if events.is_empty() && at.now < self.due {
+                return Poll::Pending;
+            }
+            return Poll::Ready(Ok(Response::Events(events)));
         }
         if matches!(self.awaited, Awaited::Whole) && !(at.is_whole)() {
             self.found = None;
@@ -105,17 +118,20 @@ impl Wait {
             self.found = self.search(at);
         }
         if let Some((event, _)) = self.found.take_if(|(_, over)| *over <= at.now) {
-            return Some(Ok(Response::Event(event)));
+            return Poll::Ready(Ok(Response::Event(event)));
         }
-        (self.due <= at.now).then(|| {
-            let hint = self.from.as_ref().err().map(|label| format!(": the fault {label} has not begun"));
-            let (text, timeout) = (&self.text, show_duration(self.timeout_ns));
-            Err(ErrorKind::Timeout.because(format!("no `{text}` within {timeout}{}", hint.unwrap_or_default())))
-        })
+        if at.now < self.due {
+            return Poll::Pending;
+        }
+        let mut why = format!("no `{}` within {}", self.text, show_duration(self.timeout_ns));
+        if let Start::WithFault(label) = &self.from {
+            why.push_str(&format!(": the fault {label} has not begun"));
+        }
+        Poll::Ready(Err(ErrorKind::Timeout.because(why)))
     }
 
     fn search(&mut self, at: Moment<'_>) -> Option<(Event, u64)> {
-        let from = self.from.as_mut().ok()?;
+        let Start::At(from) = &mut self.from else { return None };
         let now = Event { number: at.log.last(), at_ns: at.now, host: WORLD.to_owned(), text: self.text.clone() };
         let (event, delay) = match (&self.awaited, probe_of(&self.awaited)) {
             (Awaited::Event(_, delay), Some(name)) => {

@@ -45,7 +45,8 @@ fn create_partitions(request: &CreatePartitionsRequest, error_code: i16) -> Crea
 
 fn describe_configs(request: &DescribeConfigsRequest, error_code: i16) -> DescribeConfigsResponse {
     let results = each(&request.resources, |it| {
-        let (resource_type, resource_name) = (it.resource_type, it.resource_name.clone());
+        let resource_type = it.resource_type;
+        let resource_name = it.resource_name.clone();
         m!(describe_configs_response::DescribeConfigsResult {
             resource_type,
             resource_name,
@@ -58,7 +59,8 @@ fn describe_configs(request: &DescribeConfigsRequest, error_code: i16) -> Descri
 
 fn alter_configs(request: &AlterConfigsRequest, error_code: i16) -> AlterConfigsResponse {
     let responses = each(&request.resources, |it| {
-        let (resource_type, resource_name) = (it.resource_type, it.resource_name.clone());
+        let resource_type = it.resource_type;
+        let resource_name = it.resource_name.clone();
         m!(alter_configs_response::AlterConfigsResourceResponse {
             resource_type,
             resource_name,
@@ -74,7 +76,8 @@ fn incremental_alter_configs(
     error_code: i16,
 ) -> IncrementalAlterConfigsResponse {
     let responses = each(&request.resources, |it| {
-        let (resource_type, resource_name) = (it.resource_type, it.resource_name.clone());
+        let resource_type = it.resource_type;
+        let resource_name = it.resource_name.clone();
         m!(incremental_alter_configs_response::AlterConfigsResourceResponse {
             resource_type,
             resource_name,

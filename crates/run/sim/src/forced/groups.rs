@@ -49,7 +49,8 @@ fn leave_group(request: &LeaveGroupRequest, error_code: i16) -> LeaveGroupRespon
         return m!(LeaveGroupResponse { error_code });
     }
     let members = each(&request.members, |it| {
-        let (member_id, group_instance_id) = (it.member_id.clone(), it.group_instance_id.clone());
+        let member_id = it.member_id.clone();
+        let group_instance_id = it.group_instance_id.clone();
         m!(leave_group_response::MemberResponse { member_id, group_instance_id, error_code })
     });
     m!(LeaveGroupResponse { members })
@@ -65,7 +66,8 @@ fn offset_fetch(request: &OffsetFetchRequest, error_code: i16, version: i16) -> 
     }
     let topics = each(request.topics.iter().flatten(), |topic| {
         let partitions = each(&topic.partition_indexes, |it| {
-            let (partition_index, committed_offset) = (*it, -1);
+            let partition_index = *it;
+            let committed_offset = -1;
             m!(offset_fetch_response::OffsetFetchResponsePartition { partition_index, committed_offset, error_code })
         });
         m!(offset_fetch_response::OffsetFetchResponseTopic { name: topic.name.clone(), partitions })
@@ -77,14 +79,16 @@ fn offset_fetch(request: &OffsetFetchRequest, error_code: i16, version: i16) -> 
         }
         let topics = each(group.topics.iter().flatten(), |topic| {
             let partitions = each(&topic.partition_indexes, |it| {
-                let (partition_index, committed_offset) = (*it, -1);
+                let partition_index = *it;
+                let committed_offset = -1;
                 m!(offset_fetch_response::OffsetFetchResponsePartitions {
                     partition_index,
                     committed_offset,
                     error_code
                 })
             });
-            let (name, topic_id) = (topic.name.clone(), topic.topic_id);
+            let name = topic.name.clone();
+            let topic_id = topic.topic_id;
             m!(offset_fetch_response::OffsetFetchResponseTopics { name, topic_id, partitions })
         });
         m!(offset_fetch_response::OffsetFetchResponseGroup { group_id, topics })

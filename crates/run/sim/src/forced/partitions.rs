@@ -87,7 +87,8 @@ fn fetch(request: &FetchRequest, error_code: i16) -> Option<FetchResponse> {
     }
     let responses = each(&request.topics, |topic| {
         let partitions = each(&topic.partitions, |it| {
-            let (partition_index, records) = (it.partition, Some(Chunks::new()));
+            let partition_index = it.partition;
+            let records = Some(Chunks::new());
             m!(fetch_response::PartitionData { partition_index, high_watermark: -1, records, error_code })
         });
         m!(fetch_response::FetchableTopicResponse { topic: topic.topic.clone(), topic_id: topic.topic_id, partitions })
@@ -97,7 +98,8 @@ fn fetch(request: &FetchRequest, error_code: i16) -> Option<FetchResponse> {
 
 /// The response has the true brokers. Its stand-in asks for all topics, which creates none.
 pub fn metadata(refusal: &Refusal<'_>) -> Option<StandIn> {
-    let (version, error_code) = (refusal.version(), refusal.error.code());
+    let version = refusal.version();
+    let error_code = refusal.error.code();
     let all = (version == 0).then(Default::default);
     let asked =
         Some(&refusal.request.decode::<MetadataRequest>()?.topics).filter(|asked| **asked != all).cloned().flatten();

@@ -36,7 +36,8 @@ fn add_partitions_to_txn(request: &AddPartitionsToTxnRequest, partition_error_co
         m!(add_partitions_to_txn_response::AddPartitionsToTxnTopicResult { name, results_by_partition })
     };
     let results_by_transaction = each(&request.transactions, |it| {
-        let (transactional_id, topic_results) = (it.transactional_id.clone(), each(&it.topics, result));
+        let transactional_id = it.transactional_id.clone();
+        let topic_results = each(&it.topics, result);
         m!(add_partitions_to_txn_response::AddPartitionsToTxnResult { transactional_id, topic_results })
     });
     let results_by_topic_v3_and_below = each(&request.v3_and_below_topics, result);

@@ -36,12 +36,20 @@ pub(crate) fn traffic(scenario: &Scenario, bridge: Option<&Bridge>, with_loads: 
         return None;
     }
     let mut traffic = Traffic::default();
-    setup::setup(scenario).compacted.keys().for_each(|topic| traffic.compacts(topic));
-    for program in scenario.programs() {
-        program.hosts().for_each(|host| traffic.follow(program.into(), &host));
+    for topic in setup::setup(scenario).compacted.keys() {
+        traffic.compacts(topic);
     }
-    for (load, subject) in scenario.loads.iter().filter(|_| with_loads).filter_map(|it| Some((it, subject_of(it)?))) {
-        (0..load.clients).for_each(|client| traffic.follow(subject.clone(), &client_host(&load.name.value, client)));
+    for program in scenario.programs() {
+        for host in program.hosts() {
+            traffic.follow(program.into(), &host);
+        }
+    }
+    let loads = if with_loads { &scenario.loads[..] } else { &[] };
+    for load in loads {
+        let Some(subject) = subject_of(load) else { continue };
+        for client in 0..load.clients {
+            traffic.follow(subject.clone(), &client_host(&load.name.value, client));
+        }
     }
     let traffic = Arc::new(Mutex::new(traffic));
     if let Some(bridge) = bridge {
@@ -64,7 +72,8 @@ fn subject_of(load: &Load) -> Option<Subject> {
 
 fn ending_of<'a>(scenario: &Scenario, faults: &'a [FaultSpan]) -> Ending<'a> {
     let mut ending = Ending::default();
-    (ending.faults, ending.keep) = (faults, scenario.expect.keep);
+    ending.faults = faults;
+    ending.keep = scenario.expect.keep;
     ending.consumer_session_ns = timers::ms(scenario, "group.consumer.session.timeout.ms");
     ending
 }
@@ -109,11 +118,13 @@ pub(crate) fn judge(
     let breach = broken.map(|finding| format!("{} is broken", finding.slug));
     let breach = breach.or_else(|| Some(format!("{} has crashed", watch.processes.crashes.first()?.host)));
     let mut verdict = program_checks::judge(&traffic, ending, watch.programs.standing.as_ref(), breach.as_deref());
-    // What has cut the run short is its obstacle.
-    verdict.obstacles.retain(|_| !is_cut_short);
-    // A cluster that is served needs no client from outside if it has loads.
     let is_unused = verdict.programs.iter().all(|program| program.activity.requests == 0);
-    verdict.obstacles.retain(|_| !(is_unused && is_open(scenario) && !scenario.loads.is_empty()));
+    // A cluster that is served needs no client from outside if it has loads.
+    let needs_no_program = is_unused && is_open(scenario) && !scenario.loads.is_empty();
+    // What has cut the run short is its obstacle.
+    if is_cut_short || needs_no_program {
+        verdict.obstacles.clear();
+    }
     let recoveries = scenario.expect.slo.iter().map(|slo| program_checks::recovery(&traffic, ending, slo)).collect();
     Judged { verdict, recoveries }
 }

@@ -50,7 +50,9 @@ impl<'a> Programs<'a> {
         self.bridge.begin();
         let began = self.world.now().0;
         let starting = || self.of(&[Life::Service, Life::Once]);
-        starting().for_each(|(_, instance)| cluster.run_instance(instance));
+        for (_, instance) in starting() {
+            cluster.run_instance(instance);
+        }
         for (program, instance) in starting() {
             let has_begun = || instance.status().has_sent_request || self.is_over();
             self.until(began.saturating_add(program.startup), has_begun).await;
@@ -66,7 +68,8 @@ impl<'a> Programs<'a> {
     fn obstacle(&self) -> Option<String> {
         self.bridge.interruption().or_else(|| {
             self.instances.iter().find_map(|(program, instance)| {
-                let (host, status) = (instance.host(), instance.status());
+                let host = instance.host();
+                let status = instance.status();
                 let has_waited = program.startup > 0 && !status.has_sent_request;
                 match status.ended {
                     Some(exit @ Exit::NotStarted(_)) => Some(format!("{host} {exit}")),
@@ -94,7 +97,10 @@ impl<'a> Programs<'a> {
     /// After the healing: lets the programs catch up, stops them, and runs the checks `at_end`. Returns what keeps the
     /// run from passing.
     pub async fn end(&self, watch: &Arc<Mutex<Watch>>, driver: &mut Driver<'_>, has_played: bool) -> Option<String> {
-        let obstacle = self.obstacle().or_else(|| self.silent().filter(|_| !has_played));
+        let obstacle = match self.obstacle() {
+            None if !has_played => self.silent(),
+            obstacle => obstacle,
+        };
         if obstacle.is_none() {
             let is_interrupted = || self.obstacle().is_some();
             judge::await_caught_up(&self.world, self.scenario, watch, driver, &is_interrupted).await;
@@ -102,7 +108,9 @@ impl<'a> Programs<'a> {
         }
         self.stop(&[Life::Service, Life::Once]).await;
         if obstacle.is_none() {
-            self.of(&[Life::AtEnd]).for_each(|(_, instance)| driver.cluster().run_instance(instance));
+            for (_, instance) in self.of(&[Life::AtEnd]) {
+                driver.cluster().run_instance(instance);
+            }
             self.await_ends(&[Life::AtEnd]).await;
             self.stop(&[Life::AtEnd]).await;
         }
@@ -120,7 +128,9 @@ impl<'a> Programs<'a> {
     }
 
     async fn stop(&self, lives: &'static [Life]) {
-        self.of(lives).for_each(|(_, instance)| instance.stop());
+        for (_, instance) in self.of(lives) {
+            instance.stop();
+        }
         self.until(u64::MAX, || self.of(lives).all(|(_, instance)| instance.has_stopped())).await;
     }
 

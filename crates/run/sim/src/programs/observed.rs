@@ -27,7 +27,9 @@ impl Observed {
     }
 
     pub fn fact(&mut self, fact: &StampedFact) {
-        self.records.iter_mut().for_each(|records| records.observe(&fact.what));
+        if let Some(records) = &mut self.records {
+            records.observe(&fact.what);
+        }
         if let Some(traffic) = &self.traffic {
             lock(traffic).fact(fact.at_ns, &fact.host, fact.node, &fact.what);
         }

@@ -41,7 +41,9 @@ impl Secure {
     }
 
     pub fn set_expired(&self, hosts: BTreeSet<String>) {
-        self.bridge.iter().for_each(|bridge| bridge.set_expired(hosts.clone()));
+        if let Some(bridge) = &self.bridge {
+            bridge.set_expired(hosts.clone());
+        }
         *lock(&self.expired) = hosts;
     }
 }

@@ -38,8 +38,10 @@ impl Driver<'_> {
     /// Refuses a power failure that takes a compacted segment while it is renamed. No broker can tell that gap from
     /// one that compaction has left, so the replica would stay in sync.
     fn loses_segment(&self, line: &FaultLine, hosts: &[String]) -> Option<BudgetRefusal> {
-        let cuts_power = matches!(line.action, Action::Process(ProcessAction::PowerOff { .. }));
-        hosts.iter().filter(|_| cuts_power).find_map(|host| {
+        if !matches!(line.action, Action::Process(ProcessAction::PowerOff { .. })) {
+            return None;
+        }
+        hosts.iter().find_map(|host| {
             let files = self.world.endangered_files(self.cluster.id(host)?, DEVICE);
             let partition =
                 files.iter().filter(|path| path.ends_with(".log")).find_map(|path| partition_of_file(path))?;

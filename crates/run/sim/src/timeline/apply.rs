@@ -168,7 +168,9 @@ impl Driver<'_> {
                 vec![ProcessFault::Roll(self.ids(hosts))]
             }
             ProcessAction::CrashAt { effect, side, nth, .. } => {
-                hosts.iter().for_each(|host| self.arm(index, host, line.restart_after));
+                for host in hosts.iter() {
+                    self.arm(index, host, line.restart_after);
+                }
                 let of = |host| ProcessFault::CrashAt { host, effect: *effect, side: *side, nth: *nth };
                 self.ids(hosts).into_iter().map(of).collect()
             }

@@ -1,20 +1,22 @@
 //! Carries out the commands to a run.
 
 use std::collections::BTreeMap;
+use std::task::Poll;
 
 use player::faults;
 use program_checks::Subject;
 use program_host::Instance;
 use protocol::NodeId;
+use protocol::run_time::MILLISECOND;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use runtime::lock;
 use scenario::{Action, Life, Scenario, Spanned, Topic, quoted, setup};
 use world::HostId;
 
 use crate::brokers;
-use crate::control::desk::{Command, Desk};
 use crate::control::export::export;
 use crate::control::log::Log;
+use crate::control::queue::{Command, CommandQueue};
 use crate::control::waits::{Moment, Wait};
 use crate::control::{Error, ErrorKind, Fault, Host, OnStart, Request, Response, Since};
 use crate::timeline::driver::Driver;
@@ -25,8 +27,6 @@ const FAULTS_MAX: usize = 10_000;
 const CLIENTS_MAX: usize = 64;
 /// The most waits at a time. One whose client has gone stays until its timeout.
 const WAITS_MAX: usize = 1_000;
-/// The times of faults in an exported scenario are multiples of so many ns.
-const MILLISECOND: u64 = 1_000_000;
 
 /// What became of a request.
 enum Done {
@@ -36,58 +36,60 @@ enum Done {
 
 impl Driver<'_> {
     /// From now on the run takes commands.
-    pub(crate) fn open_desk(&mut self, desk: Desk) {
-        self.with_watch(|watch| watch.log = Some(Log::new(desk.bell.clone())));
-        self.usage.is_served = desk.verdict.is_some() && desk.bridge.is_some();
-        self.desk = Some(desk);
+    pub(crate) fn take_commands(&mut self, queue: CommandQueue) {
+        self.with_watch(|watch| watch.log = Some(Log::new(queue.wake.clone())));
+        self.usage.is_served = queue.verdict.is_some() && queue.bridge.is_some();
+        self.queue = Some(queue);
     }
 
     /// Carries out the commands that have come, and answers the waits that are over. Returns whether any had come.
     pub(super) async fn serve(&mut self) -> bool {
-        let Some(mut desk) = self.desk.take() else { return false };
+        let Some(mut queue) = self.queue.take() else { return false };
         let mut has_served = false;
-        while let Some(command) = desk.take() {
+        while let Some(command) = queue.take() {
             has_served = true;
             match command {
                 Command::Host(name, on_start, reply) => drop(reply.send(self.add_host(&name, on_start))),
-                Command::Request(request, asker) => match self.carry_out(request, &desk).await {
-                    Ok(Done::Later(wait)) => desk.waits.push((wait, asker)),
-                    Ok(Done::Now(response)) => asker.reply(Ok(response)),
-                    Err(error) => asker.reply(Err(error)),
+                Command::Request(request, reply_to) => match self.carry_out(request, &queue).await {
+                    Ok(Done::Later(wait)) => queue.waits.push((wait, reply_to)),
+                    Ok(Done::Now(response)) => reply_to.reply(Ok(response)),
+                    Err(error) => reply_to.reply(Err(error)),
                 },
             }
         }
-        for (mut wait, asker) in std::mem::take(&mut desk.waits) {
-            match self.at_moment(&desk, |moment| wait.examine(moment)) {
-                Some(response) => asker.reply(response),
-                None => desk.waits.push((wait, asker)),
+        for (mut wait, reply_to) in std::mem::take(&mut queue.waits) {
+            match self.at_moment(&queue, |moment| wait.examine(moment)) {
+                Poll::Ready(response) => reply_to.reply(response),
+                Poll::Pending => queue.waits.push((wait, reply_to)),
             }
         }
-        self.desk = Some(desk);
+        self.queue = Some(queue);
         has_served
     }
 
-    async fn carry_out(&mut self, request: Request, desk: &Desk) -> Result<Done, Error> {
+    async fn carry_out(&mut self, request: Request, queue: &CommandQueue) -> Result<Done, Error> {
         Ok(Done::Now(match request {
             Request::Status => Response::Status(self.status()),
             Request::Fault(keys) => Response::Fault(self.add_fault(&keys).await?),
             Request::Heal(label) => Response::Fault(self.heal(&label).await?),
             Request::Hits(label) => Response::Fault(self.fault_status(&label)?),
-            Request::Client(name) => Response::Client { host: self.add_instance(&name, desk)? },
-            Request::Export => Response::Scenario(export(&self.timeline.grown, desk.own_phases, self.played_ns())),
+            Request::Client(name) => Response::Client { host: self.add_instance(&name, queue)? },
+            Request::Export => Response::Scenario(export(&self.timeline.grown, queue.own_phases, self.played_ns())),
             Request::Verdict => {
                 let ends_itself = || ErrorKind::Refused.because("this run ends by itself, and then gives its verdict");
-                desk.verdict.as_ref().ok_or_else(ends_itself)?.notify_one();
+                queue.verdict.as_ref().ok_or_else(ends_itself)?.notify_one();
                 // They have no processes that could end.
                 let suites = self.timeline.grown.programs().iter().filter(|program| program.life == Life::Once);
-                suites.flat_map(|program| program.hosts()).for_each(|host| self.cluster.ask_to_stop(&host));
+                for host in suites.flat_map(|program| program.hosts()) {
+                    self.cluster.ask_to_stop(&host);
+                }
                 Response::Ending
             }
             Request::Events { after, timeout_ns } => {
-                return Ok(Done::Later(self.at_moment(desk, |moment| Wait::for_any(after, timeout_ns, moment))));
+                return Ok(Done::Later(self.at_moment(queue, |moment| Wait::for_any(after, timeout_ns, moment))));
             }
             Request::Wait { event, since, timeout_ns } => {
-                if desk.waits.len() >= WAITS_MAX {
+                if queue.waits.len() >= WAITS_MAX {
                     return Err(ErrorKind::Refused.because(format!("{WAITS_MAX} waits have not ended yet")));
                 }
                 if let Since::Fault(label) = &since {
@@ -95,16 +97,16 @@ impl Driver<'_> {
                 }
                 self.learn_topics();
                 let new = |moment: Moment<'_>| Wait::new(&event, since, timeout_ns, &self.timeline.grown, moment);
-                return self.at_moment(desk, new).map(Done::Later);
+                return self.at_moment(queue, new).map(Done::Later);
             }
         }))
     }
 
-    fn at_moment<R>(&self, desk: &Desk, look: impl FnOnce(Moment<'_>) -> R) -> R {
+    fn at_moment<R>(&self, queue: &CommandQueue, look: impl FnOnce(Moment<'_>) -> R) -> R {
         // The first window is that of the setup.
-        let have_phases_ended = self.timeline.windows.len() > desk.own_phases + 1;
+        let have_phases_ended = self.timeline.windows.len() > queue.own_phases + 1;
         self.with_watch(|watch| {
-            let log = watch.log.as_ref().expect("a run with a desk has a log");
+            let log = watch.log.as_ref().expect("a run with a queue has a log");
             look(Moment { now: self.now(), log, is_whole: &|| self.is_whole(watch), have_phases_ended })
         })
     }
@@ -116,6 +118,7 @@ impl Driver<'_> {
 
     async fn add_fault(&mut self, keys: &str) -> Result<Fault, Error> {
         self.learn_topics();
+        // The times of faults in an exported scenario are whole milliseconds.
         let at_ns = self.played_ns() / MILLISECOND * MILLISECOND;
         let grown = self.timeline.grown.to_mut();
         let index = grown.faults.len();
@@ -125,10 +128,11 @@ impl Driver<'_> {
         let told = told_to_checks(grown);
         grown.add_fault(keys, at_ns).map_err(|error| ErrorKind::Invalid.because(error.to_string()))?;
         let line = grown.faults[index].clone();
-        let (misses, skipped) = (self.timeline.misses.len(), self.timeline.skipped.len());
+        let misses = self.timeline.misses.len();
+        let skipped = self.timeline.skipped.len();
         let refusal = if told == told_to_checks(grown) {
             if matches!(line.action, Action::Heal(_)) && line.on.is_none() {
-                self.with_watch(|watch| watch.log.iter_mut().for_each(|log| log.begins(&line.label)));
+                self.with_watch(|watch| watch.fault_begins(&line.label));
             }
             let spans = self.timeline.faults.len();
             faults::begin_line(self, index).await;
@@ -168,7 +172,8 @@ impl Driver<'_> {
             match topics.iter_mut().find(|topic| topic.name.value == name) {
                 Some(topic) => topic.partitions = topic.partitions.max(partitions),
                 None => {
-                    let (name, replicas) = (Spanned::new(name, 0..0), Spanned::new(replicas as u32, 0..0));
+                    let name = Spanned::new(name, 0..0);
+                    let replicas = Spanned::new(replicas as u32, 0..0);
                     topics.push(Topic { name, partitions, replicas, config: BTreeMap::new() });
                 }
             }
@@ -176,8 +181,8 @@ impl Driver<'_> {
     }
 
     /// The host of the client or the instance with this name. A new one has ports, but no process.
-    fn add_instance(&mut self, name: &str, desk: &Desk) -> Result<String, Error> {
-        let bridge = desk.bridge.as_ref().ok_or_else(|| ErrorKind::Refused.because("this run has no ports"))?;
+    fn add_instance(&mut self, name: &str, queue: &CommandQueue) -> Result<String, Error> {
+        let bridge = queue.bridge.as_ref().ok_or_else(|| ErrorKind::Refused.because("this run has no ports"))?;
         let hosts = [name.to_owned(), format!("{name}-1")];
         if let Some(host) = hosts.into_iter().find(|host| self.timeline.grown.program_on(host).is_some()) {
             return Ok(host);
@@ -212,7 +217,9 @@ impl Driver<'_> {
         let id = self.cluster.add_client(self.scenario, &host);
         self.with_watch(|watch| {
             watch.name_host(id.0, &host, NodeId::NONE);
-            watch.programs.traffic.iter().for_each(|traffic| lock(traffic).follow(Subject::guest(name, None), &host));
+            if let Some(traffic) = &watch.programs.traffic {
+                lock(traffic).follow(Subject::guest(name, None), &host);
+            }
         });
         self.cluster.start(&host);
         Ok((host, id))

@@ -15,7 +15,7 @@ use scenario::Scenario;
 use world::{FaultId, Time, World};
 
 use crate::cluster::SimulatedCluster;
-use crate::control::desk::Desk;
+use crate::control::queue::CommandQueue;
 use crate::overload::Busy;
 use crate::timeline::state::{self, Applied};
 use crate::watch::Watch;
@@ -46,7 +46,7 @@ pub struct Driver<'a> {
     /// How busy the hardware was when the first fault began.
     pub busy_before: Option<Busy>,
     /// Where commands come in, while the run takes any.
-    pub(crate) desk: Option<Desk>,
+    pub(crate) queue: Option<CommandQueue>,
 }
 
 impl<'a> Driver<'a> {
@@ -77,7 +77,7 @@ impl<'a> Driver<'a> {
             step_began: None,
             controller_lost: Vec::new(),
             busy_before: None,
-            desk: None,
+            queue: None,
         }
     }
 
@@ -98,15 +98,15 @@ impl<'a> Driver<'a> {
     /// command, and what one waits for, end the wait too.
     pub(super) async fn rest_until(&self, at: u64) {
         let failures = self.cluster.failures();
-        let events = self.with_watch(|watch| watch.triggers.bell());
+        let events = self.with_watch(|watch| watch.triggers.wake());
         let failed = pin!(failures.notified());
         let come = pin!(events.notified());
-        let waits = self.desk.iter().flat_map(|desk| &desk.waits);
+        let waits = self.queue.iter().flat_map(|queue| &queue.waits);
         let at = waits.map(|(wait, _)| wait.deadline(self.now())).fold(at, u64::min);
         let slept = pin!(self.world.sleep_until(Time(at)));
         let rest = select(select(failed, come), slept);
-        match &self.desk {
-            Some(desk) => _ = select(pin!(desk.called()), rest).await,
+        match &self.queue {
+            Some(queue) => _ = select(pin!(queue.called()), rest).await,
             None => _ = rest.await,
         }
     }

@@ -17,7 +17,9 @@ impl Driver<'_> {
             faults::end_all(self);
             if !self.stopping.is_empty() {
                 // No fault starts a node that has given up.
-                names.iter().for_each(|host| _ = self.cluster.start(host));
+                for host in names.iter() {
+                    _ = self.cluster.start(host);
+                }
             }
             // The checkers judge a stop that takes longer than a minute.
             self.await_stops(1_200).await;

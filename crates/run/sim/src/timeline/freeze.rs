@@ -23,7 +23,9 @@ impl Driver<'_> {
     pub async fn quiet(&mut self) {
         self.timeline.cancel();
         self.stop_waiting();
-        (0..self.timeline.active.len()).for_each(|index| self.topics_end(index));
+        for index in 0..self.timeline.active.len() {
+            self.topics_end(index);
+        }
         self.await_topics(MAX_TICKS).await;
         self.await_stops(MAX_TICKS).await;
         for (host, _) in std::mem::take(&mut self.stopping) {
@@ -122,7 +124,9 @@ impl Driver<'_> {
 
     /// Stops a node before its disk is replaced.
     pub fn take_down(&mut self, host: &str) {
-        if let Some(id) = self.cluster.id(host).filter(|_| self.cluster.is_up(host)) {
+        if let Some(id) = self.cluster.id(host)
+            && self.cluster.is_up(host)
+        {
             self.hold(host, "replaced", Fault::from(ProcessFault::Kill(id)), None);
         }
     }

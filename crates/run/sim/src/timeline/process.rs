@@ -97,7 +97,9 @@ impl Driver<'_> {
                 self.cluster.start(&host);
                 self.timeline.active[roll.index].down.clear();
                 let ids = self.applied[roll.index].ids.clone();
-                ids.into_iter().for_each(|id| self.world.count_hits(id, 1));
+                for id in ids {
+                    self.world.count_hits(id, 1);
+                }
                 roll.step = RollStep::Starting(host, now);
             }
             // The process crashed, or another fault stopped it, which is not the concern of this one.

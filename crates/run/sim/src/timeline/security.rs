@@ -15,7 +15,8 @@ impl Driver<'_> {
             return;
         }
         let fault = &self.timeline.faults[index];
-        let (label, what) = (fault.label.clone(), fault.what.clone());
+        let label = fault.label.clone();
+        let what = fault.what.clone();
         let has_ended = self.timeline.active[index].ended;
         let event = if has_ended { Observation::FaultEnded { label } } else { Observation::FaultBegan { label, what } };
         self.world.observe(None, event);
@@ -24,7 +25,8 @@ impl Driver<'_> {
 
     /// Brings about what the faults that last now mean for the subject of this one.
     pub(super) fn enforce(&mut self, index: usize) -> Option<()> {
-        let (security, fault) = (self.scenario.security()?, self.security_fault(index)?);
+        let security = self.scenario.security()?;
+        let fault = self.security_fault(index)?;
         let subject = fault.subject();
         let is_alike = |other: &usize| self.security_fault(*other).is_some_and(|it| it.subject() == subject);
         let lasting = (0..self.timeline.active.len()).filter(|it| !self.timeline.active[*it].ended).filter(is_alike);

@@ -22,7 +22,7 @@ impl Driver<'_> {
         let shown = (0..count).filter(|index| index + LAST_FAULTS >= count || self.is_active(*index));
         let faults = shown.map(|index| self.span_status(index)).collect();
         self.with_watch(|watch| {
-            let log = watch.log.as_ref().expect("a run with a desk has a log");
+            let log = watch.log.as_ref().expect("a run with a queue has a log");
             let hosts = self.scenario.cluster.hosts().into_iter().chain(self.timeline.grown.client_hosts());
             Status {
                 scenario: self.scenario.name.clone(),
@@ -72,7 +72,8 @@ impl Driver<'_> {
     }
 
     fn span_status(&self, index: usize) -> Fault {
-        let (span, applied) = (&self.timeline.faults[index], &self.applied[index]);
+        let span = &self.timeline.faults[index];
+        let applied = &self.applied[index];
         let ended_ns = if applied.is_instant { span.start_ns } else { span.end_ns };
         Fault {
             label: span.label.clone(),
@@ -100,7 +101,8 @@ impl Driver<'_> {
             let has_healed = matches!(line.action, Action::Heal(_))
                 && self.with_watch(|watch| watch.log.as_ref().is_some_and(|log| log.began.contains_key(label)));
             let state = if has_healed { FaultState::Ended } else { FaultState::Waiting };
-            let (label, what) = (label.to_owned(), line.action.word().to_owned());
+            let label = label.to_owned();
+            let what = line.action.word().to_owned();
             Fault { label, state, what, hosts: Vec::new(), began_ns: None, ended_ns: None, hits: 0 }
         }))
     }

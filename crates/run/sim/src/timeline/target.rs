@@ -58,7 +58,7 @@ impl<'a> Target<'a> for Driver<'a> {
         let controller = self.with_watch(|watch| watch.cluster.controller());
         self.controller_lost.push(involved.iter().any(|host| Some(node_id(host)) == controller));
         self.busy_before.get_or_insert_with(|| Busy::now(&self.world, self.scenario));
-        self.with_watch(|watch| watch.log.iter_mut().for_each(|log| log.begins(&line.label)));
+        self.with_watch(|watch| watch.fault_begins(&line.label));
         // The budget must know the fault first, since events that it causes are reported while it is applied.
         self.with_watch(|watch| watch.budget.begin(start, index, &impact));
         let (mut applied, down) = self.apply(line, hosts, sides, index);
@@ -178,7 +178,9 @@ impl<'a> Target<'a> for Driver<'a> {
     }
 
     fn phase_ends(&mut self, window: &Window) {
-        if let Some(first) = self.phase_began.take().filter(|_| window.measured) {
+        if let Some(first) = self.phase_began.take()
+            && window.measured
+        {
             Meters::read(&self.world, self.scenario).add_to(&mut self.usage, &window.name, &first);
         }
     }

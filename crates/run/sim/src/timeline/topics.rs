@@ -21,6 +21,14 @@ use crate::brokers;
 use crate::timeline::driver::Driver;
 use crate::timeline::state::{Job, JobKind, JobResult};
 
+/// A broker that may get a replica. Those with sound disks come first, in a random order.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Candidate {
+    is_unsound: bool,
+    lot: u32,
+    id: NodeId,
+}
+
 impl Driver<'_> {
     /// Gives an order to the administrator.
     pub(super) fn administer(&mut self, index: usize, line: &FaultLine, action: &TopicAction) {
@@ -233,10 +241,12 @@ impl Driver<'_> {
             brokers.iter().map(|host| node_id(host)).map(|id| (!watch.budget.is_sound(id), id)).collect()
         });
         let mut place = |number| {
-            let mut nodes: Vec<(bool, u32, NodeId)> =
-                brokers.iter().map(|(unsound, id)| (*unsound, rng.random(), *id)).collect();
+            let mut nodes = Vec::new();
+            for (is_unsound, id) in &brokers {
+                nodes.push(Candidate { is_unsound: *is_unsound, lot: rng.random(), id: *id });
+            }
             nodes.sort_unstable();
-            (number, nodes.into_iter().take(replicas as usize).map(|(_, _, id)| id).collect())
+            (number, nodes.into_iter().take(replicas as usize).map(|node| node.id).collect())
         };
         let assignments = (0..partitions.cast_signed()).map(&mut place).collect();
         NewTopic { assignments, ..NewTopic::new(name, -1, -1) }

@@ -28,7 +28,7 @@ use crate::control::log::Log;
 use crate::delayed_plants;
 use crate::goals::Goals;
 use crate::programs::observed::Observed;
-use crate::triggers::{Triggers, event_of};
+use crate::triggers::{NamedEvent, Triggers, event_of};
 use crate::twins::{Origin, Twins};
 use cluster::ClusterState;
 use logs::LogEnds;
@@ -132,21 +132,34 @@ impl Watch {
     fn node_starts(&mut self, disk: &HostDisk) {
         let named = self.topics.rename_disk(disk);
         let disk = named.as_ref().unwrap_or(disk);
-        self.checkers.iter_mut().for_each(|checker| checker.before_start(disk));
+        for checker in &mut self.checkers {
+            checker.before_start(disk);
+        }
     }
 
     /// The host with this number is about to delete the beginning of its metadata log.
     pub fn before_trim(&mut self, number: u32, files: BTreeMap<String, Chunks>, damage: Vec<Damage>) {
         let Some((host, node)) = self.hosts.get(&number).cloned() else { return };
         let disk = HostDisk { host, node, files, damage };
-        self.checkers.iter_mut().for_each(|checker| checker.before_trim(&disk));
+        for checker in &mut self.checkers {
+            checker.before_trim(&disk);
+        }
     }
 
     /// The host with this number has moved the start of a log, of which `files` are the segments below.
     pub(crate) fn before_deletion(&mut self, number: u32, files: BTreeMap<String, Chunks>) {
         let Some((host, node)) = self.hosts.get(&number).cloned() else { return };
         let disk = HostDisk { host, node, files, damage: Vec::new() };
-        self.checkers.iter_mut().for_each(|checker| checker.before_deletion(&disk));
+        for checker in &mut self.checkers {
+            checker.before_deletion(&disk);
+        }
+    }
+
+    /// Commands can wait for what follows the beginning of a fault.
+    pub(crate) fn fault_begins(&mut self, label: &str) {
+        if let Some(log) = &mut self.log {
+            log.begins(label);
+        }
     }
 
     pub fn checkers(&self) -> &[Box<dyn Checker>] {
@@ -188,10 +201,15 @@ impl Watch {
 
     fn judge(&mut self, event: &Stamped) {
         if is_of_records(&event.what) {
-            return self.following.iter().for_each(|index| self.checkers[*index].observe(event));
+            for index in &self.following {
+                self.checkers[*index].observe(event);
+            }
+            return;
         }
         self.fallen.observe(event);
-        self.checkers.iter_mut().for_each(|checker| checker.observe(event));
+        for checker in &mut self.checkers {
+            checker.observe(event);
+        }
     }
 
     /// Takes an event of the world.
@@ -241,7 +259,9 @@ impl Watch {
         } else {
             let node = self.twins.shared_id(&stamped.host).unwrap_or(node);
             self.follow_process(&Stamped { node, ..stamped.clone() });
-            self.checkers.iter_mut().for_each(|checker| checker.observe_superseded(&stamped));
+            for checker in &mut self.checkers {
+                checker.observe_superseded(&stamped);
+            }
         }
         if let Some((of, lines)) = &mut self.trace
             && match of {
@@ -269,17 +289,23 @@ impl Watch {
             *until = (*until).max((fact.at + wait).0);
         }
         let Some((host, node)) = self.hosts.get(&fact.host.0).cloned() else { return };
-        self.transcript.iter().for_each(|recorder| recorder.fact(fact.at.0, &host, &fact.what));
+        if let Some(recorder) = &self.transcript {
+            recorder.fact(fact.at.0, &host, &fact.what);
+        }
         self.twins.fact(&fact.what);
         let node = self.twins.node_on(&host, node);
         let mut stamped = StampedFact::new(fact.after, fact.at.0, host, node, fact.what);
         stamped.is_forced = fact.is_forced;
         self.processes.registrations.fact(&stamped);
         if stamped.what.message().is_some() {
-            self.following_messages.iter().for_each(|index| self.checkers[*index].observe_fact(&stamped));
+            for index in &self.following_messages {
+                self.checkers[*index].observe_fact(&stamped);
+            }
         } else {
             self.topics.rename_fact(&mut stamped);
-            self.checkers.iter_mut().for_each(|checker| checker.observe_fact(&stamped));
+            for checker in &mut self.checkers {
+                checker.observe_fact(&stamped);
+            }
         }
         self.programs.fact(&stamped);
     }
@@ -289,13 +315,17 @@ impl Watch {
         self.cluster.forget(topic, at_ns);
         self.ends.forget(topic);
         self.budget.forget(topic);
-        self.log.iter_mut().for_each(|log| log.forget(topic));
+        if let Some(log) = &mut self.log {
+            log.forget(topic);
+        }
     }
 
     fn hit(&mut self, kind: ReachKind, partition: Option<&TopicPartition>, node: NodeId, at_ns: u64) {
         self.goals.hit(kind, partition, at_ns);
         self.triggers.hit(kind, partition, node, at_ns);
-        self.log.iter_mut().for_each(|log| log.hit(kind, partition, node, at_ns));
+        if let Some(log) = &mut self.log {
+            log.hit(kind, partition, node, at_ns);
+        }
     }
 
     fn follow_process(&mut self, event: &Stamped) {
@@ -304,8 +334,10 @@ impl Watch {
 
     fn follow(&mut self, event: &Stamped) {
         self.triggers.observe(event);
-        self.log.iter_mut().for_each(|log| log.observe(event));
-        if let Some((kind, partition, node)) = event_of(event) {
+        if let Some(log) = &mut self.log {
+            log.observe(event);
+        }
+        if let Some(NamedEvent { kind, partition, node }) = event_of(event) {
             self.hit(kind, partition, node, event.at_ns);
         }
         let mut changes = Vec::new();

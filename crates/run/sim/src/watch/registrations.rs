@@ -81,7 +81,7 @@ impl Registrations {
             }
             Observation::BrokerCommitted { broker, epoch, fenced, .. } => {
                 let is_new = self.committed.insert(broker, (epoch, fenced)).is_none_or(|(before, _)| before != epoch);
-                if let Some(life) = self.lives.get_mut(&broker).filter(|_| is_new) {
+                if is_new && let Some(life) = self.lives.get_mut(&broker) {
                     life.is_superseded = life.has_rival;
                 }
             }

@@ -19,7 +19,8 @@ fn event(ms: u64, node: i32, what: Observation) -> Stamped {
 
 #[test]
 fn a_fault_of_the_disk_explains_only_an_exit_that_names_it() {
-    let (full, failed) = ("No space left on device (os error 28)", "Input/output error (os error 5)");
+    let full = "No space left on device (os error 28)";
+    let failed = "Input/output error (os error 5)";
     for (fault, path, ends_when_full, why, is_explained) in [
         ("disk_full", "a-1/0.log", true, full, true),
         ("disk_full", "a-1/0.log", false, full, false),
@@ -70,7 +71,9 @@ fn the_disk_of_a_twin_does_not_repair_its_original() {
 fn a_running_broker_is_unfenced_only_if_its_registration_is_the_last_record_known() {
     for (epoch, offset, is_unfenced) in [(5, 5, true), (5, 7, false), (7, 7, false)] {
         let mut cluster = super::cluster::ClusterState::default();
-        let (broker, epoch, offset) = (NodeId(2), BrokerEpoch(epoch), Offset(offset));
+        let broker = NodeId(2);
+        let epoch = BrokerEpoch(epoch);
+        let offset = Offset(offset);
         let fenced = event(0, 1, Observation::BrokerCommitted { broker, epoch, fenced: true, offset });
         for event in [fenced, event(1, 2, Observation::BrokerRunning { epoch: BrokerEpoch(5) })] {
             cluster.observe(&event, &mut Vec::new());
@@ -110,7 +113,8 @@ impl Scene {
     }
 
     fn commits(self, ms: u64, epoch: i64, fenced: bool) -> Self {
-        let (broker, epoch) = (NodeId(2), BrokerEpoch(epoch));
+        let broker = NodeId(2);
+        let epoch = BrokerEpoch(epoch);
         self.sees(ms, 1, Observation::BrokerCommitted { broker, epoch, fenced, offset: Offset(0) })
     }
 

@@ -34,7 +34,9 @@ fn play(loads: &'static str) -> (Counts, Findings, Counted) {
     World::run(3, |world| async move {
         let scenario = scenario(loads);
         assert_eq!(obstacle(&scenario), None);
-        (1..=3).for_each(|id| run(world.start(world.add_host(&format!("b{id}"))), id));
+        for id in 1..=3 {
+            run(world.start(world.add_host(&format!("b{id}"))), id);
+        }
         let env = world.start(world.add_host("client"));
         let bootstrap: Vec<Address> = (1..=3).map(|id| Address::new(format!("b{id}"), 9092)).collect();
         let admin = Admin::new(&env, ClientConfig::fast("admin", bootstrap.clone()));
@@ -47,7 +49,8 @@ fn play(loads: &'static str) -> (Counts, Findings, Counted) {
         let leader = create.join().await.unwrap();
         let setup = scenario::setup::setup(&scenario);
         let recorder = Recorder::new(load_infos(&scenario), setup.partitions().collect(), None);
-        let (origin, curve) = (env.mono().0, Curve::default());
+        let origin = env.mono().0;
+        let curve = Curve::default();
         let loads = Loads {
             scenario: &scenario,
             recorder: &recorder,

@@ -77,7 +77,7 @@ fn a_power_failure_of_all_loses_no_committed_record() {
 fn promises_hold_during_random_faults() {
     let mut failures = Vec::new();
     for seed in 100..125 {
-        World::run(seed, |world| async move {
+        let failure = World::run(seed, |world| async move {
             let cluster = Cluster::start(&world);
             cluster.chaos(seconds(15), true).await;
             let before = cluster.acknowledged();
@@ -88,9 +88,8 @@ fn promises_hold_during_random_faults() {
                 found.push("no progress after healing".to_owned());
             }
             (!found.is_empty()).then(|| format!("seed {seed}: {found:?}"))
-        })
-        .into_iter()
-        .for_each(|failure| failures.push(failure));
+        });
+        failures.extend(failure);
     }
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }

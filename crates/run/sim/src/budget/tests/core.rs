@@ -76,7 +76,9 @@ fn a_corrupt_voter_added_late_brings_all_voters() {
 fn forgetful_voters_are_no_majority() {
     let mut fixture = BudgetFixture::new(Keep::Committed);
     fixture.quorum_appends(1, 9);
-    (2..=3).for_each(|node| fixture.quorum_appends(node, 9));
+    for node in 2..=3 {
+        fixture.quorum_appends(node, 9);
+    }
     fixture.begin(&harm(2, Harm::Wiped));
     for core in cores(&mut fixture) {
         assert!(core.contains(&1) && core.contains(&3), "{core:?}");

@@ -67,7 +67,9 @@ impl BudgetFixture {
             fixture.start(node);
         }
         fixture.controller(1, 1);
-        (1..=brokers).for_each(|node| fixture.register(node));
+        for node in 1..=brokers {
+            fixture.register(node);
+        }
         fixture.isr(1, 1, &[1, 2, 3]);
         fixture.now += 2 * SETTLE;
         fixture

@@ -344,7 +344,10 @@ impl World {
             match kind {
                 FaultKind::Pause => replica.paused = true,
                 FaultKind::Rot => replica.corrupt = true,
-                FaultKind::Kill => (replica.up, replica.serving) = (false, false),
+                FaultKind::Kill => {
+                    replica.up = false;
+                    replica.serving = false;
+                }
                 FaultKind::PowerOff | FaultKind::Wipe => {
                     replica.up = false;
                     replica.serving = false;

@@ -297,15 +297,23 @@ fn every_key_stands_in_an_example() {
         match value {
             Value::Table(table) => {
                 found.extend(table.keys().cloned());
-                table.iter().for_each(|(_, value)| collect(value, found));
+                for (_, value) in table.iter() {
+                    collect(value, found);
+                }
             }
-            Value::Array(list) => list.iter().for_each(|value| collect(value, found)),
+            Value::Array(list) => {
+                for value in list {
+                    collect(value, found);
+                }
+            }
             _ => {}
         }
     }
     let page = sections(PAGE);
     let mut found = BTreeSet::new();
-    examples(&page).into_iter().for_each(|example| collect(&example.into(), &mut found));
+    for example in examples(&page) {
+        collect(&example.into(), &mut found);
+    }
     for (title, _) in KEYS {
         for key in key_rows(&page, title).iter().flat_map(|(keys, ..)| keys) {
             assert!(found.contains(*key), "{title}: no example with `{key}`");

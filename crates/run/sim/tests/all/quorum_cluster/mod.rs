@@ -336,7 +336,9 @@ impl Cluster {
         let events = self.events.lock().unwrap();
         let checkers = checker::all(&self.setup).into_iter().filter(|checker| checker.id().starts_with("C-RAFT"));
         for mut checker in checkers {
-            events.iter().for_each(|event| checker.observe(event));
+            for event in events.iter() {
+                checker.observe(event);
+            }
             match checker.finish(&run) {
                 Judgement::Held { .. } => {}
                 Judgement::Violated(violation) => {
@@ -392,10 +394,16 @@ impl Cluster {
                         cuts.push(self.cut(victim, other));
                     }
                 }
-                _ => cuts.drain(..).for_each(|cut| self.world.heal(cut)),
+                _ => {
+                    for cut in cuts.drain(..) {
+                        self.world.heal(cut);
+                    }
+                }
             }
         }
-        cuts.into_iter().for_each(|cut| self.world.heal(cut));
+        for cut in cuts {
+            self.world.heal(cut);
+        }
     }
 
     /// Eight times a leader with slow fsyncs loses power and is back before the others notice.

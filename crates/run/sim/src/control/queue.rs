@@ -14,12 +14,12 @@ use crate::control::open::is_open;
 use crate::control::waits::Wait;
 
 /// The way back to whoever gave a command.
-pub(crate) enum Asker {
+pub(crate) enum ReplyTo {
     Outside(Bridge, u64),
     Inside(oneshot::Sender<Result<Response, Error>>),
 }
 
-impl Asker {
+impl ReplyTo {
     pub fn reply(self, response: Result<Response, Error>) {
         match self {
             Self::Outside(bridge, id) => bridge.reply(id, json(&response), true),
@@ -34,33 +34,34 @@ fn json(response: &Result<Response, Error>) -> String {
 }
 
 pub(crate) enum Command {
-    Request(Request, Asker),
+    Request(Request, ReplyTo),
     Host(String, OnStart, oneshot::Sender<Result<Host, Error>>),
 }
 
-pub(crate) struct Desk {
+pub(crate) struct CommandQueue {
     control: Control,
     pub bridge: Option<Bridge>,
     /// Notified of a command from inside, and of an event.
-    pub bell: Arc<Notify>,
+    pub wake: Arc<Notify>,
     /// Notified when the verdict is asked for. `None` if the run ends by itself.
     pub verdict: Option<Arc<Notify>>,
     /// How many phases the scenario has of its own.
     pub own_phases: usize,
-    pub waits: Vec<(Wait, Asker)>,
+    pub waits: Vec<(Wait, ReplyTo)>,
 }
 
-impl Desk {
+impl CommandQueue {
     pub fn new(bridge: Option<Bridge>, scenario: &Scenario) -> Self {
         let own_phases = scenario.phases.len() - usize::from(is_open(scenario));
-        let bell = Arc::default();
+        let wake = Arc::default();
         let verdict = is_open(scenario).then(Arc::default);
-        Self { control: Control::new(Arc::clone(&bell)), bridge, bell, verdict, own_phases, waits: Vec::new() }
+        Self { control: Control::new(Arc::clone(&wake)), bridge, wake, verdict, own_phases, waits: Vec::new() }
     }
 
     /// Runs the function, if there is one. It ends when that returns, or when the verdict is asked for.
     pub fn until_over<'a>(&self, function: Option<Function<'a>>) -> impl Future<Output = ()> + use<'a> {
-        let (control, verdict) = (self.control.clone(), self.verdict.clone().unwrap_or_default());
+        let control = self.control.clone();
+        let verdict = self.verdict.clone().unwrap_or_default();
         async move {
             match function {
                 Some(function) => _ = select(function(control), pin!(verdict.notified())).await,
@@ -72,22 +73,22 @@ impl Desk {
     /// Waits until there may be something to do.
     pub async fn called(&self) {
         match &self.bridge {
-            Some(bridge) => _ = select(pin!(bridge.commanded()), pin!(self.bell.notified())).await,
-            None => self.bell.notified().await,
+            Some(bridge) => _ = select(pin!(bridge.commanded()), pin!(self.wake.notified())).await,
+            None => self.wake.notified().await,
         }
     }
 
     /// The oldest command that was not taken yet.
     pub fn take(&self) -> Option<Command> {
         while let Some((bridge, (id, text))) = self.bridge.as_ref().and_then(|it| Some((it, it.take_command()?))) {
-            let asker = Asker::Outside(bridge.clone(), id);
+            let reply_to = ReplyTo::Outside(bridge.clone(), id);
             match serde_json::from_str(&text) {
-                Ok(request) => return Some(Command::Request(request, asker)),
-                Err(error) => asker.reply(Err(ErrorKind::Invalid.because(format!("this is no command: {error}")))),
+                Ok(request) => return Some(Command::Request(request, reply_to)),
+                Err(error) => reply_to.reply(Err(ErrorKind::Invalid.because(format!("this is no command: {error}")))),
             }
         }
         Some(match self.control.take()? {
-            Order::Request(request, sender) => Command::Request(request, Asker::Inside(sender)),
+            Order::Request(request, sender) => Command::Request(request, ReplyTo::Inside(sender)),
             Order::Host(name, on_start, sender) => Command::Host(name, on_start, sender),
         })
     }
@@ -95,7 +96,11 @@ impl Desk {
     /// Refuses the commands that wait, and all further ones.
     pub fn close(self) {
         self.control.close();
-        self.waits.into_iter().for_each(|(_, asker)| asker.reply(Err(Error::ended())));
-        self.bridge.iter().for_each(|bridge| bridge.refuse_commands(json(&Err(Error::ended()))));
+        for (_, reply_to) in self.waits {
+            reply_to.reply(Err(Error::ended()));
+        }
+        if let Some(bridge) = &self.bridge {
+            bridge.refuse_commands(json(&Err(Error::ended())));
+        }
     }
 }
