@@ -218,7 +218,7 @@ impl Admin {
         &self,
         partitions: &[(TopicPartition, A)],
         request: impl Fn(&[(TopicPartition, A)]) -> Q,
-        answers: impl Fn(&Q::Response) -> Vec<(TopicPartition, i16, R)>,
+        answers: impl Fn(&Q::Response) -> Vec<PartitionAnswer<R>>,
     ) -> Result<BTreeMap<TopicPartition, R>, AdminError> {
         let mut topics: Vec<Str> = partitions.iter().map(|(partition, _)| partition.topic.clone()).collect();
         topics.sort();
@@ -240,7 +240,7 @@ impl Admin {
                         let Some(channel) = self.cluster.channel(leader) else { continue };
                         match attempts.within(channel.send(request(&requested))).await? {
                             Ok(response) => {
-                                for (partition, code, result) in answers(&response) {
+                                for PartitionAnswer { partition, code, result } in answers(&response) {
                                     match ErrorCode::from_code(code) {
                                         ErrorCode::None => drop(found.insert(partition, result)),
                                         code if worth_another(code) => why = code.to_string(),
@@ -297,12 +297,19 @@ impl Admin {
                     timestamp: Timestamp(result.timestamp),
                     leader_epoch: LeaderEpoch(result.leader_epoch),
                 };
-                (partition, result.error_code, found)
+                PartitionAnswer { partition, code: result.error_code, result: found }
             };
             parts.map(result).collect()
         };
         self.call_leaders(partitions, request, responses).await
     }
+}
+
+/// What a leader's response says about one partition.
+struct PartitionAnswer<R> {
+    partition: TopicPartition,
+    code: i16,
+    result: R,
 }
 
 /// The partitions of a request, grouped by topic.

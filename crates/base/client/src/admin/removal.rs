@@ -55,7 +55,8 @@ impl Admin {
     /// The next attempt to delete the group shows whether this has succeeded.
     async fn remove_members(&self, group: &Str) {
         for member in self.describe_consumer_group(group).await.map(|it| it.members).unwrap_or_default() {
-            let (group_id, member_id) = (group.clone(), member.member_id);
+            let group_id = group.clone();
+            let member_id = member.member_id;
             let leave =
                 ConsumerGroupHeartbeatRequest { group_id, member_id, member_epoch: LEAVES, ..Default::default() };
             drop(self.call_coordinator(group, &leave, i16::MAX, |response| response.error_code).await);

@@ -16,7 +16,7 @@ use protocol::messages::{
 };
 use protocol::{ErrorCode, NodeId, Offset, Request, Str, TopicPartition, Uuid};
 
-use super::{Admin, AdminError, Attempts, by_topic, refusal, worth_another};
+use super::{Admin, AdminError, Attempts, PartitionAnswer, by_topic, refusal, worth_another};
 
 /// `ConfigResource.Type.TOPIC`.
 const TOPIC: i8 = 2;
@@ -181,7 +181,7 @@ impl Admin {
             let parts = response.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)));
             let result = |(topic, result): (&DeleteRecordsTopicResult, &DeleteRecordsPartitionResult)| {
                 let partition = TopicPartition::new(topic.name.detached(), result.partition_index);
-                (partition, result.error_code, Offset(result.low_watermark))
+                PartitionAnswer { partition, code: result.error_code, result: Offset(result.low_watermark) }
             };
             parts.map(result).collect()
         };

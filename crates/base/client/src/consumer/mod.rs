@@ -451,6 +451,8 @@ impl Consumer {
     /// Handles the failure of a whole request.
     fn all_failed(&mut self, partitions: &[TopicPartition]) {
         self.refresh.wanted = true;
-        partitions.iter().for_each(|partition| self.rest(partition));
+        for partition in partitions {
+            self.rest(partition);
+        }
     }
 }

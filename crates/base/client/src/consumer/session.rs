@@ -19,7 +19,8 @@ pub(super) struct Session {
 impl Session {
     /// Turns a full request into the next one of the session.
     pub(super) fn shorten(&mut self, request: &mut FetchRequest) {
-        (request.session_id, request.session_epoch) = (self.id, self.epoch);
+        request.session_id = self.id;
+        request.session_epoch = self.epoch;
         let mut before = std::mem::take(&mut self.known);
         for topic in &mut request.topics {
             topic.partitions.retain(|requested| {
@@ -49,7 +50,10 @@ impl Session {
         match response.map(|response| (ErrorCode::from_code(response.error_code), response.session_id)) {
             // The broker has no room for a session, or has dropped it.
             Some((ErrorCode::None, 0) | (ErrorCode::FetchSessionIdNotFound, _)) => *self = Self::default(),
-            Some((ErrorCode::None, id)) => (self.id, self.epoch) = (id, self.epoch.checked_add(1).unwrap_or(1)),
+            Some((ErrorCode::None, id)) => {
+                self.id = id;
+                self.epoch = self.epoch.checked_add(1).unwrap_or(1);
+            }
             _ => *self = Self { id: self.id, ..Self::default() },
         }
         was_incremental

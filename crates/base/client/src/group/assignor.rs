@@ -28,7 +28,9 @@ pub(super) type Assignment = BTreeMap<Str, BTreeSet<TopicPartition>>;
 /// Assigns all partitions of the topics that exist. `counts` has the number of partitions of each.
 pub(super) fn assign(assignor: Assignor, members: &[Subscriber], counts: &BTreeMap<Str, i32>) -> Assignment {
     let mut assignment = Assignment::new();
-    members.iter().for_each(|member| drop(assignment.insert(member.id.clone(), BTreeSet::new())));
+    for member in members {
+        assignment.insert(member.id.clone(), BTreeSet::new());
+    }
     let owners = match assignor {
         Assignor::Range => range(members, counts),
         Assignor::CooperativeSticky => cooperative_sticky(members, counts),
@@ -135,7 +137,8 @@ fn cooperative_sticky(members: &[Subscriber], counts: &BTreeMap<Str, i32>) -> Ow
             if loads.of[*owner] >= loads.of[least] + 2 {
                 loads.change(*owner, -1);
                 loads.change(least, 1);
-                (*owner, moved) = (least, true);
+                *owner = least;
+                moved = true;
             }
         }
     }

@@ -81,7 +81,9 @@ impl GroupConsumer {
             let result: Result<JoinGroupResponse, RpcError> = ask.await;
             events.post(Event::Joined(result));
         });
-        (self.in_flight, self.rejoins, self.phase) = (true, false, Phase::Joining);
+        self.in_flight = true;
+        self.rejoins = false;
+        self.phase = Phase::Joining;
         self.led.clear();
         Monotonic::NEVER
     }
@@ -210,7 +212,8 @@ impl GroupConsumer {
             error => return self.fail(error),
         }
         let Some(target) = assigned(&response.assignment) else { return self.fail(E::InconsistentGroupProtocol) };
-        (self.phase, self.heard) = (Phase::Member, sent);
+        self.phase = Phase::Member;
+        self.heard = sent;
         self.heartbeat_at = self.now() + self.config().heartbeat_interval;
         if !self.leaving {
             self.target = Some(target);

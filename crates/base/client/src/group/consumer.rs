@@ -97,10 +97,10 @@ impl GroupConsumer {
             member_id: self.id.clone(),
             member_epoch: if joins { JOINS } else { self.epoch },
             instance_id: config.group_instance_id.clone(),
-            rack_id: rack.filter(|_| is_full),
+            rack_id: if is_full { rack } else { None },
             rebalance_timeout_ms: if is_full { milliseconds(config.max_poll_interval) } else { -1 },
             subscribed_topic_names: is_full.then(|| self.topics.clone()),
-            server_assignor: config.group_remote_assignor.clone().filter(|_| is_full),
+            server_assignor: if is_full { config.group_remote_assignor.clone() } else { None },
             topic_partitions: (is_full || has_news).then(|| owned.collect()),
             ..Default::default()
         }
@@ -113,7 +113,8 @@ impl GroupConsumer {
             return;
         }
         let Ok(response) = result else {
-            (self.heartbeats.owned, self.heartbeats.in_doubt) = (None, Some(0));
+            self.heartbeats.owned = None;
+            self.heartbeats.in_doubt = Some(0);
             return self.on_no_response();
         };
         let error = E::from_code(response.error_code);
@@ -128,7 +129,9 @@ impl GroupConsumer {
             error => return self.fail(error),
         }
         self.attempts.succeeded();
-        (self.phase, self.epoch, self.heard) = (Phase::Member, response.member_epoch, sent);
+        self.phase = Phase::Member;
+        self.epoch = response.member_epoch;
+        self.heard = sent;
         let interval = Duration::from_millis(u64::try_from(response.heartbeat_interval_ms).unwrap_or(0));
         self.heartbeat_at = sent + interval;
         if let Some(assignment) = response.assignment {

@@ -37,7 +37,9 @@ impl GroupConsumer {
         self.starting.retain(|partition| target.contains(partition));
         let partitions: BTreeSet<_> = self.owned.keys().filter(|owned| !target.contains(owned)).cloned().collect();
         if !partitions.is_empty() {
-            partitions.iter().for_each(|partition| self.consumer.unassign(partition));
+            for partition in &partitions {
+                self.consumer.unassign(partition);
+            }
             self.commit_wanted |= self.config().enable_auto_commit;
             let until = now + self.config().max_poll_interval;
             self.giving = Some(Giving { partitions, reported: None, until });
@@ -85,13 +87,17 @@ impl GroupConsumer {
     pub(super) fn lose(&mut self) {
         self.epoch = NONE;
         self.phase = Phase::Away;
-        (self.rejoins, self.gave, self.target) = (false, false, None);
+        self.rejoins = false;
+        self.gave = false;
+        self.target = None;
         self.starting.clear();
         let giving = self.giving.take().filter(|giving| giving.reported.is_some());
         let reported = giving.map(|giving| giving.partitions).unwrap_or_default();
         let owned = std::mem::take(&mut self.owned).into_keys();
         let lost: Vec<TopicPartition> = owned.filter(|partition| !reported.contains(partition)).collect();
-        lost.iter().for_each(|partition| self.consumer.unassign(partition));
+        for partition in &lost {
+            self.consumer.unassign(partition);
+        }
         if !lost.is_empty() {
             instrument::sometimes!("group_partitions_lost");
             self.ready.push_back(GroupEvent::Lost { partitions: lost });

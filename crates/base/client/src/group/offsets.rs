@@ -79,7 +79,8 @@ impl GroupConsumer {
         if let Some(sink) = &self.commit_sink {
             sink(&commit);
         }
-        (self.commit_wanted, self.committing) = (false, Some(commit.clone()));
+        self.commit_wanted = false;
+        self.committing = Some(commit.clone());
         let events = self.events.clone();
         let id = self.id.clone();
         channel.submit(request, move |result| events.post(Event::Committed(commit, id, result)));
@@ -185,7 +186,7 @@ impl GroupConsumer {
         let group = OffsetFetchRequestGroup {
             topics: Some(topics.collect()),
             group_id: self.config().group_id.clone(),
-            member_id: Some(self.id.clone()).filter(|_| checks),
+            member_id: checks.then(|| self.id.clone()),
             member_epoch: if checks { self.epoch } else { NONE },
             ..Default::default()
         };
@@ -217,7 +218,7 @@ impl GroupConsumer {
                         if self.starting.remove(&partition) {
                             let offset = found.committed_offset;
                             let epoch = found.committed_leader_epoch;
-                            let known = Some((Offset(offset), LeaderEpoch(epoch))).filter(|_| offset >= 0);
+                            let known = if offset >= 0 { Some((Offset(offset), LeaderEpoch(epoch))) } else { None };
                             self.begin(&partition, known);
                             partitions.push((partition, known.map(|(offset, _)| offset)));
                         }

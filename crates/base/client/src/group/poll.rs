@@ -81,7 +81,7 @@ impl GroupConsumer {
         let is_classic = self.config().group_protocol == GroupProtocol::Classic;
         // A static member of a classic group only stops its heartbeats.
         let is_silent = is_classic && self.config().group_instance_id.is_some();
-        if let Some(channel) = self.coordinator.as_ref().filter(|_| !is_silent) {
+        if !is_silent && let Some(channel) = &self.coordinator {
             let events = self.events.clone();
             if is_classic {
                 channel.submit(self.leave_request(), move |_| events.post(Event::Evicted));

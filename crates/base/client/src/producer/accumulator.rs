@@ -133,8 +133,11 @@ impl Accumulator {
     /// Numbers all further batches from 0 in this epoch, as parts of transactions.
     pub(super) fn begin_epoch(&mut self, producer: (i64, i16)) {
         assert_eq!(self.pending, 0, "records of the last epoch have no outcome");
-        (self.transactional, self.failure) = (Some(producer), None);
-        self.partitions.iter_mut().for_each(|queue| queue.numbers = Numbers::in_epoch(producer));
+        self.transactional = Some(producer);
+        self.failure = None;
+        for queue in &mut self.partitions {
+            queue.numbers = Numbers::in_epoch(producer);
+        }
     }
 
     /// Takes a record. Returns whether the sender must be woken.
@@ -365,7 +368,9 @@ impl Accumulator {
         let queues = std::mem::take(&mut self.active).into_iter();
         let ended: Vec<_> =
             queues.flat_map(|slot| self.partitions[slot].expire(Monotonic::NEVER, Duration::ZERO)).collect();
-        ended.iter().for_each(|batch| self.ended(batch));
+        for batch in &ended {
+            self.ended(batch);
+        }
         ended
     }
 

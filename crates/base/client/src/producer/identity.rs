@@ -32,7 +32,10 @@ impl Identity {
     /// Takes over a response. Returns an error if no later attempt can succeed.
     pub(super) fn take(&mut self, response: Result<i64, ClusterError>) -> Result<(), ClusterError> {
         match response {
-            Ok(id) => (self.id, self.requesting.wanted) = (Some(id), false),
+            Ok(id) => {
+                self.id = Some(id);
+                self.requesting.wanted = false;
+            }
             Err(error @ ClusterError::Code(code)) if !code.is_retriable() => return Err(error),
             Err(error @ ClusterError::Rpc(RpcError::UnsupportedVersion { .. })) => return Err(error),
             Err(_) => {}

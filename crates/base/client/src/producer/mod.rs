@@ -106,7 +106,9 @@ impl Producer {
     /// With a version, the same producer with no newer one of Produce. This must be called before the first send.
     #[must_use]
     pub fn with_produce_version(self, version: Option<i16>) -> Self {
-        version.into_iter().for_each(|version| self.0.cluster.limit_version(protocol::ApiKey::Produce, version));
+        if let Some(version) = version {
+            self.0.cluster.limit_version(protocol::ApiKey::Produce, version);
+        }
         self
     }
 

@@ -93,10 +93,11 @@ impl Numbers {
     /// If the batch may not be sent yet.
     pub(super) fn number(&mut self, batch: u64, records: i32, id: i64) -> Number {
         assert!(self.may_send(false), "batch {batch} is numbered too early: {self:?}");
-        let number = match self.next.filter(|_| self.course == Course::Straight) {
-            Some(next) => next,
-            None => {
-                (self.begun, self.course) = (false, Course::Straight);
+        let number = match self.next {
+            Some(next) if self.course == Course::Straight => next,
+            _ => {
+                self.begun = false;
+                self.course = Course::Straight;
                 let before = self.next.filter(|before| before.id == id);
                 Number { id, epoch: before.map_or(0, |before| before.epoch + 1), sequence: 0 }
             }

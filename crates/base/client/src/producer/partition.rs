@@ -192,7 +192,9 @@ impl PartitionQueue {
             return Vec::new();
         }
         let ended: Vec<_> = self.full.drain(..count).collect();
-        ended.iter().for_each(|batch| self.settle(batch, false));
+        for batch in &ended {
+            self.settle(batch, false);
+        }
         ended
     }
 

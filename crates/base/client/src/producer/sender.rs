@@ -261,7 +261,9 @@ impl Sender {
                     look.ended.extend(queue.expire(Monotonic::NEVER, Duration::ZERO));
                 }
                 if look.ended.len() > before {
-                    look.ended[before..].iter().for_each(|batch| accumulator.ended(batch));
+                    for batch in &look.ended[before..] {
+                        accumulator.ended(batch);
+                    }
                 }
                 let queue = &mut accumulator.partitions[slot];
                 let Some(next) = queue.next() else {

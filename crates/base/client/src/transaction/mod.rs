@@ -63,14 +63,17 @@ impl TransactionalProducer {
         sink: Box<dyn FnMut(Delivered) + Send>,
     ) -> Result<Self, TransactionError> {
         let id = config.transactional_id.clone().unwrap_or_default();
-        (config.acks, config.enable_idempotence) = (Acks::All, true);
+        config.acks = Acks::All;
+        config.enable_idempotence = true;
         config.max_in_flight_requests_per_connection = config.max_in_flight_requests_per_connection.min(5);
         let mut coordinator = None;
         if config.epoch_per_transaction {
             let mut requested =
                 Coordinator::new(&Cluster::new(env, config.clone()), Coordinated::Transaction, id.clone());
             config.epoch_per_transaction = level(&mut requested).await.map_err(TransactionError::Fatal)? >= 2;
-            coordinator = Some(requested).filter(|_| config.epoch_per_transaction);
+            if config.epoch_per_transaction {
+                coordinator = Some(requested);
+            }
         }
         let producer = Producer::with_sink(env, config, sink);
         let coordinator =

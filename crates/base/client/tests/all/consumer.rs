@@ -82,7 +82,10 @@ fn a_consumer_follows_new_leaders() {
             seen.insert(event.partition().partition, records(event));
         }
         assert_eq!(seen, BTreeMap::from([(0, pairs(&[(0, "a")])), (1, pairs(&[(0, "b")])), (2, pairs(&[(0, "c")]))]));
-        fake.log("t", 0, |log| (log.leader, log.epoch) = (3, 1));
+        fake.log("t", 0, |log| {
+            log.leader = 3;
+            log.epoch = 1;
+        });
         append(&fake, 0, &["d"]);
         assert_eq!(records(consumer.next().await), pairs(&[(1, "d")]));
     });
@@ -109,7 +112,7 @@ fn a_diverging_log_is_reported_as_truncated() {
         let mut consumer = Consumer::new(&env, config(1), [(partition(0), Start::At(Offset(0)))]);
         assert_eq!(records(consumer.next().await), pairs(&[(0, "a"), (1, "b")]));
         assert_eq!(records(consumer.next().await), pairs(&[(2, "c")]));
-        fake.with(|state| state.diverging = Some((3, 0, 2)));
+        fake.with(|state| state.diverging = Some(crate::fake::Diverging { offset: 3, epoch: 0, end: 2 }));
         fake.log("t", 0, |log| {
             log.batches.truncate(1);
             log.epoch = 1;

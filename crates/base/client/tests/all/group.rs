@@ -24,7 +24,8 @@ struct Life {
 async fn live(env: Env, fake: Fake, protocol: GroupProtocol, refusals: &[(ApiKey, ErrorCode)]) -> Life {
     fake.with(|state| {
         let (topic, _) = state.topics["t"];
-        (state.group.topic, state.group.partitions) = (topic, vec![0]);
+        state.group.topic = topic;
+        state.group.partitions = vec![0];
         for (key, error) in refusals {
             state.group.refusals.entry(*key).or_default().push_back(*error);
         }
@@ -175,7 +176,10 @@ fn a_member_whose_epoch_is_fenced_joins_again() {
 #[test]
 fn each_member_of_a_process_has_an_id_of_its_own() {
     let ids = against(1, |env, fake| async move {
-        fake.with(|state| (state.group.topic, state.group.partitions) = (state.topics["t"].0, vec![0]));
+        fake.with(|state| {
+            state.group.topic = state.topics["t"].0;
+            state.group.partitions = vec![0];
+        });
         let config = ClientConfig { group_id: "g".into(), group_protocol: GroupProtocol::Consumer, ..config(1) };
         let mut ids = BTreeSet::new();
         for _ in 0..3 {

@@ -88,7 +88,11 @@ fn a_fenced_producer_takes_a_new_id() {
     against(1, |env, fake| async move {
         let producer = Producer::new(&env, pipelined());
         assert!(producer.send(ProducerRecord::new("t", "0").to(0)).await.offset().is_some());
-        fake.log("t", 0, |log| log.producers.values_mut().for_each(|producer| producer.0 = 7));
+        fake.log("t", 0, |log| {
+            for producer in log.producers.values_mut() {
+                producer.0 = 7;
+            }
+        });
         let error = SendError::Code(ErrorCode::InvalidProducerEpoch);
         assert_eq!(producer.send(ProducerRecord::new("t", "1").to(0)).await.outcome, Outcome::Failed { error });
         assert_eq!(producer.send(ProducerRecord::new("t", "2").to(0)).await.offset(), Some(Offset(1)));
@@ -145,11 +149,11 @@ proptest! {
         against_seeded(seed, 2, move |env, fake| async move {
             fake.script(acts);
             env.spawn_detached("moves", {
-                let (env, fake) = (env.clone(), fake.clone());
+let env = env.clone(); let fake = fake.clone();
                 async move {
                     for pause in moves {
                         env.sleep(Duration::from_millis(pause)).await;
-                        fake.log("t", 0, |log| (log.leader, log.epoch) = (3 - log.leader, log.epoch + 1));
+fake.log("t", 0, |log| {log.leader = 3 - log.leader; log.epoch += 1;});
                     }
                 }
             });

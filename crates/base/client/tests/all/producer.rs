@@ -124,7 +124,10 @@ fn a_leader_named_in_a_response_is_used_at_once() {
     against(2, |env, fake| async move {
         let producer = Producer::new(&env, ClientConfig { linger: Duration::ZERO, ..config(2) });
         assert!(producer.send(record("a")).await.offset().is_some());
-        fake.log("t", 0, |log| (log.leader, log.epoch) = (2, 1));
+        fake.log("t", 0, |log| {
+            log.leader = 2;
+            log.epoch = 1;
+        });
         fake.with(|state| state.hints = true);
         let refreshes = producer.counters().refreshes;
         let delivered = producer.send(record("b")).await;
@@ -138,7 +141,10 @@ fn a_new_leader_is_found_by_metadata() {
     against(2, |env, fake| async move {
         let producer = Producer::new(&env, config(2));
         assert!(producer.send(record("a")).await.offset().is_some());
-        fake.log("t", 0, |log| (log.leader, log.epoch) = (2, 1));
+        fake.log("t", 0, |log| {
+            log.leader = 2;
+            log.epoch = 1;
+        });
         assert_eq!(producer.send(record("b")).await.offset(), Some(Offset(1)));
         assert!(fake.asked(2, ApiKey::Produce) > 0);
     });
@@ -200,7 +206,10 @@ fn without_acks_a_closed_connection_reveals_a_new_leader() {
         let producer = Producer::new(&env, ClientConfig { acks: Acks::None, linger: Duration::ZERO, ..config(2) });
         producer.send(record("a")).await;
         env.sleep(Duration::from_millis(50)).await;
-        fake.log("t", 0, |log| (log.leader, log.epoch) = (2, 1));
+        fake.log("t", 0, |log| {
+            log.leader = 2;
+            log.epoch = 1;
+        });
         for value in ["lost", "lost too", "b"] {
             assert!(matches!(producer.send(record(value)).await.outcome, Outcome::Ok { .. }));
             env.sleep(Duration::from_millis(500)).await;
@@ -222,7 +231,9 @@ fn partitioners_choose_as_configured() {
             fake.with(|state| {
                 let logs = &mut state.topics.get_mut("t").expect("the topic").1;
                 let counts: Vec<usize> = logs.iter().map(|log| log.values().len()).collect();
-                logs.iter_mut().for_each(|log| log.batches.clear());
+                for log in logs {
+                    log.batches.clear();
+                }
                 counts
             })
         };

@@ -38,7 +38,10 @@ impl Group {
             ApiKey::SyncGroup => {
                 let request: SyncGroupRequest = request.decode(version).expect("a request");
                 let own = request.assignments.into_iter().find(|own| own.member_id == request.member_id);
-                let assignment = own.filter(|_| code.is_ok()).map(|own| own.assignment).unwrap_or_default();
+                let assignment = match own {
+                    Some(own) if code.is_ok() => own.assignment,
+                    _ => Default::default(),
+                };
                 context.respond(&SyncGroupResponse { error_code: code.code(), assignment, ..Default::default() })
             }
             ApiKey::Heartbeat => context.respond(&HeartbeatResponse { error_code: code.code(), ..Default::default() }),
@@ -122,7 +125,7 @@ impl Group {
         });
         let group = OffsetFetchResponseGroup {
             group_id: requested.group_id,
-            topics: topics.filter(|_| code.is_ok()).collect(),
+            topics: if code.is_ok() { topics.collect() } else { Vec::new() },
             error_code: code.code(),
             ..Default::default()
         };

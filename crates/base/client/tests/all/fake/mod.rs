@@ -61,14 +61,21 @@ pub struct State {
     pub hints: bool,
     /// For each base offset, how many more times its batch is sent with a flipped bit.
     pub corrupt: BTreeMap<i64, usize>,
-    /// A diverging log: a Fetch from this offset with this last epoch is answered with this end offset.
-    pub diverging: Option<(i64, i32, i64)>,
+    pub diverging: Option<Diverging>,
     /// The number of requests, by node and API.
     pub asked: BTreeMap<(i32, ApiKey), usize>,
     pub brokers: Vec<i32>,
     /// The number of producer ids assigned.
     pub ids: i64,
     pub group: Group,
+}
+
+/// A diverging log: a Fetch from `offset` is answered with this epoch and its end.
+#[derive(Clone, Copy)]
+pub struct Diverging {
+    pub offset: i64,
+    pub epoch: i32,
+    pub end: i64,
 }
 
 /// The brokers' shared state.
@@ -407,7 +414,7 @@ fn respond(state: &mut State, node: i32, request: &FetchRequest) -> (FetchRespon
                 records: Some(Chunks::new()),
                 ..Default::default()
             };
-            let diverges = state.diverging.filter(|(offset, _, _)| *offset == requested.fetch_offset);
+            let diverges = state.diverging.filter(|diverging| diverging.offset == requested.fetch_offset);
             let code = if log.leader != node {
                 ErrorCode::NotLeaderOrFollower
             } else if requested.current_leader_epoch < log.epoch {
@@ -419,8 +426,9 @@ fn respond(state: &mut State, node: i32, request: &FetchRequest) -> (FetchRespon
             };
             data.error_code = code.code();
             if code.is_ok() {
-                if let Some((_, epoch, end)) = diverges {
-                    (data.diverging_epoch.epoch, data.diverging_epoch.end_offset) = (epoch, end);
+                if let Some(Diverging { epoch, end, .. }) = diverges {
+                    data.diverging_epoch.epoch = epoch;
+                    data.diverging_epoch.end_offset = end;
                     state.diverging = None;
                 } else if let Some(batch) =
                     log.batches.iter().find(|batch| batch.header.next_offset().0 > requested.fetch_offset)
