@@ -1,5 +1,6 @@
 //! The command line.
 
+use std::convert::Infallible;
 use std::path::PathBuf;
 
 use broker::config::secure;
@@ -109,7 +110,7 @@ pub fn parse_arguments<P: Parser>() -> Result<P, clap::Error> {
 }
 
 /// A node keeps only the secrets that it uses. Each setting is one line.
-fn setting(text: &str) -> Result<String, String> {
+fn setting(text: &str) -> Result<String, Infallible> {
     Ok(match text.split_once('=').map(|(name, _)| name.trim()) {
         Some(name) if check::is_used(name) => text.to_owned(),
         Some(name) if secure::acts_on(name) => text.replace(['\r', '\n'], " "),
@@ -117,7 +118,10 @@ fn setting(text: &str) -> Result<String, String> {
     })
 }
 
-fn host_and_port(text: &str) -> Result<Address, String> {
-    let address = Address::parse(text).filter(|address| address.port > 0);
-    address.ok_or_else(|| "the form is HOST:PORT, like 127.0.0.1:9092".to_owned())
+#[derive(Debug, thiserror::Error)]
+#[error("the form is HOST:PORT, like 127.0.0.1:9092")]
+struct NoAddress;
+
+fn host_and_port(text: &str) -> Result<Address, NoAddress> {
+    Address::parse(text).filter(|address| address.port > 0).ok_or(NoAddress)
 }

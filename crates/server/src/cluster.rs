@@ -24,7 +24,7 @@ use tokio::process::{Child, Command};
 use crate::arguments::{Arguments, LogFormat, Program};
 use crate::console::{USAGE, print_error, print_line};
 use crate::node::{ONE_REQUEST, READY};
-use crate::settings::{self, CONTROLLER_PORTS, DATA, LISTEN};
+use crate::settle::{self, CONTROLLER_PORTS, DATA, FileError, LISTEN};
 
 /// Runs the cluster until all its nodes have ended.
 pub fn run(program: &Program, arguments: &Arguments, count: u16) -> ExitCode {
@@ -72,23 +72,37 @@ fn without_effect(sets: &[String]) -> Vec<(&str, &'static str)> {
     names.filter_map(|name| Some((name, instead(name)?))).collect()
 }
 
-fn plan(env: &Env, program: &Program, given: &Arguments, count: u16) -> Result<Plan, String> {
-    let executable = std::env::current_exe().map_err(|error| format!("failed to find this program: {error}"))?;
+/// Why no cluster can be started with these arguments.
+#[derive(Debug, thiserror::Error)]
+enum PlanError {
+    #[error("failed to find this program: {0}")]
+    NoExecutable(std::io::Error),
+    #[error("{} is the directory of one broker, not of a cluster; another one: --data DIR", data.display())]
+    DirectoryOfBroker { data: PathBuf },
+    #[error("port {port} leaves none for the controllers, {CONTROLLER_PORTS} above")]
+    NoControllerPorts { port: u16 },
+    #[error("`advertised.listeners`: port {port} leaves none for the other nodes")]
+    NoAdvertisedPorts { port: u16 },
+    #[error(transparent)]
+    Config(#[from] FileError),
+    #[error("{}: {error}", file.display())]
+    MetaProperties { file: PathBuf, error: Box<dyn std::error::Error + Send + Sync> },
+}
+
+fn plan(env: &Env, program: &Program, given: &Arguments, count: u16) -> Result<Plan, PlanError> {
+    let executable = std::env::current_exe().map_err(PlanError::NoExecutable)?;
     let data = given.data.clone().unwrap_or_else(|| DATA.into());
     let listen = given.listen.clone().unwrap_or_else(|| Address::new(LISTEN.0, LISTEN.1));
     let port = listen.port;
     if data.join("meta.properties").exists() {
-        return Err(format!(
-            "{0} is the directory of one broker, not of a cluster; another one: --data DIR",
-            data.display()
-        ));
+        return Err(PlanError::DirectoryOfBroker { data });
     }
     if u32::from(port) + u32::from(CONTROLLER_PORTS) + u32::from(count) > 65_536 {
-        return Err(format!("port {port} leaves none for the controllers, {CONTROLLER_PORTS} above"));
+        return Err(PlanError::NoControllerPorts { port });
     }
-    let advertised = settings::advertised(given)?.unwrap_or_else(|| listen.clone());
+    let advertised = settle::advertised_address(given)?.unwrap_or_else(|| listen.clone());
     if u32::from(advertised.port) + u32::from(count) > 65_536 {
-        return Err(format!("`advertised.listeners`: port {} leaves none for the other nodes", advertised.port));
+        return Err(PlanError::NoAdvertisedPorts { port: advertised.port });
     }
     let cluster = cluster_id(env, &data, count)?;
     let of = |first: &Address, id: u16| Address::new(Arc::clone(&first.host), first.port + id - 1);
@@ -118,7 +132,9 @@ fn plan(env: &Env, program: &Program, given: &Arguments, count: u16) -> Result<P
             option("set", format!("min.insync.replicas={in_sync}"));
             option("set", format!("transaction.state.log.min.isr={in_sync}"));
         }
-        given.sets.iter().for_each(|set| option("set", set.clone()));
+        for set in &given.sets {
+            option("set", set.clone());
+        }
         option("set", format!("node.id={id}"));
         option("set", "process.roles=broker,controller".to_owned());
         option("set", format!("cluster.id={cluster}"));
@@ -138,11 +154,12 @@ fn plan(env: &Env, program: &Program, given: &Arguments, count: u16) -> Result<P
 
 /// The id of the cluster to which the directories belong, or a new one.
 #[expect(clippy::disallowed_methods, reason = "the nodes are other processes; this one only starts them")]
-fn cluster_id(env: &Env, data: &Path, count: u16) -> Result<String, String> {
+fn cluster_id(env: &Env, data: &Path, count: u16) -> Result<String, PlanError> {
     for id in 1..=count {
         let file = data.join(id.to_string()).join("meta.properties");
         let Ok(text) = std::fs::read_to_string(&file) else { continue };
-        let properties = MetaProperties::parse(&text).map_err(|why| format!("{}: {why}", file.display()))?;
+        let properties =
+            MetaProperties::parse(&text).map_err(|error| PlanError::MetaProperties { file, error: error.into() })?;
         return Ok(properties.cluster_id);
     }
     let mut rng = env.rng("cluster-id");
@@ -360,13 +377,13 @@ mod tests {
                 let reported = words.iter().rev().find_map(|word| word.strip_prefix("advertised.listeners="));
                 reported.expect("each node is told").to_owned()
             };
-            Ok::<_, String>((plan.arguments.iter().map(last).collect::<Vec<_>>(), plan.bootstrap))
+            Ok::<_, PlanError>((plan.arguments.iter().map(last).collect::<Vec<_>>(), plan.bootstrap))
         };
         let outside = "advertised.listeners=CONTROLLER://c:1,PLAINTEXT://kafka.example.com:19092";
         let expected = ["PLAINTEXT://kafka.example.com:19092", "PLAINTEXT://kafka.example.com:19093"];
         let bootstrap = "kafka.example.com:19092,kafka.example.com:19093";
-        assert_eq!(reported(&[outside]), Ok((expected.map(str::to_owned).to_vec(), bootstrap.to_owned())));
+        assert_eq!(reported(&[outside]).expect("a plan"), (expected.map(str::to_owned).to_vec(), bootstrap.to_owned()));
         let last_port = reported(&["advertised.listeners=PLAINTEXT://kafka.example.com:65535"]);
-        assert!(last_port.is_err_and(|why| why.contains("leaves none for the other nodes")));
+        assert!(last_port.is_err_and(|why| why.to_string().contains("leaves none for the other nodes")));
     }
 }

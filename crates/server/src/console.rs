@@ -1,5 +1,6 @@
 //! The output of the program: lines on standard output and error, and its exit code for wrong usage.
 
+use std::fmt::Display;
 use std::io::Write as _;
 
 /// The exit code if the arguments or the configuration are wrong. Nothing was started then.
@@ -11,7 +12,7 @@ pub fn print_line(line: &str) {
     drop(writeln!(out, "{line}").and_then(|()| out.flush()));
 }
 
-pub fn print_error(line: &str) {
+pub fn print_error(line: &(impl Display + ?Sized)) {
     drop(writeln!(std::io::stderr(), "error: {line}"));
 }
 

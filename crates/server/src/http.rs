@@ -63,7 +63,7 @@ pub async fn serve<F: Future<Output = ()> + Send + 'static>(
                 env.spawn_detached("http", async move {
                     match responder.env.clone().timeout(PATIENCE, responder.read()).await {
                         Ok(Ok(request)) => handle(request, responder).await,
-                        Ok(Err(status)) => responder.respond(status, &[], TEXT, format!("{status}\n")).await,
+                        Ok(Err(error)) => responder.respond(&error.to_string(), &[], TEXT, format!("{error}\n")).await,
                         Err(_) => {}
                     }
                     drop(turn);
@@ -78,45 +78,62 @@ pub async fn serve<F: Future<Output = ()> + Send + 'static>(
     }
 }
 
-const BAD: &str = "400 Bad Request";
+/// Why a request is not taken. It is shown as the status of the response.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+enum RequestError {
+    #[error("400 Bad Request")]
+    Malformed,
+    #[error("411 Length Required")]
+    NoLength,
+    #[error("413 Content Too Large")]
+    BodyTooLarge,
+    #[error("431 Request Header Fields Too Large")]
+    HeadTooLarge,
+}
 
-/// The request without its body, and the size of its head. `None` if more bytes are needed. `Err` is a status.
-fn parse(bytes: &[u8]) -> Result<Option<(Request, usize)>, &'static str> {
+/// The request without its body, and the size of its head. `None` if more bytes are needed.
+fn parse(bytes: &[u8]) -> Result<Option<(Request, usize)>, RequestError> {
     let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
     let mut head = httparse::Request::new(&mut headers);
-    let httparse::Status::Complete(size) = head.parse(&bytes[..bytes.len().min(HEAD_MAX)]).map_err(|_| BAD)? else {
-        return if bytes.len() < HEAD_MAX { Ok(None) } else { Err("431 Request Header Fields Too Large") };
+    let httparse::Status::Complete(size) =
+        head.parse(&bytes[..bytes.len().min(HEAD_MAX)]).map_err(|_| RequestError::Malformed)?
+    else {
+        return if bytes.len() < HEAD_MAX { Ok(None) } else { Err(RequestError::HeadTooLarge) };
     };
     let target = head.path.unwrap_or_default();
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
     let headers =
         head.headers.iter().map(|it| (it.name.to_lowercase(), String::from_utf8_lossy(it.value).into_owned()));
-    let (method, path, query) = (head.method.unwrap_or_default().to_owned(), path.to_owned(), query.to_owned());
+    let method = head.method.unwrap_or_default().to_owned();
+    let path = path.to_owned();
+    let query = query.to_owned();
     Ok(Some((Request { method, path, query, headers: headers.collect(), body: Vec::new() }, size)))
 }
 
-fn body_size(request: &Request) -> Result<usize, &'static str> {
+fn body_size(request: &Request) -> Result<usize, RequestError> {
     if request.header("transfer-encoding").next().is_some() {
-        return Err("411 Length Required");
+        return Err(RequestError::NoLength);
     }
-    let size = request.header("content-length").next().map_or(Ok(0), |text| text.trim().parse().map_err(|_| BAD))?;
-    if size > BODY_MAX { Err("413 Content Too Large") } else { Ok(size) }
+    let size = request
+        .header("content-length")
+        .next()
+        .map_or(Ok(0), |text| text.trim().parse().map_err(|_| RequestError::Malformed))?;
+    if size > BODY_MAX { Err(RequestError::BodyTooLarge) } else { Ok(size) }
 }
 
 impl Responder {
-    /// `Err` is the status of the refusal.
-    async fn read(&mut self) -> Result<Request, &'static str> {
+    async fn read(&mut self) -> Result<Request, RequestError> {
         let mut bytes = Vec::new();
         let (mut request, head) = loop {
             match parse(&bytes)? {
                 Some(parsed) => break parsed,
-                None => self.read_more(&mut bytes).await.ok_or(BAD)?,
+                None => self.read_more(&mut bytes).await.ok_or(RequestError::Malformed)?,
             }
         };
         self.omits_body = request.method == "HEAD";
         let end = head + body_size(&request)?;
         while bytes.len() < end {
-            self.read_more(&mut bytes).await.ok_or(BAD)?;
+            self.read_more(&mut bytes).await.ok_or(RequestError::Malformed)?;
         }
         request.body = bytes[head..end].to_vec();
         Ok(request)
@@ -126,7 +143,9 @@ impl Responder {
     async fn read_more(&mut self, bytes: &mut Vec<u8>) -> Option<()> {
         let mut pieces = VecDeque::new();
         self.connection.reader.read(&mut pieces, HEAD_MAX).await.ok().filter(|read| *read > 0)?;
-        pieces.iter().for_each(|piece| bytes.extend_from_slice(piece));
+        for piece in &pieces {
+            bytes.extend_from_slice(piece);
+        }
         Some(())
     }
 
@@ -164,18 +183,20 @@ impl Responder {
 mod tests {
     use super::*;
 
-    fn sizes(text: &str) -> Result<Option<(usize, usize)>, &'static str> {
+    fn sizes(text: &str) -> Result<Option<(usize, usize)>, RequestError> {
         parse(text.as_bytes())?.map(|(request, head)| Ok((head, body_size(&request)?))).transpose()
     }
 
     #[test]
     fn a_request_is_complete_at_its_empty_line_and_has_limits() {
         let text = "POST /a?b HTTP/1.1\r\ncontent-LENGTH: 2\r\n\r\n";
-        (0..text.len()).for_each(|end| assert_eq!(sizes(&text[..end]), Ok(None), "{end}"));
+        for end in 0..text.len() {
+            assert_eq!(sizes(&text[..end]), Ok(None), "{end}");
+        }
         assert_eq!(sizes(&format!("{text}{{}}")), Ok(Some((text.len(), 2))));
-        assert_eq!(sizes(&text.replace('2', "65537")), Err("413 Content Too Large"));
-        assert_eq!(sizes(&text.replace('2', "-2")), Err(BAD));
-        assert_eq!(sizes("\0\0\0\x12"), Err(BAD));
-        assert_eq!(sizes(&format!("GET /{}", "a".repeat(HEAD_MAX))), Err("431 Request Header Fields Too Large"));
+        assert_eq!(sizes(&text.replace('2', "65537")), Err(RequestError::BodyTooLarge));
+        assert_eq!(sizes(&text.replace('2', "-2")), Err(RequestError::Malformed));
+        assert_eq!(sizes("\0\0\0\x12"), Err(RequestError::Malformed));
+        assert_eq!(sizes(&format!("GET /{}", "a".repeat(HEAD_MAX))), Err(RequestError::HeadTooLarge));
     }
 }

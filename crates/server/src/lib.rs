@@ -23,11 +23,18 @@ pub mod paths;
 pub mod problems;
 mod program;
 pub mod properties;
+mod released;
 mod secrets;
-pub mod settings;
+mod settle;
 mod throwaway;
+
+/// The settings of a node, from its file and its command line.
+pub mod settings {
+    pub use crate::released::{advertised, read};
+    pub use crate::settle::*;
+}
 
 pub use arguments::{Arguments, LogFormat, Program, SecurityArguments, parse_arguments};
 pub use problem::secret;
 pub use program::{serve, serve_with};
-pub use secrets::client_credentials;
+pub use secrets::{ClientFileError, client_credentials};

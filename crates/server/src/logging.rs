@@ -19,9 +19,18 @@ const PARTS: &[&str] =
 
 const LEVELS: &[&str] = &["off", "error", "warn", "info", "debug", "trace"];
 
-/// Starts logging, or returns the error of the filter. A second call in one process has no effect.
-pub fn start(filter: &str, format: LogFormat) -> Result<(), String> {
-    let filter = targets(filter).map_err(|why| format!("--log {filter}: {why}"))?;
+/// A word of a filter that means nothing.
+#[derive(Debug, thiserror::Error)]
+pub enum FilterError {
+    #[error("{}", meant(word, "level", LEVELS))]
+    UnknownLevel { word: String },
+    #[error("{}", meant(word, "part", PARTS))]
+    UnknownPart { word: String },
+}
+
+/// Starts logging. A second call in one process has no effect.
+pub fn start(filter: &str, format: LogFormat) -> Result<(), FilterError> {
+    let filter = targets(filter)?;
     // If the terminal is closed, lines are dropped without an error message.
     let layer = tracing_subscriber::fmt::layer().with_writer(std::io::stderr).log_internal_errors(false);
     let layer = match format {
@@ -36,7 +45,7 @@ pub fn start(filter: &str, format: LogFormat) -> Result<(), String> {
 
 /// Reads a filter such as `debug`, `info,broker=debug` or `storage=trace`. Parts that it does not name have the default
 /// level.
-fn targets(filter: &str) -> Result<Targets, String> {
+fn targets(filter: &str) -> Result<Targets, FilterError> {
     let mut targets = Targets::new().with_default(USUAL);
     for word in filter.split(',').map(str::trim).filter(|word| !word.is_empty()) {
         targets = match word.split_once('=') {
@@ -48,10 +57,10 @@ fn targets(filter: &str) -> Result<Targets, String> {
     Ok(targets)
 }
 
-fn level(word: &str) -> Result<LevelFilter, String> {
+fn level(word: &str) -> Result<LevelFilter, FilterError> {
     // Other programs call this level `warning`.
     let word = if word.eq_ignore_ascii_case("warning") { "warn" } else { word };
-    word.parse().map_err(|_| meant(word, "level", LEVELS))
+    word.parse().map_err(|_| FilterError::UnknownLevel { word: word.to_owned() })
 }
 
 fn is_part(word: &str) -> bool {
@@ -59,8 +68,8 @@ fn is_part(word: &str) -> bool {
     PARTS.contains(&library)
 }
 
-fn known_part(word: &str) -> Result<String, String> {
-    if is_part(word) { Ok(word.to_owned()) } else { Err(meant(word, "part", PARTS)) }
+fn known_part(word: &str) -> Result<String, FilterError> {
+    if is_part(word) { Ok(word.to_owned()) } else { Err(FilterError::UnknownPart { word: word.to_owned() }) }
 }
 
 fn meant(word: &str, what: &str, known: &[&str]) -> String {
@@ -103,7 +112,7 @@ mod tests {
             ("info,brokr=debug", "there is no part `brokr`; did you mean `broker`?"),
             ("broker=loud", "there is no level `loud`"),
         ] {
-            let why = targets(filter).expect_err(filter);
+            let why = targets(filter).expect_err(filter).to_string();
             assert!(why.contains(reported), "{why}");
         }
     }

@@ -17,7 +17,7 @@ use storage::MetaProperties;
 use crate::arguments::{Arguments, Program};
 use crate::console::{print_error, print_line};
 use crate::metrics;
-use crate::settings::Settings;
+use crate::settle::Settings;
 
 /// Two signals within this time count as one, because a supervisor may signal both a process and its group.
 pub const ONE_REQUEST: Duration = Duration::from_secs(1);
@@ -66,8 +66,11 @@ async fn live(
     }
     let mut config = settings.config;
     config.descriptors_max = os::descriptors_max();
-    if let Err(problem) = look_ahead(&env, &config, arguments).await {
-        print_error(&problem);
+    if let Err(error) = look_ahead(&env, &config, arguments).await {
+        match error {
+            PreflightError::Start(error) => print_error(&explained(&error, &config)),
+            error => print_error(&error),
+        }
         return ExitCode::FAILURE;
     }
     let mut ends = match Ends::new(arguments.one_of_many) {
@@ -156,25 +159,46 @@ fn introduction(program: &Program, config: &Config, broker: &Broker) -> String {
     let cluster = broker.cluster_id();
     let data = &config.log_dir;
     let client = config.advertised_listeners.iter().find(|listener| !config.is_for_controllers(&listener.name));
-    match client.filter(|_| config.is_broker) {
-        Some(client) => format!(
+    match client {
+        Some(client) if config.is_broker => format!(
             "{name} {version}: node {node} of cluster {cluster}, data in {data}\n\
              connect with bootstrap.servers={0}   (for example: kcat {1}-b {0} -L)",
             client.address,
             if Protocol::of(config, &client.name) == Some(Protocol::Plaintext) { "" } else { "-F FILE " }
         ),
-        None => format!("{name} {version}: controller {node} of cluster {cluster}, data in {data}"),
+        _ => format!("{name} {version}: controller {node} of cluster {cluster}, data in {data}"),
     }
+}
+
+/// Why the node would not start.
+#[derive(Debug, thiserror::Error)]
+enum PreflightError {
+    /// The start itself would end with this error.
+    #[error(transparent)]
+    Start(StartError),
+    #[error("{}: {error}", path.display())]
+    MetaProperties { path: std::path::PathBuf, error: Box<dyn std::error::Error + Send + Sync> },
+    #[error(
+        "the directory {log_dir} is new, and nothing says which controllers vote\n  \
+         name them: `controller.quorum.voters=1@host:port,2@host:port,…`; or let `kafka-storage format` write them down, \
+         with --standalone or --initial-controllers"
+    )]
+    NoVoters { log_dir: String },
+    #[error(
+        "the directory {log_dir} is new, and nothing says to which cluster it will belong\n  \
+         give all its nodes the same `cluster.id`; a fresh one: cluster.id={fresh}"
+    )]
+    NoClusterId { log_dir: String, fresh: Uuid },
 }
 
 /// Checks for errors that would make the start fail, before the node opens its directory: a node that fails after that
 /// has to recover its logs at the next start.
-async fn look_ahead(env: &Env, config: &Config, arguments: &Arguments) -> Result<(), String> {
+async fn look_ahead(env: &Env, config: &Config, arguments: &Arguments) -> Result<(), PreflightError> {
     identity(env, config)?;
     let listeners = config.listeners.iter().map(|listener| &listener.address);
     for address in listeners.chain(&arguments.metrics).cloned() {
         if let Err(error) = env.listen(address.clone()).await {
-            return Err(explained(&StartError::Listen { address, error }, config));
+            return Err(PreflightError::Start(StartError::Listen { address, error }));
         }
     }
     Ok(())
@@ -182,37 +206,29 @@ async fn look_ahead(env: &Env, config: &Config, arguments: &Arguments) -> Result
 
 /// Checks that the directory belongs to this node, and for a new directory that its cluster is known.
 #[expect(clippy::disallowed_methods, reason = "only looks; the node itself reads it through its disk")]
-fn identity(env: &Env, config: &Config) -> Result<(), String> {
+fn identity(env: &Env, config: &Config) -> Result<(), PreflightError> {
     let path = Path::new(&config.log_dir).join("meta.properties");
     if let Ok(text) = std::fs::read_to_string(&path) {
-        let found = MetaProperties::parse(&text).map_err(|why| format!("{}: {why}", path.display()))?;
+        let found = MetaProperties::parse(&text)
+            .map_err(|error| PreflightError::MetaProperties { path, error: error.into() })?;
         return if found.node_id != config.node_id {
             let error = IdentityError::OtherNode { found: found.node_id, own: config.node_id };
-            Err(explained(&error.into(), config))
+            Err(PreflightError::Start(error.into()))
         } else if let Some(own) = config.cluster_id.clone().filter(|own| **own != *found.cluster_id) {
-            Err(explained(&IdentityError::OtherCluster { found: found.cluster_id, own }.into(), config))
+            Err(PreflightError::Start(IdentityError::OtherCluster { found: found.cluster_id, own }.into()))
         } else {
             Ok(())
         };
     }
     if config.is_controller && config.voters.is_empty() {
-        return Err(format!(
-            "the directory {} is new, and nothing says which controllers vote\n  \
-             name them: `controller.quorum.voters=1@host:port,2@host:port,…`; or let `kafka-storage format` write them down, \
-             with --standalone or --initial-controllers",
-            config.log_dir
-        ));
+        return Err(PreflightError::NoVoters { log_dir: config.log_dir.to_string() });
     }
     if (config.is_controller && config.voters.len() == 1) || config.cluster_id.is_some() {
         return Ok(());
     }
     let mut rng = env.rng("cluster-id");
     let fresh = Uuid::from_halves(rng.next_u64(), rng.next_u64());
-    Err(format!(
-        "the directory {} is new, and nothing says to which cluster it will belong\n  \
-         give all its nodes the same `cluster.id`; a fresh one: cluster.id={fresh}",
-        config.log_dir
-    ))
+    Err(PreflightError::NoClusterId { log_dir: config.log_dir.to_string(), fresh })
 }
 
 /// The message for a failed start, with a suggestion.

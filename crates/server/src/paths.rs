@@ -56,7 +56,7 @@ fn doubt_with(path: &str, variable: &dyn Fn(&str) -> Option<String>) -> Option<D
     if let Some(rest) = path.strip_prefix('~') {
         let home = variable("HOME").or_else(|| variable("USERPROFILE"));
         let is_own = rest.is_empty() || rest.starts_with(['/', '\\']);
-        let meant = home.filter(|_| is_own).map(|home| format!("{home}{rest}"));
+        let meant = if is_own { home.map(|home| format!("{home}{rest}")) } else { None };
         return because("`~` is not replaced by a home directory here", meant);
     }
     if let Some(rest) = path.strip_prefix("file:") {

@@ -8,13 +8,13 @@ use security::Secret;
 
 use crate::arguments::{Arguments, LogFormat, Program, SecurityArguments};
 use crate::console::{USAGE, print_error, print_line, styled};
-use crate::{cluster, logging, node, settings, throwaway};
+use crate::{cluster, logging, node, settle, throwaway};
 
 /// Runs one node or several until they are asked to stop. Exit codes: 0 for a stop in good order, 1 if a node could not
 /// start, continue or stop cleanly, or was killed, 2 for wrong usage.
 pub fn serve(program: &Program, arguments: &Arguments) -> ExitCode {
     if let Err(problem) = logging::start(&arguments.log, arguments.log_format) {
-        print_error(&problem);
+        print_error(&format!("--log {}: {problem}", arguments.log));
         return ExitCode::from(USAGE);
     }
     match arguments.brokers {
@@ -27,7 +27,7 @@ pub fn serve(program: &Program, arguments: &Arguments) -> ExitCode {
 pub fn serve_with(program: &Program, arguments: &Arguments, security: &SecurityArguments) -> ExitCode {
     let mut arguments = arguments.clone();
     if security.secure {
-        let Ok((sets, told)) = throwaway::prepare(&arguments).inspect_err(|problem| print_error(problem)) else {
+        let Ok((sets, told)) = throwaway::prepare(&arguments).inspect_err(print_error) else {
             return ExitCode::FAILURE;
         };
         print_line(&told);
@@ -41,7 +41,7 @@ pub fn serve_with(program: &Program, arguments: &Arguments, security: &SecurityA
 }
 
 fn one(program: &Program, arguments: &Arguments) -> ExitCode {
-    let (read, security) = match settings::read_secured(arguments) {
+    let (read, security) = match settle::read_secured(arguments) {
         Ok(read) => read,
         Err(problem) => {
             print_error(&problem);

@@ -95,10 +95,22 @@ pub fn of_node(config: &Config, all: Vec<Property>, problems: &mut Problems) -> 
     }
 }
 
-/// Reads TLS and SASL from a `client.properties` of Kafka's tools. The error shows the lines that are wrong.
-pub fn client_credentials(file: &Path) -> Result<Option<Arc<Credentials>>, String> {
-    let (path, platform): (_, Arc<dyn Platform>) = (file.display().to_string(), Arc::new(tls::Os));
-    let text = platform.read_text(&path).map_err(|why| format!("failed to read {path}: {why}"))?;
+/// Why a `client.properties` gives no credentials.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ClientFileError {
+    #[error("failed to read {path}: {error}")]
+    Read { path: String, error: transport::ReadError },
+    /// `report` shows the lines that are wrong, without their secrets.
+    #[error("{report}")]
+    Invalid { report: String },
+}
+
+/// Reads TLS and SASL from a `client.properties` of Kafka's tools.
+pub fn client_credentials(file: &Path) -> Result<Option<Arc<Credentials>>, ClientFileError> {
+    let path = file.display().to_string();
+    let platform: Arc<dyn Platform> = Arc::new(tls::Os);
+    let text = platform.read_text(&path).map_err(|error| ClientFileError::Read { path: path.clone(), error })?;
     let mut problems = Problems::default();
     let mut given = Given::new(read_with_secrets(&path, &text, 0, &mut problems));
     for (property, instead) in OF_LIBRDKAFKA
@@ -111,7 +123,9 @@ pub fn client_credentials(file: &Path) -> Result<Option<Arc<Credentials>>, Strin
             .label(format!("Kafka's own clients have `{instead}`"));
     }
     let is_used = |name: &str| ["security.", "ssl.", "sasl."].iter().any(|start| name.starts_with(start));
-    if let Some(properties) = given.resolved(is_used, &mut problems).filter(|_| !problems.has_errors()) {
+    if let Some(properties) = given.resolved(is_used, &mut problems)
+        && !problems.has_errors()
+    {
         match secure::credentials(&properties, &platform) {
             Ok(credentials) => return Ok(credentials),
             Err(mistake) => given.report(mistake, &mut problems),
@@ -119,5 +133,6 @@ pub fn client_credentials(file: &Path) -> Result<Option<Arc<Credentials>>, Strin
     }
     // The caller puts `error:` before the text, so it must begin with one.
     problems.list.retain(|problem| problem.severity == Severity::Error);
-    Err(problems.render(&[Source { path, text }], false).trim_start_matches("error: ").trim_end().to_owned())
+    let report = problems.render(&[Source { path, text }], false);
+    Err(ClientFileError::Invalid { report: report.trim_start_matches("error: ").trim_end().to_owned() })
 }

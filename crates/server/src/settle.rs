@@ -11,7 +11,7 @@ use broker::config::secure::{NodeSecurity, Protocol};
 use broker::{Config, ConfigError};
 use metadata::configs::inherited_from_file;
 use problem::secret::{HIDDEN, is_secret};
-use problem::{Decoded, Place, Severity, decode};
+use problem::{Decoded, Place, Severity, decode_text};
 use runtime::{Address, os};
 
 use crate::arguments::Arguments;
@@ -64,19 +64,23 @@ pub struct Read {
 /// The path and the text of a file.
 type File = (String, Decoded);
 
-/// Reads the file and the command line. Fails if the file cannot be read.
-pub fn read(arguments: &Arguments) -> Result<Read, String> {
-    Ok(read_secured(arguments)?.0)
+/// Why the file of `--config` gives no text.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum FileError {
+    #[error("failed to read {}: {error}", path.display())]
+    Read { path: std::path::PathBuf, error: std::io::Error },
+    #[error("{}: {error}", path.display())]
+    NotText { path: std::path::PathBuf, error: problem::DecodeError },
 }
 
-/// The same with what has secrets.
-pub(crate) fn read_secured(arguments: &Arguments) -> Result<(Read, Option<NodeSecurity>), String> {
+/// Reads the file and the command line. The second part has the secrets.
+pub(crate) fn read_secured(arguments: &Arguments) -> Result<(Read, Option<NodeSecurity>), FileError> {
     Ok(settle_file(file(arguments)?, &command_line(arguments)))
 }
 
 /// The address that clients are told by `advertised.listeners`: the first one that is not for controllers. Fails if the
-/// file cannot be read. [`read`] reports other errors in it.
-pub fn advertised(arguments: &Arguments) -> Result<Option<Address>, String> {
+/// file cannot be read. [`read_secured`] reports other errors in it.
+pub(crate) fn advertised_address(arguments: &Arguments) -> Result<Option<Address>, FileError> {
     let (mut given, _) = gather(file(arguments)?, &command_line(arguments), &mut Problems::default());
     resolve(&mut given, &mut Problems::default());
     let text = |name: &str| given.get(name).map(|property| property.value.as_str());
@@ -92,10 +96,10 @@ pub fn advertised(arguments: &Arguments) -> Result<Option<Address>, String> {
     clippy::disallowed_methods,
     reason = "the configuration file is read before there is a process that has a seam"
 )]
-fn file(arguments: &Arguments) -> Result<Option<File>, String> {
+fn file(arguments: &Arguments) -> Result<Option<File>, FileError> {
     let Some(path) = &arguments.config else { return Ok(None) };
-    let bytes = std::fs::read(path).map_err(|error| format!("failed to read {}: {error}", path.display()))?;
-    let decoded = decode(&bytes).map_err(|why| format!("{}: {why}", path.display()))?;
+    let bytes = std::fs::read(path).map_err(|error| FileError::Read { path: path.clone(), error })?;
+    let decoded = decode_text(&bytes).map_err(|error| FileError::NotText { path: path.clone(), error })?;
     Ok(Some((path.display().to_string(), decoded)))
 }
 
@@ -123,15 +127,19 @@ fn settle_file(file: Option<File>, command_line: &str) -> (Read, Option<NodeSecu
     let resolved = resolve(&mut given, &mut problems);
     let mut settling = Settling { given, reported: Vec::new(), problems };
     let settings = settling.settle();
-    let security = settings
-        .as_ref()
-        .filter(|_| !settling.problems.has_errors())
-        .and_then(|it| secrets::of_node(&it.config, with_secrets(&sources), &mut settling.problems));
-    let settings = settings.filter(|_| !settling.problems.has_errors());
+    let security = match &settings {
+        Some(settings) if !settling.problems.has_errors() => {
+            secrets::of_node(&settings.config, with_secrets(&sources), &mut settling.problems)
+        }
+        _ => None,
+    };
+    let settings = if settling.problems.has_errors() { None } else { settings };
     // What a placeholder stands for may be a secret.
     for property in resolved {
         let about = settling.problems.list.iter_mut().filter(|it| it.place.as_ref() == Some(&property.value_at));
-        about.for_each(|problem| problem.hide(&property.value));
+        for problem in about {
+            problem.hide(&property.value);
+        }
     }
     (Read { sources, problems: settling.problems, settings }, security)
 }
@@ -202,9 +210,12 @@ fn gather(
 
 /// Reads one `name=value` from each line, without escapes.
 fn typed(text: &str, source: usize, problems: &mut Problems) -> Vec<Property> {
+    if text.is_empty() {
+        return Vec::new();
+    }
     let mut list = Vec::new();
     let mut at = 0;
-    for line in text.split('\n').filter(|_| !text.is_empty()) {
+    for line in text.split('\n') {
         let place = |from: usize, to: usize| Place::at(source, at + from..at + to);
         match line.split_once('=') {
             Some((name, value)) => list.push(Property {
@@ -263,7 +274,9 @@ impl Settling {
         let mut config = match Config::from_properties(pairs) {
             Ok(config) => config,
             Err(errors) => {
-                errors.into_iter().for_each(|error| self.refused(error));
+                for error in errors {
+                    self.refused(error);
+                }
                 return None;
             }
         };
@@ -323,7 +336,9 @@ impl Settling {
         for property in DIRECTORIES.iter().filter_map(|name| self.given.get(*name)) {
             let name = &property.name;
             let place = Some(property.value_at.clone());
-            if let Some(backslashes) = property.backslashes.as_ref().filter(|_| !paths::exists(&property.value)) {
+            if let Some(backslashes) = &property.backslashes
+                && !paths::exists(&property.value)
+            {
                 let title = format!("`{name}` would be the directory `{}`", shown(&property.value));
                 let problem = self.problems.error(place, title);
                 problem.label(format!("a single backslash begins an escape; write {}", spelt(&backslashes.meant)));
@@ -448,7 +463,7 @@ impl Settling {
             let problem = self.problems.error(self.at("listeners"), "no listener for the controller");
             problem.label(format!("add `{name}://host:port`, as in `controller.quorum.voters`"));
         }
-        let of_controllers = Some(&config.controller_listener_name).filter(|_| !config.is_controller);
+        let of_controllers = if config.is_controller { None } else { Some(&config.controller_listener_name) };
         for name in config
             .listeners
             .iter()

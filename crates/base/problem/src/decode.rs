@@ -1,6 +1,6 @@
 //! Decodes the bytes of a file as text, whichever program saved it.
 //!
-//! [`decode`] accepts UTF-8 and UTF-16, with or without a byte-order mark. A line that is neither is read as Latin-1,
+//! [`decode_text`] accepts UTF-8 and UTF-16, with or without a byte-order mark. A line that is neither is read as Latin-1,
 //! as Java reads `.properties`, with the letters of Windows-1252 where Latin-1 has none; [`Decoded::guessed`] tells
 //! which lines these are. A lone carriage return ends a line, and a Ctrl-Z after the last line is not part of the text.
 //! [`look_alike`] finds a character that only looks like the one that a file needs.
@@ -27,10 +27,22 @@ impl Decoded {
     }
 }
 
-/// Reads the bytes of a file as text, or says why they are not text.
-pub fn decode(bytes: &[u8]) -> Result<Decoded, String> {
+/// Why bytes are not text.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum DecodeError {
+    #[error("all its {bytes} bytes are 0, as a power failure or a full disk leaves a file")]
+    Zeros { bytes: usize },
+    #[error("this is no text: line {line} has the control character {code}")]
+    ControlCharacter { line: usize, code: u8 },
+    #[error("this is no text: it begins as UTF-16 and is none")]
+    BrokenUtf16,
+}
+
+/// Reads the bytes of a file as text.
+pub fn decode_text(bytes: &[u8]) -> Result<Decoded, DecodeError> {
     if !bytes.is_empty() && bytes.iter().all(|byte| *byte == 0) {
-        return Err(format!("all its {} bytes are 0, as a power failure or a full disk leaves a file", bytes.len()));
+        return Err(DecodeError::Zeros { bytes: bytes.len() });
     }
     let wide = match bytes {
         [0xff, 0xfe, rest @ ..] => Some(utf16(rest, u16::from_le_bytes)?),
@@ -49,19 +61,19 @@ pub fn decode(bytes: &[u8]) -> Result<Decoded, String> {
         Some(at) => {
             let line = decoded.text[..at].matches('\n').count() + 1;
             let code = decoded.text.as_bytes()[at];
-            Err(format!("this is no text: line {line} has the control character {code}"))
+            Err(DecodeError::ControlCharacter { line, code })
         }
         None => Ok(decoded),
     }
 }
 
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, String> {
+fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, DecodeError> {
     let (pairs, rest) = bytes.as_chunks::<2>();
     let text = char::decode_utf16(pairs.iter().map(|pair| unit(*pair))).collect::<Result<String, _>>();
     // A file of this kind contains plain letters, at least in its names.
     let is_text =
         |text: &String| rest.is_empty() && (text.is_empty() || text.contains(|letter: char| letter.is_ascii()));
-    text.ok().filter(is_text).ok_or_else(|| "this is no text: it begins as UTF-16 and is none".to_owned())
+    text.ok().filter(is_text).ok_or(DecodeError::BrokenUtf16)
 }
 
 /// Decodes line by line, so that a letter of another encoding in one line does not affect the other lines.
@@ -143,7 +155,7 @@ mod tests {
     const PLAIN: &str = "# Größe\nname=a\nlast=b\n";
 
     fn text(bytes: &[u8]) -> String {
-        decode(bytes).expect("text").text
+        decode_text(bytes).expect("text").text
     }
 
     fn wide(text: &str, unit: fn(u16) -> [u8; 2]) -> Vec<u8> {
@@ -182,7 +194,8 @@ mod tests {
     #[test]
     fn a_latin1_line_does_not_affect_the_others() {
         assert_eq!(text(b"Gr\xf6\xc3\x9fe"), "Größe", "one stray byte leaves the letters beside it alone");
-        let decoded = decode("a=ü\nb=".as_bytes().iter().copied().chain(*b"\xfc\x80\n").collect::<Vec<_>>().as_slice());
+        let decoded =
+            decode_text("a=ü\nb=".as_bytes().iter().copied().chain(*b"\xfc\x80\n").collect::<Vec<_>>().as_slice());
         let decoded = decoded.expect("text");
         assert_eq!(decoded.text, "a=ü\nb=ü€\n");
         let at = |name: &str| decoded.text.find(name).map(|at| at..at + 4).expect(name);
@@ -198,7 +211,7 @@ mod tests {
             (b"\xff\xfea", "begins as UTF-16"),
             (b"\xff\xfe\x00\x01binary", "begins as UTF-16"),
         ] {
-            let reported = decode(bytes).expect_err(why);
+            let reported = decode_text(bytes).expect_err(why).to_string();
             assert!(reported.contains(why), "{reported}");
         }
     }

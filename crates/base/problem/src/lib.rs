@@ -1,16 +1,18 @@
 //! Problems in a text that a user wrote, such as a scenario or a configuration.
 //!
 //! [`Problem`] is one problem, with its place and advice; [`render`] shows several in the style of rustc; [`most_like`]
-//! finds the word that the user may have meant; [`decode`] turns the bytes of a file into text. The callers parse the
+//! finds the word that the user may have meant; [`decode_text`] turns the bytes of a file into text. The callers parse the
 //! texts. They collect all problems in lists, so that one run shows all of them. Nothing that is rendered shows a
 //! [`secret`].
 
 #![doc(hidden)]
 
 mod decode;
+mod released;
 pub mod secret;
 
-pub use decode::{Decoded, decode, look_alike, toml_error, toml_hint};
+pub use decode::{DecodeError, Decoded, decode_text, look_alike, toml_error, toml_hint};
+pub use released::decode;
 
 use std::ops::Range;
 
@@ -91,7 +93,9 @@ impl<C> Problem<C> {
 
     /// Hides a value wherever the messages quote it, or a part of it.
     pub fn hide(&mut self, value: &str) {
-        self.messages().for_each(|message| *message = secret::hide_quoted(message, value));
+        for message in self.messages() {
+            *message = secret::hide_quoted(message, value);
+        }
     }
 
     fn messages(&mut self) -> impl Iterator<Item = &mut String> {
@@ -158,10 +162,14 @@ fn without_secrets<C: Code>(problem: &Problem<C>, secrets: &[Secrets<'_>]) -> Pr
     safe.label.clone_from(&problem.label);
     safe.notes.clone_from(&problem.notes);
     if let Some(Place { source, span: Some(span) }) = &problem.place {
-        secrets[*source].within(span).for_each(|secret| safe.hide(secret));
+        for secret in secrets[*source].within(span) {
+            safe.hide(secret);
+        }
         safe.place = Some(Place::at(*source, secrets[*source].moved(span)));
     }
-    safe.messages().for_each(|message| *message = secret::map_quoted(message, secret::hide));
+    for message in safe.messages() {
+        *message = secret::map_quoted(message, secret::hide);
+    }
     safe
 }
 

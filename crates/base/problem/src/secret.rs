@@ -166,7 +166,10 @@ impl<'a> Secrets<'a> {
                 return self.hide_from(at + name.len());
             }
             // The separator may be missing, too.
-            if let Some(word) = name.find("password").filter(|_| is_first && behind.trim().is_empty()) {
+            if is_first
+                && behind.trim().is_empty()
+                && let Some(word) = name.find("password")
+            {
                 return self.hide_from(at + word + "password".len());
             }
             at += name.len();
@@ -174,7 +177,10 @@ impl<'a> Secrets<'a> {
                 continue;
             };
             at = end - value.len();
-            let Some(length) = length_in_table(value).filter(|_| in_braces) else { return self.hide_from(at) };
+            if !in_braces {
+                return self.hide_from(at);
+            }
+            let Some(length) = length_in_table(value) else { return self.hide_from(at) };
             self.pieces.push(Piece { span: at..at + length, shown: "\"[hidden]\"" });
             at += length;
         }

@@ -331,8 +331,9 @@ impl Config {
 
     /// The value of one of [`Numbers`], unless it has its default only because nobody set it.
     pub fn chosen(&self, name: &str) -> Option<i64> {
-        let value = self.numbers.get(name);
-        value.filter(|_| self.given.contains_key(name) || value != Numbers::default().get(name))
+        let value = self.numbers.get(name)?;
+        let is_chosen = self.given.contains_key(name) || Some(value) != Numbers::default().get(name);
+        is_chosen.then_some(value)
     }
 
     /// Milliseconds as a duration. A negative number stands for no limit, and becomes 136 years.

@@ -196,7 +196,9 @@ impl<'a> Texts<'a> {
         let text = self.text(NAME).unwrap_or_default();
         let parts = words(text).filter(|part| !part.is_empty());
         let (good, bad): (Vec<_>, Vec<_>) = parts.map(|part| Address::parse(part).ok_or(part)).partition(Result::is_ok);
-        bad.into_iter().filter_map(Result::err).for_each(|part| self.reject(NAME, part, "the form is host:port"));
+        for part in bad.into_iter().filter_map(Result::err) {
+            self.reject(NAME, part, "the form is host:port");
+        }
         good.into_iter().filter_map(Result::ok).collect()
     }
 

@@ -22,28 +22,34 @@ fn changed_exchanges_let_no_wrong_secret_in() {
     let mut rng = ChaCha8Rng::seed_from_u64(1);
     for (mechanism, is_right) in Mechanism::ALL.into_iter().flat_map(|it| [(it, true), (it, false)]) {
         let login = login(mechanism, "ann", is_right);
-        let logins = (0..1_000).filter(|_| {
+        let mut logins = 0;
+        for _ in 0..1_000 {
             let mut session = session();
             log_in(&mut session, at(0), &login, |message| changed(&mut rng, message));
-            session.user().is_some()
-        });
-        assert_eq!(logins.count() > 0, is_right, "{mechanism:?}");
+            if session.user().is_some() {
+                logins += 1;
+            }
+        }
+        assert_eq!(logins > 0, is_right, "{mechanism:?}");
     }
 }
 
 #[test]
 fn changed_settings_are_read_or_refused_without_their_secret() {
     type Parse = fn(&str) -> Option<String>;
+    fn message<T>(outcome: Result<T, impl ToString>) -> Option<String> {
+        outcome.err().map(|error| error.to_string())
+    }
     let samples: [(&str, Parse); 7] = [
-        (r#"a.B required /* c */ user_a="tulip\101" b='tulip';"#, |it| jaas::module(it).err()),
-        ("S { // c\n a.B required p=tulip q=\"${{tulip}}${/}\"; };", |it| jaas::sections(it, &|_| None).err()),
-        (r"RULE:^CN=(a),O=\/$/$1\$/L,DEFAULT", |it| PrincipalRules::parse(it).map(|it| it.user("CN=a,O=/")).err()),
+        (r#"a.B required /* c */ user_a="tulip\101" b='tulip';"#, |it| message(jaas::module(it))),
+        ("S { // c\n a.B required p=tulip q=\"${{tulip}}${/}\"; };", |it| message(jaas::sections(it, &|_| None))),
+        (r"RULE:^CN=(a),O=\/$/$1\$/L,DEFAULT", |it| message(PrincipalRules::parse(it).map(|it| it.user("CN=a,O=/")))),
         (r"(?i)[^\w-.&&[a-c]]\Qa\E(?<n>\x41{1,2})\p{Alpha}\k<n>$", |it| {
-            Expression::parse(it).map(|it| it.matches("-aAbA")).err()
+            message(Expression::parse(it).map(|it| it.matches("-aAbA")))
         }),
-        ("SCRAM-SHA-256=[name=a,salt=AAAA,saltedpassword=tulipAAA]", |it| scram::first_users(it, Vec::new).err()),
-        (r#"{"access_token":"tulip","expires_in":7}"#, |it| jwt::Issued::parse(it.as_bytes()).err().map(str::to_owned)),
-        (r#"{"keys":[{"kty":"RSA","n":"tulip"}]}"#, |it| jwt::KeySet::parse(it.as_bytes()).err()),
+        ("SCRAM-SHA-256=[name=a,salt=AAAA,saltedpassword=tulipAAA]", |it| message(scram::first_users(it, Vec::new))),
+        (r#"{"access_token":"tulip","expires_in":7}"#, |it| message(jwt::Issued::parse(it.as_bytes()))),
+        (r#"{"keys":[{"kty":"RSA","n":"tulip"}]}"#, |it| message(jwt::KeySet::parse(it.as_bytes()))),
     ];
     let mut rng = ChaCha8Rng::seed_from_u64(1);
     for (sample, parse) in samples {

@@ -3,6 +3,7 @@
 //! An error names a position and never quotes the text, which has passwords.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use crate::properties::Secret;
 
@@ -14,31 +15,80 @@ pub struct Module {
     pub options: BTreeMap<String, Secret>,
 }
 
-/// The end of the error for a placeholder without a value.
+/// What is wrong with a text of JAAS, and where.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct ParseError {
+    pub position: Position,
+    pub kind: ErrorKind,
+}
+
+/// A place in a text. Both numbers begin at 1.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Position {
+    pub line: usize,
+    pub column: usize,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum ErrorKind {
+    /// Something else stands where this part of the syntax should.
+    Expected(&'static str),
+    /// No `=` follows the name of an option.
+    NoEqualsSign,
+    RepeatedSection,
+    UnfilledPlaceholder,
+}
+
+/// The end of the message for a placeholder without a value.
 pub const UNFILLED: &str = "has a placeholder `${NAME}` that no `-DNAME=VALUE` in KAFKA_OPTS fills";
+
+impl fmt::Display for ParseError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let at = self.position;
+        match self.kind {
+            ErrorKind::Expected(what) => write!(f, "{what} is expected {at}"),
+            ErrorKind::NoEqualsSign => write!(f, "`=` is expected {at}, or `;` before that word"),
+            ErrorKind::RepeatedSection => write!(f, "the section {at} has the name of an earlier one"),
+            ErrorKind::UnfilledPlaceholder => write!(f, "the value {at} {UNFILLED}"),
+        }
+    }
+}
+
+impl std::error::Error for ParseError {}
+
+impl fmt::Display for Position {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "in line {}, column {} of the JAAS text", self.line, self.column)
+    }
+}
 
 /// Gives the value of a system property of Java.
 pub type SystemProperties<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// Reads the value of `sasl.jaas.config`.
-pub fn module(text: &str) -> Result<Module, String> {
+pub fn module(text: &str) -> Result<Module, ParseError> {
     let mut parser = Parser { text, rest: text, system: None };
     let module = parser.module()?;
     if parser.is_at_end() { Ok(module) } else { Err(parser.expected("nothing more")) }
 }
 
 /// Reads the sections of a file. As in Java, `${NAME}` in a value is a system property.
-pub fn sections(text: &str, system: SystemProperties<'_>) -> Result<BTreeMap<String, Vec<Module>>, String> {
+pub fn sections(text: &str, system: SystemProperties<'_>) -> Result<BTreeMap<String, Vec<Module>>, ParseError> {
     let mut parser = Parser { text, rest: text, system: Some(system) };
     let mut all = BTreeMap::new();
     while !parser.is_at_end() {
         let at_name = parser.clone();
         let name = parser.word("the name of a section")?;
         if all.contains_key(&name) {
-            return Err(format!("the section {} has the name of an earlier one", at_name.position()));
+            return Err(at_name.error(ErrorKind::RepeatedSection));
         }
         let mut modules = Vec::new();
-        parser.need('{')?;
+        if !parser.take('{') {
+            return Err(parser.expected("`{`"));
+        }
         while !parser.take('}') {
             modules.push(parser.module()?);
         }
@@ -77,7 +127,7 @@ struct Parser<'a> {
 }
 
 impl Parser<'_> {
-    fn module(&mut self) -> Result<Module, String> {
+    fn module(&mut self) -> Result<Module, ParseError> {
         let class = self.word("the class of a login module")?;
         self.skip();
         let at_flag = self.clone();
@@ -87,18 +137,20 @@ impl Parser<'_> {
         let mut options = BTreeMap::new();
         while !self.take(';') {
             let name = self.word("an option or `;`")?;
-            self.need('=').map_err(|why| why + ", or `;` before that word")?;
+            if !self.take('=') {
+                return Err(self.error(ErrorKind::NoEqualsSign));
+            }
             options.insert(name, Secret::new(self.value()?));
         }
         Ok(Module { class, options })
     }
 
-    fn value(&mut self) -> Result<String, String> {
+    fn value(&mut self) -> Result<String, ParseError> {
         self.skip();
         let at_value = self.clone();
         let value = self.word("a value in straight quotation marks")?;
         let Some(system) = self.system else { return Ok(value) };
-        expanded(&value, system).ok_or_else(|| format!("the value {} {UNFILLED}", at_value.position()))
+        expanded(&value, system).ok_or_else(|| at_value.error(ErrorKind::UnfilledPlaceholder))
     }
 
     /// Skips blanks and comments.
@@ -121,14 +173,12 @@ impl Parser<'_> {
 
     fn take(&mut self, sign: char) -> bool {
         self.skip();
-        self.rest.strip_prefix(sign).map(|behind| self.rest = behind).is_some()
+        let Some(behind) = self.rest.strip_prefix(sign) else { return false };
+        self.rest = behind;
+        true
     }
 
-    fn need(&mut self, sign: char) -> Result<(), String> {
-        if self.take(sign) { Ok(()) } else { Err(self.expected(&format!("`{sign}`"))) }
-    }
-
-    fn word(&mut self, what: &str) -> Result<String, String> {
+    fn word(&mut self, what: &'static str) -> Result<String, ParseError> {
         if let Some(quote) = ['"', '\''].into_iter().find(|quote| self.take(*quote)) {
             return self.quoted(quote);
         }
@@ -138,7 +188,7 @@ impl Parser<'_> {
         if word.is_empty() { Err(self.expected(what)) } else { Ok(word.to_owned()) }
     }
 
-    fn quoted(&mut self, quote: char) -> Result<String, String> {
+    fn quoted(&mut self, quote: char) -> Result<String, ParseError> {
         const ESCAPES: [(char, char); 7] =
             [('a', '\x07'), ('b', '\x08'), ('f', '\x0c'), ('n', '\n'), ('r', '\r'), ('t', '\t'), ('v', '\x0b')];
         let mut word = String::new();
@@ -165,14 +215,14 @@ impl Parser<'_> {
         Ok(word)
     }
 
-    fn expected(&self, what: &str) -> String {
-        format!("{what} is expected {}", self.position())
+    fn expected(&self, what: &'static str) -> ParseError {
+        self.error(ErrorKind::Expected(what))
     }
 
-    fn position(&self) -> String {
+    fn error(&self, kind: ErrorKind) -> ParseError {
         let before = &self.text[..self.text.len() - self.rest.len()];
         let column = before.chars().rev().take_while(|letter| *letter != '\n').count() + 1;
-        format!("in line {}, column {column} of the JAAS text", before.split('\n').count())
+        ParseError { position: Position { line: before.split('\n').count(), column }, kind }
     }
 }
 
@@ -197,25 +247,27 @@ mod tests {
         let system = |name: &str| BTreeMap::from([("word", "rose"), ("empty", "")]).get(name).map(|it| it.to_string());
         let read = |value: &str| {
             let file = sections(&format!("S {{ A required p=\"{value}\"; }};"), &system)?;
-            Ok::<_, String>(file["S"][0].options["p"].expose().to_owned())
+            Ok::<_, ParseError>(file["S"][0].options["p"].expose().to_owned())
         };
         for (value, meant) in [("a${word}${empty}${word}", "aroserose"), ("${{word}}", "${{word}}"), ("a${b", "a${b")] {
             assert_eq!(read(value).as_deref(), Ok(meant));
         }
         for value in ["${tulip}", "${env:tulip}", "${empty}"] {
-            let error = read(value).unwrap_err();
+            let error = read(value).unwrap_err().to_string();
             assert!(
                 error.contains("column 18 ") && error.contains("placeholder") && !error.contains("tulip"),
                 "{error}"
             );
         }
-        assert!(sections("S { A required; }; S { B required; };", &system).unwrap_err().contains("column 20 "));
+        assert!(
+            sections("S { A required; }; S { B required; };", &system).unwrap_err().to_string().contains("column 20 ")
+        );
     }
 
     #[test]
     fn an_error_has_the_position_and_nothing_of_the_text() {
         for (text, column) in [("A required p=tulip", 19), ("A tulip;", 3), ("A required p=“tulip”;", 14)] {
-            let error = module(text).unwrap_err();
+            let error = module(text).unwrap_err().to_string();
             assert!(error.contains(&format!("column {column} ")) && !error.contains("tulip"), "{error}");
         }
     }

@@ -14,8 +14,8 @@ mod properties;
 pub mod quota;
 pub mod sasl;
 
-pub use expression::Expression;
-pub use principal::{ANONYMOUS, PrincipalRules};
+pub use expression::{Expression, PatternError, TooCostly};
+pub use principal::{ANONYMOUS, MappingError, PrincipalRules, ReplaceError, RuleError, RulesError};
 pub use properties::{Mistake, Properties, Scope, Secret};
 
 #[cfg(test)]

@@ -56,7 +56,9 @@ pub struct Properties(BTreeMap<String, Secret>);
 impl<K: AsRef<str>, V: AsRef<str>> FromIterator<(K, V)> for Properties {
     fn from_iter<T: IntoIterator<Item = (K, V)>>(pairs: T) -> Self {
         let mut all = Self::default();
-        pairs.into_iter().for_each(|(name, value)| all.set(name.as_ref(), value.as_ref()));
+        for (name, value) in pairs {
+            all.set(name.as_ref(), value.as_ref());
+        }
         all
     }
 }

@@ -17,7 +17,9 @@ pub fn read(file: &[u8], password: Option<&str>, key_password: Option<&str>) -> 
     if password.is_some_and(|password| digest(password, &[b"Mighty Aphrodite", list].concat()) != *sum) {
         return Err(Unreadable::StorePassword);
     }
-    if let Some(password) = key_password.filter(|_| !keys.is_empty()) {
+    if let Some(password) = key_password
+        && !keys.is_empty()
+    {
         content.keys.extend(keys.into_iter().filter_map(|key| recovered(key, password)));
         if content.keys.is_empty() {
             return Err(Unreadable::KeyPassword);
@@ -28,12 +30,14 @@ pub fn read(file: &[u8], password: Option<&str>, key_password: Option<&str>) -> 
 
 /// The certificates, and the protected keys.
 fn entries(mut input: Input<'_>) -> Option<(Content, Vec<&[u8]>)> {
-    let (mut content, mut keys) = (Content::default(), Vec::new());
+    let mut content = Content::default();
+    let mut keys = Vec::new();
     input.take(MAGIC.len())?;
     input.number(4).filter(|version| *version == 2)?;
     for _ in 0..input.number(4)? {
         let is_key = input.number(4)? == 1;
-        let (_alias, _date) = (input.sized(2)?, input.take(8)?);
+        let _alias = input.sized(2)?;
+        let _date = input.take(8)?;
         let mut certificates = 1;
         if is_key {
             keys.push(input.sized(4)?);

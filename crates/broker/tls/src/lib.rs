@@ -27,7 +27,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use security::{Mistake, Scope};
-use transport::{Download, Platform, Side, Tls};
+use transport::{CommandError, Download, DownloadError, Platform, ReadError, Side, Tls};
 
 pub use authority::{Authority, random_password};
 pub use buffered::{Acceptor, Session};
@@ -41,7 +41,7 @@ impl Platform for Os {
         Ok(Arc::new(endpoint::Endpoint::new(scope, side)?))
     }
 
-    fn read_text(&self, file: &str) -> Result<String, String> {
+    fn read_text(&self, file: &str) -> Result<String, ReadError> {
         store::read_text(file)
     }
 
@@ -52,11 +52,11 @@ impl Platform for Os {
         options.split_ascii_whitespace().rev().find_map(|it| it.strip_prefix(&option)).map(str::to_owned)
     }
 
-    fn download(&self, download: &Download<'_>) -> Result<Vec<u8>, String> {
+    fn download(&self, download: &Download<'_>) -> Result<Vec<u8>, DownloadError> {
         issuer::download(download)
     }
 
-    fn output_of(&self, command: &str, timeout: Duration) -> Result<Vec<u8>, String> {
+    fn output_of(&self, command: &str, timeout: Duration) -> Result<Vec<u8>, CommandError> {
         issuer::output_of(command, timeout)
     }
 }

@@ -14,7 +14,8 @@ pub fn read(text: &str, key_password: Option<&str>) -> Result<Content, Unreadabl
         let (label, body) =
             block.split_once("-----END").and_then(|it| it.0.split_once("-----")).ok_or(Unreadable::Damaged)?;
         let der = || STANDARD.decode(body.split_whitespace().collect::<String>()).map_err(|_| Unreadable::Damaged);
-        match (label, key_password.filter(|_| label.ends_with("PRIVATE KEY"))) {
+        let password = if label.ends_with("PRIVATE KEY") { key_password } else { None };
+        match (label, password) {
             ("CERTIFICATE", _) => content.certificates.push(der()?.into()),
             (_, None) => {}
             (_, Some(_)) if body.contains("DEK-Info") => return Err(OTHER_CIPHER),

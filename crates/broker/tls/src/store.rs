@@ -10,6 +10,7 @@ use rustls::crypto::ring::sign::any_supported_type;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SigningKey};
 use security::{Mistake, Scope};
+use transport::ReadError;
 
 use crate::causes::KEYS;
 use crate::certificate::{Name, is_self_issued, parse};
@@ -23,21 +24,22 @@ const KEY_PASSWORD: &str = "ssl.key.password";
 const CONVERT: &str = "convert it: keytool -importkeystore -srckeystore OLD -destkeystore NEW -deststoretype PKCS12";
 
 #[expect(clippy::disallowed_methods, reason = "TLS lies below the seam")]
-pub fn read(path: &str) -> Result<Vec<u8>, String> {
+pub fn read(path: &str) -> Result<Vec<u8>, ReadError> {
     match std::fs::metadata(path) {
-        Ok(known) if !known.is_file() => Err("it is no regular file".to_owned()),
-        Ok(known) if known.len() > BYTES_MAX => Err("it is larger than 4 MiB".to_owned()),
-        _ => std::fs::read(path).map_err(|error| error.to_string()),
+        Ok(known) if !known.is_file() => Err(ReadError::NotRegular),
+        Ok(known) if known.len() > BYTES_MAX => Err(ReadError::TooLarge),
+        _ => Ok(std::fs::read(path)?),
     }
 }
 
 /// The text of a file, by its path or its URL `file:`.
-pub fn read_text(file: &str) -> Result<String, String> {
+pub fn read_text(file: &str) -> Result<String, ReadError> {
     let path = match file.strip_prefix("file:") {
         Some(url) => percent_decode_str(url.strip_prefix("//").unwrap_or(url)).decode_utf8_lossy(),
         None => file.into(),
     };
-    Ok(problem::decode(&read(&path)?)?.text)
+    let decoded = problem::decode_text(&read(&path)?).map_err(|error| ReadError::NotText(error.into()))?;
+    Ok(decoded.text)
 }
 
 /// The keys that can be used. There are none only if no key store is named.
@@ -128,7 +130,8 @@ fn open(
     texts: &[&str],
     key_password: Option<&str>,
 ) -> Result<Option<(Content, String)>, Mistake> {
-    let (location, password) = (format!("{store}.location"), format!("{store}.password"));
+    let location = format!("{store}.location");
+    let password = format!("{store}.password");
     // A listener's own file wins over the common text.
     let source = if scope.own().text(&location).is_some() { scope.own() } else { scope.clone() };
     let (bytes, property) = match (source.text(texts[0]), source.text(&location)) {
@@ -171,7 +174,7 @@ pub fn content(bytes: &[u8], password: Option<&str>, key_password: Option<&str>)
             Ok(Content { certificates: vec![bytes.to_vec().into()], ..Content::default() })
         }
         [0x30, 0x81..=0x84, ..] => pkcs12(bytes, password.unwrap_or_default()),
-        _ => match problem::decode(bytes) {
+        _ => match problem::decode_text(bytes) {
             Ok(decoded) if decoded.text.contains("-----BEGIN ") => pem::read(&decoded.text, key_password),
             _ => Err(Unreadable::Damaged),
         },

@@ -33,7 +33,8 @@ pub async fn handshake(
 ) -> io::Result<(Connection, Option<CertificateDer<'static>>)> {
     let Connection { mut reader, mut writer, local, peer } = plain;
     session.set_buffer_limit(None);
-    let (mut received, mut unsent) = (VecDeque::new(), VecDeque::new());
+    let mut received = VecDeque::new();
+    let mut unsent = VecDeque::new();
     let mut outcome = Ok(());
     loop {
         // After an error this is the alert.
@@ -150,7 +151,8 @@ struct Direct<'a>(&'a mut WriteHalf);
 
 impl Write for Direct<'_> {
     fn write_vectored(&mut self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
-        self.0.0.try_write(slices)
+        let Self(WriteHalf(socket)) = self;
+        socket.try_write(slices)
     }
 
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {

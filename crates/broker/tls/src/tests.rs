@@ -135,7 +135,7 @@ fn damaged_stores_are_read_or_refused() {
                 _ => bytes[at] ^= 1 << rng.random_range(0..8),
             }
             // Without its password nothing of a JKS is verified.
-            let password = Some("changeit").filter(|_| name != "node.jks");
+            let password = if name == "node.jks" { None } else { Some("changeit") };
             let Ok(content) = store::content(&bytes, password, Some("changeit")) else { return true };
             for parsed in content.certificates.iter().filter_map(|der| certificate::parse(der).ok()) {
                 drop((certificate::subject(&parsed), certificate::hosts(&parsed)));

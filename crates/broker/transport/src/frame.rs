@@ -212,7 +212,9 @@ mod tests {
     fn a_frame_shares_the_pieces_it_came_in() {
         let pieces = [Bytes::from_static(&[0, 0, 0, 5, 1, 2]), Bytes::from_static(&[3, 4, 5, 0])];
         let mut decoder = FrameDecoder::new(100);
-        pieces.iter().for_each(|piece| decoder.push(piece.clone()));
+        for piece in &pieces {
+            decoder.push(piece.clone());
+        }
         let frame = decoder.next_frame().unwrap().unwrap();
         let starts: Vec<_> = frame.iter().map(|piece| piece.as_ptr()).collect();
         assert_eq!(starts, [pieces[0][4..].as_ptr(), pieces[1].as_ptr()]);

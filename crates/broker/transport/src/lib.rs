@@ -15,6 +15,7 @@ mod encryption;
 pub mod frame;
 pub mod header;
 mod platform;
+mod platform_error;
 mod ranges;
 pub mod server;
 
@@ -22,4 +23,5 @@ pub use encryption::{Encryption, OwnNames, Side, Tls};
 pub use frame::{FRAME_BYTES_MAX, FrameDecoder, FrameError};
 pub use header::{HeaderError, RequestHeader};
 pub use platform::{Download, Grant, Platform, Retries};
+pub use platform_error::{CommandError, DownloadError, ReadError};
 pub use ranges::{ApiRanges, VersionRange};

@@ -6,8 +6,7 @@ use std::time::Duration;
 use security::{Mistake, Scope, Secret};
 
 use crate::encryption::{Side, Tls};
-
-const NO_FILES: &str = "this node has no access to stores and keys";
+use crate::platform_error::{CommandError, DownloadError, NO_FILES, ReadError};
 
 /// Its calls may block.
 pub trait Platform: Send + Sync {
@@ -17,8 +16,8 @@ pub trait Platform: Send + Sync {
     }
 
     /// The text of a file, by its path or its URL `file:`.
-    fn read_text(&self, _file: &str) -> Result<String, String> {
-        Err(NO_FILES.to_owned())
+    fn read_text(&self, _file: &str) -> Result<String, ReadError> {
+        Err(ReadError::Unsupported)
     }
 
     /// The value that Kafka's scripts would give to this system property of Java.
@@ -27,13 +26,13 @@ pub trait Platform: Send + Sync {
     }
 
     /// The body at a URL.
-    fn download(&self, _download: &Download<'_>) -> Result<Vec<u8>, String> {
-        Err(NO_FILES.to_owned())
+    fn download(&self, _download: &Download<'_>) -> Result<Vec<u8>, DownloadError> {
+        Err(DownloadError::Unsupported)
     }
 
     /// What a command of the shell prints.
-    fn output_of(&self, _command: &str, _timeout: Duration) -> Result<Vec<u8>, String> {
-        Err(NO_FILES.to_owned())
+    fn output_of(&self, _command: &str, _timeout: Duration) -> Result<Vec<u8>, CommandError> {
+        Err(CommandError::Unsupported)
     }
 }
 

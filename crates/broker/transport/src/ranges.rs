@@ -69,7 +69,9 @@ impl ApiRanges {
 impl FromIterator<(ApiKey, VersionRange)> for ApiRanges {
     fn from_iter<I: IntoIterator<Item = (ApiKey, VersionRange)>>(ranges: I) -> Self {
         let mut out = Self::new();
-        ranges.into_iter().for_each(|(key, range)| out.set(key.code(), range));
+        for (key, range) in ranges {
+            out.set(key.code(), range);
+        }
         out
     }
 }

@@ -41,27 +41,44 @@ impl Window {
 }
 
 pub fn connections(out: &mut Lines, vitals: &Vitals) {
-    type Part = fn(&Counters) -> u64;
-    let closed: Part = |it| it.connections_accepted().saturating_sub(it.connections());
-    let metrics: [(&str, &str, &str, Part); 4] = [
-        ("kafka_server_socket_server_metrics_connection_count", "gauge", "Open connections", Counters::connections),
-        (
-            "kafka_server_socket_server_metrics_connection_creation_total",
-            "counter",
-            "Connections accepted",
-            Counters::connections_accepted,
-        ),
-        ("kafka_server_socket_server_metrics_connection_close_total", "counter", "Connections that have ended", closed),
-        (
-            "wavetank_network_connections_refused_total",
-            "counter",
-            "Connections closed for what their peer sent",
-            Counters::connections_refused,
-        ),
+    struct Metric {
+        name: &'static str,
+        kind: &'static str,
+        help: &'static str,
+        part: fn(&Counters) -> u64,
+    }
+    let closed: fn(&Counters) -> u64 = |it| it.connections_accepted().saturating_sub(it.connections());
+    let metrics = [
+        Metric {
+            name: "kafka_server_socket_server_metrics_connection_count",
+            kind: "gauge",
+            help: "Open connections",
+            part: Counters::connections,
+        },
+        Metric {
+            name: "kafka_server_socket_server_metrics_connection_creation_total",
+            kind: "counter",
+            help: "Connections accepted",
+            part: Counters::connections_accepted,
+        },
+        Metric {
+            name: "kafka_server_socket_server_metrics_connection_close_total",
+            kind: "counter",
+            help: "Connections that have ended",
+            part: closed,
+        },
+        Metric {
+            name: "wavetank_network_connections_refused_total",
+            kind: "counter",
+            help: "Connections closed for what their peer sent",
+            part: Counters::connections_refused,
+        },
     ];
-    for (name, kind, help, part) in metrics {
+    for Metric { name, kind, help, part } in metrics {
         out.head(name, kind, help);
-        vitals.listeners.iter().for_each(|(listener, it)| out.labelled(name, &[("listener", listener)], part(it)));
+        for (listener, it) in &vitals.listeners {
+            out.labelled(name, &[("listener", listener)], part(it));
+        }
     }
 }
 
@@ -70,13 +87,17 @@ pub fn requests(out: &mut Lines, vitals: &Vitals, windows: &mut Windows) {
     for (listener, counters) in &vitals.listeners {
         kinds.extend(counters.kinds().into_iter().map(|(request, it)| (listener, request, it, it.latencies())));
     }
-    type Part = fn(&RequestCounters) -> u64;
-    let totals: [(&str, &str, Part); 3] = [
-        ("requests", "Requests taken", RequestCounters::requests),
-        ("requestbytes", "Bytes of requests", |it| it.bytes().0),
-        ("responsebytes", "Bytes of responses", |it| it.bytes().1),
+    struct Total {
+        name: &'static str,
+        help: &'static str,
+        part: fn(&RequestCounters) -> u64,
+    }
+    let totals = [
+        Total { name: "requests", help: "Requests taken", part: RequestCounters::requests },
+        Total { name: "requestbytes", help: "Bytes of requests", part: |it| it.bytes().0 },
+        Total { name: "responsebytes", help: "Bytes of responses", part: |it| it.bytes().1 },
     ];
-    for (name, help, part) in totals {
+    for Total { name, help, part } in totals {
         let name = format!("kafka_network_requestmetrics_{name}_total");
         out.head(&name, "counter", help);
         for (listener, request, counters, _) in &kinds {

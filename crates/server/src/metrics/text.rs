@@ -114,7 +114,9 @@ fn groups(out: &mut Lines, vitals: &Vitals) {
         return;
     }
     let mut all = Census::default();
-    vitals.shards.iter().for_each(|shard| all += &shard.groups);
+    for shard in &vitals.shards {
+        all += &shard.groups;
+    }
     let coordinators: usize = vitals.shards.iter().map(|shard| shard.coordinators).sum();
     let prefix = "kafka_coordinator_group_groupmetadatamanager";
     out.gauge(&format!("{prefix}_numoffsets"), "Committed offsets that are kept here", all.offsets);
@@ -200,46 +202,107 @@ fn topics(out: &mut Lines, vitals: &Vitals) {
         *topics.entry(&partition.name.topic).or_default() += partition.traffic;
         all += partition.traffic;
     }
-    vitals.shards.iter().for_each(|shard| all += shard.gone);
+    for shard in &vitals.shards {
+        all += shard.gone;
+    }
     if vitals.state.is_none() {
         return;
     }
-    type Part = fn(&Traffic) -> u64;
-    let meters: [(&str, &str, bool, Part); 5] = [
-        ("messagesin", "Records of producers", true, |it| it.messages_in),
-        ("bytesin", "Bytes of producers' batches", true, |it| it.bytes_in),
-        ("bytesout", "Bytes of batches given to consumers", true, |it| it.bytes_out),
-        ("replicationbytesin", "Bytes of batches copied from leaders", false, |it| it.replication_bytes_in),
-        ("replicationbytesout", "Bytes of batches given to followers", false, |it| it.replication_bytes_out),
+    struct Meter {
+        name: &'static str,
+        help: &'static str,
+        by_topic: bool,
+        part: fn(&Traffic) -> u64,
+    }
+    let meters = [
+        Meter { name: "messagesin", help: "Records of producers", by_topic: true, part: |it| it.messages_in },
+        Meter { name: "bytesin", help: "Bytes of producers' batches", by_topic: true, part: |it| it.bytes_in },
+        Meter {
+            name: "bytesout",
+            help: "Bytes of batches given to consumers",
+            by_topic: true,
+            part: |it| it.bytes_out,
+        },
+        Meter {
+            name: "replicationbytesin",
+            help: "Bytes of batches copied from leaders",
+            by_topic: false,
+            part: |it| it.replication_bytes_in,
+        },
+        Meter {
+            name: "replicationbytesout",
+            help: "Bytes of batches given to followers",
+            by_topic: false,
+            part: |it| it.replication_bytes_out,
+        },
     ];
-    for (name, help, by_topic, part) in meters {
+    for Meter { name, help, by_topic, part } in meters {
         let name = format!("kafka_server_brokertopicmetrics_{name}_total");
         // The sum of all topics has no label. Deleted topics count only there.
         out.counter(&name, help, part(&all));
-        for (topic, traffic) in topics.iter().filter(|_| by_topic) {
+        if !by_topic {
+            continue;
+        }
+        for (topic, traffic) in &topics {
             out.labelled(&name, &[("topic", topic)], part(traffic));
         }
     }
 }
 
 fn logs(out: &mut Lines, vitals: &Vitals) {
-    type Part = fn(&PartitionVitals) -> i64;
-    let of_replicas: [(&str, &str, Part); 5] = [
-        ("kafka_log_log_logstartoffset", "First offset of the log", |it| it.log_start_offset.0),
-        ("kafka_log_log_logendoffset", "The end of the log", |it| it.log_end_offset.0),
-        ("kafka_log_log_size", "Bytes of the log", |it| i64::try_from(it.size).unwrap_or(i64::MAX)),
-        ("kafka_log_log_numlogsegments", "Segments of the log", |it| it.segments as i64),
-        ("kafka_cluster_partition_highwatermark", "The high watermark", |it| it.high_watermark.0),
+    struct Gauge {
+        name: &'static str,
+        help: &'static str,
+        part: fn(&PartitionVitals) -> i64,
+    }
+    let of_replicas = [
+        Gauge {
+            name: "kafka_log_log_logstartoffset",
+            help: "First offset of the log",
+            part: |it| it.log_start_offset.0,
+        },
+        Gauge { name: "kafka_log_log_logendoffset", help: "The end of the log", part: |it| it.log_end_offset.0 },
+        Gauge {
+            name: "kafka_log_log_size",
+            help: "Bytes of the log",
+            part: |it| i64::try_from(it.size).unwrap_or(i64::MAX),
+        },
+        Gauge { name: "kafka_log_log_numlogsegments", help: "Segments of the log", part: |it| it.segments as i64 },
+        Gauge {
+            name: "kafka_cluster_partition_highwatermark",
+            help: "The high watermark",
+            part: |it| it.high_watermark.0,
+        },
     ];
-    let of_leaders: [(&str, &str, Part); 5] = [
-        ("kafka_cluster_partition_replicascount", "Replicas that are assigned", |it| it.replicas as i64),
-        ("kafka_cluster_partition_insyncreplicascount", "Replicas in sync", |it| it.isr as i64),
-        ("kafka_cluster_partition_underreplicated", "1 if some are not in sync", |it| i64::from(it.isr < it.replicas)),
-        ("kafka_cluster_partition_underminisr", "1 if too few for acks=all", |it| i64::from(it.isr < it.min_isr)),
-        ("kafka_cluster_partition_atminisr", "1 if just enough for acks=all", |it| i64::from(it.isr == it.min_isr)),
+    let of_leaders = [
+        Gauge {
+            name: "kafka_cluster_partition_replicascount",
+            help: "Replicas that are assigned",
+            part: |it| it.replicas as i64,
+        },
+        Gauge {
+            name: "kafka_cluster_partition_insyncreplicascount",
+            help: "Replicas in sync",
+            part: |it| it.isr as i64,
+        },
+        Gauge {
+            name: "kafka_cluster_partition_underreplicated",
+            help: "1 if some are not in sync",
+            part: |it| i64::from(it.isr < it.replicas),
+        },
+        Gauge {
+            name: "kafka_cluster_partition_underminisr",
+            help: "1 if too few for acks=all",
+            part: |it| i64::from(it.isr < it.min_isr),
+        },
+        Gauge {
+            name: "kafka_cluster_partition_atminisr",
+            help: "1 if just enough for acks=all",
+            part: |it| i64::from(it.isr == it.min_isr),
+        },
     ];
     for (gauges, only_leaders) in [(of_replicas, false), (of_leaders, true)] {
-        for (name, help, part) in gauges {
+        for Gauge { name, help, part } in gauges {
             out.head(name, "gauge", help);
             for partition in partitions(vitals).filter(|partition| partition.leads || !only_leaders) {
                 let index = partition.name.partition.to_string();

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 
-use problem::{Problem, Severity, decode};
+use problem::{Problem, Severity, decode_text};
 use security::Expression;
 
 use super::java;
@@ -140,7 +140,10 @@ impl Providers {
         let allowlist = format!("{PROVIDERS}.{provider}.param.allowlist.pattern");
         if let Some(pattern) = self.setting(&allowlist) {
             let allowed = Expression::parse(pattern).map_err(|why| {
-                unresolved(format!("the provider's `{allowlist}` cannot be read as a regular expression"), why)
+                unresolved(
+                    format!("the provider's `{allowlist}` cannot be read as a regular expression"),
+                    why.to_string(),
+                )
             })?;
             if allowed.matches(key) != Ok(true) {
                 let advice = format!("`{allowlist}` must match the whole name");
@@ -203,13 +206,14 @@ fn in_directory(path: &Path, key: &str) -> Result<String, Unresolved> {
 
 #[expect(clippy::disallowed_methods, reason = "the configuration is read before there is a process that has a seam")]
 fn text_of(path: &Path) -> Result<String, Unresolved> {
-    let bytes = match path.metadata() {
-        Ok(known) if !known.is_file() => Err("it is no regular file".to_owned()),
-        Ok(known) if known.len() > BYTES_MAX => Err("it is larger than 1 MiB".to_owned()),
-        _ => std::fs::read(path).map_err(|error| error.to_string()),
-    };
-    bytes.and_then(|bytes| Ok(decode(&bytes)?.text)).map_err(|why| {
+    let unreadable = |why: &dyn std::fmt::Display| {
         let cause = format!("the placeholder's file `{}` cannot be read: {why}", path.display());
         unresolved(cause, "make it readable; a relative path begins in the working directory")
-    })
+    };
+    let bytes = match path.metadata() {
+        Ok(known) if !known.is_file() => return Err(unreadable(&"it is no regular file")),
+        Ok(known) if known.len() > BYTES_MAX => return Err(unreadable(&"it is larger than 1 MiB")),
+        _ => std::fs::read(path).map_err(|error| unreadable(&error))?,
+    };
+    Ok(decode_text(&bytes).map_err(|error| unreadable(&error))?.text)
 }

@@ -165,11 +165,15 @@ fn ten_thousand_idle_connections_cost_little() {
         }
         // Every few hundred connections, the test reads the responses.
         if idle.len().is_multiple_of(500) {
-            idle.iter_mut().rev().take(500).for_each(|stream| assert!(read_response(stream).is_some()));
+            for stream in idle.iter_mut().rev().take(500) {
+                assert!(read_response(stream).is_some());
+            }
         }
     }
     let requested = idle.len() % 500;
-    idle.iter_mut().rev().take(requested).for_each(|stream| assert!(read_response(stream).is_some()));
+    for stream in idle.iter_mut().rev().take(requested) {
+        assert!(read_response(stream).is_some());
+    }
     idle.pop();
     victim.serves();
     let each = (victim.memory() - before) / idle.len();

@@ -149,7 +149,9 @@ fn nodes_take_over_a_stopped_kafka_cluster_with_all_its_records() {
             kafka::copy(&node.data, &root.path().join(format!("data{id}")));
         }
         let mut running = start(root.path(), u16::try_from(nodes.len()).expect("a few nodes"));
-        running.iter_mut().for_each(|node| drop(node.program.until_ready()));
+        for node in &mut running {
+            drop(node.program.until_ready());
+        }
         ask(root.path(), async |env| {
             for (left, node) in nodes.iter().zip(&running) {
                 let reader = Reader::new(&env, node.port);
@@ -162,7 +164,9 @@ fn nodes_take_over_a_stopped_kafka_cluster_with_all_its_records() {
                 }
             }
         });
-        running.iter().for_each(|node| node.program.ask_to_end(false));
+        for node in &running {
+            node.program.ask_to_end(false);
+        }
         for node in running {
             let (status, errors) = node.program.end();
             assert!(status.success(), "{case}: {errors}");

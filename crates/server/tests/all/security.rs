@@ -50,7 +50,8 @@ impl Secure {
     }
 
     async fn guest(&self, env: &Env, password: &str) -> Option<Connection> {
-        let (file, trusted) = (self.dir.path().join("guest"), self.dir.path().join("data/authority.pem"));
+        let file = self.dir.path().join("guest");
+        let trusted = self.dir.path().join("data/authority.pem");
         let text = format!(
             "security.protocol=SASL_SSL\nssl.truststore.location={}\nsasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=\
              org.apache.kafka.common.security.scram.ScramLoginModule required username=guest password={password};",
@@ -180,9 +181,13 @@ fn what_real_clients_have_sent_is_refused_to_a_user_without_rights() {
     os::run(".", None, async |env| {
         node.admin(&env).await;
         let guest = node.guest(&env, PASSWORD).await.expect("a login");
-        let (mut denied, mut served) = (BTreeSet::new(), BTreeSet::new());
+        let mut denied = BTreeSet::new();
+        let mut served = BTreeSet::new();
         for line in lines.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).expect("JSON")) {
-            let Some(hex) = line["request"].as_str().filter(|_| line["response"].is_string()) else { continue };
+            if !line["response"].is_string() {
+                continue;
+            }
+            let Some(hex) = line["request"].as_str() else { continue };
             let bytes = (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).expect("hex"));
             let mut body = Decoder::from(bytes.collect::<Bytes>());
             m::RequestHeader::decode_frame(&mut body).expect("a header");

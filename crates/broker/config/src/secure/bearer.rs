@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use protocol::Timestamp;
 use runtime::lock;
-use security::jwt::{KeySet, Rules, UNKNOWN_KEY};
+use security::jwt::{KeySet, KeySetError, Rules, UNKNOWN_KEY};
 use security::{Mistake, Properties, Scope};
-use transport::{Download, Platform, Retries};
+use transport::{Download, DownloadError, Platform, Retries};
 
 const KEYS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
@@ -31,6 +31,16 @@ pub struct Bearer {
 struct Issuer {
     url: String,
     keys: Mutex<Arc<KeySet>>,
+}
+
+/// Why the issuer's keys were not read.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum KeysError {
+    #[error(transparent)]
+    Download(#[from] DownloadError),
+    #[error(transparent)]
+    Parse(#[from] KeySetError),
 }
 
 impl Bearer {
@@ -58,7 +68,7 @@ impl Bearer {
         let bearer = Self { rules, issuer, options, platform, refresh, lacks_key: AtomicBool::default() };
         bearer
             .fetch_keys(retries)
-            .map_err(|why| scope.mistake(KEYS_URL, why, "it must give the issuer's keys as a JWKS"))?;
+            .map_err(|why| scope.mistake(KEYS_URL, why.to_string(), "it must give the issuer's keys as a JWKS"))?;
         Ok(bearer)
     }
 
@@ -77,11 +87,11 @@ impl Bearer {
     }
 
     /// May block. After an error the former keys stay.
-    pub fn read_keys(&self) -> Result<(), String> {
+    pub fn read_keys(&self) -> Result<(), KeysError> {
         self.fetch_keys(Retries::default())
     }
 
-    fn fetch_keys(&self, retries: Retries) -> Result<(), String> {
+    fn fetch_keys(&self, retries: Retries) -> Result<(), KeysError> {
         let Some(Issuer { url, keys }) = &self.issuer else { return Ok(()) };
         let download = Download { url, tls: self.options.common(), grant: None, retries, timeout: TIMEOUT };
         let new = KeySet::parse(&self.platform.download(&download)?)?;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use runtime::Env;
 use security::sasl::{Login, Mechanism};
 use security::{Mistake, Properties, Scope};
-use transport::client::{Credentials, Logins};
+use transport::client::{Credentials, Logins, TokenError};
 use transport::{Encryption, Platform, Side};
 
 use super::classes::refuse_classes;
@@ -75,7 +75,7 @@ fn logins(
     Ok(Box::new(move |_| Box::pin(ready(Ok(Arc::clone(&login))))))
 }
 
-async fn token(tokens: Arc<Tokens>, env: Env) -> Result<Arc<Login>, String> {
+async fn token(tokens: Arc<Tokens>, env: Env) -> Result<Arc<Login>, Arc<TokenError>> {
     let clock = env.clone();
     env.in_background(async move { tokens.login(|| clock.now().wall) }).await
 }

@@ -52,8 +52,9 @@ impl ListenerSecurity {
             let property = "ssl.principal.mapping.rules";
             // As in Kafka, an empty value has no rule, and so takes no certificate.
             let rules = PrincipalRules::parse(scope.given(property).unwrap_or("DEFAULT"));
-            let rules = rules
-                .map_err(|why| scope.mistake(property, why, "the form is RULE:pattern/replacement/[L|U],…,DEFAULT"))?;
+            let rules = rules.map_err(|why| {
+                scope.mistake(property, why.to_string(), "the form is RULE:pattern/replacement/[L|U],…,DEFAULT")
+            })?;
             authentication.tls = Some((Encryption::new(platform.tls(scope, side)?), rules));
         }
         let mut listener = Self {

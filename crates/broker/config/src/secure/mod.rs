@@ -12,7 +12,7 @@ mod node;
 mod protocol;
 mod tokens;
 
-pub use bearer::Bearer;
+pub use bearer::{Bearer, KeysError};
 pub use client::credentials;
 pub use listener::ListenerSecurity;
 pub use names::{AUTHORIZER, FIRST_USERS, JAAS_FILE, NAMES, acts_on, is_of_stores, without_prefix};

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use security::jaas::{self, Module};
+use security::jaas::{self, ErrorKind, Module, ParseError};
 use security::sasl::Mechanism;
 use security::{Mistake, Scope, Secret};
-use transport::Platform;
+use transport::{Platform, ReadError};
 
 use super::names::JAAS_FILE;
 
@@ -46,7 +46,7 @@ pub fn entry(
         return match jaas::module(text) {
             Ok(module) if module.class == class => Ok(Entry::Options(module.options)),
             Ok(_) => Err(own.mistake(JAAS, lacking, cure)),
-            Err(why) => Err(own.mistake(JAAS, why, cure)),
+            Err(why) => Err(own.mistake(JAAS, why.to_string(), cure)),
         };
     }
     let Some(file) = scope.text(JAAS_FILE).map(str::to_owned).or_else(|| platform.java_property(JAAS_FILE)) else {
@@ -56,12 +56,12 @@ pub fn entry(
         return Ok(Entry::Missing(own.mistake(JAAS, cause, cure)));
     };
     let mistake = |cause| scope.mistake(JAAS_FILE, cause, &cure);
-    let mut all = read_file(&file, platform).map_err(|why| {
-        if why.ends_with(jaas::UNFILLED) {
-            scope.mistake(JAAS_FILE, why, "set that option in this program's environment, or write the value itself")
-        } else {
-            mistake(why)
+    let mut all = read_file(&file, platform).map_err(|error| match error {
+        FileError::UnfilledName | FileError::Parse(ParseError { kind: ErrorKind::UnfilledPlaceholder, .. }) => {
+            let cure = "set that option in this program's environment, or write the value itself";
+            scope.mistake(JAAS_FILE, error.to_string(), cure)
         }
+        FileError::Read(_) | FileError::Parse(_) => mistake(error.to_string()),
     })?;
     // For Java an empty section is none.
     all.retain(|_, modules| !modules.is_empty());
@@ -80,10 +80,21 @@ pub fn entry(
     Ok(Entry::Options(modules.into_iter().rev().flat_map(|module| module.options).collect()))
 }
 
+/// Why the file of JAAS gives no sections.
+#[derive(Debug, thiserror::Error)]
+enum FileError {
+    #[error("the file's name {}", jaas::UNFILLED)]
+    UnfilledName,
+    #[error(transparent)]
+    Read(#[from] ReadError),
+    #[error(transparent)]
+    Parse(#[from] ParseError),
+}
+
 /// `file` is a path or a URL. A `=` before it tells Java to read no other file.
-fn read_file(file: &str, platform: &dyn Platform) -> Result<BTreeMap<String, Vec<Module>>, String> {
+fn read_file(file: &str, platform: &dyn Platform) -> Result<BTreeMap<String, Vec<Module>>, FileError> {
     let system = |name: &str| platform.java_property(name);
     let file = jaas::expanded(file.strip_prefix('=').unwrap_or(file), &system);
-    let file = file.ok_or(format!("the file's name {}", jaas::UNFILLED))?;
-    jaas::sections(&platform.read_text(&file)?, &system)
+    let text = platform.read_text(&file.ok_or(FileError::UnfilledName)?)?;
+    Ok(jaas::sections(&text, &system)?)
 }

@@ -35,10 +35,24 @@ pub struct NodeSecurity {
     /// Those that are not plain.
     pub listeners: BTreeMap<String, Arc<ListenerSecurity>>,
     pub authorizer: Option<Authorizer>,
-    /// Each with the name of the listener that it is for.
-    credentials: Vec<(Peer, String, Arc<Credentials>)>,
+    credentials: Vec<PeerCredentials>,
     properties: Properties,
     platform: Arc<dyn Platform>,
+}
+
+/// What a node shows to one kind of peer.
+struct PeerCredentials {
+    peer: Peer,
+    /// The name of the listener that it connects to.
+    listener: String,
+    credentials: Arc<Credentials>,
+}
+
+/// The node's TLS at one end of a listener's connections.
+struct End<'a> {
+    listener: &'a str,
+    side: Side,
+    encryption: &'a Encryption,
 }
 
 impl NodeSecurity {
@@ -52,9 +66,12 @@ impl NodeSecurity {
         outcomes.push(authorizer(&node.properties.common()).map(|it| node.authorizer = it));
         outcomes.push(node.check_first_users(config));
         // A broker connects to its own listeners too.
-        for listener in node.encrypted().into_iter().filter(|_| config.is_broker) {
-            let ends = node.ends().filter(|it| it.0 == listener).map(|(.., place)| (place, place.current()));
-            outcomes.push(trusts_itself(&node.properties.of_listener(listener), &Vec::from_iter(ends)));
+        if config.is_broker {
+            for listener in node.encrypted() {
+                let ends = node.ends().filter(|end| end.listener == listener);
+                let ends: Vec<_> = ends.map(|end| (end.encryption, end.encryption.current())).collect();
+                outcomes.push(trusts_itself(&node.properties.of_listener(listener), &ends));
+            }
         }
         let mut mistakes: Vec<_> = outcomes.into_iter().filter_map(Result::err).collect();
         mistakes.sort_by(|a, b| a.property.cmp(&b.property));
@@ -90,7 +107,8 @@ impl NodeSecurity {
         } else {
             "sasl.mechanism.controller.protocol"
         };
-        if let Some(own) = self.listeners.get(listener).filter(|_| protocol.has_sasl())
+        if protocol.has_sasl()
+            && let Some(own) = self.listeners.get(listener)
             && let Some(mechanism) = scope.text(property).and_then(Mechanism::named)
         {
             if own.offers.iter().all(|(offered, _)| *offered != mechanism) {
@@ -105,8 +123,9 @@ impl NodeSecurity {
                 return Err(scope.mistake(property, cause, "use PLAIN, OAUTHBEARER or certificates between them"));
             }
         }
-        let credentials = client::read(&scope, protocol, property, Some(listener), &self.platform)?;
-        self.credentials.extend(credentials.map(|it| (peer, listener.to_owned(), it)));
+        if let Some(credentials) = client::read(&scope, protocol, property, Some(listener), &self.platform)? {
+            self.credentials.push(PeerCredentials { peer, listener: listener.to_owned(), credentials });
+        }
         Ok(())
     }
 
@@ -120,9 +139,9 @@ impl NodeSecurity {
                 "raise wavetank.metadata.version",
             ));
         }
-        first_users(text, Vec::new)
-            .map(drop)
-            .map_err(|why| scope.mistake(FIRST_USERS, why, "write each as for `kafka-storage format --add-scram`"))
+        first_users(text, Vec::new).map(drop).map_err(|why| {
+            scope.mistake(FIRST_USERS, why.to_string(), "write each as for `kafka-storage format --add-scram`")
+        })
     }
 
     /// The users with which a new cluster begins.
@@ -134,32 +153,41 @@ impl NodeSecurity {
 
     /// Gives the process what it shows to other nodes.
     pub fn install(&self, env: &Env) {
-        self.credentials.iter().for_each(|(peer, _, credentials)| Arc::clone(credentials).install(env, *peer));
+        for PeerCredentials { peer, credentials, .. } in &self.credentials {
+            Arc::clone(credentials).install(env, *peer);
+        }
     }
 
     /// The listeners that it serves or connects to by TLS.
     pub fn encrypted(&self) -> BTreeSet<&str> {
-        self.ends().map(|(listener, ..)| listener).collect()
+        self.ends().map(|end| end.listener).collect()
     }
 
-    fn ends(&self) -> impl Iterator<Item = (&str, Side, &Encryption)> {
-        let accepting =
-            self.listeners.iter().filter_map(|(name, it)| Some((&**name, it.side, &it.authentication.tls.as_ref()?.0)));
-        accepting
-            .chain(self.credentials.iter().filter_map(|(_, name, it)| Some((&**name, Side::Client, it.encryption()?))))
+    fn ends(&self) -> impl Iterator<Item = End<'_>> {
+        let accepting = self.listeners.iter().filter_map(|(listener, security)| {
+            let (encryption, _) = security.authentication.tls.as_ref()?;
+            Some(End { listener, side: security.side, encryption })
+        });
+        let connecting = self.credentials.iter().filter_map(|PeerCredentials { listener, credentials, .. }| {
+            Some(End { listener, side: Side::Client, encryption: credentials.encryption()? })
+        });
+        accepting.chain(connecting)
     }
 
     /// Reads the stores of a listener again (KIP-226), with the values that were `set` for this node while it ran.
     pub fn reread(&self, listener: &str, set: &Configs) -> Result<Vec<Reloaded<'_>>, Mistake> {
         let mut properties = self.properties.clone();
-        set.iter()
-            .filter(|(name, _)| is_of_stores(name) && **name != without_prefix(name))
-            .for_each(|(name, value)| properties.set(name, value));
+        for (name, value) in set {
+            if is_of_stores(name) && *name != without_prefix(name) {
+                properties.set(name, value);
+            }
+        }
         let scope = properties.of_listener(listener);
-        let ends = self.ends().filter(|(name, ..)| *name == listener);
-        let ends = ends.map(|(_, side, place)| {
+        let mut ends = Vec::new();
+        for End { side, encryption, .. } in self.ends().filter(|end| end.listener == listener) {
             let new = self.platform.tls(&scope, side)?;
-            let (before, after) = (place.current().names(), new.names());
+            let before = encryption.current().names();
+            let after = new.names();
             for (is_changed, what, unless) in [
                 (before.subjects != after.subjects, "another subject", "ssl.allow.dn.changes"),
                 (!before.hosts.is_subset(&after.hosts), "fewer host names", "ssl.allow.san.changes"),
@@ -172,10 +200,10 @@ impl NodeSecurity {
                     ));
                 }
             }
-            Ok((place, new))
-        });
-        let ends = ends.collect::<Result<Vec<_>, _>>()?;
-        trusts_itself(&scope, &ends).map(|()| ends)
+            ends.push((encryption, new));
+        }
+        trusts_itself(&scope, &ends)?;
+        Ok(ends)
     }
 }
 

@@ -8,6 +8,7 @@ use runtime::lock;
 use security::jwt::Issued;
 use security::sasl::{Login, Mechanism};
 use security::{Mistake, Properties, Scope, Secret};
+use transport::client::TokenError;
 use transport::{Download, Grant, Platform, Retries};
 
 use super::classes::OTHER_TOKENS;
@@ -35,12 +36,11 @@ enum Source {
     Command(String),
 }
 
-#[derive(Default)]
 struct State {
     /// The newest token.
     held: Option<Held>,
     /// Why the last fetch has failed.
-    error: Option<String>,
+    error: Option<Arc<TokenError>>,
     /// In milliseconds of the wall clock.
     fetch_at: i64,
 }
@@ -78,11 +78,12 @@ impl Tokens {
         };
         let timeout = scope.duration("sasl.login.connect.timeout.ms", 0)?
             + scope.duration("sasl.login.read.timeout.ms", 10_000)?;
-        Ok(Self { platform: Arc::clone(platform), source, options, retries, timeout, state: Mutex::default() })
+        let state = Mutex::new(State { held: None, error: None, fetch_at: i64::MIN });
+        Ok(Self { platform: Arc::clone(platform), source, options, retries, timeout, state })
     }
 
     /// May block. A new token is fetched at half of the last one's life, which serves until its end if that fails.
-    pub fn login(&self, clock: impl Fn() -> Timestamp) -> Result<Arc<Login>, String> {
+    pub fn login(&self, clock: impl Fn() -> Timestamp) -> Result<Arc<Login>, Arc<TokenError>> {
         let mut state = lock(&self.state);
         if state.fetch_at <= clock().0 {
             // While a token is left, no connection waits for a second attempt.
@@ -100,7 +101,7 @@ impl Tokens {
                     if state.error.is_none() && state.usable(now).is_some() {
                         tracing::warn!("no new token, so the last one is used until it ends: {why}");
                     }
-                    state.error = Some(why);
+                    state.error = Some(Arc::new(why));
                     state.fetch_at = now.0 + AFTER_ERROR_MS;
                 }
             }
@@ -108,20 +109,25 @@ impl Tokens {
         match (&state.held, &state.error) {
             // The broker judges a token that was just fetched, by its own clock.
             (Some(held), None) => Ok(Arc::clone(&held.login)),
-            (_, error) => state.usable(clock()).ok_or_else(|| error.clone().unwrap_or_default()),
+            (_, Some(error)) => state.usable(clock()).ok_or_else(|| Arc::clone(error)),
+            (None, None) => unreachable!("the first call fetches, and each fetch leaves a token or an error"),
         }
     }
 
-    fn fetch(&self, retries: Retries) -> Result<Issued, String> {
+    fn fetch(&self, retries: Retries) -> Result<Issued, TokenError> {
         let (property, body) = match &self.source {
             Source::Url { url, grant } => {
-                let (tls, timeout) = (self.options.common(), self.timeout);
-                (URL, self.platform.download(&Download { url, tls, grant: Some(grant), retries, timeout }))
+                let download =
+                    Download { url, tls: self.options.common(), grant: Some(grant), retries, timeout: self.timeout };
+                let body = self.platform.download(&download);
+                (URL, body.map_err(|error| TokenError::Download { property: URL, error })?)
             }
-            Source::Command(command) => (COMMAND, self.platform.output_of(command, self.timeout)),
+            Source::Command(command) => {
+                let output = self.platform.output_of(command, self.timeout);
+                (COMMAND, output.map_err(|error| TokenError::Command { property: COMMAND, error })?)
+            }
         };
-        let body = body.map_err(|why| format!("{property}: {why}"))?;
-        Issued::parse(&body).map_err(|why| format!("{property}: {why}"))
+        Issued::parse(&body).map_err(|error| TokenError::Response { property, error })
     }
 
     fn login_with(&self, token: Secret) -> Login {
@@ -159,38 +165,41 @@ fn grant(scope: &Scope<'_>, options: &Scope<'_>) -> Result<Grant, Mistake> {
 mod tests {
     use std::collections::VecDeque;
 
+    use transport::CommandError;
+
     use super::*;
 
-    /// Gives these outputs of the command, one after the other.
-    struct Outputs(Mutex<VecDeque<Result<&'static str, &'static str>>>);
+    /// Gives these outputs of the command, one after the other. For `None` it fails.
+    struct Outputs(Mutex<VecDeque<Option<&'static str>>>);
 
     impl Platform for Outputs {
-        fn output_of(&self, _: &str, _: Duration) -> Result<Vec<u8>, String> {
-            lock(&self.0).pop_front().expect("the source is asked no more often").map(Vec::from).map_err(str::to_owned)
+        fn output_of(&self, _: &str, _: Duration) -> Result<Vec<u8>, CommandError> {
+            let output = lock(&self.0).pop_front().expect("the source is asked no more often");
+            output.map(Vec::from).ok_or_else(|| CommandError::Start(std::io::Error::other("down")))
         }
     }
 
-    /// The token or the error at each of these times, in milliseconds.
-    fn logins(outputs: &[Result<&'static str, &'static str>], times: &[i64]) -> Vec<String> {
+    /// The token or the last word of the error at each of these times, in milliseconds.
+    fn logins(outputs: &[Option<&'static str>], times: &[i64]) -> Vec<String> {
         let platform: Arc<dyn Platform> = Arc::new(Outputs(Mutex::new(outputs.iter().copied().collect())));
         let properties = Properties::from_iter([(COMMAND, "c")]);
         let tokens = Tokens::new(&properties.common(), Properties::default(), true, &platform).unwrap();
         let last_word = |text: String| text.trim_end_matches('\x01').rsplit(' ').next().unwrap().to_owned();
-        let outcomes =
-            times.iter().map(|ms| tokens.login(|| Timestamp(*ms)).map_or_else(|why| why, |it| it.begin(0).1));
+        let outcomes = times
+            .iter()
+            .map(|ms| tokens.login(|| Timestamp(*ms)).map_or_else(|why| why.to_string(), |it| it.begin(0).1));
         outcomes.map(last_word).collect()
     }
 
     #[test]
     fn a_token_serves_until_its_end_while_its_source_fails() {
-        let outputs =
-            [Ok(r#"{"access_token": "a", "expires_in": 30}"#), Err("down"), Err("down"), Err("down"), Ok("b")];
+        let outputs = [Some(r#"{"access_token": "a", "expires_in": 30}"#), None, None, None, Some("b")];
         let times = [0, 14_999, 15_000, 15_999, 29_000, 30_000, 30_999, 31_000];
         assert_eq!(logins(&outputs, &times), ["a", "a", "a", "a", "a", "down", "down", "b"]);
     }
 
     #[test]
     fn a_token_without_an_end_is_fetched_again_soon_and_kept_after_an_error() {
-        assert_eq!(logins(&[Ok("a\n"), Ok("b"), Err("down")], &[0, 4_999, 5_000, 99_000]), ["a", "a", "b", "b"]);
+        assert_eq!(logins(&[Some("a\n"), Some("b"), None], &[0, 4_999, 5_000, 99_000]), ["a", "a", "b", "b"]);
     }
 }

@@ -98,7 +98,7 @@ impl<'a> Filter<'a> {
             (it.permission_type, ALLOW),
         ];
         let is_known = numbers.into_iter().all(|(number, last)| (ANY..=last).contains(&number));
-        is_known.then_some(Self(it)).ok_or("the filter has an unknown type, pattern, operation or permission")
+        if is_known { Ok(Self(it)) } else { Err("the filter has an unknown type, pattern, operation or permission") }
     }
 
     pub fn finds(self, acl: &Acl) -> bool {

@@ -1,13 +1,14 @@
 //! The regular expressions of Java, which Kafka's properties have.
 
+mod error;
 mod syntax;
 
 use fancy_regex::{Regex, RegexBuilder};
 
+pub use error::{PatternError, TooCostly};
+
 /// The most bytes of an automaton.
 const SIZE_MAX: usize = 1 << 22;
-
-const TOO_COSTLY: &str = "its pattern needs more than a million steps back for this text";
 
 #[derive(Clone, Debug)]
 pub struct Expression {
@@ -23,15 +24,14 @@ pub(crate) enum Piece {
 }
 
 impl Expression {
-    /// The error says what is wrong with the pattern, or what of it is not supported.
-    pub fn parse(pattern: &str) -> Result<Self, String> {
+    pub fn parse(pattern: &str) -> Result<Self, PatternError> {
         let translated = syntax::translate(pattern)?;
         Ok(Self { anywhere: build(&translated)?, whole: build(&format!(r"\A(?:{translated})\z"))? })
     }
 
     /// Whether it matches the whole text.
-    pub fn matches(&self, text: &str) -> Result<bool, &'static str> {
-        self.whole.is_match(text).map_err(|_| TOO_COSTLY)
+    pub fn matches(&self, text: &str) -> Result<bool, TooCostly> {
+        self.whole.is_match(text).map_err(|_| TooCostly)
     }
 
     /// How many groups it has, beside the whole match.
@@ -44,11 +44,11 @@ impl Expression {
     }
 
     /// Replaces each match. As in Java, an empty match may follow another match at once.
-    pub(crate) fn replace_all(&self, text: &str, replacement: &[Piece]) -> Result<String, &'static str> {
+    pub(crate) fn replace_all(&self, text: &str, replacement: &[Piece]) -> Result<String, TooCostly> {
         let mut replaced = String::new();
         let mut copied_to = 0;
         let mut search_from = 0;
-        while let Some(groups) = self.anywhere.captures_from_pos(text, search_from).map_err(|_| TOO_COSTLY)? {
+        while let Some(groups) = self.anywhere.captures_from_pos(text, search_from).map_err(|_| TooCostly)? {
             let found = groups.get(0).expect("group 0 is the match").range();
             replaced.push_str(&text[copied_to..found.start]);
             for piece in replacement {
@@ -68,15 +68,12 @@ impl Expression {
     }
 }
 
-fn build(pattern: &str) -> Result<Regex, String> {
+fn build(pattern: &str) -> Result<Regex, PatternError> {
     use fancy_regex::{CompileError, Error};
     RegexBuilder::new(pattern).delegate_size_limit(SIZE_MAX).build().map_err(|error| match error {
-        // The position would be one in the translated pattern.
-        Error::ParseError(_, what) => what.to_string(),
-        Error::CompileError(what) if matches!(*what, CompileError::InnerError(_)) => {
-            "it has a wrong repetition or an unknown property, or it is too large".to_owned()
-        }
-        other => other.to_string(),
+        Error::ParseError(_, what) => PatternError::Syntax(what),
+        Error::CompileError(what) if matches!(*what, CompileError::InnerError(_)) => PatternError::NoAutomaton,
+        other => PatternError::Compile(Box::new(other)),
     })
 }
 
@@ -130,7 +127,7 @@ mod tests {
             ("(?m)a", "flag `m`"),
             (&"[".repeat(10_000), "nested"),
         ] {
-            let why = Expression::parse(pattern).unwrap_err();
+            let why = Expression::parse(pattern).unwrap_err().to_string();
             assert!(why.contains(cause), "{pattern}: {why}");
         }
     }

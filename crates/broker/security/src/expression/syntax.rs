@@ -6,6 +6,8 @@
 use std::fmt::Write as _;
 use std::ops::RangeInclusive;
 
+use super::error::PatternError;
+
 const LINE_ENDS: &str = r"\n\r\x{85}\x{2028}\x{2029}";
 const CLASS_DEPTH_MAX: usize = 32;
 
@@ -44,7 +46,7 @@ struct Translation<'a> {
     outer_flags: Vec<Flags>,
 }
 
-pub fn translate(pattern: &str) -> Result<String, String> {
+pub fn translate(pattern: &str) -> Result<String, PatternError> {
     let pattern = without_quotations(pattern);
     let mut translation =
         Translation { rest: &pattern, out: String::new(), flags: Flags::default(), outer_flags: Vec::new() };
@@ -52,7 +54,7 @@ pub fn translate(pattern: &str) -> Result<String, String> {
         translation.add(sign)?;
     }
     if !translation.outer_flags.is_empty() {
-        return Err("it has a `(` without its `)`".to_owned());
+        return Err(PatternError::UnclosedGroup);
     }
     Ok(translation.out)
 }
@@ -108,14 +110,14 @@ impl<'a> Translation<'a> {
         true
     }
 
-    fn until(&mut self, end: char) -> Result<&'a str, String> {
-        let (before, behind) = self.rest.split_once(end).ok_or(format!("it lacks a `{end}`"))?;
+    fn until(&mut self, end: char) -> Result<&'a str, PatternError> {
+        let (before, behind) = self.rest.split_once(end).ok_or(PatternError::Unterminated { end })?;
         self.rest = behind;
         Ok(before)
     }
 
     /// Translates what begins with this sign, outside of a class.
-    fn add(&mut self, sign: char) -> Result<(), String> {
+    fn add(&mut self, sign: char) -> Result<(), PatternError> {
         match sign {
             '|' | '*' | '+' | '?' | '^' => self.out.push(sign),
             '$' => self.add_end(),
@@ -125,13 +127,13 @@ impl<'a> Translation<'a> {
                 let counts = self.until('}')?;
                 let (least, most) = counts.split_once(',').unwrap_or((counts, ""));
                 if least.parse::<u32>().is_err() || !most.bytes().all(|it| it.is_ascii_digit()) {
-                    return Err(r"it has a `{` that begins no repetition; the sign itself is `\{`".to_owned());
+                    return Err(PatternError::NoRepetition);
                 }
                 self.out += &format!("{{{counts}}}");
             }
             '(' => self.open_group()?,
             ')' => {
-                self.flags = self.outer_flags.pop().ok_or("it has a `)` without its `(`")?;
+                self.flags = self.outer_flags.pop().ok_or(PatternError::UnopenedGroup)?;
                 self.out.push(')');
             }
             '[' => {
@@ -161,7 +163,7 @@ impl<'a> Translation<'a> {
         }
     }
 
-    fn add_escape(&mut self) -> Result<(), String> {
+    fn add_escape(&mut self) -> Result<(), PatternError> {
         let case = if self.flags.ignores_case { "i" } else { "" };
         match self.next_letter() {
             Some(place @ ('A' | 'z' | 'b' | 'B')) => self.out.extend(['\\', place]),
@@ -180,7 +182,7 @@ impl<'a> Translation<'a> {
         Ok(())
     }
 
-    fn open_group(&mut self) -> Result<(), String> {
+    fn open_group(&mut self) -> Result<(), PatternError> {
         let before = self.flags;
         if !self.take("?") {
             self.out.push('(');
@@ -200,10 +202,10 @@ impl<'a> Translation<'a> {
     }
 
     /// Returns the sign that ends them.
-    fn read_flags(&mut self) -> Result<char, String> {
+    fn read_flags(&mut self) -> Result<char, PatternError> {
         let mut is_on = true;
         loop {
-            match self.next_letter().ok_or("it has a `(` without its `)`")? {
+            match self.next_letter().ok_or(PatternError::UnclosedGroup)? {
                 end @ (':' | ')') => return Ok(end),
                 '-' => is_on = false,
                 'i' => self.flags.ignores_case = is_on,
@@ -214,21 +216,20 @@ impl<'a> Translation<'a> {
                     self.flags.unicode_classes = is_on;
                     self.flags.unicode_case = is_on;
                 }
-                other => return Err(format!("the flag `{other}` is not supported; i, s, u, x and U are")),
+                flag => return Err(PatternError::UnsupportedFlag { flag }),
             }
         }
     }
 
     /// The class whose `[` has been read.
-    fn class(&mut self, depth: usize) -> Result<String, String> {
-        const UNCLOSED: &str = "it has a `[` without its `]`";
+    fn class(&mut self, depth: usize) -> Result<String, PatternError> {
         if depth > CLASS_DEPTH_MAX {
-            return Err("its classes are nested too deeply".to_owned());
+            return Err(PatternError::NestedTooDeeply);
         }
         let negation = if self.take("^") { "^" } else { "" };
         let mut items = String::new();
         loop {
-            let atom = match self.next_sign().ok_or(UNCLOSED)? {
+            let atom = match self.next_sign().ok_or(PatternError::UnclosedClass)? {
                 ']' if !items.is_empty() => return Ok(format!("[{negation}{items}]")),
                 '[' => Atom::Class(self.class(depth + 1)?),
                 '&' if self.take("&") => Atom::Class("&&".to_owned()),
@@ -239,10 +240,10 @@ impl<'a> Translation<'a> {
                 Atom::Letter(first)
                     if !self.rest.starts_with("-]") && !self.rest.starts_with("-[") && self.take("-") =>
                 {
-                    let sign = self.next_sign().ok_or(UNCLOSED)?;
+                    let sign = self.next_sign().ok_or(PatternError::UnclosedClass)?;
                     match self.in_class(sign)? {
                         Atom::Letter(last) if first <= last => items += &self.range(first..=last),
-                        _ => return Err("a range in a class does not end with a later letter".to_owned()),
+                        _ => return Err(PatternError::WrongRange),
                     }
                 }
                 Atom::Letter(letter) => items += &self.range(letter..=letter),
@@ -250,7 +251,7 @@ impl<'a> Translation<'a> {
         }
     }
 
-    fn in_class(&mut self, sign: char) -> Result<Atom, String> {
+    fn in_class(&mut self, sign: char) -> Result<Atom, PatternError> {
         if sign != '\\' {
             return Ok(Atom::Letter(sign));
         }
@@ -272,8 +273,8 @@ impl<'a> Translation<'a> {
     }
 
     /// What a backslash and this sign stand for.
-    fn escaped(&mut self, sign: Option<char>) -> Result<Atom, String> {
-        let sign = sign.ok_or("it ends with a backslash")?;
+    fn escaped(&mut self, sign: Option<char>) -> Result<Atom, PatternError> {
+        let sign = sign.ok_or(PatternError::TrailingBackslash)?;
         let items = match sign {
             'd' | 'D' | 's' | 'S' | 'w' | 'W' if self.flags.unicode_classes => {
                 format!(r"\{}", sign.to_ascii_lowercase())
@@ -285,10 +286,7 @@ impl<'a> Translation<'a> {
             'v' | 'V' => format!(r"\x0b\x0c{LINE_ENDS}"),
             'p' | 'P' => self.property()?,
             _ => {
-                return self
-                    .escaped_letter(sign)
-                    .map(Atom::Letter)
-                    .ok_or(format!(r"`\{sign}` is wrong or not supported"));
+                return self.escaped_letter(sign).map(Atom::Letter).ok_or(PatternError::WrongEscape { sign });
             }
         };
         let negation = if sign.is_ascii_uppercase() { "^" } else { "" };
@@ -324,11 +322,11 @@ impl<'a> Translation<'a> {
     }
 
     /// The items of a class for what follows `\p`.
-    fn property(&mut self) -> Result<String, String> {
+    fn property(&mut self) -> Result<String, PatternError> {
         let name = if self.take("{") { self.until('}')?.to_owned() } else { self.next_letter().into_iter().collect() };
         let is_posix = POSIX.contains(&&*name);
         if name.starts_with("java") || name.starts_with("In") || is_posix && self.flags.unicode_classes {
-            return Err(format!("the property `{name}` is not supported; name a category or a script of Unicode"));
+            return Err(PatternError::UnsupportedProperty { name });
         }
         Ok(match &*name {
             "Lower" | "Upper" if self.flags.ignores_case => "A-Za-z".to_owned(),

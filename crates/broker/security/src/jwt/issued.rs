@@ -12,22 +12,32 @@ pub struct Issued {
     seconds: Option<u32>,
 }
 
+/// Why a response has no token. It quotes nothing of the response.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum IssuedError {
+    #[error("it gives no text")]
+    NotText,
+    #[error("its JSON has no `access_token`")]
+    NoAccessToken,
+    #[error("it gives no token: that is one word in ASCII, or JSON with `access_token`")]
+    NotAToken,
+}
+
 impl Issued {
-    /// Reads the response of a token endpoint, or a text that has only the token. The error quotes nothing.
-    pub fn parse(body: &[u8]) -> Result<Self, &'static str> {
-        let text = str::from_utf8(body).map_err(|_| "it gives no text")?.trim();
+    /// Reads the response of a token endpoint, or a text that has only the token.
+    pub fn parse(body: &[u8]) -> Result<Self, IssuedError> {
+        let text = str::from_utf8(body).map_err(|_| IssuedError::NotText)?.trim();
         let json: Value = serde_json::from_str(text).unwrap_or_default();
         let token = match &json {
-            Value::Object(_) => json["access_token"]
-                .as_str()
-                .or(json["id_token"].as_str())
-                .ok_or("its JSON has no `access_token`")?
-                .trim(),
+            Value::Object(_) => {
+                json["access_token"].as_str().or(json["id_token"].as_str()).ok_or(IssuedError::NoAccessToken)?.trim()
+            }
             Value::String(token) => token,
             _ => text,
         };
         if token.is_empty() || !token.bytes().all(|it| it.is_ascii_graphic()) {
-            return Err("it gives no token: that is one word in ASCII, or JSON with `access_token`");
+            return Err(IssuedError::NotAToken);
         }
         let seconds = match &json["expires_in"] {
             Value::String(text) => text.parse().ok(),

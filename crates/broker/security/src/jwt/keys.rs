@@ -14,6 +14,16 @@ pub const UNKNOWN_KEY: &str = "the token names a key that the issuer has not pub
 #[derive(Clone, Debug, Default)]
 pub struct KeySet(Vec<Value>);
 
+/// Why a text is no JWKS.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum KeySetError {
+    #[error("it is not JSON ({0})")]
+    NotJson(serde_json::Error),
+    #[error("its `keys` has no public key for signatures")]
+    NoKey,
+}
+
 /// How a token is signed.
 #[derive(Clone, Copy)]
 enum Method {
@@ -25,11 +35,11 @@ enum Method {
 }
 
 impl KeySet {
-    pub fn parse(json: &[u8]) -> Result<Self, String> {
-        let json: Value = serde_json::from_slice(json).map_err(|error| format!("it is not JSON ({error})"))?;
+    pub fn parse(json: &[u8]) -> Result<Self, KeySetError> {
+        let json: Value = serde_json::from_slice(json).map_err(KeySetError::NotJson)?;
         let mut keys = json["keys"].as_array().cloned().unwrap_or_default();
         keys.retain(is_for_signatures);
-        if keys.is_empty() { Err("its `keys` has no public key for signatures".to_owned()) } else { Ok(Self(keys)) }
+        if keys.is_empty() { Err(KeySetError::NoKey) } else { Ok(Self(keys)) }
     }
 
     /// As in Kafka, only the first key that fits the token's header is tried.

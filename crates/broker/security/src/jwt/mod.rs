@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 
 use protocol::Timestamp;
 
-pub use issued::Issued;
-pub use keys::{KeySet, UNKNOWN_KEY};
+pub use issued::{Issued, IssuedError};
+pub use keys::{KeySet, KeySetError, UNKNOWN_KEY};
 use token::Token;
 
 /// What a listener demands of a token.
@@ -157,7 +157,9 @@ pub(crate) mod tests {
     pub fn token(seed: u8, field: &str, value: Value) -> String {
         let mut parts =
             [json!({"alg": "EdDSA"}), json!({"sub": "ann", "iss": "i", "aud": ["a", "b"], "iat": 0, "exp": 200})];
-        parts.iter_mut().for_each(|part| part[field] = value.clone());
+        for part in &mut parts {
+            part[field] = value.clone();
+        }
         let text = parts.map(|part| URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
         format!("{text}.{}", URL_SAFE_NO_PAD.encode(key(seed).sign(text.as_bytes())))
     }

@@ -47,7 +47,10 @@ impl Rate {
     pub fn add(&mut self, now: Monotonic, window: Window, amount: f64) {
         self.expire(now, window);
         match self.0.back_mut().filter(|sample| now.since(sample.first) < window.span) {
-            Some(sample) => (sample.last, sample.sum) = (now, sample.sum + amount),
+            Some(sample) => {
+                sample.last = now;
+                sample.sum += amount;
+            }
             None => self.0.push_back(Sample { first: now, last: now, sum: amount }),
         }
     }

@@ -85,21 +85,33 @@ enum State {
     None,
 }
 
+/// Why a client gives up a login after the broker's reply.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ReplyError {
+    #[error("the broker's challenge is not valid")]
+    InvalidChallenge,
+    #[error("the broker has not proved that it knows the password")]
+    WrongSignature,
+    #[error("the token was refused")]
+    TokenRefused,
+}
+
 impl Attempt<'_> {
     /// The next message. `None` if the login is complete.
-    pub fn take(&mut self, reply: &[u8]) -> Result<Option<String>, &'static str> {
+    pub fn take(&mut self, reply: &[u8]) -> Result<Option<String>, ReplyError> {
         let reply = String::from_utf8_lossy(reply);
         match std::mem::replace(&mut self.state, State::None) {
             State::Challenge { hash, nonce, bare } => {
                 let (last, signature) =
-                    self.login.prove(hash, &nonce, &bare, &reply).ok_or("the broker's challenge is not valid")?;
+                    self.login.prove(hash, &nonce, &bare, &reply).ok_or(ReplyError::InvalidChallenge)?;
                 self.state = State::Last(signature);
                 Ok(Some(last))
             }
             State::Token => Ok((!reply.is_empty()).then(|| "\x01".to_owned())),
             State::Last(expected) if reply.split(',').next() == Some(&expected) => Ok(None),
-            State::Last(_) => Err("the broker has not proved that it knows the password"),
-            State::None => Err("the token was refused"),
+            State::Last(_) => Err(ReplyError::WrongSignature),
+            State::None => Err(ReplyError::TokenRefused),
         }
     }
 }

@@ -103,7 +103,10 @@ fn extension(pair: &str) -> Result<(&str, &str), &'static str> {
 
 fn challenge(hash: Hash, message: &str, users: &dyn Users) -> Result<(String, Progress), &'static str> {
     const BYTES_MAX: usize = 4_096;
-    let (acts_as, bare) = after_header(message).filter(|_| message.len() <= BYTES_MAX).ok_or(MALFORMED)?;
+    if message.len() > BYTES_MAX {
+        return Err(MALFORMED);
+    }
+    let (acts_as, bare) = after_header(message).ok_or(MALFORMED)?;
     let mut fields = bare.split(',');
     let mut field =
         |name| fields.next().and_then(|it| it.strip_prefix(name)).filter(|it| !it.is_empty()).ok_or(MALFORMED);

@@ -6,7 +6,7 @@ mod mechanism;
 pub mod scram;
 mod session;
 
-pub use client::{Attempt, Login};
+pub use client::{Attempt, Login, ReplyError};
 pub use exchange::Users;
 pub use mechanism::Mechanism;
 pub use session::{Offer, Session, Step};

@@ -80,44 +80,74 @@ fn xor(a: &[u8], b: &[u8]) -> Vec<u8> {
     a.iter().zip(b).map(|(a, b)| a ^ b).collect()
 }
 
+/// Why a list of users cannot be read. It quotes nothing of the list.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum UsersError {
+    #[error("it does not begin with SCRAM-SHA-256 or SCRAM-SHA-512")]
+    WrongBeginning,
+    #[error("user {number} {error}")]
+    User { number: usize, error: UserError },
+}
+
+/// What is wrong with one user of a list.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum UserError {
+    #[error("has no mechanism, or no brackets")]
+    NoMechanism,
+    #[error("has a field without `=` (a password cannot have a comma)")]
+    NoEqualsSign,
+    #[error("has a field that is not base64")]
+    NotBase64,
+    #[error("has another field than name, password, iterations, salt, and saltedpassword with salt")]
+    UnknownField,
+    #[error("needs a name and one password")]
+    Incomplete,
+    #[error("needs 4096 to 16384 iterations")]
+    Iterations,
+}
+
 /// Reads users as `kafka-storage format --add-scram` takes them, one after the other:
-/// `SCRAM-SHA-256=[name=ann,password=secret]`. An error quotes nothing.
-pub fn first_users(text: &str, mut new_salt: impl FnMut() -> Vec<u8>) -> Result<Vec<Credential>, String> {
+/// `SCRAM-SHA-256=[name=ann,password=secret]`.
+pub fn first_users(text: &str, mut new_salt: impl FnMut() -> Vec<u8>) -> Result<Vec<Credential>, UsersError> {
     let mut entries = text.split("SCRAM-SHA-");
     if entries.next().is_some_and(|before| !before.trim().is_empty()) {
-        return Err("it does not begin with SCRAM-SHA-256 or SCRAM-SHA-512".to_owned());
+        return Err(UsersError::WrongBeginning);
     }
-    let user = |(number, entry)| first_user(entry, new_salt()).map_err(|why| format!("user {number} {why}"));
+    let user = |(number, entry)| first_user(entry, new_salt()).map_err(|error| UsersError::User { number, error });
     (1..).zip(entries).map(user).collect()
 }
 
-fn first_user(entry: &str, mut salt: Vec<u8>) -> Result<Credential, &'static str> {
+fn first_user(entry: &str, mut salt: Vec<u8>) -> Result<Credential, UserError> {
     let (hash, list) =
         match entry.trim_end_matches([' ', ',', ';']).strip_suffix(']').and_then(|it| it.split_once("=[")) {
             Some(("256", list)) => (Hash::Sha256, list),
             Some(("512", list)) => (Hash::Sha512, list),
-            _ => return Err("has no mechanism, or no brackets"),
+            _ => return Err(UserError::NoMechanism),
         };
-    let (mut name, mut password, mut salted) = ("", "", None);
+    let mut name = "";
+    let mut password = "";
+    let mut salted = None;
     let mut iterations = *ITERATIONS.start();
     for field in list.split(',') {
-        let (key, value) = field.split_once('=').ok_or("has a field without `=` (a password cannot have a comma)")?;
+        let (key, value) = field.split_once('=').ok_or(UserError::NoEqualsSign)?;
         let value = value.strip_prefix('"').and_then(|it| it.strip_suffix('"')).unwrap_or(value);
-        let bytes = || STANDARD.decode(value).map_err(|_| "has a field that is not base64");
+        let bytes = || STANDARD.decode(value).map_err(|_| UserError::NotBase64);
         match key.trim() {
             "name" => name = value,
             "password" => password = value,
             "salt" => salt = bytes()?,
             "saltedpassword" if list.contains("salt=") => salted = Some(bytes()?),
             "iterations" => iterations = value.parse().unwrap_or(0),
-            _ => return Err("has another field than name, password, iterations, salt, and saltedpassword with salt"),
+            _ => return Err(UserError::UnknownField),
         }
     }
     if name.is_empty() || password.is_empty() == salted.is_none() {
-        return Err("needs a name and one password");
+        return Err(UserError::Incomplete);
     }
     if !ITERATIONS.contains(&iterations) {
-        return Err("needs 4096 to 16384 iterations");
+        return Err(UserError::Iterations);
     }
     Ok(hash.credential(name, &salted.unwrap_or_else(|| hash.salted(password, &salt, iterations)), &salt, iterations))
 }

@@ -6,25 +6,26 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use runtime::os;
+use transport::CommandError;
 
 use crate::store::BYTES_MAX;
 
 /// What the command says about an error goes to our standard error.
 #[expect(clippy::disallowed_methods, reason = "TLS and tokens lie below the seam")]
-pub fn output_of(command: &str, timeout: Duration) -> Result<Vec<u8>, String> {
+pub fn output_of(command: &str, timeout: Duration) -> Result<Vec<u8>, CommandError> {
     let child = Command::new("sh").args(["-c", command]).stdin(Stdio::null()).stdout(Stdio::piped()).spawn();
-    let child = child.map_err(|error| format!("it cannot be started: {error}"))?;
+    let child = child.map_err(CommandError::Start)?;
     let id = child.id();
     let (sender, receiver) = mpsc::channel();
     std::thread::spawn(move || sender.send(until_end(child)));
     match receiver.recv_timeout(timeout) {
         Ok(Ok((status, output))) if status.success() => Ok(output),
-        Ok(Ok((status, _))) => Err(format!("it has failed ({status})")),
-        Ok(Err(error)) => Err(format!("its output cannot be read: {error}")),
+        Ok(Ok((status, _))) => Err(CommandError::Failed { status }),
+        Ok(Err(error)) => Err(CommandError::Output(error)),
         Err(_) => {
             // It may have ended just now.
             let _ = os::ask_to_end(id, true);
-            Err(format!("it has not ended within {timeout:?}; sasl.login.read.timeout.ms gives it more time"))
+            Err(CommandError::TimedOut { timeout })
         }
     }
 }

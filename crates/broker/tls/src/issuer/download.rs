@@ -5,8 +5,9 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use problem::secret;
 use serde_json::Value;
-use transport::{Download, Grant, Side};
+use transport::{Download, DownloadError, Grant, Side};
 use ureq::http::StatusCode;
 use ureq::unversioned::resolver::DefaultResolver;
 use ureq::unversioned::transport::{Connector as _, TcpConnector};
@@ -25,28 +26,24 @@ const REASON_MAX: usize = 300;
 /// What Java's URLEncoder encodes.
 const OF_FORMS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'*');
 
-struct Failure {
-    why: String,
-    may_pass: bool,
-}
-
 #[expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "TLS and tokens lie below the seam")]
-pub fn download(download: &Download<'_>) -> Result<Vec<u8>, String> {
+pub fn download(download: &Download<'_>) -> Result<Vec<u8>, DownloadError> {
     if download.url.starts_with("file:") {
-        let text = store::read_text(download.url).map_err(|why| format!("{} cannot be read: {why}", download.url))?;
+        let text = store::read_text(download.url)
+            .map_err(|error| DownloadError::File { url: download.url.to_owned(), error })?;
         return Ok(text.into());
     }
     let agent = agent(download);
     let first = std::time::Instant::now();
     let mut pause = download.retries.first_pause;
     loop {
-        let failure = match attempt(&agent, download) {
+        let error = match attempt(&agent, download) {
             Ok(body) => return Ok(body),
-            Err(failure) => failure,
+            Err(error) => error,
         };
         let left = download.retries.within.saturating_sub(first.elapsed());
-        if !failure.may_pass || left.is_zero() || pause.is_zero() {
-            return Err(problem::secret::hide(&failure.why));
+        if !may_pass(&error) || left.is_zero() || pause.is_zero() {
+            return Err(error);
         }
         std::thread::sleep(pause.min(left));
         pause *= 2;
@@ -61,36 +58,47 @@ fn agent(download: &Download<'_>) -> Agent {
         // A client's secret goes only where the configuration says, and no redirect leads out of TLS.
         .max_redirects(if download.grant.is_some() { 0 } else { REDIRECTS_MAX })
         .https_only(download.url.to_ascii_lowercase().starts_with("https:"));
-    let endpoint = Endpoint::new(&download.tls, Side::Client).map(Arc::new).map_err(|mistake| mistake.to_string());
+    let endpoint = Endpoint::new(&download.tls, Side::Client).map(Arc::new);
     Agent::with_parts(config.build(), TcpConnector::default().chain(Https(endpoint)), DefaultResolver::default())
 }
 
-fn attempt(agent: &Agent, download: &Download<'_>) -> Result<Vec<u8>, Failure> {
+fn attempt(agent: &Agent, download: &Download<'_>) -> Result<Vec<u8>, DownloadError> {
     let mut response = match download.grant {
-        None => agent.get(download.url).call()?,
+        None => agent.get(download.url).call().map_err(classify)?,
         Some(grant) => {
             let mut form = vec![("grant_type", "client_credentials")];
             form.extend(grant.scope.as_deref().map(|scope| ("scope", scope)));
             let request = agent.post(download.url).header("Accept", "application/json");
-            request.header("Authorization", authorization(grant)).send_form(form)?
+            request.header("Authorization", authorization(grant)).send_form(form).map_err(classify)?
         }
     };
     let status = response.status();
     let body = response.body_mut().with_config().limit(store::BYTES_MAX).read_to_vec();
     if status.is_success() {
-        return Ok(body?);
+        return body.map_err(classify);
     }
     let mut why = format!("the issuer answers {status}{}", reason(&body.unwrap_or_default()));
     if let Some(grant) = download.grant
         && !grant.client_secret.expose().is_empty()
     {
-        why = why.replace(grant.client_secret.expose(), problem::secret::HIDDEN);
+        why = why.replace(grant.client_secret.expose(), secret::HIDDEN);
     }
     if status.is_redirection() {
         why += "; a client's secret follows no redirect, so name the URL that it leads to";
     }
-    let is_busy = [StatusCode::REQUEST_TIMEOUT, StatusCode::TOO_MANY_REQUESTS].contains(&status);
-    Err(Failure { why, may_pass: is_busy || status.is_server_error() })
+    Err(DownloadError::Status { status: status.as_u16(), message: secret::hide(&why) })
+}
+
+/// Whether a later attempt may succeed.
+fn may_pass(error: &DownloadError) -> bool {
+    match *error {
+        DownloadError::Unreachable { .. } => true,
+        DownloadError::Status { status, .. } => {
+            let is_busy = status == StatusCode::REQUEST_TIMEOUT || status == StatusCode::TOO_MANY_REQUESTS;
+            is_busy || (500..600).contains(&status)
+        }
+        _ => false,
+    }
 }
 
 /// RFC 6749 §2.3.1 wants both parts encoded. Like Kafka we do that only on request, since not all issuers decode them.
@@ -115,25 +123,20 @@ fn reason(body: &[u8]) -> String {
     reason
 }
 
-impl From<Error> for Failure {
-    fn from(error: Error) -> Self {
-        if let Error::Io(error) = &error
-            && let Some(of_tls) = error.get_ref().and_then(|inner| inner.downcast_ref())
-        {
-            let why = format!(
-                "{}. For the issuer only the JAAS options count, like ssl.truststore.location",
-                explained(of_tls)
-            );
-            return Self { why, may_pass: false };
+fn classify(error: Error) -> DownloadError {
+    if let Error::Io(error) = &error
+        && let Some(of_tls) = error.get_ref().and_then(|inner| inner.downcast_ref())
+    {
+        let why =
+            format!("{}. For the issuer only the JAAS options count, like ssl.truststore.location", explained(of_tls));
+        return DownloadError::Tls { message: secret::hide(&why) };
+    }
+    let message = secret::hide(&error.to_string());
+    match error {
+        Error::RequireHttpsOnly(_) => DownloadError::RedirectOutOfTls,
+        Error::Io(_) | Error::Timeout(_) | Error::ConnectionFailed | Error::HostNotFound => {
+            DownloadError::Unreachable { message }
         }
-        if matches!(error, Error::RequireHttpsOnly(_)) {
-            return Self {
-                why: "the issuer redirects from https to http, which is not followed".to_owned(),
-                may_pass: false,
-            };
-        }
-        let may_pass =
-            matches!(error, Error::Io(_) | Error::Timeout(_) | Error::ConnectionFailed | Error::HostNotFound);
-        Self { why: error.to_string(), may_pass }
+        _ => DownloadError::Http { message },
     }
 }

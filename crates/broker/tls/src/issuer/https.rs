@@ -5,6 +5,7 @@ use std::io::{Read as _, Write as _};
 use std::sync::Arc;
 
 use rustls::{ClientConnection, StreamOwned};
+use security::Mistake;
 use ureq::Error;
 use ureq::unversioned::transport::{
     Buffers, ConnectionDetails, Connector, LazyBuffers, NextTimeout, Transport, TransportAdapter,
@@ -13,7 +14,7 @@ use ureq::unversioned::transport::{
 use crate::endpoint::Endpoint;
 
 /// Encrypts the connections for `https:` URLs. The error is for the first of those, since `http:` needs no stores.
-pub struct Https(pub Result<Arc<Endpoint>, String>);
+pub struct Https(pub Result<Arc<Endpoint>, Mistake>);
 
 impl fmt::Debug for Https {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -29,7 +30,7 @@ impl<T: Transport> Connector<T> for Https {
         if !details.needs_tls() {
             return Ok(Some(plain.boxed()));
         }
-        let endpoint = self.0.as_ref().map_err(|why| Error::Other(why.clone().into()))?;
+        let endpoint = self.0.as_ref().map_err(|mistake| Error::Other(mistake.to_string().into()))?;
         let session = endpoint.connecting(details.uri.host().unwrap_or_default().trim_matches(['[', ']']))?;
         let socket = TransportAdapter::new(plain.boxed(), details.current_time.clone());
         let buffers = LazyBuffers::new(details.config.input_buffer_size(), details.config.output_buffer_size());

@@ -127,6 +127,7 @@ fn is_within(name: &GeneralName<'_>, base: &GeneralName<'_>) -> Option<bool> {
 
 /// A base with a leading dot means the hosts below it, and any other base that very host.
 fn is_at(host: &str, base: &str) -> bool {
-    let (host, base) = (host.to_ascii_lowercase(), base.to_ascii_lowercase());
+    let host = host.to_ascii_lowercase();
+    let base = base.to_ascii_lowercase();
     if base.starts_with('.') { host.ends_with(&base) } else { host == base }
 }

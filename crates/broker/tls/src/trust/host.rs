@@ -31,7 +31,8 @@ pub fn is_named(certificate: &X509Certificate<'_>, host: &ServerName<'_>) -> boo
 
 /// A `*` stands for letters of the first label, and needs a domain behind that label.
 fn matches(pattern: &str, host: &str) -> bool {
-    let (pattern, host) = (pattern.to_ascii_lowercase(), host.trim_end_matches('.').to_ascii_lowercase());
+    let pattern = pattern.to_ascii_lowercase();
+    let host = host.trim_end_matches('.').to_ascii_lowercase();
     let (Some((first, domain)), Some((own_first, own_domain))) = (pattern.split_once('.'), host.split_once('.')) else {
         return pattern == host;
     };

@@ -153,12 +153,12 @@ impl Channel {
 
     /// The address of the node.
     pub fn address(&self) -> Address {
-        with(&self.0.0, |state| state.address.clone())
+        with(self.shared(), |state| state.address.clone())
     }
 
     /// Changes the address of the node. A connection to another address is closed.
     pub fn set_address(&self, address: Address) {
-        let old = with(&self.0.0, |state| {
+        let old = with(self.shared(), |state| {
             if state.address == address {
                 return None;
             }
@@ -172,19 +172,24 @@ impl Channel {
 
     /// Closes the connection. The next request opens a new one.
     pub fn disconnect(&self) {
-        if let Some(connection) = with(&self.0.0, |state| state.connection.take()) {
+        if let Some(connection) = with(self.shared(), |state| state.connection.take()) {
             connection.close();
         }
     }
 
     /// Whether a connection is open now.
     pub fn connected(&self) -> bool {
-        with(&self.0.0, |state| state.connection.as_ref().is_some_and(|connection| !connection.closed()))
+        with(self.shared(), |state| state.connection.as_ref().is_some_and(|connection| !connection.closed()))
+    }
+
+    fn shared(&self) -> &Shared {
+        let Handle(shared) = &*self.0;
+        shared
     }
 
     fn job(&self, job: impl FnOnce(Result<&Connection, RpcError>) -> Option<Callback> + Send + 'static) {
         // Jobs get the connection while the lock is held, so that they keep their order.
-        let (callback, task) = with(&self.0.0, |state| {
+        let (callback, task) = with(self.shared(), |state| {
             if let Some(connection) = &state.connection
                 && !connection.closed()
             {
@@ -233,7 +238,9 @@ impl Reconnect {
                 jobs.into_iter().filter_map(|job| job(outcome.as_ref().map_err(Clone::clone))).collect()
             });
             drop(outcome);
-            callbacks.into_iter().for_each(|callback| callback());
+            for callback in callbacks {
+                callback();
+            }
         }
     }
 

@@ -75,7 +75,7 @@ impl Connection {
         {
             let handshake = env.timeout(options.connect_timeout, encryption.current().connect(stream, &address.host));
             let secured = handshake.await.map_err(|_| failed(Reason::Timeout))?;
-            stream = secured.map_err(|error| failed(credentials.failed(&address, error.to_string())))?;
+            stream = secured.map_err(|error| failed(credentials.failed(&address, &error)))?;
         }
         // The inbox has no bound, because callers bound their requests in flight.
         let (orders, inbox) = inbox(usize::MAX);
@@ -120,7 +120,7 @@ impl Connection {
         };
         if let Some(credentials) = credentials {
             let login = credentials.log_in(env, &orders, options.request_timeout).await;
-            let renew_at = login.map_err(|why| failed(credentials.failed(&address, why)))?;
+            let renew_at = login.map_err(|why| failed(credentials.failed(&address, &why)))?;
             let session =
                 || Arc::new(Session { env: env.clone(), credentials, renew_at: Mutex::new(renew_at), throttled_until });
             shared.session = (renew_at != Monotonic::NEVER).then(session);
@@ -260,7 +260,7 @@ impl Connection {
                 *lock(&session.renew_at) = next;
             }
             Err(why) => {
-                session.credentials.failed(&self.shared.address, why);
+                session.credentials.failed(&self.shared.address, &why);
                 self.close();
             }
         }

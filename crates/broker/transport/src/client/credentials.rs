@@ -11,11 +11,12 @@ use security::sasl::Login;
 
 use super::driver::{self, Order};
 use super::error::Reason;
+use super::login_error::{LoginError, TokenError};
 use super::request::{self, EncodedRequest};
 use crate::encryption::Encryption;
 
-/// Gives the login for a connection. It may have to fetch a token.
-pub type Logins = Box<dyn Fn(&Env) -> BoxFuture<Result<Arc<Login>, String>> + Send + Sync>;
+/// Gives the login for a connection. It may have to fetch a token; connections share the error of one attempt.
+pub type Logins = Box<dyn Fn(&Env) -> BoxFuture<Result<Arc<Login>, Arc<TokenError>>> + Send + Sync>;
 
 /// The reason of a connection that TLS or SASL has ended. [`Credentials::last_failure`] says more.
 const REFUSED: Reason = Reason::Io(std::io::ErrorKind::PermissionDenied);
@@ -35,9 +36,12 @@ pub struct Credentials {
     last_failure: Mutex<Option<String>>,
 }
 
-/// By [`Peer`]. They belong to the process, since the options of connections are released types that cannot grow.
+/// The credentials of a process. As with Java's JAAS, all of its clients use them without naming them.
 #[derive(Clone, Default)]
-struct OfProcess([Option<Arc<Credentials>>; 2]);
+struct ProcessCredentials {
+    for_brokers: Option<Arc<Credentials>>,
+    for_controllers: Option<Arc<Credentials>>,
+}
 
 impl Credentials {
     pub fn new(encryption: Option<Encryption>, logins: Option<Logins>) -> Arc<Self> {
@@ -47,13 +51,20 @@ impl Credentials {
     /// All connections that the process opens to such peers from now on use these.
     pub fn install(self: Arc<Self>, env: &Env, peer: Peer) {
         let locals = env.locals().expect("a host with credentials keeps the values of its process");
-        let mut all: OfProcess = locals.get().as_deref().cloned().unwrap_or_default();
-        all.0[peer as usize] = Some(self);
+        let mut all: ProcessCredentials = locals.get().as_deref().cloned().unwrap_or_default();
+        match peer {
+            Peer::Broker => all.for_brokers = Some(self),
+            Peer::Controller => all.for_controllers = Some(self),
+        }
         locals.set(all);
     }
 
     pub fn installed(env: &Env, peer: Peer) -> Option<Arc<Self>> {
-        env.locals()?.get::<OfProcess>()?.0[peer as usize].clone()
+        let all = env.locals()?.get::<ProcessCredentials>()?;
+        match peer {
+            Peer::Broker => all.for_brokers.clone(),
+            Peer::Controller => all.for_controllers.clone(),
+        }
     }
 
     pub const fn encryption(&self) -> Option<&Encryption> {
@@ -65,7 +76,8 @@ impl Credentials {
         lock(&self.last_failure).clone()
     }
 
-    pub(super) fn failed(&self, address: &Address, why: String) -> Reason {
+    pub(super) fn failed(&self, address: &Address, error: &dyn std::error::Error) -> Reason {
+        let why = error.to_string();
         if lock(&self.last_failure).replace(why.clone()).as_ref() != Some(&why) {
             tracing::warn!(%address, "no secure connection: {why}");
         }
@@ -73,7 +85,12 @@ impl Credentials {
     }
 
     /// Logs in, and returns when the connection has to do so again.
-    pub(super) async fn log_in(&self, env: &Env, orders: &Post<Order>, timeout: Duration) -> Result<Monotonic, String> {
+    pub(super) async fn log_in(
+        &self,
+        env: &Env,
+        orders: &Post<Order>,
+        timeout: Duration,
+    ) -> Result<Monotonic, LoginError> {
         let Some(logins) = &self.logins else { return Ok(Monotonic::NEVER) };
         let login = logins(env).await?;
         let mechanism = login.mechanism().name();
@@ -82,9 +99,9 @@ impl Credentials {
         match ErrorCode::from_code(offered.error_code) {
             ErrorCode::None => {}
             ErrorCode::UnsupportedSaslMechanism => {
-                return Err(format!("the listener lacks {mechanism}; it has {}", offered.mechanisms.join(", ")));
+                return Err(LoginError::UnsupportedMechanism { mechanism, offered: offered.mechanisms });
             }
-            code => return Err(format!("the listener takes no login ({code}): compare security.protocol")),
+            code => return Err(LoginError::NoSasl { code }),
         }
         let (mut attempt, mut message) = login.begin(env.rng(&format!("nonce {}", env.serial("nonce"))).random());
         loop {
@@ -93,7 +110,7 @@ impl Credentials {
             let response = ask(orders, &request, timeout).await?;
             if response.error_code != 0 {
                 let code = ErrorCode::from_code(response.error_code);
-                return Err(format!("{code}: {}", response.error_message.unwrap_or_default().escape_debug()));
+                return Err(LoginError::Refused { code, message: response.error_message.unwrap_or_default() });
             }
             match (attempt.take(&response.auth_bytes)?, u32::try_from(response.session_lifetime_ms)) {
                 (Some(next), _) => message = next,
@@ -110,7 +127,7 @@ impl Credentials {
 }
 
 /// Version 1 of both requests is that of Kafka 2.2.
-async fn ask<R: Request>(orders: &Post<Order>, request: &R, timeout: Duration) -> Result<R::Response, String> {
+async fn ask<R: Request>(orders: &Post<Order>, request: &R, timeout: Duration) -> Result<R::Response, LoginError> {
     let response = async { request::decode(driver::ask(orders, EncodedRequest::new(request, 1)?, timeout).await?, 1) };
-    response.await.map_err(|error| format!("{}: {error}", R::KEY))
+    response.await.map_err(|error| LoginError::Request { api: R::KEY, error })
 }

@@ -81,7 +81,13 @@ pub(super) struct Hold {
     throttled: Option<Sleep>,
     /// When the last such wait ends.
     pub(super) throttled_until: Arc<AtomicU64>,
-    requests: VecDeque<(EncodedRequest, Duration, Done)>,
+    requests: VecDeque<HeldRequest>,
+}
+
+struct HeldRequest {
+    request: EncodedRequest,
+    timeout: Duration,
+    done: Done,
 }
 
 impl Hold {
@@ -125,16 +131,16 @@ impl Driver {
                         if self.hold.requests.is_empty() && self.hold.lets_pass(&request) {
                             self.send(request, timeout, done);
                         } else if is_sasl(&request) {
-                            self.hold.requests.push_front((request, timeout, done));
+                            self.hold.requests.push_front(HeldRequest { request, timeout, done });
                         } else {
-                            self.hold.requests.push_back((request, timeout, done));
+                            self.hold.requests.push_back(HeldRequest { request, timeout, done });
                         }
                     }
                 }
             }
             self.hold.throttled.take_if(|wait| Pin::new(wait).poll(cx).is_ready());
-            while self.hold.requests.front().is_some_and(|(request, ..)| self.hold.lets_pass(request))
-                && let Some((request, timeout, done)) = self.hold.requests.pop_front()
+            while self.hold.requests.front().is_some_and(|held| self.hold.lets_pass(&held.request))
+                && let Some(HeldRequest { request, timeout, done }) = self.hold.requests.pop_front()
             {
                 self.send(request, timeout, done);
             }
@@ -179,7 +185,9 @@ impl Driver {
         let first = pieces.next().unwrap_or_default();
         header.begin(&mut self.out, len, first);
         self.queued += bytes as u64;
-        pieces.for_each(|piece| self.out.push_back(piece));
+        for piece in pieces {
+            self.out.push_back(piece);
+        }
         if answered {
             done.sent = true;
             let deadline = self.env.mono() + timeout;
@@ -209,7 +217,9 @@ impl Driver {
         if let Some(wait) = wait_in(request.api_key, request.api_version, &frame) {
             self.hold.throttled = Some(self.env.sleep(wait));
             self.hold.throttled_until.store((self.env.mono() + wait).0, Ordering::Relaxed);
-            self.in_flight.0.iter_mut().for_each(|later| later.deadline = later.deadline + wait);
+            for later in &mut self.in_flight.0 {
+                later.deadline = later.deadline + wait;
+            }
         }
         request.done.call(Ok(frame));
         Ok(())
@@ -242,7 +252,9 @@ impl Driver {
             let sent = request.begins < written;
             request.done.call(Err(if sent { RpcError::Lost(reason) } else { RpcError::NotSent(reason) }));
         }
-        self.hold.requests.into_iter().for_each(|(.., done)| done.call(Err(RpcError::NotSent(reason))));
+        for held in self.hold.requests {
+            held.done.call(Err(RpcError::NotSent(reason)));
+        }
         while let Some(order) = self.orders.try_recv() {
             if let Order::Send { done, .. } = order {
                 done.call(Err(RpcError::NotSent(reason)));

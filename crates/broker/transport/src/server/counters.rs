@@ -15,8 +15,9 @@ pub struct Counters {
     refused: AtomicU64,
     /// By api key.
     apis: Vec<RequestCounters>,
-    /// The fetches once more: those of consumers, and those of followers.
-    fetches: [RequestCounters; 2],
+    /// The fetches once more, by their sender.
+    consumer_fetches: RequestCounters,
+    follower_fetches: RequestCounters,
 }
 
 /// The counters of one kind of request.
@@ -82,7 +83,8 @@ impl Default for Counters {
             closed: AtomicU64::new(0),
             refused: AtomicU64::new(0),
             apis: (0..=last).map(|_| RequestCounters::new()).collect(),
-            fetches: [RequestCounters::new(), RequestCounters::new()],
+            consumer_fetches: RequestCounters::new(),
+            follower_fetches: RequestCounters::new(),
         }
     }
 }
@@ -147,7 +149,8 @@ impl Counters {
         let used = ApiKey::ALL.iter().filter(|key| self.requests(**key) > 0);
         let mut kinds: Vec<_> = used.map(|key| (format!("{key:?}"), &self.apis[index(*key)])).collect();
         if self.requests(ApiKey::Fetch) > 0 {
-            kinds.extend(["FetchConsumer", "FetchFollower"].map(str::to_owned).into_iter().zip(&self.fetches));
+            kinds.push(("FetchConsumer".to_owned(), &self.consumer_fetches));
+            kinds.push(("FetchFollower".to_owned(), &self.follower_fetches));
         }
         kinds
     }
@@ -179,7 +182,7 @@ impl Counters {
 
     /// Counts an answered Fetch again, by its sender.
     pub(super) fn fetched(&self, is_follower: bool, request_bytes: usize, response_bytes: usize, took: Duration) {
-        let fetches = &self.fetches[usize::from(is_follower)];
+        let fetches = if is_follower { &self.follower_fetches } else { &self.consumer_fetches };
         fetches.request(request_bytes);
         fetches.response(response_bytes, took);
     }

@@ -87,7 +87,9 @@ mod tests {
 
     fn of(all: impl IntoIterator<Item = u64>) -> Latencies {
         let mut latencies = Latencies::default();
-        all.into_iter().for_each(|micros| latencies.steps[step(micros)] += 1);
+        for micros in all {
+            latencies.steps[step(micros)] += 1;
+        }
         latencies
     }
 

@@ -89,7 +89,9 @@ async fn authenticate(
     if let Some((encryption, rules)) = &demands.tls {
         let subject;
         (connection, subject) = encryption.current().accept(connection).await?;
-        if let Some(subject) = subject.filter(|_| demands.sasl.is_none()) {
+        if let Some(subject) = subject
+            && demands.sasl.is_none()
+        {
             user = Some(rules.user(&subject)?);
         }
     }
@@ -158,7 +160,7 @@ impl<'a> Login<'a> {
         let (header, body_at) = RequestHeader::parse(&frame)?;
         let RequestHeader { api_key: api, api_version: version, correlation_id, .. } = header;
         if !config.apis.contains(api, version) {
-            let body = self.shared.unsupported_version().filter(|_| api == ApiKey::ApiVersions);
+            let body = if api == ApiKey::ApiVersions { self.shared.unsupported_version() } else { None };
             self.to.output.push((api, 0), correlation_id, body.ok_or("its request is not served")?);
             return Ok(None);
         }
@@ -194,7 +196,9 @@ impl<'a> Login<'a> {
             {
                 return Err(what.replace("=PLAINTEXT", "=SASL_PLAINTEXT").into());
             }
-            pieces.drain(..).for_each(|piece| self.frames.push(piece));
+            for piece in pieces.drain(..) {
+                self.frames.push(piece);
+            }
         }
     }
 }

@@ -28,7 +28,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use protocol::{Monotonic, Str};
-use runtime::{Address, Env, Listener, Task, TaskHandle};
+use runtime::{Address, Env, Listener, Task};
 use tokio::sync::{Semaphore, oneshot};
 
 pub use authentication::{Admission, Authentication};
@@ -150,7 +150,9 @@ impl Server {
         if self.shared.env.timeout(grace, drained).await.is_err() {
             let left: Vec<_> =
                 self.shared.with(|connections| std::mem::take(&mut connections.open)).into_values().collect();
-            left.iter().filter_map(|entry| entry.task.as_ref()).for_each(TaskHandle::abort);
+            for task in left.iter().filter_map(|entry| entry.task.as_ref()) {
+                task.abort();
+            }
         }
     }
 }
@@ -202,7 +204,13 @@ async fn room(shared: &Shared, peer: &Address) -> Result<Taken, TooMany> {
         };
         let (id, since) = oldest.ok_or(full)?;
         if since + UNKNOWN_KEPT <= shared.env.mono() {
-            drop(shared.with(|it| it.open.get_mut(&id).filter(|_| it.unknown.contains_key(&id))?.stop.take()));
+            let stop = shared.with(|connections| {
+                if !connections.unknown.contains_key(&id) {
+                    return None;
+                }
+                connections.open.get_mut(&id)?.stop.take()
+            });
+            drop(stop);
         }
         shared.env.sleep(Duration::from_millis(1)).await;
     }

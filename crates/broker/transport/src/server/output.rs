@@ -47,7 +47,9 @@ impl Output {
         let (mut pieces, files) = body.into_runs();
         let first = pieces.next().unwrap_or_default();
         begin_response(last, api, correlation_id, len, first);
-        pieces.for_each(|piece| last.push_back(piece));
+        for piece in pieces {
+            last.push_back(piece);
+        }
         self.unwritten.responses += 1;
         self.unwritten.bytes += bytes;
         self.unwritten.in_memory += bytes - files.iter().map(|(part, _)| part.len).sum::<usize>();

@@ -61,7 +61,10 @@ impl Quota {
 
     /// Changes the limits for new connections. Open ones stay.
     pub fn set_limits(&self, max: usize, max_per_host: usize) {
-        self.with(|open| (open.max, open.max_per_host) = (max, max_per_host));
+        self.with(|open| {
+            open.max = max;
+            open.max_per_host = max_per_host;
+        });
     }
 
     /// Gives these hosts limits of their own.

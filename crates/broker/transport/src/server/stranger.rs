@@ -94,7 +94,9 @@ mod tests {
 
     fn guess(pieces: &[&'static [u8]]) -> Option<&'static str> {
         let mut opening = Opening::default();
-        pieces.iter().for_each(|piece| opening.keep(&Bytes::from_static(piece)));
+        for piece in pieces {
+            opening.keep(&Bytes::from_static(piece));
+        }
         opening.stranger()
     }
 

@@ -95,7 +95,7 @@ both_arms! {
     async fn a_late_response_ends_the_connection(env) {
         let options = ClientOptions { request_timeout: Duration::from_millis(50), ..known() };
         let (connection, mut peer) = by_hand(&env, &options).await;
-        let (first, second) = (connection.send(&ask("a")), connection.send(&ask("b")));
+let first = connection.send(&ask("a")); let second = connection.send(&ask("b"));
         let error = first.await.unwrap_err();
         assert!(error.is_timeout() && error.may_have_been_sent() && error.is_disconnect(), "{error}");
         assert!(connection.closed());
@@ -188,7 +188,7 @@ both_arms! {
 
     async fn an_invalid_response_fails_only_its_request(env) {
         let (connection, mut peer) = by_hand(&env, &known()).await;
-        let (first, second) = (connection.send(&ask("a")), connection.send(&ask("b")));
+let first = connection.send(&ask("a")); let second = connection.send(&ask("b"));
         let frame = peer.frame().await.unwrap();
         let whole = metadata_response(&frame, "a");
         peer.write(framed(&whole[4..whole.len() - 3])).await;
@@ -339,7 +339,7 @@ both_arms! {
                 echo(context, request)
             }
         };
-        let (one, two) = (start(&env, |_| (), echo).await, start(&env, |_| (), counted(&hits)).await);
+let one = start(&env, |_| (), echo).await; let two = start(&env, |_| (), counted(&hits)).await;
         let channel = Channel::new(&env, one.local().clone(), ChannelOptions::new(known()));
         channel.send(ask("a")).await.unwrap();
         channel.set_address(two.local().clone());

@@ -144,7 +144,7 @@ both_arms! {
     }
 
     async fn the_pipeline_is_bounded_in_requests(env) {
-        let (most, now) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
+let most = Arc::new(AtomicUsize::new(0)); let now = Arc::new(AtomicUsize::new(0));
         let server = start(&env, |config| config.requests_in_flight_max = 3, counting(&env, &most, &now)).await;
         let mut peer = Raw::connect(&env, server.local()).await;
         peer.write((0..20).flat_map(|id| metadata(id, "a")).collect::<Vec<u8>>()).await;
@@ -155,7 +155,7 @@ both_arms! {
     }
 
     async fn the_pipeline_is_bounded_in_bytes(env) {
-        let (most, now) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
+let most = Arc::new(AtomicUsize::new(0)); let now = Arc::new(AtomicUsize::new(0));
         let one = metadata(0, "topic").len() - 4;
         let server = start(&env, |config| config.bytes_in_flight_max = one + 1, counting(&env, &most, &now)).await;
         let mut peer = Raw::connect(&env, server.local()).await;

@@ -77,7 +77,9 @@ impl Pool {
         }
         // A lease that is no longer wanted comes back at once, which takes the lock.
         drop(state);
-        granted.into_iter().for_each(|(sender, lease)| drop(sender.send(lease)));
+        for (sender, lease) in granted {
+            drop(sender.send(lease));
+        }
     }
 }
 

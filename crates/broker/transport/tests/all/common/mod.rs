@@ -145,7 +145,11 @@ impl Raw {
             let mut pieces = VecDeque::new();
             match self.stream.reader.read(&mut pieces, 1 << 16).await {
                 Ok(0) | Err(_) => return None,
-                Ok(_) => pieces.into_iter().for_each(|piece| self.frames.push(piece)),
+                Ok(_) => {
+                    for piece in pieces {
+                        self.frames.push(piece);
+                    }
+                }
             }
         }
     }

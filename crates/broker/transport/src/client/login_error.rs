@@ -1,0 +1,38 @@
+//! Why a client has not logged in.
+
+use std::sync::Arc;
+
+use protocol::{ApiKey, ErrorCode, Str};
+use security::jwt::IssuedError;
+use security::sasl::ReplyError;
+
+use super::error::RpcError;
+use crate::platform_error::{CommandError, DownloadError};
+
+/// Why the source that `property` names gives no token.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum TokenError {
+    #[error("{property}: {error}")]
+    Download { property: &'static str, error: DownloadError },
+    #[error("{property}: {error}")]
+    Command { property: &'static str, error: CommandError },
+    #[error("{property}: {error}")]
+    Response { property: &'static str, error: IssuedError },
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum LoginError {
+    #[error(transparent)]
+    Token(#[from] Arc<TokenError>),
+    #[error("{api}: {error}")]
+    Request { api: ApiKey, error: RpcError },
+    #[error("the listener lacks {mechanism}; it has {}", offered.join(", "))]
+    UnsupportedMechanism { mechanism: &'static str, offered: Vec<Str> },
+    #[error("the listener takes no login ({code}): compare security.protocol")]
+    NoSasl { code: ErrorCode },
+    #[error("{code}: {}", message.escape_debug())]
+    Refused { code: ErrorCode, message: Str },
+    #[error(transparent)]
+    Reply(#[from] ReplyError),
+}
