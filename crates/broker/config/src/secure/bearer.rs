@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use protocol::Timestamp;
 use runtime::lock;
-use security::jwt::{KeySet, KeySetError, Rules, UNKNOWN_KEY};
+use security::jwt::{InvalidToken, KeySet, KeySetError, Rules};
 use security::{Mistake, Properties, Scope};
 use transport::{Download, DownloadError, Platform, Retries};
 
@@ -105,10 +105,10 @@ impl Bearer {
         age >= self.refresh || self.lacks_key.load(Ordering::Relaxed)
     }
 
-    pub fn validate(&self, token: &str, now: Timestamp) -> Result<(String, Timestamp), &'static str> {
+    pub fn validate(&self, token: &str, now: Timestamp) -> Result<(String, Timestamp), InvalidToken> {
         let keys = self.issuer.as_ref().map(|issuer| Arc::clone(&lock(&issuer.keys)));
         let outcome = self.rules.validate(token, keys.as_deref(), now);
-        self.lacks_key.fetch_or(outcome == Err(UNKNOWN_KEY), Ordering::Relaxed);
+        self.lacks_key.fetch_or(outcome == Err(InvalidToken::UnknownKey), Ordering::Relaxed);
         outcome
     }
 }

@@ -4,11 +4,9 @@ use ring::digest::SHA512;
 use ring::signature::{self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
 use serde_json::Value;
 
+use super::invalid::InvalidToken;
 use super::token::{Token, decode};
 use crate::nist_p521::{self, Encoding};
-
-/// The refusal after which the issuer's keys are worth being read again.
-pub const UNKNOWN_KEY: &str = "the token names a key that the issuer has not published";
 
 /// A JWKS.
 #[derive(Clone, Debug, Default)]
@@ -43,21 +41,17 @@ impl KeySet {
     }
 
     /// As in Kafka, only the first key that fits the token's header is tried.
-    pub(super) fn verify(&self, token: &Token<'_>) -> Result<(), &'static str> {
+    pub(super) fn verify(&self, token: &Token<'_>) -> Result<(), InvalidToken> {
         let Token { header, signed, signature, .. } = token;
         let method = header["alg"].as_str().and_then(Method::named);
-        let method = method.ok_or("the token is not signed by RSA, ECDSA or Ed25519")?;
+        let method = method.ok_or(InvalidToken::UnsupportedAlgorithm)?;
         let fits = |key: &&Value| {
             let agrees = |field: &str| key[field].is_null() || header[field].is_null() || key[field] == header[field];
             let is_named = header["kid"].is_null() || key["kid"] == header["kid"];
             is_named && method.takes(key) && ["alg", "x5t", "x5t#S256"].into_iter().all(agrees)
         };
-        let key = self.0.iter().find(fits).ok_or(UNKNOWN_KEY)?;
-        if method.has_signed(key, signed.as_bytes(), signature) {
-            Ok(())
-        } else {
-            Err("the token's signature is not valid, or its key has fewer than 2048 bits")
-        }
+        let key = self.0.iter().find(fits).ok_or(InvalidToken::UnknownKey)?;
+        if method.has_signed(key, signed.as_bytes(), signature) { Ok(()) } else { Err(InvalidToken::WrongSignature) }
     }
 }
 

@@ -1,5 +1,6 @@
 //! Signed tokens (RFC 7519), and what a listener demands of them.
 
+mod invalid;
 mod issued;
 mod keys;
 mod token;
@@ -8,8 +9,9 @@ use std::collections::BTreeSet;
 
 use protocol::Timestamp;
 
+pub use invalid::InvalidToken;
 pub use issued::{Issued, IssuedError};
-pub use keys::{KeySet, KeySetError, UNKNOWN_KEY};
+pub use keys::{KeySet, KeySetError};
 use token::Token;
 
 /// What a listener demands of a token.
@@ -33,16 +35,16 @@ impl Rules {
         token: &str,
         keys: Option<&KeySet>,
         now: Timestamp,
-    ) -> Result<(String, Timestamp), &'static str> {
-        let token = Token::parse(token).ok_or("the token is not a JWT")?;
+    ) -> Result<(String, Timestamp), InvalidToken> {
+        let token = Token::parse(token).ok_or(InvalidToken::NotJwt)?;
         let is_nested = token.header["cty"].as_str().is_some_and(|it| it.to_lowercase().ends_with("jwt"));
         if is_nested || !token.header["crit"].is_null() {
-            return Err("the token's header has `crit`, or says that it contains another token");
+            return Err(InvalidToken::UnsupportedHeader);
         }
         match keys {
             Some(keys) => keys.verify(&token)?,
             None if token.header["alg"] == "none" && token.signature.is_empty() => {}
-            None => return Err("the token is signed, and this listener has no keys of its issuer"),
+            None => return Err(InvalidToken::NoKeys),
         }
         let is_signed = keys.is_some();
         let end = self.end(&token, is_signed, now)?;
@@ -50,72 +52,71 @@ impl Rules {
         self.check_scopes(&token)?;
         let user = trimmed(token.claims[&self.subject_claim].as_str().unwrap_or_default());
         if user.is_empty() {
-            return Err("the token has no subject");
+            return Err(InvalidToken::NoSubject);
         }
         Ok((user.to_owned(), end))
     }
 
     /// The end of a token that is valid now.
-    fn end(&self, token: &Token<'_>, is_signed: bool, now: Timestamp) -> Result<Timestamp, &'static str> {
-        let end = token.time("exp")?.ok_or("the token has no `exp`")?;
+    fn end(&self, token: &Token<'_>, is_signed: bool, now: Timestamp) -> Result<Timestamp, InvalidToken> {
+        let end = token.time("exp")?.ok_or(InvalidToken::NoExpiry)?;
         let issued = token.time("iat")?;
         let mut begin = token.time("nbf")?;
         if is_signed && issued.is_none() {
-            return Err("the token has no `iat`");
+            return Err(InvalidToken::NoIssueTime);
         }
         if !is_signed {
             begin = begin.max(issued);
         }
         if end.0 <= now.0 - self.skew_ms {
-            return Err("the token has expired");
+            return Err(InvalidToken::Expired);
         }
         if begin.is_some_and(|begin| begin.0 > now.0 + self.skew_ms) {
-            return Err("the token is not valid yet");
+            return Err(InvalidToken::NotYetValid);
         }
         if begin.max(issued) > Some(end) {
-            return Err("the token ends before its `iat` or `nbf`");
+            return Err(InvalidToken::EndsBeforeItBegins);
         }
         Ok(end)
     }
 
-    fn check_parties(&self, token: &Token<'_>, is_signed: bool) -> Result<(), &'static str> {
+    fn check_parties(&self, token: &Token<'_>, is_signed: bool) -> Result<(), InvalidToken> {
         for claim in ["iss", "sub", "jti"] {
             if !token.claims[claim].is_null() && !token.claims[claim].is_string() {
-                return Err("the token's `iss`, `sub` or `jti` is no text");
+                return Err(InvalidToken::ClaimIsNoText);
             }
         }
         if self.issuer.as_ref().is_some_and(|issuer| token.claims["iss"] != **issuer) {
-            return Err("the token is of another issuer");
+            return Err(InvalidToken::OtherIssuer);
         }
-        let named = token.texts("aud").ok_or("the token's `aud` is neither a text nor a list of texts")?;
+        let named = token.texts("aud").ok_or(InvalidToken::MalformedAudience)?;
         if self.audiences.is_empty() {
             // RFC 7519 §4.1.3: who does not know that it is meant must refuse.
             if is_signed && !token.claims["aud"].is_null() {
-                return Err("the token names an audience, and sasl.oauthbearer.expected.audience is not set");
+                return Err(InvalidToken::UnexpectedAudience);
             }
         } else if !self.audiences.iter().any(|ours| named.contains(&&**ours)) {
-            return Err("the token's `aud` has none of sasl.oauthbearer.expected.audience");
+            return Err(InvalidToken::OtherAudience);
         }
         Ok(())
     }
 
-    fn check_scopes(&self, token: &Token<'_>) -> Result<(), &'static str> {
-        const MALFORMED: &str = "a scope of the token is empty, repeated, or no text";
+    fn check_scopes(&self, token: &Token<'_>) -> Result<(), InvalidToken> {
         let listed = match token.texts(&self.scope_claim) {
             Some(listed) => listed,
-            None if token.claims[&self.scope_claim].is_array() => return Err(MALFORMED),
+            None if token.claims[&self.scope_claim].is_array() => return Err(InvalidToken::MalformedScope),
             None => Vec::new(),
         };
         let mut scopes = BTreeSet::new();
         for scope in listed.into_iter().map(trimmed) {
             if scope.is_empty() || !scopes.insert(scope) {
-                return Err(MALFORMED);
+                return Err(InvalidToken::MalformedScope);
             }
         }
         if self.scopes.iter().all(|needed| scopes.contains(&**needed)) {
             Ok(())
         } else {
-            Err("the token lacks a scope of unsecuredValidatorRequiredScope")
+            Err(InvalidToken::MissingScope)
         }
     }
 }
@@ -169,7 +170,7 @@ pub(crate) mod tests {
         let rules = Rules { audiences: Vec::new(), ..rules() };
         let judge = |audience| rules.validate(&token(1, "aud", audience), Some(&keys()), Timestamp(0));
         assert!(judge(json!(null)).is_ok());
-        assert!(judge(json!("payroll")).unwrap_err().contains("expected.audience"));
+        assert!(judge(json!("payroll")).unwrap_err().to_string().contains("expected.audience"));
     }
 
     #[test]

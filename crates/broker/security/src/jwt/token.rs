@@ -9,6 +9,8 @@ use protocol::Timestamp;
 use serde::de::{self, Deserialize, Deserializer, IgnoredAny, MapAccess, Visitor};
 use serde_json::Value;
 
+use super::invalid::InvalidToken;
+
 pub struct Token<'a> {
     pub header: Value,
     pub claims: Value,
@@ -25,12 +27,12 @@ impl<'a> Token<'a> {
     }
 
     /// The time in a claim, if the token has that claim.
-    pub fn time(&self, claim: &str) -> Result<Option<Timestamp>, &'static str> {
+    pub fn time(&self, claim: &str) -> Result<Option<Timestamp>, InvalidToken> {
         const SECONDS_MAX: f64 = (i64::MAX / 1_000) as f64;
         match self.claims[claim].as_f64() {
             Some(seconds @ 0.0..SECONDS_MAX) => Ok(Some(Timestamp((seconds * 1e3) as i64))),
             None if self.claims[claim].is_null() => Ok(None),
-            _ => Err("a time in the token is no number of seconds since 1970"),
+            _ => Err(InvalidToken::MalformedTime),
         }
     }
 

@@ -4,20 +4,17 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use protocol::Timestamp;
 
+use super::error::AuthenticationError;
 use super::mechanism::Mechanism;
 use super::scram::{Credential, Hash};
-
-/// An unknown user gets the same text.
-const WRONG: &str = "Invalid username or password";
-const MALFORMED: &str = "the message does not have the form of its mechanism";
-const OTHER_USER: &str = "the authorization id is not the user";
+use crate::jwt::InvalidToken;
 
 /// The users of a listener.
 pub trait Users: Send + Sync {
     fn has_password(&self, user: &str, password: &str) -> bool;
     fn credential(&self, user: &str, hash: Hash) -> Option<Credential>;
     /// The user of a valid token, and its end.
-    fn bearer(&self, token: &str, now: Timestamp) -> Result<(String, Timestamp), &'static str>;
+    fn bearer(&self, token: &str, now: Timestamp) -> Result<(String, Timestamp), InvalidToken>;
     /// A number that nobody can guess.
     fn nonce(&self) -> u128;
 }
@@ -27,7 +24,7 @@ pub(super) enum Exchange {
     First(Mechanism),
     Proof(Box<Challenged>),
     /// That by which the client acknowledges the refusal of its token.
-    Acknowledgement(&'static str),
+    Acknowledgement(InvalidToken),
 }
 
 pub(super) struct Challenged {
@@ -45,31 +42,38 @@ pub(super) enum Progress {
 
 impl Exchange {
     /// The reply to a message, and how it goes on.
-    pub fn take(self, message: &[u8], users: &dyn Users, now: Timestamp) -> Result<(String, Progress), &'static str> {
-        let message = str::from_utf8(message).map_err(|_| MALFORMED)?;
+    pub fn take(
+        self,
+        message: &[u8],
+        users: &dyn Users,
+        now: Timestamp,
+    ) -> Result<(String, Progress), AuthenticationError> {
+        let message = str::from_utf8(message).map_err(|_| AuthenticationError::Malformed)?;
         match self {
             Self::First(Mechanism::Plain) => plain(message, users).map(|done| (String::new(), done)),
             Self::First(Mechanism::Scram(hash)) => challenge(hash, message, users),
             Self::First(Mechanism::Bearer) => bearer(message, users, now),
-            Self::Proof(challenged) => challenged.verify(message).ok_or(WRONG),
-            Self::Acknowledgement(why) => Err(why),
+            Self::Proof(challenged) => challenged.verify(message).ok_or(AuthenticationError::WrongPassword),
+            Self::Acknowledgement(why) => Err(AuthenticationError::Token(why)),
         }
     }
 }
 
-fn plain(message: &str, users: &dyn Users) -> Result<Progress, &'static str> {
-    let [acts_as, user, password] = message.splitn(4, '\0').collect::<Vec<_>>()[..] else { return Err(MALFORMED) };
+fn plain(message: &str, users: &dyn Users) -> Result<Progress, AuthenticationError> {
+    let [acts_as, user, password] = message.splitn(4, '\0').collect::<Vec<_>>()[..] else {
+        return Err(AuthenticationError::Malformed);
+    };
     if user.is_empty() || password.is_empty() || !users.has_password(user, password) {
-        return Err(WRONG);
+        return Err(AuthenticationError::WrongPassword);
     }
     done(user, acts_as, None)
 }
 
-fn done(user: &str, acts_as: &str, until: Option<Timestamp>) -> Result<Progress, &'static str> {
+fn done(user: &str, acts_as: &str, until: Option<Timestamp>) -> Result<Progress, AuthenticationError> {
     if acts_as.is_empty() || acts_as == user {
         Ok(Progress::Done { user: user.to_owned(), until })
     } else {
-        Err(OTHER_USER)
+        Err(AuthenticationError::OtherAuthorizationId)
     }
 }
 
@@ -90,40 +94,44 @@ fn is_ascii_text(text: &str) -> bool {
 }
 
 /// Splits the `NAME=VALUE` of an extension.
-fn extension(pair: &str) -> Result<(&str, &str), &'static str> {
+fn extension(pair: &str) -> Result<(&str, &str), AuthenticationError> {
     match pair.split_once('=') {
         Some((name, value))
             if !name.is_empty() && name.bytes().all(|it| it.is_ascii_alphabetic()) && is_ascii_text(value) =>
         {
             Ok((name, value))
         }
-        _ => Err("an extension needs a name of letters and a value in ASCII"),
+        _ => Err(AuthenticationError::MalformedExtension),
     }
 }
 
-fn challenge(hash: Hash, message: &str, users: &dyn Users) -> Result<(String, Progress), &'static str> {
+fn challenge(hash: Hash, message: &str, users: &dyn Users) -> Result<(String, Progress), AuthenticationError> {
     const BYTES_MAX: usize = 4_096;
     if message.len() > BYTES_MAX {
-        return Err(MALFORMED);
+        return Err(AuthenticationError::Malformed);
     }
-    let (acts_as, bare) = after_header(message).ok_or(MALFORMED)?;
+    let (acts_as, bare) = after_header(message).ok_or(AuthenticationError::Malformed)?;
     let mut fields = bare.split(',');
-    let mut field =
-        |name| fields.next().and_then(|it| it.strip_prefix(name)).filter(|it| !it.is_empty()).ok_or(MALFORMED);
-    let user =
-        unescaped(field("n=")?).ok_or("the user's name must be ASCII, with `=2C` for a comma and `=3D` for `=`")?;
+    let mut field = |name| {
+        fields
+            .next()
+            .and_then(|it| it.strip_prefix(name))
+            .filter(|it| !it.is_empty())
+            .ok_or(AuthenticationError::Malformed)
+    };
+    let user = unescaped(field("n=")?).ok_or(AuthenticationError::MalformedName)?;
     let theirs = field("r=")?;
     if !theirs.bytes().all(|it| it.is_ascii_graphic()) {
-        return Err(MALFORMED);
+        return Err(AuthenticationError::Malformed);
     }
     for pair in fields {
         let (name, value) = extension(pair)?;
         if name == "tokenauth" && value.eq_ignore_ascii_case("true") {
-            return Err("there are no delegation tokens here");
+            return Err(AuthenticationError::DelegationToken);
         }
     }
     done(&user, &acts_as, None)?;
-    let credential = users.credential(&user, hash).ok_or(WRONG)?;
+    let credential = users.credential(&user, hash).ok_or(AuthenticationError::WrongPassword)?;
     let nonce = format!("{theirs}{:032x}", users.nonce());
     let reply = format!("r={nonce},s={},i={}", STANDARD.encode(&credential.salt), credential.iterations);
     let header = STANDARD.encode(&message[..message.len() - bare.len()]);
@@ -147,20 +155,22 @@ impl Challenged {
     }
 }
 
-fn bearer(message: &str, users: &dyn Users, now: Timestamp) -> Result<(String, Progress), &'static str> {
-    let (acts_as, pairs) = after_header(message).ok_or(MALFORMED)?;
-    let pairs = pairs.strip_prefix('\x01').and_then(|it| it.strip_suffix("\x01\x01")).ok_or(MALFORMED)?;
+fn bearer(message: &str, users: &dyn Users, now: Timestamp) -> Result<(String, Progress), AuthenticationError> {
+    let (acts_as, pairs) = after_header(message).ok_or(AuthenticationError::Malformed)?;
+    let pairs =
+        pairs.strip_prefix('\x01').and_then(|it| it.strip_suffix("\x01\x01")).ok_or(AuthenticationError::Malformed)?;
     let mut auth = None;
     for pair in pairs.split('\x01') {
         let (name, value) = extension(pair)?;
         if value.contains(|it: char| it.is_ascii_control() && !"\t\r\n".contains(it)) {
-            return Err(MALFORMED);
+            return Err(AuthenticationError::Malformed);
         }
         if name == "auth" {
             auth = value.split_once(' ');
         }
     }
-    let (_, token) = auth.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).ok_or(MALFORMED)?;
+    let (_, token) =
+        auth.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).ok_or(AuthenticationError::Malformed)?;
     Ok(match users.bearer(token.trim_start_matches(' '), now) {
         Ok((user, until)) => (String::new(), done(&user, &acts_as, Some(until))?),
         Err(why) => (r#"{"status":"invalid_token"}"#.to_owned(), Progress::Next(Exchange::Acknowledgement(why))),

@@ -8,6 +8,7 @@ use protocol::messages::{
 };
 use protocol::{ApiKey, Chunks, Decoder, ErrorCode, Message, Monotonic, Now, Str};
 
+use super::error::AuthenticationError;
 use super::exchange::{Exchange, Progress, Users};
 use super::mechanism::Mechanism;
 
@@ -24,7 +25,7 @@ pub enum Step {
     Serve,
     Respond(Chunks),
     /// The connection ends for this reason, after the response if there is one.
-    Fail(Option<Chunks>, &'static str),
+    Fail(Option<Chunks>, AuthenticationError),
     /// The connection ends after ILLEGAL_SASL_STATE in the response of that API.
     Illegal,
 }
@@ -93,16 +94,14 @@ impl Session {
                 self.handshake(body(), version)
             }
             (State::Done { until }, _) if now.mono <= *until || instrument::planted!(session_never_ends) => Step::Serve,
-            (State::Done { .. }, _) => Step::Fail(None, "its session has ended, and it has not authenticated again"),
+            (State::Done { .. }, _) => Step::Fail(None, AuthenticationError::SessionEnded),
             (State::Start { knows_versions: knows @ false }, ApiKey::ApiVersions) => {
                 *knows = true;
                 Step::Serve
             }
             (State::Start { .. }, ApiKey::ListGroups) if instrument::planted!(serves_before_login) => Step::Serve,
             (State::Start { .. }, ApiKey::SaslHandshake) => self.handshake(body(), version),
-            (State::Start { .. } | State::Failed, _) => {
-                Step::Fail(None, "it has sent a request before its login: its security.protocol needs SASL")
-            }
+            (State::Start { .. } | State::Failed, _) => Step::Fail(None, AuthenticationError::RequestBeforeLogin),
             (State::Exchange { .. }, ApiKey::SaslAuthenticate) => self.authenticate(now, body(), version),
             (State::Exchange { .. }, _) => Step::Illegal,
         };
@@ -114,13 +113,13 @@ impl Session {
 
     fn handshake(&mut self, body: Chunks, version: i16) -> Step {
         let Ok(request) = SaslHandshakeRequest::decode(&mut Decoder::new(body), version) else {
-            return Step::Fail(None, "its SaslHandshake cannot be read");
+            return Step::Fail(None, AuthenticationError::UnreadableHandshake);
         };
         let mechanisms = self.offers.iter().map(|(it, _)| Str::from_static(it.name())).collect();
         let mut response = SaslHandshakeResponse { mechanisms, ..Default::default() };
         let Some(offer) = self.offers.iter().copied().find(|(it, _)| request.mechanism == it.name()) else {
             response.error_code = ErrorCode::UnsupportedSaslMechanism.code();
-            return Step::Fail(Some(encoded(&response, version)), "its mechanism is not in sasl.enabled.mechanisms");
+            return Step::Fail(Some(encoded(&response, version)), AuthenticationError::UnsupportedMechanism);
         };
         self.state = State::Exchange { offer, next: Exchange::First(offer.0), is_bare: version == 0 };
         Step::Respond(encoded(&response, version))
@@ -128,7 +127,7 @@ impl Session {
 
     fn authenticate(&mut self, now: Now, body: Chunks, version: i16) -> Step {
         let Ok(request) = SaslAuthenticateRequest::decode(&mut Decoder::new(body), version) else {
-            return Step::Fail(None, "its SaslAuthenticate cannot be read");
+            return Step::Fail(None, AuthenticationError::UnreadableAuthenticate);
         };
         let mut response = SaslAuthenticateResponse::default();
         match self.exchange(now, &request.auth_bytes) {
@@ -146,14 +145,14 @@ impl Session {
     }
 
     /// The reply to a message, and the lifetime of a session that begins with it.
-    fn exchange(&mut self, now: Now, message: &[u8]) -> Result<(String, Option<Duration>), &'static str> {
+    fn exchange(&mut self, now: Now, message: &[u8]) -> Result<(String, Option<Duration>), AuthenticationError> {
         const LIFETIME_MAX: Duration = Duration::from_secs(1 << 31);
         let State::Exchange { offer, next, is_bare } = std::mem::replace(&mut self.state, State::Failed) else {
             unreachable!("a message of a mechanism outside an exchange");
         };
         let (mechanism, most) = offer;
         if self.login.as_ref().is_some_and(|(first, _)| *first != mechanism) {
-            return Err("a connection cannot change its mechanism");
+            return Err(AuthenticationError::ChangedMechanism);
         }
         match next.take(message, &*self.users, now.wall)? {
             (reply, Progress::Next(next)) => {
@@ -161,7 +160,7 @@ impl Session {
                 Ok((reply, None))
             }
             (_, Progress::Done { user, .. }) if self.user().is_some_and(|first| first != user) => {
-                Err("a connection cannot change its user")
+                Err(AuthenticationError::ChangedUser)
             }
             (reply, Progress::Done { user, until }) => {
                 let left =

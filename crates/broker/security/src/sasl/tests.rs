@@ -29,7 +29,7 @@ impl Users for Everybody {
         Some(Credential { name: user.into(), ..ALL[hash as usize - 1].clone() })
     }
 
-    fn bearer(&self, token: &str, now: Timestamp) -> Result<(String, Timestamp), &'static str> {
+    fn bearer(&self, token: &str, now: Timestamp) -> Result<(String, Timestamp), jwt::InvalidToken> {
         jwt::tests::rules().validate(token, Some(&jwt::tests::keys()), now)
     }
 

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use protocol::{ApiKey, Chunks, ErrorCode, Str, Weight};
 use runtime::{Address, Connection, ReadHalf};
-use security::sasl::{Session, Step};
+use security::sasl::{AuthenticationError, Session, Step};
 use tokio::sync::SemaphorePermit;
 
 use super::authentication::Authentication;
@@ -155,7 +155,11 @@ impl<'a> Login<'a> {
     }
 
     /// Adds the response to the output, and returns why the connection ends after it.
-    async fn take_request(&mut self, session: &mut Session, frame: Chunks) -> Result<Option<&'static str>, Failure> {
+    async fn take_request(
+        &mut self,
+        session: &mut Session,
+        frame: Chunks,
+    ) -> Result<Option<AuthenticationError>, Failure> {
         let Shared { env, config, service, .. } = self.shared;
         let (header, body_at) = RequestHeader::parse(&frame)?;
         let RequestHeader { api_key: api, api_version: version, correlation_id, .. } = header;
@@ -173,7 +177,7 @@ impl<'a> Login<'a> {
             Step::Serve => (service.call(context, frame).reply().await, None),
             step => reply_of(self.shared, step, &context, &frame),
         };
-        let Reply::Response(body) = reply else { return Ok(failure.or(Some("its request cannot be read"))) };
+        let Reply::Response(body) = reply else { return Ok(failure.or(Some(AuthenticationError::UnreadableRequest))) };
         self.to.output.push((api, version), correlation_id, body);
         Ok(failure)
     }
@@ -209,13 +213,13 @@ pub(super) fn reply_of(
     step: Step,
     context: &RequestContext,
     frame: &RequestFrame,
-) -> (Reply, Option<&'static str>) {
+) -> (Reply, Option<AuthenticationError>) {
     match step {
         Step::Respond(body) => (Reply::Response(body), None),
         Step::Fail(body, why) => (body.map_or(Reply::Close, Reply::Response), Some(why)),
         Step::Illegal => (
             shared.service.refuse(context, frame, ErrorCode::IllegalSaslState),
-            Some("it has sent a request in the middle of its login"),
+            Some(AuthenticationError::RequestDuringLogin),
         ),
         Step::Serve => unreachable!("the caller serves it"),
     }
