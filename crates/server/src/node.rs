@@ -180,8 +180,8 @@ enum PreflightError {
     MetaProperties { path: std::path::PathBuf, error: Box<dyn std::error::Error + Send + Sync> },
     #[error(
         "the directory {log_dir} is new, and nothing says which controllers vote\n  \
-         name them: `controller.quorum.voters=1@host:port,2@host:port,…`; or let `kafka-storage format` write them down, \
-         with --standalone or --initial-controllers"
+         name them: `controller.quorum.voters=1@host:port,2@host:port,…`; or let `kafka-storage format` write \
+         them down, with --standalone or --initial-controllers"
     )]
     NoVoters { log_dir: String },
     #[error(

@@ -1,9 +1,9 @@
 //! Decodes the bytes of a file as text, whichever program saved it.
 //!
-//! [`decode_text`] accepts UTF-8 and UTF-16, with or without a byte-order mark. A line that is neither is read as Latin-1,
-//! as Java reads `.properties`, with the letters of Windows-1252 where Latin-1 has none; [`Decoded::guessed`] tells
-//! which lines these are. A lone carriage return ends a line, and a Ctrl-Z after the last line is not part of the text.
-//! [`look_alike`] finds a character that only looks like the one that a file needs.
+//! [`decode_text`] accepts UTF-8 and UTF-16, with or without a byte-order mark. A line that is neither is read as
+//! Latin-1, as Java reads `.properties`, with the letters of Windows-1252 where Latin-1 has none; [`Decoded::guessed`]
+//! tells which lines these are. A lone carriage return ends a line, and a Ctrl-Z after the last line is not part of the
+//! text. [`look_alike`] finds a character that only looks like the one that a file needs.
 
 use std::ops::Range;
 
