@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use config::secure::Authorizer;
+use coordinator::Principal;
 use metadata::Image;
 use protocol::{ErrorCode, Str, Uuid};
 use security::acl::{CLUSTER, Identity, Operation, Resource};
@@ -89,7 +90,10 @@ impl Rights {
 
     /// Logs a denial.
     pub fn need(&self, operation: Operation, resource: Resource, name: &str) -> Decision {
-        let Some(it) = self.0.as_ref().filter(|_| !self.has(operation, resource, name)) else { return Ok(()) };
+        let Some(it) = &self.0 else { return Ok(()) };
+        if self.has(operation, resource, name) {
+            return Ok(());
+        }
         if it.denials.fetch_add(1, Ordering::Relaxed) < LOGGED_MAX {
             let RequestContext { principal, peer, api_key: api, .. } = &it.context;
             let name = format!("{name:.300}");
@@ -126,8 +130,8 @@ impl Rights {
     }
 
     /// The principal, and what counts where no ACL matches.
-    pub fn viewer(&self) -> Option<(&str, bool)> {
-        self.0.as_ref().map(|it| (&*it.context.principal, it.allows_unlisted))
+    pub fn principal(&self) -> Option<Principal> {
+        self.0.as_ref().map(|it| Principal { name: it.context.principal.clone(), allows_unlisted: it.allows_unlisted })
     }
 
     /// Takes what is not allowed out of `AuthorizedOperations`.

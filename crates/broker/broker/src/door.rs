@@ -26,7 +26,7 @@ pub struct Checks {
 impl Checks {
     /// `None` if the node has yet to load the ACLs that decide.
     pub fn rights(&self, context: &RequestContext) -> Option<Rights> {
-        let authorizer = self.security.authorizer.as_ref().filter(|_| context.api_key != ApiKey::ApiVersions);
+        let authorizer = if context.api_key == ApiKey::ApiVersions { None } else { self.security.authorizer.as_ref() };
         Rights::of(authorizer, context, || self.image.caught_up())
     }
 }
@@ -45,7 +45,8 @@ pub struct Door {
 impl Service for Door {
     fn call(&self, context: RequestContext, frame: RequestFrame) -> ServiceResponse {
         let Some(rights) = &self.checks.rights(&context) else {
-            let (principal, api) = (&*context.principal, context.api_key);
+            let principal = &*context.principal;
+            let api = context.api_key;
             tracing::info!(principal, %api, "denied: the ACLs are not loaded yet; controllers must be in super.users");
             return ServiceResponse::CLOSE;
         };

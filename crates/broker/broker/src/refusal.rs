@@ -100,7 +100,9 @@ impl Refusal {
         let is_of_topics = self.code == ErrorCode::TopicAuthorizationFailed;
         match api {
             ApiKey::FindCoordinator => self.with(|out, it: m::FindCoordinatorRequest| {
-                (out.node_id, out.port, out.error_message) = (-1, -1, None);
+                out.node_id = -1;
+                out.port = -1;
+                out.error_message = None;
                 mirror!(out.coordinators, it.coordinator_keys, |out, it|
                     out.key = it; out.node_id = -1; out.port = -1; out.error_message = None);
             }),
@@ -113,14 +115,16 @@ impl Refusal {
                     mirror!(out.partitions, it.partitions, |out, it| out.partition_index = it.partition_index));
             }),
             ApiKey::OffsetDelete => self.with(|out, it: m::OffsetDeleteRequest| {
-                mirror!(out.topics, it.topics.into_iter().filter(|_| is_of_topics), |out, it| out.name = it.name;
+                let topics = if is_of_topics { it.topics } else { Vec::new() };
+                mirror!(out.topics, topics, |out, it| out.name = it.name;
                     mirror!(out.partitions, it.partitions, |out, it| out.partition_index = it.partition_index));
             }),
             ApiKey::OffsetFetch => {
                 let has_no_code = self.version < 2;
                 self.with(|out, it: m::OffsetFetchRequest| {
                     mirror!(out.groups, it.groups, |out, it| out.group_id = it.group_id);
-                    mirror!(out.topics, it.topics.filter(|_| has_no_code).unwrap_or_default(), |out, it|
+                    let topics = if has_no_code { it.topics.unwrap_or_default() } else { Vec::new() };
+                    mirror!(out.topics, topics, |out, it|
                         out.name = it.name;
                         mirror!(out.partitions, it.partition_indexes, |out, it|
                             out.partition_index = it; out.committed_offset = -1));

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use config::Config;
 use config::release::{Release, ServedApi};
 use config::values::BrokerValues;
-use coordinator::Viewer;
 use metadata::feature::KRAFT_VERSION;
 use protocol::messages::{
     AlterConfigsRequest, ApiVersionsRequest, DescribeClusterRequest, FindCoordinatorRequest,
@@ -197,9 +196,8 @@ impl BrokerService {
             ApiKey::SyncGroup => decoded(context, frame, |request| members::sync(broker, context, request)),
             ApiKey::Heartbeat => decoded(context, frame, |request| members::heartbeat(broker, context, request)),
             ApiKey::LeaveGroup => decoded(context, frame, |request| members::leave(broker, context, request)),
-            ApiKey::ConsumerGroupHeartbeat => decoded(context, frame, |mut request| {
-                Viewer::name_in(&mut request, rights.viewer());
-                members::consumer_heartbeat(broker, context, request)
+            ApiKey::ConsumerGroupHeartbeat => decoded(context, frame, |request| {
+                members::consumer_heartbeat_of(broker, context, request, rights.principal())
             }),
             ApiKey::OffsetCommit => decoded(context, frame, |request| commit::call(broker, context, request)),
             ApiKey::OffsetFetch => decoded(context, frame, |request| fetch::call(broker, context, request)),

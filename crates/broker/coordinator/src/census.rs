@@ -23,7 +23,9 @@ pub struct Census {
 impl std::ops::AddAssign<&Self> for Census {
     fn add_assign(&mut self, other: &Self) {
         for (all, more) in [(&mut self.classic, &other.classic), (&mut self.consumer, &other.consumer)] {
-            more.iter().for_each(|(state, count)| *all.entry(*state).or_default() += count);
+            for (state, count) in more.iter() {
+                *all.entry(*state).or_default() += count;
+            }
         }
         self.offsets += other.offsets;
         self.commits += other.commits;

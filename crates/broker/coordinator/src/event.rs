@@ -7,12 +7,35 @@ use protocol::batch::{AnyBatch, Batch};
 use protocol::{LeaderEpoch, Offset, Str, Uuid};
 
 use crate::request::{Request, Response};
+use crate::viewer::Principal;
 
 /// The number that the host gives a request, to find its sender.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Token(pub u64);
 
 /// What a coordinator receives.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Input {
+    pub event: Event,
+    /// Who sent the request of an [`Event::Request`]. Without a principal, a member sees every topic.
+    pub principal: Option<Principal>,
+}
+
+impl Input {
+    /// A request, and who sent it.
+    pub fn request(token: Token, request: Box<Request>, principal: Option<Principal>) -> Self {
+        Self { event: Event::Request { token, request }, principal }
+    }
+}
+
+impl From<Event> for Input {
+    fn from(event: Event) -> Self {
+        Self { event, principal: None }
+    }
+}
+
+/// What has happened.
 #[derive(Clone, Debug)]
 pub enum Event {
     /// Batches of the log that this coordinator did not write, in their order, before [`Event::Elected`].

@@ -100,7 +100,7 @@ impl Coordinator {
         match self.visible_classic(name) {
             Some(group) if !is_consumer => {
                 let stable = group.phase == Phase::Stable;
-                let protocol = group.protocol.clone().filter(|_| stable).unwrap_or_default();
+                let protocol = if stable { group.protocol.clone().unwrap_or_default() } else { Str::default() };
                 let members = group.members.iter().map(|(id, member)| DescribedGroupMember {
                     member_id: id.clone(),
                     group_instance_id: member.instance.clone(),

@@ -5,7 +5,7 @@
 //! these records ([`State`]). What is not in the log (sessions, requests that wait) is made anew after an election, and
 //! every member gets a new session then.
 //!
-//! Its host loads the log, passes requests, appends the batches and tells what is committed: see [`Event`] and
+//! Its host loads the log, passes requests, appends the batches and tells what is committed: see [`Input`] and
 //! [`Effect`].
 //!
 //! [`transactions`] has a machine of the same kind for transactional ids. Both write through one `journal`.
@@ -43,6 +43,7 @@ mod offsets;
 mod pattern;
 mod placement;
 mod record;
+mod released;
 mod request;
 mod state;
 pub mod transactions;
@@ -50,7 +51,7 @@ mod viewer;
 
 pub use census::Census;
 pub use config::Config;
-pub use event::{Effect, Effects, Event, GroupChange, GroupState, Token, View};
+pub use event::{Effect, Effects, Event, GroupChange, GroupState, Input, Token, View};
 pub use journal::Oversized;
 pub use load::LoadError;
 pub use machine::Coordinator;
@@ -59,4 +60,4 @@ pub use placement::partition_of;
 pub use record::{MemberKey, OffsetKey, Record, RegexKey};
 pub use request::{Caller, Request, Response, TransactionEnd, commit_response};
 pub use state::{Committed, State};
-pub use viewer::Viewer;
+pub use viewer::Principal;

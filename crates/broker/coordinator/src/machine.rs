@@ -16,11 +16,12 @@ use crate::classic::{CONSUMER, Group, Phase, leave_response};
 use crate::config::Config;
 use crate::consumer;
 use crate::core::Core;
-use crate::event::{Effects, Event, Token, View};
+use crate::event::{Effects, Event, Input, Token, View};
 use crate::journal::Oversized;
 use crate::load::{LoadError, Names, load};
 use crate::offsets;
 use crate::request::{Caller, Request, Response, commit_response, sync_error};
+use crate::viewer::Principal;
 
 /// The most protocols of a classic member. Clients have a handful.
 const PROTOCOLS_MAX: usize = 1_000;
@@ -79,9 +80,9 @@ impl Coordinator {
     }
 
     /// Handles one event. An error means that the log cannot be loaded.
-    pub fn step(&mut self, now: Now, event: Event, out: &mut Effects) -> Result<(), LoadError> {
+    pub fn handle(&mut self, now: Now, input: Input, out: &mut Effects) -> Result<(), LoadError> {
         self.core.now = now;
-        let result = match event {
+        let result = match input.event {
             Event::Load { batches } => {
                 let result = batches.iter().try_for_each(|batch| load(&mut self.core.state, &mut self.names, batch));
                 if result.is_err() {
@@ -90,7 +91,7 @@ impl Coordinator {
                 result
             }
             event => {
-                self.take(event);
+                self.take(event, input.principal);
                 Ok(())
             }
         };
@@ -100,14 +101,14 @@ impl Coordinator {
         result
     }
 
-    fn take(&mut self, event: Event) {
+    fn take(&mut self, event: Event, principal: Option<Principal>) {
         match event {
             Event::Load { .. } => unreachable!("handled by the caller"),
             Event::Elected { epoch, start, high_watermark } => self.elected(epoch, start, high_watermark),
             Event::Committed { high_watermark } => self.core.committed(high_watermark),
             Event::AppendFailed { from } => self.append_failed(from),
             Event::Lost => self.lose(ErrorCode::NotCoordinator),
-            Event::Request { token, request } => self.request(token, *request),
+            Event::Request { token, request } => self.request(token, *request, principal),
             Event::Metadata { image, removed } => {
                 let before = std::mem::replace(&mut self.core.image, image);
                 if matches!(self.phase, Serving::In(_)) {
@@ -173,10 +174,10 @@ impl Coordinator {
         self.phase = Serving::In(epoch);
     }
 
-    fn request(&mut self, token: Token, request: Request) {
+    fn request(&mut self, token: Token, request: Request, principal: Option<Principal>) {
         let error = match self.phase {
             Serving::In(_) if is_excessive(&request) => ErrorCode::InvalidRequest,
-            Serving::In(_) => return self.serve(token, request),
+            Serving::In(_) => return self.serve(token, request, principal),
             // A member must not take this for the loss of its group.
             Serving::Loading if matches!(request, Request::Heartbeat(_)) => ErrorCode::None,
             Serving::Loading => ErrorCode::CoordinatorLoadInProgress,
@@ -185,7 +186,7 @@ impl Coordinator {
         self.core.reply_now(token, request.refused(error));
     }
 
-    fn serve(&mut self, token: Token, request: Request) {
+    fn serve(&mut self, token: Token, request: Request, principal: Option<Principal>) {
         let core = &mut self.core;
         match request {
             Request::Join(caller, mut request) => {
@@ -219,7 +220,7 @@ impl Coordinator {
                 self.consumer.end(&mut self.core, &mut self.classic, &group);
             }
             Request::ConsumerHeartbeat(caller, request) => {
-                self.consumer.heartbeat(core, &mut self.classic, token, &caller, &request);
+                self.consumer.heartbeat(core, &mut self.classic, token, &caller, principal, &request);
             }
             Request::Commit(caller, request) => {
                 let response = match self.commit(&caller, &request) {

@@ -204,5 +204,7 @@ fn set<K: Ord + Clone, V>(table: &mut TimelineMap<K, V>, at: Offset, key: K, val
 /// Removes the keys from `first` on, for as long as they meet a condition.
 fn remove_from<K: Ord + Clone, V>(table: &mut TimelineMap<K, V>, at: Offset, first: &K, goes: impl Fn(&K) -> bool) {
     let keys: Vec<K> = table.range(first..).map(|(key, _)| key.clone()).take_while(goes).collect();
-    keys.into_iter().for_each(|key| table.remove(at, key));
+    for key in keys {
+        table.remove(at, key);
+    }
 }

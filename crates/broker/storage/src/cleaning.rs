@@ -264,7 +264,10 @@ impl Cleaning {
     /// The next batch of the segments that are being read. `self.reading` is empty after the last one.
     async fn next(&mut self) -> Result<Option<AnyBatch>, DiskError> {
         loop {
-            let Some(source) = self.plan.sources.get(self.reading.start).filter(|_| !self.reading.is_empty()) else {
+            if self.reading.is_empty() {
+                return Ok(None);
+            }
+            let Some(source) = self.plan.sources.get(self.reading.start) else {
                 return Ok(None);
             };
             let path = || FileName::new(source.sizes.base, Kind::Log).path(&self.plan.dir);
@@ -359,7 +362,8 @@ impl Cleaning {
         let filter = Filter::new(indexing, &aborted, producers.clone(), self.how.now, self.how.delete_retention_ms)
             .keeping_markers(self.plan.keeps_markers);
         self.stage = Some(Stage::Filtering(Box::new(filter)));
-        (self.scan, self.reading) = (None, 0..0);
+        self.scan = None;
+        self.reading = 0..0;
         self.read_epoch = LeaderEpoch::NONE;
     }
 
@@ -410,7 +414,9 @@ impl Cleaning {
         }
         segment.time.finish();
         let mut markers = AbortedTransactions::new();
-        aborted.iter().for_each(|aborted| markers.push(*aborted));
+        for aborted in aborted.iter() {
+            markers.push(*aborted);
+        }
         let mut files: Vec<_> = INDEXES.into_iter().map(|kind| (kind, segment.print_index(kind))).collect();
         files.extend(markers.print(segment.offsets()).map(|bytes| (Kind::TxnIndex, bytes)));
         for (kind, bytes) in &files {

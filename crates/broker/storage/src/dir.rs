@@ -130,8 +130,8 @@ impl LogDir {
         let clean = dir.take_clean().await?;
         let properties = match dir.text(META_PROPERTIES).await? {
             None => None,
-            Some(text) => Some(MetaProperties::parse(&text).map_err(|why| {
-                let why = describe_damage(&text, why);
+            Some(text) => Some(text.parse::<MetaProperties>().map_err(|why| {
+                let why = describe_damage(&text, why.to_string());
                 malformed(
                     META_PROPERTIES,
                     format!(
@@ -153,7 +153,8 @@ impl LogDir {
         let mut partitions = Vec::new();
         let mut to_delete = Vec::new();
         for entry in dir.disk.list("").await.map_err(|error| DiskError::new("list", "", None, error))? {
-            match DirKind::parse(&entry.name).filter(|_| entry.is_dir) {
+            let kind = if entry.is_dir { DirKind::parse(&entry.name) } else { None };
+            match kind {
                 Some(DirKind::Partition(partition)) => {
                     let (topic_id, damage) = match dir.topic_id(&entry.name).await {
                         Err(OpenError::Malformed { why, .. }) => (None, Some(why)),

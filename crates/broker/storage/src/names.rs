@@ -62,7 +62,10 @@ impl FileName {
             .unwrap_or((name, Mark::None));
         let (digits, kind) = KINDS.iter().find_map(|(kind, suffix)| Some((name.strip_suffix(suffix)?, *kind)))?;
         let plain = digits.len() == 20 && digits.bytes().all(|byte| byte.is_ascii_digit());
-        let base = digits.parse().ok().filter(|_| plain)?;
+        if !plain {
+            return None;
+        }
+        let base = digits.parse().ok()?;
         Some(Self { base: Offset(base), kind, mark })
     }
 
@@ -146,7 +149,10 @@ impl DirKind {
         }
         let (topic, partition) = name.rsplit_once('-')?;
         let digits = !partition.is_empty() && partition.bytes().all(|byte| byte.is_ascii_digit());
-        let partition = partition.parse().ok().filter(|_| digits && !topic.is_empty())?;
+        if !digits || topic.is_empty() {
+            return None;
+        }
+        let partition = partition.parse().ok()?;
         Some(Self::Partition(TopicPartition::new(topic, partition)))
     }
 }

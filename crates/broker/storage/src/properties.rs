@@ -1,5 +1,7 @@
 //! `meta.properties`, which names the owner of a log directory.
 
+use std::str::FromStr;
+
 use protocol::{NodeId, Uuid};
 
 /// The content of `meta.properties`, version 1.
@@ -13,36 +15,60 @@ pub struct MetaProperties {
     pub directory_id: Option<Uuid>,
 }
 
-impl MetaProperties {
+/// Why a text is not a `meta.properties`.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum PropertiesError {
+    #[error("`{line}` is no property")]
+    NoProperty { line: String },
+    #[error("{key} is `{value}`")]
+    WrongValue { key: &'static str, value: String },
+    #[error("version is `{version}`, not `1`")]
+    UnknownVersion { version: String },
+    #[error("{key} is missing")]
+    Missing { key: &'static str },
+}
+
+impl FromStr for MetaProperties {
+    type Err = PropertiesError;
+
     /// Reads Java properties: with comments, keys in any order, and unknown keys.
-    pub fn parse(text: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self, PropertiesError> {
         let mut version = None;
         let mut cluster_id = None;
         let mut node_id = None;
         let mut directory_id = None;
         for line in text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with(['#', '!'])) {
-            let (key, value) = line.split_once('=').ok_or_else(|| format!("`{line}` is no property"))?;
+            let (key, value) =
+                line.split_once('=').ok_or_else(|| PropertiesError::NoProperty { line: line.to_owned() })?;
             let key = key.trim_end();
             let value = unescaped(value.trim_start());
             match key {
                 "version" => version = Some(value),
                 "cluster.id" => cluster_id = Some(value),
-                "node.id" => node_id = Some(value.parse().map_err(|_| format!("node.id is `{value}`"))?),
-                "directory.id" => {
-                    directory_id = Some(Uuid::parse(&value).ok_or_else(|| format!("directory.id is `{value}`"))?);
-                }
+                "node.id" => match value.parse() {
+                    Ok(id) => node_id = Some(id),
+                    Err(_) => return Err(PropertiesError::WrongValue { key: "node.id", value }),
+                },
+                "directory.id" => match Uuid::parse(&value) {
+                    Some(id) => directory_id = Some(id),
+                    None => return Err(PropertiesError::WrongValue { key: "directory.id", value }),
+                },
                 _ => {}
             }
         }
         match version.as_deref() {
             Some("1") => {}
-            Some(other) => return Err(format!("version is `{other}`, not `1`")),
-            None => return Err("version is missing".to_owned()),
+            Some(other) => return Err(PropertiesError::UnknownVersion { version: other.to_owned() }),
+            None => return Err(PropertiesError::Missing { key: "version" }),
         }
-        let cluster_id = cluster_id.ok_or("cluster.id is missing")?;
-        Ok(Self { cluster_id, node_id: NodeId(node_id.ok_or("node.id is missing")?), directory_id })
+        let cluster_id = cluster_id.ok_or(PropertiesError::Missing { key: "cluster.id" })?;
+        let node_id = node_id.ok_or(PropertiesError::Missing { key: "node.id" })?;
+        Ok(Self { cluster_id, node_id: NodeId(node_id), directory_id })
     }
+}
 
+impl MetaProperties {
     /// The text form. Kafka writes the date into the comment, but there is no clock here.
     pub fn print(&self) -> String {
         let directory = self.directory_id.map_or(String::new(), |id| format!("directory.id={id}\n"));
@@ -57,7 +83,11 @@ fn escaped(value: &str) -> String {
         match letter {
             '\\' => out.push_str("\\\\"),
             ' '..='~' => out.push(letter),
-            _ => letter.encode_utf16(&mut [0; 2]).iter().for_each(|unit| out.push_str(&format!("\\u{unit:04X}"))),
+            _ => {
+                for unit in letter.encode_utf16(&mut [0; 2]).iter() {
+                    out.push_str(&format!("\\u{unit:04X}"));
+                }
+            }
         }
     }
     out
@@ -102,11 +132,11 @@ mod tests {
     #[test]
     fn kafkas_own_file_reads_and_prints_back() {
         let text = "#\n#Mon Nov 23 03:48:58 UTC 2026\nnode.id=1\ndirectory.id=g5t45Z7bvLLZ5Tn5cmY4Ww\nversion=1\ncluster.id=CyyNPQJOccbdylxLK58FcA\n";
-        let read = MetaProperties::parse(text).unwrap();
+        let read = MetaProperties::from_str(text).unwrap();
         assert_eq!((read.node_id, read.cluster_id.as_str()), (NodeId(1), "CyyNPQJOccbdylxLK58FcA"));
-        assert_eq!(MetaProperties::parse(&read.print()), Ok(read));
-        assert_eq!(MetaProperties::parse("version=1\ncluster.id=x").unwrap_err(), "node.id is missing");
-        assert_eq!(MetaProperties::parse("version=2").unwrap_err(), "version is `2`, not `1`");
+        assert_eq!(MetaProperties::from_str(&read.print()), Ok(read));
+        assert_eq!(MetaProperties::from_str("version=1\ncluster.id=x").unwrap_err().to_string(), "node.id is missing");
+        assert_eq!(MetaProperties::from_str("version=2").unwrap_err().to_string(), "version is `2`, not `1`");
     }
 
     #[test]
@@ -115,11 +145,11 @@ mod tests {
             let of = MetaProperties { cluster_id: id.to_owned(), node_id: NodeId(1), directory_id: None };
             let text = of.print();
             assert!(text.is_ascii(), "Java reads these files as Latin-1: {text}");
-            assert_eq!(MetaProperties::parse(&text), Ok(of));
+            assert_eq!(text.parse::<MetaProperties>(), Ok(of));
         }
         let kafkas = r"version=1
 node.id=1
 cluster.id=a\:b\u00fc\\c";
-        assert_eq!(MetaProperties::parse(kafkas).unwrap().cluster_id, r"a:bü\c");
+        assert_eq!(MetaProperties::from_str(kafkas).unwrap().cluster_id, r"a:bü\c");
     }
 }

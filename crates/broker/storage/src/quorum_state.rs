@@ -2,6 +2,7 @@
 //! whole.
 
 use std::io;
+use std::str::FromStr;
 
 use protocol::{Chunks, LeaderEpoch, NodeId, Uuid};
 use runtime::Disk;
@@ -59,13 +60,27 @@ struct AnyVersion {
     data_version: i16,
 }
 
-impl QuorumState {
+/// Why a text is not a `quorum-state`.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum QuorumStateError {
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+    #[error("votedDirectoryId is `{id}`")]
+    WrongDirectory { id: String },
+    #[error("data_version is {version}, neither 0 nor 1")]
+    UnknownVersion { version: i16 },
+}
+
+impl FromStr for QuorumState {
+    type Err = QuorumStateError;
+
     /// Reads the JSON form.
-    pub fn parse(text: &str) -> Result<Self, String> {
-        let any: AnyVersion = serde_json::from_str(text).map_err(|error| error.to_string())?;
+    fn from_str(text: &str) -> Result<Self, QuorumStateError> {
+        let any: AnyVersion = serde_json::from_str(text)?;
         match any.data_version {
             0 => {
-                let read: Version0 = serde_json::from_str(text).map_err(|error| error.to_string())?;
+                let read: Version0 = serde_json::from_str(text)?;
                 Ok(Self {
                     leader: NodeId(read.leader_id),
                     epoch: LeaderEpoch(read.leader_epoch),
@@ -75,20 +90,23 @@ impl QuorumState {
                 })
             }
             1 => {
-                let read: Version1 = serde_json::from_str(text).map_err(|error| error.to_string())?;
+                let read: Version1 = serde_json::from_str(text)?;
                 let id = &read.voted_directory_id;
                 Ok(Self {
                     leader: NodeId(read.leader_id),
                     epoch: LeaderEpoch(read.leader_epoch),
                     voted: NodeId(read.voted_id),
-                    voted_directory: Uuid::parse(id).ok_or_else(|| format!("votedDirectoryId is `{id}`"))?,
+                    voted_directory: Uuid::parse(id)
+                        .ok_or_else(|| QuorumStateError::WrongDirectory { id: id.clone() })?,
                     voters: None,
                 })
             }
-            other => Err(format!("data_version is {other}, neither 0 nor 1")),
+            version => Err(QuorumStateError::UnknownVersion { version }),
         }
     }
+}
 
+impl QuorumState {
     /// The JSON form, as Kafka prints it.
     pub fn print(&self) -> String {
         let printed = match &self.voters {
@@ -138,8 +156,8 @@ impl QuorumStateFile {
             Err(error) => return Err(DiskError::new("read", self.path.as_str(), None, error).into()),
         };
         let text = String::from_utf8_lossy(&bytes);
-        let state = QuorumState::parse(&text).map_err(|why| {
-            let why = describe_damage(&text, why);
+        let state = text.parse::<QuorumState>().map_err(|why| {
+            let why = describe_damage(&text, why.to_string());
             format!(
                 "{why}\n  it says whom this controller has voted for: once the other controllers have a leader, remove the file and start \
                  again; the vote of then counts no more"
@@ -165,10 +183,10 @@ mod tests {
         let static_voters = r#"{"clusterId":"","leaderId":1,"leaderEpoch":5,"votedId":-1,"appliedOffset":0,"currentVoters":[{"voterId":1},{"voterId":2},{"voterId":3}],"data_version":0}"#;
         let dynamic = r#"{"leaderId":2,"leaderEpoch":3,"votedId":2,"votedDirectoryId":"3OgYLTKYr4_fuM3qV3Hbqg","data_version":1}"#;
         for text in [static_voters, dynamic] {
-            assert_eq!(QuorumState::parse(text).unwrap().print(), text);
+            assert_eq!(QuorumState::from_str(text).unwrap().print(), text);
         }
-        assert_eq!(QuorumState::parse(dynamic).unwrap().voted, NodeId(2));
-        assert!(QuorumState::parse(r#"{"data_version":2}"#).unwrap_err().contains("neither 0 nor 1"));
-        assert!(QuorumState::parse("").is_err());
+        assert_eq!(QuorumState::from_str(dynamic).unwrap().voted, NodeId(2));
+        assert!(QuorumState::from_str(r#"{"data_version":2}"#).unwrap_err().to_string().contains("neither 0 nor 1"));
+        assert!(QuorumState::from_str("").is_err());
     }
 }

@@ -34,14 +34,15 @@ pub fn admission(
         || listener == config.broker_listener_name && config.client_listeners().count() > 1;
     let span = quotas.window.span();
     let mut admission = Admission::default();
-    let of_host = image.has_quotas().then(|| image.access().quotas.of_address(host)).flatten().filter(|_| !is_of_nodes);
+    let of_host = if image.has_quotas() && !is_of_nodes { image.access().quotas.of_address(host) } else { None };
     admission.refusal =
         of_host.map(|rate| quota("", Some(host.into()), rate).try_add(1).min(span)).filter(|it| !it.is_zero());
     if own("max.connections").is_some_and(|max| others as f64 >= max) {
         admission.refusal = Some(Duration::ZERO);
     }
     if admission.refusal.is_none() {
-        let rates = [(listener, own(RATE)), ("", limit(RATE).filter(|_| !is_of_nodes))];
+        let of_broker = if is_of_nodes { None } else { limit(RATE) };
+        let rates = [(listener, own(RATE)), ("", of_broker)];
         let waits = rates.into_iter().filter_map(|(name, rate)| Some(quota(name, None, rate?).add(1)));
         admission.pause = waits.max().unwrap_or_default().min(span);
     }

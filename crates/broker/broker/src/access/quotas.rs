@@ -47,7 +47,8 @@ struct Used {
 
 impl ClientQuotas {
     pub fn new(env: &Env, config: &Config, image: ImageCell) -> Arc<Self> {
-        let (window, of_mutations) = (window(config, "quota"), window(config, "controller.quota"));
+        let of_mutations = window(config, "controller.quota");
+        let window = window(config, "quota");
         Arc::new(Self {
             env: env.clone(),
             image,
@@ -70,8 +71,10 @@ impl ClientQuotas {
     pub fn of(self: &Arc<Self>, key: Key, context: &RequestContext) -> Option<Quota> {
         let image = self.exist().then(|| self.image.load())?;
         let user = Str::from(context.principal.split_once(':')?.1);
-        let (limit, (user, id)) = image.access().quotas.of_client(key, &user, &context.client_id)?;
-        let user = user.filter(|_| !instrument::planted!(default_quota_shared));
+        let (limit, (mut user, id)) = image.access().quotas.of_client(key, &user, &context.client_id)?;
+        if user.is_some() && instrument::planted!(default_quota_shared) {
+            user = None;
+        }
         let id = id.or_else(|| instrument::planted!(quota_per_client_id).then(|| context.client_id.clone()));
         Some(self.quota(key, (user, id.map(|id| format!("{:.ID_LETTERS_MAX$}", &*id).into())), limit))
     }
@@ -136,7 +139,8 @@ impl Quota {
 
     fn with(&self, count: impl FnOnce(Monotonic, &mut (Rate, Option<Bucket>)) -> Duration) -> Duration {
         let mut used = lock(&self.all.used);
-        let (now, window) = (self.all.env.mono(), self.all.window);
+        let now = self.all.env.mono();
+        let window = self.all.window;
         if used.next_sweep <= now {
             used.next_sweep = now + window.whole();
             used.accounts.retain(|_, (rate, bucket)| {
@@ -145,6 +149,7 @@ impl Quota {
         }
         let (key, (user, id)) = self.account.clone();
         let has_room = used.accounts.len() < ACCOUNTS_MAX || used.accounts.contains_key(&self.account);
-        count(now, used.accounts.entry((key, (user, id.filter(|_| has_room)))).or_default())
+        let id = if has_room { id } else { None };
+        count(now, used.accounts.entry((key, (user, id))).or_default())
     }
 }

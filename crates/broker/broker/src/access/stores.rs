@@ -24,7 +24,9 @@ pub fn subscriber(node: NodeId, security: Arc<NodeSecurity>) -> Subscriber {
         for listener in security.encrypted() {
             match security.reread(listener, &set) {
                 Ok(ends) => {
-                    ends.into_iter().for_each(|(place, new)| place.replace(new));
+                    for (place, new) in ends {
+                        place.replace(new);
+                    }
                     tracing::info!(listener, "read the key store and the trust store again");
                 }
                 Err(mistake) => tracing::warn!(listener, "the former certificates stay: {mistake}"),

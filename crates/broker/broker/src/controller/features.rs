@@ -44,9 +44,9 @@ pub(super) async fn update(
                 return Some(checked);
             }
             if !validate_only {
-                return match quorum.name_voters().await {
+                return match quorum.raise_kraft_version().await {
                     Ok(()) => Some(Request::UpdateFeatures(request).refused(ErrorCode::NotController)),
-                    Err(why) => refused(&why),
+                    Err(why) => refused(&why.to_string()),
                 };
             }
         }

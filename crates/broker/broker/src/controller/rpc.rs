@@ -114,7 +114,9 @@ impl Rpc {
         elsewhere: Option<Elsewhere>,
     ) -> ServiceResponse {
         let Ok(request) = frame.decode::<R>(context.api_version) else { return ServiceResponse::CLOSE };
-        let (context, body, committed) = (context.clone(), frame.body(), self.controller.change_access(request));
+        let context = context.clone();
+        let body = frame.body();
+        let committed = self.controller.change_access(request);
         ServiceResponse::later(async move {
             let response = committed.await;
             elsewhere.inspect(|it| it.set(response.is_none()));

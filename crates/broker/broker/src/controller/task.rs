@@ -66,10 +66,11 @@ pub fn machine_config(config: &Config, cluster_id: Str) -> machine::Config {
         cluster_id,
         session_timeout: Config::ms(numbers.broker_session_timeout_ms),
         idle_interval: positive(numbers.metadata_max_idle_interval_ms),
-        leader_imbalance_check_interval: positive(
-            numbers.leader_imbalance_check_interval_seconds.saturating_mul(1_000),
-        )
-        .filter(|_| config.auto_leader_rebalance_enable),
+        leader_imbalance_check_interval: if config.auto_leader_rebalance_enable {
+            positive(numbers.leader_imbalance_check_interval_seconds.saturating_mul(1_000))
+        } else {
+            None
+        },
         num_partitions: i32::try_from(numbers.num_partitions).unwrap_or(i32::MAX),
         default_replication_factor: i16::try_from(numbers.default_replication_factor).unwrap_or(i16::MAX),
         delete_topic_enable: config.delete_topic_enable,
@@ -101,7 +102,10 @@ pub fn start_with(env: &Env, config: &Config, cluster_id: Str, found: Found) -> 
     let (post, inbox) = inbox(usize::MAX);
     let mut machine = machine_config(config, cluster_id);
     // The machine need not wait for the session of a broker in this process if no other controller votes.
-    machine.lone_broker = found.incarnation.filter(|_| found.is_alone).map(|own| (config.node_id, own));
+    machine.lone_broker = match found.incarnation {
+        Some(own) if found.is_alone => Some((config.node_id, own)),
+        _ => None,
+    };
     if let Some(formatted) = found.formatted {
         machine.bootstrap = bootstrap::opening(formatted, config.numbers.min_insync_replicas);
     }
@@ -154,7 +158,9 @@ impl Driver {
                 None => return,
             }
         }
-        early.into_iter().for_each(|message| self.handle(message));
+        for message in early {
+            self.handle(message);
+        }
         loop {
             let due = self.machine.deadline().unwrap_or(Monotonic::NEVER);
             // The clock is checked first: an inbox that is never empty must not keep sessions alive.
@@ -244,7 +250,9 @@ impl Driver {
     fn confirm_access_changes(&mut self) {
         if !self.access_changes.is_empty() {
             let committed = self.access_changes.committed(self.machine.view().committed.plus(1));
-            committed.into_iter().for_each(|requester| requester.send(()).unwrap_or_default());
+            for requester in committed {
+                requester.send(()).unwrap_or_default();
+            }
         }
     }
 
@@ -269,7 +277,9 @@ impl Driver {
                     let values = records.iter().map(|record| version.framed(record)).collect();
                     let quorum = self.quorum.as_ref().expect("waited for at the start");
                     quorum.propose(epoch, ticket.0, values);
-                    replies.into_iter().for_each(|reply| self.replies.push(last, reply));
+                    for reply in replies {
+                        self.replies.push(last, reply);
+                    }
                 }
                 Effect::Reply { to, response, after } if after.is_none() => self.respond(to, response),
                 Effect::Reply { to, response, after } => self.replies.push(after, (to, response)),

@@ -55,7 +55,9 @@ pub async fn run(node: NodeId, shared: Shared, mut channel: ControllerChannel, m
             }
             Attempt::Hopeless(error) => {
                 tracing::error!(%error, "the request to alter partitions cannot be sent");
-                std::mem::take(&mut waiting).into_values().for_each(|alter| (alter.done)(AlterResponse::Unknown));
+                for alter in std::mem::take(&mut waiting).into_values() {
+                    (alter.done)(AlterResponse::Unknown);
+                }
                 continue;
             }
             Attempt::Again => {}

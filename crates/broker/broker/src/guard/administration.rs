@@ -25,7 +25,9 @@ pub fn create_topics(call: &Call<'_>) -> Guarded {
             response.topics.iter_mut().filter(|it| it.error_code == 0 && !rights.has(DescribeConfigs, Topic, &it.name))
         {
             topic.topic_config_error_code = Topic.refusal().code();
-            (topic.num_partitions, topic.replication_factor, topic.configs) = (-1, -1, Some(Vec::new()));
+            topic.num_partitions = -1;
+            topic.replication_factor = -1;
+            topic.configs = Some(Vec::new());
         }
     }))
 }

@@ -50,7 +50,8 @@ impl Call<'_> {
         }
         let mut all: Vec<_> = entries(&mut request).drain(..).map(Some).collect();
         let version = self.context.api_version;
-        let (mut allowed, mut refused) = (None, Vec::new());
+        let mut allowed = None;
+        let mut refused = Vec::new();
         for (code, indexes) in by_code {
             *entries(&mut request) = indexes.into_iter().filter_map(|index| all[index].take()).collect();
             let Ok(part) = request.to_chunks(version) else { return ServiceResponse::CLOSE };
@@ -72,7 +73,8 @@ impl Call<'_> {
         response: ServiceResponse,
         change: impl FnOnce(&mut M, &Rights) + Send + 'static,
     ) -> ServiceResponse {
-        let (context, rights) = (self.context.clone(), self.rights.clone());
+        let context = self.context.clone();
+        let rights = self.rights.clone();
         response.map(Box::new(move |reply| {
             let Some(mut response) = decoded(reply, context.api_version) else { return Reply::Close };
             change(&mut response, &rights);

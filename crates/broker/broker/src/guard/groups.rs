@@ -109,7 +109,9 @@ pub fn describe(call: &Call<'_>) -> Guarded {
     let response =
         call.each(request, |it| &mut it.groups, |it| &mut it.groups, |it| call.rights.need(Describe, Group, it));
     Ok(call.amend(response, |response: &mut DescribeGroupsResponse, rights| {
-        response.groups.iter_mut().for_each(|it| rights.limit(&mut it.authorized_operations, Group, &it.group_id));
+        for it in &mut response.groups {
+            rights.limit(&mut it.authorized_operations, Group, &it.group_id);
+        }
     }))
 }
 

@@ -34,7 +34,8 @@ pub fn metered(call: &Call<'_>, role: Role, quotas: &Arc<ClientQuotas>) -> Servi
         return response;
     }
     if api == ApiKey::Produce && quotas.env.observed() {
-        let (principal, client_id) = (context.principal.clone(), context.client_id.clone());
+        let principal = context.principal.clone();
+        let client_id = context.client_id.clone();
         quotas.env.report(Fact::ProduceTaken { principal, client_id, bytes: call.frame.whole().len() });
     }
     let bytes = (api == ApiKey::Produce).then(|| quotas.of(Key::Produce, context)).flatten();
@@ -42,7 +43,9 @@ pub fn metered(call: &Call<'_>, role: Role, quotas: &Arc<ClientQuotas>) -> Servi
     if wait.is_zero() && strict_from(api).is_none() {
         return response;
     }
-    let (context, feedback, env) = (context.clone(), Arc::clone(call.frame.feedback()), quotas.env.clone());
+    let context = context.clone();
+    let feedback = Arc::clone(call.frame.feedback());
+    let env = quotas.env.clone();
     let feedback = if instrument::planted!(throttle_without_mute) { Arc::default() } else { feedback };
     feedback.mute_until(env.mono() + wait);
     response.map(Box::new(move |reply| {
@@ -56,7 +59,8 @@ pub fn metered(call: &Call<'_>, role: Role, quotas: &Arc<ClientQuotas>) -> Servi
 pub(super) fn with_wait(context: &RequestContext, reply: Reply, wait: Duration) -> (Reply, Duration) {
     let Reply::Response(body) = reply else { return (reply, wait) };
     let mut ms = i32::try_from(wait.as_millis()).unwrap_or(i32::MAX);
-    let (mut input, version) = (Decoder::new(body.clone()), context.api_version);
+    let mut input = Decoder::new(body.clone());
+    let version = context.api_version;
     macro_rules! raise {
         ($($request:ident)*) => {
             match context.api_key {

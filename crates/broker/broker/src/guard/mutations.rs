@@ -33,7 +33,8 @@ pub fn metered(call: &Call<'_>, quota: &Quota, image: &Image, default: i64) -> S
         Ok(())
     };
     let response = each_topic(call, image, default, &take).unwrap_or_else(|code| call.refuse(code));
-    let (context, wait) = (call.context.clone(), wait.get());
+    let context = call.context.clone();
+    let wait = wait.get();
     response.map(Box::new(move |reply| with_wait(&context, reply, wait).0))
 }
 

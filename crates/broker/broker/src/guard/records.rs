@@ -27,8 +27,10 @@ pub fn produce(call: &Call<'_>) -> Guarded {
     let mut batches = request.topic_data.iter().flat_map(|it| &it.partition_data).filter_map(|it| it.records.clone());
     let is_transactional =
         |it: Chunks| single(it, call.context.api_version).is_ok_and(|it| it.header.attributes.is_transactional());
-    let transaction = request.transactional_id.as_ref().filter(|_| batches.any(is_transactional));
-    let of_transaction = transaction.map_or(Ok(()), |id| call.rights.need(Write, TransactionalId, id));
+    let of_transaction = match &request.transactional_id {
+        Some(id) if batches.any(is_transactional) => call.rights.need(Write, TransactionalId, id),
+        _ => Ok(()),
+    };
     let response = call.each(
         request,
         |it| &mut it.topic_data,
@@ -72,7 +74,10 @@ pub fn hide_topics(rights: &Rights, request: &MetadataRequest, Outcome { respons
     response.topics.retain(|topic| keeps_all || topic.name.as_ref().is_some_and(|name| rights.sees_topic(name)));
     for topic in &mut response.topics {
         // By id, an entry with an error repeats only the request.
-        let Some(name) = topic.name.clone().filter(|_| !by_id || topic.error_code == 0) else { continue };
+        if by_id && topic.error_code != 0 {
+            continue;
+        }
+        let Some(name) = topic.name.clone() else { continue };
         let mut decision = rights.need(Describe, Topic, &name);
         if decision.is_ok() && missing.contains(&name) {
             decision = if rights.has_on_cluster(Create) { Ok(()) } else { rights.need(Create, Topic, &name) };

@@ -78,7 +78,9 @@ pub fn describe(call: &Call<'_>) -> Guarded {
         |id| call.rights.need(Describe, TransactionalId, id),
     );
     Ok(call.amend(response, |response: &mut DescribeTransactionsResponse, rights| {
-        response.transaction_states.iter_mut().for_each(|state| state.topics.retain(|it| rights.sees_topic(&it.topic)));
+        for state in &mut response.transaction_states {
+            state.topics.retain(|it| rights.sees_topic(&it.topic));
+        }
     }))
 }
 

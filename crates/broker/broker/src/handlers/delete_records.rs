@@ -80,7 +80,9 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: DeleteRe
                 Err(_) => {
                     // Each shard now responds with the present state of its partitions.
                     until = protocol::Monotonic::NEVER;
-                    requested.iter().for_each(|shard| broker.shards.post(*shard, ShardMessage::EndDeletions(id)));
+                    for shard in requested.iter() {
+                        broker.shards.post(*shard, ShardMessage::EndDeletions(id));
+                    }
                 }
             }
         }

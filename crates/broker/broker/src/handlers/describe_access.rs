@@ -110,7 +110,9 @@ fn problem_of(wanted: &[ComponentData]) -> Option<(ErrorCode, &'static str)> {
 
 pub fn users(access: &Access, request: &DescribeUserScramCredentialsRequest) -> DescribeUserScramCredentialsResponse {
     let mut times = BTreeMap::<&Str, usize>::new();
-    request.users.iter().flatten().for_each(|user| *times.entry(&user.name).or_default() += 1);
+    for user in request.users.iter().flatten() {
+        *times.entry(&user.name).or_default() += 1;
+    }
     if times.is_empty() {
         times.extend(access.users.keys().map(|name| (name, 1)));
     }

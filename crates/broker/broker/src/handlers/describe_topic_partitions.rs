@@ -169,8 +169,18 @@ mod tests {
         Image::new().apply(Offset(0), LeaderEpoch(1), &records).0
     }
 
-    /// Topics with their error codes and partitions, and the start of the next page.
-    type Page = (Vec<(String, i16, Vec<i32>)>, Option<(String, i32)>);
+    struct Page {
+        topics: Vec<Listed>,
+        /// The start of the next page.
+        next: Option<(String, i32)>,
+    }
+
+    #[derive(PartialEq, Eq, Debug)]
+    struct Listed {
+        name: String,
+        code: i16,
+        partitions: Vec<i32>,
+    }
 
     fn ask(topics: &[&str], limit: i32, cursor: Option<(&str, i32)>) -> Page {
         let request = DescribeTopicPartitionsRequest {
@@ -186,10 +196,10 @@ mod tests {
         let response = handle(&image(), "PLAINTEXT", 2000, &request);
         let topics = response.topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|partition| partition.partition_index).collect();
-            (topic.name.as_deref().unwrap_or("").to_owned(), topic.error_code, partitions)
+            Listed { name: topic.name.as_deref().unwrap_or("").to_owned(), code: topic.error_code, partitions }
         });
         let next = response.next_cursor.map(|cursor| (cursor.topic_name.to_string(), cursor.partition_index));
-        (topics.collect(), next)
+        Page { topics: topics.collect(), next }
     }
 
     #[test]
@@ -198,9 +208,9 @@ mod tests {
         let mut cursor = None;
         let mut pages = 0;
         loop {
-            let (topics, next) =
+            let Page { topics, next } =
                 ask(&[], 2, cursor.as_ref().map(|(name, index): &(String, i32)| (name.as_str(), *index)));
-            for (name, code, partitions) in topics {
+            for Listed { name, code, partitions } in topics {
                 assert_eq!(code, 0);
                 seen.extend(partitions.into_iter().map(|partition| (name.clone(), partition)));
             }
@@ -216,17 +226,17 @@ mod tests {
 
     #[test]
     fn unknown_topics_are_reported_if_they_were_named() {
-        let (topics, next) = ask(&["b", "a", "x y"], 0, None);
-        assert_eq!(topics, [("a".to_owned(), 0, vec![0])]);
+        let Page { topics, next } = ask(&["b", "a", "x y"], 0, None);
+        assert_eq!(topics, [Listed { name: "a".to_owned(), code: 0, partitions: vec![0] }]);
         assert_eq!(next, Some(("a".to_owned(), 1)), "a limit of nothing still gives one");
-        let (topics, _) = ask(&["b", "a", "x y"], 9, Some(("a", 2)));
-        assert_eq!(topics[0], ("a".to_owned(), 0, vec![2]));
-        assert_eq!((topics[1].1, topics[2].1), (3, 17));
+        let Page { topics, .. } = ask(&["b", "a", "x y"], 9, Some(("a", 2)));
+        assert_eq!(topics[0], Listed { name: "a".to_owned(), code: 0, partitions: vec![2] });
+        assert_eq!((topics[1].code, topics[2].code), (3, 17));
     }
 
     #[test]
     fn an_invalid_cursor_is_an_invalid_request() {
-        assert_eq!(ask(&["a"], 9, Some(("c", 0))).0[0].1, 42);
-        assert_eq!(ask(&["a"], 9, Some(("a", -1))).0[0].1, 42);
+        assert_eq!(ask(&["a"], 9, Some(("c", 0))).topics[0].code, 42);
+        assert_eq!(ask(&["a"], 9, Some(("a", -1))).topics[0].code, 42);
     }
 }

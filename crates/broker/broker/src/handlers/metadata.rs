@@ -61,21 +61,25 @@ pub fn handle(image: &Image, requester: Requester<'_>, request: &MetadataRequest
         Some(topics) if topics.is_empty() && requester.version == 0 => lookup.all(),
         Some(topics) if topics.iter().any(|topic| !topic.topic_id.is_zero()) => {
             if requester.version < 12 {
-                topics.iter().for_each(|topic| {
+                for topic in topics {
                     let name = topic.name.clone().unwrap_or_default();
                     lookup.refuse(Some(name), topic.topic_id, ErrorCode::InvalidRequest);
-                });
+                }
             } else {
                 // If the request names any topic by its id, only ids count, and the response contains no names.
                 let ids: BTreeSet<Uuid> =
                     topics.iter().map(|topic| topic.topic_id).filter(|id| !id.is_zero()).collect();
-                ids.into_iter().for_each(|id| lookup.by_id(id));
+                for id in ids {
+                    lookup.by_id(id);
+                }
             }
         }
-        Some(topics) if topics.iter().any(|topic| topic.name.is_none()) => topics.iter().for_each(|topic| {
-            let name = topic.name.clone().unwrap_or_default();
-            lookup.refuse(Some(name), topic.topic_id, ErrorCode::InvalidRequest);
-        }),
+        Some(topics) if topics.iter().any(|topic| topic.name.is_none()) => {
+            for topic in topics {
+                let name = topic.name.clone().unwrap_or_default();
+                lookup.refuse(Some(name), topic.topic_id, ErrorCode::InvalidRequest);
+            }
+        }
         Some(topics) => {
             let may_create = requester.auto_create && (requester.version < 4 || request.allow_auto_topic_creation);
             let mut seen = BTreeSet::new();
@@ -88,7 +92,9 @@ pub fn handle(image: &Image, requester: Requester<'_>, request: &MetadataRequest
     }
     let Lookup { mut topics, to_create, .. } = lookup;
     if request.include_topic_authorized_operations {
-        topics.iter_mut().for_each(|topic| topic.topic_authorized_operations = TOPIC_OPERATIONS);
+        for topic in topics.iter_mut() {
+            topic.topic_authorized_operations = TOPIC_OPERATIONS;
+        }
     }
     let response = MetadataResponse {
         brokers,
@@ -115,7 +121,9 @@ struct Lookup<'a> {
 impl Lookup<'_> {
     fn all(&mut self) {
         let image = self.image;
-        image.topics().for_each(|topic| self.found(topic));
+        for topic in image.topics() {
+            self.found(topic);
+        }
     }
 
     fn by_id(&mut self, id: Uuid) {

@@ -78,7 +78,7 @@ fn in_order(
         place.wait().await;
         let env = producing.broker.env.clone();
         let mut turn = Turn::begin(&env);
-        for (index, batch, rules) in std::mem::take(&mut producing.slow) {
+        for SlowBatch { index, batch, rules } in std::mem::take(&mut producing.slow) {
             turn.proceed(&env).await;
             let checked = match validate_if_quick(&batch, &rules) {
                 Some(checked) => checked,
@@ -120,8 +120,8 @@ struct Producing {
     /// For each request to a shard, the index of its partition in `partitions`.
     sent: SmallVec<[usize; 4]>,
     transaction: Option<Transactional>,
-    /// The batches that take too long to check on the task of the connection, with their indexes in `partitions`.
-    slow: Vec<(usize, Batch, Rules)>,
+    /// The batches that take too long to check on the task of the connection.
+    slow: Vec<SlowBatch>,
     /// How many more invalid records the response may list.
     listable: usize,
     /// How many more bytes the valid batches may have. Further ones are left for the producer to send again.
@@ -218,7 +218,7 @@ impl Producing {
             let has_time = index == 0 || index < Scale::TurnItems.limit(usize::MAX) && is_early();
             match has_time.then(|| validate_if_quick(&batch, &rules)).flatten() {
                 Some(checked) => self.checked(index, checked, requests),
-                None => self.slow.push((index, batch, rules)),
+                None => self.slow.push(SlowBatch { index, batch, rules }),
             }
         }
     }
@@ -255,7 +255,10 @@ impl Producing {
         {
             part.appended_at = batch.header.max_timestamp;
         }
-        let transaction = self.transaction.clone().filter(|_| is_transactional(&batch));
+        let transaction = match &self.transaction {
+            Some(transaction) if is_transactional(&batch) => Some(transaction.clone()),
+            _ => None,
+        };
         let request = ProducePart { part: self.sent.len(), partition: named.id, batch, transaction };
         requests.add(&self.broker.shards, named, request);
         self.sent.push(index);
@@ -457,4 +460,12 @@ fn node_endpoint(id: NodeId, endpoint: &::metadata::Endpoint, rack: Option<Str>)
         rack,
         ..Default::default()
     }
+}
+
+/// A batch that is still to be checked.
+struct SlowBatch {
+    /// Its index in `partitions`.
+    index: usize,
+    batch: Batch,
+    rules: Rules,
 }

@@ -42,11 +42,15 @@ impl<Q> ShardRequests<Q> {
     }
 
     pub(super) fn retain(&mut self, keep: impl Fn(&Q) -> bool) {
-        self.0.iter_mut().for_each(|requests| requests.retain(&keep));
+        for requests in &mut self.0 {
+            requests.retain(&keep);
+        }
     }
 
     pub(super) fn clear(&mut self) {
-        self.0.iter_mut().for_each(Vec::clear);
+        for requests in &mut self.0 {
+            requests.clear();
+        }
     }
 
     /// Sends one message to each shard that has requests, in the order of the shards.

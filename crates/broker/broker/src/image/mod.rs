@@ -203,7 +203,9 @@ impl Publisher {
                 high_watermark
             }
             ImageEvent::Replay { batches, high_watermark } => {
-                batches.iter().for_each(|batch| self.take(batch, leads));
+                for batch in batches.iter() {
+                    self.take(batch, leads);
+                }
                 high_watermark
             }
             ImageEvent::Write(writer) => {
@@ -256,7 +258,9 @@ impl Publisher {
             self.before = before;
         }
         if leads && self.env.observed() {
-            delta.changes.iter().filter_map(observation).for_each(|what| self.env.observe(what));
+            for what in delta.changes.iter().filter_map(observation) {
+                self.env.observe(what);
+            }
         }
         self.unpublished.changes.extend(delta.changes);
     }

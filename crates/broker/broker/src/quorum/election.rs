@@ -23,7 +23,10 @@ pub fn state_of(election: &Election, voters: &Voters) -> QuorumState {
         leader: election.leader.unwrap_or(NodeId::NONE),
         epoch: election.epoch,
         voted: election.voted.map_or(NodeId::NONE, |voter| voter.id),
-        voted_directory: election.voted.filter(|_| in_log).map_or(Uuid::ZERO, |voter| voter.directory),
+        voted_directory: match election.voted {
+            Some(voter) if in_log => voter.directory,
+            _ => Uuid::ZERO,
+        },
         voters: (!in_log).then(|| voters.keys().iter().map(|key| key.id).collect()),
     }
 }

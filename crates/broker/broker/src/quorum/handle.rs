@@ -17,7 +17,7 @@ use tokio::sync::oneshot;
 use transport::server::{Reply, RequestContext, RequestFrame, ServiceResponse};
 
 use super::committed::ProposalId;
-use super::message::{Message, Replied};
+use super::message::{Message, NameVotersError, Replied};
 use super::wire::Identity;
 use super::wire::describe::describe_refused;
 
@@ -78,11 +78,11 @@ impl Handle {
     }
 
     /// Raises `kraft.version` to 1, so that the metadata log names the voters from now on. This node, which must be the
-    /// leader, begins a new epoch with their names. `Err` contains the reason if that is not possible.
-    pub async fn name_voters(&self) -> Result<(), String> {
+    /// leader, begins a new epoch with their names.
+    pub(crate) async fn raise_kraft_version(&self) -> Result<(), NameVotersError> {
         let (reply, response) = oneshot::channel();
         self.post.post(Message::NameVoters { reply });
-        response.await.unwrap_or_else(|_| Err("the quorum has ended".to_owned()))
+        response.await.unwrap_or(Err(NameVotersError::Ended))
     }
 
     /// Asks the quorum to append `records` (framed values) as one atomic batch in `epoch`. [`HostEvent::Appended`] or

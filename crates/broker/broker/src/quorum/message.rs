@@ -1,7 +1,7 @@
 //! The messages of the quorum's task.
 
 use bytes::Bytes;
-use protocol::{Chunks, LeaderEpoch};
+use protocol::{Chunks, LeaderEpoch, NodeId};
 use raft::{Correlation, Failure, Request, Response, Snapshot};
 use runtime::DiskResult;
 use storage::DiskError;
@@ -33,7 +33,7 @@ pub enum Message {
     /// Asks for a description of the quorum.
     Describe { reply: oneshot::Sender<Option<raft::Description>> },
     /// Asks for `kraft.version` 1, at which the log names the voters.
-    NameVoters { reply: oneshot::Sender<Result<(), String>> },
+    NameVoters { reply: oneshot::Sender<Result<(), NameVotersError>> },
     /// The outcome of a request to another node.
     Outcome { correlation: Correlation, result: Result<Response, Failure> },
     /// The image has written a snapshot. `None` if it had nothing to write, or if the disk was full.
@@ -42,4 +42,15 @@ pub enum Message {
     PieceStored(Result<Stored, DiskError>),
     /// An operation of the log has completed.
     Disk(storage::Token, DiskResult),
+}
+
+/// Why the metadata log cannot begin to name the voters.
+#[derive(Debug, thiserror::Error)]
+pub enum NameVotersError {
+    #[error("this node does not lead the quorum")]
+    NotLeader,
+    #[error("controller {node} has not reported its directory yet")]
+    UnknownDirectory { node: NodeId },
+    #[error("the quorum has ended")]
+    Ended,
 }

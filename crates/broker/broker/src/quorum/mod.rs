@@ -29,6 +29,7 @@ mod message;
 mod open;
 mod peers;
 mod records;
+mod released;
 mod snapshots;
 mod survey;
 mod voters;

@@ -159,7 +159,9 @@ pub async fn open(
     if let Some(whole) = newest {
         let last = whole.state.snapshot.id.end.plus(-1);
         has_level = check_snapshot(last, &whole.state.records).map_err(unknown)?;
-        whole.voters.into_iter().for_each(|named| voters.note(last, named));
+        if let Some(named) = whole.voters {
+            voters.note(last, named);
+        }
         from = from.max(last.plus(1));
         state = Some(whole.state);
     }
@@ -216,7 +218,8 @@ async fn formatted(log_dir: &LogDir) -> Result<Option<Vec<MetadataRecord>>, Open
         Err(error) => return Err(OpenError::Format { path: FILE.to_owned(), why: error.to_string() }),
     };
     let damaged = |why: String| OpenError::Format { path: FILE.to_owned(), why };
-    let values = snapshots::read(SnapshotId::NOTHING, bytes).map_err(damaged)?.state.records;
+    let values =
+        snapshots::read(SnapshotId::NOTHING, bytes).map_err(|damage| damaged(damage.to_string()))?.state.records;
     match check_snapshot(Offset::NONE, &values) {
         Ok(true) => Ok(Some(values.iter().map(|value| records::decode_record(Offset::NONE, value)).collect())),
         Ok(false) => Err(damaged("it has no level of metadata.version".to_owned())),

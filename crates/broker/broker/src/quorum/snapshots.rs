@@ -6,9 +6,9 @@
 
 use bytes::Bytes;
 use instrument::Scale;
-use protocol::batch::{Batch, BatchBuilder, Batches, Codec, ControlRecord, ControlType};
+use protocol::batch::{Batch, BatchBuilder, BatchError, Batches, Codec, ControlRecord, ControlType};
 use protocol::messages::{SnapshotFooterRecord, SnapshotHeaderRecord, VotersRecord};
-use protocol::{Chunks, Offset, Timestamp};
+use protocol::{Chunks, LeaderEpoch, Offset, Timestamp};
 use raft::{Snapshot, SnapshotId};
 use storage::{DiskError, SnapshotFiles};
 
@@ -99,7 +99,7 @@ pub async fn store(
         match read(id, files.written(id).await?) {
             Ok(whole) => files.complete(id).await.map(|()| Stored::All(whole)),
             Err(why) => {
-                tracing::warn!(%id, why, "the leader's snapshot is damaged");
+                tracing::warn!(%id, why = why.to_string(), "the leader's snapshot is damaged");
                 files.abandon(id).await.map(|()| Stored::Nothing)
             }
         }
@@ -128,8 +128,25 @@ pub struct Whole {
     pub voters: Option<VotersRecord>,
 }
 
-/// Reads a whole snapshot. `Err` describes the damage.
-pub fn read(id: SnapshotId, bytes: Chunks) -> Result<Whole, String> {
+/// Why a snapshot cannot be read.
+#[derive(PartialEq, Eq, Debug, thiserror::Error)]
+pub enum Damage {
+    #[error(transparent)]
+    Batch(#[from] BatchError),
+    #[error("a batch at offset {offset} of epoch {epoch} is out of place")]
+    OutOfPlace { offset: Offset, epoch: LeaderEpoch },
+    #[error("an empty control batch")]
+    EmptyControlBatch,
+    #[error("it is empty")]
+    Empty,
+    #[error("it has no beginning")]
+    NoHeader,
+    #[error("it has no beginning or no end")]
+    Incomplete,
+}
+
+/// Reads a whole snapshot.
+pub fn read(id: SnapshotId, bytes: Chunks) -> Result<Whole, Damage> {
     let size = bytes.len() as u64;
     let mut timestamp = None;
     let mut voters = None;
@@ -137,40 +154,38 @@ pub fn read(id: SnapshotId, bytes: Chunks) -> Result<Whole, String> {
     let mut next = Offset::ZERO;
     let mut records = Vec::new();
     for batch in Batches::new(bytes) {
-        let batch = batch.and_then(|batch| batch.verify_crc().map(|()| batch)).map_err(|error| error.to_string())?;
+        let batch = batch?;
+        batch.verify_crc()?;
         let header = &batch.header;
         if complete || header.base_offset != next || header.leader_epoch != id.epoch {
-            return Err(format!(
-                "a batch at offset {} of epoch {} is out of place",
-                header.base_offset, header.leader_epoch
-            ));
+            return Err(Damage::OutOfPlace { offset: header.base_offset, epoch: header.leader_epoch });
         }
         next = header.next_offset();
         if header.is_control() {
-            voters = in_batch(&batch).map_err(|error| error.to_string())?.or(voters);
+            voters = in_batch(&batch)?.or(voters);
             match control(&batch)? {
                 (Some(ControlType::SnapshotFooter), _) => complete = true,
                 (_, stated) => timestamp = timestamp.or(stated),
             }
             continue;
         }
-        for record in batch.records().map_err(|error| error.to_string())? {
-            records.push(record.map_err(|error| error.to_string())?.value.unwrap_or_default());
+        for record in batch.records()? {
+            records.push(record?.value.unwrap_or_default());
         }
     }
     match timestamp {
         Some(timestamp) if complete => {
             Ok(Whole { state: State { snapshot: Snapshot { id, size, timestamp }, records }, voters })
         }
-        _ => Err("it has no beginning or no end".to_owned()),
+        _ => Err(Damage::Incomplete),
     }
 }
 
 /// The kind of the first record in a control batch, and the timestamp if that record is a header.
-fn control(batch: &Batch) -> Result<(Option<ControlType>, Option<Timestamp>), String> {
-    let mut records = batch.records().map_err(|error| error.to_string())?;
-    let first = records.next().ok_or("an empty control batch")?.map_err(|error| error.to_string())?;
-    let stated = match ControlRecord::decode(&first).map_err(|error| error.to_string())? {
+fn control(batch: &Batch) -> Result<(Option<ControlType>, Option<Timestamp>), Damage> {
+    let mut records = batch.records()?;
+    let first = records.next().ok_or(Damage::EmptyControlBatch)??;
+    let stated = match ControlRecord::decode(&first)? {
         Some(ControlRecord::SnapshotHeader(header)) => Some(Timestamp(header.last_contained_log_timestamp)),
         _ => None,
     };
@@ -193,7 +208,11 @@ pub async fn open(files: &SnapshotFiles) -> Result<(Vec<Snapshot>, Option<Whole>
             Ok(snapshot) => snapshots.push(snapshot),
             Err(why) => {
                 instrument::sometimes!("quorum_snapshot_damaged");
-                tracing::warn!(path = files.path(id), why, "a snapshot of the metadata is damaged, and not used");
+                tracing::warn!(
+                    path = files.path(id),
+                    why = why.to_string(),
+                    "a snapshot of the metadata is damaged, and not used"
+                );
             }
         }
     }
@@ -210,17 +229,21 @@ pub async fn founders(files: &SnapshotFiles) -> Result<Option<VotersRecord>, Dis
     match read(id, files.read(id, 0, size).await?) {
         Ok(whole) => Ok(whole.voters),
         Err(why) => {
-            tracing::warn!(path = files.path(id), why, "the quorum's first voters cannot be read, and do not count");
+            tracing::warn!(
+                path = files.path(id),
+                why = why.to_string(),
+                "the quorum's first voters cannot be read, and do not count"
+            );
             Ok(None)
         }
     }
 }
 
-fn head(id: SnapshotId, size: u64, bytes: Chunks) -> Result<Snapshot, String> {
-    let first = Batches::new(bytes).next().ok_or("it is empty")?.map_err(|error| error.to_string())?;
-    first.verify_crc().map_err(|error| error.to_string())?;
+fn head(id: SnapshotId, size: u64, bytes: Chunks) -> Result<Snapshot, Damage> {
+    let first = Batches::new(bytes).next().ok_or(Damage::Empty)??;
+    first.verify_crc()?;
     let (_, timestamp) = control(&first)?;
-    Ok(Snapshot { id, size, timestamp: timestamp.ok_or("it has no beginning")? })
+    Ok(Snapshot { id, size, timestamp: timestamp.ok_or(Damage::NoHeader)? })
 }
 
 /// Larger than any header of a snapshot.
@@ -228,7 +251,6 @@ const HEAD_BYTES: u64 = 64 << 10;
 
 #[cfg(test)]
 mod tests {
-    use protocol::LeaderEpoch;
 
     use super::*;
 

@@ -8,7 +8,7 @@ use metadata::feature::METADATA_VERSION;
 use protocol::batch::{Batch, Batches, ControlRecord};
 use protocol::{MetadataRecord, Offset};
 use runtime::Inbox;
-use storage::{Log, LogEvent, ReadData, Reading};
+use storage::{DiskError, Log, LogError, LogEvent, ReadData, Reading};
 
 use super::message::Message;
 use super::voters::{History, in_batch};
@@ -88,7 +88,7 @@ pub async fn survey(
         let unreadable = |why: String| Unknown::Record { offset: from, why };
         let data = match log.read(from, end, BYTES, true).map_err(|error| unreadable(error.to_string()))? {
             Reading::Ready(data) => data,
-            Reading::Pending(_) => pending(log, inbox).await.map_err(unreadable)?,
+            Reading::Pending(_) => pending(log, inbox).await.map_err(|error| unreadable(error.to_string()))?,
         };
         if data.end <= from {
             return Err(unreadable("it is missing".to_owned()));
@@ -102,7 +102,9 @@ pub async fn survey(
             if batch.header.is_control() {
                 check_kraft_version(&batch)?;
                 let named = in_batch(&batch).map_err(|error| unreadable(error.to_string()))?;
-                named.into_iter().for_each(|voters| history.note(base, voters));
+                if let Some(voters) = named {
+                    history.note(base, voters);
+                }
                 continue;
             }
             for record in batch.records().map_err(|error| unreadable(error.to_string()))? {
@@ -127,21 +129,32 @@ fn check_kraft_version(batch: &Batch) -> Result<(), Unknown> {
     Ok(())
 }
 
+/// Why a read that had to wait has no data.
+#[derive(Debug, thiserror::Error)]
+enum ReadError {
+    #[error(transparent)]
+    Failed(LogError),
+    #[error(transparent)]
+    Broken(DiskError),
+    #[error("the disk is gone")]
+    DiskGone,
+}
+
 /// Waits for the only pending read.
-async fn pending(log: &mut Log, inbox: &mut Inbox<Message>) -> Result<ReadData, String> {
+async fn pending(log: &mut Log, inbox: &mut Inbox<Message>) -> Result<ReadData, ReadError> {
     loop {
         while let Some(event) = log.next_event() {
             match event {
                 LogEvent::Read { data, .. } => return Ok(data),
-                LogEvent::Failed { error, .. } => return Err(error.to_string()),
-                LogEvent::Broken { error } => return Err(error.to_string()),
+                LogEvent::Failed { error, .. } => return Err(ReadError::Failed(error)),
+                LogEvent::Broken { error } => return Err(ReadError::Broken(error)),
                 _ => {}
             }
         }
         match inbox.recv().await {
             Some(Message::Disk(token, result)) => log.on_completion(token, result),
             Some(_) => unreachable!("nobody else has a way to the inbox yet"),
-            None => return Err("the disk is gone".to_owned()),
+            None => return Err(ReadError::DiskGone),
         }
     }
 }

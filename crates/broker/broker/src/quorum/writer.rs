@@ -15,7 +15,7 @@ use super::voters::History;
 pub struct StateWriter {
     env: Env,
     files: SnapshotFiles,
-    post: Post<Message>,
+    pub(super) post: Post<Message>,
     /// The voters, and since which offset they count.
     voters: History,
 }
@@ -41,10 +41,5 @@ impl StateWriter {
             let written = write(&files, id, (timestamp, voters), env.now().wall, records).await;
             post.post(Message::SnapshotWritten(written));
         });
-    }
-
-    /// Reports that there is nothing to write yet.
-    pub fn decline(self) {
-        self.post.post(Message::SnapshotWritten(Ok(None)));
     }
 }

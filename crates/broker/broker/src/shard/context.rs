@@ -69,7 +69,7 @@ pub struct Context {
     pub shard: usize,
     pub shards: Arc<[ShardPost]>,
     /// The replies of this shard's partitions to the fetches that it keeps.
-    pub replies: VecDeque<(Cause, FetchTicket, FetchReply)>,
+    pub replies: VecDeque<QueuedReply>,
     /// The disk of the log directory.
     pub disk: Disk,
     pub allowance: Allowance,
@@ -80,7 +80,7 @@ pub struct Context {
     /// Partitions that took a step since the last call of `look_after`.
     pub touched: Vec<TopicIdPartition>,
     /// New watches, which the shard adds to its list of watches by request.
-    pub watches: Vec<(RequestId, TopicIdPartition, Token)>,
+    pub watches: Vec<NewWatch>,
     /// Whether this node coordinates transactions.
     pub transactions: bool,
     /// Markers for the leaders of partitions, from the coordinators of transactions.
@@ -110,7 +110,7 @@ impl Context {
     pub fn reply(&mut self, to: &ReplyTo, reply: FetchReply) {
         match to {
             ReplyTo::Keeper(ticket) if ticket.shard == self.shard => {
-                self.replies.push_back((cause::current(), *ticket, reply));
+                self.replies.push_back(QueuedReply { cause: cause::current(), ticket: *ticket, reply });
             }
             _ => to.post(&self.shards, reply),
         }
@@ -127,4 +127,18 @@ impl Context {
         self.next_token += 1;
         Token(self.next_token)
     }
+}
+
+/// The reply of a partition to a fetch that its own shard keeps.
+pub struct QueuedReply {
+    pub cause: Cause,
+    pub ticket: FetchTicket,
+    pub reply: FetchReply,
+}
+
+/// A request that has begun to watch a partition.
+pub struct NewWatch {
+    pub request: RequestId,
+    pub partition: TopicIdPartition,
+    pub token: Token,
 }

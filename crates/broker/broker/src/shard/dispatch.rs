@@ -5,6 +5,7 @@ use protocol::{ErrorCode, LeaderEpoch, Offset, TopicIdPartition};
 use runtime::Post;
 
 use super::backlog::{LARGE_BATCH, PARTS_AT_ONCE, Reading};
+use super::context::NewWatch;
 use super::requests::RequestId;
 use super::requests::deletions::{Deletion, DeletionReply};
 use super::requests::fetch::{Fetch, FetchPart, FetchReply, PartData, ReplyTo};
@@ -111,7 +112,7 @@ impl Shard {
             Some(Slot::Open(hosted, _)) => {
                 let (taken, watch) = hosted.fetch(&mut self.ctx, fetch, part, left, min_one);
                 if let Some(token) = watch {
-                    self.ctx.watches.push((fetch.request, part.partition, token));
+                    self.ctx.watches.push(NewWatch { request: fetch.request, partition: part.partition, token });
                 }
                 self.list_watches();
                 return taken;
@@ -128,7 +129,7 @@ impl Shard {
         if self.ctx.watches.is_empty() {
             return;
         }
-        for (request, partition, token) in self.ctx.watches.drain(..) {
+        for NewWatch { request, partition, token } in self.ctx.watches.drain(..) {
             self.watching.entry(request).or_default().push((partition, token));
         }
     }

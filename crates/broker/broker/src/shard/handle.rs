@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
 use config::Config;
-use protocol::NodeId;
+use protocol::{NodeId, TopicIdPartition};
 use runtime::{Env, Post, inbox};
 use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
 
@@ -18,6 +18,7 @@ use super::opening::Storage;
 use super::produce_order::ProduceOrder;
 use super::requests::RequestId;
 use super::requests::fetch::{FetchTicket, KeptFetch};
+use super::requests::groups::GroupRequest;
 use super::sessions::Sessions;
 use super::state::{Shard, Start};
 use super::throttles::ReplicationThrottle;
@@ -155,6 +156,17 @@ impl Shards {
     /// Sends a message to the shard with this index.
     pub fn post(&self, index: usize, message: ShardMessage) {
         self.shared.posts[index].post(message);
+    }
+
+    /// Passes a request about a group to the shard of its coordinator.
+    pub(crate) fn coordinate(
+        &self,
+        index: usize,
+        partition: TopicIdPartition,
+        request: GroupRequest,
+        reply: oneshot::Sender<coordinator::Response>,
+    ) {
+        self.shared.posts[index].0.post(Mail::Coordinate { partition, request, reply });
     }
 
     /// Gives a fetch to the shard of its ticket.

@@ -6,6 +6,7 @@
 use protocol::Monotonic;
 use runtime::cause;
 
+use super::context::QueuedReply;
 use super::mail::Mail;
 use super::requests::fetch::{FetchEvent, FetchTicket, KeptFetch};
 use super::state::Shard;
@@ -26,11 +27,13 @@ impl Shard {
         if self.next_fetch_deadline <= now {
             let due: Vec<_> = self.kept.keys().copied().take_while(|ticket| ticket.deadline <= now).collect();
             self.next_fetch_deadline = self.kept.keys().nth(due.len()).map_or(Monotonic::NEVER, |next| next.deadline);
-            due.into_iter().for_each(|ticket| self.step_fetch(ticket, FetchEvent::Deadline));
+            for ticket in due {
+                self.step_fetch(ticket, FetchEvent::Deadline);
+            }
         }
         let before = cause::current();
         for count in 1.. {
-            let Some((cause, ticket, reply)) = self.ctx.replies.pop_front() else { break };
+            let Some(QueuedReply { cause, ticket, reply }) = self.ctx.replies.pop_front() else { break };
             cause::set(cause);
             self.step_fetch(ticket, FetchEvent::Reply(reply));
             if count % REPLIES_AT_ONCE == 0 && self.slice.turn.is_over(&self.ctx.env) {

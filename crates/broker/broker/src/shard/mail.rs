@@ -1,13 +1,22 @@
 //! The inbox of a shard. It takes the released [`ShardMessage`], which cannot grow, and all newer messages.
 
+use protocol::TopicIdPartition;
 use runtime::Post;
+use tokio::sync::oneshot;
 
 use super::cleaning::request::LogId;
 use super::message::ShardMessage;
 use super::requests::fetch::{Fetch, FetchReply, FetchTicket, KeptFetch, ReplyTo};
+use super::requests::groups::GroupRequest;
 
 pub enum Mail {
     Message(ShardMessage),
+    /// A request about a group, for the partition of `__consumer_offsets` that has its records.
+    Coordinate {
+        partition: TopicIdPartition,
+        request: GroupRequest,
+        reply: oneshot::Sender<coordinator::Response>,
+    },
     /// A fetch that this shard is to keep until its response is due.
     Keep(FetchTicket, Box<dyn KeptFetch>),
     /// The connection of a kept fetch has ended.

@@ -64,6 +64,7 @@ pub use handle::{Settings, Shards};
 pub use message::{Opened, ShardMessage};
 pub use opening::Storage;
 pub use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+pub(crate) use requests::groups::GroupRequest;
 pub use sessions::{SessionKey, Sessions};
 
 #[doc(hidden)]

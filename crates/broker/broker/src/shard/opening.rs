@@ -66,7 +66,10 @@ impl Opening {
         let opening = self.opening;
         let completions = move |token, result| post.post(ShardMessage::Disk { partition, opening, token, result });
         let disk = storage.dir.disk().clone();
-        let checksums = storage.dir.checksums().get(&dir).filter(|_| self.found).map_or(&[][..], Vec::as_slice);
+        let checksums = match storage.dir.checksums().get(&dir) {
+            Some(checksums) if self.found => checksums.as_slice(),
+            _ => &[],
+        };
         let (mut log, recovery) =
             Log::open_checked(disk, &dir, self.config.clone(), how, checksums, completions).await?;
         for warning in recovery.warnings() {

@@ -156,7 +156,8 @@ mod tests {
     #[test]
     fn a_change_wakes_a_fetch_before_and_after_it_has_reached_its_shard() {
         let sessions = Sessions::new(8, ChaCha8Rng::seed_from_u64(1));
-        let (held, place) = (Held { id: 5, next_epoch: 1 }, SessionEntry { session: 5, rank: 0 });
+        let held = Held { id: 5, next_epoch: 1 };
+        let place = SessionEntry { session: 5, rank: 0 };
         let ticket = FetchTicket { deadline: Monotonic(9), request: RequestId(1), shard: 0 };
         sessions.announce(held);
         assert!(sessions.mark(place, true).is_none());

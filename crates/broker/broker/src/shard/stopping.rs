@@ -68,7 +68,10 @@ impl Shard {
     pub fn maybe_stopped(&mut self) {
         let Some(stopping) = &mut self.stopping else { return };
         let is_over = stopping.closing.is_empty() && stopping.queue.is_empty() && self.admission.is_idle();
-        let Some(done) = stopping.done.take_if(|_| is_over) else { return };
+        if !is_over {
+            return;
+        }
+        let Some(done) = stopping.done.take() else { return };
         if let Some((count, first)) = stopping.failed.take() {
             (self.fatal)(format!("logs that could not be closed: {count}, the first is {first}"));
         }

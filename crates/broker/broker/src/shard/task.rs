@@ -83,11 +83,16 @@ impl Shard {
     fn take(&mut self, mail: Mail) {
         match mail {
             Mail::Message(message) => self.take_message(message),
+            Mail::Coordinate { partition, request, reply } => self.coordinate::<Coordinator>(partition, request, reply),
             Mail::Keep(ticket, fetch) => self.keep(ticket, fetch),
             Mail::Abandon(ticket) => drop(self.kept.remove(&ticket)),
             Mail::Read(fetch) => self.fetch(fetch),
             Mail::Reply(ticket, reply) => self.step_fetch(ticket, FetchEvent::Reply(*reply)),
-            Mail::LoweredStored(logs) => logs.into_iter().for_each(|log| self.lowered_stored(log)),
+            Mail::LoweredStored(logs) => {
+                for log in logs {
+                    self.lowered_stored(log);
+                }
+            }
         }
     }
 
@@ -101,19 +106,29 @@ impl Shard {
             }
             ShardMessage::ListOffsets { parts, reply } => {
                 self.resume_scans();
-                parts.iter().for_each(|part| self.list_offset(*part, &reply));
+                for part in parts.iter() {
+                    self.list_offset(*part, &reply);
+                }
             }
-            ShardMessage::EpochEnds { parts, reply } => parts.iter().for_each(|part| self.epoch_end(part, &reply)),
+            ShardMessage::EpochEnds { parts, reply } => {
+                for part in parts.iter() {
+                    self.epoch_end(part, &reply);
+                }
+            }
             ShardMessage::Producers { parts, reply } => {
-                parts.iter().for_each(|(part, partition)| reply.post((*part, self.producers(*partition))));
+                for (part, partition) in parts.iter() {
+                    reply.post((*part, self.producers(*partition)));
+                }
             }
             ShardMessage::Delete { request, parts, reply } => {
-                parts.iter().for_each(|part| self.delete_records(request, part, &reply));
+                for part in parts.iter() {
+                    self.delete_records(request, part, &reply);
+                }
             }
             ShardMessage::EndDeletions(request) => self.end_deletions(request),
             ShardMessage::LogSizes(reply) => reply.post(self.log_sizes()),
             ShardMessage::Coordinate { partition, request, reply } => {
-                self.coordinate::<Coordinator>(partition, request, reply);
+                self.coordinate::<Coordinator>(partition, request.into(), reply);
             }
             ShardMessage::CommitInTransaction { partition, transaction, producer, request, reply } => {
                 if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition)
@@ -122,12 +137,16 @@ impl Shard {
                     let commit = UnverifiedCommit { producer, leader_epoch: hosted.view.leader_epoch, request, reply };
                     return hosted.verify_commit(&mut self.ctx, transaction, commit);
                 }
-                self.coordinate::<Coordinator>(partition, request, reply);
+                self.coordinate::<Coordinator>(partition, request.into(), reply);
             }
             ShardMessage::CoordinateTransaction { partition, request, reply } => {
                 self.coordinate::<transactions::Coordinator>(partition, request, reply);
             }
-            ShardMessage::Mark { parts, reply } => parts.iter().for_each(|part| self.mark(*part, &reply)),
+            ShardMessage::Mark { parts, reply } => {
+                for part in parts.iter() {
+                    self.mark(*part, &reply);
+                }
+            }
             ShardMessage::Marked(marked) => self.marked(marked),
             ShardMessage::MoveGroups(again) => self.ctx.moves.push(again),
             ShardMessage::GroupMoved { partition, group } => self.group_moved(partition, group),

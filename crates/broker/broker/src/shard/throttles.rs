@@ -51,8 +51,11 @@ impl ReplicationThrottle {
             let Some((topic, list)) = image.topic_named(&resource.name).zip(values.get(key.as_str())) else { continue };
             let pairs = list.split(',').filter_map(|pair| pair.trim().split_once(':'));
             let own = pairs.filter(|(_, node)| node.parse() == Ok(config.node_id.0)).filter_map(|it| it.0.parse().ok());
-            let all = topic.partitions.keys().copied().filter(|_| list.trim() == "*");
-            self.listed.extend(own.chain(all).map(|partition| TopicIdPartition { topic_id: topic.id, partition }));
+            let with_topic = |partition| TopicIdPartition { topic_id: topic.id, partition };
+            self.listed.extend(own.map(with_topic));
+            if list.trim() == "*" {
+                self.listed.extend(topic.partitions.keys().copied().map(with_topic));
+            }
         }
     }
 

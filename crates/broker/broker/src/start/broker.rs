@@ -157,7 +157,8 @@ impl Broker {
                 formatted: Some(first),
             };
             let (callback, unopened) = parts.controller(&common, quorum.clone(), found)?;
-            (host, controllers) = (Some(callback), unopened);
+            host = Some(callback);
+            controllers = unopened;
         }
         parts.watch(opened.run(host, committed));
 
@@ -286,7 +287,10 @@ impl Broker {
     /// Waits until the controller lets the broker go. A failure of the node ends the wait and is returned: the
     /// controller may never agree, for example if another process has the node's id.
     async fn hand_over(&mut self) -> Option<String> {
-        let (lifecycle, _) = self.broker.as_ref().filter(|_| self.hands_over)?;
+        if !self.hands_over {
+            return None;
+        }
+        let (lifecycle, _) = self.broker.as_ref()?;
         match select(pin!(lifecycle.controlled_shutdown()), pin!(self.failed.recv())).await {
             Either::Left(_) => None,
             Either::Right((why, _)) => why,

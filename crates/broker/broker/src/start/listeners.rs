@@ -144,10 +144,9 @@ impl Quotas {
         Box::new(move |changed| {
             let values = BrokerValues::new(&changed.image, &quotas.config);
             let overrides = overrides(values.value("max.connections.per.ip.overrides").unwrap_or_default());
-            [&quotas.clients, &quotas.controllers]
-                .into_iter()
-                .chain(&quotas.brokers)
-                .for_each(|it| it.set_overrides(overrides.clone()));
+            for quota in [&quotas.clients, &quotas.controllers].into_iter().chain(&quotas.brokers) {
+                quota.set_overrides(overrides.clone());
+            }
             quotas.limit(values.number("max.connections"), values.number("max.connections.per.ip"));
         })
     }

@@ -69,8 +69,9 @@ impl Reserve {
         let state = Arc::<State>::default();
         let bytes = config.disk_reserve_bytes().or(is_real.then_some(DEFAULT_BYTES));
         // Kafka ends when an append fails, so a reserve would end the node while its disk has room.
-        let Some(bytes) = bytes.filter(|_| !config.conduct().is_kafka()) else {
-            return Self { disk, state, keeper: None };
+        let bytes = match bytes {
+            Some(bytes) if !config.conduct().is_kafka() => bytes,
+            _ => return Self { disk, state, keeper: None },
         };
         let bytes = bytes.min(disk.space().await.map_or(0, |space| space.total / 16));
         let piece = (bytes / PIECES as u64).next_multiple_of(BLOCK);

@@ -113,7 +113,9 @@ impl Tank {
             _ => {}
         }));
         let tank = Self { world, layout, hosts, stops: Arc::default(), client, partitions, brokers, crashes };
-        tank.hosts.keys().for_each(|id| tank.start(*id));
+        for id in tank.hosts.keys() {
+            tank.start(*id);
+        }
         tank.until("all brokers run", |tank| (1..=3).all(|id| tank.running(id).is_some())).await;
         tank
     }
@@ -410,7 +412,9 @@ async fn chaos(tank: &Tank, seed: u64) {
         }
         tank.world.sleep(Duration::from_millis(rng.random_range(100..2_000))).await;
     }
-    faults.into_iter().for_each(|fault| tank.world.heal(fault));
+    for fault in faults {
+        tank.world.heal(fault);
+    }
     for id in ids {
         if !tank.world.is_running(tank.host(id)) {
             tank.start(id);

@@ -450,7 +450,9 @@ async fn chaos(tank: &Tank, seed: u64) {
         }
         tank.world.sleep(Duration::from_millis(rng.random_range(100..2_000))).await;
     }
-    faults.into_iter().for_each(|fault| tank.world.heal(fault));
+    for fault in faults {
+        tank.world.heal(fault);
+    }
     for id in 1..=3 {
         if !tank.world.is_running(tank.hosts[id as usize - 1]) {
             tank.start(id).await;

@@ -94,7 +94,7 @@ impl Cluster {
         let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, ..Default::default() };
         self.eventually(async || {
             let response = self.channel.send(request.clone()).await.ok()?;
-            (response.topics[0].error_code == ErrorCode::None.code()).then_some(())
+            if response.topics[0].error_code == ErrorCode::None.code() { Some(()) } else { None }
         })
         .await;
     }
@@ -344,7 +344,8 @@ fn a_deletion_keeps_its_low_watermark_if_the_leader_resigns_before_the_checkpoin
         cluster.produce(0, "secret").await;
         let fsync = Some(Duration::from_millis(50));
         world.apply(DiskFault::Slow { disk: Drive::all_of(cluster.node), read: None, write: None, fsync, x: 1 });
-        let (stop, client) = (cluster.stop.take().expect("it runs"), cluster.client.clone());
+        let stop = cluster.stop.take().expect("it runs");
+        let client = cluster.client.clone();
         cluster.client.spawn_detached("stop", async move {
             client.sleep(Duration::from_millis(2)).await;
             stop.send(()).expect("it waits for this");

@@ -159,8 +159,15 @@ impl Client {
     }
 }
 
-/// A node with a record in each of the partitions of `small`, and a large one in `large`, whose id is returned.
-async fn with_records(world: &World, more: &[(&str, &str)]) -> (Node, Client, Uuid) {
+struct Filled {
+    node: Node,
+    client: Client,
+    /// The id of the topic `large`.
+    large: Uuid,
+}
+
+/// A node with a record in each of the partitions of `small`, and a large one in `large`.
+async fn with_records(world: &World, more: &[(&str, &str)]) -> Filled {
     let mut node = Node::new(world, 1, usize::MAX, more);
     let client = Client::new(world);
     // The reserve takes at most a sixteenth of the disk, so a larger file of somebody else makes it a disk of some
@@ -172,13 +179,13 @@ async fn with_records(world: &World, more: &[(&str, &str)]) -> (Node, Client, Uu
     client.create(NewTopic::new("small", 8, 1)).await.expect("a topic");
     let large = client.create(NewTopic::new("large", 1, 1)).await.expect("a topic");
     assert_eq!((client.produce("small", 8, 10).await, client.produce("large", 1, 900_000).await), (8, 1));
-    (node, client, large)
+    Filled { node, client, large }
 }
 
 #[test]
 fn a_node_starts_and_stops_on_a_full_disk_again_and_again() {
     World::run(1, |world| async move {
-        let (mut node, client, _) = with_records(&world, &[RESERVE]).await;
+        let Filled { mut node, client, .. } = with_records(&world, &[RESERVE]).await;
         for is_killed in [true, true, false, true, false, false] {
             node.fill_disk();
             if is_killed {
@@ -200,7 +207,7 @@ fn a_node_starts_and_stops_on_a_full_disk_again_and_again() {
 #[test]
 fn stops_on_a_full_disk_spend_no_reserve_on_files_that_a_start_rebuilds() {
     World::run(1, |world| async move {
-        let (mut node, client, _) = with_records(&world, &[RESERVE]).await;
+        let Filled { mut node, client, .. } = with_records(&world, &[RESERVE]).await;
         node.fill_disk();
         for _ in 0..12 {
             node.stop().await.expect("a clean stop");
@@ -218,7 +225,7 @@ fn stops_on_a_full_disk_spend_no_reserve_on_files_that_a_start_rebuilds() {
 #[test]
 fn without_a_reserve_a_stop_on_a_full_disk_fails_and_the_start_waits_for_room() {
     World::run(1, |world| async move {
-        let (mut node, client, _) = with_records(&world, &[(RESERVE.0, "0")]).await;
+        let Filled { mut node, client, .. } = with_records(&world, &[(RESERVE.0, "0")]).await;
         node.fill_disk();
         let why = node.stop().await.expect_err("no room for the indexes").to_string();
         assert!(why.contains("logs that could not be closed: 9") && why.contains("No space left"), "{why}");
@@ -236,7 +243,7 @@ fn without_a_reserve_a_stop_on_a_full_disk_fails_and_the_start_waits_for_room() 
 fn deleting_a_topic_or_retention_makes_room_on_a_full_disk() {
     for deletes in [true, false] {
         World::run(1, |world| async move {
-            let (mut node, client, large) = with_records(&world, &[RESERVE]).await;
+            let Filled { mut node, client, large } = with_records(&world, &[RESERVE]).await;
             node.kill();
             node.fill_disk();
             assert!(node.start().await);
@@ -257,7 +264,7 @@ fn deleting_a_topic_or_retention_makes_room_on_a_full_disk() {
 #[test]
 fn partitions_that_were_created_on_a_full_disk_keep_no_node_from_starting() {
     World::run(1, |world| async move {
-        let (mut node, client, _) = with_records(&world, &[RESERVE]).await;
+        let Filled { mut node, client, .. } = with_records(&world, &[RESERVE]).await;
         node.fill_disk();
         client.create(NewTopic::new("late", 3, 1)).await.expect("the metadata has room");
         let doomed = client.create(NewTopic::new("doomed", 3, 1)).await.expect("the metadata has room");
@@ -274,7 +281,7 @@ fn partitions_that_were_created_on_a_full_disk_keep_no_node_from_starting() {
 #[test]
 fn an_idle_node_on_a_full_disk_keeps_its_reserve() {
     World::run(1, |world| async move {
-        let (mut node, _, _) = with_records(&world, &[RESERVE]).await;
+        let Filled { mut node, .. } = with_records(&world, &[RESERVE]).await;
         node.kill();
         node.fill_disk();
         assert!(node.start().await);

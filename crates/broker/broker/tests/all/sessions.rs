@@ -39,14 +39,26 @@ fn request((session_id, session_epoch): (i32, i32), listed: &[(i32, i64)], max_w
     FetchRequest { session_id, session_epoch, topics, ..fetch_request(0, 0, max_wait_ms) }
 }
 
-/// The partition, error, high watermark and presence of records, for each partition in the response.
-fn parts(response: &FetchResponse) -> Vec<(i32, i16, i64, bool)> {
+/// What a response says about one partition.
+#[derive(PartialEq, Eq, Debug)]
+struct Part {
+    partition: i32,
+    error: i16,
+    high_watermark: i64,
+    has_records: bool,
+}
+
+fn part(partition: i32, error: i16, high_watermark: i64, has_records: bool) -> Part {
+    Part { partition, error, high_watermark, has_records }
+}
+
+fn parts(response: &FetchResponse) -> Vec<Part> {
     assert_eq!(response.error_code, 0);
     let parts = response.responses.iter().flat_map(|topic| &topic.partitions);
     parts
         .map(|data| {
             let has_records = data.records.as_ref().is_some_and(|records| !records.is_empty());
-            (data.partition_index, data.error_code, data.high_watermark, has_records)
+            part(data.partition_index, data.error_code, data.high_watermark, has_records)
         })
         .collect()
 }
@@ -61,7 +73,7 @@ fn an_incremental_response_contains_only_changes() {
         let producer = Connection::open(&env, cluster.address(1), &options()).await.unwrap();
 
         let full = client.send((0, 0), &[(0, 0), (1, 0), (2, 0)], 0).await;
-        assert_eq!(parts(&full), [(0, 0, 0, false), (1, 0, 0, false), (2, 0, 0, false)]);
+        assert_eq!(parts(&full), [part(0, 0, 0, false), part(1, 0, 0, false), part(2, 0, 0, false)]);
         let id = full.session_id;
         assert!(id > 0);
         let before = env.now().mono;
@@ -72,14 +84,14 @@ fn an_incremental_response_contains_only_changes() {
         let parked = client.0.send(&request((id, 2), &[], 60_000));
         env.sleep(Duration::from_millis(20)).await;
         assert_eq!(produce(&producer, 1, 1, &batch("x")).await.error_code, 0);
-        assert_eq!(parts(&parked.await.unwrap()), [(1, 0, 1, true)]);
+        assert_eq!(parts(&parked.await.unwrap()), [part(1, 0, 1, true)]);
         let again = client.send((id, 3), &[], 60_000).await;
-        assert_eq!(parts(&again), [(1, 0, 1, true)], "unread data comes again");
+        assert_eq!(parts(&again), [part(1, 0, 1, true)], "unread data comes again");
         assert_eq!(parts(&client.send((id, 4), &[(1, 1)], 0).await), [], "the high watermark is known");
         let beyond = client.send((id, 5), &[(2, 9)], 60_000).await;
-        assert_eq!(parts(&beyond), [(2, 1, -1, false)], "an error ends the wait");
-        assert_eq!(parts(&client.send((id, 6), &[], 60_000).await), [(2, 1, -1, false)], "and comes again");
-        assert_eq!(parts(&client.send((id, 7), &[(2, 0)], 0).await), [(2, 0, 0, false)], "its recovery is told");
+        assert_eq!(parts(&beyond), [part(2, 1, -1, false)], "an error ends the wait");
+        assert_eq!(parts(&client.send((id, 6), &[], 60_000).await), [part(2, 1, -1, false)], "and comes again");
+        assert_eq!(parts(&client.send((id, 7), &[(2, 0)], 0).await), [part(2, 0, 0, false)], "its recovery is told");
     });
 }
 
@@ -126,7 +138,7 @@ fn a_full_session_cache_causes_full_responses() {
         let client = Client(Connection::open(&env, cluster.address(1), &options()).await.unwrap());
         for _ in 0..2 {
             let full = client.send((0, 0), &[(0, 0)], 0).await;
-            assert_eq!((full.session_id, parts(&full)), (0, vec![(0, 0, 0, false)]));
+            assert_eq!((full.session_id, parts(&full)), (0, vec![part(0, 0, 0, false)]));
         }
     });
 }
@@ -185,7 +197,7 @@ fn a_forgotten_partition_does_not_end_the_wait() {
             env.sleep(Duration::from_millis(20)).await;
             assert_eq!(produce(&producer, partition, 1, &batch("x")).await.error_code, 0);
         }
-        assert_eq!(parts(&waiting.await.unwrap()), [(1, 0, 1, true)]);
+        assert_eq!(parts(&waiting.await.unwrap()), [part(1, 0, 1, true)]);
     });
 }
 
@@ -219,7 +231,7 @@ fn the_last_fetch_of_a_former_process_does_not_keep_records_from_the_follower() 
         last.await.unwrap();
         let before = env.now().mono;
         assert_eq!(produce(&producer, 0, 1, &batch("x")).await.error_code, 0);
-        assert_eq!(parts(&waiting.await.unwrap()), [(0, 0, 0, true)]);
+        assert_eq!(parts(&waiting.await.unwrap()), [part(0, 0, 0, true)]);
         assert!(env.now().mono.since(before) < Duration::from_secs(1));
     });
 }
@@ -236,7 +248,8 @@ fn a_follower_whose_session_has_ended_or_forgotten_the_partition_may_lag_like_an
             }
             let mut last = request((id, if forgets { 10 } else { -1 }), &[(1, 0)], 0);
             if forgets {
-                let (topic, topic_id) = (last.topics[0].topic.clone(), last.topics[0].topic_id);
+                let topic = last.topics[0].topic.clone();
+                let topic_id = last.topics[0].topic_id;
                 last.forgotten_topics_data =
                     vec![ForgottenTopic { topic, topic_id, partitions: vec![0], ..Default::default() }];
             }
@@ -279,7 +292,7 @@ fn a_failed_read_leaves_its_room_to_the_other_partitions() {
         for session in [(0, -1), (0, 0)] {
             world.apply(DiskFault::ReadError { disk: Drive::all_of(world.host("b1").unwrap()), which: Which::Nth(1) });
             let response = client.send(&request(session, &[(0, 0), (1, 0)], 500)).await.unwrap();
-            assert_eq!(parts(&response), [(0, 56, -1, false), (1, 0, 2, true)]);
+            assert_eq!(parts(&response), [part(0, 56, -1, false), part(1, 0, 2, true)]);
         }
     });
 }
@@ -295,7 +308,7 @@ fn a_fetch_that_waits_for_the_disk_is_answered_when_its_topic_is_deleted() {
         let waiting = client.send(&request((0, -1), &[(0, 0)], 500));
         env.sleep(Duration::from_millis(20)).await;
         cluster.delete_topic();
-        assert_eq!(parts(&waiting.await.unwrap()), [(0, 6, -1, false)]);
+        assert_eq!(parts(&waiting.await.unwrap()), [part(0, 6, -1, false)]);
     });
 }
 
@@ -313,7 +326,7 @@ fn a_waiting_fetch_gets_the_records_of_every_shard() {
             env.sleep(Duration::from_millis(200)).await;
             assert_eq!(produce(&producer, partition, 1, &batch("x")).await.error_code, 0);
             offsets[partition as usize].1 += 1;
-            let expected = offsets.map(|(number, end)| (number, 0, end, number == partition));
+            let expected = offsets.map(|(number, end)| part(number, 0, end, number == partition));
             assert_eq!(parts(&waiting.await.unwrap()), expected);
         }
     });

@@ -141,14 +141,21 @@ fn serve(root: PathBuf, config: Config, requested: oneshot::Receiver<Ask>) {
     });
 }
 
+/// Where the record with this number was stored.
+struct Acknowledged {
+    partition: i32,
+    offset: Offset,
+    number: u32,
+}
+
 /// Produces records until all in-sync replicas have acknowledged each of them.
-async fn produce(producer: &Producer, from: u32, count: u32) -> Vec<(i32, Offset, u32)> {
+async fn produce(producer: &Producer, from: u32, count: u32) -> Vec<Acknowledged> {
     let mut acknowledged = Vec::new();
     for number in from..from + count {
         let partition = (number % PARTITIONS as u32) as i32;
         let value = Bytes::from(number.to_be_bytes().to_vec());
         match producer.send(ProducerRecord::new(TOPIC, value).to(partition)).await.outcome {
-            Outcome::Ok { offset, .. } => acknowledged.push((partition, offset, number)),
+            Outcome::Ok { offset, .. } => acknowledged.push(Acknowledged { partition, offset, number }),
             other => panic!("record {number}: {other:?}"),
         }
     }
@@ -156,11 +163,11 @@ async fn produce(producer: &Producer, from: u32, count: u32) -> Vec<(i32, Offset
 }
 
 /// Reads until all acknowledged records were seen, and checks their offsets.
-async fn check(env: &Env, servers: &[Address], acknowledged: &[(i32, Offset, u32)]) {
+async fn check(env: &Env, servers: &[Address], acknowledged: &[Acknowledged]) {
     let partitions = (0..PARTITIONS).map(|partition| (TopicPartition::new(TOPIC, partition), Start::Earliest));
     let mut consumer = Consumer::new(env, ClientConfig::fast("reader", servers.to_vec()), partitions);
     let mut missing: std::collections::BTreeMap<(i32, Offset), u32> =
-        acknowledged.iter().map(|(partition, offset, number)| ((*partition, *offset), *number)).collect();
+        acknowledged.iter().map(|record| ((record.partition, record.offset), record.number)).collect();
     assert_eq!(missing.len(), acknowledged.len(), "an offset was acknowledged twice");
     let reading = async {
         while !missing.is_empty() {

@@ -27,7 +27,9 @@ pub(super) fn mixed(input: &Input) -> Output {
         by_share.then(members_a.cmp(&members_b)).then(a.cmp(b))
     });
     let mut plan = Plan::new(input, &topics, subscribers);
-    topics.iter().for_each(|topic| plan.fill(*topic));
+    for topic in topics.iter() {
+        plan.fill(*topic);
+    }
     for _ in 0..ROUNDS {
         // Every topic gets its turn in every round.
         let moved = topics.iter().filter(|topic| plan.balance(**topic)).count();
@@ -122,7 +124,8 @@ impl Plan {
             all.insert((low + 1, to));
             held.entry(to).or_default().push(partition);
             givers.insert((low + 1, to));
-            (self.loads[from], self.loads[to]) = (high - 1, low + 1);
+            self.loads[from] = high - 1;
+            self.loads[to] = low + 1;
             moved = true;
         }
         moved
@@ -135,7 +138,9 @@ impl Plan {
                 output[*owner].push((*topic, partition as i32));
             }
         }
-        output.iter_mut().for_each(|partitions| partitions.sort_unstable());
+        for partitions in output.iter_mut() {
+            partitions.sort_unstable();
+        }
         output
     }
 }

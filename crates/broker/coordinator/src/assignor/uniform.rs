@@ -17,7 +17,9 @@ fn equal(input: &Input) -> Output {
     let mut extra = total % input.members.len();
     // Whether each partition has an owner, by topic.
     let mut taken: Vec<Vec<bool>> = vec![Vec::new(); input.topics.len()];
-    topics.iter().for_each(|topic| taken[*topic] = vec![false; input.topics[*topic]]);
+    for topic in topics.iter() {
+        taken[*topic] = vec![false; input.topics[*topic]];
+    }
     let mut output = Output::with_capacity(input.members.len());
     let mut limits = Vec::with_capacity(input.members.len());
     for member in &input.members {
@@ -27,7 +29,8 @@ fn equal(input: &Input) -> Output {
             let Some(taken) = taken[*topic].get_mut(*partition as usize).filter(|taken| !**taken) else { continue };
             // The members that have the most keep one partition more.
             if kept.len() == quota && limit == quota && extra > 0 {
-                (limit, extra) = (quota + 1, extra - 1);
+                limit = quota + 1;
+                extra = extra - 1;
             }
             if kept.len() == limit {
                 break;
@@ -46,7 +49,8 @@ fn equal(input: &Input) -> Output {
     let mut free = topics.iter().flat_map(free);
     for (partitions, mut limit) in output.iter_mut().zip(limits) {
         if limit == quota && extra > 0 {
-            (limit, extra) = (quota + 1, extra - 1);
+            limit = quota + 1;
+            extra = extra - 1;
         }
         partitions.extend(free.by_ref().take(limit - partitions.len()));
         partitions.sort_unstable();

@@ -111,7 +111,9 @@ impl Group {
                 answered.push(id.clone());
             }
         }
-        answered.iter().for_each(|id| self.renew_session(core, id));
+        for id in answered.iter() {
+            self.renew_session(core, id);
+        }
     }
 
     fn remind(&self, core: &mut Core, at: Monotonic) {
@@ -140,7 +142,9 @@ impl Group {
             let late = std::mem::take(&mut self.unsynced);
             if !late.is_empty() && !instrument::planted!(no_sync_timeout) {
                 instrument::sometimes!("member_too_late_to_sync");
-                late.iter().for_each(|id| drop(self.remove(id)));
+                for id in late.iter() {
+                    self.remove(id);
+                }
                 self.prepare(core);
             }
         }

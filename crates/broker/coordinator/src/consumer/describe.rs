@@ -22,7 +22,9 @@ const CONSUMER: i8 = 1;
 impl Groups {
     pub fn committed_state(&self, core: &Core, name: &Str) -> GroupState {
         // Nothing is uncommitted most of the time.
-        if let Some(group) = self.all.get(name).filter(|_| core.high_watermark() == core.next_offset()) {
+        if let Some(group) = self.all.get(name)
+            && core.high_watermark() == core.next_offset()
+        {
             return group.state(core);
         }
         let (epoch, target) = committed_epochs(core, name);
@@ -52,7 +54,9 @@ impl Groups {
         let (group_epoch, assignment_epoch) = committed_epochs(core, name);
         let mut votes: BTreeMap<Str, usize> = BTreeMap::new();
         let assignors = committed_members(core, name).filter_map(|(_, member)| member.server_assignor.as_ref());
-        assignors.for_each(|assignor| *votes.entry(assignor.clone()).or_default() += 1);
+        for assignor in assignors {
+            *votes.entry(assignor.clone()).or_default() += 1;
+        }
         DescribedGroup {
             group_id: name.clone(),
             group_state: Str::from_static(self.committed_state(core, name).name()),

@@ -74,11 +74,15 @@ impl Groups {
         }
         new.protocol = new.choose_protocol();
         new.leader = ids.first().cloned();
-        ids.iter().for_each(|id| group.remove_member(core, id));
+        for id in ids.iter() {
+            group.remove_member(core, id);
+        }
         self.remove(core, name);
         new.enter(core, Phase::Stable);
         new.write(core);
-        ids.iter().for_each(|id| new.renew_session(core, id));
+        for id in ids.iter() {
+            new.renew_session(core, id);
+        }
         classic.entry(new.name.clone()).or_insert(new)
     }
 }

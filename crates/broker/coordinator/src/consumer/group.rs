@@ -36,7 +36,15 @@ pub struct Group {
     /// The epoch that it gets because its log lacks records, until [`Self::renew`] has written that.
     pub repaired_epoch: Option<i32>,
     /// What observers know.
-    reported: Option<(GroupState, i32, usize)>,
+    reported: Option<Summary>,
+}
+
+/// What observers learn of a group.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+struct Summary {
+    state: GroupState,
+    generation: i32,
+    members: usize,
 }
 
 impl Group {
@@ -102,15 +110,15 @@ impl Group {
         }
     }
 
-    fn summary(&self, core: &Core) -> (GroupState, i32, usize) {
-        (self.state(core), self.epoch(core), self.index.members)
+    fn summary(&self, core: &Core) -> Summary {
+        Summary { state: self.state(core), generation: self.epoch(core), members: self.index.members }
     }
 
     /// Reports to observers what has changed.
     pub fn report(&mut self, core: &mut Core) {
         let now = self.summary(core);
         if self.reported.replace(now) != Some(now) {
-            let (state, generation, members) = now;
+            let Summary { state, generation, members } = now;
             core.report(GroupChange { group: self.name.clone(), state, generation, members });
         }
     }

@@ -62,7 +62,9 @@ impl Groups {
         let first = RegexKey { group: name.clone(), regex: Str::EMPTY };
         let regexes = core.state.regexes.range(first..).take_while(|(key, _)| key.group == *name);
         let regexes: Vec<Str> = regexes.map(|(key, _)| key.regex.clone()).collect();
-        regexes.iter().for_each(|regex| group.write_regex(core, regex, None));
+        for regex in regexes.iter() {
+            group.write_regex(core, regex, None);
+        }
         core.write(Record::TopicsRemoved(name.clone()));
         core.write(Record::Epoch(name.clone(), None));
     }
@@ -76,7 +78,10 @@ impl Groups {
         compiled: Option<(Str, Pattern)>,
         viewer: Option<Viewer>,
     ) {
-        let Some(group) = self.all.get(name).filter(|_| !self.resolver.is_resolving(name)) else { return };
+        let Some(group) = self.all.get(name) else { return };
+        if self.resolver.is_resolving(name) {
+            return;
+        }
         let resolution = Resolution::new(core, group, &mut self.topics, compiled, viewer);
         if let Some(complete) = self.resolver.begin(core, resolution) {
             self.end_resolution(core, classic, complete);

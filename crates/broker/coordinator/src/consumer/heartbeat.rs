@@ -22,7 +22,7 @@ use crate::core::Core;
 use crate::event::Token;
 use crate::pattern::{Alphabet, Pattern};
 use crate::request::{Caller, Response as Reply};
-use crate::viewer::Viewer;
+use crate::viewer::{Principal, Viewer};
 
 /// The epoch with which a member joins.
 const JOINS: i32 = 0;
@@ -36,6 +36,7 @@ impl Groups {
         classic: &mut BTreeMap<Str, classic::Group>,
         token: Token,
         caller: &Caller,
+        principal: Option<Principal>,
         request: &Request,
     ) {
         let mut compiled = None;
@@ -61,7 +62,8 @@ impl Groups {
         };
         self.end(core, classic, &request.group_id);
         if must_resolve {
-            self.begin_resolution(core, classic, &request.group_id, compiled, Viewer::of(request, caller));
+            let viewer = principal.map(|principal| Viewer::new(principal, caller));
+            self.begin_resolution(core, classic, &request.group_id, compiled, viewer);
         }
     }
 
@@ -127,9 +129,10 @@ impl Groups {
             id if !id.is_empty() => id.detached(),
             _ => Str::from(core.uuid().to_string()),
         };
-        let replaced =
-            request.instance_id.as_ref().filter(|_| joins).and_then(|it| group.index.statics.get(it)).cloned();
-        if let Some(replaced) = replaced {
+        if joins
+            && let Some(instance) = &request.instance_id
+            && let Some(replaced) = group.index.statics.get(instance).cloned()
+        {
             group.replace(core, &replaced, &id);
         }
 
@@ -204,10 +207,10 @@ fn check_member(core: &Core, group: &Group, request: &Request) -> Result<(), Ref
     let Some(owner) = owner else {
         return if joins { Ok(()) } else { Err(Refusal::no_member(name, id)) };
     };
-    let checked = match group.assignment(core, owner).filter(|_| !group.is_outdated(core, owner)) {
-        Some(current) => check_epoch(current, request),
-        None if joins => Ok(()),
-        None => Err("the log has lost its assignment".to_owned()),
+    let checked = match group.assignment(core, owner) {
+        Some(current) if !group.is_outdated(core, owner) => check_epoch(current, request),
+        _ if joins => Ok(()),
+        _ => Err(Fenced::AssignmentLost),
     };
     checked.map_err(|why| {
         let message = format!("{owner} of group {name} must give up its partitions and join again: {why}.");
@@ -215,7 +218,18 @@ fn check_member(core: &Core, group: &Group, request: &Request) -> Result<(), Ref
     })
 }
 
-fn check_epoch(current: &Assignment, request: &Request) -> Result<(), String> {
+/// Why a member must give up its partitions and join again.
+#[derive(Debug, thiserror::Error)]
+enum Fenced {
+    #[error("the log has lost its assignment")]
+    AssignmentLost,
+    #[error("its epoch is {own}, not {stated}")]
+    WrongEpoch { own: i32, stated: i32 },
+    #[error("a newer version has left it in an unknown state")]
+    UnknownState,
+}
+
+fn check_epoch(current: &Assignment, request: &Request) -> Result<(), Fenced> {
     let epoch = request.member_epoch;
     let own = current.member_epoch;
     let may_join = request.instance_id.is_some() || !instrument::planted!(fenced_member_cannot_rejoin);
@@ -224,12 +238,12 @@ fn check_epoch(current: &Assignment, request: &Request) -> Result<(), String> {
         // assigned.
         let has_missed = epoch < own && epoch == current.previous_member_epoch;
         if !has_missed || !owns_only_assigned(current, request) {
-            return Err(format!("its epoch is {own}, not {epoch}"));
+            return Err(Fenced::WrongEpoch { own, stated: epoch });
         }
     }
     let owns = request.topic_partitions.as_ref().is_none_or(|owned| !owned.is_empty());
     if MemberState::of(current) == MemberState::Unknown && owns {
-        return Err("a newer version has left it in an unknown state".to_owned());
+        return Err(Fenced::UnknownState);
     }
     Ok(())
 }

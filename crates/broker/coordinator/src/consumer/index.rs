@@ -57,9 +57,15 @@ impl Index {
     pub fn subscribe(&mut self, id: &Str, before: Option<&Subscription>, after: Option<&Subscription>) {
         if let Some(member) = before {
             self.members -= 1;
-            member.subscribed_topic_names.iter().for_each(|topic| remove(&mut self.topics, topic));
-            regex(member).into_iter().for_each(|regex| remove(&mut self.regexes, regex));
-            member.server_assignor.iter().for_each(|assignor| remove(&mut self.assignors, assignor));
+            for topic in &member.subscribed_topic_names {
+                remove(&mut self.topics, topic);
+            }
+            if let Some(regex) = regex(member) {
+                remove(&mut self.regexes, regex);
+            }
+            if let Some(assignor) = &member.server_assignor {
+                remove(&mut self.assignors, assignor);
+            }
             if let Some(instance) = &member.instance_id
                 && self.statics.get(instance) == Some(id)
             {
@@ -67,20 +73,30 @@ impl Index {
             }
             if let Some(classic) = &member.classic_member_metadata {
                 self.classic -= 1;
-                classic.supported_protocols.iter().for_each(|protocol| remove(&mut self.protocols, &protocol.name));
+                for protocol in &classic.supported_protocols {
+                    remove(&mut self.protocols, &protocol.name);
+                }
             }
         }
         if let Some(member) = after {
             self.members += 1;
-            member.subscribed_topic_names.iter().for_each(|topic| add(&mut self.topics, topic));
-            regex(member).into_iter().for_each(|regex| add(&mut self.regexes, regex));
-            member.server_assignor.iter().for_each(|assignor| add(&mut self.assignors, assignor));
+            for topic in &member.subscribed_topic_names {
+                add(&mut self.topics, topic);
+            }
+            if let Some(regex) = regex(member) {
+                add(&mut self.regexes, regex);
+            }
+            if let Some(assignor) = &member.server_assignor {
+                add(&mut self.assignors, assignor);
+            }
             if let Some(instance) = &member.instance_id {
                 self.statics.insert(instance.clone(), id.clone());
             }
             if let Some(classic) = &member.classic_member_metadata {
                 self.classic += 1;
-                classic.supported_protocols.iter().for_each(|protocol| add(&mut self.protocols, &protocol.name));
+                for protocol in &classic.supported_protocols {
+                    add(&mut self.protocols, &protocol.name);
+                }
             }
         }
     }
@@ -88,13 +104,17 @@ impl Index {
     /// What a member owns changes.
     pub fn own(&mut self, before: Option<&Assignment>, after: Option<&Assignment>) {
         if let Some(before) = before {
-            owned_partitions(before).for_each(|partition| remove(&mut self.owners, &partition));
+            for partition in owned_partitions(before) {
+                remove(&mut self.owners, &partition);
+            }
             if MemberState::of(before) == MemberState::Stable {
                 remove(&mut self.stable, &before.member_epoch);
             }
         }
         if let Some(after) = after {
-            owned_partitions(after).for_each(|partition| add(&mut self.owners, &partition));
+            for partition in owned_partitions(after) {
+                add(&mut self.owners, &partition);
+            }
             if MemberState::of(after) == MemberState::Stable {
                 add(&mut self.stable, &after.member_epoch);
             }
@@ -109,8 +129,12 @@ impl Index {
 
     /// The topics of a regular expression change.
     pub fn resolve(&mut self, before: Option<&Resolved>, after: Option<&Resolved>) {
-        before.iter().flat_map(|it| &it.topics).for_each(|topic| remove(&mut self.topics, topic));
-        after.iter().flat_map(|it| &it.topics).for_each(|topic| add(&mut self.topics, topic));
+        for topic in before.iter().flat_map(|it| &it.topics) {
+            remove(&mut self.topics, topic);
+        }
+        for topic in after.iter().flat_map(|it| &it.topics) {
+            add(&mut self.topics, topic);
+        }
     }
 
     /// Whether no member owns a partition.

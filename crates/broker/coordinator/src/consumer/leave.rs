@@ -52,7 +52,10 @@ impl Groups {
         name: &Str,
         ids: &[Str],
     ) {
-        let Some(group) = self.all.get_mut(name).filter(|_| !ids.is_empty()) else { return };
+        if ids.is_empty() {
+            return;
+        }
+        let Some(group) = self.all.get_mut(name) else { return };
         let mut regexes = Vec::new();
         for id in ids {
             regexes.extend(group.member(core, id).and_then(|member| regex(member)).cloned());

@@ -47,8 +47,10 @@ impl Groups {
             Err(error) => return core.reply_now(token, Response::Join(join_error(&id, error))),
         };
         let was_mixed = group.index.classic < group.index.members;
-        let instance = request.group_instance_id.as_ref().filter(|_| is_unknown);
-        if let Some(replaced) = instance.and_then(|instance| group.index.statics.get(instance)).cloned() {
+        if is_unknown
+            && let Some(instance) = &request.group_instance_id
+            && let Some(replaced) = group.index.statics.get(instance).cloned()
+        {
             group.replace(core, &replaced, &id);
         }
         let before = group.member(core, &id).cloned();
@@ -81,7 +83,10 @@ impl Groups {
         group.retarget(core);
         group.reconcile(core, &id, has_resubscribed, Some(&owned));
         let until = core.now.mono + group.rebalance_timeout(core, &id);
-        group.set_clock(core, &id, |clock| (clock.join, clock.sync) = (Monotonic::NEVER, until));
+        group.set_clock(core, &id, |clock| {
+            clock.join = Monotonic::NEVER;
+            clock.sync = until;
+        });
         group.report(core);
         let epoch = group.assignment(core, &id).map_or(0, |assignment| assignment.member_epoch);
         let response = JoinGroupResponse {

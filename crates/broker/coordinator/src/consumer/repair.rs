@@ -19,7 +19,8 @@ use crate::record::MemberKey;
 impl Group {
     /// An epoch above all in its records, if these contradict each other.
     pub fn epoch_after_loss(&self, core: &Core) -> Option<i32> {
-        let (epoch, target) = (self.epoch(core), self.target_epoch(core));
+        let epoch = self.epoch(core);
+        let target = self.target_epoch(core);
         let member = self.assignments(core).map(|(_, it)| it.member_epoch).max().unwrap_or(target);
         let is_whole = member <= target && target <= epoch && self.outdated(core).is_empty();
         (!is_whole).then(|| epoch.max(target).max(member) + 1)

@@ -18,7 +18,9 @@ impl Group {
     pub fn pause(&mut self, core: &mut Core, id: &Str) {
         let mut current = self.current(core, id);
         current.epoch = PAUSES;
-        current.assigned.values_mut().for_each(|epoch| *epoch = 0);
+        for epoch in current.assigned.values_mut() {
+            *epoch = 0;
+        }
         current.revoking.clear();
         self.write_assignment(core, id, Some(current.record()));
         self.await_revocation(core, id);

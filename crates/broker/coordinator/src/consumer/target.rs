@@ -29,7 +29,7 @@ impl Group {
         }
         let epoch = self.epoch(core);
         instrument::sometimes!("consumer_group_assigned");
-        let (topics, input, before) = self.input(core);
+        let Problem { topics, input, targets: before } = self.input(core);
         let output = match self.assignor(core) {
             Assignor::Uniform => uniform(&input),
             Assignor::Range => range(&input),
@@ -73,9 +73,7 @@ impl Group {
         preferred(&core.config.consumer.assignors, &self.index.assignors)
     }
 
-    /// What the assignor works with: the existing topics of the group, its members, and their targets until now.
-    #[expect(clippy::type_complexity, reason = "three lists that belong together for one caller")]
-    fn input(&self, core: &Core) -> (Vec<Arc<TopicImage>>, Input, Vec<Option<Arc<Target>>>) {
+    fn input(&self, core: &Core) -> Problem {
         let existing = self.index.topics.keys().filter_map(|name| core.image.topic_named(name));
         let topics: Vec<Arc<TopicImage>> = existing.cloned().collect();
         let by_id: BTreeMap<Uuid, usize> =
@@ -104,8 +102,17 @@ impl Group {
         let mut lists: Vec<(Vec<usize>, usize)> = subscriptions.by_topics.into_iter().collect();
         lists.sort_unstable_by_key(|(_, number)| *number);
         input.subscriptions = lists.into_iter().map(|(list, _)| list).collect();
-        (topics, input, targets)
+        Problem { topics, input, targets }
     }
+}
+
+/// What the assignor works with.
+struct Problem {
+    /// The existing topics of the group, by their numbers in `input`.
+    topics: Vec<Arc<TopicImage>>,
+    input: Input,
+    /// The targets until now, in the order of the members in `input`.
+    targets: Vec<Option<Arc<Target>>>,
 }
 
 /// The partitions that a target assignment gives a member; none without one.

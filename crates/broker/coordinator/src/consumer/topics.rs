@@ -76,7 +76,9 @@ fn described(image: &Image, topic: &TopicImage) -> Vec<u8> {
         racks.sort_unstable();
         add(&number.to_be_bytes());
         add(&(racks.len() as u32).to_be_bytes());
-        racks.iter().for_each(|rack| add(rack.as_bytes()));
+        for rack in racks.iter() {
+            add(rack.as_bytes());
+        }
     }
     text
 }

@@ -5,6 +5,7 @@
 //! [`Pattern::matches`] walks the automaton that they build.
 
 mod classes;
+mod error;
 mod syntax;
 
 use std::time::Duration;
@@ -13,6 +14,7 @@ use regex_automata::nfa::thompson::{Compiler, Config, NFA, State, WhichCaptures}
 use regex_automata::util::primitives::StateID;
 
 pub use classes::Alphabet;
+use error::PatternError;
 
 /// The budget for one turn of matching, in states that are visited: a few milliseconds.
 pub const TURN: usize = 500_000;
@@ -39,10 +41,10 @@ pub struct Pattern {
 
 impl Pattern {
     /// Compiles an expression for names of this alphabet, or says what is wrong with it.
-    pub fn new(expression: &str, alphabet: &Alphabet) -> Result<Self, &'static str> {
+    pub fn new(expression: &str, alphabet: &Alphabet) -> Result<Self, PatternError> {
         let (tree, work) = syntax::parse(expression, alphabet)?;
         let config = Config::new().which_captures(WhichCaptures::None).utf8(false).nfa_size_limit(Some(BYTES_MAX));
-        let automaton = Compiler::new().configure(config).build_from_hir(&tree).map_err(|_| syntax::TOO_LARGE)?;
+        let automaton = Compiler::new().configure(config).build_from_hir(&tree).map_err(|_| PatternError::TooLarge)?;
         let states = automaton.states().len();
         let cost = 2_000 + 10 * (work + states);
         Ok(Self { automaton, cost, at: 0, states: Vec::new(), round: 0, visited: vec![0; states] })
@@ -155,10 +157,10 @@ mod tests {
         let names: Vec<String> = (0..1_000).map(|number| format!(r"shop.orders-{number}\.v\d+")).collect();
         assert_eq!(compiled(format!("(?i){}", names.join("|"))), Ok(()));
         assert_eq!(compiled(format!("(?i){}", r"[\w\W]".repeat(400))), Ok(()));
-        assert_eq!(compiled("(((a?){200}){200}){9}".to_owned()), Err(syntax::TOO_LARGE));
+        assert_eq!(compiled("(((a?){200}){200}){9}".to_owned()), Err(PatternError::TooLarge));
         assert_eq!(compiled(format!("{}a{}", "(".repeat(100), ")".repeat(100))), Ok(()));
-        assert_eq!(compiled("(".repeat(30_000)), Err(syntax::TOO_DEEP));
-        assert_eq!(compiled(format!("a{}", "*(?i)".repeat(6_000))), Err(syntax::TOO_DEEP));
+        assert_eq!(compiled("(".repeat(30_000)), Err(PatternError::TooDeep));
+        assert_eq!(compiled(format!("a{}", "*(?i)".repeat(6_000))), Err(PatternError::TooDeep));
     }
 
     proptest! {

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use regex_syntax::hir::{Class, ClassUnicode, Hir, Look, Repetition};
 
 use super::classes::{self, Alphabet, between, class};
+use super::error::PatternError;
 
 /// The largest number in `{min,max}`.
 const REPEAT_MAX: u32 = 1_000;
@@ -14,11 +15,7 @@ const DEPTH_MAX: usize = 200;
 /// The most work for reading an expression, in ranges and characters that are looked at.
 const WORK_MAX: usize = 1_000_000;
 
-pub const TOO_LARGE: &str = "it is too large: the limit is about 25,000 characters once repetitions are written out";
-pub const TOO_DEEP: &str = "it has more than 200 groups and repetitions within each other";
-const WRONG_ESCAPE: &str = "it has an escape that does not exist";
-
-type Parsed<T> = Result<T, &'static str>;
+type Parsed<T> = Result<T, PatternError>;
 
 /// The tree of an expression, and the work that it took.
 pub fn parse(expression: &str, alphabet: &Alphabet) -> Parsed<(Hir, usize)> {
@@ -31,7 +28,7 @@ pub fn parse(expression: &str, alphabet: &Alphabet) -> Parsed<(Hir, usize)> {
         work: 0,
     };
     let whole = parser.alternatives(0)?;
-    if parser.rest.is_empty() { Ok((whole.tree, parser.work)) } else { Err("a `)` closes no group") }
+    if parser.rest.is_empty() { Ok((whole.tree, parser.work)) } else { Err(PatternError::UnopenedGroup) }
 }
 
 #[derive(Clone, Copy, Default)]
@@ -79,13 +76,13 @@ impl<'a> Parser<'a> {
 
     fn spend(&mut self, work: usize) -> Parsed<()> {
         self.work += work;
-        if self.work > WORK_MAX { Err(TOO_LARGE) } else { Ok(()) }
+        if self.work > WORK_MAX { Err(PatternError::TooLarge) } else { Ok(()) }
     }
 
     /// Reads up to the end of the expression, or of a group that is within `depth` others.
     fn alternatives(&mut self, depth: usize) -> Parsed<Part> {
         if depth > DEPTH_MAX {
-            return Err(TOO_DEEP);
+            return Err(PatternError::TooDeep);
         }
         let before = self.rest.len();
         let mut branches = vec![self.sequence(depth)?];
@@ -106,7 +103,10 @@ impl<'a> Parser<'a> {
             if let Some((min, max)) = self.repetition()? {
                 // Whether it is greedy makes no difference to a whole name.
                 self.eat("?");
-                let part = parts.pop().filter(|_| may_repeat).ok_or("a repetition follows nothing, or another one")?;
+                let part = match parts.pop() {
+                    Some(part) if may_repeat => part,
+                    _ => return Err(PatternError::NothingToRepeat),
+                };
                 parts.push(self.repeated(part, min, max)?);
             } else if self.eat("(") {
                 parts.extend(self.group(depth)?);
@@ -138,13 +138,13 @@ impl<'a> Parser<'a> {
         self.rest = rest;
         match (min..=REPEAT_MAX).contains(&max.unwrap_or(min)) {
             true => Ok(Some((min, max))),
-            false => Err("the bounds of a repetition must be in order and at most 1000"),
+            false => Err(PatternError::WrongBounds),
         }
     }
 
     fn repeated(&self, part: Part, min: u32, max: Option<u32>) -> Parsed<Part> {
         if part.height >= DEPTH_MAX {
-            return Err(TOO_DEEP);
+            return Err(PatternError::TooDeep);
         }
         // What no name is long enough for need not be written out.
         let longest = self.alphabet.longest;
@@ -163,16 +163,19 @@ impl<'a> Parser<'a> {
         if self.eat("?P<") || self.eat("?<") {
             let is_word =
                 |name: &&str| !name.is_empty() && name.bytes().all(|it| it.is_ascii_alphanumeric() || it == b'_');
-            let name = self.until(">").filter(is_word).ok_or("`(?<` needs a name and `>`; there is no look-behind")?;
+            let name = self.until(">").filter(is_word).ok_or(PatternError::WrongGroupName)?;
             if !self.groups.insert(name) {
-                return Err("two groups have the same name");
+                return Err(PatternError::DuplicateGroupName);
             }
         } else if self.eat("?") && self.read_flags()? == ')' {
             return Ok(None);
         }
         let inner = self.alternatives(depth + 1)?;
         self.flags = outside;
-        self.eat(")").then_some(Some(Part { height: inner.height + 1, ..inner })).ok_or("a `)` is missing")
+        if !self.eat(")") {
+            return Err(PatternError::UnclosedGroup);
+        }
+        Ok(Some(Part { height: inner.height + 1, ..inner }))
     }
 
     /// Reads flags, and returns what ends them: `)` or `:`.
@@ -186,7 +189,7 @@ impl<'a> Parser<'a> {
                 Some('U') => {}
                 Some('-') if on && !self.rest.starts_with([')', ':']) => on = false,
                 Some(end @ (')' | ':')) => return Ok(end),
-                _ => return Err("`(?` needs the flags i, m, s or U, and `)` or `:`; there is no look-ahead"),
+                _ => return Err(PatternError::WrongFlags),
             }
         }
     }
@@ -239,7 +242,7 @@ impl<'a> Parser<'a> {
             if let Some(name) = self.until(":]") {
                 let name = name.strip_prefix("[:").unwrap_or(name);
                 let named = classes::posix(name.strip_prefix('^').unwrap_or(name));
-                return self.reduced(named.ok_or("a class `[:name:]` has an unknown name")?, name.starts_with('^'));
+                return self.reduced(named.ok_or(PatternError::UnknownPosixClass)?, name.starts_with('^'));
             }
         }
         if let Some(named) = self.escaped_class()? {
@@ -247,7 +250,7 @@ impl<'a> Parser<'a> {
         }
         let first = self.code()?;
         let last = if !self.rest.starts_with("-]") && self.eat("-") { self.code()? } else { first };
-        if last < first { Err("a range ends before it begins") } else { self.reduced(between(first, last), false) }
+        if last < first { Err(PatternError::ReversedRange) } else { self.reduced(between(first, last), false) }
     }
 
     /// The class of an escape such as `\w`, `\PL` or `\p{^Greek}`, if one follows.
@@ -266,7 +269,7 @@ impl<'a> Parser<'a> {
         let written = written.unwrap_or_default();
         let name = written.strip_prefix('^').unwrap_or(written);
         if !self.unicode.contains_key(name) {
-            let mut named = classes::unicode(name).ok_or(r"`\p` names no category and no script of Unicode")?;
+            let mut named = classes::unicode(name).ok_or(PatternError::UnknownUnicodeClass)?;
             named.intersect(&self.alphabet.cases);
             self.unicode.insert(name, named);
         }
@@ -280,7 +283,7 @@ impl<'a> Parser<'a> {
 
     /// The code of one character, which may be escaped.
     fn code(&mut self) -> Parsed<u32> {
-        let letter = self.next().ok_or("a `]` is missing")?;
+        let letter = self.next().ok_or(PatternError::UnclosedClass)?;
         if letter != '\\' {
             return Ok(letter.into());
         }
@@ -293,19 +296,19 @@ impl<'a> Parser<'a> {
         } else if self.eat("x") {
             (self.take(2), 16)
         } else {
-            return Ok(u32::from(match self.next().ok_or(WRONG_ESCAPE)? {
+            return Ok(u32::from(match self.next().ok_or(PatternError::WrongEscape)? {
                 'a' => '\x07',
                 'f' => '\x0c',
                 'n' => '\n',
                 'r' => '\r',
                 't' => '\t',
                 'v' => '\x0b',
-                letter if letter.is_ascii_alphanumeric() => return Err(WRONG_ESCAPE),
+                letter if letter.is_ascii_alphanumeric() => return Err(PatternError::WrongEscape),
                 letter => letter,
             }));
         };
         let code = digits.filter(|it| !it.starts_with('+')).and_then(|it| u32::from_str_radix(it, radix).ok());
-        code.filter(|code| *code <= char::MAX.into()).ok_or(WRONG_ESCAPE)
+        code.filter(|code| *code <= char::MAX.into()).ok_or(PatternError::WrongEscape)
     }
 
     fn take(&mut self, bytes: usize) -> Option<&'a str> {

@@ -54,7 +54,11 @@ impl Listing {
             let matches =
                 self.pattern.as_mut().map_or(Some(true), |it| it.matches(&first.transactional_id, &mut budget));
             let Some(matches) = matches else { return Some(PAUSE) };
-            self.response.transaction_states.extend(self.left.pop_front().filter(|_| matches));
+            if let Some(listed) = self.left.pop_front()
+                && matches
+            {
+                self.response.transaction_states.push(listed);
+            }
         }
         None
     }

@@ -222,9 +222,9 @@ impl Coordinator {
     /// Serves a request, which may wait until `until`.
     fn request(&mut self, token: Token, request: Request, until: Monotonic) {
         match self.check(&request) {
-            Ok(()) => match self.obstacle(&request).filter(|_| self.core.now.mono < until) {
-                Some(id) => self.held.keep(id, until, token, request),
-                None => self.serve(token, request),
+            Ok(()) => match self.obstacle(&request) {
+                Some(id) if self.core.now.mono < until => self.held.keep(id, until, token, request),
+                _ => self.serve(token, request),
             },
             Err(error) => self.core.reply(token, request.refused(error)),
         }

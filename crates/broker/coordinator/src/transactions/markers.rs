@@ -80,12 +80,16 @@ impl Markers {
     /// Takes each partition to the queue of its leader.
     fn route(&mut self, core: &mut Core, id: Str, partitions: BTreeSet<TopicPartition>) {
         for partition in partitions {
-            let Some(registration) = core.image.partition_named(&partition).filter(|_| !core.saw_deletion) else {
-                self.done(&id, &partition);
-                continue;
+            let registration = match core.image.partition_named(&partition) {
+                Some(registration) if !core.saw_deletion => registration,
+                _ => {
+                    self.done(&id, &partition);
+                    continue;
+                }
             };
             let waits = instrument::planted!(markers_wait_for_all_brokers) && core.image.brokers().any(|it| it.fenced);
-            let queue = match core.image.live_broker(registration.leader).filter(|_| !waits) {
+            let leader = if waits { None } else { core.image.live_broker(registration.leader) };
+            let queue = match leader {
                 Some(broker) => self.due.entry(broker.id).or_default(),
                 None if instrument::planted!(leaderless_marker_dropped) => {
                     self.done(&id, &partition);

@@ -46,6 +46,7 @@ mod upkeep;
 pub use config::Config;
 pub use event::{Effect, Effects, Event, Flight, View};
 pub use listing::Listing;
+pub use load::LoadError;
 pub use machine::Coordinator;
 pub use record::{Phase, Transaction};
 pub use request::{Request, Response};

@@ -42,7 +42,9 @@ impl Loader<'_> {
         let mut all = AbortedTransactions::new();
         for (segment, file) in segments.iter().zip(&files) {
             let known = file.as_ref().unwrap_or(if segment.base < met.from { &found } else { &met.aborted });
-            known.within(segment.offsets()).for_each(|aborted| all.push(*aborted));
+            for aborted in known.within(segment.offsets()) {
+                all.push(*aborted);
+            }
         }
         let (_, finished) = segments.split_last_mut().expect("there is a segment");
         for segment in finished.iter_mut().filter(|segment| self.doubted.contains(&segment.base)) {
@@ -66,7 +68,7 @@ impl Loader<'_> {
             Vec::new()
         };
         let is_damaged = self.is_damaged(segment, segment.size, Kind::TxnIndex, &bytes);
-        let file = AbortedTransactions::parse(&bytes, segment.offsets()).filter(|_| !is_damaged);
+        let file = if is_damaged { None } else { AbortedTransactions::parse(&bytes, segment.offsets()) };
         if file.is_none() {
             self.doubted.insert(segment.base);
             self.recovery.indexes_rebuilt.push(segment.base);

@@ -33,7 +33,8 @@ impl Loader<'_> {
         start: Offset,
         end: Offset,
     ) -> Result<LeaderEpochCache, OpenError> {
-        let read = self.stored_epochs.take().filter(|_| !self.epochs_contradicted);
+        let stored = self.stored_epochs.take();
+        let read = if self.epochs_contradicted { None } else { stored };
         // Epochs that begin behind the first batch are incomplete, unless this batch has a format without epochs.
         let covers = |epochs: &LeaderEpochCache| epochs.earliest().map_or(end, |first| first.start) <= start;
         let all = match &read {

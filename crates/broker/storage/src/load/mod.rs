@@ -309,7 +309,8 @@ impl Loader<'_> {
             if fits && speaks && inside && found.segment.time.truncate(end).is_none() {
                 return Ok(found);
             }
-            (segment, file) = (found.segment, found.file);
+            segment = found.segment;
+            file = found.file;
             sound = fits && inside && !speaks;
         }
         if !sound {
@@ -430,7 +431,9 @@ impl Loader<'_> {
             let at = bytes.len() as u64;
             let more = self.disk.read_at(&file, at, INDEX_BYTES).await.map_err(failed_at("read", &path, at))?;
             let filled = bytes.len();
-            more.iter().for_each(|chunk| bytes.extend_from_slice(chunk));
+            for chunk in more.iter() {
+                bytes.extend_from_slice(chunk);
+            }
             let done = bytes.len() == filled || bytes.len() as u64 == len;
             // Kafka preallocates 10 MiB of zeros, which are not read. If they have begun, the bytes so far end with a
             // zero.

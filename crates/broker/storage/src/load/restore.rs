@@ -27,7 +27,8 @@ impl Loader<'_> {
         if next != Some(end) || batch.check_crc().is_err() {
             return Ok(());
         }
-        (batch.span.base, batch.span.last) = (due, end.plus(-1));
+        batch.span.base = due;
+        batch.span.last = end.plus(-1);
         self.overwrite(found, due, 0, &due.0.to_be_bytes()).await
     }
 
@@ -57,8 +58,10 @@ impl Loader<'_> {
 
     /// The epoch of the batch at `position`; at the end of the segment, that of the next segment's first batch.
     async fn epoch_at(&self, found: &Found, position: u64) -> Result<Option<LeaderEpoch>, OpenError> {
-        let next = found.next.filter(|_| position == found.len);
-        let (base, position) = next.map_or((found.segment.base, position), |next| (next, 0));
+        let (base, position) = match found.next {
+            Some(next) if position == found.len => (next, 0),
+            _ => (found.segment.base, position),
+        };
         let path = FileName::new(base, Kind::Log).path(self.dir);
         let file = self.disk.open(&path, OpenMode::ReadOnly).await.map_err(failed("open", &path))?;
         let header = self.disk.read_at(&file, position, HEADER_SIZE as u64).await;

@@ -33,7 +33,7 @@ impl Loader<'_> {
             {
                 let next = scan.peek().await.map_err(failed_at("read", &path, position))?.or(found.next);
                 is_last = next.is_none();
-                let next = next.or_else(|| self.stopped_at().filter(|_| scan.is_done()));
+                let next = if is_last && scan.is_done() { self.stopped_at() } else { next };
                 if batch.span.base != found.walk.end {
                     self.restore_base(found, batch, next).await?;
                 }

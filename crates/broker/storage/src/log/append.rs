@@ -283,7 +283,9 @@ impl Log {
             // The write begins later than `from` if an earlier write was partial. It ends behind `to` if a flush has
             // failed meanwhile together with the last of the submitted appends; the following cut removes their bytes.
             Ok(DiskOutput::Written { at, len } | DiskOutput::Short { at, len, .. }) if at >= from && at + len >= to => {
-                self.pending.range_mut(range).for_each(|pending| pending.written = true);
+                for pending in self.pending.range_mut(range) {
+                    pending.written = true;
+                }
                 return;
             }
             Ok(DiskOutput::Short { at, len, rest }) if at + len + rest.len() as u64 >= to && at >= from => {

@@ -215,7 +215,9 @@ impl Log {
         segment.end = end;
         segment.index.truncate(position);
         segment.time.truncate(end);
-        if let Some(newest) = newest.filter(|_| !instrument::planted!(newest_from_index_after_cut)) {
+        if let Some(newest) = newest
+            && !instrument::planted!(newest_from_index_after_cut)
+        {
             segment.time.note(newest.offset, newest.timestamp, false);
         }
         if position == 0 {
@@ -361,7 +363,9 @@ impl Log {
                 segment.named = true;
                 let start = segment.base;
                 self.ends_at(start);
-                (self.log_start_offset, self.log_end_offset, self.next_offset) = (start, start, start);
+                self.log_start_offset = start;
+                self.log_end_offset = start;
+                self.next_offset = start;
                 self.recovery_point = start;
                 self.cut_producers();
             }

@@ -24,11 +24,11 @@ impl Log {
 
     /// Where the search for a cut at `to` begins: near `to`, or before it if the newest remaining batch must be found
     /// too.
-    fn find_from(&self, to: Offset) -> (Offset, u64, u64) {
+    fn find_from(&self, to: Offset) -> SearchStart {
         let last = self.segments.last().expect("there is a segment");
         let from = last.time.uncertain_from(to).unwrap_or(to);
         let (position, bound) = last.lookup(from);
-        (from, position, bound)
+        SearchStart { from, position, bound }
     }
 
     pub(super) fn find(&mut self, id: SegmentId, to: Offset) {
@@ -37,7 +37,7 @@ impl Log {
         {
             return self.shorten(position, to.min(span.base), None);
         }
-        let (_, position, bound) = self.find_from(to);
+        let SearchStart { position, bound, .. } = self.find_from(to);
         self.cut().step = CutStep::Find { position, rest: Chunks::new(), newest: None };
         self.on_file(
             id,
@@ -56,7 +56,7 @@ impl Log {
         let mut position = *position;
         let mut rest = std::mem::take(rest);
         let mut newest = *newest;
-        let (from, indexed, _) = self.find_from(to);
+        let SearchStart { from, position: indexed, .. } = self.find_from(to);
         let exhausted = chunks.is_empty();
         rest.append(chunks);
         let size = self.segments.last().expect("there is a segment").size;
@@ -107,4 +107,13 @@ impl Log {
         let path = self.segments.last().expect("there is a segment").path(&self.dir);
         self.break_down("find the end in", path, Some(position), error);
     }
+}
+
+/// Where the search for a cut begins.
+struct SearchStart {
+    from: Offset,
+    /// The start of a batch at or before `from`.
+    position: u64,
+    /// A position at or behind the start of the batch that contains `from`.
+    bound: u64,
 }

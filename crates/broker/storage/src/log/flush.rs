@@ -196,7 +196,10 @@ impl Log {
             }
             // A close that waited for this flush fails with it, unless another flush follows.
             let is_last = self.flushes.queued.is_empty();
-            let seal = flush.seal.or_else(|| self.flushes.seal.take_if(|_| is_last));
+            let seal = match flush.seal {
+                None if is_last => self.flushes.seal.take(),
+                seal => seal,
+            };
             for ticket in flush.queued.iter().filter_map(|requested| requested.ticket).chain(seal) {
                 self.fail(ticket, error.clone().into());
             }

@@ -108,8 +108,10 @@ impl Log {
         }
         // No memory is reserved for more than the reader's limit, so that is better sent from the file.
         let reserved = bytes.min(Self::SENT_FROM_MEMORY_MAX);
-        let in_memory_max =
-            self.io.part_bytes_min().filter(|_| part == FileUse::Maybe).map(|least| least.max(reserved));
+        let in_memory_max = match self.io.part_bytes_min() {
+            Some(least) if part == FileUse::Maybe => Some(least.max(reserved)),
+            _ => None,
+        };
         let fits = |data: &ReadData| in_memory_max.is_none_or(|max| data.records.len() as u64 <= max);
         if let Some(data) = self.tail.read(&bounds).filter(fits) {
             return Ok(Reading::Ready(data));

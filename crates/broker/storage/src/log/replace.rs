@@ -135,8 +135,11 @@ impl Log {
     fn next_replacement_step(&mut self) {
         let current = self.replacements.current.as_mut().expect("a replacement under way");
         if let Some(Step { ops, may_lack }) = current.steps.pop_front() {
-            (current.left, current.may_lack) = (ops.len(), may_lack);
-            ops.into_iter().for_each(|op| self.io.submit(op, OpKind::Replace));
+            current.left = ops.len();
+            current.may_lack = may_lack;
+            for op in ops {
+                self.io.submit(op, OpKind::Replace);
+            }
             return;
         }
         let Replacement { ticket, files, .. } = self.replacements.current.take().expect("it has just ended");

@@ -29,7 +29,9 @@ fn append(driver: &mut Driver) -> Option<Ticket> {
 fn filled(config: &LogConfig, random: &mut Random) -> Driver {
     let mut driver = Driver::open(&MemDisk::default(), random, config, OpenHow::UNKNOWN);
     driver.log.assign_epoch(LeaderEpoch(1));
-    (0..END).for_each(|_| assert!(append(&mut driver).is_some()));
+    for _ in 0..END {
+        assert!(append(&mut driver).is_some());
+    }
     driver.log.flush();
     driver.settle(random);
     driver.take_events();
@@ -141,7 +143,8 @@ fn remove(disk: &MemDisk, random: &mut Random, ends: &[&str]) {
 
 #[test]
 fn a_repair_that_fails_is_done_by_the_next_start() {
-    let (mut refused, mut without_copy) = (0, 0);
+    let mut refused = 0;
+    let mut without_copy = 0;
     for failures in (0..220).flat_map(|at| failures(at).into_iter().take(2)) {
         let random = &mut Random::new(1);
         let mut driver = filled(&config(), random);

@@ -187,7 +187,9 @@ fn last_of_keys(opened: &Opened, batches: &[Batch], end: Offset) -> BTreeMap<Byt
             continue;
         }
         for record in batch.records().expect("records").map(|record| record.expect("a record")) {
-            if let Some(key) = record.key.filter(|_| record.offset < end) {
+            if let Some(key) = record.key
+                && record.offset < end
+            {
                 last.insert(key, (record.offset, record.value));
             }
         }

@@ -95,9 +95,11 @@ macro_rules! alter {
                 let is_incremental = Self::KEY == IncrementalAlterConfigsRequest::KEY;
                 let mut values = if is_incremental { before } else { Configs::new() };
                 for $config in &resource.configs {
-                    match $config.value.clone().filter(|_| $operation != Some(Operation::Delete)) {
-                        Some(value) => values.insert($config.name.clone(), value),
-                        None => values.remove(&$config.name),
+                    match &$config.value {
+                        Some(value) if $operation != Some(Operation::Delete) => {
+                            values.insert($config.name.clone(), value.clone())
+                        }
+                        _ => values.remove(&$config.name),
                     };
                 }
                 values
@@ -221,7 +223,9 @@ fn listener_of(name: &str) -> Option<&str> {
 /// Refuses all resources that the request names more than once.
 fn twice(ids: &[ResourceId]) -> BTreeMap<ResourceId, Outcome> {
     let mut times: BTreeMap<&ResourceId, usize> = BTreeMap::new();
-    ids.iter().for_each(|id| *times.entry(id).or_insert(0) += 1);
+    for id in ids.iter() {
+        *times.entry(id).or_insert(0) += 1;
+    }
     let refusal = || outcome((ErrorCode::InvalidRequest, "a resource may be named once".to_owned()));
     times.into_iter().filter(|(_, times)| *times > 1).map(|(id, _)| (id.clone(), refusal())).collect()
 }
@@ -280,9 +284,9 @@ fn check_broker_key(values: &BrokerValues<'_>, for_all: bool, change: &Change<'_
         };
     }
     // A listener's own property has the name of the common one at its end.
-    let ends = name.match_indices('.').map(|(at, _)| &name[at + 1..]).filter(|_| name.starts_with("listener.name."));
-    let is_secret =
-        ends.chain([name.as_str()]).filter_map(broker_config).any(|known| known.kind == ConfigType::Password);
+    let is_password = |name: &str| broker_config(name).is_some_and(|known| known.kind == ConfigType::Password);
+    let mut ends = name.match_indices('.').map(|(at, _)| &name[at + 1..]);
+    let is_secret = is_password(name) || (name.starts_with("listener.name.") && ends.any(is_password));
     if is_secret && change.value.is_some() && operation != Operation::Delete {
         return invalid(format!("{name} is a secret, which is not kept here"));
     }
@@ -291,26 +295,45 @@ fn check_broker_key(values: &BrokerValues<'_>, for_all: bool, change: &Change<'_
         _ if operation == Operation::Delete => Ok(()),
         UpdateMode::ReadOnly => invalid(format!("{name} cannot be changed while a broker runs")),
         UpdateMode::PerBroker if for_all => invalid(format!("{name} is a broker's own: its id must be given")),
-        _ => (known.check(value))
-            .and_then(|()| check_while_running(known, trimmed(value), values))
-            .or_else(|why| invalid(format!("invalid value {value} for {name}: {why}"))),
+        _ => {
+            let refuse = |why: &dyn std::fmt::Display| invalid(format!("invalid value {value} for {name}: {why}"));
+            if let Err(why) = known.check(value) {
+                return refuse(&why);
+            }
+            check_while_running(known, trimmed(value), values).or_else(|why| refuse(&why))
+        }
     }
 }
 
+/// Why a value cannot be set while the broker runs.
+#[derive(Debug, thiserror::Error)]
+enum UpdateError {
+    #[error("listeners are opened at a start")]
+    Listeners,
+    #[error("a log directory cannot be cordoned here")]
+    Cordoned,
+    #[error("Java classes do not run here")]
+    JavaClass,
+    #[error("no client could connect to change it again")]
+    NoConnections,
+    #[error("is {present} now, and may be halved or doubled at once")]
+    StepTooLarge { present: i64 },
+}
+
 /// Checks the additional conditions for a value that is set while the broker runs.
-fn check_while_running(known: &BrokerConfig, value: &str, values: &BrokerValues<'_>) -> Result<(), String> {
+fn check_while_running(known: &BrokerConfig, value: &str, values: &BrokerValues<'_>) -> Result<(), UpdateError> {
     let number = |text: &str| trimmed(text).parse::<i64>().ok();
     match known.name {
-        "listeners" | "listener.security.protocol.map" => Err("listeners are opened at a start".to_owned()),
-        "cordoned.log.dirs" if !value.is_empty() => Err("a log directory cannot be cordoned here".to_owned()),
-        "metric.reporters" if !value.is_empty() => Err("Java classes do not run here".to_owned()),
-        _ if known.kind == ConfigType::Class => Err("Java classes do not run here".to_owned()),
+        "listeners" | "listener.security.protocol.map" => Err(UpdateError::Listeners),
+        "cordoned.log.dirs" if !value.is_empty() => Err(UpdateError::Cordoned),
+        "metric.reporters" if !value.is_empty() => Err(UpdateError::JavaClass),
+        _ if known.kind == ConfigType::Class => Err(UpdateError::JavaClass),
         "max.connections" | "max.connection.creation.rate" if number(value) == Some(0) => {
-            Err("no client could connect to change it again".to_owned())
+            Err(UpdateError::NoConnections)
         }
         name if POOLS.contains(&name) => match (values.value(name).and_then(number), number(value)) {
             (Some(present), Some(wanted)) if !(present / 2..=present.saturating_mul(2)).contains(&wanted) => {
-                Err(format!("is {present} now, and may be halved or doubled at once"))
+                Err(UpdateError::StepTooLarge { present })
             }
             _ => Ok(()),
         },
@@ -344,14 +367,20 @@ mod tests {
         Config::from_properties([("node.id", "1"), ("controller.quorum.voters", "1@b1:9093")]).expect("good")
     }
 
-    fn code(kind: i8, name: &str, changes: &[(&str, Operation, Option<&str>)]) -> ErrorCode {
-        let owned: Vec<(Str, Operation, Option<Str>)> = changes
+    struct Edit {
+        name: Str,
+        operation: Operation,
+        value: Option<Str>,
+    }
+
+    fn edit(name: &str, operation: Operation, value: Option<&str>) -> Edit {
+        Edit { name: name.into(), operation, value: value.map(Str::from) }
+    }
+
+    fn code(kind: i8, name: &str, edits: &[Edit]) -> ErrorCode {
+        let changes: Vec<_> = edits
             .iter()
-            .map(|(name, operation, value)| (Str::from(*name), *operation, value.map(Str::from)))
-            .collect();
-        let changes: Vec<_> = owned
-            .iter()
-            .map(|(name, operation, value)| Change { name, operation: Some(*operation), value: value.as_ref() })
+            .map(|edit| Change { name: &edit.name, operation: Some(edit.operation), value: edit.value.as_ref() })
             .collect();
         let image = Image::new();
         let config = config();
@@ -361,7 +390,7 @@ mod tests {
 
     #[test]
     fn a_broker_checks_its_bounds_for_groups() {
-        let set = |value| code(GROUP, "g", &[("consumer.session.timeout.ms", Operation::Set, Some(value))]);
+        let set = |value| code(GROUP, "g", &[edit("consumer.session.timeout.ms", Operation::Set, Some(value))]);
         assert_eq!((set("10000"), set("50000")), (ErrorCode::InvalidConfig, ErrorCode::None));
     }
 
@@ -397,7 +426,7 @@ mod tests {
             (ErrorCode::InvalidConfig, "1", "no.such.key", Append, Some("5")),
         ] {
             assert_eq!(
-                code(BROKER, name, &[(key, operation, value)]),
+                code(BROKER, name, &[edit(key, operation, value)]),
                 expected,
                 "{name} {key} {operation:?} {value:?}"
             );
@@ -406,10 +435,10 @@ mod tests {
 
     #[test]
     fn duplicate_keys_and_unknown_types_are_invalid_requests() {
-        let twice = [("a", Operation::Set, Some("1")), ("a", Operation::Delete, None)];
+        let twice = [edit("a", Operation::Set, Some("1")), edit("a", Operation::Delete, None)];
         assert_eq!(code(TOPIC, "t", &twice), ErrorCode::InvalidRequest);
         assert_eq!(code(3, "t", &[]), ErrorCode::InvalidRequest);
         assert_eq!(code(BROKER_LOGGER, "1", &[]), ErrorCode::InvalidRequest);
-        assert_eq!(code(TOPIC, "t", &[("a", Operation::Set, Some("1"))]), ErrorCode::None);
+        assert_eq!(code(TOPIC, "t", &[edit("a", Operation::Set, Some("1"))]), ErrorCode::None);
     }
 }

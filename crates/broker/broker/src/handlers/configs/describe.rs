@@ -163,7 +163,9 @@ impl Describe<'_> {
             let own = Synonym { name: common.name, value: value.to_owned(), source };
             let mut key = self.broker_key(common, Some(value.to_owned()), &[own]);
             key.name = name.into();
-            key.synonyms.iter_mut().for_each(|own| own.name = name.into());
+            for own in &mut key.synonyms {
+                own.name = name.into();
+            }
             Some(key)
         })
     }
@@ -212,7 +214,8 @@ impl Describe<'_> {
         read_only: bool,
     ) -> DescribeConfigsResourceResult {
         let is_sensitive = kind == ConfigType::Password;
-        let shown = |value: Option<&String>| value.filter(|_| !is_sensitive).map(|value| Str::from(value.as_str()));
+        let shown =
+            |value: Option<&String>| if is_sensitive { None } else { value.map(|value| Str::from(value.as_str())) };
         let synonym = |it: &Synonym| DescribeConfigsSynonym {
             name: Str::from_static(it.name),
             value: shown(Some(&it.value)),
@@ -227,7 +230,7 @@ impl Describe<'_> {
             is_sensitive,
             synonyms: if self.request.include_synonyms { synonyms.iter().map(synonym).collect() } else { Vec::new() },
             config_type: type_code(kind),
-            documentation: doc.filter(|_| self.request.include_documentation).map(Str::from_static),
+            documentation: if self.request.include_documentation { doc.map(Str::from_static) } else { None },
             ..Default::default()
         }
     }

@@ -53,7 +53,9 @@ impl Watches {
 impl Drop for Watches {
     fn drop(&mut self) {
         if self.unread > 0 {
-            self.requested.0.iter().for_each(|shard| self.shards.insert(*shard));
+            for shard in &self.requested.0 {
+                self.shards.insert(*shard);
+            }
         }
         for shard in &self.shards.0 {
             self.all.post(*shard, ShardMessage::Unwatch(self.request));

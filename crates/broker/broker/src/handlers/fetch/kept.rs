@@ -127,7 +127,9 @@ impl Fetching {
         let max_bytes = self.reserve();
         for (shard, parts) in self.requests.by_shard() {
             if instrument::planted!(waiting_fetch_loses_isolation) && !arrives {
-                parts.iter_mut().for_each(|part| part.from.read_committed = false);
+                for part in parts.iter_mut() {
+                    part.from.read_committed = false;
+                }
             }
             if arrives && may_wait && watches {
                 self.watches.requested.insert(shard);
@@ -166,7 +168,9 @@ impl Fetching {
 
     /// Frees the records of a request that waits for more. It reads them again before it responds.
     fn drop_records(&mut self) {
-        self.partitions.iter_mut().filter_map(|part| part.read.as_mut()).for_each(|read| read.records = Chunks::new());
+        for read in self.partitions.iter_mut().filter_map(|part| part.read.as_mut()) {
+            read.records = Chunks::new();
+        }
         self.records.set(0);
     }
 
@@ -181,7 +185,8 @@ impl Fetching {
     /// Tells the checks if a woken fetch has no session any more.
     fn report_lost_session(&self) {
         if self.session.as_ref().is_some_and(|hold| hold.len() == 0) {
-            let (client_id, correlation_id) = (self.context.client_id.clone(), self.context.correlation_id);
+            let client_id = self.context.client_id.clone();
+            let correlation_id = self.context.correlation_id;
             let image = self.broker.image.load().offset();
             self.broker.env.report(Fact::FetchLostSession { client_id, correlation_id, image });
         }

@@ -68,10 +68,13 @@ impl Limits {
 
     /// Counts a response with these records of its partitions. If the client has to wait, it gets nothing instead.
     pub fn wait(&self, env: &runtime::Env, context: &RequestContext, records: impl Iterator<Item = usize>) -> Duration {
-        let count = |quota: &Quota| {
-            quota.try_add(OVERHEAD + records.filter(|bytes| *bytes > 0).map(|bytes| OVERHEAD + bytes).sum::<usize>())
+        let wait = match &self.bytes {
+            Some(quota) if self.wait.is_zero() => {
+                let bytes: usize = records.filter(|bytes| *bytes > 0).map(|bytes| OVERHEAD + bytes).sum();
+                quota.try_add(OVERHEAD + bytes)
+            }
+            _ => self.wait,
         };
-        let wait = self.bytes.as_ref().filter(|_| self.wait.is_zero()).map_or(self.wait, count);
         mute(env, &self.feedback, context, wait);
         wait
     }

@@ -60,7 +60,8 @@ pub(crate) fn call_as(
         fetching.min_bytes = fetching.min_bytes.min(fetching.max_bytes);
         if limits.is_false_follower {
             // It must not keep a real follower's session alive, or evict others.
-            (request.session_id, request.session_epoch) = (0, FINAL_EPOCH);
+            request.session_id = 0;
+            request.session_epoch = FINAL_EPOCH;
         }
     } else if !fetching.replica.is_none() {
         frame.count_as_follower();
@@ -230,7 +231,9 @@ impl Fetching {
         }
         let image = self.broker.image.load();
         self.partitions.reserve_exact(listed.len());
-        listed.into_iter().for_each(|(key, requested)| self.add(&image, key, &requested, None));
+        for (key, requested) in listed {
+            self.add(&image, key, &requested, None);
+        }
     }
 
     /// Adds the partitions of the session that have to be read.
@@ -290,7 +293,7 @@ impl Fetching {
                     },
                     log_start_offset: requested.log_start_offset,
                     max_bytes: part.max_bytes,
-                    place: place.filter(|_| waits_for_session),
+                    place: if waits_for_session { place } else { None },
                 };
                 part.shard = self.requests.add(&self.broker.shards, &named, request);
                 part.request = Some(request);
@@ -311,7 +314,10 @@ impl Fetching {
 
     /// The session that wakes the request when a partition changes.
     fn parked(&self) -> Option<&SessionHold> {
-        self.session.as_ref().filter(|_| self.may_wait() && self.waits_for_session())
+        match &self.session {
+            Some(session) if self.may_wait() && self.waits_for_session() => Some(session),
+            _ => None,
+        }
     }
 }
 

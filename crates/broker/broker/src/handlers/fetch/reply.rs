@@ -154,8 +154,12 @@ impl FetchedPartition {
             response.last_stable_offset = read.last_stable_offset.0;
             response.log_start_offset = read.log_start_offset.0;
             // A response that omits the first batch because of its size does not list aborted transactions either.
-            let aborted = read.aborted.as_ref().filter(|_| given > 0 || read.records.is_empty());
-            response.aborted_transactions = aborted.map(|aborted| aborted.iter().map(aborted_entry).collect());
+            response.aborted_transactions = match &read.aborted {
+                Some(aborted) if given > 0 || read.records.is_empty() => {
+                    Some(aborted.iter().map(aborted_entry).collect())
+                }
+                _ => None,
+            };
             if let Some(diverging) = read.diverging {
                 response.diverging_epoch =
                     EpochEndOffset { epoch: diverging.epoch.0, end_offset: diverging.end.0, ..Default::default() };

@@ -45,7 +45,8 @@ pub fn take_unknown(image: &Image, request: &mut OffsetCommitRequest, by_id: boo
             refused.push(respond(topic, partitions));
             return false;
         };
-        (topic.name, topic.topic_id) = (known.name.clone(), known.id);
+        topic.name = known.name.clone();
+        topic.topic_id = known.id;
         if topic.partitions.iter().all(|requested| known.partitions.contains_key(&requested.partition_index)) {
             return !topic.partitions.is_empty();
         }

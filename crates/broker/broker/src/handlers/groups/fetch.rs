@@ -39,8 +39,11 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: OffsetFe
     drop_repeats(&mut groups);
     let parts = groups.iter_mut().map(|group| {
         let refused = if by_id { name_topics(&image, group) } else { Vec::new() };
-        let topics = group.topics.as_ref().filter(|_| context.api_version < GROUP_ERROR_FROM);
-        Part { topics: topics.cloned().unwrap_or_default(), refused }
+        let topics = match &group.topics {
+            Some(topics) if context.api_version < GROUP_ERROR_FROM => topics.clone(),
+            _ => Vec::new(),
+        };
+        Part { topics, refused }
     });
     let parts: Vec<Part> = parts.collect();
     let requested = ask_each(broker, groups, move |broker, image, group| {

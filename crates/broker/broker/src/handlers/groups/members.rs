@@ -1,6 +1,6 @@
 //! The requests of members.
 
-use coordinator::{Request, Response};
+use coordinator::{Principal, Request, Response};
 use protocol::messages::leave_group_request::MemberIdentity;
 use protocol::messages::leave_group_response::MemberResponse;
 use protocol::messages::{
@@ -10,7 +10,7 @@ use protocol::messages::{
 use protocol::{ErrorCode, Str};
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
-use super::{ask, caller};
+use super::{ask, ask_as, caller};
 use crate::handlers::HandlerContext;
 
 /// From this version on, a JoinGroup response may lack the protocol.
@@ -90,13 +90,25 @@ pub fn leave(broker: &HandlerContext, context: &RequestContext, request: LeaveGr
     })
 }
 
+/// The heartbeat of a member that may describe every topic.
 pub fn consumer_heartbeat(
     broker: &HandlerContext,
     context: &RequestContext,
     request: ConsumerGroupHeartbeatRequest,
 ) -> ServiceResponse {
+    consumer_heartbeat_of(broker, context, request, None)
+}
+
+/// The heartbeat of a member whose regular expressions match only the topics that `principal` may describe.
+pub(crate) fn consumer_heartbeat_of(
+    broker: &HandlerContext,
+    context: &RequestContext,
+    request: ConsumerGroupHeartbeatRequest,
+    principal: Option<Principal>,
+) -> ServiceResponse {
     let group = request.group_id.clone();
-    let requested = ask(broker, &broker.image.load(), &group, Request::ConsumerHeartbeat(caller(context), request));
+    let request = Request::ConsumerHeartbeat(caller(context), request);
+    let requested = ask_as(broker, &broker.image.load(), &group, request, principal);
     requested.then(context, |context, response| match response {
         Response::ConsumerHeartbeat(response) => context.reply(&response),
         _ => Reply::Close,

@@ -16,14 +16,14 @@ pub mod fetch;
 pub mod many;
 pub mod members;
 
-use coordinator::{Caller, Request, Response, partition_of};
+use coordinator::{Caller, Principal, Request, Response, partition_of};
 use metadata::Image;
 use protocol::{ErrorCode, Str, TopicIdPartition};
 use tokio::sync::oneshot;
 use transport::server::{Reply, RequestContext, ServiceResponse};
 
 use super::HandlerContext;
-use crate::shard::{OFFSETS_TOPIC, ShardMessage};
+use crate::shard::{GroupRequest, OFFSETS_TOPIC};
 
 /// The operations on a group: one bit for each `AclOperation`.
 const GROUP_OPERATIONS: i32 = 3400;
@@ -46,17 +46,32 @@ pub use Submitted as Asked;
 
 /// Passes a request to the coordinator of a group.
 pub fn ask(broker: &HandlerContext, image: &Image, group: &str, request: Request) -> Submitted {
+    ask_as(broker, image, group, request, None)
+}
+
+/// Passes a request whose response depends on the rights of `principal` to the coordinator of a group.
+fn ask_as(
+    broker: &HandlerContext,
+    image: &Image,
+    group: &str,
+    request: Request,
+    principal: Option<Principal>,
+) -> Submitted {
     match partition(image, group) {
-        Some(partition) => ask_partition(broker, partition, request),
+        Some(partition) => submit(broker, partition, GroupRequest { request: Box::new(request), principal }),
         None => Submitted::Now(Box::new(request.refused(ErrorCode::NotCoordinator))),
     }
 }
 
 /// Passes a request to the coordinator of one partition of `__consumer_offsets`.
 pub fn ask_partition(broker: &HandlerContext, partition: TopicIdPartition, request: Request) -> Submitted {
+    submit(broker, partition, Box::new(request).into())
+}
+
+fn submit(broker: &HandlerContext, partition: TopicIdPartition, request: GroupRequest) -> Submitted {
     let (reply, response) = oneshot::channel();
     let shard = broker.shards.owner(OFFSETS_TOPIC, partition.partition);
-    broker.shards.post(shard, ShardMessage::Coordinate { partition, request: Box::new(request), reply });
+    broker.shards.coordinate(shard, partition, request, reply);
     Submitted::Soon(response)
 }
 

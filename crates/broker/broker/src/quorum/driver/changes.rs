@@ -17,8 +17,7 @@ impl Driver {
         if former == Some(view) {
             return;
         }
-        // A node that has resigned leads no longer.
-        let leader = view.leader.filter(|_| view.role != RoleName::Resigned);
+        let leader = acting_leader(&view);
         *lock(&self.status) =
             Status { epoch: view.epoch, leader, high_watermark: view.high_watermark, log_end: view.log_end };
         let state = |view: &View| (view.role, view.epoch, view.leader, view.voted);
@@ -34,7 +33,7 @@ impl Driver {
             leader: view.leader.unwrap_or(NodeId::NONE),
             voted: view.voted.unwrap_or(NodeId::NONE),
         });
-        let led = former.map(|view| (view.epoch, view.leader.filter(|_| view.role != RoleName::Resigned)));
+        let led = former.map(|view| (view.epoch, acting_leader(&view)));
         if led != Some((view.epoch, leader)) {
             match leader {
                 Some(leader) => {
@@ -57,4 +56,9 @@ const fn role_of(role: RoleName) -> QuorumRole {
         RoleName::Follower => QuorumRole::Follower,
         RoleName::Resigned => QuorumRole::Resigned,
     }
+}
+
+/// The leader, unless it is this node and has resigned.
+fn acting_leader(view: &View) -> Option<NodeId> {
+    if view.role == RoleName::Resigned { None } else { view.leader }
 }

@@ -9,6 +9,7 @@ use super::state::{Appending, Driver};
 use crate::quorum::election::state_of;
 use crate::quorum::handle::Ended;
 use crate::quorum::host::HostEvent;
+use crate::quorum::message::NameVotersError;
 use crate::quorum::message::respond;
 use crate::quorum::records;
 use crate::quorum::voters::Voters;
@@ -124,8 +125,8 @@ impl Driver {
 
     /// Begins an epoch in which the log names the voters. If another node wins it, the voters stay in the configuration
     /// files: see `notice_changes`.
-    pub fn name_voters(&mut self) -> Result<(), String> {
-        let known = self.machine.describe(self.env.now()).ok_or("this node does not lead the quorum")?;
+    pub fn name_voters(&mut self) -> Result<(), NameVotersError> {
+        let known = self.machine.describe(self.env.now()).ok_or(NameVotersError::NotLeader)?;
         let voters = self.history.latest();
         if voters.kraft_version() > 0 {
             return Ok(());
@@ -133,7 +134,7 @@ impl Driver {
         let directories = known.voters.iter().map(|voter| (voter.key.id, voter.key.directory)).collect();
         let named = voters
             .named(&directories, &self.voters.listener())
-            .map_err(|node| format!("controller {node} has not reported its directory yet"))?;
+            .map_err(|node| NameVotersError::UnknownDirectory { node })?;
         let named = Voters::InLog(named);
         self.events.push_back(Event::Voters { voters: named.keys(), in_log: true });
         self.voters.set(named);

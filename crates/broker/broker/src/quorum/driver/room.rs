@@ -124,7 +124,9 @@ impl Driver {
                 self.append(generation, base, appending);
             }
         }
-        if let Some(generation) = unflushed.filter(|_| self.ended.is_none()) {
+        if let Some(generation) = unflushed
+            && self.ended.is_none()
+        {
             let ticket = self.log.flush();
             self.writing.insert(ticket, generation);
         }
@@ -170,7 +172,10 @@ impl Driver {
 
     /// The time at which a leader has waited too long for its disk.
     pub fn patience_ends(&self) -> Option<Monotonic> {
-        let first = self.unwritten.front().filter(|_| self.machine.view().role == RoleName::Leader)?;
+        let first = self.unwritten.front()?;
+        if self.machine.view().role != RoleName::Leader {
+            return None;
+        }
         Some(first.since + self.patience)
     }
 

@@ -47,7 +47,7 @@ impl Identity {
                 partitions: vec![partition],
                 ..Default::default()
             }],
-            nodes: self.voters.places().iter().filter(|_| version >= 2).map(node).collect(),
+            nodes: if version >= 2 { self.voters.places().iter().map(node).collect() } else { Vec::new() },
             ..Default::default()
         }
     }

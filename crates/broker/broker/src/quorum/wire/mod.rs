@@ -62,14 +62,19 @@ macro_rules! one_topic {
 /// The address of the leader, if it is known and the version has a field for it.
 macro_rules! endpoints {
     ($identity:expr, $module:ident, $leader:expr, $has_them:expr) => {
-        $leader.filter(|_| $has_them).and_then(|leader| $identity.voter(leader)).map_or_else(Vec::new, |voter| {
+        if let Some(leader) = $leader
+            && $has_them
+            && let Some(voter) = $identity.voter(leader)
+        {
             vec![$module::NodeEndpoint {
                 node_id: voter.id.0,
                 host: Str::from(&*voter.address.host),
                 port: voter.address.port.into(),
                 ..Default::default()
             }]
-        })
+        } else {
+            Vec::new()
+        }
     };
 }
 
@@ -334,7 +339,8 @@ impl Identity {
             partition.diverging_epoch.end_offset = diverging.end.0;
         }
         if let Some(snapshot) = response.snapshot {
-            (partition.snapshot_id.end_offset, partition.snapshot_id.epoch) = (snapshot.end.0, snapshot.epoch.0);
+            partition.snapshot_id.end_offset = snapshot.end.0;
+            partition.snapshot_id.epoch = snapshot.epoch.0;
         }
         let topic = fetched::FetchableTopicResponse {
             topic: Str::from_static(METADATA_TOPIC),

@@ -68,18 +68,24 @@ impl Identity {
             unaligned_records: Some(piece),
             ..Default::default()
         };
-        (partition.current_leader.leader_id, partition.current_leader.leader_epoch) = (id_of(leader), epoch.0);
+        partition.current_leader.leader_id = id_of(leader);
+        partition.current_leader.leader_epoch = epoch.0;
         let name = Str::from_static(METADATA_TOPIC);
-        let node_endpoints =
-            leader.filter(|_| version >= 1).and_then(|leader| self.voter(leader)).map(|voter| fetched::NodeEndpoint {
+        let mut node_endpoints = Vec::new();
+        if let Some(leader) = leader
+            && version >= 1
+            && let Some(voter) = self.voter(leader)
+        {
+            node_endpoints.push(fetched::NodeEndpoint {
                 node_id: voter.id.0,
                 host: Str::from(&*voter.address.host),
                 port: voter.address.port,
                 ..Default::default()
             });
+        }
         FetchSnapshotResponse {
             topics: vec![fetched::TopicSnapshot { name, partitions: vec![partition], ..Default::default() }],
-            node_endpoints: node_endpoints.into_iter().collect(),
+            node_endpoints,
             ..Default::default()
         }
     }

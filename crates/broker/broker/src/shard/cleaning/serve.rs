@@ -50,7 +50,10 @@ impl Shard {
             self.report(true);
         }
         let now = self.ctx.now.wall;
-        let Some(image) = self.image.as_ref().filter(|_| self.stopping.is_none()) else { return Vec::new() };
+        if self.stopping.is_some() {
+            return Vec::new();
+        }
+        let Some(image) = &self.image else { return Vec::new() };
         let open = self.slots.values().filter_map(|slot| match slot {
             Slot::Open(hosted, _) => Some(&**hosted),
             _ => None,
@@ -66,7 +69,10 @@ impl Shard {
     }
 
     fn begin_cleaning(&mut self, log: LogId) -> Option<CleaningJob> {
-        let image = self.image.clone().filter(|_| self.stopping.is_none())?;
+        if self.stopping.is_some() {
+            return None;
+        }
+        let image = self.image.clone()?;
         let hosted = hosted(&mut self.slots, log).filter(|hosted| hosted.can_be_cleaned())?;
         let _span = tracing::trace_span!("cleaner", partition = %hosted.name).entered();
         let rules = rules::cleaning(&image, &self.ctx.config, &hosted.name.topic);

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use coordinator::{Coordinator, Effect as GroupEffect, Event as GroupEvent, Oversized, Request, Response};
+use coordinator::{
+    Coordinator, Effect as GroupEffect, Event as GroupEvent, Input, LoadError, Oversized, Request, Response,
+};
 use metadata::Image;
 use protocol::{ErrorCode, Monotonic, Now};
 use runtime::Observation;
@@ -13,6 +15,7 @@ use super::machine::{Effect, Event, Hosted, Machine, View};
 use super::settings::settings;
 use crate::shard::context::Context;
 use crate::shard::partition::state::HostedPartition;
+use crate::shard::requests::groups::GroupRequest;
 
 impl Hostable for Coordinator {
     fn new(ctx: &Context, image: &Arc<Image>, partition: &HostedPartition) -> Self {
@@ -38,11 +41,11 @@ impl Hostable for Coordinator {
         }
     }
 
-    fn prepare(partition: &mut HostedPartition, ctx: &mut Context, request: &Request) -> Result<(), ErrorCode> {
-        if let Request::EndTransaction(end) = request {
+    fn prepare(partition: &mut HostedPartition, ctx: &mut Context, request: &GroupRequest) -> Result<(), ErrorCode> {
+        if let Request::EndTransaction(end) = &*request.request {
             // The log checks the marker, so it must have the offsets that were written before.
             if partition.coordinator.as_ref().is_some_and(|hosted| !hosted.machine.is_flushed()) {
-                partition.apply_own::<Self>(ctx, GroupEvent::Flush);
+                partition.apply_own::<Self>(ctx, GroupEvent::Flush.into());
             }
             partition.check_marker(end)?;
             partition.refuse_ended(end);
@@ -52,9 +55,10 @@ impl Hostable for Coordinator {
 }
 
 impl Machine for Coordinator {
-    type Request = Request;
+    type Request = GroupRequest;
     type Response = Response;
-    type Event = GroupEvent;
+    type Event = Input;
+    type LoadError = LoadError;
     type Effect = GroupEffect;
 
     const WHAT: &'static str = "groups";
@@ -73,22 +77,29 @@ impl Machine for Coordinator {
         self.take_oversized()
     }
 
-    fn event(event: Event<Request>) -> GroupEvent {
-        match event {
+    fn event(event: Event<GroupRequest>) -> Input {
+        let event = match event {
             Event::Load(batches) => GroupEvent::Load { batches },
             Event::Elected { epoch, start, high_watermark } => GroupEvent::Elected { epoch, start, high_watermark },
             Event::Committed(high_watermark) => GroupEvent::Committed { high_watermark },
             Event::AppendFailed(from) => GroupEvent::AppendFailed { from },
             Event::Lost => GroupEvent::Lost,
-            Event::Request(token, request) => GroupEvent::Request { token, request },
+            Event::Request(token, GroupRequest { request, principal }) => {
+                return Input::request(token, request, principal);
+            }
             Event::Metadata(image, removed) => GroupEvent::Metadata { image, removed },
             Event::Flush => GroupEvent::Flush,
             Event::Tick => GroupEvent::Tick,
-        }
+        };
+        event.into()
     }
 
-    fn step(&mut self, now: Now, event: GroupEvent, out: &mut Vec<GroupEffect>) -> Result<(), String> {
-        self.step(now, event, out).map_err(|error| error.to_string())
+    fn traced(input: &Input) -> &dyn std::fmt::Debug {
+        &input.event
+    }
+
+    fn step(&mut self, now: Now, input: Input, out: &mut Vec<GroupEffect>) -> Result<(), LoadError> {
+        self.handle(now, input, out)
     }
 
     fn effect(effect: GroupEffect) -> Effect<Self> {
@@ -99,8 +110,8 @@ impl Machine for Coordinator {
         }
     }
 
-    fn refused(request: &Request, error: ErrorCode) -> Response {
-        request.refused(error)
+    fn refused(request: &GroupRequest, error: ErrorCode) -> Response {
+        request.request.refused(error)
     }
 
     fn view(&self) -> View {

@@ -9,11 +9,11 @@ use std::time::Duration;
 
 use coordinator::{Coordinator, Oversized, Token, transactions};
 use metadata::{Image, LeaderRecovery};
-use protocol::batch::AnyBatches;
+use protocol::batch::{AnyBatches, BatchError};
 use protocol::{ErrorCode, Monotonic, Str, Uuid};
 use replication::{Event as PartitionEvent, Role};
 use runtime::{CoordinatorStep, EffectPoint, Fact, effect};
-use storage::{ReadData, Reading};
+use storage::{LogError, ReadData, Reading};
 use tokio::sync::oneshot;
 
 use super::machine::{Coordinated, Effect, Event, Hosted, Machine};
@@ -36,6 +36,15 @@ pub trait Hostable: Machine {
 
     /// Prepares a request: gets what the machine needs for it, or refuses it for a reason that the machine cannot know.
     fn prepare(partition: &mut HostedPartition, ctx: &mut Context, request: &Self::Request) -> Result<(), ErrorCode>;
+}
+
+/// Why a part of a coordinator's log cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub enum ReadError {
+    #[error(transparent)]
+    Log(#[from] LogError),
+    #[error(transparent)]
+    Batch(#[from] BatchError),
 }
 
 impl HostedPartition {
@@ -138,13 +147,13 @@ impl HostedPartition {
                         hosted.reading = true;
                     }
                 }
-                Err(error) => self.loaded_by::<M>(ctx, Err(error.to_string())),
+                Err(error) => self.loaded_by::<M>(ctx, Err(error.into())),
             }
         }
     }
 
     /// A part of the log was read, or could not be read.
-    pub fn loaded(&mut self, ctx: &mut Context, read: Result<ReadData, String>) {
+    pub fn loaded(&mut self, ctx: &mut Context, read: Result<ReadData, ReadError>) {
         match self.coordinates {
             Some(Coordinated::Groups) => self.loaded_by::<Coordinator>(ctx, read),
             Some(Coordinated::Transactions) => self.loaded_by::<transactions::Coordinator>(ctx, read),
@@ -152,7 +161,7 @@ impl HostedPartition {
         }
     }
 
-    fn loaded_by<M: Hostable>(&mut self, ctx: &mut Context, read: Result<ReadData, String>) {
+    fn loaded_by<M: Hostable>(&mut self, ctx: &mut Context, read: Result<ReadData, ReadError>) {
         let _span = tracing::trace_span!("coordinator", partition = %self.name, event = %"Load").entered();
         let end = self.view.next_offset;
         let Some(hosted) = M::of(self) else { return };
@@ -161,7 +170,7 @@ impl HostedPartition {
         let read = read.and_then(|data| {
             let next = data.end.max(from);
             let is_last = data.records.is_empty();
-            let batches = AnyBatches::new(data.records).collect::<Result<Vec<_>, _>>().map_err(|it| it.to_string())?;
+            let batches = AnyBatches::new(data.records).collect::<Result<Vec<_>, _>>()?;
             Ok((if is_last { end } else { next }, batches))
         });
         let (next, batches) = match read {
@@ -219,7 +228,8 @@ impl HostedPartition {
 
     /// Gives an event to the coordinator and carries out its effects.
     pub fn apply_own<M: Hostable>(&mut self, ctx: &mut Context, event: M::Event) {
-        let _span = tracing::trace_span!("coordinator", partition = %self.name, event = %Variant(&event)).entered();
+        let _span =
+            tracing::trace_span!("coordinator", partition = %self.name, event = %Variant(M::traced(&event))).entered();
         let Some(hosted) = M::of(self) else { return };
         if let Err(error) = hosted.machine.step(ctx.now, event, &mut hosted.effects) {
             unreachable!("only a load can fail: {error}");
@@ -277,7 +287,7 @@ impl HostedPartition {
     pub fn coordinate_request<M: Hostable>(
         &mut self,
         ctx: &mut Context,
-        request: Box<M::Request>,
+        request: M::Request,
         reply: oneshot::Sender<M::Response>,
     ) {
         if self.view.role != Role::Leader || self.closed {

@@ -16,7 +16,9 @@ use crate::shard::context::Context;
 pub trait Machine: Sized + Send + 'static {
     type Request: Send;
     type Response: Send;
-    type Event: std::fmt::Debug;
+    type Event;
+    /// Why its log cannot be loaded.
+    type LoadError: std::error::Error;
     type Effect;
 
     /// What it coordinates, for messages.
@@ -35,8 +37,11 @@ pub trait Machine: Sized + Send + 'static {
 
     fn event(event: Event<Self::Request>) -> Self::Event;
 
+    /// The enum whose variant names the event in traces.
+    fn traced(event: &Self::Event) -> &dyn std::fmt::Debug;
+
     /// Handles one event. An error says why the log cannot be loaded.
-    fn step(&mut self, now: Now, event: Self::Event, out: &mut Vec<Self::Effect>) -> Result<(), String>;
+    fn step(&mut self, now: Now, event: Self::Event, out: &mut Vec<Self::Effect>) -> Result<(), Self::LoadError>;
 
     fn effect(effect: Self::Effect) -> Effect<Self>;
 
@@ -61,7 +66,7 @@ pub enum Event<R> {
     Committed(Offset),
     AppendFailed(Offset),
     Lost,
-    Request(Token, Box<R>),
+    Request(Token, R),
     /// The cluster's metadata, and the topics that are gone.
     Metadata(Arc<Image>, Vec<(Uuid, Str)>),
     Flush,

@@ -30,7 +30,7 @@ impl Shard {
     pub fn coordinate<M: Hostable>(
         &mut self,
         partition: TopicIdPartition,
-        request: Box<M::Request>,
+        request: M::Request,
         reply: oneshot::Sender<M::Response>,
     ) {
         let error = match self.slots.get_mut(&partition) {
@@ -73,15 +73,17 @@ impl Shard {
             while let Some(next) = requests.next_if(|next| next.asker == together[0].asker) {
                 together.push(next);
             }
-            let coordinator = self.image.as_ref().and_then(|image| coordinator(image, &together[0].asker.0.id));
+            let (transaction, _) = &together[0].asker;
+            let coordinator = self.image.as_ref().and_then(|image| coordinator(image, &transaction.id));
             let post = self.ctx.post.clone();
             let request = request(&together);
             // Kafka's coordinators let no request wait. Its leaders ask again for a Produce request that joins.
-            let repeats = together[0].asker.0.joins
-                && together[0].name.topic != OFFSETS_TOPIC
-                && self.ctx.config.conduct().is_kafka();
+            let repeats =
+                transaction.joins && together[0].name.topic != OFFSETS_TOPIC && self.ctx.config.conduct().is_kafka();
             let respond = move |response: Option<AddPartitionsToTxnResponse>| {
-                answers(&together, response).for_each(|outcome| post.post(ShardMessage::Verified(outcome)));
+                for outcome in answers(&together, response) {
+                    post.post(ShardMessage::Verified(outcome));
+                }
             };
             match coordinator.and_then(|broker| self.coordinator_channel(broker)) {
                 Some(channel) if repeats => {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use coordinator::Oversized;
 use coordinator::transactions::{
-    Coordinator, Effect as TransactionEffect, Event as TransactionEvent, Request, Response,
+    Coordinator, Effect as TransactionEffect, Event as TransactionEvent, LoadError, Request, Response,
 };
 use metadata::Image;
 use protocol::{ErrorCode, Monotonic, Now};
@@ -33,7 +33,7 @@ impl Hostable for Coordinator {
         }
     }
 
-    fn prepare(partition: &mut HostedPartition, ctx: &mut Context, _: &Request) -> Result<(), ErrorCode> {
+    fn prepare(partition: &mut HostedPartition, ctx: &mut Context, _: &Self::Request) -> Result<(), ErrorCode> {
         let wants_id = partition.transactions.as_ref().is_some_and(|hosted| hosted.machine.view().wants_producer_id);
         if wants_id && let Some(id) = ctx.lifecycle.take_producer_id() {
             partition.apply_own::<Self>(ctx, TransactionEvent::ProducerId(id));
@@ -43,9 +43,10 @@ impl Hostable for Coordinator {
 }
 
 impl Machine for Coordinator {
-    type Request = Request;
+    type Request = Box<Request>;
     type Response = Response;
     type Event = TransactionEvent;
+    type LoadError = LoadError;
     type Effect = TransactionEffect;
 
     const WHAT: &'static str = "transactions";
@@ -64,7 +65,7 @@ impl Machine for Coordinator {
         self.take_oversized()
     }
 
-    fn event(event: Event<Request>) -> TransactionEvent {
+    fn event(event: Event<Box<Request>>) -> TransactionEvent {
         match event {
             Event::Load(batches) => TransactionEvent::Load { batches },
             Event::Elected { epoch, start, high_watermark } => {
@@ -80,8 +81,12 @@ impl Machine for Coordinator {
         }
     }
 
-    fn step(&mut self, now: Now, event: TransactionEvent, out: &mut Vec<TransactionEffect>) -> Result<(), String> {
-        self.step(now, event, out).map_err(|error| error.to_string())
+    fn traced(event: &TransactionEvent) -> &dyn std::fmt::Debug {
+        event
+    }
+
+    fn step(&mut self, now: Now, event: TransactionEvent, out: &mut Vec<TransactionEffect>) -> Result<(), LoadError> {
+        self.step(now, event, out)
     }
 
     fn effect(effect: TransactionEffect) -> Effect<Self> {
@@ -92,7 +97,7 @@ impl Machine for Coordinator {
         }
     }
 
-    fn refused(request: &Request, error: ErrorCode) -> Response {
+    fn refused(request: &Self::Request, error: ErrorCode) -> Response {
         request.refused(error)
     }
 

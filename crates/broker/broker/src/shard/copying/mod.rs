@@ -7,7 +7,7 @@ use protocol::{ErrorCode, LeaderEpoch, NodeId, Timestamp, TopicIdPartition};
 use replication::{Event, FetchOutcome, FetcherEvent, Role};
 use transport::client::RpcError;
 
-use self::source::{Source, SourceContext, SourceResponse};
+use self::source::{LeaderRange, Source, SourceContext, SourceResponse};
 use crate::shard::state::{Shard, Slot};
 
 impl Shard {
@@ -95,7 +95,9 @@ impl Shard {
         let Some(until) = throttle.exceeded_until(self.ctx.now.mono) else { return };
         let (Some(source), Some(image)) = (self.sources.get_mut(&from), &self.image) else { return };
         let lags = |id: &&TopicIdPartition| image.partition(**id).is_some_and(|it| !it.isr.contains(&self.ctx.node));
-        throttle.listed.iter().filter(lags).for_each(|partition| source.fetcher.rest_until(*partition, until));
+        for partition in throttle.listed.iter().filter(lags) {
+            source.fetcher.rest_until(*partition, until);
+        }
     }
 
     /// Takes the start or the end of a leader's log, as the leader answered it.
@@ -108,13 +110,17 @@ impl Shard {
         result: Result<ListOffsetsResponse, RpcError>,
     ) {
         let Some(from) = self.sources.get_mut(&source).filter(|known| known.is_current(generation)) else { return };
-        let Some(range) = from.ranged(partition, which, result) else { return };
-        if let Ok((start, end)) = range {
-            self.notify(partition, Event::LeaderRange { leader_epoch, start, end });
-            self.follow(partition);
-        }
+        let known = match from.ranged(partition, which, result) {
+            LeaderRange::Undecided => return,
+            LeaderRange::Failed => false,
+            LeaderRange::Known { start, end } => {
+                self.notify(partition, Event::LeaderRange { leader_epoch, start, end });
+                self.follow(partition);
+                true
+            }
+        };
         if let Some(from) = self.sources.get_mut(&source) {
-            from.step(self.ctx.now, FetcherEvent::Ranged { partition, known: range.is_ok() });
+            from.step(self.ctx.now, FetcherEvent::Ranged { partition, known });
         }
     }
 

@@ -226,30 +226,29 @@ impl Source {
         }
     }
 
-    /// Takes one response about a log range. Returns the start and the end once both have arrived, or an error if one
-    /// request failed.
+    /// Takes one response about a log range.
     pub fn ranged(
         &mut self,
         partition: TopicIdPartition,
         which: Timestamp,
         result: Result<ListOffsetsResponse, RpcError>,
-    ) -> Option<Result<(Offset, Offset), ()>> {
-        let range = self.ranges.get_mut(&partition)?;
+    ) -> LeaderRange {
+        let Some(range) = self.ranges.get_mut(&partition) else { return LeaderRange::Undecided };
         let found = result.ok().and_then(|response| {
             let part = response.topics.first()?.partitions.first()?;
             (part.error_code == 0 && part.offset >= 0).then_some(Offset(part.offset))
         });
         let Some(found) = found else {
             self.ranges.remove(&partition);
-            return Some(Err(()));
+            return LeaderRange::Failed;
         };
         match which {
             EARLIEST => range.0 = Some(found),
             _ => range.1 = Some(found),
         }
-        let (Some(start), Some(end)) = *range else { return None };
+        let (Some(start), Some(end)) = *range else { return LeaderRange::Undecided };
         self.ranges.remove(&partition);
-        Some(Ok((start, end)))
+        LeaderRange::Known { start, end }
     }
 
     /// Splits a response into the responses for the single partitions, and adds them to `parts`.
@@ -338,3 +337,15 @@ fn int(number: i64) -> i32 {
 pub const EARLIEST: Timestamp = Timestamp(-2);
 
 pub const LATEST: Timestamp = Timestamp(-1);
+
+/// What a response has told about the range of a leader's log.
+pub enum LeaderRange {
+    /// The other response is still to come, or nobody waits for this one.
+    Undecided,
+    /// One of the two requests has failed.
+    Failed,
+    Known {
+        start: Offset,
+        end: Offset,
+    },
+}

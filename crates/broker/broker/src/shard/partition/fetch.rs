@@ -8,7 +8,7 @@ use storage::{ReadData, Reading, Ticket};
 
 use super::state::HostedPartition;
 use super::waiting::{FetchWait, Purpose, ReadWait, Waiter};
-use crate::shard::context::Context;
+use crate::shard::context::{Context, NewWatch};
 use crate::shard::requests::fetch::{Fetch, FetchPart, FetchReply, PartData, ReplyTo};
 
 impl HostedPartition {
@@ -252,7 +252,7 @@ impl HostedPartition {
         if readable < wait.min_bytes {
             let token = ctx.token();
             let kind = wait.kind;
-            ctx.watches.push((wait.request, self.id, token));
+            ctx.watches.push(NewWatch { request: wait.request, partition: self.id, token });
             self.waiters.insert(token, Waiter::Fetch(wait));
             self.later(Event::Watch { token, kind, offset: limit.plus(1) });
         }

@@ -143,7 +143,7 @@ impl HostedPartition {
                 },
             ),
             Some(Purpose::Scan(scan)) => scan.respond(Err(ErrorCode::KafkaStorageError)),
-            Some(Purpose::Load) => self.loaded(ctx, Err(error.to_string())),
+            Some(Purpose::Load) => self.loaded(ctx, Err(error.clone().into())),
             Some(Purpose::Close) => {
                 self.closed = true;
                 self.close_error = Some(error.to_string());

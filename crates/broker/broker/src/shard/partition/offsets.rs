@@ -10,7 +10,7 @@ use replication::{ListOffsets, ListOffsetsPlan, ListedOffset};
 use runtime::Post;
 use storage::{Newest, ReadData, Reading};
 
-use super::scan::{Looked, SCAN_BYTES, Scan};
+use super::scan::{Looked, Progress, SCAN_BYTES, Scan};
 use super::state::HostedPartition;
 use super::waiting::Purpose;
 use crate::shard::context::Context;
@@ -100,7 +100,7 @@ impl HostedPartition {
                 let shard = ctx.post.clone();
                 ctx.env.spawn_detached("scan", async move {
                     let (found, scan) = env.compute(move || (scan.look_slowly(batch), scan)).await;
-                    if let Some(found) = found {
+                    if let Progress::Done(found) = found {
                         return scan.respond(found);
                     }
                     let reply = scan.reply.clone();

@@ -12,8 +12,10 @@ impl HostedPartition {
     /// the next Fetch reports it, nor while appends must wait for the cleaner's checkpoint.
     pub fn fetch_position(&self) -> Option<FetchPosition> {
         let stored = self.start.stored;
-        let position =
-            self.view.fetch.filter(|_| self.start.requested == stored && !self.cleaning.waits_for_checkpoint())?;
+        let position = self.view.fetch?;
+        if self.start.requested != stored || self.cleaning.waits_for_checkpoint() {
+            return None;
+        }
         Some(FetchPosition { log_start_offset: position.log_start_offset.min(stored), ..position })
     }
 

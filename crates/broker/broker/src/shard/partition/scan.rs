@@ -23,6 +23,12 @@ pub enum Looked {
     Slow(Option<AnyBatch>),
 }
 
+/// Whether a scan has its response.
+pub enum Progress {
+    Done(Result<ListedOffset, ErrorCode>),
+    Unfinished,
+}
+
 /// A scan that must read more, with its partition and the number of the log's opening.
 pub type Unfinished = ((TopicIdPartition, u64), Scan);
 
@@ -71,7 +77,7 @@ impl Scan {
                 self.next = self.next.max(batch.last_offset().plus(1));
                 return Looked::Slow(Some(alone(batch)));
             }
-            if let Some(response) = self.take(batch) {
+            if let Progress::Done(response) = self.take(batch) {
                 return Looked::Done(response);
             }
         }
@@ -85,9 +91,14 @@ impl Scan {
         }
     }
 
-    /// Does what [`Scan::look`] has left. Returns the response if the scan is complete.
-    pub fn look_slowly(&mut self, batch: Option<AnyBatch>) -> Option<Result<ListedOffset, ErrorCode>> {
-        batch.and_then(|batch| self.take(batch)).or_else(|| (!self.has_more()).then(|| self.conclude()))
+    /// Does what [`Scan::look`] has left.
+    pub fn look_slowly(&mut self, batch: Option<AnyBatch>) -> Progress {
+        if let Some(batch) = batch
+            && let Progress::Done(response) = self.take(batch)
+        {
+            return Progress::Done(response);
+        }
+        if self.has_more() { Progress::Unfinished } else { Progress::Done(self.conclude()) }
     }
 
     fn has_more(&mut self) -> bool {
@@ -103,19 +114,22 @@ impl Scan {
     }
 
     /// Examines a batch. Returns the response if the batch has it.
-    fn take(&mut self, batch: AnyBatch) -> Option<Result<ListedOffset, ErrorCode>> {
+    fn take(&mut self, batch: AnyBatch) -> Progress {
         let mut time = batch.max_timestamp();
         if self.is_partly_deleted(&batch) {
-            let Ok(newest) = newest_from(&batch, self.start) else { return Some(Err(ErrorCode::CorruptMessage)) };
+            let Ok(newest) = newest_from(&batch, self.start) else {
+                return Progress::Done(Err(ErrorCode::CorruptMessage));
+            };
             // The newest record of the log may be a deleted one. Then only the whole log says which is next.
             self.at_least.take_if(|at_least| *at_least == time && newest < time);
             time = newest;
         }
         match self.at_least {
-            Some(at_least) if time >= at_least => {
-                let found = first_at_least(&batch, at_least, self.start).transpose()?;
-                return Some(found.and_then(|found| self.plan.found(Some(found))));
-            }
+            Some(at_least) if time >= at_least => match first_at_least(&batch, at_least, self.start) {
+                Ok(Some(found)) => return Progress::Done(self.plan.found(Some(found))),
+                Ok(None) => {}
+                Err(error) => return Progress::Done(Err(error)),
+            },
             Some(_) => {}
             None if time == Timestamp::NONE || matches!(&batch, AnyBatch::Now(it) if it.header.count == 0) => {}
             None if self.largest.as_ref().is_none_or(|(largest, _)| time > *largest) => {
@@ -123,7 +137,7 @@ impl Scan {
             }
             None => {}
         }
-        None
+        Progress::Unfinished
     }
 
     /// The response when all batches are examined.
@@ -157,7 +171,11 @@ fn walk(batch: &AnyBatch, mut each: impl FnMut(Offset, Timestamp)) -> Result<(),
         AnyBatch::Now(batch) => {
             batch.walk(|record| each(batch.header.base_offset.plus(record.offset_delta.into()), record.timestamp))?;
         }
-        AnyBatch::Old(batch) => batch.records()?.iter().for_each(|record| each(record.offset, record.timestamp)),
+        AnyBatch::Old(batch) => {
+            for record in batch.records()?.iter() {
+                each(record.offset, record.timestamp);
+            }
+        }
     }
     Ok(())
 }

@@ -104,7 +104,9 @@ impl HostedPartition {
         }
         if of_brokers {
             // A follower that joined the ISR with an older registration has to be examined again.
-            self.parked_sessions.iter().for_each(|parked_sessions| ctx.sessions.changed(parked_sessions.place, false));
+            for parked_sessions in &self.parked_sessions {
+                ctx.sessions.changed(parked_sessions.place, false);
+            }
         }
         if !effects.is_empty() {
             for effect in effects.drain(..) {
@@ -134,7 +136,8 @@ impl HostedPartition {
                     (Some(Incoming::Produced(batch)), Some(epoch)) => {
                         ctx.env.charge_for(Work::Append, records, batch.bytes.len());
                         if ctx.env.observed() {
-                            let (partition, batch) = (self.name.clone(), batch.clone());
+                            let partition = self.name.clone();
+                            let batch = batch.clone();
                             ctx.env.report(Fact::BatchWritten { partition, leader_epoch: epoch, base, batch });
                         }
                         self.log.append_produced(epoch, &[batch], ctx.now.wall)

@@ -14,7 +14,7 @@ use replication::Role;
 use runtime::Post;
 
 use super::state::HostedPartition;
-use super::waiting::{UnverifiedCommit, Verification};
+use super::waiting::{UnverifiedBatch, UnverifiedCommit, Verification};
 use crate::shard::context::Context;
 use crate::shard::requests::produce::{ProducePart, ProduceReply};
 use crate::shard::requests::verification::{Transactional, Verified, Verify};
@@ -91,7 +91,7 @@ impl HostedPartition {
         }
         if let Some(waiting) = self.verifications.waiting.get_mut(&id) {
             if waiting.epoch == epoch {
-                return waiting.batches.push((acks, part, reply.clone()));
+                return waiting.batches.push(UnverifiedBatch { acks, part, reply: reply.clone() });
             }
             if waiting.epoch > epoch {
                 let refused = ProduceReply::refused(part.part, ErrorCode::InvalidProducerEpoch, self.view.leader_epoch);
@@ -100,7 +100,7 @@ impl HostedPartition {
             self.refuse_unverified(id, ErrorCode::InvalidProducerEpoch);
         }
         let number = self.request_verification(ctx, transaction, (id, epoch));
-        let batches = vec![(acks, part, reply.clone())];
+        let batches = vec![UnverifiedBatch { acks, part, reply: reply.clone() }];
         let leader_epoch = self.view.leader_epoch;
         self.verifications.waiting.insert(id, Verification { number, epoch, leader_epoch, batches });
     }
@@ -133,7 +133,7 @@ impl HostedPartition {
                     drop(reply.send(request.refused(ErrorCode::NotCoordinator)))
                 }
                 _ if self.is_fenced(producer) => drop(reply.send(request.refused(ErrorCode::InvalidProducerEpoch))),
-                ErrorCode::None => self.coordinate_request::<Coordinator>(ctx, request, reply),
+                ErrorCode::None => self.coordinate_request::<Coordinator>(ctx, request.into(), reply),
                 // The client looks for the coordinator again, and repeats the request.
                 ErrorCode::NotEnoughReplicas => drop(reply.send(request.refused(ErrorCode::CoordinatorNotAvailable))),
                 error => drop(reply.send(request.refused(error))),
@@ -150,7 +150,7 @@ impl HostedPartition {
         }
         let Some(Verification { epoch, batches, .. }) = self.verifications.waiting.remove(&id) else { return };
         self.verifications.confirmed = Some((id, epoch));
-        for (acks, part, reply) in batches {
+        for UnverifiedBatch { acks, part, reply } in batches {
             self.produce(ctx, acks, part, &reply);
         }
         self.verifications.confirmed = None;
@@ -175,7 +175,9 @@ impl HostedPartition {
 
     /// Refuses the batches of a producer that wait.
     fn refuse_unverified(&mut self, producer: i64, error: ErrorCode) {
-        for (_, part, reply) in self.verifications.waiting.remove(&producer).into_iter().flat_map(|it| it.batches) {
+        for UnverifiedBatch { part, reply, .. } in
+            self.verifications.waiting.remove(&producer).into_iter().flat_map(|it| it.batches)
+        {
             reply.post(ProduceReply::refused(part.part, error, self.view.leader_epoch));
         }
     }

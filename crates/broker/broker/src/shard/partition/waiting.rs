@@ -127,7 +127,14 @@ pub struct Verification {
     pub epoch: i16,
     /// The epoch in which they arrived.
     pub leader_epoch: LeaderEpoch,
-    pub batches: Vec<(i16, ProducePart, Post<ProduceReply>)>,
+    pub batches: Vec<UnverifiedBatch>,
+}
+
+/// A batch that waits until its transaction is verified.
+pub struct UnverifiedBatch {
+    pub acks: i16,
+    pub part: ProducePart,
+    pub reply: Post<ProduceReply>,
 }
 
 /// Batches that are about to be appended.

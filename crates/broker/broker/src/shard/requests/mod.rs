@@ -6,6 +6,7 @@
 pub mod deletions;
 pub mod describe;
 pub mod fetch;
+pub(crate) mod groups;
 pub mod markers;
 pub mod moves;
 pub mod offsets;

@@ -86,7 +86,9 @@ impl Cluster {
         let channels = ids.clone().map(channel).collect();
         let nodes = configs.into_iter().map(|config| (config, Arc::default())).collect();
         let cluster = Self { world, hosts, client, channels, release, nodes };
-        ids.for_each(|id| cluster.start(id));
+        for id in ids {
+            cluster.start(id);
+        }
         cluster
     }
 

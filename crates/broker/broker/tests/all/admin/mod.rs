@@ -340,7 +340,9 @@ fn an_unregistered_broker_is_unknown_until_it_restarts() {
         cluster.world.sleep(SESSION * 3).await;
         known(1).await;
         cluster.world.apply(ProcessFault::Kill(cluster.hosts[1]));
-        (2..=3).for_each(|id| cluster.start(id));
+        for id in 2..=3 {
+            cluster.start(id);
+        }
         known(3).await;
 
         let update = FeatureUpdateKey { feature: "share.version".into(), max_version_level: 1, ..Default::default() };

@@ -146,7 +146,9 @@ impl<'a> Producer<'a> {
         let response =
             until(self.cluster, self.coordinator, &request, Some(version), |response| response.error_code).await;
         if self.epoch_each && response.error_code == 0 {
-            (self.id, self.epoch, self.sequence) = (response.producer_id, response.producer_epoch, 0);
+            self.id = response.producer_id;
+            self.epoch = response.producer_epoch;
+            self.sequence = 0;
         }
         ErrorCode::from_code(response.error_code)
     }

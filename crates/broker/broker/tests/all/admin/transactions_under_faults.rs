@@ -91,7 +91,8 @@ impl Producer<'_> {
         };
         let response = self.ask(To::Coordinator, request, 5, |response| response.error_code).await;
         assert_eq!(response.error_code, 0);
-        (self.id, self.epoch) = (response.producer_id, response.producer_epoch);
+        self.id = response.producer_id;
+        self.epoch = response.producer_epoch;
         self.sequences.clear();
     }
 
@@ -145,7 +146,8 @@ impl Producer<'_> {
         let response = self.ask(To::Coordinator, request, version, |response| response.error_code).await;
         assert_eq!(ErrorCode::from_code(response.error_code), ErrorCode::None, "committed: {committed}");
         if self.epoch_each {
-            (self.id, self.epoch) = (response.producer_id, response.producer_epoch);
+            self.id = response.producer_id;
+            self.epoch = response.producer_epoch;
             self.sequences.clear();
         }
     }

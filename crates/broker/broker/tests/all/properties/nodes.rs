@@ -68,7 +68,9 @@ async fn brokers(rig: &Rig, voters: i32, settings: &[(&str, &str)]) -> [i32; 2] 
     rig.launch(2, voters, settings);
     rig.sleep(4_000).await;
     let mut ids = [0; 2];
-    ids.iter_mut().zip(rig.metadata(1).await.brokers).for_each(|(id, broker)| *id = broker.node_id);
+    for (id, broker) in ids.iter_mut().zip(rig.metadata(1).await.brokers) {
+        *id = broker.node_id;
+    }
     ids.sort_unstable();
     ids
 }

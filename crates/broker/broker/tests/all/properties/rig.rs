@@ -156,15 +156,16 @@ impl Rig {
 
     /// Sets the value if it is to be set while the cluster runs.
     pub async fn set(&self) {
-        let targets: Vec<(i32, i8, String, &str)> = match self.via {
+        let targets: Vec<Target<'_>> = match self.via {
             Via::File => Vec::new(),
-            Via::Cluster => vec![(1, BROKER_RESOURCE, String::new(), self.name)],
-            Via::Broker => {
-                (1..).zip(&self.hosts).map(|(id, _)| (id, BROKER_RESOURCE, id.to_string(), self.name)).collect()
-            }
-            Via::Topic(key) => vec![(1, TOPIC_RESOURCE, TOPIC.to_owned(), key)],
+            Via::Cluster => vec![Target { at: 1, kind: BROKER_RESOURCE, resource: String::new(), key: self.name }],
+            Via::Broker => (1..)
+                .zip(&self.hosts)
+                .map(|(id, _)| Target { at: id, kind: BROKER_RESOURCE, resource: id.to_string(), key: self.name })
+                .collect(),
+            Via::Topic(key) => vec![Target { at: 1, kind: TOPIC_RESOURCE, resource: TOPIC.to_owned(), key }],
         };
-        for (at, kind, resource, key) in targets {
+        for Target { at, kind, resource, key } in targets {
             assert_eq!(self.configure(at, kind, &resource, key, Some(self.value)).await, ErrorCode::None);
         }
         self.sleep(100).await;
@@ -274,4 +275,12 @@ impl Rig {
     pub fn files(&self, dir: &str, end: &str) -> usize {
         self.world.files_where(self.host(1), "data", |path| path.starts_with(dir) && path.ends_with(end)).len()
     }
+}
+
+/// A key of a resource, and the node that is asked to set it.
+struct Target<'a> {
+    at: i32,
+    kind: i8,
+    resource: String,
+    key: &'a str,
 }

@@ -102,12 +102,18 @@ impl Property {
     where
         F: Future<Output = Vec<i64>> + Send + 'static,
     {
-        let of_topic = [Set::ForTopic, Set::ForTopicAtRunTime].into_iter().filter(|_| self.of_topic.is_some());
-        for set in [Set::Nowhere, Set::InFile, Set::AtRunTime].into_iter().chain(of_topic) {
+        let mut sets = vec![Set::Nowhere, Set::InFile, Set::AtRunTime];
+        if self.of_topic.is_some() {
+            sets.extend([Set::ForTopic, Set::ForTopicAtRunTime]);
+        }
+        for set in sets {
             in_the_world(move |env, host| async move {
                 let mut properties = self.others.to_vec();
                 properties.extend((set == Set::InFile).then_some((self.name, self.value)));
-                let config = self.of_topic.filter(|_| set == Set::ForTopic).map(|name| (name, self.value));
+                let config = match self.of_topic {
+                    Some(name) if set == Set::ForTopic => Some((name, self.value)),
+                    _ => None,
+                };
                 let node = Node::start(env, host, &properties, config.as_slice()).await;
                 match (set, self.of_topic) {
                     (Set::AtRunTime, _) => node.cluster.set_for_brokers(self.name, self.value),

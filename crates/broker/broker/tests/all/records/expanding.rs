@@ -17,7 +17,7 @@ fn expanding(times: [i64; 2]) -> Batch {
 both_arms! {
     async fn requests_do_not_overtake_a_batch_that_expands(env, host) {
         let (_cluster, connection) = single(&env, host, &[]).await;
-        let (small, large) = (batch("a"), expanding([1, 1]));
+let small = batch("a"); let large = expanding([1, 1]);
         connection.send_unanswered(&produce_request(0, 0, &large)).unwrap();
         let batches = [&small, &large, &small, &small, &large, &small];
         let mut offsets = Vec::new();

@@ -203,7 +203,7 @@ both_arms! {
         let response = connection.send(&old).await.unwrap();
         assert_eq!(response.responses[0].partitions[0].error_code, 75);
         let mut session = fetch_request(0, 0, 0);
-        (session.session_id, session.session_epoch) = (17, 3);
+session.session_id = 17; session.session_epoch = 3;
         let response = connection.send(&session).await.unwrap();
         assert_eq!((response.error_code, response.session_id, response.responses.len()), (70, 0, 0));
         let mut stranger = fetch_request(0, 0, 0);
@@ -404,7 +404,9 @@ fn a_deposed_leader_drops_records_that_only_it_has() {
         let new = three.connect().await;
         assert_eq!(produce(&new, 0, -1, &batch("kept")).await.base_offset, 1);
         assert_eq!(produce(&old, 0, 1, &batch("refused")).await.error_code, 6);
-        cuts.into_iter().for_each(|cut| three.world.heal(cut));
+        for cut in cuts {
+            three.world.heal(cut);
+        }
         three.kill(1, Stop::Kill);
         three.start(1).await;
         three.until("1 is back", || three.in_sync() == 3).await;

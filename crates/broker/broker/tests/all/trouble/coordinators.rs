@@ -156,7 +156,8 @@ fn batches_of_strangers_and_of_an_epoch_that_is_overtaken_are_refused() {
             code(response.expect("an answer").responses[0].partition_responses[0].error_code)
         };
         // The second one arrives while the coordinator is asked about the first.
-        let (_first, second) = (send(producer, 1).await, send(producer, 0).await);
+        let _first = send(producer, 1).await;
+        let second = send(producer, 0).await;
         assert_eq!(error(second.await), ErrorCode::InvalidProducerEpoch);
         for stranger in 5_000..6_100 {
             assert_eq!(error(send(stranger, 0).await.await), ErrorCode::InvalidProducerIdMapping);

@@ -31,7 +31,9 @@ fn a_leader_that_has_no_room_for_its_epoch_serves_when_there_is() {
         rig.sleep(50).await;
         let full = rig.fill(2, 0);
         rig.sleep(700).await;
-        [full, fault].into_iter().for_each(|fault| rig.world.heal(fault));
+        for fault in [full, fault] {
+            rig.world.heal(fault);
+        }
         rig.until(async || rig.produce(2, id, 0, 10).await.error_code == 0).await;
         assert_eq!(rig.failure(), None);
     });
@@ -44,7 +46,9 @@ fn a_follower_whose_repair_is_slow_copies_everything_in_the_end() {
         rig.produce(2, id, 0, 10).await;
         let faults = [rig.fill(3, 2_000), rig.slow(3, "orders-0/*", 400)];
         rig.produce(2, id, 0, 5_000).await;
-        faults.into_iter().for_each(|fault| rig.world.heal(fault));
+        for fault in faults {
+            rig.world.heal(fault);
+        }
         rig.until(async || rig.file(3, FIRST) == rig.file(2, FIRST)).await;
     });
 }

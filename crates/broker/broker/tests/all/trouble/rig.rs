@@ -56,7 +56,8 @@ impl Deref for Rig {
 
 fn config(id: i32, settings: &[(&str, &str)]) -> Config {
     let (roles, more) = if id == 1 { ("broker,controller", ",CONTROLLER://b1:9093") } else { ("broker", "") };
-    let (node, listeners) = (id.to_string(), format!("PLAINTEXT://b{id}:9092{more}"));
+    let node = id.to_string();
+    let listeners = format!("PLAINTEXT://b{id}:9092{more}");
     let own = [("node.id", &*node), ("process.roles", roles), ("listeners", &*listeners)];
     let all = own.into_iter().chain(QUICK).chain(USUAL.iter().chain(settings).copied());
     Config::from_properties(all).expect("a good configuration")
@@ -124,7 +125,8 @@ impl Rig {
     /// the program. With `stops` the node is stopped after its failure.
     pub fn restart(&self, id: i32, more: Settings, stops: bool) -> Env {
         self.kill(id);
-        let (env, config) = (self.world.start(self.host(id)), config(id, &[self.settings, more].concat()));
+        let env = self.world.start(self.host(id));
+        let config = config(id, &[self.settings, more].concat());
         let failures = Arc::clone(&self.failures);
         let process = env.clone();
         env.spawn_detached("node", async move {

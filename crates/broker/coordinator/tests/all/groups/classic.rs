@@ -105,8 +105,8 @@ impl Host {
         (response.member_id, join)
     }
 
-    /// A stable group of two members, the first of which leads. Returns them and the generation.
-    pub fn pair(&mut self) -> (Str, Str, i32) {
+    /// A stable group of two members.
+    pub fn pair(&mut self) -> Pair {
         let (a, join_a) = self.arrive();
         let (b, join_b) = self.arrive();
         self.pass(7 * SECOND);
@@ -120,8 +120,15 @@ impl Host {
         let leads = self.sync(&a, generation, &[(&a, "for a"), (&b, "for b")]);
         assert_eq!(self.synced(leads).assignment, "for a");
         assert_eq!(self.synced(waits).assignment, "for b");
-        (a, b, generation)
+        Pair { leader: a, follower: b, generation }
     }
+}
+
+/// The two members of a group, and its generation.
+pub struct Pair {
+    pub leader: Str,
+    pub follower: Str,
+    pub generation: i32,
 }
 
 pub fn state(host: &mut Host) -> String {
@@ -134,7 +141,7 @@ pub fn state(host: &mut Host) -> String {
 #[test]
 fn two_members_get_the_assignment_of_their_leader() {
     let mut host = Host::new(Config::default());
-    let (a, b, generation) = host.pair();
+    let Pair { leader: a, follower: b, generation } = host.pair();
     assert_eq!(generation, 1);
     assert_eq!((host.beat(&a, 1), host.beat(&b, 1), host.beat(&b, 2)), {
         (ErrorCode::None, ErrorCode::None, ErrorCode::IllegalGeneration)
@@ -160,7 +167,7 @@ fn the_first_rebalance_waits_for_more_members() {
 #[test]
 fn a_new_member_makes_the_others_join_again() {
     let mut host = Host::new(Config::default());
-    let (a, b, generation) = host.pair();
+    let Pair { leader: a, follower: b, generation } = host.pair();
     let (_, join_c) = host.arrive();
     assert_eq!(host.beat(&a, generation), ErrorCode::RebalanceInProgress);
     // The last commit before joining again is accepted.
@@ -179,7 +186,7 @@ fn a_new_member_makes_the_others_join_again() {
 #[test]
 fn a_silent_member_is_removed_when_its_session_ends() {
     let mut host = Host::new(Config::default());
-    let (a, b, generation) = host.pair();
+    let Pair { leader: a, follower: b, generation } = host.pair();
     for _ in 0..3 {
         host.pass(4 * SECOND);
         host.beat(&a, generation);
@@ -193,7 +200,7 @@ fn a_silent_member_is_removed_when_its_session_ends() {
 #[test]
 fn a_member_that_does_not_join_again_is_left_behind() {
     let mut host = Host::new(Config::default());
-    let (a, b, generation) = host.pair();
+    let Pair { leader: a, follower: b, generation } = host.pair();
     let (_, join_c) = host.arrive();
     let join_a = host.join(&a, None);
     for _ in 0..14 {
@@ -227,7 +234,7 @@ fn a_member_that_does_not_sync_is_removed() {
 #[test]
 fn the_last_member_leaves_an_empty_group() {
     let mut host = Host::new(Config::default());
-    let (a, b, generation) = host.pair();
+    let Pair { leader: a, follower: b, generation } = host.pair();
     let leave = |member: &Str| MemberIdentity { member_id: member.clone(), ..Default::default() };
     let request = Request::Leave { group: "g".into(), members: vec![leave(&a), leave(&b), leave(&"x".into())] };
     let Response::Leave(Ok(left)) = host.call(request) else { panic!("no list of members") };
@@ -271,7 +278,7 @@ fn a_static_member_returns_without_a_rebalance() {
 #[test]
 fn a_group_survives_its_coordinator() {
     let mut host = Host::new(Config::default());
-    let (a, b, generation) = host.pair();
+    let Pair { leader: a, follower: b, generation } = host.pair();
     host.fail_over();
     assert_eq!((host.beat(&a, generation), host.beat(&b, generation)), (ErrorCode::None, ErrorCode::None));
     let sync = host.sync(&b, generation, &[]);

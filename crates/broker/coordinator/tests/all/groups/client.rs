@@ -70,8 +70,8 @@ impl Client {
             instance_id: self.instance.clone(),
             rebalance_timeout_ms: if is_full { 60_000 } else { -1 },
             subscribed_topic_names: is_full.then(|| self.topics.clone()),
-            subscribed_topic_regex: self.regex.clone().filter(|_| is_full),
-            server_assignor: self.assignor.clone().filter(|_| is_full),
+            subscribed_topic_regex: if is_full { self.regex.clone() } else { None },
+            server_assignor: if is_full { self.assignor.clone() } else { None },
             topic_partitions: (is_full || self.has_news).then(|| listed(&self.owned)),
             ..Default::default()
         }
@@ -81,7 +81,9 @@ impl Client {
     pub fn receive(&mut self, response: &ConsumerGroupHeartbeatResponse) {
         match ErrorCode::from_code(response.error_code) {
             ErrorCode::None => {
-                (self.epoch, self.is_unsure, self.has_news) = (response.member_epoch, false, false);
+                self.epoch = response.member_epoch;
+                self.is_unsure = false;
+                self.has_news = false;
                 if let Some(assignment) = &response.assignment {
                     let ids = assignment.topic_partitions.iter().flat_map(|topic| {
                         let id = |partition: &i32| TopicIdPartition { topic_id: topic.topic_id, partition: *partition };
@@ -97,7 +99,9 @@ impl Client {
 
     /// It has lost everything and joins again.
     pub fn restart(&mut self) {
-        (self.epoch, self.is_unsure, self.has_news) = (0, true, false);
+        self.epoch = 0;
+        self.is_unsure = true;
+        self.has_news = false;
         self.owned.clear();
         self.wanted.clear();
     }

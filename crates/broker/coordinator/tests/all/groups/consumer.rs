@@ -224,7 +224,8 @@ fn a_member_that_missed_a_response_may_repeat_its_request() {
     assert_eq!((a.epoch, a.owned.len()), (3, 8));
     a.epoch = 2;
     a.owned.insert(partition(1, 9));
-    (a.is_unsure, a.has_news) = (true, true);
+    a.is_unsure = true;
+    a.has_news = true;
     assert_eq!(host.round(&mut a), ErrorCode::FencedMemberEpoch, "it owns what nobody gave it");
     assert_eq!(host.round(&mut a), ErrorCode::None);
     assert_eq!(a.owned.len(), 8);
@@ -266,7 +267,13 @@ fn requests_are_refused_for_their_reasons() {
     assert_eq!(refused(1, &|_| {}), ErrorCode::None);
     assert_eq!(refused(1, &|it| it.member_id = "y".into()), ErrorCode::GroupMaxSizeReached);
     assert_eq!(refused(1, &|it| it.member_epoch = 9), ErrorCode::FencedMemberEpoch);
-    assert_eq!(refused(1, &|it| (it.member_epoch, it.instance_id) = (1, Some("i".into()))), ErrorCode::UnknownMemberId);
+    assert_eq!(
+        refused(1, &|it| {
+            it.member_epoch = 1;
+            it.instance_id = Some("i".into());
+        }),
+        ErrorCode::UnknownMemberId
+    );
     let mut off = Config::default();
     off.consumer.enabled = false;
     assert_eq!(Host::new(off).round(&mut Client::new("a", &["t0"])), ErrorCode::UnsupportedVersion);
@@ -276,7 +283,9 @@ fn requests_are_refused_for_their_reasons() {
 fn many_members_that_join_together_cost_one_assignment() {
     let mut host = Host::new(Config::default());
     let mut clients: Vec<Client> = (0..50).map(|number| Client::new(&format!("m{number}"), &["t0", "t1"])).collect();
-    clients.iter_mut().for_each(|client| assert_eq!(host.round(client), ErrorCode::None));
+    for client in clients.iter_mut() {
+        assert_eq!(host.round(client), ErrorCode::None);
+    }
     let assignments = |host: &Host| kinds(host, 0).iter().filter(|kind| **kind == 6).count();
     assert_eq!(assignments(&host), 1, "the assignment of the first member");
     assert_eq!(host.group_state(), "Assigning");
@@ -443,7 +452,8 @@ fn a_member_fetches_offsets_in_its_present_epoch() {
     for stable in [false, true] {
         let mut asked = |member: Option<&str>, epoch: i32| {
             let Request::FetchOffsets { mut group, .. } = fetch("g", &[0], stable) else { panic!("a fetch") };
-            (group.member_id, group.member_epoch) = (member.map(Str::from), epoch);
+            group.member_id = member.map(Str::from);
+            group.member_epoch = epoch;
             match host.call(Request::FetchOffsets { group, require_stable: stable }) {
                 Response::Offsets(response) => ErrorCode::from_code(response.error_code),
                 other => panic!("no response to a fetch: {other:?}"),
@@ -473,7 +483,9 @@ fn regular_expressions_follow_the_topics() {
     host.settle(&mut [&mut a]);
     assert_eq!(a.owned.len(), 10);
     // The group gives up the expression with its last member.
-    (a.regex, a.topics, a.is_unsure) = (Some("".into()), vec!["t0".into()], true);
+    a.regex = Some("".into());
+    a.topics = vec!["t0".into()];
+    a.is_unsure = true;
     host.settle(&mut [&mut a]);
     assert_eq!(a.owned, BTreeSet::from([0, 1, 2, 3].map(|number| partition(0, number))));
     host.fail_over();

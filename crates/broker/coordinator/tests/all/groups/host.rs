@@ -89,7 +89,7 @@ impl Host {
         // What a request has done is checked when it is appended.
         let checks = self.checks && !matches!(event, Event::Request { .. } | Event::Committed { .. });
         let mut effects = Vec::new();
-        self.machine.step(self.now, event, &mut effects).expect("a good log");
+        self.machine.handle(self.now, event.into(), &mut effects).expect("a good log");
         for effect in effects {
             match effect {
                 Effect::Append { base, end, batch } => {

@@ -8,6 +8,7 @@ use protocol::messages::offset_delete_request::{OffsetDeleteRequestPartition, Of
 use protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use protocol::{ErrorCode, Offset, Str};
 
+use crate::groups::classic::Pair;
 use crate::groups::host::{Host, commit, commit_errors, fetch, image, offsets, topic_id};
 
 const DAY: Duration = Duration::from_secs(86_400);
@@ -48,7 +49,8 @@ fn a_commit_that_the_log_refuses_has_not_happened() {
     let kept = host.end;
     let refused = host.send(commit("g", "", -1, 0, 2));
     host.apply(Event::AppendFailed { from: kept });
-    (host.end, host.commits) = (kept, true);
+    host.end = kept;
+    host.commits = true;
     host.log.pop();
     assert_eq!(commit_errors(host.response(refused)), [ErrorCode::CoordinatorNotAvailable.code()]);
     assert_eq!(offsets(host.call(fetch("g", &[0], true))), [1]);
@@ -59,7 +61,7 @@ fn a_commit_that_the_log_refuses_has_not_happened() {
 #[test]
 fn a_group_of_members_refuses_commits_of_others() {
     let mut host = Host::new(Config::default());
-    let (a, _, generation) = host.pair();
+    let Pair { leader: a, generation, .. } = host.pair();
     let unknown = ErrorCode::UnknownMemberId.code();
     assert_eq!(commit_errors(host.call(commit("g", "", -1, 0, 1))), [unknown]);
     assert_eq!(commit_errors(host.call(commit("g", "x", generation, 0, 1))), [unknown]);
@@ -75,7 +77,8 @@ fn long_metadata_refuses_one_partition_only() {
     let mut long = request.topics[0].partitions[0].clone();
     // Kafka counts UTF-16 units: this has 4,096 of them and twice as many bytes.
     request.topics[0].partitions[0].committed_metadata = Some("é".repeat(4096).into());
-    (long.partition_index, long.committed_metadata) = (1, Some("x".repeat(4097).into()));
+    long.partition_index = 1;
+    long.committed_metadata = Some("x".repeat(4097).into());
     request.topics[0].partitions.push(long);
     let errors = commit_errors(host.call(Request::Commit(caller, request)));
     assert_eq!(errors, [0, ErrorCode::OffsetMetadataTooLarge.code()]);
@@ -101,7 +104,7 @@ fn offsets_expire_a_week_after_their_last_commit() {
 #[test]
 fn a_group_with_members_keeps_the_offsets_of_its_topics() {
     let mut host = Host::new(Config::default());
-    let (a, b, generation) = host.pair();
+    let Pair { leader: a, follower: b, generation } = host.pair();
     host.call(commit("g", &a, generation, 0, 1));
     // Heartbeats for eight days would take long: these sessions are renewed by hand.
     host.now.wall.0 += 8 * 86_400_000;

@@ -103,7 +103,7 @@ proptest! {
                 Some(Response::Join(response)) => {
                     if !response.member_id.is_empty() {
                         members.retain(|member| member.id != response.member_id);
-                        let (id, generation) = (response.member_id, response.generation_id);
+let id = response.member_id; let generation = response.generation_id;
                         members.push(Known { id, instance: instance.clone(), generation });
                     }
                     false

@@ -10,7 +10,7 @@ use protocol::{Bytes, ErrorCode, LeaderEpoch, Offset, Str};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
-use crate::groups::classic::state;
+use crate::groups::classic::{Pair, state};
 use crate::groups::client::Client;
 use crate::groups::host::{Host, caller, commit, commit_errors, fetch, offsets};
 use crate::groups::migration::{Classic, assigned, classic_group, mixed};
@@ -18,18 +18,18 @@ use crate::groups::transactions::in_transaction;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// A group of two static members that waits for its assignment. Returns the leader, the other one and the generation.
-fn completing(host: &mut Host) -> (Str, Str, i32) {
+/// A group of two static members that waits for its assignment.
+fn completing(host: &mut Host) -> Pair {
     let joins = ["a", "b"].map(|instance| host.join(&Str::EMPTY, Some(instance)));
     host.pass(7 * SECOND);
     let [leader, other] = joins.map(|join| host.joined(join));
-    (leader.member_id, other.member_id, leader.generation_id)
+    Pair { leader: leader.member_id, follower: other.member_id, generation: leader.generation_id }
 }
 
 #[test]
 fn a_sync_ends_when_it_is_repeated_or_its_member_is_replaced() {
     let mut host = Host::new(Config::default());
-    let (_, member, generation) = completing(&mut host);
+    let Pair { follower: member, generation, .. } = completing(&mut host);
     let [first, second] = [(); 2].map(|()| host.sync(&member, generation, &[]));
     assert_eq!(host.synced(first).error_code, ErrorCode::UnknownMemberId.code());
     assert!(host.is_waiting(second));
@@ -40,7 +40,7 @@ fn a_sync_ends_when_it_is_repeated_or_its_member_is_replaced() {
 #[test]
 fn an_assignment_that_is_too_large_begins_a_rebalance() {
     let mut host = Host::new(Config { batch_max: 1_000, ..Config::default() });
-    let (leader, member, generation) = completing(&mut host);
+    let Pair { leader, follower: member, generation } = completing(&mut host);
     let syncs = [host.sync(&member, generation, &[]), host.sync_with(&leader, generation, vec![0; 1_000].into())];
     assert_eq!(syncs.map(|sync| host.synced(sync).error_code), [ErrorCode::UnknownServerError.code(); 2]);
     assert_eq!(state(&mut host), "PreparingRebalance");
@@ -58,7 +58,7 @@ fn an_id_that_was_given_to_a_dynamic_member_is_no_static_one() {
 #[test]
 fn a_rebalance_waits_as_long_as_only_static_members_are_left() {
     let mut host = Host::new(Config::default());
-    let (leader, member, generation) = completing(&mut host);
+    let Pair { leader, follower: member, generation } = completing(&mut host);
     let members = vec![MemberIdentity { member_id: leader, ..Default::default() }];
     host.call(Request::Leave { group: "g".into(), members });
     // The rebalance timeout is a minute.
@@ -128,7 +128,7 @@ fn a_coordinator_whose_log_cannot_be_loaded_serves_nobody() {
     let mut batch = BatchBuilder::new(Codec::None);
     batch.append(host.now.wall, Some(Bytes::from_static(&[0, 1, 0, 9])), None, &[]);
     let batches = vec![AnyBatch::Now(batch.build().expect("a small batch"))];
-    assert!(host.machine.step(host.now, Event::Load { batches }, &mut Vec::new()).is_err());
+    assert!(host.machine.handle(host.now, Event::Load { batches }.into(), &mut Vec::new()).is_err());
     host.apply(Event::Elected { epoch: LeaderEpoch(2), start: Offset::ZERO, high_watermark: Offset::ZERO });
     assert_eq!(host.call(Request::Delete("g".into())), Response::Delete(ErrorCode::NotCoordinator));
 }

@@ -98,7 +98,7 @@ proptest! {
         host.replace_log(&log);
         host.fail_over();
         // A client that has lost its coordinator sends every field again.
-        clients.iter_mut().for_each(|client| client.is_unsure = true);
+for client in clients.iter_mut() { client.is_unsure = true; }
         // Nobody new joins, since that would begin an epoch in any case. The time is more than a session.
         let mut members: Vec<_> = clients.iter_mut().filter(|client| client.epoch > 0).collect();
         for _ in 0..20 {

@@ -20,7 +20,9 @@ fn rebalance(members: usize, partitions: i32) {
     let topics: Vec<String> = (0..100).map(|number| format!("t{number}")).collect();
     let topics: Vec<&str> = topics.iter().map(String::as_str).collect();
     let mut clients: Vec<Client> = (0..members).map(|number| Client::new(&format!("m{number}"), &topics)).collect();
-    clients.iter_mut().for_each(|client| assert_eq!(host.round(client), ErrorCode::None));
+    for client in clients.iter_mut() {
+        assert_eq!(host.round(client), ErrorCode::None);
+    }
     host.pass(Duration::from_secs(1));
     host.settle(&mut clients.iter_mut().collect::<Vec<_>>());
     let each = 100 * partitions as usize / members;

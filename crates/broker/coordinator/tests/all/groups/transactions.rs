@@ -4,6 +4,7 @@ use coordinator::{Config, Event, Request, Response, TransactionEnd};
 use protocol::ErrorCode;
 use protocol::batch::ControlRecord;
 
+use crate::groups::classic::Pair;
 use crate::groups::host::{Host, commit, commit_errors, fetch, offsets};
 
 const PRODUCER: (i64, i16) = (7, 3);
@@ -99,7 +100,7 @@ fn only_members_commit_in_the_name_of_members() {
     let illegal = ErrorCode::IllegalGeneration.code();
     let unknown = ErrorCode::UnknownMemberId.code();
     assert_eq!(commit_errors(host.call(in_transaction(PRODUCER, "m", 1, 0, 1))), [illegal], "there is no such group");
-    let (member, _, generation) = host.pair();
+    let Pair { leader: member, generation, .. } = host.pair();
     let mut call =
         |member: &str, generation| commit_errors(host.call(in_transaction(PRODUCER, member, generation, 0, 1)));
     assert_eq!(call(&member, generation), [0]);

@@ -266,7 +266,8 @@ fn a_new_coordinator_verifies_nothing_by_an_older_state() {
     let (mut host, producer) = open(2);
     let known = host.high_watermark;
     assert_eq!(host.add("t", producer, &[("b", 0)]), Ok(()));
-    (host.commits, host.high_watermark) = (false, known);
+    host.commits = false;
+    host.high_watermark = known;
     host.fail_over(host.end);
     for expected in [ErrorCode::ConcurrentTransactions, ErrorCode::None] {
         let mut transaction = transaction("t", producer, &[("b", 0)]);

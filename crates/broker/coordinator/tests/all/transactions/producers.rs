@@ -195,7 +195,8 @@ fn a_new_coordinator_neither_refuses_nor_describes_a_producer_by_an_older_state(
         let known = host.high_watermark;
         let producer = host.init("t", NEW).expect("an epoch");
         host.add("t", producer, &[("a", 0)]).expect("an open transaction");
-        (host.commits, host.high_watermark) = (false, known);
+        host.commits = false;
+        host.high_watermark = known;
         host.fail_over(host.end);
         assert_eq!(host.end("t", producer, true), Err(ErrorCode::ConcurrentTransactions));
         assert_eq!(host.describe("t").error_code, ErrorCode::CoordinatorLoadInProgress.code());

@@ -98,8 +98,16 @@ struct World {
     added: BTreeMap<(i64, i16), BTreeSet<TopicPartition>>,
     /// Requests with markers that were answered or are those of former coordinators.
     old: Vec<Sent>,
-    /// The markers that were written: partition, producer, epoch, outcome.
-    markers: BTreeSet<(TopicPartition, i64, i16, bool)>,
+    /// The markers that were written.
+    markers: BTreeSet<Marker>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Marker {
+    partition: TopicPartition,
+    producer_id: i64,
+    epoch: i16,
+    committed: bool,
 }
 
 /// The records of the log below an offset, by transactional id.
@@ -124,7 +132,8 @@ impl World {
             ..Config::default()
         };
         let mut host = Host::with(config, image(level, &[("a", 2), ("b", 2)]));
-        (host.commits, host.marks) = (false, false);
+        host.commits = false;
+        host.marks = false;
         Self {
             host,
             asked: Vec::new(),
@@ -175,7 +184,10 @@ impl World {
         match op {
             Op::Init { id, goes_on } => {
                 let id = IDS[id];
-                let producer = self.latest.get(id).copied().filter(|_| goes_on).unwrap_or(NEW);
+                let producer = match self.latest.get(id) {
+                    Some(latest) if goes_on => *latest,
+                    _ => NEW,
+                };
                 let Request::Init(request) = init(id, producer) else { unreachable!("it is one") };
                 let request = InitProducerIdRequest { transaction_timeout_ms: 5000, ..request };
                 self.call(id, producer, Kind::Init, Request::Init(request));
@@ -231,8 +243,12 @@ impl World {
             for topic in &marker.topics {
                 for partition in topic.partition_indexes.iter().filter(|partition| is_written(**partition)) {
                     let target = TopicPartition::new(topic.name.clone(), *partition);
-                    let outcome = marker.transaction_result;
-                    self.markers.insert((target, marker.producer_id, marker.producer_epoch, outcome));
+                    self.markers.insert(Marker {
+                        partition: target,
+                        producer_id: marker.producer_id,
+                        epoch: marker.producer_epoch,
+                        committed: marker.transaction_result,
+                    });
                 }
             }
         }
@@ -359,7 +375,12 @@ impl World {
                 && other.version.min(transaction.version) < 2
         };
         for partition in transaction.partitions.iter().filter(|partition| *partition.topic == *"a") {
-            let marker = |outcome| (partition.clone(), transaction.producer_id, transaction.producer_epoch, outcome);
+            let marker = |committed| Marker {
+                partition: partition.clone(),
+                producer_id: transaction.producer_id,
+                epoch: transaction.producer_epoch,
+                committed,
+            };
             assert!(self.markers.contains(&marker(outcome)), "{partition} has no marker of {id}: {transaction:?}");
             let is_shared = all.iter().flatten().filter(is_contrary).any(|other| other.partitions.contains(partition));
             assert_eq!(self.markers.contains(&marker(!outcome)), is_shared, "the other outcome in {partition}");
@@ -376,7 +397,7 @@ fn an_end_of_version_1_shares_its_epoch_with_the_markers_of_version_2_before_it(
         world.apply(op);
         world.heal();
     }
-    let markers = Vec::from_iter(world.markers.iter().map(|(_, _, epoch, committed)| (*epoch, *committed)));
+    let markers = Vec::from_iter(world.markers.iter().map(|marker| (marker.epoch, marker.committed)));
     assert_eq!(markers, [(1, false), (1, true)]);
 }
 

@@ -80,7 +80,8 @@ fn the_end_of_a_transaction_is_written_until_the_log_takes_it() {
     host.add("t", producer, &[("a", 0)]).expect("an open transaction");
     host.marks = false;
     host.end("t", producer, true).expect("it is decided");
-    (host.refuses, host.marks) = (true, true);
+    host.refuses = true;
+    host.marks = true;
     host.run();
     host.pass(Duration::from_secs(3));
     assert_eq!(host.state("t").0, "PrepareCommit");

@@ -74,7 +74,9 @@ impl Reads {
 
     pub(crate) fn take(&mut self, which: impl Fn(&Read) -> bool) -> Vec<Ticket> {
         let taken: Vec<_> = self.0.iter().filter(|(_, read)| which(read)).map(|(ticket, _)| *ticket).collect();
-        taken.iter().for_each(|ticket| drop(self.0.remove(ticket)));
+        for ticket in taken.iter() {
+            self.0.remove(ticket);
+        }
         taken
     }
 }

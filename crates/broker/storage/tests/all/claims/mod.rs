@@ -378,7 +378,9 @@ fn batches_of_impossible_epochs_are_cut() {
 fn unclean_starts_check_only_above_the_recovery_point() {
     let syncs = |batches: usize| {
         let mut bench = Bench::new(small_segments());
-        (0..batches).for_each(|_| drop(bench.append(1)));
+        for _ in 0..batches {
+            bench.append(1);
+        }
         let ticket = bench.driver.log.flush();
         bench.driver.wait(&mut bench.random, ticket);
         bench.driver.settle(&mut bench.random);

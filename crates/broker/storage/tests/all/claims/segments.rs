@@ -60,7 +60,9 @@ fn changes_of_flush_messages_apply_at_once() {
 fn damaged_batches_are_not_returned() {
     let clean = OpenHow { clean: true, recovery_point: Offset(5), ..OpenHow::UNKNOWN };
     let mut bench = Bench::new(LogConfig { index_interval_bytes: 0, ..LogConfig::default() });
-    (0..5).for_each(|_| drop(bench.append(1)));
+    for _ in 0..5 {
+        bench.append(1);
+    }
     let close = bench.driver.log.close();
     bench.driver.wait(&mut bench.random, close);
     let path = format!("{DIR}/00000000000000000000.log");

@@ -313,7 +313,9 @@ impl MemDisk {
                 change.apply(&mut names);
             }
         }
-        state.files.values_mut().for_each(|file| file.lose_power(random));
+        for file in state.files.values_mut() {
+            file.lose_power(random);
+        }
         state.durable_names = names.clone();
         state.names = names;
     }
@@ -445,7 +447,9 @@ impl State {
                 let (synced, left) = self.changes.drain(..).partition(|change| change.dir() == path);
                 self.changes = left;
                 let synced: Vec<Change> = synced;
-                synced.iter().for_each(|change| change.apply(&mut self.durable_names));
+                for change in synced.iter() {
+                    change.apply(&mut self.durable_names);
+                }
                 Ok(DiskOutput::Done)
             }
             DiskOp::Space => Ok(DiskOutput::Space(DiskSpace { total: u64::MAX, free: self.space.unwrap_or(u64::MAX) })),

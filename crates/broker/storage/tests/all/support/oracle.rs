@@ -43,7 +43,8 @@ pub fn longest_prefix(disk: &MemDisk) -> Option<(i64, Vec<Seen>)> {
                 match next {
                     Some(next) if next == last + 1 => {
                         batch.bytes[..8].copy_from_slice(&expected.to_be_bytes());
-                        (batch.base, batch.last) = (expected, last);
+                        batch.base = expected;
+                        batch.last = last;
                     }
                     None => break,
                     Some(_) => {}

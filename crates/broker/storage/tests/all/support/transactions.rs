@@ -31,7 +31,9 @@ pub fn fold(batches: &[Seen]) -> Transactions {
         if flags & CONTROL != 0 {
             // The header is followed by five bytes of the record, the version of its key, and the type.
             let aborts = batch.bytes[68..70] == [0, 0];
-            if let Some(first) = found.open.remove(&id).filter(|_| aborts) {
+            if let Some(first) = found.open.remove(&id)
+                && aborts
+            {
                 found.aborted.push((id, first, batch.last));
             }
         } else if flags & TRANSACTIONAL != 0 {

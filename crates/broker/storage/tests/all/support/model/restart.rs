@@ -13,7 +13,10 @@ impl Model {
         } else {
             disk.lose_power(random)
         }
-        let point = self.checkpoint.1.filter(|_| random.chance(2)).unwrap_or(self.checkpoint.0);
+        let point = match self.checkpoint.1 {
+            Some(point) if random.chance(2) => point,
+            _ => self.checkpoint.0,
+        };
         self.reopen(random, false, point);
     }
 
@@ -152,7 +155,10 @@ impl Model {
         if begun_anew {
             self.forgotten.clear();
         }
-        (self.first, self.start, self.completed, self.synced) = (first, first, end, end);
+        self.first = first;
+        self.start = first;
+        self.completed = end;
+        self.synced = end;
         self.trimmed.clear();
         self.epoch = self.driver.log.epochs().latest_epoch().0.max(self.epoch);
         self.batches = seen;
