@@ -47,8 +47,13 @@ impl Change {
         }
         for (user, quotas) in &security.quotas {
             let user = Some(&*user.value).filter(|user| *user != Security::DEFAULT);
-            for exempt in security.super_users(scenario).into_iter().filter(|_| user.is_none()) {
-                all.push(Self::Quota(quota(&[(USER, Some(exempt))], quotas.keys().map(|key| (*key, Some(UNLIMITED))))));
+            if user.is_none() {
+                for exempt in security.super_users(scenario) {
+                    all.push(Self::Quota(quota(
+                        &[(USER, Some(exempt))],
+                        quotas.keys().map(|key| (*key, Some(UNLIMITED))),
+                    )));
+                }
             }
             let values = quotas.iter().map(|(key, thousandths)| (*key, Some(*thousandths as f64 / 1e3)));
             all.push(Self::Quota(quota(&[(USER, user)], values)));

@@ -34,7 +34,7 @@ pub async fn carry_out(
     topic: &Str,
     requests: Vec<TopicRequest>,
     recorder: &Recorder,
-) -> Result<(), String> {
+) -> Result<(), AdminError> {
     for request in requests {
         loop {
             let result = match &request {
@@ -60,7 +60,7 @@ pub async fn carry_out(
                 Err(AdminError::TimedOut(_)) => {}
                 // All replicas were down.
                 Err(AdminError::Code { code: ErrorCode::InvalidReplicaAssignment, .. }) => {}
-                Err(error) => return Err(error.to_string()),
+                Err(error) => return Err(error),
             }
             admin.cluster().env().sleep(AGAIN).await;
         }

@@ -80,13 +80,15 @@ impl Consuming {
                 && !is_draining()
                 && let Some(next) = last.checked_add(self.clients)
             {
-                (client, last) = (next, next);
+                client = next;
+                last = next;
                 reset.clear();
                 consumer = new(version);
             }
             let event = consumer.next().await;
             // Old versions do not say from which topic of a name the records are, so a new client takes over.
-            if version.take_if(|_| self.partitions.iter().any(|(_, index)| recorder.is_gone(*index))).is_some() {
+            if version.is_some() && self.partitions.iter().any(|(_, index)| recorder.is_gone(*index)) {
+                version = None;
                 last = last.saturating_add(self.clients);
                 client = last;
                 reset.clear();

@@ -97,7 +97,9 @@ impl Draft {
             Self::Random(size) => return (value::make(id, size), None),
             Self::Sparse(size, random) => {
                 let mut bytes = Vec::from(value::make(id, size));
-                bytes.iter_mut().skip(random).zip(FILLER.iter().cycle()).for_each(|(byte, filler)| *byte = *filler);
+                for (byte, filler) in bytes.iter_mut().skip(random).zip(FILLER.iter().cycle()) {
+                    *byte = *filler;
+                }
                 bytes
             }
             Self::Text(mut text) => {

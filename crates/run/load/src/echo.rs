@@ -62,7 +62,7 @@ impl Echo {
                 partition: self.partition.clone(),
                 key: None,
                 is_tombstone: false,
-                intended_ns: intended,
+                intended_ns: intended.0,
                 sent_ns: env.mono().0,
                 done_ns: u64::MAX,
                 acks: 1,

@@ -12,6 +12,7 @@ use futures_util::future::join_all;
 use history::Latest;
 use protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
+use protocol::run_time::Time;
 use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset, Str, TopicPartition};
 use runtime::Env;
 
@@ -45,8 +46,20 @@ pub struct EndsClient {
     epochs: BTreeMap<u32, LeaderEpoch>,
 }
 
-/// What one leader is asked in a round: partitions with their indexes and leader epochs.
-type Share = Vec<(TopicPartition, u32, LeaderEpoch)>;
+/// A partition about which its leader is asked.
+struct Asked {
+    partition: TopicPartition,
+    /// Its index in the history.
+    index: u32,
+    epoch: LeaderEpoch,
+}
+
+/// What a leader was asked in a round, and its response.
+struct Answer {
+    share: Vec<Asked>,
+    response: ListOffsetsResponse,
+    received: Time,
+}
 
 impl EndsClient {
     pub fn new(env: &Env, config: ClientConfig, recorder: Recorder, partitions: &[TopicPartition]) -> Self {
@@ -84,29 +97,29 @@ impl EndsClient {
     /// Asks one round. Returns whether all leaders answered and were the same as before.
     async fn round(&mut self, window: Vec<(TopicPartition, u32)>) -> bool {
         let metadata = self.cluster.metadata();
-        let mut shares: BTreeMap<NodeId, Share> = BTreeMap::new();
+        let mut shares: BTreeMap<NodeId, Vec<Asked>> = BTreeMap::new();
         let mut calm = true;
         for (partition, index) in window {
             match metadata.leader(&partition.topic, partition.partition) {
                 Some((leader, epoch)) => {
-                    shares.entry(leader).or_default().push((partition, index, epoch));
+                    shares.entry(leader).or_default().push(Asked { partition, index, epoch });
                 }
                 None => calm = false,
             }
         }
         let env = self.cluster.env().clone();
-        let asked_ns = env.mono().0;
+        let asked = env.mono();
         let responses = join_all(shares.into_iter().map(|(leader, share)| self.request(leader, share))).await;
         let mut latest = Vec::new();
         for response in responses {
-            let Some((share, response, at_ns)) = response else {
+            let Some(Answer { share, response, received }) = response else {
                 calm = false;
                 continue;
             };
             for (topic, listed) in
                 response.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)))
             {
-                let Some((_, index, _)) = share.iter().find(|(partition, ..)| {
+                let Some(Asked { index, .. }) = share.iter().find(|Asked { partition, .. }| {
                     partition.partition == listed.partition_index && partition.topic == topic.name
                 }) else {
                     continue;
@@ -118,7 +131,7 @@ impl EndsClient {
                 let leader_epoch = LeaderEpoch(listed.leader_epoch);
                 calm &= self.epochs.insert(*index, leader_epoch).is_none_or(|known| known == leader_epoch);
                 let offset = Offset(listed.offset);
-                latest.push(Latest { partition: *index, offset, leader_epoch, asked_ns, at_ns });
+                latest.push(Latest { partition: *index, offset, leader_epoch, asked_ns: asked.0, at_ns: received.0 });
             }
         }
         latest.sort_by_key(|latest| latest.at_ns);
@@ -126,11 +139,11 @@ impl EndsClient {
         calm
     }
 
-    /// Sends a request to a leader. Returns its partitions, the response and the time of the response.
-    async fn request(&self, leader: NodeId, share: Share) -> Option<(Share, ListOffsetsResponse, u64)> {
+    /// Asks a leader about its share of the partitions.
+    async fn request(&self, leader: NodeId, share: Vec<Asked>) -> Option<Answer> {
         let channel = self.cluster.channel(leader)?;
         let mut request = ListOffsetsRequest { replica_id: NodeId::NONE.0, ..ListOffsetsRequest::default() };
-        for (partition, _, epoch) in &share {
+        for Asked { partition, epoch, .. } in &share {
             let part = ListOffsetsPartition {
                 partition_index: partition.partition,
                 current_leader_epoch: epoch.0,
@@ -148,6 +161,6 @@ impl EndsClient {
         }
         let env = self.cluster.env();
         let response = env.timeout(TIMEOUT, channel.send(request)).await.ok()?.ok()?;
-        Some((share, response, env.mono().0))
+        Some(Answer { share, response, received: Time(env.mono().0) })
     }
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use client::{Assignor, ClientConfig, CommitOutcome, ConsumerEvent, GroupConsumer, GroupEvent, GroupProtocol};
 use history::{ClientId, GroupAct, GroupInfo, GroupStep, Input};
 use protocol::batch::Record;
+use protocol::run_time::Time;
 use protocol::{ErrorCode, Monotonic, Offset, Str, TopicPartition, Uuid};
 use rand_chacha::ChaCha8Rng;
 use runtime::Env;
@@ -20,6 +21,13 @@ use crate::worker::Worker;
 
 /// How often a member looks whether its load pauses.
 const LOOK: Duration = Duration::from_millis(250);
+
+/// A record that a member of a pipeline has read and not yet copied.
+struct Uncopied {
+    partition: TopicPartition,
+    input: Input,
+    read_at: Time,
+}
 
 /// What the history needs to know of a group.
 pub fn group_info(scenario: &Scenario, group: &Group) -> GroupInfo {
@@ -60,8 +68,8 @@ pub struct Member {
     /// The number in the history under which each partition is read. It changes whenever reading begins anew, so that
     /// what is read again after a rebalance is no step back.
     reads_as: BTreeMap<TopicPartition, u16>,
-    /// In a pipeline: the records that are not copied yet, each with the time at which it was read.
-    uncopied: Vec<(TopicPartition, Input, u64)>,
+    /// In a pipeline: the records that are not copied yet.
+    uncopied: Vec<Uncopied>,
     /// In a pipeline: the positions that were out of range. A broker that has forgotten the start of its log resets a
     /// consumer to records that are copied already.
     reset_at: BTreeMap<TopicPartition, Offset>,
@@ -124,11 +132,17 @@ impl Member {
             self.noted = env.mono();
             let mut copy_at = self.noted;
             loop {
-                if let Some(pipeline) = pipeline.take_if(|_| recorder.is_ended()) {
+                if pipeline.is_some()
+                    && recorder.is_ended()
+                    && let Some(pipeline) = pipeline.take()
+                {
                     pipeline.finish();
                 }
                 let mut until = env.mono() + LOOK;
-                if let Some(pipeline) = pipeline.as_mut().filter(|_| !leaves && !self.uncopied.is_empty()) {
+                if let Some(pipeline) = &mut pipeline
+                    && !leaves
+                    && !self.uncopied.is_empty()
+                {
                     if copy_at <= env.mono() {
                         // Without an outcome only the group knows where to go on, and tells that to a new member.
                         if self.copy(pipeline, &member, &env, &recorder).await == Some(CommitOutcome::Unknown) {
@@ -239,12 +253,14 @@ impl Member {
         GroupConsumer::new(env, self.config.clone(), [self.topic.clone()])
             .like_java(self.conduct.is_kafka())
             .with_max_poll_records(self.worker.poll_records)
-            .with_commit_sink(move |commit| own.committing(&commit.offsets, commit.sent.0, commit.epoch, &recorder))
+            .with_commit_sink(move |commit| {
+                own.committing(&commit.offsets, Time(commit.sent.0), commit.epoch, &recorder)
+            })
     }
 
     /// A commit is about to be sent.
-    fn committing(&self, offsets: &[(TopicPartition, Offset)], sent_ns: u64, epoch: i32, recorder: &Recorder) {
-        let what = self.committed(offsets, sent_ns, CommitOutcome::Unknown, recorder);
+    fn committing(&self, offsets: &[(TopicPartition, Offset)], sent: Time, epoch: i32, recorder: &Recorder) {
+        let what = self.committed(offsets, sent, CommitOutcome::Unknown, recorder);
         recorder.committing(ClientId::new(self.load, self.client), epoch, what);
     }
 
@@ -259,18 +275,18 @@ impl Member {
     ) -> Option<CommitOutcome> {
         let membership = member.membership()?;
         pipeline.get_ready().await;
-        let inputs: Vec<_> = self.uncopied.iter().map(|(_, input, at_ns)| (*input, *at_ns)).collect();
+        let inputs: Vec<_> = self.uncopied.iter().map(|it| (it.input, it.read_at)).collect();
         let mut ends = BTreeMap::new();
-        ends.extend(self.uncopied.iter().map(|(partition, input, _)| (partition.clone(), input.offset.plus(1))));
+        ends.extend(self.uncopied.iter().map(|it| (it.partition.clone(), it.input.offset.plus(1))));
         let ends = Vec::from_iter(ends);
-        let sent_ns = env.mono().0;
+        let sent = Time(env.mono().0);
         let offsets: Vec<_> = ends.iter().map(|(of, end)| (of.clone(), *end, member.leader_epoch(of))).collect();
-        self.committing(&ends, sent_ns, membership.epoch, recorder);
+        self.committing(&ends, sent, membership.epoch, recorder);
         let outcome = pipeline.copy(&inputs, &membership, &offsets).await;
         if !matches!(outcome, CommitOutcome::Refused(_)) {
             self.uncopied.clear();
         }
-        let act = self.committed(&ends, sent_ns, outcome, recorder);
+        let act = self.committed(&ends, sent, outcome, recorder);
         self.note(act, membership.epoch, member.heard(), env.mono(), recorder);
         Some(outcome)
     }
@@ -280,21 +296,21 @@ impl Member {
     fn committed(
         &self,
         offsets: &[(TopicPartition, Offset)],
-        sent_ns: u64,
+        sent: Time,
         outcome: CommitOutcome,
         recorder: &Recorder,
     ) -> GroupAct {
         let offsets =
             offsets.iter().filter_map(|(partition, offset)| Some((*self.partitions.get(partition)?, *offset)));
-        let offsets = offsets.filter(|(index, _)| !recorder.was_gone(*index, sent_ns)).collect();
-        GroupAct::Committed { offsets, sent_ns, outcome }
+        let offsets = offsets.filter(|(index, _)| !recorder.was_gone(*index, sent.0)).collect();
+        GroupAct::Committed { offsets, sent_ns: sent.0, outcome }
     }
 
     /// Writes an event into the history. Returns whether more can come.
     fn take(&mut self, event: GroupEvent, heard: Monotonic, env: &Env, recorder: &Recorder) -> bool {
         let now = env.mono();
         if let GroupEvent::Revoked { partitions } | GroupEvent::Lost { partitions } = &event {
-            self.uncopied.retain(|(partition, ..)| !partitions.contains(partition));
+            self.uncopied.retain(|it| !partitions.contains(&it.partition));
         }
         // Once a topic's name may belong to another topic, nothing is certain about its offsets.
         let index = |partition: &TopicPartition| {
@@ -347,16 +363,13 @@ impl Member {
             return;
         };
         let index = recorder.index_of(*first, topic_id);
-        let copied_below = self.reset_at.get(partition).filter(|_| index == *first).copied();
+        let copied_below = if index == *first { self.reset_at.get(partition).copied() } else { None };
         for record in records {
             recorder.read(self.load, *client, index, record.offset, &written(record), now.0);
             if self.is_pipeline && copied_below <= Some(record.offset) {
                 let value = recorder.value_of(&written(record));
-                self.uncopied.push((
-                    partition.clone(),
-                    Input { partition: index, offset: record.offset, value },
-                    now.0,
-                ));
+                let input = Input { partition: index, offset: record.offset, value };
+                self.uncopied.push(Uncopied { partition: partition.clone(), input, read_at: Time(now.0) });
             }
         }
     }

@@ -151,7 +151,7 @@ async fn read(
             }
             // Retention has overtaken the consumer.
             ConsumerEvent::Positioned { offset, .. } if offset > read.start => {
-                let incomplete = read.incomplete.take().filter(|_| offset < read.end);
+                let incomplete = if offset < read.end { read.incomplete.take() } else { None };
                 *read = PartitionRead { incomplete, ..PartitionRead::new(offset, read.end.max(offset)) };
             }
             ConsumerEvent::Positioned { .. } => {}

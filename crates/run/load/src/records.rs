@@ -7,6 +7,7 @@ use bytes::Bytes;
 use client::{Delivered, ProducerRecord, SendError, partition_of_key};
 use history::{SEND_HEADER, Send, SendOutcome};
 use protocol::batch::{BatchBuilder, Codec, RecordHeader};
+use protocol::run_time::Time;
 use protocol::{Str, Timestamp, TopicPartition};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
@@ -109,10 +110,13 @@ impl Records {
         let measured = |random_share: f64, batch_size: f64| {
             let mut records = self.clone();
             records.contents.random_share = random_share;
-            let (plain, packed) = (0..SAMPLES).fold((0, 0), |(plain, packed), _| {
-                let sizes = records.sample(codec, (batch_size as usize).min(SAMPLE_MAX));
-                (plain + sizes.0, packed + sizes.1)
-            });
+            let mut plain = 0;
+            let mut packed = 0;
+            for _ in 0..SAMPLES {
+                let (before, after) = records.sample(codec, (batch_size as usize).min(SAMPLE_MAX));
+                plain += before;
+                packed += after;
+            }
             Compression { random_share, ratio: plain as f64 / packed as f64 }
         };
         let batch_size = batch_size as f64;
@@ -120,10 +124,15 @@ impl Records {
             Values::Random => Compression { random_share: 1.0, ratio: 1.0 },
             Values::Compressible(hundredths) => {
                 let wanted = hundredths as f64 / 100.0;
-                let (mut least, mut most) = (0.0, 1.0);
+                let mut least = 0.0;
+                let mut most = 1.0;
                 for _ in 0..12 {
                     let middle = f64::midpoint(least, most);
-                    *if measured(middle, batch_size * wanted).ratio > wanted { &mut least } else { &mut most } = middle;
+                    if measured(middle, batch_size * wanted).ratio > wanted {
+                        least = middle;
+                    } else {
+                        most = middle;
+                    }
                 }
                 measured(most, batch_size * wanted)
             }
@@ -203,8 +212,8 @@ impl Records {
     }
 
     /// The size of the next record's value.
-    fn size(&mut self, intended_ns: u64) -> usize {
-        let of_step = self.curve.as_ref().and_then(|curve| curve.at(intended_ns).0.record);
+    fn size(&mut self, intended: Time) -> usize {
+        let of_step = self.curve.as_ref().and_then(|curve| curve.at(intended.0).0.record);
         let size = of_step.or_else(|| Some(self.options.shape.sizes.as_ref()?.draw(&mut self.rng)));
         size.map_or(self.size, |size| (size as usize).clamp(value::SIZE_MIN, SIZE_DRAWN_MAX))
     }
@@ -214,7 +223,7 @@ impl Records {
         &mut self,
         env: &Env,
         recorder: &Recorder,
-        intended_ns: u64,
+        intended: Time,
         sticky: impl FnOnce(&Str, usize, i32) -> i32,
     ) -> (ProducerRecord, u64) {
         let key = self.key();
@@ -230,7 +239,7 @@ impl Records {
         let draft = if is_tombstone {
             Draft::Random(value::SIZE_MIN)
         } else {
-            let size = self.size(intended_ns);
+            let size = self.size(intended);
             self.contents.draft(size, fields, &mut self.rng)
         };
         let size = draft.size();
@@ -248,7 +257,7 @@ impl Records {
             partition: TopicPartition::new(self.topic.clone(), partition),
             key,
             is_tombstone,
-            intended_ns,
+            intended_ns: intended.0,
             sent_ns: now.mono.0,
             done_ns: u64::MAX,
             acks: self.acks,
@@ -259,7 +268,9 @@ impl Records {
         });
         self.stamper.note(id, timestamp);
         let (value, checksum) = draft.finish(id);
-        checksum.into_iter().for_each(|checksum| recorder.has_checksum(id, checksum));
+        if let Some(checksum) = checksum {
+            recorder.has_checksum(id, checksum);
+        }
         let mut record = ProducerRecord::new(self.topic.clone(), value).to(partition);
         record.timestamp = Some(timestamp);
         if let Some(number) = key {

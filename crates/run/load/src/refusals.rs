@@ -28,7 +28,10 @@ pub fn find(history: &History) -> Vec<String> {
         }
     }
     let refused = loads.into_iter().filter_map(|(load, (is_served, limit))| {
-        let (error, keys) = limit.filter(|_| !is_served)?;
+        if is_served {
+            return None;
+        }
+        let (error, keys) = limit?;
         let name = &history.loads[usize::from(load)].name;
         Some(format!("no record of `{name}` was acknowledged: {} (see {keys})", error.name()))
     });

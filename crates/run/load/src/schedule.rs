@@ -4,25 +4,34 @@ use std::task::Poll;
 use std::time::Duration;
 
 use protocol::Monotonic;
-use rand::Rng;
+use protocol::run_time::Time;
 use rand_chacha::ChaCha8Rng;
 use runtime::Env;
 use scenario::{Arrivals, RateStep};
 
 use crate::curve::Curve;
+use crate::poisson::exponential;
 use crate::record::Recorder;
 
 /// How often a paused load examines whether it may go on.
 const PAUSE_CHECK: Duration = Duration::from_millis(10);
 
-/// The least and the most time after which a client looks whether its rate has changed, in ns.
-const LOOK: (u64, u64) = (50_000, 100_000_000);
+/// The least and the most time after which a client looks whether its rate has changed.
+const LOOK_MIN: Duration = Duration::from_micros(50);
+const LOOK_MAX: Duration = Duration::from_millis(100);
 
 /// A client that is behind lets the other tasks of its process run after so many sends, or none of them would leave.
 const IN_A_ROW: u32 = 256;
 
-/// A client is behind its schedule if a send has waited for longer than this, in ns.
-const BEHIND: u64 = 500_000_000;
+/// A client is behind its schedule if a send has waited for longer than this.
+const BEHIND: Duration = Duration::from_millis(500);
+
+/// What a client whose rate changes has to do next.
+enum Next {
+    /// A send is due that was intended at this time.
+    Send(Time),
+    LookAgain(Time),
+}
 
 /// What a schedule needs whose rate changes.
 #[derive(Debug)]
@@ -92,8 +101,8 @@ impl Schedule {
         self
     }
 
-    /// The next intended send of a varying schedule if it is due, or else when to look again.
-    fn due_at(&mut self, now: u64) -> Option<Result<u64, u64>> {
+    /// `None` if the rate is fixed.
+    fn next_varying(&mut self, now: Time) -> Option<Next> {
         let Varying { curve, together, ahead, bursts: (sends, every) } = self.varying.as_mut()?;
         let burst = self.count.checked_div(*sends).map_or(u64::MAX, |over| self.origin + over * *every);
         loop {
@@ -102,18 +111,19 @@ impl Schedule {
             let send =
                 if step.rate == 0 { u64::MAX } else { self.last.saturating_add((*ahead * interval).round() as u64) };
             let next = send.min(burst).min(until);
-            if next > now {
-                return Some(Err(next.min(curve.planned().clamp(now + LOOK.0, now + LOOK.1))));
+            if Time(next) > now {
+                let look = Time(curve.planned()).clamp(now + LOOK_MIN, now + LOOK_MAX);
+                return Some(Next::LookAgain(look.min(Time(next))));
             }
             if next == burst {
                 self.count += 1;
-                return Some(Ok(burst));
+                return Some(Next::Send(Time(burst)));
             }
             *ahead -= (next - self.last) as f64 / interval;
             self.last = next;
             if next < until {
                 *ahead += if self.arrivals == Arrivals::Poisson { exponential(&mut self.rng) } else { 1.0 };
-                return Some(Ok(send));
+                return Some(Next::Send(Time(send)));
             }
         }
     }
@@ -136,7 +146,7 @@ impl Schedule {
 
     /// Waits until the next send is due and returns its intended time. Returns `None` when the loads end. Nothing is
     /// due while the load is paused or the client rests.
-    pub async fn due(&mut self, env: &Env, recorder: &Recorder, load: u16) -> Option<u64> {
+    pub async fn due(&mut self, env: &Env, recorder: &Recorder, load: u16) -> Option<Time> {
         let client = u16::try_from(self.client).unwrap_or(u16::MAX);
         while !recorder.is_ended() {
             if recorder.is_paused(load, client) {
@@ -148,24 +158,24 @@ impl Schedule {
                 self.in_a_row = 0;
                 let_others_run().await;
             }
-            let intended = match self.due_at(env.mono().0) {
+            let intended = match self.next_varying(Time(env.mono().0)) {
                 None => {
                     // A real clock goes on within a poll, so a client that is behind might never wait.
                     self.in_a_row += u32::from(matches!(env, Env::Os(_)));
-                    self.next()
+                    Time(self.next())
                 }
-                Some(Ok(intended)) => {
+                Some(Next::Send(intended)) => {
                     self.in_a_row += 1;
                     intended
                 }
-                Some(Err(again)) => {
+                Some(Next::LookAgain(again)) => {
                     self.in_a_row = 0;
-                    env.sleep_until(Monotonic(again)).await;
+                    env.sleep_until(Monotonic(again.0)).await;
                     continue;
                 }
             };
-            if intended > env.mono().0 {
-                env.sleep_until(Monotonic(intended)).await;
+            if intended.0 > env.mono().0 {
+                env.sleep_until(Monotonic(intended.0)).await;
             }
             if recorder.is_ended() {
                 break;
@@ -179,10 +189,20 @@ impl Schedule {
 
     /// The sends that were due before the loads ended at `end` and are still to be made, if the first of them had
     /// waited for longer than a send may in a healthy run.
-    pub fn overdue(&mut self, end: u64) -> Vec<u64> {
-        let next = || self.due_at(end).unwrap_or_else(|| Ok(self.next())).ok().filter(|intended| *intended < end);
-        let mut times: Vec<u64> = std::iter::from_fn(next).collect();
-        if times.first().is_some_and(|first| end - first <= BEHIND) {
+    pub fn overdue(&mut self, end: Time) -> Vec<Time> {
+        let mut times = Vec::new();
+        loop {
+            let intended = match self.next_varying(end) {
+                None => Time(self.next()),
+                Some(Next::Send(intended)) => intended,
+                Some(Next::LookAgain(_)) => break,
+            };
+            if intended >= end {
+                break;
+            }
+            times.push(intended);
+        }
+        if times.first().is_some_and(|first| end - *first <= BEHIND) {
             times.clear();
         }
         times
@@ -208,12 +228,6 @@ pub(crate) async fn let_others_run() {
     .await;
 }
 
-/// An exponentially distributed number with the mean 1.
-pub(crate) fn exponential(rng: &mut ChaCha8Rng) -> f64 {
-    // In (0, 1]: 53 random bits, and never 0.
-    -libm::log(((rng.next_u64() >> 11) + 1) as f64 / (1u64 << 53) as f64)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -228,7 +242,9 @@ mod tests {
         let times: Vec<u64> = (0..4).map(|client| schedule(Arrivals::Uniform, client).next()).collect();
         assert_eq!(times, [1_000, 501_000, 1_001_000, 1_501_000]);
         let mut one = schedule(Arrivals::Uniform, 0);
-        let third = (one.next(), one.next(), one.next()).2;
+        one.next();
+        one.next();
+        let third = one.next();
         assert_eq!(third, 1_000 + 2 * 2_000_000);
     }
 

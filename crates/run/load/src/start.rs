@@ -217,7 +217,10 @@ impl Loads<'_> {
 
     /// `None` if the client writes no transactions.
     fn transacting(self, client: &Client<'_>, records: Option<&Records>) -> Option<Transacting> {
-        records.filter(|_| client.load.habits.transacts()).map(|records| Transacting {
+        if !client.load.habits.transacts() {
+            return None;
+        }
+        records.map(|records| Transacting {
             load: client.id.load,
             client: client.id.client,
             records: records.clone(),

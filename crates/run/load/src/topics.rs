@@ -1,14 +1,23 @@
 //! Creates the topics of a scenario.
 
-use client::{Admin, NewTopic};
+use client::{Admin, AdminError, NewTopic};
 use protocol::{Str, Uuid};
 use runtime::{Address, Env};
 use scenario::{Scenario, Topic};
 
 use crate::config::config;
 
-/// Creates the scenario's topics. `Err` names a topic that could not be created, and the reason.
-pub async fn create_topics(scenario: &Scenario, env: &Env, bootstrap: Vec<Address>) -> Result<(), String> {
+/// A topic that the cluster has not created.
+#[derive(Debug, thiserror::Error)]
+#[error("topic {topic} cannot be made: {error}")]
+#[non_exhaustive]
+pub struct CreateError {
+    pub topic: Str,
+    pub error: AdminError,
+}
+
+/// Creates the scenario's topics.
+pub async fn create_topics(scenario: &Scenario, env: &Env, bootstrap: Vec<Address>) -> Result<(), CreateError> {
     let admin = Admin::new(env, config(scenario, "admin", bootstrap));
     let topics: Vec<NewTopic> = scenario.topics.iter().map(new_topic).collect();
     create(&admin, &topics, &mut |_, _| Ok(())).await
@@ -21,12 +30,12 @@ pub fn new_topic(topic: &Topic) -> NewTopic {
     topic.config.iter().fold(new, |new, (name, value)| new.with_config(name, value))
 }
 
-/// Creates topics, and passes each with its id to `created`.
-pub async fn create(
+/// Creates topics, and passes each with its id to `created`. The first error of either ends it.
+pub async fn create<E: From<CreateError>>(
     admin: &Admin,
     topics: &[NewTopic],
-    created: &mut dyn FnMut(&Str, Uuid) -> Result<(), String>,
-) -> Result<(), String> {
+    created: &mut dyn FnMut(&Str, Uuid) -> Result<(), E>,
+) -> Result<(), E> {
     // A controller refuses a request that needs more than 10,000 records. Each topic needs a few, and each partition
     // one.
     let mut rest = topics;
@@ -38,7 +47,10 @@ pub async fn create(
         };
         let (some, others) = rest.split_at(rest.iter().take_while(fitting).count().max(1));
         for (name, result) in admin.create_topics(some).await {
-            created(&name, result.map_err(|error| format!("topic {name} cannot be made: {error}"))?)?;
+            match result {
+                Ok(id) => created(&name, id)?,
+                Err(error) => return Err(CreateError { topic: name, error }.into()),
+            }
         }
         rest = others;
     }

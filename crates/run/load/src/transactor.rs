@@ -8,6 +8,7 @@ use std::time::Duration;
 use client::{Admin, ClientConfig, CommitOutcome, Membership, TransactionError, TransactionalProducer};
 use futures_util::future::join;
 use history::{Bookmark, Input, SendOutcome, Takeover, Transaction};
+use protocol::run_time::Time;
 use protocol::{ErrorCode, LeaderEpoch, Offset, Str, TopicPartition};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
@@ -98,7 +99,9 @@ impl Transactor {
                 self.abandon(open).await;
             } else if self.happens(options.twins) {
                 self.meet_twin(open).await;
-            } else if let Some(admin) = admin.as_ref().filter(|_| self.happens(options.offsets)) {
+            } else if let Some(admin) = &admin
+                && self.happens(options.offsets)
+            {
                 self.end_with_bookmark(open, admin).await;
             } else {
                 self.end(open).await;
@@ -117,7 +120,10 @@ impl Transactor {
     /// Counts as errors the records that were due while the client was stuck in its last transaction.
     fn give_up(&mut self, schedule: &mut Schedule) {
         let Transacting { records, recorder, load, client, .. } = &mut self.own;
-        let Some(end) = recorder.ended_ns().filter(|_| !recorder.is_paused(*load, *client)) else { return };
+        let Some(end) = recorder.ended_ns().map(Time) else { return };
+        if recorder.is_paused(*load, *client) {
+            return;
+        }
         for intended in schedule.overdue(end) {
             for _ in 0..records.options.burst {
                 let (_, id) = records.next(&self.env, recorder, intended, |_, _, _| 0);
@@ -130,13 +136,13 @@ impl Transactor {
     /// which it was read.
     pub async fn copy(
         &mut self,
-        inputs: &[(Input, u64)],
+        inputs: &[(Input, Time)],
         member: &Membership,
         offsets: &[(TopicPartition, Offset, LeaderEpoch)],
     ) -> CommitOutcome {
         let Some(mut open) = self.begin(inputs.iter().map(|(input, _)| *input).collect()) else { return ABORTED };
-        for (_, read_ns) in inputs {
-            if !self.send(&mut open, *read_ns).await {
+        for (_, read_at) in inputs {
+            if !self.send(&mut open, *read_at).await {
                 break;
             }
         }
@@ -199,10 +205,10 @@ impl Transactor {
     }
 
     /// Sends a record. Returns whether the transaction can still be committed.
-    async fn send(&mut self, open: &mut Open, intended_ns: u64) -> bool {
+    async fn send(&mut self, open: &mut Open, intended: Time) -> bool {
         let Transacting { records, recorder, .. } = &mut self.own;
         let sticky = |topic: &Str, size, count| open.producer.sticky_partition(topic, size, count);
-        let (record, id) = records.next(&self.env, recorder, intended_ns, sticky);
+        let (record, id) = records.next(&self.env, recorder, intended, sticky);
         recorder.amend(open.index, |transaction| transaction.sends.push(id));
         let is_sent = open.producer.submit(record, id).await.is_ok();
         if !is_sent {
@@ -276,7 +282,7 @@ impl Transactor {
         let sent = open.producer.send_offsets(&Membership::none(group.clone()), &[(partition.clone(), written)]).await;
         // A request without a response may write the offset again at any time.
         let mut is_certain = sent.is_ok() && open.producer.unanswered() == unanswered;
-        let overwritten = Some(Offset(2)).filter(|_| is_certain && self.rng.random_bool(0.5));
+        let overwritten = if is_certain && self.rng.random_bool(0.5) { Some(Offset(2)) } else { None };
         if let Some(offset) = overwritten {
             is_certain = admin.set_group_offset(&group, &partition, offset).await.is_ok();
         }

@@ -40,7 +40,14 @@ struct Maker<'a> {
     consumers: Vec<Consuming>,
 }
 
-pub(super) fn make(env: &Env, loads: Loads<'_>) -> (Shared, Vec<Writing>, Vec<Consuming>) {
+/// The clients of a generator, and what they share.
+pub(super) struct Clients {
+    pub shared: Shared,
+    pub producers: Vec<Writing>,
+    pub consumers: Vec<Consuming>,
+}
+
+pub(super) fn make(env: &Env, loads: Loads<'_>) -> Clients {
     let setup = setup::setup(loads.scenario);
     let mut maker = Maker {
         loads,
@@ -66,8 +73,10 @@ pub(super) fn make(env: &Env, loads: Loads<'_>) -> (Shared, Vec<Writing>, Vec<Co
     for log in &mut ledger.seen.logs {
         log.retention = setup.kept.get(log.partition.topic.as_str()).copied().unwrap_or_default();
     }
-    let (env, recorder) = (env.clone(), loads.recorder.clone());
-    (Shared { env, origin: loads.origin, recorder, pool, sources, ledger: Mutex::new(ledger) }, producers, consumers)
+    let env = env.clone();
+    let recorder = loads.recorder.clone();
+    let shared = Shared { env, origin: loads.origin, recorder, pool, sources, ledger: Mutex::new(ledger) };
+    Clients { shared, producers, consumers }
 }
 
 fn largest_value(load: &Load) -> usize {
@@ -84,7 +93,9 @@ fn keys_by_partition(keys: Keys, partitions: usize) -> Vec<Vec<Bytes>> {
         Keys::Uniform(count) => count.min(KEYS_MAX),
     };
     let mut lists = vec![Vec::new(); partitions];
-    (0..count).map(key).for_each(|key| lists[partition_of_key(&key, partitions as i32) as usize].push(key));
+    for key in (0..count).map(key) {
+        lists[partition_of_key(&key, partitions as i32) as usize].push(key);
+    }
     lists
 }
 
@@ -178,7 +189,8 @@ impl Maker<'_> {
             });
         }
         let mut counts = LoadCounts::default();
-        (counts.name, counts.topic) = (load.name.value.clone(), produce.topic.value.clone());
+        counts.name = load.name.value.clone();
+        counts.topic = produce.topic.value.clone();
         self.counts.loads.push(counts);
     }
 
@@ -188,7 +200,8 @@ impl Maker<'_> {
         let readers = &mut self.counts.readers;
         let reader = readers.iter().position(|it| it.name == *name && it.topic == topic).unwrap_or_else(|| {
             let mut counts = ReaderCounts::default();
-            (counts.name, counts.topic) = (name.clone(), topic.to_owned());
+            counts.name = name.clone();
+            counts.topic = topic.to_owned();
             counts.is_group = load.group().is_some();
             readers.push(counts);
             readers.len() - 1
@@ -218,7 +231,8 @@ impl Maker<'_> {
 
 fn writer(config: &ClientConfig, log: usize) -> Writer {
     let mut writer = Writer::default();
-    (writer.name, writer.log) = (config.client_id.to_string(), log);
+    writer.name = config.client_id.to_string();
+    writer.log = log;
     writer.is_durable = config.acks == Acks::All;
     writer.is_idempotent = config.is_idempotent();
     writer.is_one_by_one = config.max_in_flight_requests_per_connection == 1;

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use check::runs::{Log, Run, Seen};
 use client::Outcome;
-use history::counts::{BIN_NS, BinCounts, Counts, PartitionGaps, SECOND_NS, SpanCounts, slot};
+use history::counts::{BIN_NS, BinCounts, Counts, PartitionGaps, SpanCounts, slot};
 use protocol::TopicPartition;
+use protocol::run_time::SECOND;
 
 use super::stream::Records;
 use super::unread::never_read;
@@ -23,6 +24,14 @@ pub(super) struct Batch {
     pub bytes: u64,
     pub made: u64,
     pub lateness: u64,
+}
+
+/// A batch without an outcome. The one whose first record was intended first is the least.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Waiting {
+    first: u64,
+    writer: u32,
+    sequence: u64,
 }
 
 /// What is known of a partition.
@@ -43,8 +52,7 @@ struct Partition {
     /// The [`Batch::bytes`] of all attempts, and of the acknowledged batches.
     sent_bytes: u64,
     acked_bytes: u64,
-    /// The batches without an outcome: their first intended time, writer and sequence number.
-    waiting: BTreeSet<(u64, u32, u64)>,
+    waiting: BTreeSet<Waiting>,
     /// Since the last acknowledgement: the first intended time of a record that has failed, and the last failure.
     failures: Option<(u64, u64)>,
     gaps: Vec<(u64, u64)>,
@@ -115,7 +123,11 @@ impl Ledger {
         let Records { first, count, size, .. } = batch.records;
         self.bytes += count * size as u64;
         self.seen.writers[batch.writer as usize].sent += count;
-        self.partition_of(batch.writer).waiting.insert((first, batch.writer, batch.sequence));
+        self.partition_of(batch.writer).waiting.insert(Waiting {
+            first,
+            writer: batch.writer,
+            sequence: batch.sequence,
+        });
         self.partition_of(batch.writer).sent += count;
         self.partition_of(batch.writer).sent_bytes += batch.bytes;
         self.in_bin(load, batch.made).sent += count;
@@ -146,9 +158,9 @@ impl Ledger {
         match outcome {
             Some(Outcome::Ok { offset, .. }) => {
                 let offset = u64::try_from(offset.0).ok();
-                offset
-                    .into_iter()
-                    .for_each(|offset| Run::new(offset, count, writer, sequence).append_to(&mut known.acked));
+                if let Some(offset) = offset {
+                    Run::new(offset, count, writer, sequence).append_to(&mut known.acked);
+                }
                 if offset.is_none_or(|offset| offset >= partition.highest_end) {
                     self.seen.logs[known.log].note_batch(
                         offset.unwrap_or(partition.highest_end),
@@ -156,7 +168,8 @@ impl Ledger {
                         partition.acked_bytes,
                     );
                 }
-                if let Some(offset) = offset.filter(|_| !known.is_durable)
+                if let Some(offset) = offset
+                    && !known.is_durable
                     && partition.last_offsets.insert(writer, offset) >= Some(offset)
                 {
                     partition.end = offset;
@@ -178,7 +191,7 @@ impl Ledger {
             Some(Outcome::Failed { .. }) => known.failed.push(sequence..sequence + count),
             _ => {}
         }
-        self.partition_of(writer).waiting.remove(&(records.first, writer, sequence));
+        self.partition_of(writer).waiting.remove(&Waiting { first: records.first, writer, sequence });
         self.in_bin(load, now).ended += count;
         for (intended, count) in records.slices_by_span(&self.counts) {
             let service = now.saturating_sub(first_sent.unwrap_or(batch.made));
@@ -206,7 +219,7 @@ impl Ledger {
                 None => {}
             }
             let seconds = &mut self.counts.loads[load].latency;
-            slot(seconds, (intended / SECOND_NS) as usize).record(latency, count, outcome.is_none());
+            slot(seconds, (intended / SECOND) as usize).record(latency, count, outcome.is_none());
             let bin = self.in_bin(load, intended);
             bin.offered += count;
             bin.unacked += if is_acked { 0 } else { count };
@@ -246,14 +259,16 @@ impl Ledger {
         let ahead = to.saturating_sub(place.position);
         if ahead > 0 {
             note_gap(&mut place.stalls, place.waits_since.unwrap_or(now), now);
-            (place.position, place.waits_since) = (to, (to < *end).then_some(now));
+            place.position = to;
+            place.waits_since = (to < *end).then_some(now);
         }
         ahead
     }
 
     /// A reader was sent to the start of a log.
     pub(super) fn skip(&mut self, reader: usize, log: usize, to: u64, now: u64) {
-        let (expired, span) = (self.advance(reader, log, to, now), self.span(now));
+        let expired = self.advance(reader, log, to, now);
+        let span = self.span(now);
         *slot(&mut self.counts.readers[reader].expired, span) += expired;
     }
 
@@ -268,7 +283,7 @@ impl Ledger {
             *slot(self.arrivals.entry((reader, load)).or_default(), (intended / BIN_NS) as usize) += count;
             slot(&mut self.in_span(load, intended).e2e, reader).record(now - intended, count, is_censored);
             let seconds = &mut self.counts.loads[load].e2e;
-            slot(seconds, (intended / SECOND_NS) as usize).record(now - intended, count, is_censored);
+            slot(seconds, (intended / SECOND) as usize).record(now - intended, count, is_censored);
         }
     }
 
@@ -303,7 +318,8 @@ impl Ledger {
         let lags = self.lags();
         for (reader, (acked, lag)) in self.counts.readers.iter_mut().zip(lags) {
             reader.lag_by_bin.resize(bins.max(reader.lag_by_bin.len()), lag);
-            (reader.acked, reader.lag) = (acked, lag);
+            reader.acked = acked;
+            reader.lag = lag;
         }
     }
 
@@ -340,7 +356,7 @@ impl Records {
 
 impl Partition {
     fn acknowledge(&mut self, records: Records, offset: Option<u64>, now: u64) {
-        let mut since = self.waiting.first().map_or(records.first, |(first, ..)| *first);
+        let mut since = self.waiting.first().map_or(records.first, |oldest| oldest.first);
         match self.failures.take() {
             // If nobody asked for a long time and the next one is served at once, the outage ended unseen.
             Some((first, last)) if since > last + OUTAGE_NS && now <= since + OUTAGE_NS => {
@@ -363,7 +379,7 @@ impl Partition {
 /// Of the gaps that are no longer than a bin, only the longest of each second is kept.
 fn note_gap(gaps: &mut Vec<(u64, u64)>, from: u64, to: u64) {
     let length = to.saturating_sub(from);
-    match gaps.last_mut().filter(|last| last.0 / SECOND_NS == from / SECOND_NS) {
+    match gaps.last_mut().filter(|last| last.0 / SECOND == from / SECOND) {
         _ if length == 0 => {}
         Some(last) if length.min(last.1 - last.0) <= BIN_NS => {
             if length > last.1 - last.0 {

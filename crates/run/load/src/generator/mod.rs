@@ -58,14 +58,16 @@ struct Running {
 
 impl Drop for Running {
     fn drop(&mut self) {
-        self.tasks.iter().for_each(TaskHandle::abort);
+        for task in &self.tasks {
+            task.abort();
+        }
     }
 }
 
 impl Generator {
     /// Starts the loads of a scenario that has no [`obstacle`]. Its topics exist and are empty.
     pub fn start(env: &Env, loads: Loads<'_>) -> Self {
-        let (shared, producers, consumers) = clients::make(env, loads);
+        let clients::Clients { shared, producers, consumers } = clients::make(env, loads);
         let shared = Arc::new(shared);
         let mut threads = OwnThread::start(env, "wavetank-write", CORES_OF_A_THREAD, producers.len());
         let readers = OwnThread::start(env, "wavetank-read", CORES_OF_A_THREAD, consumers.len());
@@ -94,7 +96,9 @@ impl Generator {
         let shared = &self.0.shared;
         let now = now_ns.saturating_sub(shared.origin);
         let mut span = Span::default();
-        (span.phase, span.start_ns, span.rate_per_s) = (phase.to_owned(), now, rate_per_s);
+        span.phase = phase.to_owned();
+        span.start_ns = now;
+        span.rate_per_s = rate_per_s;
         {
             let spans = &mut shared.ledger().counts.spans;
             // What was counted before the first phase began belongs to it.
@@ -258,7 +262,9 @@ impl Generator {
                 shared.ledger().ended(producer.load.1, &batch, None, 0, None, now);
             }
         }
-        self.0.tasks.iter().for_each(TaskHandle::abort);
+        for task in &self.0.tasks {
+            task.abort();
+        }
         let mut ledger = shared.ledger();
         if ledger.closed_at.is_none() {
             ledger.close(now);
@@ -268,21 +274,26 @@ impl Generator {
 
 /// Notes the CPU time of its thread and the lag at the end of each bin, until the loads end.
 async fn sample(env: Env, shared: Arc<Shared>, writes: bool) {
-    let mut before = (shared.now(), OwnThread::cpu_ns(&env));
+    let mut before = shared.now();
+    let mut cpu_before = OwnThread::cpu_ns(&env);
     loop {
-        let bin = before.0 / BIN_NS;
+        let bin = before / BIN_NS;
         env.sleep_until(Monotonic(shared.origin + (bin + 1) * BIN_NS)).await;
-        let (now, cpu) = (shared.now(), OwnThread::cpu_ns(&env));
+        let now = shared.now();
+        let cpu = OwnThread::cpu_ns(&env);
         let mut ledger = shared.ledger();
-        ledger.counts.cpu_ns += cpu - before.1;
+        ledger.counts.cpu_ns += cpu - cpu_before;
         if ledger.counts.end_ns > 0 {
             return;
         }
         ledger.note_lag((now / BIN_NS) as usize);
-        for bin in (bin..now / BIN_NS).filter(|_| writes) {
-            let busiest = slot(&mut ledger.counts.busiest, bin as usize);
-            *busiest = (*busiest).max((cpu - before.1) * 100 / (now - before.0).max(1));
+        if writes {
+            for bin in bin..now / BIN_NS {
+                let busiest = slot(&mut ledger.counts.busiest, bin as usize);
+                *busiest = (*busiest).max((cpu - cpu_before) * 100 / (now - before).max(1));
+            }
         }
-        before = (now, cpu);
+        before = now;
+        cpu_before = cpu;
     }
 }

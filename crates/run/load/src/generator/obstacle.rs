@@ -24,7 +24,8 @@ pub fn obstacle(scenario: &Scenario) -> Option<String> {
 }
 
 fn key_of(load: &Load) -> Option<&'static str> {
-    let (habits, shape) = (&load.habits, &load.habits.shape);
+    let habits = &load.habits;
+    let shape = &load.habits.shape;
     let keys = [
         (matches!(load.work, Work::Echo { .. }), "echo"),
         (load.unusual().is_some(), "unusual"),

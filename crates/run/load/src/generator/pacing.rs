@@ -6,13 +6,19 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
 use super::ledger::Batch;
-use super::stream::{Rate, Records, Stream};
+use super::stream::{Filled, Rate, Records, Stream};
 
-/// The bytes of a batch's header, and about those of a record beside its key and value.
-const OVERHEAD: (usize, usize) = (61, 10);
+/// The bytes of a batch's header.
+const BATCH_OVERHEAD: usize = 61;
 
-/// What the frame of a codec and the long numbers of a record may add to those. A codec also adds up to a hundredth.
-const MARGIN: (usize, usize) = (32, 4);
+/// About the bytes of a record beside its key and value.
+const RECORD_OVERHEAD: usize = 10;
+
+/// What the frame of a codec may add to a batch. A codec also adds up to a hundredth.
+const BATCH_MARGIN: usize = 32;
+
+/// What long numbers may add to a record.
+const RECORD_MARGIN: usize = 4;
 
 /// The settings of a producer. Times are in ns.
 #[derive(Clone, Copy, Debug)]
@@ -30,12 +36,12 @@ pub(super) struct Rules {
 impl Rules {
     /// The records of a full batch.
     fn most(self, size: usize) -> u64 {
-        (self.batch.saturating_sub(OVERHEAD.0) / (size + self.key + OVERHEAD.1)).max(1) as u64
+        (self.batch.saturating_sub(BATCH_OVERHEAD) / (size + self.key + RECORD_OVERHEAD)).max(1) as u64
     }
 
     /// The bytes that records take in a batch.
     pub(super) const fn bytes(self, records: Records) -> usize {
-        records.count as usize * (records.size + self.key + OVERHEAD.1)
+        records.count as usize * (records.size + self.key + RECORD_OVERHEAD)
     }
 }
 
@@ -123,7 +129,9 @@ impl Pacing {
 
     /// Looks at all streams again, because the rate may have changed.
     pub(super) fn replan(&mut self, now: u64) {
-        (0..self.streams.len()).for_each(|stream| self.plan(stream, self.streams[stream].1.min(now)));
+        for stream in 0..self.streams.len() {
+            self.plan(stream, self.streams[stream].1.min(now));
+        }
     }
 
     /// No record is intended from this time on.
@@ -152,7 +160,8 @@ impl Pacing {
                 return Next::Wait(at);
             }
             let partition = self.partition_of(index);
-            let (lane, writer) = (self.lanes[partition], self.first_writer + partition as u32);
+            let lane = self.lanes[partition];
+            let writer = self.first_writer + partition as u32;
             let stream = &mut self.streams[index].0;
             let filled = stream.fill(now, &self.rate, |size| rules.most(size), &mut self.rng);
             let records = stream.open;
@@ -160,8 +169,8 @@ impl Pacing {
             let lingered = records.first.saturating_add(rules.linger).min(self.ended.unwrap_or(u64::MAX));
             let has_room = lane.outstanding < rules.in_flight;
             let due = match filled {
-                Ok(()) => records.last,
-                Err(full) if records.count == 0 || now < expires && (now < lingered || !has_room) => {
+                Filled::Full => records.last,
+                Filled::NotBefore(full) if records.count == 0 || now < expires && (now < lingered || !has_room) => {
                     let next = if records.count == 0 {
                         full
                     } else {
@@ -170,7 +179,7 @@ impl Pacing {
                     self.plan(index, next);
                     continue;
                 }
-                Err(_) => lingered.max(lane.free_since),
+                Filled::NotBefore(_) => lingered.max(lane.free_since),
             };
             if now < expires && self.buffered >= rules.buffer {
                 return Next::Wait(expires);
@@ -183,7 +192,8 @@ impl Pacing {
                 return Next::Expire(writer, records);
             }
             let lateness = now.saturating_sub(due.max(self.free_since));
-            let bytes = (rules.bytes(records) + records.count as usize * MARGIN.1 + OVERHEAD.0 + MARGIN.0) as u64;
+            let bytes =
+                (rules.bytes(records) + records.count as usize * RECORD_MARGIN + BATCH_OVERHEAD + BATCH_MARGIN) as u64;
             let batch =
                 Batch { records, writer, sequence: lane.sequence, bytes: bytes + bytes / 100, made: now, lateness };
             self.lanes[partition] =

@@ -19,6 +19,15 @@ const AGAIN: Duration = Duration::from_millis(100);
 /// How long leaders may take to know their high watermarks, and to name their epochs.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
+/// A log that is being read back.
+struct Reading {
+    /// Its index in the ledger.
+    index: usize,
+    log: Log,
+    /// The offset behind its last acknowledged record.
+    acked_end: u64,
+}
+
 /// Notes the starts of the logs whose retention may act, so that a record is judged by its age when it was deleted.
 pub(super) async fn follow_starts(env: Env, shared: Arc<Shared>, config: ClientConfig) {
     let shrinking = |(index, log): (usize, &Log)| log.retention.may_act().then(|| (log.partition.clone(), index));
@@ -43,11 +52,11 @@ pub(super) async fn read_back(
     indexes: Vec<usize>,
     deadline: Monotonic,
 ) {
-    let mut logs: BTreeMap<TopicPartition, (usize, Log, u64)> = BTreeMap::new();
+    let mut logs: BTreeMap<TopicPartition, Reading> = BTreeMap::new();
     for index in indexes {
         let ledger = shared.ledger();
         let log = ledger.seen.logs[index].clone();
-        logs.insert(log.partition.clone(), (index, log, ledger.acked_end(index)));
+        logs.insert(log.partition.clone(), Reading { index, log, acked_end: ledger.acked_end(index) });
     }
     let partitions: Vec<TopicPartition> = logs.keys().cloned().collect();
     let admin = Admin::new(&env, config.clone());
@@ -55,8 +64,8 @@ pub(super) async fn read_back(
     let patience = env.mono() + Duration::from_nanos(deadline.0.saturating_sub(env.mono().0) / 4).min(TIMEOUT);
     let mut known = loop {
         let known = ends(&admin, &partitions, deadline).await;
-        let has_all = |(partition, (index, _, acked)): (&TopicPartition, &(usize, Log, u64))| {
-            let seen = shared.ledger().positions(*index).map(|(_, position)| position).fold(*acked, u64::max);
+        let has_all = |(partition, Reading { index, acked_end, .. }): (&TopicPartition, &Reading)| {
+            let seen = shared.ledger().positions(*index).map(|(_, position)| position).fold(*acked_end, u64::max);
             known.get(partition).is_some_and(|(_, end)| end.0 >= seen as i64)
         };
         if logs.iter().all(has_all) || env.mono() >= patience {
@@ -65,9 +74,13 @@ pub(super) async fn read_back(
         env.sleep(AGAIN).await;
     };
     known.retain(|partition, (start, end)| {
-        let Some((index, log, _)) = logs.get_mut(partition).filter(|_| start.0 >= 0) else { return false };
+        let Some(Reading { index, log, .. }) = logs.get_mut(partition) else { return false };
+        if start.0 < 0 {
+            return false;
+        }
         log.note_start(start.0 as u64, shared.now(), shared.ledger().sent_bytes(*index));
-        (log.read, log.is_complete) = (start.0 as u64..start.0 as u64, start >= end);
+        log.read = start.0 as u64..start.0 as u64;
+        log.is_complete = start >= end;
         !log.is_complete
     });
     let mut epochs = epoch_starts(&admin, &partitions, deadline.min(env.mono() + TIMEOUT)).await;
@@ -78,7 +91,8 @@ pub(super) async fn read_back(
         && let Ok(event) = env.timeout_at(deadline, consumer.next()).await
     {
         let partition = event.partition();
-        let (Some((index, log, _)), Some((_, end))) = (logs.get_mut(partition), known.get(partition)) else { continue };
+        let Some(Reading { index, log, .. }) = logs.get_mut(partition) else { continue };
+        let Some((_, end)) = known.get(partition) else { continue };
         match &event {
             ConsumerEvent::Records { records, next, .. } => {
                 shared.verify(records, &mut log.runs);
@@ -108,7 +122,7 @@ pub(super) async fn read_back(
         }
     }
     let mut ledger = shared.ledger();
-    for (partition, (index, mut log, _)) in logs {
+    for (partition, Reading { index, mut log, .. }) in logs {
         // A leader that does not name its epochs gives no excuse for a loss.
         log.epoch_starts = epochs.remove(&partition).unwrap_or_default();
         ledger.seen.logs[index] = log;

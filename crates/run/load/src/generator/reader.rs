@@ -123,14 +123,17 @@ impl Consuming {
                 let readings = &mut ledger.seen.readings;
                 let index = *self.readings.entry(log).or_insert_with(|| {
                     let mut reading = Reading::default();
-                    (reading.name, reading.log) = (self.config.client_id.to_string(), log);
+                    reading.name = self.config.client_id.to_string();
+                    reading.log = log;
                     readings.push(reading);
                     readings.len() - 1
                 });
                 readings[index].add(&runs, high_watermark.0.max(0) as u64, sent);
                 ledger.counts.readers[self.reader].repeated += repeated as u64;
                 ledger.advance(self.reader, log, end, now);
-                arrivals.into_iter().for_each(|(load, records)| ledger.arrived(self.reader, load, records, now, false));
+                for (load, records) in arrivals {
+                    ledger.arrived(self.reader, load, records, now, false);
+                }
             }
             ConsumerEvent::Positioned { offset, .. } => {
                 shared.ledger().skip(self.reader, log, offset.0.max(0) as u64, now)

@@ -66,10 +66,12 @@ impl Shared {
     pub(super) fn intended(&self, records: &[Record]) -> Vec<(usize, Records)> {
         let mut groups: Vec<(usize, Records)> = Vec::new();
         for label in records.iter().filter_map(|record| Label::of(record.value.as_deref()?)) {
-            let (Some(load), time) = (self.load_of(label.writer), label.intended) else { continue };
+            let Some(load) = self.load_of(label.writer) else { continue };
+            let time = label.intended;
             match groups.last_mut() {
                 Some((of, group)) if *of == load && group.last <= time && time - group.first < TOGETHER_NS => {
-                    (group.last, group.count) = (time, group.count + 1);
+                    group.last = time;
+                    group.count += 1;
                 }
                 _ => groups.push((load, Records { first: time, last: time, count: 1, size: 0 })),
             }

@@ -7,7 +7,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::values::size_of;
 use crate::curve::Curve;
-use crate::schedule::exponential;
+use crate::poisson::exponential;
 
 /// So many random intervals are drawn in advance, to know when a batch will be full.
 const DRAWN: usize = 256;
@@ -44,15 +44,24 @@ pub(super) struct Rate {
     pub pauses: Vec<Range<u64>>,
 }
 
+/// A stretch of time with one rate and one size of values.
+struct Stretch {
+    /// Records per ns.
+    per_ns: f64,
+    size: usize,
+    /// Its end, as far as that is known.
+    until: u64,
+}
+
 impl Rate {
-    /// The records per ns at a time, the size of their values, and until when both hold as far as that is known.
-    fn at(&self, time: u64) -> (f64, usize, u64) {
+    fn at(&self, time: u64) -> Stretch {
         let (step, until) = self.curve.at(self.origin + time);
         let size = size_of(step.record.unwrap_or(self.record));
         match self.pauses.iter().find(|pause| time < pause.end) {
-            Some(pause) if pause.start <= time => (0.0, size, pause.end),
+            Some(pause) if pause.start <= time => Stretch { per_ns: 0.0, size, until: pause.end },
             next => {
-                (step.rate as f64 / 1e12, size, (until - self.origin).min(next.map_or(u64::MAX, |pause| pause.start)))
+                let next_pause = next.map_or(u64::MAX, |pause| pause.start);
+                Stretch { per_ns: step.rate as f64 / 1e12, size, until: (until - self.origin).min(next_pause) }
             }
         }
     }
@@ -65,6 +74,13 @@ impl Rate {
             _ => {}
         }
     }
+}
+
+/// Whether the open records of a stream fill a batch.
+pub(super) enum Filled {
+    Full,
+    /// They may at this time.
+    NotBefore(u64),
 }
 
 pub(super) struct Stream {
@@ -87,32 +103,25 @@ impl Stream {
         Self { share, decided: 0, ahead: rng.map_or(ahead, exponential), intervals, open: Records::default() }
     }
 
-    /// Adds the records that have arrived to the open ones, up to `most` of their size. Returns whether these are full,
-    /// and else when they may be.
-    pub(super) fn fill(
-        &mut self,
-        now: u64,
-        rate: &Rate,
-        most: impl Fn(usize) -> u64,
-        rng: &mut ChaCha8Rng,
-    ) -> Result<(), u64> {
+    /// Adds the records that have arrived to the open ones, up to `most` of their size.
+    pub(super) fn fill(&mut self, now: u64, rate: &Rate, most: impl Fn(usize) -> u64, rng: &mut ChaCha8Rng) -> Filled {
         loop {
-            let (per_ns, size, until) = rate.at(self.decided);
+            let Stretch { per_ns, size, until } = rate.at(self.decided);
             let room = most(size).saturating_sub(self.open.count);
             if room == 0 || self.open.count > 0 && self.open.size != size {
-                return Ok(());
+                return Filled::Full;
             }
             let per_ns = per_ns * self.share;
             let to = until.min(now).max(self.decided);
             if per_ns > 0.0 && self.arrive(to, per_ns, size, room, rng) == room {
-                return Ok(());
+                return Filled::Full;
             }
             self.decided = to;
             if to < until {
                 let more = if self.open.count == 0 { 0 } else { most(size) - self.open.count - 1 };
                 let ahead = self.ahead + self.span_of(more as usize, rng);
                 let wait = if per_ns > 0.0 { (ahead / per_ns).ceil() as u64 } else { u64::MAX };
-                return Err(to.saturating_add(wait.max(1)).min(until));
+                return Filled::NotBefore(to.saturating_add(wait.max(1)).min(until));
             }
         }
     }
@@ -128,15 +137,19 @@ impl Stream {
     /// Lets at most `room` records arrive up to a time at one rate, and returns their number.
     fn arrive(&mut self, to: u64, per_ns: f64, size: usize, room: u64, rng: &mut ChaCha8Rng) -> u64 {
         let reach = (to - self.decided) as f64 * per_ns;
-        let (first, mut last, mut count) = (self.ahead, self.ahead, 0);
+        let first = self.ahead;
+        let mut last = self.ahead;
+        let mut count = 0;
         if let Some(intervals) = &mut self.intervals {
             while self.ahead <= reach && count < room {
-                (last, count) = (self.ahead, count + 1);
+                last = self.ahead;
+                count += 1;
                 self.ahead += intervals.pop_front().unwrap_or_else(|| exponential(rng));
             }
         } else if first <= reach {
             count = ((reach - first) as u64 + 1).min(room);
-            (last, self.ahead) = (first + (count - 1) as f64, first + count as f64);
+            last = first + (count - 1) as f64;
+            self.ahead = first + count as f64;
         }
         let time = |intervals: f64| (self.decided + (intervals / per_ns) as u64).min(to);
         if count > 0 {
@@ -160,7 +173,7 @@ impl Stream {
             if rest.decided >= now {
                 return;
             }
-            let (per_ns, size, until) = rate.at(rest.decided);
+            let Stretch { per_ns, size, until } = rate.at(rest.decided);
             if per_ns * rest.share > 0.0 {
                 rest.arrive(until.min(now), per_ns * rest.share, size, u64::MAX, rng);
             }

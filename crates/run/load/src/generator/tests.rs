@@ -4,7 +4,8 @@ use std::collections::VecDeque;
 
 use check::runs::Writer;
 use client::Outcome;
-use history::counts::{LoadCounts, SECOND_NS, SpanCounts};
+use history::counts::{LoadCounts, SpanCounts};
+use protocol::run_time::{MILLISECOND, SECOND};
 use protocol::{Offset, Timestamp, TopicPartition, Uuid};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
@@ -16,14 +17,13 @@ use super::stream::{Rate, Stream};
 use super::*;
 use crate::curve::Curve;
 
-const MS: u64 = 1_000_000;
 const RULES: Rules =
-    Rules { linger: MS, timeout: 120 * SECOND_NS, batch: 16_384, buffer: 1 << 16, in_flight: 5, key: 0 };
+    Rules { linger: MILLISECOND, timeout: 120 * SECOND, batch: 16_384, buffer: 1 << 16, in_flight: 5, key: 0 };
 
 /// 2000 records a second for 100 s. The server answers after 1 ms, and at `answers(time)` at the earliest. The
 /// generator's own thread runs at `runs(time)` at the earliest.
 fn run(rules: Rules, is_poisson: bool, answers: fn(u64) -> u64, runs: fn(u64) -> u64) -> (SpanCounts, Counts) {
-    let end = 100 * SECOND_NS;
+    let end = 100 * SECOND;
     let mut rng = ChaCha8Rng::seed_from_u64(1);
     let curve = Curve::of(0, &[RateStep { rate: 2_000_000, ..RateStep::default() }]);
     let stream = Stream::new(1.0, 0.5, is_poisson.then_some(&mut rng));
@@ -36,32 +36,35 @@ fn run(rules: Rules, is_poisson: bool, answers: fn(u64) -> u64, runs: fn(u64) ->
     ledger.seen.writers.push(Writer::default());
     let ok =
         Outcome::Ok { topic_id: Uuid::default(), partition: 0, offset: Offset::NONE, log_append_time: Timestamp::NONE };
-    let (mut now, mut sent) = (0, VecDeque::new());
-    while now < end + SECOND_NS {
+    let mut now = 0;
+    let mut sent = VecDeque::new();
+    while now < end + SECOND {
         while let Some((_, tag)) = sent.pop_front_if(|(at, _): &mut (u64, u64)| *at <= now) {
             ledger.ended(0, &pacing.done(tag, now).unwrap().0, Some(&ok), 1, None, now);
         }
         match pacing.next(now) {
             Next::Send(batch, tag, _) => {
                 ledger.sent(0, &batch);
-                sent.push_back((answers(now + MS), tag));
+                sent.push_back((answers(now + MILLISECOND), tag));
             }
             Next::Expire(writer, records) => {
                 ledger.count(0, writer, records, Some(&Outcome::Failed { error: client::SendError::TimedOut }), now);
             }
-            Next::Wait(until) => {
-                now = runs(until.min(sent.front().map_or(u64::MAX, |(at, _)| *at)).min(end + SECOND_NS))
-            }
+            Next::Wait(until) => now = runs(until.min(sent.front().map_or(u64::MAX, |(at, _)| *at)).min(end + SECOND)),
         }
     }
-    pacing.drop_backlog(now).into_iter().for_each(|(writer, records)| ledger.count(0, writer, records, None, now));
-    pacing.drop_outstanding().iter().for_each(|batch| ledger.ended(0, batch, None, 0, None, now));
+    for (writer, records) in pacing.drop_backlog(now) {
+        ledger.count(0, writer, records, None, now);
+    }
+    for batch in pacing.drop_outstanding() {
+        ledger.ended(0, &batch, None, 0, None, now);
+    }
     ledger.close(now);
     (ledger.counts.spans[0].loads[0].clone(), ledger.counts)
 }
 
 fn pause(time: u64) -> u64 {
-    if (50 * SECOND_NS..52 * SECOND_NS).contains(&time) { 52 * SECOND_NS } else { time }
+    if (50 * SECOND..52 * SECOND).contains(&time) { 52 * SECOND } else { time }
 }
 
 #[test]
@@ -72,7 +75,7 @@ fn a_pause_of_the_server_for_2_s_in_100_s_gives_a_p99_of_1_s_and_no_lateness() {
         assert!(span.latency.quantile_us(0.99).abs_diff(1_000_000) < 100_000, "{}", span.latency.quantile_us(0.99));
         assert!(span.latency.quantile_us(0.5) <= 2_001 && span.lateness.max_us() <= 1, "{}", span.lateness.max_us());
         let longest = counts.gaps[0].gaps.iter().map(|(from, to)| to - from).max().unwrap();
-        assert!(longest.abs_diff(2 * SECOND_NS) < 5 * MS, "{longest}");
+        assert!(longest.abs_diff(2 * SECOND) < 5 * MILLISECOND, "{longest}");
     }
 }
 
@@ -84,10 +87,10 @@ fn a_pause_of_the_generator_is_its_own_lateness() {
 
 #[test]
 fn a_backlog_fails_after_the_delivery_timeout_or_is_unresolved_with_its_age() {
-    let silent = |time| if time < 50 * SECOND_NS { time } else { u64::MAX };
+    let silent = |time| if time < 50 * SECOND { time } else { u64::MAX };
     let (span, _) = run(RULES, false, silent, |time| time);
     assert_eq!((span.latency.samples(), span.failed), (200_000, 0));
     assert!(span.latency.censored().abs_diff(100_000) < 10 && span.latency.max_us() / 1_000_000 == 51);
-    let (span, _) = run(Rules { timeout: 21 * SECOND_NS, ..RULES }, false, silent, |time| time);
+    let (span, _) = run(Rules { timeout: 21 * SECOND, ..RULES }, false, silent, |time| time);
     assert!(span.latency.samples() == 200_000 && span.failed.abs_diff(60_000) < 1_000, "{}", span.failed);
 }

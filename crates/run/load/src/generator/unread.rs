@@ -31,7 +31,8 @@ mod tests {
     #[test]
     fn a_record_in_the_neighbouring_bin_is_not_missing() {
         let mut bin = BinCounts::default();
-        (bin.offered, bin.unacked) = (11, 1);
+        bin.offered = 11;
+        bin.unacked = 1;
         let unread = |arrivals: &[u64]| {
             Vec::from_iter(never_read(&[bin; 4], arrivals).iter().map(|it| (it.first / BIN_NS, it.count)))
         };

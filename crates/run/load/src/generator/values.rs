@@ -47,7 +47,9 @@ impl Pool {
     pub(super) fn new(largest: usize) -> Self {
         let mut bytes = vec![0; PLACES + largest + 8];
         let mut state = 0;
-        bytes.as_chunks_mut().0.iter_mut().for_each(|word| *word = splitmix64(&mut state).to_le_bytes());
+        for word in bytes.as_chunks_mut().0 {
+            *word = splitmix64(&mut state).to_le_bytes();
+        }
         Self(bytes)
     }
 
@@ -81,7 +83,8 @@ impl Pool {
     /// The random share with which `plain` bytes of values of this size compress by `ratio`.
     pub(super) fn share_for(&self, ratio: f64, codec: Codec, size: usize, plain: usize) -> u64 {
         let mut value = vec![0; size];
-        let (mut least, mut most) = (0, ALL_RANDOM);
+        let mut least = 0;
+        let mut most = ALL_RANDOM;
         for _ in 0..10 {
             let share = u64::midpoint(least, most);
             let mut batch = BatchBuilder::new(codec);

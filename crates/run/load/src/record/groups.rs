@@ -2,7 +2,7 @@
 
 use history::{ClientId, GroupAct, GroupStep, History, PartitionIndex};
 
-use crate::record::state::Recorder;
+use crate::record::state::{Ownership, Recorder};
 
 impl Recorder {
     /// A member is about to send this commit. It stays without an outcome unless a step follows that has one.
@@ -14,11 +14,12 @@ impl Recorder {
     pub fn step(&self, step: GroupStep) {
         self.with(|state| {
             let group = state.reads_as[usize::from(step.load)];
-            let own = |partition: &u32| (group, PartitionIndex(*partition), step.client_id());
+            let own =
+                |partition: &u32| Ownership { group, partition: PartitionIndex(*partition), owner: step.client_id() };
             match &step.what {
-                GroupAct::Left => state.owned.retain(|(_, _, owner)| *owner != step.client_id()),
+                GroupAct::Left => state.owned.retain(|it| it.owner != step.client_id()),
                 GroupAct::Started => {
-                    state.owned.retain(|(_, _, owner)| *owner != step.client_id());
+                    state.owned.retain(|it| it.owner != step.client_id());
                     state.give_up_commit(step.client_id(), step.at_ns);
                 }
                 GroupAct::Committed { sent_ns, .. } => {
@@ -48,24 +49,27 @@ impl Recorder {
     pub fn are_groups_whole(&self, now_ns: u64) -> bool {
         self.with(|state| {
             let History { loads, partitions, .. } = &state.history;
-            let all_heard = state.heard.iter().all(|(member, at)| {
+            for (member, heard_ns) in &state.heard {
                 let load = usize::from(member.load);
                 let session_ns = loads[load].group.as_ref().map_or(0, |group| group.session_ns);
-                state.paused[load] || state.absent.contains(member) || at + session_ns / 2 > now_ns
-            });
-            let mut groups =
-                loads.iter().enumerate().filter(|(index, load)| load.group.is_some() && !state.paused[*index]);
-            all_heard
-                && groups.all(|(index, load)| {
-                    let own = (0u32..).zip(partitions).zip(&state.gone);
-                    let mut own = own.filter(|((_, it), gone)| gone.is_none() && it.topic == load.topic.as_str());
-                    own.all(|((partition, _), _)| {
-                        let first = (state.reads_as[index], PartitionIndex(partition), ClientId::new(0, 0));
-                        let last =
-                            (state.reads_as[index], PartitionIndex(partition), ClientId::new(u16::MAX, u16::MAX));
-                        state.owned.range(first..=last).next().is_some()
-                    })
-                })
+                if !state.paused[load] && !state.absent.contains(member) && heard_ns + session_ns / 2 <= now_ns {
+                    return false;
+                }
+            }
+            for (index, load) in loads.iter().enumerate() {
+                if load.group.is_none() || state.paused[index] {
+                    continue;
+                }
+                for ((number, partition), gone) in (0u32..).zip(partitions).zip(&state.gone) {
+                    if gone.is_none()
+                        && partition.topic == load.topic.as_str()
+                        && !state.has_owner(state.reads_as[index], PartitionIndex(number))
+                    {
+                        return false;
+                    }
+                }
+            }
+            true
         })
     }
 

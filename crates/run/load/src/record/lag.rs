@@ -35,7 +35,7 @@ impl Recorder {
                 let mut loads = state.history.loads.iter().zip(&state.has_acks_0);
                 !loads.any(|(load, has_acks_0)| *has_acks_0 && name_of(&partition.topic) == load.topic.as_str())
             };
-            let ends = state.history.partitions.iter().map(|it| end_of(it).filter(|_| is_acknowledged(it)));
+            let ends = state.history.partitions.iter().map(|it| if is_acknowledged(it) { end_of(it) } else { None });
             let ends: Vec<Option<Offset>> = ends.collect();
             state.surviving_ends = ends;
         });

@@ -56,11 +56,26 @@ pub(super) struct RecorderState {
     pub heard: BTreeMap<ClientId, u64>,
     /// By member: the commit that has no outcome yet, with its generation.
     pub committing: BTreeMap<ClientId, (i32, GroupAct)>,
-    /// The partitions that members of a group have, by the load that stands for the group.
-    pub owned: BTreeSet<(usize, PartitionIndex, ClientId)>,
+    pub owned: BTreeSet<Ownership>,
+}
+
+/// A member of a group has a partition.
+#[derive(PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) struct Ownership {
+    /// The load that stands for the group.
+    pub group: usize,
+    pub partition: PartitionIndex,
+    pub owner: ClientId,
 }
 
 impl RecorderState {
+    /// Whether any member of the group has the partition.
+    pub(super) fn has_owner(&self, group: usize, partition: PartitionIndex) -> bool {
+        let first = Ownership { group, partition, owner: ClientId::new(0, 0) };
+        let last = Ownership { group, partition, owner: ClientId::new(u16::MAX, u16::MAX) };
+        self.owned.range(first..=last).next().is_some()
+    }
+
     /// A member will never learn the outcome of its last commit.
     pub(super) fn give_up_commit(&mut self, member: ClientId, at_ns: u64) {
         if let Some((epoch, what)) = self.committing.remove(&member) {

@@ -99,7 +99,9 @@ impl RecorderState {
             self.history.partitions.push(called.clone());
             self.gone.push(None);
             self.acked_end.push(0);
-            self.positions.iter_mut().for_each(|positions| positions.push(0));
+            for positions in &mut self.positions {
+                positions.push(0);
+            }
         }
         Some(called)
     }

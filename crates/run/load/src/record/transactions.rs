@@ -76,7 +76,9 @@ impl Recorder {
         self.with(|state| {
             let transaction = &mut state.history.transactions[transaction];
             transaction.committed_ns = Some(at_ns);
-            transaction.sends.clone().into_iter().for_each(|id| state.readable(id));
+            for id in transaction.sends.clone() {
+                state.readable(id);
+            }
         });
     }
 }

@@ -76,9 +76,22 @@ pub fn records(batch: &Batch) -> BTreeMap<i64, Written> {
     read.collect()
 }
 
+/// The records for one partition in a Produce request.
+pub struct Part<'a> {
+    topic: &'a Topic,
+    index: i32,
+    records: Option<Chunks>,
+}
+
+impl<'a> Part<'a> {
+    pub const fn new(topic: &'a Topic, index: i32, records: Option<Chunks>) -> Self {
+        Self { topic, index, records }
+    }
+}
+
 /// A request with `acks=all`.
-pub fn produce(parts: Vec<(&Topic, i32, Option<Chunks>)>) -> ProduceRequest {
-    let topic_data = parts.into_iter().map(|(topic, index, records)| TopicProduceData {
+pub fn produce(parts: Vec<Part<'_>>) -> ProduceRequest {
+    let topic_data = parts.into_iter().map(|Part { topic, index, records }| TopicProduceData {
         name: topic.name.clone(),
         topic_id: topic.id,
         partition_data: vec![PartitionProduceData { index, records, ..default() }],

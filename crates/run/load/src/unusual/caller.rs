@@ -10,13 +10,13 @@ use std::time::Duration;
 use client::{ClientConfig, Cluster};
 use history::ClientId;
 use protocol::messages::FindCoordinatorRequest;
+use protocol::run_time::SECOND;
 use protocol::{ErrorCode, NodeId, Request, Str};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use runtime::surprise::{Exchange, Subject};
 use runtime::{Address, Env, Fact, lock};
 use scenario::Scenario;
-use scenario::timers::SECOND;
 use transport::client::{ClientOptions, Connection, Response, RpcError};
 
 use super::diary::{Diary, Entry};
@@ -193,7 +193,13 @@ impl Caller {
 
     /// The acts of this seed: the needed ones, and a random half of the others.
     pub fn acts<T: Copy>(&mut self, needed: &[T], others: &[T]) -> Vec<T> {
-        needed.iter().chain(others.iter().filter(|_| self.rng.random())).copied().collect()
+        let mut acts = needed.to_vec();
+        for act in others {
+            if self.rng.random() {
+                acts.push(*act);
+            }
+        }
+        acts
     }
 
     /// Reports the verdict on the last response. `None` if the model is no longer true.
@@ -206,7 +212,7 @@ impl Caller {
             Arc::new(self.with(|state| state.diary.surprise(breach, self.subject.clone())))
         });
         self.cluster().env().report(Fact::ResponseJudged(surprise));
-        (!self.is_surprised()).then_some(())
+        if self.is_surprised() { None } else { Some(()) }
     }
 
     /// Judges an error code that is the same whatever has happened before.
@@ -302,7 +308,8 @@ impl Caller {
         }
         let config = self.cluster().config();
         let mut options = ClientOptions::new(config.client_id.clone());
-        (options.connect_timeout, options.request_timeout) = (config.connection_setup_timeout, config.request_timeout);
+        options.connect_timeout = config.connection_setup_timeout;
+        options.request_timeout = config.request_timeout;
         let opened = match address.or_else(|| self.cluster().metadata().brokers.get(&node).cloned()) {
             Some(address) => Connection::open(self.cluster().env(), address, &options).await.ok(),
             None => None,
@@ -321,7 +328,9 @@ impl Caller {
 
     /// Closes the connection to a node, and leaves what is on its way the time to arrive.
     pub async fn give_up(&mut self, node: NodeId) {
-        self.connections.remove(&node).iter().for_each(Connection::close);
+        if let Some(connection) = self.connections.remove(&node) {
+            connection.close();
+        }
         self.doubt_routes();
         self.sleep(Exchange::PROMPT_NS).await;
     }
@@ -362,7 +371,9 @@ impl Caller {
 
     fn note(&mut self, mut entry: Entry, error: Option<&RpcError>) {
         entry.span.heard = self.now();
-        (self.span, self.version, self.node) = (entry.span, entry.version, entry.node);
+        self.span = entry.span;
+        self.version = entry.version;
+        self.node = entry.node;
         self.with(|state| state.diary.add(entry));
         if let Some(RpcError::Decode(error)) = error {
             self.judge(demand(false, "a response cannot be decoded", format_args!("one without this: {error}")));

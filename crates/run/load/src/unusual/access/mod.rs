@@ -61,7 +61,8 @@ async fn change_acls(caller: &mut Caller, user: &str, acls: &mut Vec<AclCreation
 
 async fn change_quota(caller: &mut Caller, user: &str) -> Option<()> {
     let id = caller.cluster().config().client_id.clone();
-    let (user, id) = ((USER, Some(user)), (CLIENT_ID, Some(&*id)));
+    let user = (USER, Some(user));
+    let id = (CLIENT_ID, Some(&*id));
     let entity = caller.pick(&[vec![user], vec![id], vec![user, id], vec![user, (CLIENT_ID, None)]]);
     let (key, unit) = caller.pick(&[(Key::Produce, 100.0), (Key::Fetch, 100.0), (Key::RequestTime, 0.005)]);
     let value = caller.pick(&[None, Some(unit), Some(2.0 * unit), Some(10.0 * unit)]);

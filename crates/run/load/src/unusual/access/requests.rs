@@ -5,7 +5,7 @@
 use protocol::{NodeId, Str};
 use rand::RngExt;
 
-use crate::unusual::batches::{self, Producer};
+use crate::unusual::batches::{self, Part, Producer};
 use crate::unusual::caller::{Caller, To};
 use crate::unusual::topics::{TIMEOUT_MS, Topic, creatable};
 use crate::unusual::verdict::default;
@@ -44,7 +44,8 @@ impl Requests {
         let name = if caller.one_in(4) { caller.name("abc") } else { self.topic.name.clone() };
         let known = caller.cluster().metadata().leader(&self.topic.name, 0).map(|(node, _)| node);
         if known.is_some() && known != self.leader {
-            (self.leader, self.session) = (known, (0, 0));
+            self.leader = known;
+            self.session = (0, 0);
         }
         match caller.rng.random_range(0..8) {
             0 => self.produce(caller).await,
@@ -59,13 +60,14 @@ impl Requests {
 
     /// Several requests at once, so that a quota has to hold the later ones back.
     async fn produce(&mut self, caller: &mut Caller) -> Option<()> {
-        let (node, mut pending) = (self.leader?, Vec::new());
+        let node = self.leader?;
+        let mut pending = Vec::new();
         for _ in 0..caller.rng.random_range(1..4) {
             self.written += 1;
             let producer = caller.one_in(8).then_some(Producer { id: NO_PRODUCER, epoch: 0, sequence: 0 });
             let batch = batches::batch(caller, self.written..self.written + 1, producer, producer.is_some());
             let versions = batches::versions_for(&batch);
-            let mut request = batches::produce(vec![(&self.topic, 0, Some(batch.bytes))]);
+            let mut request = batches::produce(vec![Part::new(&self.topic, 0, Some(batch.bytes))]);
             request.transactional_id = producer.map(|_| self.topic.name.clone());
             if pending.is_empty() && caller.one_in(6) {
                 request.acks = 0;
@@ -92,8 +94,11 @@ impl Requests {
         }
         // Only the first request of a session names the topic.
         let (id, epoch) = std::mem::take(&mut self.session);
-        (request.session_id, request.session_epoch) = (id, epoch);
-        request.topics.retain(|_| id == 0);
+        request.session_id = id;
+        request.session_epoch = epoch;
+        if id != 0 {
+            request.topics.clear();
+        }
         let response = caller.ask_in(to, 13..=i16::MAX, request).await?;
         if response.error_code == 0 && response.session_id != 0 {
             self.session = (response.session_id, epoch + 1);
@@ -139,7 +144,9 @@ impl Requests {
     }
 
     async fn of_groups(&self, caller: &mut Caller, group_id: Str) -> Option<()> {
-        let (name, topic_id, member_id) = (self.topic.name.clone(), self.topic.id, Str::from("nobody"));
+        let name = self.topic.name.clone();
+        let topic_id = self.topic.id;
+        let member_id = Str::from("nobody");
         match caller.rng.random_range(0..12) {
             0 => ask!(caller, FindCoordinatorRequest { coordinator_keys: vec![group_id] }),
             1 => ask!(caller, JoinGroupRequest { group_id, member_id }),
@@ -176,7 +183,10 @@ impl Requests {
 
 /// These change nothing.
 async fn of_administration(caller: &mut Caller, name: Str) -> Option<()> {
-    let (timeout_ms, validate_only, resource_type, resource_name) = (TIMEOUT_MS, true, 2, name.clone());
+    let timeout_ms = TIMEOUT_MS;
+    let validate_only = true;
+    let resource_type = 2;
+    let resource_name = name.clone();
     match caller.rng.random_range(0..5) {
         0 => ask!(caller, CreateTopicsRequest { topics: vec![creatable(&name, 1, 1, &[])], timeout_ms, validate_only }),
         1 => {
@@ -199,7 +209,9 @@ async fn of_administration(caller: &mut Caller, name: Str) -> Option<()> {
 }
 
 async fn of_transactions(caller: &mut Caller, name: Str) -> Option<()> {
-    let (transactional_id, group_id, producer_id) = (name.clone(), name.clone(), NO_PRODUCER);
+    let transactional_id = name.clone();
+    let group_id = name.clone();
+    let producer_id = NO_PRODUCER;
     match caller.rng.random_range(0..7) {
         0 => ask!(caller, FindCoordinatorRequest { key: name, key_type: 1 }),
         1 => ask!(caller, InitProducerIdRequest { transactional_id: Some(name), transaction_timeout_ms: TIMEOUT_MS }),

@@ -43,7 +43,10 @@ async fn describe_cluster(caller: &mut Caller, to: To<'_>, served: i8) -> Option
         _ => ErrorCode::UnsupportedEndpointType,
     };
     caller.expect(response.error_code, &[error], CLAIM)?;
-    let known = caller.cluster().metadata().cluster_id.clone().filter(|_| error.is_ok())?;
+    if !error.is_ok() {
+        return None;
+    }
+    let known = caller.cluster().metadata().cluster_id.clone()?;
     caller.judge(same(&response.cluster_id, &known, "a cluster has two ids"))
 }
 
@@ -103,7 +106,8 @@ pub async fn api_versions(caller: &mut Caller, to: To<'_>) -> Option<ApiVersions
 pub async fn update_features(caller: &mut Caller) -> Option<()> {
     let finalized = api_versions(caller, To::Anybody).await?.finalized_features;
     let present = finalized.first().map(|_| caller.pick(&finalized))?;
-    let (feature, level) = (&*present.name, present.max_version_level);
+    let feature = &*present.name;
+    let level = present.max_version_level;
     let (feature, max_version_level, may_pass) = caller.pick(&[
         (feature, level, true),
         (feature, level - 1, true),

@@ -43,6 +43,13 @@ const LIST: &str = "follower.replication.throttled.replicas";
 /// A type of resource, its name, and changes of it.
 type Resource<'a> = (i8, &'a Str, &'a [Change]);
 
+/// What a response says about the change of one resource.
+struct Altered {
+    kind: i8,
+    name: Str,
+    code: i16,
+}
+
 /// Changes resources, and returns the code of each. The old API replaces all their properties.
 pub async fn alter(
     caller: &mut Caller,
@@ -51,7 +58,7 @@ pub async fn alter(
     replace: bool,
     validate_only: bool,
 ) -> Option<Vec<i16>> {
-    let results: Vec<(i8, Str, i16)> = if replace {
+    let results: Vec<Altered> = if replace {
         use alter_configs_request::{AlterConfigsResource, AlterableConfig};
         let config = |(name, _, value): &Change| AlterableConfig {
             name: (*name).into(),
@@ -66,7 +73,11 @@ pub async fn alter(
         });
         let response =
             caller.ask(to, AlterConfigsRequest { resources: resources.collect(), validate_only, ..default() }).await?;
-        response.responses.into_iter().map(|it| (it.resource_type, it.resource_name, it.error_code)).collect()
+        response
+            .responses
+            .into_iter()
+            .map(|it| Altered { kind: it.resource_type, name: it.resource_name, code: it.error_code })
+            .collect()
     } else {
         use incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
         let config = |(name, operation, value): &Change| AlterableConfig {
@@ -84,10 +95,14 @@ pub async fn alter(
         let response = caller
             .ask(to, IncrementalAlterConfigsRequest { resources: resources.collect(), validate_only, ..default() })
             .await?;
-        response.responses.into_iter().map(|it| (it.resource_type, it.resource_name, it.error_code)).collect()
+        response
+            .responses
+            .into_iter()
+            .map(|it| Altered { kind: it.resource_type, name: it.resource_name, code: it.error_code })
+            .collect()
     };
     let code = |(kind, name, _): &Resource<'_>| {
-        Some(caller.only(results.iter().filter(|it| (it.0, &it.1) == (*kind, *name)))?.2)
+        Some(caller.only(results.iter().filter(|it| it.kind == *kind && it.name == **name))?.code)
     };
     resources.iter().map(code).collect()
 }
@@ -101,7 +116,8 @@ pub async fn describe(
     let configuration_keys = key.map(|key| vec![key.into(), "no.such.key".into()]);
     let resource =
         DescribeConfigsResource { resource_type, resource_name: name.clone(), configuration_keys, ..default() };
-    let (include_synonyms, include_documentation) = (caller.one_in(3), caller.one_in(4));
+    let include_synonyms = caller.one_in(3);
+    let include_documentation = caller.one_in(4);
     let request =
         DescribeConfigsRequest { resources: vec![resource], include_synonyms, include_documentation, ..default() };
     let response = caller.ask(to, request).await?;
@@ -115,7 +131,9 @@ fn set((name, value): (&'static str, &str)) -> Change {
 impl Managed {
     /// Changes the configuration beside that of an unknown topic. `None` if the topic has to be given up.
     pub async fn alter(&mut self, caller: &mut Caller) -> Option<()> {
-        let (replace, validate_only, is_invalid) = (caller.one_in(5), caller.one_in(5), caller.one_in(4));
+        let replace = caller.one_in(5);
+        let validate_only = caller.one_in(5);
+        let is_invalid = caller.one_in(4);
         let (name, values) = caller.pick(VALID);
         let operation = if replace { SET } else { caller.pick(&[SET, SET, DELETE]) };
         let mut changes = vec![self.model.stamp(), (name, operation, caller.pick(values).to_owned())];
@@ -173,7 +191,8 @@ pub async fn alter_others(caller: &mut Caller) -> Option<()> {
     let of_group = (GROUP, caller.name("configured"), "consumer.assignment.interval.ms", INVALID_OF_GROUPS);
     let (kind, name, key, invalid) =
         caller.pick(&[of_brokers(Str::EMPTY), of_brokers(node.to_string().into()), of_group]);
-    let (validate_only, is_invalid) = (caller.one_in(5), caller.one_in(2));
+    let validate_only = caller.one_in(5);
+    let is_invalid = caller.one_in(2);
     let value = if validate_only || is_invalid { NEVER + 7 } else { caller.rng.random_range(0..9) };
     let mut changes = vec![(key, if caller.one_in(3) { DELETE } else { SET }, value.to_string())];
     changes.extend(is_invalid.then(|| set(caller.pick(invalid))));
@@ -181,7 +200,7 @@ pub async fn alter_others(caller: &mut Caller) -> Option<()> {
     let errors: &[_] =
         if is_invalid { &[ErrorCode::InvalidConfig, ErrorCode::InvalidRequest] } else { &[ErrorCode::None] };
     caller.expect(code, errors, "a change of a configuration does not get its error")?;
-    let keys = Some(key).filter(|_| !caller.one_in(8));
+    let keys = if caller.one_in(8) { None } else { Some(key) };
     let result = describe(caller, to, (kind, &name), keys).await?;
     caller.expect(result.error_code, &[ErrorCode::None], "a configuration cannot be described")?;
     let has_never =

@@ -48,7 +48,10 @@ impl Model {
 
     /// Changes were acknowledged. If they `replace`, all other properties are gone.
     pub fn alter(&mut self, changes: &[Change], replace: bool) {
-        let mut configs = self.history.last().filter(|_| !replace).map(|(last, _)| last.clone()).unwrap_or_default();
+        let mut configs = match self.history.last() {
+            Some((last, _)) if !replace => last.clone(),
+            _ => Configs::default(),
+        };
         for (name, operation, value) in changes {
             let before = configs.remove(*name).unwrap_or_default();
             let mut items: Vec<&str> = before.split(',').filter(|item| !item.is_empty()).collect();

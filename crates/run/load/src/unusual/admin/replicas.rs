@@ -44,7 +44,8 @@ impl Managed {
         let of = |index| {
             response.responses.iter().flat_map(|it| &it.partitions).filter(move |it| it.partition_index == index)
         };
-        let (unknown, own) = (caller.only(of(NO_PARTITION))?, caller.only(of(index))?);
+        let unknown = caller.only(of(NO_PARTITION))?;
+        let own = caller.only(of(index))?;
         caller.expect(unknown.error_code, UNKNOWN, UNKNOWN_CLAIM)?;
         let code = decided(caller, own.error_code)?;
         caller.judge(self.unless_repeated(among(code, permitted, "a reassignment does not get its error")))?;
@@ -90,9 +91,8 @@ impl Managed {
             .await?;
         let error = if election_type == 2 { E::InvalidRequest } else { E::None };
         caller.expect(response.error_code, &[error], "an election does not get the error of its type")?;
-        for result in
-            response.replica_election_results.iter().flat_map(|it| &it.partition_result).filter(|_| error.is_ok())
-        {
+        let elected = if error.is_ok() { &response.replica_election_results[..] } else { &[] };
+        for result in elected.iter().flat_map(|it| &it.partition_result) {
             if result.partition_id == NO_PARTITION {
                 caller.expect(result.error_code, UNKNOWN, UNKNOWN_CLAIM)?;
             } else {

@@ -79,13 +79,15 @@ pub async fn create(caller: &mut Caller, validate_only: bool) -> Option<Managed>
     // All brokers that it would get may be fenced.
     let permitted = [ErrorCode::None, ErrorCode::InvalidReplicationFactor, ErrorCode::InvalidReplicaAssignment];
     caller.judge(among(code, &permitted, "a valid topic is not created").unless(DECIDED, model.since))?;
-    for (name, error) in refusals.into_iter().filter(|_| code.is_ok()) {
-        let code = caller.only(of(&name))?.error_code;
-        caller.expect(
-            code,
-            &[error, ErrorCode::InvalidReplicaAssignment],
-            "an invalid topic does not get its error",
-        )?;
+    if code.is_ok() {
+        for (name, error) in refusals {
+            let code = caller.only(of(&name))?.error_code;
+            caller.expect(
+                code,
+                &[error, ErrorCode::InvalidReplicaAssignment],
+                "an invalid topic does not get its error",
+            )?;
+        }
     }
     model.alter(&[stamp], true);
     (code.is_ok() && !validate_only).then_some(Managed { topic: Topic { name, id: own.topic_id }, model })
@@ -152,7 +154,9 @@ impl Managed {
     pub async fn delete(self, caller: &mut Caller) -> Option<()> {
         let code = delete(caller, &self.topic).await?;
         let disabled = [ErrorCode::TopicDeletionDisabled, ErrorCode::InvalidRequest];
-        (!disabled.contains(&code) || !caller.is_set("delete.topic.enable")).then_some(())?;
+        if disabled.contains(&code) && caller.is_set("delete.topic.enable") {
+            return None;
+        }
         caller.judge(self.unless_repeated(among(code, &[ErrorCode::None], "a topic cannot be deleted")))?;
         let code = delete(caller, &self.topic).await?;
         caller.judge(self.unless_repeated(among(code, UNKNOWN, "a topic that was deleted is back")))
@@ -197,7 +201,7 @@ impl Managed {
         if caller.one_in(2) {
             let by_id = !self.topic.id.is_zero() && caller.one_in(2);
             let own = MetadataRequestTopic {
-                name: Some(name).filter(|_| !by_id),
+                name: if by_id { None } else { Some(name) },
                 topic_id: if by_id { self.topic.id } else { Uuid::ZERO },
                 ..default()
             };

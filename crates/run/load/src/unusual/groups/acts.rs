@@ -7,8 +7,8 @@ use runtime::surprise::Exchange;
 
 use super::classic::CONSUMER;
 use super::consumer::{LEAVES, PAUSES};
-use super::member::{Identity, Member, NO_MEMBER, OTHER_EPOCH, Refusal, nanos};
-use super::roster::INSTANCE;
+use super::member::{Identity, Member, NO_MEMBER, OTHER_EPOCH, Refusal, ns_of_ms};
+use super::roster::{INSTANCE, Removal};
 use crate::unusual::caller::{ANY_VERSION, To};
 use crate::unusual::verdict::{among, default};
 
@@ -205,7 +205,9 @@ impl Member {
 
     /// Speaks as a member that is gone, if it certainly is.
     async fn probe(&mut self, who: &Identity) -> Option<()> {
-        self.group.roster(|roster| roster.is_gone(&who.id)).then_some(())?;
+        if !self.group.roster(|roster| roster.is_gone(&who.id)) {
+            return None;
+        }
         let code = self.speak_as(who).await?;
         let is_accepted = matches!(code, ErrorCode::None | ErrorCode::RebalanceInProgress);
         self.judge(|roster, _, span| if is_accepted { roster.is_present(&who.id, span) } else { Ok(()) })
@@ -245,15 +247,18 @@ impl Member {
         // A rebalance renews the session of a static member of a classic group, also of one that is away.
         let who = &self.life.who;
         let is_at_rest = self.life.is_seated && !self.life.has_news && self.life.missed == 0 && !self.is_stalling();
-        (is_at_rest && (!who.is_classic || who.instance.is_none())).then_some(())?;
-        let session = if who.is_classic { nanos(self.life.session_ms) } else { self.group.session };
+        if !is_at_rest || who.is_classic && who.instance.is_some() {
+            return None;
+        }
+        let session = if who.is_classic { ns_of_ms(self.life.session_ms) } else { self.group.session };
         let due = self.caller.now() + session;
         self.disturb(session);
         self.caller.sleep(session + 2 * Exchange::PROMPT_NS).await;
         // The response to another request proves that the coordinator's time has passed, too.
         let nobody = Identity { id: "nobody".into(), is_classic: true, ..default() };
         self.heartbeat_as(&nobody).await;
-        self.seat(|seat| seat.due = Some((due, seat.renewed, "a silent member stays in its group")));
+        let claim = "a silent member stays in its group";
+        self.seat(|seat| seat.due = Some(Removal { due, since: seat.renewed, claim }));
         self.beat().await;
         if !self.is_stalling() {
             self.seat(|seat| seat.due = None);

@@ -136,7 +136,10 @@ async fn list(caller: &mut Caller, group: &Group) -> Option<()> {
 async fn grow(caller: &mut Caller, group: &Group) -> Option<()> {
     let name = group.topics.last()?.name.clone();
     let known = group.roster(|roster| roster.partitions[&name]);
-    (known < GROWN && (caller.one_in(3) || group.roster(|roster| roster.is_growing))).then_some(())?;
+    let grows = known < GROWN && (caller.one_in(3) || group.roster(|roster| roster.is_growing));
+    if !grows {
+        return None;
+    }
     let topic = CreatePartitionsTopic { name: name.clone(), count: known + 1, assignments: None, ..default() };
     // The group may rebalance whenever its coordinator hears of the partition.
     group.roster(|roster| roster.is_growing = true);

@@ -75,7 +75,8 @@ impl Member {
             _ => return self.refused(code),
         }
         let is_new = !self.life.is_seated || joined.generation_id != self.life.who.epoch;
-        (self.life.who.id, self.life.who.epoch) = (joined.member_id.clone(), joined.generation_id);
+        self.life.who.id = joined.member_id.clone();
+        self.life.who.epoch = joined.generation_id;
         self.life.joins_since = None;
         // A generation may begin without a request of a static member.
         let may_be_late = self.life.is_seated && self.life.who.instance.is_some();
@@ -110,7 +111,8 @@ impl Member {
         let claim = "a group has a protocol that a member does not support";
         let verdict = demand(protocol.is_some(), claim, format_args!("one of {protocols:?}"));
         self.caller.judge(verdict.unless(COMMITTED, self.caller.span.sent))?;
-        let (protocol, id) = (*protocol?, &self.life.who.id);
+        let protocol = *protocol?;
+        let id = &self.life.who.id;
         let own = joined.members.iter().find(|member| member.member_id == *id).map(|member| &member.metadata);
         let expected = (joined.leader == *id).then(|| self.metadata(protocol));
         let verdict =
@@ -143,7 +145,8 @@ impl Member {
         if !code.is_ok() {
             return self.refused(code);
         }
-        (self.life.has_news, self.life.is_synced) = (false, true);
+        self.life.has_news = false;
+        self.life.is_synced = true;
         let span = self.caller.span;
         self.seat(|seat| {
             if !std::mem::replace(&mut seat.is_durable, true) {
@@ -170,7 +173,10 @@ impl Member {
                 versioned::read_known(metadata).is_ok_and(|it: ConsumerProtocolSubscription| it.topics.contains(&topic))
             };
             let members: Vec<_> = joined.members.iter().filter(|member| wants(&member.metadata)).collect();
-            for index in (0..count).filter(|_| !members.is_empty()) {
+            if members.is_empty() {
+                continue;
+            }
+            for index in 0..count {
                 turn += 1;
                 parts
                     .entry(&members[turn % members.len()].member_id)
@@ -219,7 +225,12 @@ impl Member {
             self.stall(self.group.longest(), claim);
         }
         self.judge(|roster, id, span| roster.accepted(id, span))?;
-        self.seat(|seat| (seat.renewed, seat.unhurried) = (sent, if is_waited_for { seat.unhurried } else { sent }));
+        self.seat(|seat| {
+            seat.renewed = sent;
+            if !is_waited_for {
+                seat.unhurried = sent;
+            }
+        });
         self.life.has_news |= is_hurried;
         self.judge(|roster, id, span| roster.round(id, is_hurried, span))
     }
@@ -267,7 +278,8 @@ impl Member {
         let (code, left) = self.ask(ANY_VERSION, request, |it| it.error_code).await?;
         self.caller.judge(among(code, &[ErrorCode::None], NO_REASON))?;
         let (nobody, own): (Vec<_>, Vec<_>) = left.members.iter().partition(|member| member.member_id == "nobody");
-        let (nobody, own) = (self.caller.only(nobody)?.error_code, self.caller.only(own)?.error_code);
+        let nobody = self.caller.only(nobody)?.error_code;
+        let own = self.caller.only(own)?.error_code;
         self.caller.expect(nobody, &[ErrorCode::UnknownMemberId], "a member leaves that has never joined")?;
         self.caller.definite(own)
     }

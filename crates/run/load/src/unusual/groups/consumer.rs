@@ -6,7 +6,7 @@ use protocol::messages::consumer_group_heartbeat_response::Assignment;
 use protocol::{ErrorCode, TopicPartition};
 use runtime::lock;
 
-use super::member::{Identity, Member, NO_MEMBER, Refusal, nanos};
+use super::member::{Identity, Member, NO_MEMBER, Refusal, ns_of_ms};
 use super::roster::Partitions;
 use crate::unusual::caller::ANY_VERSION;
 use crate::unusual::verdict::{COMMITTED, Unless, among, default, demand};
@@ -80,7 +80,8 @@ impl Member {
             return None;
         }
         self.life.missed = 0;
-        let (before, span) = (self.life.who.epoch, self.caller.span);
+        let before = self.life.who.epoch;
+        let span = self.caller.span;
         let verdict = demand(
             response.member_epoch >= before,
             "the epoch of a member goes back",
@@ -118,7 +119,7 @@ impl Member {
     fn reconcile(&mut self, assigned: Partitions) -> Option<()> {
         let must_revoke = !self.life.owned.is_subset(&assigned);
         if must_revoke && self.life.refusal == Refusal::Yielding {
-            self.stall(nanos(self.life.rebalance_ms), Some("a member that does not revoke stays in its group"));
+            self.stall(ns_of_ms(self.life.rebalance_ms), Some("a member that does not revoke stays in its group"));
         }
         if self.is_stalling() {
             return None;

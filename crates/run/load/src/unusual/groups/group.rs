@@ -118,7 +118,12 @@ impl Group {
             |which: [bool; 2]| self.topics.iter().zip(which).filter(|(_, has)| *has).map(|(it, _)| it.name.clone());
         let both = [true, true];
         let which = caller.pick(&[both, both, both, [true, false], [false, true], [false, false]]);
-        let mut names: Vec<Str> = of(which).filter(|_| !by_pattern || caller.one_in(3)).collect();
+        let mut names: Vec<Str> = Vec::new();
+        for name in of(which) {
+            if !by_pattern || caller.one_in(3) {
+                names.push(name);
+            }
+        }
         let mut topics: BTreeSet<Str> = names.iter().cloned().collect();
         names.extend(caller.one_in(6).then(|| Topic::unknown().name));
         let pattern = by_pattern.then(|| {

@@ -57,7 +57,8 @@ pub async fn send(caller: &mut Caller, group: &Arc<Group>) -> Option<()> {
             E::InconsistentGroupProtocol
         }
         4 => {
-            (join.member_id, join.group_instance_id) = ("nobody".into(), Some("nobody".into()));
+            join.member_id = "nobody".into();
+            join.group_instance_id = Some("nobody".into());
             E::UnknownMemberId
         }
         5 | 6 => return of_nobody(caller, group).await,
@@ -95,15 +96,24 @@ async fn heartbeat(caller: &mut Caller, to: To<'_>, mut request: ConsumerGroupHe
     let mut errors = vec![E::InvalidRequest];
     match caller.rng.random_range(0..13) {
         0 => request.group_id = Str::EMPTY,
-        1 => (request.member_id, request.member_epoch) = (Str::EMPTY, 1),
+        1 => {
+            request.member_id = Str::EMPTY;
+            request.member_epoch = 1;
+        }
         2 => request.instance_id = blank,
         3 => request.rack_id = blank,
         4 => request.rebalance_timeout_ms = -1,
         5 => request.topic_partitions = None,
         6 => request.subscribed_topic_names = None,
         7 => request.member_epoch = caller.pick(&[PAUSES, PAUSES - 1]),
-        8 => (request.server_assignor, errors) = (Some("nobody's".into()), vec![E::UnsupportedAssignor]),
-        9 => (request.member_epoch, errors) = (caller.pick(&[1, -1]), vec![E::UnknownMemberId, E::GroupIdNotFound]),
+        8 => {
+            request.server_assignor = Some("nobody's".into());
+            errors = vec![E::UnsupportedAssignor];
+        }
+        9 => {
+            request.member_epoch = caller.pick(&[1, -1]);
+            errors = vec![E::UnknownMemberId, E::GroupIdNotFound];
+        }
         _ => {
             request.subscribed_topic_regex = Some(caller.pick(NO_PATTERNS).into());
             // A classic group may be unable to change its protocol.

@@ -4,13 +4,13 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use protocol::messages::OffsetCommitRequest;
+use protocol::run_time::{MILLISECOND, SECOND};
 use protocol::{ErrorCode, Str};
 use rand::RngExt;
 use runtime::lock;
-use scenario::timers::SECOND;
 
 use super::group::{Group, Subscription};
-use super::roster::{Partitions, Roster, Seat};
+use super::roster::{Partitions, Removal, Roster, Seat};
 use crate::unusual::caller::{Caller, Question, To};
 use crate::unusual::verdict::{Span, Verdict, among, default};
 
@@ -81,15 +81,16 @@ pub struct Member {
     pub life: Life,
 }
 
-pub fn nanos(ms: i32) -> u64 {
-    u64::from(ms.unsigned_abs()) * 1_000_000
+/// A timeout of the protocol in ns.
+pub fn ns_of_ms(ms: i32) -> u64 {
+    u64::from(ms.unsigned_abs()) * MILLISECOND
 }
 
 impl Member {
     /// Begins a new life, which has not joined yet.
     pub fn begin(&mut self, is_classic: bool, instance: Option<Str>, by_pattern: bool) {
         // A static member may take over the place of a leader, with its assignment.
-        let assigned_by = self.life.assigned_by.take().filter(|_| is_classic && instance.is_some());
+        let assigned_by = if is_classic && instance.is_some() { self.life.assigned_by.take() } else { None };
         self.life = Life { who: Identity { instance, is_classic, ..default() }, assigned_by, ..default() };
         self.draw(by_pattern);
         self.disturb(0);
@@ -106,8 +107,8 @@ impl Member {
     pub fn draw(&mut self, by_pattern: bool) {
         let least = i32::try_from(self.group.timeout / 1_000_000).unwrap_or(i32::MAX / 2);
         if self.life.session_ms == 0 {
-            [self.life.session_ms, self.life.rebalance_ms] =
-                [(); 2].map(|()| self.caller.rng.random_range(least..=2 * least));
+            self.life.session_ms = self.caller.rng.random_range(least..=2 * least);
+            self.life.rebalance_ms = self.caller.rng.random_range(least..=2 * least);
         }
         let by_pattern = by_pattern && !self.life.who.is_classic;
         let had_pattern = self.life.subscription.pattern.is_some();
@@ -118,7 +119,8 @@ impl Member {
         self.life.subscription = subscription;
         self.life.protocols = self.caller.pick(&[&["range"][..], &["sticky", "range"], &["range", "sticky"]]).to_vec();
         self.life.assignor = self.caller.pick(&[None, None, Some("uniform"), Some("range")]).map(Str::from);
-        (self.life.has_news, self.life.has_new_pattern) = (true, by_pattern);
+        self.life.has_news = true;
+        self.life.has_new_pattern = by_pattern;
     }
 
     /// The member is about to tell its coordinator of a pattern. Only the first one of a group is resolved at once.
@@ -168,8 +170,8 @@ impl Member {
         let seat = Seat {
             instance: who.instance.clone(),
             is_classic: who.is_classic,
-            session: if who.is_classic { nanos(*session_ms) } else { self.group.session },
-            rebalance: nanos(*rebalance_ms),
+            session: if who.is_classic { ns_of_ms(*session_ms) } else { self.group.session },
+            rebalance: ns_of_ms(*rebalance_ms),
             admitted: span,
             is_durable: !who.is_classic,
             renewed: span.sent,
@@ -183,8 +185,13 @@ impl Member {
     /// The coordinator has acknowledged the subscription.
     pub fn subscribed(&mut self) {
         let Subscription { topics, pattern, .. } = &self.life.subscription;
-        let since = Some(self.caller.span.heard).filter(|_| pattern.as_ref().is_none_or(|it| it.is_empty()));
-        self.seat(|seat| (seat.topics, seat.subscribed) = (topics.clone(), seat.subscribed.or(since)));
+        let is_by_name = pattern.as_ref().is_none_or(|it| it.is_empty());
+        self.seat(|seat| {
+            seat.topics = topics.clone();
+            if is_by_name {
+                seat.subscribed.get_or_insert(self.caller.span.heard);
+            }
+        });
         self.life.has_news = false;
     }
 
@@ -219,8 +226,8 @@ impl Member {
     /// From now on the member only sends heartbeats. If there is a claim, it must be removed within `timeout`.
     pub fn stall(&mut self, timeout: u64, claim: Option<&'static str>) {
         let due = self.caller.span.heard + timeout;
-        let sent = self.caller.span.sent;
-        self.seat(|seat| seat.due = claim.map(|claim| (due, sent, claim)));
+        let since = self.caller.span.sent;
+        self.seat(|seat| seat.due = claim.map(|claim| Removal { due, since, claim }));
         self.life.refusal = Refusal::Nothing;
         self.life.stalls_until = due + 2 * self.group.timeout;
     }

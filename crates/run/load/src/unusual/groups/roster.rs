@@ -18,6 +18,17 @@ pub const INSTANCE: &str = "instance";
 /// After so many heartbeats of each member without a disturbance, a group has settled.
 pub const ROUNDS: u32 = 7;
 
+/// A member must be removed.
+#[derive(Clone, Copy, Debug)]
+pub struct Removal {
+    /// By this time.
+    pub due: u64,
+    /// When it sent the request that showed this.
+    pub since: u64,
+    /// What is reported if it stays.
+    pub claim: &'static str,
+}
+
 /// A member that its coordinator has admitted.
 #[derive(Clone, Default, Debug)]
 pub struct Seat {
@@ -37,8 +48,7 @@ pub struct Seat {
     pub unhurried: u64,
     /// Whether it has sent something that may have removed it.
     pub is_doubtful: bool,
-    /// The time by which it must be removed, when it sent the request that showed this, and the claim if it is not.
-    pub due: Option<(u64, u64, &'static str)>,
+    pub due: Option<Removal>,
     pub topics: BTreeSet<Str>,
     /// Since when the coordinator certainly knows these topics by their names.
     pub subscribed: Option<u64>,
@@ -109,7 +119,9 @@ impl Roster {
         self.hold = if now < self.disturbed + self.hold { self.hold.max(hold) } else { hold };
         self.disturbed = now;
         self.is_settled = false;
-        self.seats.values_mut().for_each(|seat| seat.rounds = 0);
+        for seat in self.seats.values_mut() {
+            seat.rounds = 0;
+        }
     }
 
     /// The group may have a member of which nobody knows, for `hold` more.
@@ -170,8 +182,11 @@ impl Roster {
     /// The coordinator has accepted a request of a member.
     pub fn accepted(&self, id: &Str, span: Span) -> Verdict {
         let Some(seat) = self.seats.get(id) else { return Ok(()) };
+        let Some(Removal { due, since, claim }) = seat.due else { return Ok(()) };
         // A change of the group's protocol begins all timers again.
-        let Some((due, since, claim)) = seat.due.filter(|_| !self.is_mixed()) else { return Ok(()) };
+        if self.is_mixed() {
+            return Ok(());
+        }
         let verdict = demand(span.proven <= due + Exchange::PROMPT_NS, claim, format_args!("no member {id} any more"));
         let since = since.min(seat.renewed).min(seat.unhurried);
         let late = Excuse::SlowTimer { from_ns: since, due_ns: due + Exchange::PROMPT_NS, seen_ns: span.proven };
@@ -227,24 +242,28 @@ impl Roster {
 
     /// Judges a response which says that no member is subscribed to a topic.
     pub fn found_unsubscribed(&self, topic: &Str, span: Span) -> Verdict {
-        self.witnesses(span).try_for_each(|(id, seat)| {
+        for (id, seat) in self.witnesses(span) {
             let is_subscribed = seat.subscribed.is_some_and(|since| since <= span.sent) && seat.topics.contains(topic);
             let claim = "the offset of a topic is deleted to which a member is subscribed";
             let verdict = demand(!is_subscribed, claim, format_args!("GROUP_SUBSCRIBED_TO_TOPIC because of {id}"));
             // The log of a classic group may have an earlier subscription.
-            seat.unless_moved(span.heard, verdict).or_after(if seat.is_classic { IN_MEMORY } else { &[] })
-        })
+            seat.unless_moved(span.heard, verdict).or_after(if seat.is_classic { IN_MEMORY } else { &[] })?;
+        }
+        Ok(())
     }
 
     /// Judges the members that the description of one protocol has. The other one has none.
     pub fn described(&self, is_classic: bool, members: &[Str], span: Span) -> Verdict {
-        members.iter().try_for_each(|id| self.is_present(id, span))?;
+        for id in members {
+            self.is_present(id, span)?;
+        }
         let is_owed = |seat: &Seat| if self.is_mixed() { !members.is_empty() } else { seat.is_classic == is_classic };
-        self.witnesses(span).filter(|(_, seat)| seat.is_durable && is_owed(seat)).try_for_each(|(id, seat)| {
+        for (id, seat) in self.witnesses(span).filter(|(_, seat)| seat.is_durable && is_owed(seat)) {
             let verdict =
                 demand(members.contains(id), "the description of a group lacks a member", format_args!("{id}"));
-            seat.unless_moved(span.heard, verdict).or_after(&[Excuse::NewLeader])
-        })
+            seat.unless_moved(span.heard, verdict).or_after(&[Excuse::NewLeader])?;
+        }
+        Ok(())
     }
 
     pub fn give(&mut self, generation: i32, id: &Str, assignment: Bytes) {
@@ -265,9 +284,9 @@ impl Roster {
         let claim = "a member got another assignment than its leader gave it";
         let verdict = demand(self.is_mixed() || given.contains(assignment), claim, format_args!("one of {given:?}"));
         // A loss may bring back a member of KIP-848. Then no leader assigns, but the coordinator.
-        match self.consumer_came.filter(|_| given.is_empty()) {
-            Some(since) => verdict.unless(&[Excuse::Loss], since),
-            None => verdict,
+        match self.consumer_came {
+            Some(since) if given.is_empty() => verdict.unless(&[Excuse::Loss], since),
+            _ => verdict,
         }
     }
 

@@ -1,10 +1,10 @@
 //! The model of a group, each rule on both sides of its border.
 
+use protocol::run_time::SECOND;
 use protocol::{Str, TopicPartition};
 use runtime::surprise::Excuse;
-use scenario::timers::SECOND;
 
-use super::roster::{Partitions, ROUNDS, Roster, Seat};
+use super::roster::{Partitions, ROUNDS, Removal, Roster, Seat};
 use crate::unusual::verdict::{Span, claim, default};
 
 fn at(ms: u64) -> Span {
@@ -17,20 +17,20 @@ fn partitions(indexes: &[i32]) -> Partitions {
 }
 
 /// Two members of KIP-848 with sessions that end at 3 s, and a topic with four partitions.
-fn two() -> (Roster, Str, Str) {
+fn two() -> (Roster, [Str; 2]) {
     let mut roster = Roster::default();
     roster.partitions.insert("t".into(), 4);
     let seat = Seat { session: 3 * SECOND, rebalance: 9 * SECOND, topics: ["t".into()].into(), ..default() };
     for id in ["a", "b"] {
         roster.admit(&id.into(), Seat { instance: Some(id.into()), ..seat.clone() }).unwrap();
     }
-    (roster, "a".into(), "b".into())
+    (roster, ["a".into(), "b".into()])
 }
 
 #[test]
 fn a_member_keeps_its_place_and_its_partitions_for_a_session() {
     for (ms, is_certain) in [(2_999, true), (3_000, false)] {
-        let (mut roster, a, b) = two();
+        let (mut roster, [a, b]) = two();
         roster.grant(&a, &partitions(&[0, 1]), 0).unwrap();
         assert_eq!(roster.grant(&b, &partitions(&[1]), at(ms).heard).is_err(), is_certain);
         assert_eq!(roster.found_empty(true, at(ms)).is_err(), is_certain);
@@ -42,7 +42,7 @@ fn a_member_keeps_its_place_and_its_partitions_for_a_session() {
 
 #[test]
 fn a_static_member_inherits_from_an_id_that_does_not_show_its_instance() {
-    let (mut roster, a, b) = two();
+    let (mut roster, [a, b]) = two();
     roster.give(7, &a, protocol::Bytes::new());
     let heir = Str::from("c");
     roster.admit(&heir, Seat { instance: Some(a), is_classic: true, ..default() }).unwrap();
@@ -52,11 +52,11 @@ fn a_static_member_inherits_from_an_id_that_does_not_show_its_instance() {
 
 #[test]
 fn a_member_that_is_gone_or_due_is_not_accepted() {
-    let (mut roster, a, b) = two();
+    let (mut roster, [a, b]) = two();
     roster.left(&a, at(500));
     assert!(roster.is_present(&a, at(499)).is_ok());
     assert!(roster.is_present(&a, at(500)).is_err());
-    roster.seats.get_mut(&b).unwrap().due = Some((SECOND, 0, "it stays"));
+    roster.seats.get_mut(&b).unwrap().due = Some(Removal { due: SECOND, since: 0, claim: "it stays" });
     assert_eq!(claim(roster.accepted(&b, at(1_100))), None);
     assert_eq!(claim(roster.accepted(&b, at(1_101))), Some("it stays"));
 }
@@ -64,7 +64,7 @@ fn a_member_that_is_gone_or_due_is_not_accepted() {
 #[test]
 fn a_group_is_judged_once_all_members_have_had_their_rounds() {
     let settled = |of_a: &[i32], of_b: &[i32], hold: u64| {
-        let (mut roster, a, b) = two();
+        let (mut roster, [a, b]) = two();
         roster.grant(&a, &partitions(of_a), 0).unwrap();
         roster.grant(&b, &partitions(of_b), 0).unwrap();
         roster.disturb(0, hold);
@@ -79,7 +79,7 @@ fn a_group_is_judged_once_all_members_have_had_their_rounds() {
 
 #[test]
 fn only_its_own_refusal_by_a_full_group_explains_the_loss_of_a_member() {
-    let (mut roster, a, b) = two();
+    let (mut roster, [a, b]) = two();
     let excuses = roster.refused(&a, at(1)).unwrap_err().excuses;
     assert!(excuses.contains(&Excuse::turned_away(&a)) && !excuses.contains(&Excuse::turned_away(&b)));
 }
@@ -87,7 +87,7 @@ fn only_its_own_refusal_by_a_full_group_explains_the_loss_of_a_member() {
 #[test]
 fn a_loss_excuses_only_an_assignment_that_the_coordinator_may_have_made() {
     for (is_classic, has_given) in [(false, false), (true, false), (false, true)] {
-        let (mut roster, a, _) = two();
+        let (mut roster, [a, _]) = two();
         roster.enter(is_classic, SECOND);
         if has_given {
             roster.give(7, &a, "given".into());

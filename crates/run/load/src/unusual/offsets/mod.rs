@@ -158,7 +158,8 @@ impl Offsets {
         require_stable: bool,
     ) -> Option<(i16, Vec<Fetched>)> {
         let to = To::Group(&self.group);
-        let (group_id, name) = (self.group.clone(), topic.name.clone());
+        let group_id = self.group.clone();
+        let name = topic.name.clone();
         let stored = |offset, leader_epoch, metadata: Option<Str>| Stored {
             offset,
             leader_epoch,

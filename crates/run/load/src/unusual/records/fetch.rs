@@ -90,7 +90,9 @@ impl Partition {
         }
         let permitted = [ErrorCode::None, ErrorCode::CorruptMessage, ErrorCode::UnsupportedCompressionType];
         caller.judge(among(code, &permitted, "a fetch gets an error that has no reason"))?;
-        (code.is_ok() && data.preferred_read_replica < 0).then_some(())?;
+        if !code.is_ok() || data.preferred_read_replica >= 0 {
+            return None;
+        }
         let claim = "a consumer is told that its log diverges";
         caller.judge(same(&data.diverging_epoch.end_offset, &-1, claim).unless(&excuses_at(offset - 1), since))?;
         caller.judge(demand(
@@ -122,7 +124,8 @@ impl Partition {
         ))?;
         let mut next = offset;
         for (place, batch) in batches.iter().enumerate() {
-            let (base, end) = (batch.header.base_offset.0, batch.header.next_offset().0);
+            let base = batch.header.base_offset.0;
+            let end = batch.header.next_offset().0;
             let follows = (base == next || place == 0 && base < next) && next < end && end <= data.high_watermark;
             let claim = "the batches of a fetch do not lead from its offset to the high watermark";
             caller.judge(
@@ -150,9 +153,13 @@ impl Partition {
                 asked.last_fetched_epoch = self.log.epoch_at(asked.fetch_offset - 1).unwrap_or(-1)
             }
             1 => asked.fetch_offset = FAR.into(),
-            2 => (asked.current_leader_epoch, is_epoch_wrong) = (FAR, true),
+            2 => {
+                asked.current_leader_epoch = FAR;
+                is_epoch_wrong = true;
+            }
             3 if asked.current_leader_epoch > 0 => {
-                (asked.current_leader_epoch, wanted.is_of_leader) = (asked.current_leader_epoch - 1, false)
+                asked.current_leader_epoch -= 1;
+                wanted.is_of_leader = false;
             }
             _ => {}
         }
@@ -199,7 +206,8 @@ impl Session {
         // Versions 7 and 8 have no leader epochs, and the session would keep that.
         let versions = (*Self::versions(self.uses_ids).start()).max(if caller.one_in(4) { 7 } else { 9 })
             ..=*Self::versions(self.uses_ids).end();
-        let (mut listed, mut forgotten) = (Vec::new(), Vec::new());
+        let mut listed = Vec::new();
+        let mut forgotten = Vec::new();
         for partition in &*partitions {
             if self.epoch == 0 || caller.one_in(2) {
                 let wanted = partition.wanted(caller, self.node);
@@ -226,7 +234,9 @@ impl Session {
         let response = caller.ask_in(To::Node(self.node), versions, request).await?;
         let permitted = [ErrorCode::None, ErrorCode::FetchSessionIdNotFound];
         caller.expect(response.error_code, &permitted, "the next fetch of a session is refused")?;
-        (response.error_code == 0).then_some(())?;
+        if response.error_code != 0 {
+            return None;
+        }
         for partition in partitions {
             let mut given = parts(&response, &topic, partition.index).peekable();
             match (self.wanted.get(&partition.index), given.peek()) {
@@ -241,8 +251,9 @@ impl Session {
                 }
             }
         }
-        (self.id, self.epoch) = (response.session_id, self.epoch + 1);
-        (self.id != 0).then_some(())
+        self.id = response.session_id;
+        self.epoch += 1;
+        if self.id == 0 { None } else { Some(()) }
     }
 
     /// Sends a request that does not belong to the session, which goes on, or one that closes it.
@@ -262,7 +273,7 @@ impl Session {
             &[error, E::FetchSessionIdNotFound],
             "a fetch outside its session does not get its error",
         )?;
-        (error == E::InvalidFetchSessionEpoch).then_some(())
+        if error == E::InvalidFetchSessionEpoch { Some(()) } else { None }
     }
 }
 

@@ -1,6 +1,7 @@
 //! The model of a partition's log: the records that were acknowledged or read, and the bounds of its start and end.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use runtime::surprise::Excuse;
 
@@ -15,10 +16,26 @@ pub const fn excuses_at(offset: i64) -> [Excuse; 3] {
     [Excuse::Loss, Excuse::FormerLeader, Excuse::LostRecordServed { offset }]
 }
 
+/// A record that is committed.
+#[derive(Clone, Copy)]
+struct Known {
+    offset: i64,
+    written: Written,
+    /// Its leader epoch, if it was read.
+    epoch: Option<i32>,
+}
+
+/// The form in which a breach names a record.
+impl fmt::Debug for Known {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "({}, {:?}, {:?})", self.offset, self.written, self.epoch)
+    }
+}
+
 #[derive(Default)]
 pub struct Log {
-    /// The records that are committed, each with its leader epoch if it was read.
-    known: BTreeMap<i64, (Written, Option<i32>)>,
+    /// By offset.
+    known: BTreeMap<i64, Known>,
     /// The numbers of records whose batches were refused.
     refused: BTreeSet<u64>,
     /// The end of what is known to be committed.
@@ -48,9 +65,9 @@ impl Log {
     pub fn learn(&mut self, offset: i64, written: Written, epoch: Option<i32>) -> Verdict {
         let claim = "a log has a record of a batch that was refused";
         demand(!self.refused.contains(&written.number), claim, format_args!("no record {}", written.number))?;
-        let (known, known_epoch) = self.known.entry(offset).or_insert((written, epoch));
-        *known_epoch = known_epoch.or(epoch);
-        same(&(offset, written), &(offset, *known), "an offset has another record than before")
+        let known = self.known.entry(offset).or_insert(Known { offset, written, epoch });
+        known.epoch = known.epoch.or(epoch);
+        same(&(offset, written), &(offset, known.written), "an offset has another record than before")
             .unless(&excuses_at(offset), self.since)?;
         self.end = self.end.max(offset + 1);
         if self.known.len() > REMEMBERED {
@@ -88,25 +105,31 @@ impl Log {
     }
 
     /// The known records that are not deleted.
-    fn present(&self) -> impl Iterator<Item = (i64, Written, Option<i32>)> {
-        self.known.range(self.deleted_below..).map(|(offset, (written, epoch))| (*offset, *written, *epoch))
+    fn present(&self) -> impl Iterator<Item = Known> {
+        self.known.range(self.deleted_below..).map(|(_, known)| *known)
     }
 
     pub fn epoch_at(&self, offset: i64) -> Option<i32> {
-        self.known.get(&offset).filter(|_| offset >= self.deleted_below)?.1
+        if offset < self.deleted_below {
+            return None;
+        }
+        self.known.get(&offset)?.epoch
     }
 
     pub fn timestamp_at(&self, offset: i64) -> Option<i64> {
-        Some(self.known.get(&offset)?.0.timestamp)
+        Some(self.known.get(&offset)?.written.timestamp)
     }
 
     /// Judges the offset and the timestamp of the first record at or after a time; the offset is -1 if there is none.
     pub fn found(&self, time: i64, (offset, timestamp): (i64, i64)) -> Verdict {
-        let first = self.present().find(|(_, written, _)| written.timestamp >= time);
-        let is_first = first.is_none_or(|(first, ..)| (0..=first).contains(&offset));
+        let first = self.present().find(|known| known.written.timestamp >= time);
+        let is_first = first.is_none_or(|first| (0..=first.offset).contains(&offset));
         let is_its =
             offset < 0 || timestamp >= time && self.timestamp_at(offset).is_none_or(|known| known == timestamp);
-        let contradicted = first.filter(|_| !is_first).map_or(offset, |(first, ..)| first);
+        let contradicted = match first {
+            Some(first) if !is_first => first.offset,
+            _ => offset,
+        };
         let claim = "a lookup by time does not find the first such record";
         demand(is_first && is_its, claim, format_args!("{first:?}, or an earlier record at or after {time}"))
             .unless(&excuses_at(contradicted), self.since)
@@ -114,16 +137,16 @@ impl Log {
 
     /// Judges the record with the largest timestamp. One above the high watermark hides it.
     pub fn found_newest(&self, (offset, timestamp): (i64, i64)) -> Verdict {
-        let newest = self.present().map(|(_, written, _)| written.timestamp).max().unwrap_or(-1);
+        let newest = self.present().map(|known| known.written.timestamp).max().unwrap_or(-1);
         if offset < 0 { Ok(()) } else { self.found(newest.max(timestamp), (offset, timestamp)) }
     }
 
     /// Judges where a leader epoch is said to end.
     pub fn epoch_ends(&self, epoch: i32, end: i64) -> Verdict {
-        let stray = self.present().find(|(offset, _, of)| of.is_some_and(|of| (of <= epoch) != (*offset < end)));
+        let stray = self.present().find(|known| known.epoch.is_some_and(|of| (of <= epoch) != (known.offset < end)));
         let claim = "a leader epoch does not end behind its last record";
         demand(stray.is_none(), claim, format_args!("an end that agrees with {stray:?}"))
-            .unless(&excuses_at(stray.map_or(end, |(offset, ..)| offset)), self.since)
+            .unless(&excuses_at(stray.map_or(end, |stray| stray.offset)), self.since)
     }
 }
 

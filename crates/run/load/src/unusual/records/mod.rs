@@ -98,7 +98,8 @@ pub async fn run(mut caller: Caller) {
         }
         if caller.takes_surprise() {
             for partition in &mut partitions {
-                (partition.log, partition.writer) = (partition.log.anew(caller.now()), None);
+                partition.log = partition.log.anew(caller.now());
+                partition.writer = None;
             }
         }
     }

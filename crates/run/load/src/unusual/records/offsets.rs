@@ -45,11 +45,14 @@ impl Partition {
         let response = caller.ask(To::Node(node), request).await?;
         let of =
             |index| response.topics.iter().flat_map(|it| &it.partitions).filter(move |it| it.partition_index == index);
-        let (unknown, own) = (caller.only(of(NO_PARTITION))?, caller.only(of(self.index))?);
-        let error = match () {
-            () if is_twice => ErrorCode::InvalidRequest,
-            () if caller.version < oldest => ErrorCode::UnsupportedVersion,
-            () => ErrorCode::None,
+        let unknown = caller.only(of(NO_PARTITION))?;
+        let own = caller.only(of(self.index))?;
+        let error = if is_twice {
+            ErrorCode::InvalidRequest
+        } else if caller.version < oldest {
+            ErrorCode::UnsupportedVersion
+        } else {
+            ErrorCode::None
         };
         caller.expect(
             unknown.error_code,
@@ -59,7 +62,9 @@ impl Partition {
         let verdict =
             among(caller.definite(own.error_code)?, &[error], "a request for an offset does not get its error");
         caller.judge(verdict.unless(&[Excuse::Loss], self.log.since))?;
-        error.is_ok().then_some(())?;
+        if !error.is_ok() {
+            return None;
+        }
         let found = (own.offset, own.timestamp);
         caller.judge(match timestamp {
             // A new leader must not answer before its high watermark has caught up (KIP-207).
@@ -87,7 +92,8 @@ impl Partition {
         let response =
             caller.ask(To::Node(node), OffsetForLeaderEpochRequest { replica_id: -1, topics, ..default() }).await?;
         let of = |index| response.topics.iter().flat_map(|it| &it.partitions).filter(move |it| it.partition == index);
-        let (unknown, own) = (caller.only(of(NO_PARTITION))?, caller.only(of(self.index))?);
+        let unknown = caller.only(of(NO_PARTITION))?;
+        let own = caller.only(of(self.index))?;
         caller.expect(unknown.error_code, UNKNOWN, UNKNOWN_CLAIM)?;
         caller.expect(own.error_code, &[ErrorCode::None], "a leader does not say where an epoch ends")?;
         caller.judge(self.log.epoch_ends(leader_epoch, own.end_offset))
@@ -111,7 +117,8 @@ impl Partition {
             caller.ask(self.to_leader(), DeleteRecordsRequest { topics, timeout_ms: TIMEOUT_MS, ..default() }).await?;
         let of =
             |index| response.topics.iter().flat_map(|it| &it.partitions).filter(move |it| it.partition_index == index);
-        let (unknown, own) = (caller.only(of(NO_PARTITION))?, caller.only(of(self.index))?);
+        let unknown = caller.only(of(NO_PARTITION))?;
+        let own = caller.only(of(self.index))?;
         caller.expect(unknown.error_code, UNKNOWN, UNKNOWN_CLAIM)?;
         if offset != valid {
             return caller.expect(
@@ -140,7 +147,8 @@ impl Partition {
         let response = caller.ask(To::Node(caller.node), DescribeProducersRequest { topics, ..default() }).await?;
         let of =
             |index| response.topics.iter().flat_map(|it| &it.partitions).filter(move |it| it.partition_index == index);
-        let (unknown, own) = (caller.only(of(NO_PARTITION))?, caller.only(of(self.index))?);
+        let unknown = caller.only(of(NO_PARTITION))?;
+        let own = caller.only(of(self.index))?;
         caller.expect(unknown.error_code, UNKNOWN, UNKNOWN_CLAIM)?;
         caller.expect(own.error_code, &[ErrorCode::None], "the producers of a partition cannot be described")?;
         let found = own.active_producers.iter().find(|it| it.producer_id == writer.next.id);

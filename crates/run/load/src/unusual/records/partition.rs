@@ -12,13 +12,22 @@ use crate::unusual::batches::{self, Producer, Written};
 use crate::unusual::caller::{Caller, To};
 use crate::unusual::topics::Topic;
 
+/// A batch that was acknowledged.
+#[derive(Clone)]
+pub struct Acknowledged {
+    pub batch: Batch,
+    pub offset: i64,
+    /// When it was sent.
+    pub sent: u64,
+}
+
 /// An idempotent producer with what it has written to the partition.
 pub struct Writer {
     pub next: Producer,
     /// When it was given its id.
     pub since: u64,
-    /// Its last batches of this epoch that were acknowledged: each with its offset, and when it was sent.
-    pub acknowledged: VecDeque<(Batch, i64, u64)>,
+    /// Its last batches of this epoch, the latest first.
+    pub acknowledged: VecDeque<Acknowledged>,
     /// A batch without an outcome, which it sends again.
     pub unanswered: Option<Batch>,
 }

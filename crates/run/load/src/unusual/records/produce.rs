@@ -6,9 +6,9 @@ use protocol::{ErrorCode, Timestamp};
 use rand::RngExt;
 use runtime::surprise::Excuse;
 
-use super::partition::{Partition, Writer};
+use super::partition::{Acknowledged, Partition, Writer};
 use super::spoil::{spoilt, with_header};
-use crate::unusual::batches::{self, Producer, produce, produced, versions_for};
+use crate::unusual::batches::{self, Part, Producer, produce, produced, versions_for};
 use crate::unusual::caller::{Caller, To, UNKNOWN};
 use crate::unusual::topics::{NO_PARTITION, Topic};
 use crate::unusual::verdict::{COMMITTED, Unless, among, default, demand, same};
@@ -32,17 +32,17 @@ impl Partition {
         }
         let unknown = Topic::unknown();
         let mut refusals = Vec::new();
-        let mut parts = vec![(&self.topic, self.index, Some(records.clone()))];
+        let mut parts = vec![Part::new(&self.topic, self.index, Some(records.clone()))];
         if let Some(other) = &mut other {
             let number = other.numbers(1).start;
             other.log.refuse(number);
             let (records, error) = spoilt(caller, number, self.timestamps);
-            parts.insert(caller.rng.random_range(0..2), (&self.topic, other.index, records));
+            parts.insert(caller.rng.random_range(0..2), Part::new(&self.topic, other.index, records));
             refusals.push((&self.topic, other.index, vec![error]));
         }
         for (topic, index) in [(&self.topic, NO_PARTITION), (&unknown, 0)] {
             if caller.one_in(4) {
-                parts.insert(0, (topic, index, Some(records.clone())));
+                parts.insert(0, Part::new(topic, index, Some(records.clone())));
                 refusals.push((topic, index, UNKNOWN.to_vec()));
             }
         }
@@ -63,7 +63,7 @@ impl Partition {
         let is_transactional = caller.one_in(4);
         let producer = is_transactional.then_some(Producer { id: i64::MAX, epoch: 0, sequence: 0 });
         let batch = batches::batch(caller, numbers.clone(), producer, is_transactional);
-        let mut request = produce(vec![(&self.topic, self.index, Some(batch.bytes.clone()))]);
+        let mut request = produce(vec![Part::new(&self.topic, self.index, Some(batch.bytes.clone()))]);
         request.acks = caller.pick(&[0, 1, 1, 2]);
         let error = match request.acks {
             2 => ErrorCode::InvalidRequiredAcks,
@@ -110,7 +110,10 @@ impl Partition {
         }
         if self.send_all(caller, &mut writer, &batches, is_repeated).await.is_none() {
             // Of several batches, a leader that does not know the producer may have taken any.
-            writer.unanswered = Some(batches.pop().filter(|_| batches.is_empty())?);
+            if batches.len() != 1 {
+                return None;
+            }
+            writer.unanswered = batches.pop();
         }
         self.writer = Some(writer);
         Some(())
@@ -126,7 +129,7 @@ impl Partition {
         let node = caller.route(self.to_leader()).await?;
         let mut pending = Vec::new();
         for batch in batches {
-            let request = produce(vec![(&self.topic, self.index, Some(batch.bytes.clone()))]);
+            let request = produce(vec![Part::new(&self.topic, self.index, Some(batch.bytes.clone()))]);
             pending.push(caller.post(node, versions_for(batch), request).await?);
         }
         for (batch, pending) in batches.iter().zip(pending) {
@@ -142,7 +145,9 @@ impl Partition {
                 caller.judge(self.log.ends_at(result.base_offset))?;
             }
             self.took(caller, batch, result)?;
-            writer.acknowledged.push_front((batch.clone(), result.base_offset, caller.span.sent));
+            let acknowledged =
+                Acknowledged { batch: batch.clone(), offset: result.base_offset, sent: caller.span.sent };
+            writer.acknowledged.push_front(acknowledged);
             writer.acknowledged.truncate(REMEMBERED + 1);
         }
         Some(())
@@ -151,14 +156,14 @@ impl Partition {
     /// The producer, if the leader must know it: it has an acknowledged batch that is not deleted.
     fn known_writer(&mut self, caller: &mut Caller) -> Option<&mut Writer> {
         let deleted_below = self.log.deleted_below;
-        self.writer.take_if(|writer| writer.acknowledged.iter().any(|(_, offset, _)| *offset < deleted_below));
+        self.writer.take_if(|writer| writer.acknowledged.iter().any(|it| it.offset < deleted_below));
         let writer = self.writer.as_mut().filter(|it| it.unanswered.is_none() && !it.acknowledged.is_empty())?;
         caller.subject.producer_id = Some(writer.next.id);
         Some(writer)
     }
 
     async fn send_one(&self, caller: &mut Caller, batch: &Batch) -> Option<(ErrorCode, i64)> {
-        let request = produce(vec![(&self.topic, self.index, Some(batch.bytes.clone()))]);
+        let request = produce(vec![Part::new(&self.topic, self.index, Some(batch.bytes.clone()))]);
         let response = caller.ask_in(self.to_leader(), versions_for(batch), request).await?;
         let result = produced(caller, &response, &self.topic, self.index)?;
         Some((caller.definite(result.error_code)?, result.base_offset))
@@ -168,7 +173,8 @@ impl Partition {
     pub async fn repeat(&mut self, caller: &mut Caller) -> Option<()> {
         let writer = self.known_writer(caller)?;
         let age = caller.rng.random_range(0..writer.acknowledged.len());
-        let ((batch, offset, sent), since) = (writer.acknowledged[age].clone(), writer.since);
+        let Acknowledged { batch, offset, sent } = writer.acknowledged[age].clone();
+        let since = writer.since;
         let got = self.send_one(caller, &batch).await?;
         let refusal = ErrorCode::OutOfOrderSequenceNumber;
         let verdict = match got {
@@ -198,13 +204,17 @@ impl Partition {
         let batch = self.batch(caller, Some(producer));
         let Some((code, _)) = self.send_one(caller, &batch).await else {
             // It may arrive when its number has come.
-            self.writer.take_if(|_| producer == next.after(1));
+            if producer == next.after(1) {
+                self.writer = None;
+            }
             return None;
         };
         let verdict =
             demand(code == error, "a batch out of order does not get its error", format_args!("{}", error.name()));
         caller.judge(verdict.unless(COMMITTED, since))?;
-        batches::records(&batch).values().for_each(|written| self.log.refuse(written.number));
+        for written in batches::records(&batch).values() {
+            self.log.refuse(written.number);
+        }
         Some(())
     }
 

@@ -47,9 +47,19 @@ pub fn spoilt(caller: &mut Caller, number: u64, timestamps: TimestampType) -> (O
         7 => (with_header(&good, |header| header.count = 0), E::InvalidRecord),
         8 => (with_header(&good, |header| header.attributes = header.attributes.with_control(true)), E::InvalidRecord),
         9 => {
-            (with_header(&good, |header| (header.producer_id, header.producer_epoch) = (i64::MAX, 0)), E::InvalidRecord)
+            let records = with_header(&good, |header| {
+                header.producer_id = i64::MAX;
+                header.producer_epoch = 0;
+            });
+            (records, E::InvalidRecord)
         }
-        10 => (with_header(&good, |header| (header.count, header.last_offset_delta) = (2, 1)), E::InvalidRecord),
+        10 => {
+            let records = with_header(&good, |header| {
+                header.count = 2;
+                header.last_offset_delta = 1;
+            });
+            (records, E::InvalidRecord)
+        }
         11 => {
             let codec = caller.pick(&[Codec::Gzip, Codec::Lz4]);
             (

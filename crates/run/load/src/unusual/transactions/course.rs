@@ -36,7 +36,8 @@ impl Transactor {
 
     /// Adds what may end a transaction without its producer. Nothing is owed once its timeout may have passed.
     pub fn unless_aborted(&self, open: &Open, verdict: Verdict) -> Verdict {
-        let (from_ns, seen_ns) = (open.began, self.caller.span.heard);
+        let from_ns = open.began;
+        let seen_ns = self.caller.span.heard;
         let due_ns = from_ns + self.timeout();
         if due_ns <= seen_ns {
             return Ok(());
@@ -60,13 +61,14 @@ impl Transactor {
         } else {
             verdict.unless(COMMITTED, self.since)
         })?;
-        code.is_ok().then_some(())
+        if code.is_ok() { Some(()) } else { None }
     }
 
     /// Takes a new epoch, which aborts an open transaction. Afterwards every transaction of the id is complete.
     /// `is_known` says that the producer's epoch is certainly the present one, so that it may name it (KIP-360).
     pub async fn init(&mut self, is_known: bool, timeout_ms: i32) -> Option<()> {
-        let (before, sent) = (self.identity, self.caller.now());
+        let before = self.identity;
+        let sent = self.caller.now();
         let named = if is_known { before } else { NO_IDENTITY };
         let (code, got) = self.init_as(named, timeout_ms).await?;
         self.caller.judge(among(code, &[ErrorCode::None], "a producer gets no epoch").unless(COMMITTED, self.since))?;
@@ -76,7 +78,9 @@ impl Transactor {
         let verdict =
             demand(is_newer, "a new producer does not get a later epoch", format_args!("one after {before:?}"));
         self.caller.judge(verdict.unless(COMMITTED, self.since))?;
-        (self.identity, self.timeout_ms, self.since) = (got, timeout_ms, sent);
+        self.identity = got;
+        self.timeout_ms = timeout_ms;
+        self.since = sent;
         if is_known && self.caller.one_in(2) && got.0 == before.0 {
             // The coordinator keeps the last epoch only in memory.
             let again = self.init_as(named, timeout_ms).await?;
@@ -131,7 +135,9 @@ impl Transactor {
             has_gap = [ErrorCode::ConcurrentTransactions, ErrorCode::NotEnoughReplicas]
                 .contains(&ErrorCode::from_code(result.error_code));
             let Some(code) = self.caller.definite(result.error_code) else {
-                has_gap.then_some(())?;
+                if !has_gap {
+                    return None;
+                }
                 continue;
             };
             self.goes_on_unless(open, code, losses::refusal(self.identity, Some(partition), code))?;
@@ -141,7 +147,7 @@ impl Transactor {
             self.ledger.acknowledged(partition, result.base_offset, number);
             open.written.insert(partition);
         }
-        (!has_gap).then_some(())
+        if has_gap { None } else { Some(()) }
     }
 
     pub async fn write_offsets(&mut self, open: &mut Open) -> Option<()> {

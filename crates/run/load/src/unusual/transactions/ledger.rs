@@ -29,7 +29,8 @@ pub struct Position {
 impl Position {
     pub const fn advance(&mut self, end: i64, sent: u64) {
         if end > self.next {
-            (self.next, self.since) = (end, sent);
+            self.next = end;
+            self.since = sent;
         }
     }
 
@@ -76,7 +77,9 @@ impl Ledger {
     /// After a surprise nothing is known of the transactions so far.
     pub fn forget(&mut self) {
         self.unread.clear();
-        self.transactions.iter_mut().for_each(|(_, began)| *began = 0);
+        for (_, began) in &mut self.transactions {
+            *began = 0;
+        }
     }
 
     /// A consumer has got a record, which it returns or drops as aborted.

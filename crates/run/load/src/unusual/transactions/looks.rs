@@ -40,7 +40,9 @@ impl Transactor {
         let verdict =
             among(code, &[ErrorCode::None, ErrorCode::CorruptMessage], "a fetch gets an error that has no reason");
         self.caller.judge(verdict.unless(COMMITTED, 0))?;
-        code.is_ok().then_some(())?;
+        if !code.is_ok() {
+            return None;
+        }
         if is_settled && self.is_alone() {
             let verdict = same(
                 &data.last_stable_offset,
@@ -52,7 +54,8 @@ impl Transactor {
         let mut listed = data.aborted_transactions.unwrap_or_default();
         let mut aborted = BTreeSet::new();
         for batch in batches::whole(data.records.as_ref())? {
-            let (producer, end) = (batch.header.producer_id, batch.header.next_offset().0);
+            let producer = batch.header.producer_id;
+            let end = batch.header.next_offset().0;
             aborted.extend(listed.extract_if(.., |it| it.first_offset < end).map(|it| it.producer_id));
             if batch.header.is_control() {
                 let marker = batch.records().ok()?.next()?.ok()?;
@@ -106,7 +109,9 @@ impl Transactor {
 
     /// Describes and lists a transaction that has written something.
     pub async fn describe(&mut self, open: &Open) -> Option<()> {
-        (open.has_offsets || !open.written.is_empty()).then_some(())?;
+        if !open.has_offsets && open.written.is_empty() {
+            return None;
+        }
         let own = self.described().await?;
         let joined = own.topics.iter().filter(|it| it.topic == self.topic.name).flat_map(|it| it.partitions.clone());
         let got = (
@@ -148,7 +153,9 @@ impl Transactor {
 
     /// Leaves a transaction that has written something to its timeout. Always `None`: its producer is fenced then.
     pub async fn abandon(&mut self, open: &Open) -> Option<()> {
-        (open.has_offsets || !open.written.is_empty()).then_some(())?;
+        if !open.has_offsets && open.written.is_empty() {
+            return None;
+        }
         // A coordinator that counts by its monotonic clock finds the transaction at its next check.
         let check = timers::ms(self.caller.scenario(), "transaction.abort.timed.out.transaction.cleanup.interval.ms");
         let longest = self.timeout() + 2 * check;

@@ -95,7 +95,8 @@ impl Transactor {
         if self.caller.takes_surprise() {
             self.offsets = Offsets::new(&self.caller, vec![(self.topic.clone(), 2)]);
             self.ledger.forget();
-            (self.identity, self.since) = (NO_IDENTITY, self.caller.now());
+            self.identity = NO_IDENTITY;
+            self.since = self.caller.now();
         }
         self.caller.subject.group = Some(self.offsets.group.clone());
         self.caller.subject.transactional_id = Some(self.id.clone());
@@ -170,7 +171,7 @@ impl Transactor {
             Act::Describe => self.describe(open).await,
             _ => return self.write(open, 1).await,
         };
-        (!self.caller.is_surprised()).then_some(())
+        if self.caller.is_surprised() { None } else { Some(()) }
     }
 
     /// Of two offsets the one with the later record counts, whenever its transaction ends.

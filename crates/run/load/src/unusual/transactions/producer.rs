@@ -12,7 +12,7 @@ use protocol::messages::{
 use protocol::{ErrorCode, Str, TopicPartition};
 
 use super::ledger::{Ledger, Position};
-use crate::unusual::batches::{self, Producer, produce};
+use crate::unusual::batches::{self, Part, Producer, produce};
 use crate::unusual::caller::{Caller, To};
 use crate::unusual::offsets::{Offsets, Part, Stored};
 use crate::unusual::topics::Topic;
@@ -169,8 +169,9 @@ impl Transactor {
         is_transactional: bool,
     ) -> (RangeInclusive<i16>, ProduceRequest) {
         let batch = batches::batch(&mut self.caller, number..number + 1, Some(producer), is_transactional);
-        let (of_codec, own) = (batches::versions_for(&batch), self.versions(12));
-        let request = produce(vec![(&self.topic, partition, Some(batch.bytes))]);
+        let of_codec = batches::versions_for(&batch);
+        let own = self.versions(12);
+        let request = produce(vec![Part::new(&self.topic, partition, Some(batch.bytes))]);
         (
             *of_codec.start().max(own.start())..=*own.end(),
             ProduceRequest { transactional_id: Some(self.id.clone()), ..request },

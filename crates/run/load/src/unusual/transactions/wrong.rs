@@ -18,8 +18,10 @@ impl Transactor {
     fn wrong_identity(&mut self) -> Identity {
         let (id, epoch) = self.identity;
         // A timeout adds one epoch, and an EndTxn may name the one before.
-        let epoch = epoch.checked_add(self.caller.pick(&[-2, -3, 1_000])).filter(|epoch| *epoch >= 0);
-        epoch.filter(|_| !self.caller.one_in(4)).map_or((id + (1 << 40), self.identity.1), |epoch| (id, epoch))
+        match epoch.checked_add(self.caller.pick(&[-2, -3, 1_000])) {
+            Some(other) if other >= 0 && !self.caller.one_in(4) => (id, other),
+            _ => (id + (1 << 40), epoch),
+        }
     }
 
     /// Sends any request under a wrong identity. `open` is the transaction that goes on meanwhile.

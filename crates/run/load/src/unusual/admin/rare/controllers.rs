@@ -86,7 +86,9 @@ async fn forward(caller: &mut Caller, to: To<'_>) -> Outcome {
 async fn register(caller: &mut Caller, node: NodeId) -> Outcome {
     let supported = api_versions(caller, To::Node(node)).await?.supported_features;
     // Older versions of the response lack some features.
-    (caller.version >= 4).then_some(())?;
+    if caller.version < 4 {
+        return None;
+    }
     let features =
         supported.into_iter().map(|it| Feature { name: it.name, max_supported_version: it.max_version, ..default() });
     let mut request = BrokerRegistrationRequest {
@@ -104,7 +106,11 @@ async fn register(caller: &mut Caller, node: NodeId) -> Outcome {
         }
         1 => {
             request.features.clear();
-            request.log_dirs.retain(|_| caller.one_in(2));
+            for directory in std::mem::take(&mut request.log_dirs) {
+                if caller.one_in(2) {
+                    request.log_dirs.push(directory);
+                }
+            }
             E::InvalidRegistration
         }
         2 => {

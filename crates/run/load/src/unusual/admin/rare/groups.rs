@@ -62,7 +62,9 @@ pub async fn ask(caller: &mut Caller, topic: &Topic) -> Outcome {
             let (code, errors) =
                 if kind < 7 { group.of_classic(caller).await } else { group.of_consumer(caller).await }?;
             let due_ns = group.since + u64::try_from(group.timeout().as_nanos()).ok()?;
-            (caller.span.heard < due_ns).then_some(())?;
+            if caller.span.heard >= due_ns {
+                return None;
+            }
             let early = Excuse::FastTimer { from_ns: group.since, due_ns, seen_ns: caller.span.heard };
             let verdict = among(caller.definite(code)?, &errors, CLAIM).unless(COMMITTED, group.since);
             caller.judge(verdict.or_after(IN_MEMORY).or_after(&[early]));
@@ -105,7 +107,8 @@ impl Group<'_> {
     }
 
     async fn sync_with_other_protocol(&self, caller: &mut Caller, member: Member) -> Outcome {
-        let (protocol_type, protocol_name) = (Some(CONSUMER.into()), Some("other".into()));
+        let protocol_type = Some(CONSUMER.into());
+        let protocol_name = Some("other".into());
         let request = SyncGroupRequest { protocol_type, protocol_name, ..self.sync(member) };
         let code = caller.ask_in(To::Group(&self.name), 5..=i16::MAX, request).await?.error_code;
         Some((code, vec![E::InconsistentGroupProtocol]))
@@ -154,7 +157,9 @@ impl Group<'_> {
                     vec![SyncGroupRequestAssignment { member_id: member.0.clone(), assignment, ..default() }];
                 let to = To::Group(&self.name);
                 let synced = caller.ask_in(to, 0..=4, SyncGroupRequest { assignments, ..self.sync(member) }).await?;
-                caller.definite(synced.error_code)?.is_ok().then_some(())?;
+                if !caller.definite(synced.error_code)?.is_ok() {
+                    return None;
+                }
                 let code = caller.ask(to, self.heartbeat(caller, ".*")).await?.error_code;
                 Some((code, vec![E::GroupIdNotFound, E::UnsupportedVersion]))
             }

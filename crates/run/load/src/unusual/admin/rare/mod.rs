@@ -19,7 +19,8 @@ pub async fn run(mut caller: Caller) {
     let Some(topic) = create(&mut caller, "rare", 2, &[]).await else { return };
     while !caller.is_ended() {
         caller.pace().await;
-        (caller.subject.group, caller.subject.partitions) = (None, vec![topic.partition(0)]);
+        caller.subject.group = None;
+        caller.subject.partitions = vec![topic.partition(0)];
         if let Some((code, permitted)) = ask(&mut caller, &topic).await {
             caller.expect(code, &permitted, CLAIM);
         }

@@ -15,7 +15,7 @@ use scenario::timers;
 
 use super::outcome::{CLAIM, Outcome};
 use crate::unusual::admin::topic::NO_BROKER;
-use crate::unusual::batches::{fetch_topic, produce, produced};
+use crate::unusual::batches::{Part, fetch_topic, produce, produced};
 use crate::unusual::caller::{Caller, To};
 use crate::unusual::topics::{TIMEOUT_MS, Topic};
 use crate::unusual::verdict::{COMMITTED, Unless, default, demand, same};
@@ -33,18 +33,19 @@ pub async fn write(caller: &mut Caller, topic: &Topic) -> Outcome {
     let segment = usize::try_from(timers::number(caller.scenario(), "log.segment.bytes")).ok()?;
     let internal = Topic { name: OFFSETS_TOPIC.into(), id: Uuid::ZERO };
     let (parts, errors) = match caller.rng.random_range(0..5) {
-        0 => (vec![(&internal, 0, small)], vec![E::InvalidTopicException]),
+        0 => (vec![Part::new(&internal, 0, small)], vec![E::InvalidTopicException]),
         // The last batch for a partition counts.
-        1 => (vec![(topic, 0, None), (topic, 0, small)], vec![E::None]),
-        2 if segment < 1 << 15 => {
-            (vec![(topic, 0, zeros(caller, Codec::None, segment))], vec![E::RecordListTooLarge, E::MessageTooLarge])
-        }
+        1 => (vec![Part::new(topic, 0, None), Part::new(topic, 0, small)], vec![E::None]),
+        2 if segment < 1 << 15 => (
+            vec![Part::new(topic, 0, zeros(caller, Codec::None, segment))],
+            vec![E::RecordListTooLarge, E::MessageTooLarge],
+        ),
         // It is validated on another thread.
         3 if caller.one_in(4) => {
-            (vec![(topic, 0, zeros(caller, Codec::Zstd, 3 << 20))], vec![E::None, E::MessageTooLarge])
+            (vec![Part::new(topic, 0, zeros(caller, Codec::Zstd, 3 << 20))], vec![E::None, E::MessageTooLarge])
         }
         _ => {
-            let mut request = produce(vec![(topic, 0, small.clone()), (topic, 1, small)]);
+            let mut request = produce(vec![Part::new(topic, 0, small.clone()), Part::new(topic, 1, small)]);
             request.acks = 0;
             let node = caller.route(to).await?;
             caller.connect(node, None).await?.send_unanswered(&request).ok()?;
@@ -98,8 +99,9 @@ pub async fn read(caller: &mut Caller, topic: &Topic) -> Outcome {
 
 /// Writes a record, and deletes everything below the high watermark.
 pub async fn delete_all(caller: &mut Caller, topic: &Topic) -> Outcome {
-    let (to, since) = (To::Leader(&topic.name, 0), caller.now());
-    let response = caller.ask(to, produce(vec![(topic, 0, zeros(caller, Codec::None, 1))])).await?;
+    let to = To::Leader(&topic.name, 0);
+    let since = caller.now();
+    let response = caller.ask(to, produce(vec![Part::new(topic, 0, zeros(caller, Codec::None, 1))])).await?;
     let written = produced(caller, &response, topic, 0)?;
     caller.expect(written.error_code, &[E::None], CLAIM)?;
     let partitions = vec![DeleteRecordsPartition { offset: -1, ..default() }];
@@ -107,7 +109,8 @@ pub async fn delete_all(caller: &mut Caller, topic: &Topic) -> Outcome {
     let mut response = caller.ask(to, DeleteRecordsRequest { topics, timeout_ms: TIMEOUT_MS, ..default() }).await?;
     let deleted = response.topics.pop()?.partitions.pop()?;
     caller.expect(deleted.error_code, &[E::None], CLAIM)?;
-    let (start, offset) = (deleted.low_watermark, written.base_offset);
+    let start = deleted.low_watermark;
+    let offset = written.base_offset;
     let verdict =
         demand(start > offset, "a deletion of all records leaves one", format_args!("a start above {offset}"));
     caller.judge(verdict.unless(COMMITTED, since).or_after(&[Excuse::NewLeader]));

@@ -60,7 +60,9 @@ async fn create(caller: &mut Caller, own: &Topic) -> Outcome {
 
 /// Of these requests only an election may change anything.
 pub async fn change(caller: &mut Caller, topic: &Topic) -> Outcome {
-    let (to, name, timeout_ms) = (To::Anybody, topic.name.clone(), TIMEOUT_MS);
+    let to = To::Anybody;
+    let name = topic.name.clone();
+    let timeout_ms = TIMEOUT_MS;
     match caller.rng.random_range(0..12) {
         0 | 1 => {
             let (times, error) = caller.pick(&[(1, E::PolicyViolation), (2, E::InvalidRequest)]);

@@ -15,7 +15,8 @@ use crate::unusual::topics::Topic;
 use crate::unusual::verdict::default;
 
 pub async fn ask(caller: &mut Caller, topic: &Topic) -> Outcome {
-    let (to, name) = (To::Anybody, topic.name.clone());
+    let to = To::Anybody;
+    let name = topic.name.clone();
     match caller.rng.random_range(0..5) {
         0 => {
             let request = InitProducerIdRequest { transactional_id: None, producer_id: 7, ..default() };
