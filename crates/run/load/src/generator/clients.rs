@@ -13,11 +13,11 @@ use protocol::batch::Codec;
 use runtime::{Env, inbox};
 use scenario::{Arrivals, Keys, Load, Produce, RateSource, RateStep, Values, Work, client_host, setup};
 
-use super::ledger::Ledger;
 use super::pacing::{Pacing, Rules};
 use super::reader::Consuming;
 use super::shared::{Shared, Source};
 use super::stream::{Rate, Stream};
+use super::tally::Tally;
 use super::values::{ALL_RANDOM, Pool, size_of};
 use super::writer::{Handle, Writing};
 use crate::config::{config, config_of, limits_of};
@@ -68,14 +68,14 @@ pub(super) fn make(env: &Env, loads: Loads<'_>) -> Clients {
     }
     let Maker { partitions, pool, mut counts, sources, writers, producers, consumers, .. } = maker;
     counts.origin_ns = loads.origin;
-    let mut ledger = Ledger::new(counts, partitions);
-    ledger.seen.writers = writers;
-    for log in &mut ledger.seen.logs {
+    let mut tally = Tally::new(counts, partitions);
+    tally.seen.writers = writers;
+    for log in &mut tally.seen.logs {
         log.retention = setup.kept.get(log.partition.topic.as_str()).copied().unwrap_or_default();
     }
     let env = env.clone();
     let recorder = loads.recorder.clone();
-    let shared = Shared { env, origin: loads.origin, recorder, pool, sources, ledger: Mutex::new(ledger) };
+    let shared = Shared { env, origin: loads.origin, recorder, pool, sources, tally: Mutex::new(tally) };
     Clients { shared, producers, consumers }
 }
 

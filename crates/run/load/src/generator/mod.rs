@@ -1,16 +1,16 @@
 //! A load generator that takes no lock and no memory for a record (docs/generator.md).
 //!
 //! `stream` has the arrivals, `pacing` decides when they become a batch, and `writer` makes and sends it. `reader` and
-//! `read_back` verify the `values`. All of them count in the `ledger`. Times count from the origin of the loads.
+//! `read_back` verify the `values`. All of them count in the `tally`. Times count from the origin of the loads.
 
 mod clients;
-mod ledger;
 mod obstacle;
 mod pacing;
 mod read_back;
 mod reader;
 mod shared;
 mod stream;
+mod tally;
 #[cfg(test)]
 mod tests;
 mod unread;
@@ -100,7 +100,7 @@ impl Generator {
         span.start_ns = now;
         span.rate_per_s = rate_per_s;
         {
-            let spans = &mut shared.ledger().counts.spans;
+            let spans = &mut shared.tally().counts.spans;
             // What was counted before the first phase began belongs to it.
             span.loads = spans.pop_if(|early| early.phase.is_empty()).map(|early| early.loads).unwrap_or_default();
             spans.push(span);
@@ -129,8 +129,8 @@ impl Generator {
             waiting.extend(pacing.outstanding().map(|batch| batch.records));
             waiting.extend(pacing.backlog(now).into_iter().map(|(_, records)| records));
         }
-        let index = self.0.shared.ledger().counts.spans.len().saturating_sub(1);
-        let mut span = slot(&mut self.0.shared.ledger().counts.spans, index).clone();
+        let index = self.0.shared.tally().counts.spans.len().saturating_sub(1);
+        let mut span = slot(&mut self.0.shared.tally().counts.spans, index).clone();
         drop(pacings);
         for counts in loads.iter().filter_map(|load| span.loads.get(*load)) {
             step.latency.add(&counts.latency);
@@ -144,7 +144,7 @@ impl Generator {
         }
         span.loads.clear();
         span.step = Some(step);
-        let counts = &mut self.0.shared.ledger().counts;
+        let counts = &mut self.0.shared.tally().counts;
         counts.spans[index].step.clone_from(&span.step);
         (span, counts.busiest.clone())
     }
@@ -166,9 +166,9 @@ impl Generator {
 
     /// The acknowledged records that the slowest reader of each topic has still to read.
     pub fn lag(&self) -> u64 {
-        let ledger = self.0.shared.ledger();
+        let tally = self.0.shared.tally();
         let mut by_topic = std::collections::BTreeMap::new();
-        for (reader, (_, lag)) in ledger.counts.readers.iter().zip(ledger.lags()) {
+        for (reader, (_, lag)) in tally.counts.readers.iter().zip(tally.lags()) {
             by_topic.entry(&reader.topic).and_modify(|most: &mut u64| *most = lag.max(*most)).or_insert(lag);
         }
         by_topic.into_values().sum()
@@ -176,7 +176,7 @@ impl Generator {
 
     /// The bytes of the values that were sent so far, before compression.
     pub fn bytes_offered(&self) -> u64 {
-        self.0.shared.ledger().bytes
+        self.0.shared.tally().bytes
     }
 
     /// Ends the loads, waits for the last outcomes for at most `timeout`, and reads everything back for at most
@@ -192,7 +192,7 @@ impl Generator {
         self.close();
 
         let deadline = shared.env.mono() + timeout;
-        let logs = shared.ledger().seen.logs.len();
+        let logs = shared.tally().seen.logs.len();
         let envs: Vec<Env> = lock(threads).iter().take(logs).map(|thread| thread.env().clone()).collect();
         let read = |(first, env): (usize, &Env)| {
             let indexes = (first..logs).step_by(envs.len()).collect();
@@ -205,9 +205,9 @@ impl Generator {
             task.join().await;
         }
         lock(threads).clear();
-        let mut ledger = shared.ledger();
-        ledger.count_never_read();
-        (ledger.counts.clone(), std::mem::take(&mut ledger.seen))
+        let mut tally = shared.tally();
+        tally.count_never_read();
+        (tally.counts.clone(), std::mem::take(&mut tally.seen))
     }
 
     /// Ends the loads at once. Records without an outcome are unresolved.
@@ -216,7 +216,7 @@ impl Generator {
         self.drop_backlog();
         self.close();
         lock(&self.0.threads).clear();
-        self.0.shared.ledger().counts.clone()
+        self.0.shared.tally().counts.clone()
     }
 
     async fn wait(&self, most: Duration, is_done: impl Fn() -> bool) {
@@ -235,10 +235,10 @@ impl Generator {
             lock(&producer.pacing).end(end);
             producer.wake.post(());
         }
-        let mut ledger = shared.ledger();
-        if ledger.counts.end_ns == 0 {
-            ledger.counts.end_ns = end;
-            ledger.note_lag(end.div_ceil(BIN_NS) as usize);
+        let mut tally = shared.tally();
+        if tally.counts.end_ns == 0 {
+            tally.counts.end_ns = end;
+            tally.note_lag(end.div_ceil(BIN_NS) as usize);
         }
     }
 
@@ -248,7 +248,7 @@ impl Generator {
             let mut pacing = lock(&producer.pacing);
             let now = shared.now();
             for (writer, records) in pacing.drop_backlog(now) {
-                shared.ledger().count(producer.load.1, writer, records, None, now);
+                shared.tally().count(producer.load.1, writer, records, None, now);
             }
         }
     }
@@ -259,15 +259,15 @@ impl Generator {
         let now = shared.now();
         for producer in &self.0.producers {
             for batch in lock(&producer.pacing).drop_outstanding() {
-                shared.ledger().ended(producer.load.1, &batch, None, 0, None, now);
+                shared.tally().ended(producer.load.1, &batch, None, 0, None, now);
             }
         }
         for task in &self.0.tasks {
             task.abort();
         }
-        let mut ledger = shared.ledger();
-        if ledger.closed_at.is_none() {
-            ledger.close(now);
+        let mut tally = shared.tally();
+        if tally.closed_at.is_none() {
+            tally.close(now);
         }
     }
 }
@@ -281,15 +281,15 @@ async fn sample(env: Env, shared: Arc<Shared>, writes: bool) {
         env.sleep_until(Monotonic(shared.origin + (bin + 1) * BIN_NS)).await;
         let now = shared.now();
         let cpu = OwnThread::cpu_ns(&env);
-        let mut ledger = shared.ledger();
-        ledger.counts.cpu_ns += cpu - cpu_before;
-        if ledger.counts.end_ns > 0 {
+        let mut tally = shared.tally();
+        tally.counts.cpu_ns += cpu - cpu_before;
+        if tally.counts.end_ns > 0 {
             return;
         }
-        ledger.note_lag((now / BIN_NS) as usize);
+        tally.note_lag((now / BIN_NS) as usize);
         if writes {
             for bin in bin..now / BIN_NS {
-                let busiest = slot(&mut ledger.counts.busiest, bin as usize);
+                let busiest = slot(&mut tally.counts.busiest, bin as usize);
                 *busiest = (*busiest).max((cpu - cpu_before) * 100 / (now - before).max(1));
             }
         }

@@ -24,17 +24,17 @@ pub fn obstacle(scenario: &Scenario) -> Option<String> {
 }
 
 fn key_of(load: &Load) -> Option<&'static str> {
-    let habits = &load.habits;
+    let options = &load.habits;
     let shape = &load.habits.shape;
     let keys = [
         (matches!(load.work, Work::Echo { .. }), "echo"),
         (load.unusual().is_some(), "unusual"),
-        (habits.copies_to.is_some(), "transact"),
-        (habits.transaction > 0, "transaction"),
-        (habits.burst > 1, "burst"),
-        (habits.time_spread > 0, "time_spread"),
-        (habits.silence > 0, "silence"),
-        (habits.lifetime > 0, "lifetime"),
+        (options.copies_to.is_some(), "transact"),
+        (options.transaction > 0, "transaction"),
+        (options.burst > 1, "burst"),
+        (options.time_spread > 0, "time_spread"),
+        (options.silence > 0, "silence"),
+        (options.lifetime > 0, "lifetime"),
         (shape.sizes.is_some(), "record"),
         (shape.bursts.is_some(), "arrivals"),
         (shape.zipf.is_some(), "keys"),

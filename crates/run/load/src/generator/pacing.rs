@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
-use super::ledger::Batch;
 use super::stream::{Filled, Rate, Records, Stream};
+use super::tally::Batch;
 
 /// The bytes of a batch's header.
 const BATCH_OVERHEAD: usize = 61;

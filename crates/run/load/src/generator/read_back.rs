@@ -21,7 +21,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A log that is being read back.
 struct Reading {
-    /// Its index in the ledger.
+    /// Its index in the tally.
     index: usize,
     log: Log,
     /// The offset behind its last acknowledged record.
@@ -31,20 +31,20 @@ struct Reading {
 /// Notes the starts of the logs whose retention may act, so that a record is judged by its age when it was deleted.
 pub(super) async fn follow_starts(env: Env, shared: Arc<Shared>, config: ClientConfig) {
     let shrinking = |(index, log): (usize, &Log)| log.retention.may_act().then(|| (log.partition.clone(), index));
-    let logs: BTreeMap<_, _> = shared.ledger().seen.logs.iter().enumerate().filter_map(shrinking).collect();
+    let logs: BTreeMap<_, _> = shared.tally().seen.logs.iter().enumerate().filter_map(shrinking).collect();
     let asked: Vec<_> = logs.keys().map(|partition| (partition.clone(), OffsetSpec::Earliest)).collect();
     let admin = Admin::new(&env, config);
     while !asked.is_empty() {
         for (partition, start) in admin.list_offsets(&asked).await.unwrap_or_default() {
             if let Some(log) = logs.get(&partition) {
-                shared.ledger().note_start(*log, start.offset.0.max(0) as u64, shared.now());
+                shared.tally().note_start(*log, start.offset.0.max(0) as u64, shared.now());
             }
         }
         env.sleep(AGAIN).await;
     }
 }
 
-/// Reads the logs with these indexes into the ledger. Records that a reader had not got count there with their age.
+/// Reads the logs with these indexes into the tally. Records that a reader had not got count there with their age.
 pub(super) async fn read_back(
     env: Env,
     shared: Arc<Shared>,
@@ -54,9 +54,9 @@ pub(super) async fn read_back(
 ) {
     let mut logs: BTreeMap<TopicPartition, Reading> = BTreeMap::new();
     for index in indexes {
-        let ledger = shared.ledger();
-        let log = ledger.seen.logs[index].clone();
-        logs.insert(log.partition.clone(), Reading { index, log, acked_end: ledger.acked_end(index) });
+        let tally = shared.tally();
+        let log = tally.seen.logs[index].clone();
+        logs.insert(log.partition.clone(), Reading { index, log, acked_end: tally.acked_end(index) });
     }
     let partitions: Vec<TopicPartition> = logs.keys().cloned().collect();
     let admin = Admin::new(&env, config.clone());
@@ -65,7 +65,7 @@ pub(super) async fn read_back(
     let mut known = loop {
         let known = ends(&admin, &partitions, deadline).await;
         let has_all = |(partition, Reading { index, acked_end, .. }): (&TopicPartition, &Reading)| {
-            let seen = shared.ledger().positions(*index).map(|(_, position)| position).fold(*acked_end, u64::max);
+            let seen = shared.tally().positions(*index).map(|(_, position)| position).fold(*acked_end, u64::max);
             known.get(partition).is_some_and(|(_, end)| end.0 >= seen as i64)
         };
         if logs.iter().all(has_all) || env.mono() >= patience {
@@ -78,7 +78,7 @@ pub(super) async fn read_back(
         if start.0 < 0 {
             return false;
         }
-        log.note_start(start.0 as u64, shared.now(), shared.ledger().sent_bytes(*index));
+        log.note_start(start.0 as u64, shared.now(), shared.tally().sent_bytes(*index));
         log.read = start.0 as u64..start.0 as u64;
         log.is_complete = start >= end;
         !log.is_complete
@@ -97,12 +97,12 @@ pub(super) async fn read_back(
             ConsumerEvent::Records { records, next, .. } => {
                 shared.verify(records, &mut log.runs);
                 log.read.end = next.0 as u64;
-                let mut ledger = shared.ledger();
-                let closed_at = ledger.closed_at.unwrap_or(0);
-                for (reader, position) in ledger.positions(*index).collect::<Vec<_>>() {
+                let mut tally = shared.tally();
+                let closed_at = tally.closed_at.unwrap_or(0);
+                for (reader, position) in tally.positions(*index).collect::<Vec<_>>() {
                     let unread = &records[records.partition_point(|record| (record.offset.0 as u64) < position)..];
                     for (load, records) in shared.intended(unread) {
-                        ledger.arrived(reader, load, records, closed_at, true);
+                        tally.arrived(reader, load, records, closed_at, true);
                     }
                 }
             }
@@ -111,7 +111,7 @@ pub(super) async fn read_back(
             ConsumerEvent::Positioned { offset: Offset(start), .. } => {
                 log.read = *start as u64..*start as u64;
                 log.runs.clear();
-                log.note_start(*start as u64, shared.now(), shared.ledger().sent_bytes(*index));
+                log.note_start(*start as u64, shared.now(), shared.tally().sent_bytes(*index));
             }
             _ => {}
         }
@@ -121,10 +121,10 @@ pub(super) async fn read_back(
             known.remove(partition);
         }
     }
-    let mut ledger = shared.ledger();
+    let mut tally = shared.tally();
     for (partition, Reading { index, mut log, .. }) in logs {
         // A leader that does not name its epochs gives no excuse for a loss.
         log.epoch_starts = epochs.remove(&partition).unwrap_or_default();
-        ledger.seen.logs[index] = log;
+        tally.seen.logs[index] = log;
     }
 }

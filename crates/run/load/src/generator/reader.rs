@@ -109,18 +109,18 @@ impl Consuming {
                 charge_for(env, event);
                 let end = records.last().map_or(0, |last| last.offset.0 as u64 + 1);
                 let position =
-                    shared.ledger().positions(log).find(|(reader, _)| *reader == self.reader).map_or(0, |it| it.1);
+                    shared.tally().positions(log).find(|(reader, _)| *reader == self.reader).map_or(0, |it| it.1);
                 let repeated = records.partition_point(|record| (record.offset.0 as u64) < position);
                 let arrivals = shared.intended(&records[repeated..]);
                 let mut runs = Vec::new();
                 shared.verify(records, &mut runs);
 
-                let mut ledger = shared.ledger();
-                if ledger.closed_at.is_some() {
+                let mut tally = shared.tally();
+                if tally.closed_at.is_some() {
                     return;
                 }
-                let sent = ledger.sent_records(log);
-                let readings = &mut ledger.seen.readings;
+                let sent = tally.sent_records(log);
+                let readings = &mut tally.seen.readings;
                 let index = *self.readings.entry(log).or_insert_with(|| {
                     let mut reading = Reading::default();
                     reading.name = self.config.client_id.to_string();
@@ -129,14 +129,14 @@ impl Consuming {
                     readings.len() - 1
                 });
                 readings[index].add(&runs, high_watermark.0.max(0) as u64, sent);
-                ledger.counts.readers[self.reader].repeated += repeated as u64;
-                ledger.advance(self.reader, log, end, now);
+                tally.counts.readers[self.reader].repeated += repeated as u64;
+                tally.advance(self.reader, log, end, now);
                 for (load, records) in arrivals {
-                    ledger.arrived(self.reader, load, records, now, false);
+                    tally.arrived(self.reader, load, records, now, false);
                 }
             }
             ConsumerEvent::Positioned { offset, .. } => {
-                shared.ledger().skip(self.reader, log, offset.0.max(0) as u64, now)
+                shared.tally().skip(self.reader, log, offset.0.max(0) as u64, now)
             }
             ConsumerEvent::OutOfRange { .. } | ConsumerEvent::Truncated { .. } => _ = self.readings.remove(&log),
             ConsumerEvent::Failed { .. } | ConsumerEvent::Corrupt { .. } => {}

@@ -6,8 +6,8 @@ use check::runs::{FOREIGN, Run};
 use protocol::batch::Record;
 use runtime::{Env, lock};
 
-use super::ledger::Ledger;
 use super::stream::Records;
+use super::tally::Tally;
 use super::values::{Label, Pool};
 use crate::record::Recorder;
 
@@ -30,7 +30,7 @@ pub(super) struct Shared {
     pub pool: Pool,
     pub sources: Vec<Source>,
     /// Whoever also locks the pacing of a producer does that first.
-    pub ledger: Mutex<Ledger>,
+    pub tally: Mutex<Tally>,
 }
 
 impl Shared {
@@ -39,8 +39,8 @@ impl Shared {
         self.env.mono().0.saturating_sub(self.origin)
     }
 
-    pub(super) fn ledger(&self) -> MutexGuard<'_, Ledger> {
-        lock(&self.ledger)
+    pub(super) fn tally(&self) -> MutexGuard<'_, Tally> {
+        lock(&self.tally)
     }
 
     fn load_of(&self, writer: u32) -> Option<usize> {

@@ -1,4 +1,4 @@
-//! The pacing and the ledger against a server that is only arithmetic.
+//! The pacing and the tally against a server that is only arithmetic.
 
 use std::collections::VecDeque;
 
@@ -11,9 +11,9 @@ use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use scenario::RateStep;
 
-use super::ledger::Ledger;
 use super::pacing::{Next, Pacing, Rules};
 use super::stream::{Rate, Stream};
+use super::tally::Tally;
 use super::*;
 use crate::curve::Curve;
 
@@ -32,35 +32,35 @@ fn run(rules: Rules, is_poisson: bool, answers: fn(u64) -> u64, runs: fn(u64) ->
     let mut pacing = Pacing::new(rules, rate, 0, 1, vec![stream], rng);
     let mut counts = Counts::default();
     counts.loads.push(LoadCounts::default());
-    let mut ledger = Ledger::new(counts, vec![TopicPartition::new("t", 0)]);
-    ledger.seen.writers.push(Writer::default());
+    let mut tally = Tally::new(counts, vec![TopicPartition::new("t", 0)]);
+    tally.seen.writers.push(Writer::default());
     let ok =
         Outcome::Ok { topic_id: Uuid::default(), partition: 0, offset: Offset::NONE, log_append_time: Timestamp::NONE };
     let mut now = 0;
     let mut sent = VecDeque::new();
     while now < end + SECOND {
         while let Some((_, tag)) = sent.pop_front_if(|(at, _): &mut (u64, u64)| *at <= now) {
-            ledger.ended(0, &pacing.done(tag, now).unwrap().0, Some(&ok), 1, None, now);
+            tally.ended(0, &pacing.done(tag, now).unwrap().0, Some(&ok), 1, None, now);
         }
         match pacing.next(now) {
             Next::Send(batch, tag, _) => {
-                ledger.sent(0, &batch);
+                tally.sent(0, &batch);
                 sent.push_back((answers(now + MILLISECOND), tag));
             }
             Next::Expire(writer, records) => {
-                ledger.count(0, writer, records, Some(&Outcome::Failed { error: client::SendError::TimedOut }), now);
+                tally.count(0, writer, records, Some(&Outcome::Failed { error: client::SendError::TimedOut }), now);
             }
             Next::Wait(until) => now = runs(until.min(sent.front().map_or(u64::MAX, |(at, _)| *at)).min(end + SECOND)),
         }
     }
     for (writer, records) in pacing.drop_backlog(now) {
-        ledger.count(0, writer, records, None, now);
+        tally.count(0, writer, records, None, now);
     }
     for batch in pacing.drop_outstanding() {
-        ledger.ended(0, &batch, None, 0, None, now);
+        tally.ended(0, &batch, None, 0, None, now);
     }
-    ledger.close(now);
-    (ledger.counts.spans[0].loads[0].clone(), ledger.counts)
+    tally.close(now);
+    (tally.counts.spans[0].loads[0].clone(), tally.counts)
 }
 
 fn pause(time: u64) -> u64 {

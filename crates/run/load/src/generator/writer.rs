@@ -11,9 +11,9 @@ use protocol::{Monotonic, Str};
 use runtime::os::PreciseTimer;
 use runtime::{Env, Inbox, Post, Work, lock};
 
-use super::ledger::Batch;
 use super::pacing::{Next, Pacing, Rules};
 use super::shared::Shared;
+use super::tally::Batch;
 use super::values::Label;
 use crate::schedule::let_others_run;
 
@@ -85,10 +85,10 @@ impl Writing {
         let next = pacing.next(now);
         let load = self.handle.load.1;
         match &next {
-            Next::Send(batch, ..) => shared.ledger().sent(load, batch),
+            Next::Send(batch, ..) => shared.tally().sent(load, batch),
             Next::Expire(writer, records) => {
                 let outcome = Outcome::Failed { error: SendError::TimedOut };
-                shared.ledger().count(load, *writer, *records, Some(&outcome), now);
+                shared.tally().count(load, *writer, *records, Some(&outcome), now);
             }
             Next::Wait(_) => {}
         }
@@ -126,7 +126,7 @@ fn sink(handle: Handle, shared: Arc<Shared>) -> impl FnMut(Delivered) + Send {
         let mut pacing = lock(&handle.pacing);
         let Some((batch, has_made_room)) = pacing.done(delivered.tag, now) else { return };
         let Delivered { outcome, attempts, first_sent, .. } = delivered;
-        shared.ledger().ended(handle.load.1, &batch, Some(&outcome), attempts, first_sent.map(since), now);
+        shared.tally().ended(handle.load.1, &batch, Some(&outcome), attempts, first_sent.map(since), now);
         if has_made_room {
             handle.wake.post(());
         }

@@ -19,7 +19,7 @@ use runtime::{Address, Env, Fact, lock};
 use scenario::Scenario;
 use transport::client::{ClientOptions, Connection, Response, RpcError};
 
-use super::diary::{Diary, Entry};
+use super::exchanges::{Entry, RecentExchanges};
 use super::verdict::{Span, Verdict, among, default, demand};
 use crate::record::Recorder;
 
@@ -79,9 +79,9 @@ struct Client {
 
 #[derive(Default)]
 struct State {
-    diary: Diary,
+    exchanges: RecentExchanges,
     /// Whether a response has broken a rule, so that the model no longer knows what is true.
-    is_surprised: bool,
+    has_breach: bool,
     names: u32,
     topics: Vec<Str>,
     is_metadata_fresh: bool,
@@ -204,15 +204,15 @@ impl Caller {
 
     /// Reports the verdict on the last response. `None` if the model is no longer true.
     pub fn judge(&self, verdict: Verdict) -> Option<()> {
-        if self.is_surprised() {
+        if self.has_breach() {
             return None;
         }
-        let surprise = verdict.err().map(|breach| {
-            self.with(|state| state.is_surprised = true);
-            Arc::new(self.with(|state| state.diary.surprise(breach, self.subject.clone())))
+        let unexpected = verdict.err().map(|breach| {
+            self.with(|state| state.has_breach = true);
+            Arc::new(self.with(|state| state.exchanges.unexpected_response(breach, self.subject.clone())))
         });
-        self.cluster().env().report(Fact::ResponseJudged(surprise));
-        if self.is_surprised() { None } else { Some(()) }
+        self.cluster().env().report(Fact::ResponseJudged(unexpected));
+        if self.has_breach() { None } else { Some(()) }
     }
 
     /// Judges an error code that is the same whatever has happened before.
@@ -223,13 +223,13 @@ impl Caller {
         self.judge(among(code, permitted, claim))
     }
 
-    pub fn is_surprised(&self) -> bool {
-        self.with(|state| state.is_surprised)
+    pub fn has_breach(&self) -> bool {
+        self.with(|state| state.has_breach)
     }
 
     /// Whether a new model has to begin. If so, its verdicts count again.
-    pub fn takes_surprise(&self) -> bool {
-        self.with(|state| std::mem::take(&mut state.is_surprised))
+    pub fn take_breach(&self) -> bool {
+        self.with(|state| std::mem::take(&mut state.has_breach))
     }
 
     /// The error code of the last response, unless it is a passing one. Then the client looks for its nodes again.
@@ -374,7 +374,7 @@ impl Caller {
         self.span = entry.span;
         self.version = entry.version;
         self.node = entry.node;
-        self.with(|state| state.diary.add(entry));
+        self.with(|state| state.exchanges.add(entry));
         if let Some(RpcError::Decode(error)) = error {
             self.judge(demand(false, "a response cannot be decoded", format_args!("one without this: {error}")));
         }

@@ -2,14 +2,14 @@
 //!
 //! Each works on topics, groups and transactional ids of its own, so nothing of it is in the history. It keeps a model
 //! of what it was acknowledged, judges every response by it, and reports its verdicts to the check C-API. The models
-//! are pure: `offsets/book`, `groups/roster`, `records/log`, `transactions/ledger` and `admin/model`. After a response
+//! are pure: `records/log`, and the `model` of `offsets`, `groups`, `transactions` and `admin`. After a response
 //! that its model does not permit, a client begins again with a new model.
 
 mod access;
 mod admin;
 mod batches;
 mod caller;
-mod diary;
+mod exchanges;
 mod groups;
 mod offsets;
 mod records;

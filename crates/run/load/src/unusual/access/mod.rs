@@ -30,7 +30,7 @@ pub async fn run(mut caller: Caller) {
     let mut logins = security.sasl().map(|mechanism| Logins::new(caller, mechanism, user));
     while !caller.is_ended() {
         caller.pace().await;
-        caller.takes_surprise();
+        caller.take_breach();
         match (caller.rng.random_range(0..30), &mut logins) {
             (0..5, _) => change_acls(caller, user, &mut acls).await,
             (5, _) => change_quota(caller, user).await,

@@ -72,13 +72,13 @@ pub async fn run(mut caller: Caller) {
             None if clear(&mut caller).await.is_some() => topic::create(&mut caller, false).await,
             None => None,
         };
-        if caller.takes_surprise() {
+        if caller.take_breach() {
             managed = None;
         }
     }
     // No reassignment goes on in the end.
     while clear(&mut caller).await.is_none() {
-        caller.takes_surprise();
+        caller.take_breach();
         caller.pace().await;
     }
 }

@@ -7,8 +7,8 @@ use runtime::surprise::Exchange;
 
 use super::classic::CONSUMER;
 use super::consumer::{LEAVES, PAUSES};
-use super::member::{Identity, Member, NO_MEMBER, OTHER_EPOCH, Refusal, ns_of_ms};
-use super::roster::{INSTANCE, Removal};
+use super::member::{Identity, Member, NO_MEMBER, OTHER_EPOCH, Omission, ns_of_ms};
+use super::model::{INSTANCE, Removal};
 use crate::unusual::caller::{ANY_VERSION, To};
 use crate::unusual::verdict::{among, default};
 
@@ -19,8 +19,8 @@ pub enum Act {
     /// It ends without a word.
     Vanish,
     /// It is silent for longer than its session, and goes on.
-    Doze,
-    Refuse(Refusal),
+    MissSession,
+    Refuse(Omission),
     Resubscribe,
     /// It joins again although nobody has asked it to.
     Rejoin,
@@ -36,9 +36,9 @@ pub enum Act {
 pub const ACTS: &[Act] = &[
     Act::Leave,
     Act::Vanish,
-    Act::Doze,
-    Act::Refuse(Refusal::Yielding),
-    Act::Refuse(Refusal::Syncing),
+    Act::MissSession,
+    Act::Refuse(Omission::Yielding),
+    Act::Refuse(Omission::Syncing),
     Act::Resubscribe,
     Act::Resubscribe,
     Act::Rejoin,
@@ -66,15 +66,15 @@ impl Member {
         let wait = self.caller.pick(&[0, 0, self.group.timeout / 4, self.group.longest()]);
         self.caller.sleep(wait).await;
         while !self.is_over(episode) {
-            let is_wild = self.caller.now() < episode.calm_at;
-            if !self.life.is_seated {
+            let misbehaves = self.caller.now() < episode.calm_at;
+            if !self.life.is_admitted {
                 let instance = self.caller.pick(episode.statics).then(|| instance.clone());
                 self.enter(episode, instance).await;
-            } else if is_wild && !self.is_stalling() && self.caller.one_in(3) {
+            } else if misbehaves && !self.is_stalling() && self.caller.one_in(3) {
                 let act = self.caller.pick(&episode.acts);
                 self.act(act, episode).await;
             } else {
-                self.life.refusal = if is_wild { self.life.refusal } else { Refusal::Nothing };
+                self.life.omission = if misbehaves { self.life.omission } else { Omission::Nothing };
                 self.beat().await;
             }
             let interval = if self.life.has_news && !self.is_stalling() {
@@ -85,18 +85,18 @@ impl Member {
             let pause = self.caller.rng.random_range(interval / 2..=interval);
             self.caller.sleep(pause).await;
         }
-        if self.life.is_seated {
+        if self.life.is_admitted {
             self.leave().await;
         }
     }
 
     fn is_over(&self, episode: &Episode) -> bool {
         let now = self.caller.now();
-        let is_done = self.group.roster(|roster| {
-            roster.is_dissolved |= episode.calm_at < now && roster.is_settled || episode.end < now;
-            roster.is_dissolved
+        let is_done = self.group.model(|model| {
+            model.is_dissolved |= episode.calm_at < now && model.is_settled || episode.end < now;
+            model.is_dissolved
         });
-        is_done || self.caller.is_ended() || self.caller.is_surprised()
+        is_done || self.caller.is_ended() || self.caller.has_breach()
     }
 
     /// Begins a new life, and tries a few times to join.
@@ -104,20 +104,20 @@ impl Member {
         let is_classic = self.caller.pick(episode.classic);
         let by_pattern = episode.acts.contains(&Act::Pattern) && self.caller.one_in(2);
         self.begin(is_classic, instance, by_pattern);
-        self.group.roster(|roster| roster.enter(is_classic, self.caller.now()));
+        self.group.model(|model| model.enter(is_classic, self.caller.now()));
         self.beat().await;
         // A classic member that was given its id joins with it, or leaves, or never returns.
-        if is_classic && !self.life.is_seated && !self.life.who.id.is_empty() {
-            let is_wild = self.caller.now() < episode.calm_at && self.caller.one_in(3);
+        if is_classic && !self.life.is_admitted && !self.life.who.id.is_empty() {
+            let misbehaves = self.caller.now() < episode.calm_at && self.caller.one_in(3);
             match self.caller.pick(&episode.acts) {
-                Act::Vanish if is_wild => self.haunt(),
-                Act::Leave if is_wild => self.leave().await,
+                Act::Vanish if misbehaves => self.note_unknown_member(),
+                Act::Leave if misbehaves => self.leave().await,
                 _ => self.beat().await,
             }
         }
-        self.group.roster(|roster| roster.entering -= 1);
+        self.group.model(|model| model.entering -= 1);
         self.disturb(0);
-        if !self.life.is_seated {
+        if !self.life.is_admitted {
             self.caller.sleep(self.group.timeout / 3).await;
         }
     }
@@ -146,7 +146,7 @@ impl Member {
         match act {
             Act::Commit | Act::Pattern => match self.commit(&who).await {
                 Some(ErrorCode::UnknownMemberId | ErrorCode::FencedInstanceId) => self.lose(),
-                Some(ErrorCode::None) => _ = self.judge(|roster, id, span| roster.accepted(id, span)),
+                Some(ErrorCode::None) => _ = self.judge(|model, id, span| model.accepted(id, span)),
                 _ => {}
             },
             Act::Leave => {
@@ -154,8 +154,8 @@ impl Member {
                 self.probe(&who).await;
             }
             Act::Vanish => self.vanish(),
-            Act::Doze => _ = self.doze().await,
-            Act::Refuse(refusal) => self.life.refusal = refusal,
+            Act::MissSession => _ = self.miss_session().await,
+            Act::Refuse(refusal) => self.life.omission = refusal,
             Act::Resubscribe => {
                 let by_pattern = episode.acts.contains(&Act::Pattern) && self.caller.one_in(2);
                 self.resubscribe(by_pattern);
@@ -205,12 +205,12 @@ impl Member {
 
     /// Speaks as a member that is gone, if it certainly is.
     async fn probe(&mut self, who: &Identity) -> Option<()> {
-        if !self.group.roster(|roster| roster.is_gone(&who.id)) {
+        if !self.group.model(|model| model.is_gone(&who.id)) {
             return None;
         }
         let code = self.speak_as(who).await?;
         let is_accepted = matches!(code, ErrorCode::None | ErrorCode::RebalanceInProgress);
-        self.judge(|roster, _, span| if is_accepted { roster.is_present(&who.id, span) } else { Ok(()) })
+        self.judge(|model, _, span| if is_accepted { model.is_present(&who.id, span) } else { Ok(()) })
     }
 
     async fn leave(&mut self) {
@@ -221,10 +221,10 @@ impl Member {
         } else {
             self.consumer_heartbeat_as(&Identity { epoch: LEAVES, ..who }).await
         };
-        self.life.is_seated = false;
+        self.life.is_admitted = false;
         match code {
             Some(ErrorCode::None) => {
-                self.group.roster(|roster| roster.left(&self.life.who.id, self.caller.span));
+                self.group.model(|model| model.left(&self.life.who.id, self.caller.span));
                 self.disturb(0);
             }
             Some(code) => {
@@ -238,15 +238,15 @@ impl Member {
     /// The member gives up its partitions, and is about to send what may remove it.
     fn doubt(&mut self) {
         self.release();
-        self.seat(|seat| seat.is_doubtful = true);
+        self.membership(|membership| membership.is_doubtful = true);
         self.disturb(0);
     }
 
-    async fn doze(&mut self) -> Option<()> {
+    async fn miss_session(&mut self) -> Option<()> {
         self.beat().await;
         // A rebalance renews the session of a static member of a classic group, also of one that is away.
         let who = &self.life.who;
-        let is_at_rest = self.life.is_seated && !self.life.has_news && self.life.missed == 0 && !self.is_stalling();
+        let is_at_rest = self.life.is_admitted && !self.life.has_news && self.life.missed == 0 && !self.is_stalling();
         if !is_at_rest || who.is_classic && who.instance.is_some() {
             return None;
         }
@@ -258,10 +258,10 @@ impl Member {
         let nobody = Identity { id: "nobody".into(), is_classic: true, ..default() };
         self.heartbeat_as(&nobody).await;
         let claim = "a silent member stays in its group";
-        self.seat(|seat| seat.due = Some(Removal { due, since: seat.renewed, claim }));
+        self.membership(|membership| membership.due = Some(Removal { due, since: membership.renewed, claim }));
         self.beat().await;
         if !self.is_stalling() {
-            self.seat(|seat| seat.due = None);
+            self.membership(|membership| membership.due = None);
         }
         Some(())
     }
@@ -292,8 +292,8 @@ impl Member {
             self.consumer_heartbeat_as(&Identity { epoch: PAUSES, ..who.clone() }).await;
         }
         self.enter(episode, who.instance.clone()).await;
-        if self.group.roster(|roster| roster.seats.remove(&who.id)).is_some() {
-            self.haunt();
+        if self.group.model(|model| model.members.remove(&who.id)).is_some() {
+            self.note_unknown_member();
         }
         self.probe(&who).await;
     }

@@ -69,7 +69,7 @@ async fn use_offsets(caller: &mut Caller, group: &Group, offsets: &mut Offsets, 
             let partition = topic.partition(caller.rng.random_range(0..count));
             let code = offsets.delete(caller, &partition).await?;
             caller.judge(among(code, &[E::None, E::GroupIdNotFound, E::GroupSubscribedToTopic], NO_REASON))?;
-            let verdict = group.roster(|roster| roster.found_unsubscribed(&topic.name, caller.span));
+            let verdict = group.model(|model| model.found_unsubscribed(&topic.name, caller.span));
             return caller.judge(if code == E::GroupSubscribedToTopic { Ok(()) } else { verdict });
         }
         _ => {
@@ -78,7 +78,7 @@ async fn use_offsets(caller: &mut Caller, group: &Group, offsets: &mut Offsets, 
             return caller.judge(same(&unstable[..], &[], "an offset waits for a transaction that never was"));
         }
     };
-    caller.judge(group.roster(|roster| roster.found_empty(is_empty, caller.span)))
+    caller.judge(group.model(|model| model.found_empty(is_empty, caller.span)))
 }
 
 /// Describes the group by the API of one protocol.
@@ -99,7 +99,7 @@ async fn describe(caller: &mut Caller, group: &Group) -> Option<()> {
     };
     let permitted = [ErrorCode::None, ErrorCode::GroupIdNotFound, ErrorCode::UnsupportedVersion];
     caller.expect(code, &permitted, "a group cannot be described")?;
-    caller.judge(group.roster(|roster| roster.described(is_classic, &members, caller.span)))
+    caller.judge(group.model(|model| model.described(is_classic, &members, caller.span)))
 }
 
 async fn list(caller: &mut Caller, group: &Group) -> Option<()> {
@@ -118,8 +118,11 @@ async fn list(caller: &mut Caller, group: &Group) -> Option<()> {
     caller.judge(same(&stray, &None, "a list has a group that its filter excludes"))?;
     let has_it = listed.groups.iter().any(|it| it.group_id == group.name);
     let is_filtered = !request.states_filter.is_empty() || !request.types_filter.is_empty();
-    let witness = group.roster(|roster| {
-        roster.witnesses(caller.span).find(|(_, seat)| seat.is_durable).map(|(_, seat)| seat.clone())
+    let witness = group.model(|model| {
+        model
+            .certain_members(caller.span)
+            .find(|(_, membership)| membership.is_durable)
+            .map(|(_, membership)| membership.clone())
     })?;
     let verdict = demand(has_it || is_filtered, "a group with a member is not listed", format_args!("{}", group.name));
     let verdict = witness.unless_moved(caller.span.heard, verdict);
@@ -135,23 +138,23 @@ async fn list(caller: &mut Caller, group: &Group) -> Option<()> {
 /// Adds a partition to the last topic, and finds out how many the coordinator knows.
 async fn grow(caller: &mut Caller, group: &Group) -> Option<()> {
     let name = group.topics.last()?.name.clone();
-    let known = group.roster(|roster| roster.partitions[&name]);
-    let grows = known < GROWN && (caller.one_in(3) || group.roster(|roster| roster.is_growing));
+    let known = group.model(|model| model.partitions[&name]);
+    let grows = known < GROWN && (caller.one_in(3) || group.model(|model| model.is_growing));
     if !grows {
         return None;
     }
     let topic = CreatePartitionsTopic { name: name.clone(), count: known + 1, assignments: None, ..default() };
     // The group may rebalance whenever its coordinator hears of the partition.
-    group.roster(|roster| roster.is_growing = true);
+    group.model(|model| model.is_growing = true);
     caller.ask(To::Anybody, CreatePartitionsRequest { topics: vec![topic], timeout_ms: TIMEOUT_MS, ..default() }).await;
     let topics = Some(vec![MetadataRequestTopic { name: Some(name.clone()), ..default() }]);
     let request = MetadataRequest { topics, allow_auto_topic_creation: false, ..default() };
     let count = caller.ask(To::Group(&group.name), request).await?.topics.first()?.partitions.len();
-    group.roster(|roster| {
-        let count = i32::try_from(count).ok().filter(|count| *count > roster.partitions[&name])?;
-        roster.partitions.insert(name, count);
-        roster.is_growing = false;
-        roster.disturb(caller.span.heard, 0);
+    group.model(|model| {
+        let count = i32::try_from(count).ok().filter(|count| *count > model.partitions[&name])?;
+        model.partitions.insert(name, count);
+        model.is_growing = false;
+        model.disturb(caller.span.heard, 0);
         Some(())
     })
 }

@@ -13,8 +13,8 @@ use protocol::messages::{
 };
 use protocol::{Bytes, ErrorCode, Str, TopicPartition, versioned};
 
-use super::member::{Identity, Member, NO_MEMBER, Refusal};
-use super::roster::Partitions;
+use super::member::{Identity, Member, NO_MEMBER, Omission};
+use super::model::Partitions;
 use crate::unusual::caller::ANY_VERSION;
 use crate::unusual::verdict::{COMMITTED, IN_MEMORY, Unless, among, default, demand, same};
 
@@ -74,31 +74,31 @@ impl Member {
             }
             _ => return self.refused(code),
         }
-        let is_new = !self.life.is_seated || joined.generation_id != self.life.who.epoch;
+        let is_new = !self.life.is_admitted || joined.generation_id != self.life.who.epoch;
         self.life.who.id = joined.member_id.clone();
         self.life.who.epoch = joined.generation_id;
         self.life.joins_since = None;
         // A generation may begin without a request of a static member.
-        let may_be_late = self.life.is_seated && self.life.who.instance.is_some();
-        if self.life.is_seated {
+        let may_be_late = self.life.is_admitted && self.life.who.instance.is_some();
+        if self.life.is_admitted {
             self.life.assigned_by.take_if(|counts| *counts != self.group.counts());
         } else {
             self.admit()?;
         }
         if is_new {
             let Identity { id, epoch, instance, .. } = &self.life.who;
-            let is_heir =
-                !may_be_late && instance.is_some() && self.group.roster(|roster| roster.has_given(*epoch, id));
-            self.seat(|seat| {
-                seat.is_heir = is_heir;
-                seat.renewed = if may_be_late { seat.renewed } else { since };
-                seat.unhurried = seat.renewed;
+            let has_inherited =
+                !may_be_late && instance.is_some() && self.group.model(|model| model.has_given(*epoch, id));
+            self.membership(|membership| {
+                membership.has_inherited = has_inherited;
+                membership.renewed = if may_be_late { membership.renewed } else { since };
+                membership.unhurried = membership.renewed;
             });
             self.life.is_synced = false;
         }
         self.judge_join(&joined)?;
         self.subscribed();
-        if is_new && self.life.refusal == Refusal::Syncing {
+        if is_new && self.life.omission == Omission::Syncing {
             self.stall(self.group.longest(), Some("a member that does not sync stays in its group"));
             return None;
         }
@@ -122,7 +122,7 @@ impl Member {
             let read: ConsumerProtocolSubscription = versioned::read_known(&member.metadata).unwrap_or_default();
             let claim = "a leader got the subscription for another protocol";
             self.caller.judge(same(&read.user_data, &Some(Bytes::from_static(protocol.as_bytes())), claim))?;
-            self.judge(|roster, _, span| roster.is_present(&member.member_id, span))?;
+            self.judge(|model, _, span| model.is_present(&member.member_id, span))?;
         }
         Some(())
     }
@@ -148,12 +148,12 @@ impl Member {
         self.life.has_news = false;
         self.life.is_synced = true;
         let span = self.caller.span;
-        self.seat(|seat| {
-            if !std::mem::replace(&mut seat.is_durable, true) {
-                seat.admitted = span;
+        self.membership(|membership| {
+            if !std::mem::replace(&mut membership.is_durable, true) {
+                membership.admitted = span;
             }
         });
-        self.judge(|roster, id, _| roster.synced(epoch, id, &synced.assignment))?;
+        self.judge(|model, id, _| model.synced(epoch, id, &synced.assignment))?;
         let read: ConsumerProtocolAssignment = versioned::read_known(&synced.assignment).unwrap_or_default();
         let listed = read
             .assigned_partitions
@@ -168,7 +168,7 @@ impl Member {
         self.life.assigned_by = Some(self.group.counts());
         let mut parts: BTreeMap<&Str, Partitions> = BTreeMap::new();
         let mut turn = joined.generation_id.unsigned_abs() as usize;
-        for (topic, count) in self.group.roster(|roster| roster.partitions.clone()) {
+        for (topic, count) in self.group.model(|model| model.partitions.clone()) {
             let wants = |metadata| {
                 versioned::read_known(metadata).is_ok_and(|it: ConsumerProtocolSubscription| it.topics.contains(&topic))
             };
@@ -187,7 +187,7 @@ impl Member {
         let mut assignments = Vec::new();
         for member in &joined.members {
             let assignment = parts.get(&member.member_id).map(written).unwrap_or_default();
-            self.group.roster(|roster| roster.give(joined.generation_id, &member.member_id, assignment.clone()));
+            self.group.model(|model| model.give(joined.generation_id, &member.member_id, assignment.clone()));
             if !assignment.is_empty() {
                 assignments.push(SyncGroupRequestAssignment {
                     member_id: member.member_id.clone(),
@@ -219,20 +219,20 @@ impl Member {
         let sent = self.caller.span.sent;
         let is_waited_for = is_hurried || !self.life.is_synced;
         // A member that did not sync and hears of a further rebalance has the time of that one.
-        if is_hurried && !self.life.has_news && (self.life.refusal == Refusal::Yielding || self.is_stalling()) {
+        if is_hurried && !self.life.has_news && (self.life.omission == Omission::Yielding || self.is_stalling()) {
             let claim =
                 self.life.who.instance.is_none().then_some("a member that does not join again stays in its group");
             self.stall(self.group.longest(), claim);
         }
-        self.judge(|roster, id, span| roster.accepted(id, span))?;
-        self.seat(|seat| {
-            seat.renewed = sent;
+        self.judge(|model, id, span| model.accepted(id, span))?;
+        self.membership(|membership| {
+            membership.renewed = sent;
             if !is_waited_for {
-                seat.unhurried = sent;
+                membership.unhurried = sent;
             }
         });
         self.life.has_news |= is_hurried;
-        self.judge(|roster, id, span| roster.round(id, is_hurried, span))
+        self.judge(|model, id, span| model.round(id, is_hurried, span))
     }
 
     /// Acts on an error. Always `None`.
@@ -242,12 +242,14 @@ impl Member {
                 self.lose();
                 self.life.who.id = Str::EMPTY;
             }
-            ErrorCode::RebalanceInProgress if self.life.is_seated => {}
+            ErrorCode::RebalanceInProgress if self.life.is_admitted => {}
             ErrorCode::IllegalGeneration => self.end_stall(),
             // A group that changes its protocol keeps a new member whose join it refuses.
             ErrorCode::RebalanceInProgress | ErrorCode::GroupMaxSizeReached => self.vanish(),
             // A cluster may refuse to have both protocols in a group, and the group may change its protocol.
-            ErrorCode::InconsistentGroupProtocol if self.group.roster(|roster| roster.is_mixed()) => self.haunt(),
+            ErrorCode::InconsistentGroupProtocol if self.group.model(|model| model.is_mixed()) => {
+                self.note_unknown_member()
+            }
             // A coordinator that has loaded the group knows only the chosen protocol of each member.
             ErrorCode::InconsistentGroupProtocol if self.life.protocols.len() == 1 => {
                 self.caller.judge(among(code, &[ErrorCode::None], NO_REASON).unless(IN_MEMORY, self.group.since));

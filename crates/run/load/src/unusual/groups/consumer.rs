@@ -6,8 +6,8 @@ use protocol::messages::consumer_group_heartbeat_response::Assignment;
 use protocol::{ErrorCode, TopicPartition};
 use runtime::lock;
 
-use super::member::{Identity, Member, NO_MEMBER, Refusal, ns_of_ms};
-use super::roster::Partitions;
+use super::member::{Identity, Member, NO_MEMBER, Omission, ns_of_ms};
+use super::model::Partitions;
 use crate::unusual::caller::ANY_VERSION;
 use crate::unusual::verdict::{COMMITTED, Unless, among, default, demand};
 
@@ -55,7 +55,7 @@ impl Member {
     }
 
     /// Sends a heartbeat, with which it joins if its epoch is 0. If it is deaf, it acts as if no response had come.
-    pub async fn consumer_heartbeat(&mut self, is_deaf: bool) -> Option<()> {
+    pub async fn consumer_heartbeat(&mut self, ignores_response: bool) -> Option<()> {
         let joins = self.life.who.epoch == 0;
         // A static member inherits the pattern of its predecessor, unless it names one or an empty one.
         if joins && self.life.who.instance.is_some() && *lock(&self.group.has_had_pattern) {
@@ -76,7 +76,7 @@ impl Member {
         if !code.is_ok() {
             return self.refused_heartbeat(meaning(code, self.life.who.epoch));
         }
-        if is_deaf {
+        if ignores_response {
             return None;
         }
         self.life.missed = 0;
@@ -100,8 +100,8 @@ impl Member {
             self.life.who.id = response.member_id.unwrap_or_default();
             self.admit()?;
         }
-        self.judge(|roster, id, span| roster.accepted(id, span))?;
-        self.seat(|seat| seat.renewed = span.sent);
+        self.judge(|model, id, span| model.accepted(id, span))?;
+        self.membership(|membership| membership.renewed = span.sent);
         self.subscribed();
         let assigned = response.assignment.map_or_else(|| self.life.owned.clone(), |it| self.listed(&it));
         self.reconcile(assigned)
@@ -118,7 +118,7 @@ impl Member {
 
     fn reconcile(&mut self, assigned: Partitions) -> Option<()> {
         let must_revoke = !self.life.owned.is_subset(&assigned);
-        if must_revoke && self.life.refusal == Refusal::Yielding {
+        if must_revoke && self.life.omission == Omission::Yielding {
             self.stall(ns_of_ms(self.life.rebalance_ms), Some("a member that does not revoke stays in its group"));
         }
         if self.is_stalling() {
@@ -126,11 +126,11 @@ impl Member {
         }
         if !must_revoke {
             let sent = self.caller.span.sent;
-            self.seat(|seat| seat.unhurried = sent);
+            self.membership(|membership| membership.unhurried = sent);
         }
         self.life.has_news = assigned != self.life.owned;
         self.own(assigned)?;
-        self.judge(|roster, id, span| roster.round(id, self.life.has_news, span))
+        self.judge(|model, id, span| model.round(id, self.life.has_news, span))
     }
 
     /// Acts on an error. Always `None`.
@@ -143,7 +143,7 @@ impl Member {
             _ if code == E::FencedMemberEpoch || NO_MEMBER.contains(&code) => {
                 self.lose();
                 if code == E::FencedMemberEpoch {
-                    self.haunt();
+                    self.note_unknown_member();
                 }
             }
             E::GroupMaxSizeReached | E::UnreleasedInstanceId if self.life.who.epoch == 0 => self.disturb(0),

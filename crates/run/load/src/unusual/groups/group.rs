@@ -7,7 +7,7 @@ use protocol::Str;
 use runtime::lock;
 use scenario::timers;
 
-use super::roster::Roster;
+use super::model::GroupModel;
 use crate::unusual::caller::Caller;
 use crate::unusual::offsets::Offsets;
 use crate::unusual::topics::Topic;
@@ -49,7 +49,7 @@ pub struct Group {
     /// When it got its name.
     pub since: u64,
     pub topics: Vec<Topic>,
-    roster: Mutex<Roster>,
+    model: Mutex<GroupModel>,
     /// Whoever sends a request about offsets takes them out meanwhile.
     offsets: Mutex<Option<Offsets>>,
     /// The timeouts of a member lie between this time and its double, in ns.
@@ -64,13 +64,13 @@ impl Group {
     /// Each topic comes with its number of partitions.
     pub fn new(caller: &Caller, topics: &[(Topic, i32)]) -> Self {
         let offsets = Offsets::new(caller, topics.to_vec());
-        let mut roster = Roster::default();
-        roster.partitions = topics.iter().map(|(topic, count)| (topic.name.clone(), *count)).collect();
+        let mut model = GroupModel::default();
+        model.partitions = topics.iter().map(|(topic, count)| (topic.name.clone(), *count)).collect();
         Self {
             name: offsets.group.clone(),
             since: caller.now(),
             topics: topics.iter().map(|(topic, _)| topic.clone()).collect(),
-            roster: Mutex::new(roster),
+            model: Mutex::new(model),
             offsets: Mutex::new(Some(offsets)),
             timeout: timers::ms(caller.scenario(), "group.min.session.timeout.ms").max(600_000_000),
             session: timers::ms(caller.scenario(), "group.consumer.session.timeout.ms"),
@@ -80,19 +80,19 @@ impl Group {
 
     /// A new group with the same topics, which may have grown.
     pub fn successor(&self, caller: &Caller, topics: &[(Topic, i32)]) -> Self {
-        let known = self.roster(|roster| (roster.partitions.clone(), roster.is_growing));
+        let known = self.model(|model| (model.partitions.clone(), model.is_growing));
         let next = Self::new(caller, topics);
-        next.roster(|roster| (roster.partitions, roster.is_growing) = known);
+        next.model(|model| (model.partitions, model.is_growing) = known);
         next
     }
 
-    pub fn roster<R>(&self, f: impl FnOnce(&mut Roster) -> R) -> R {
-        f(&mut lock(&self.roster))
+    pub fn model<R>(&self, f: impl FnOnce(&mut GroupModel) -> R) -> R {
+        f(&mut lock(&self.model))
     }
 
     /// The numbers of partitions that a leader would assign now.
     pub fn counts(&self) -> Vec<i32> {
-        self.roster(|roster| roster.partitions.values().copied().collect())
+        self.model(|model| model.partitions.values().copied().collect())
     }
 
     pub fn take_offsets(&self) -> Option<Offsets> {
@@ -109,7 +109,7 @@ impl Group {
     }
 
     /// How long a member may stay of which nobody knows: a classic one waits for a join, a sync and its session.
-    pub fn ghost_hold(&self) -> u64 {
+    pub fn unknown_member_hold(&self) -> u64 {
         (3 * self.longest()).max(self.session + self.timeout)
     }
 

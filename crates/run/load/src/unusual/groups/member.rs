@@ -10,7 +10,7 @@ use rand::RngExt;
 use runtime::lock;
 
 use super::group::{Group, Subscription};
-use super::roster::{Partitions, Removal, Roster, Seat};
+use super::model::{GroupModel, Membership, Partitions, Removal};
 use crate::unusual::caller::{Caller, Question, To};
 use crate::unusual::verdict::{Span, Verdict, among, default};
 
@@ -27,7 +27,7 @@ const RESOLUTIONS: u64 = 10 * SECOND;
 
 /// What a member will not do when it is next asked to.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
-pub enum Refusal {
+pub enum Omission {
     #[default]
     Nothing,
     /// Join again, or give up partitions.
@@ -50,7 +50,7 @@ pub struct Identity {
 #[derive(Default)]
 pub struct Life {
     pub who: Identity,
-    pub is_seated: bool,
+    pub is_admitted: bool,
     pub session_ms: i32,
     pub rebalance_ms: i32,
     pub subscription: Subscription,
@@ -58,7 +58,7 @@ pub struct Life {
     /// Whether it has to join again, or to send all its fields. While a classic member stalls, it means only that it
     /// has heard of a rebalance.
     pub has_news: bool,
-    pub refusal: Refusal,
+    pub omission: Omission,
     /// Until when it only sends heartbeats.
     pub stalls_until: u64,
     /// Classic: the names of its protocols, whether it has the assignment of its generation, and the numbers of
@@ -99,7 +99,7 @@ impl Member {
     /// Changes what the member asks for.
     pub fn resubscribe(&mut self, by_pattern: bool) {
         self.draw(by_pattern);
-        self.seat(|seat| seat.subscribed = None);
+        self.membership(|membership| membership.subscribed = None);
         self.disturb(0);
     }
 
@@ -130,21 +130,21 @@ impl Member {
     }
 
     pub fn disturb(&self, hold: u64) {
-        self.group.roster(|roster| roster.disturb(self.caller.now(), hold));
+        self.group.model(|model| model.disturb(self.caller.now(), hold));
     }
 
     /// The group may have a member of which nobody knows.
-    pub fn haunt(&self) {
-        self.group.roster(|roster| roster.haunt(self.caller.now(), self.group.ghost_hold()));
+    pub fn note_unknown_member(&self) {
+        self.group.model(|model| model.note_unknown_member(self.caller.now(), self.group.unknown_member_hold()));
     }
 
-    pub fn seat(&self, change: impl FnOnce(&mut Seat)) {
-        self.group.roster(|roster| roster.seats.get_mut(&self.life.who.id).map(change));
+    pub fn membership(&self, change: impl FnOnce(&mut Membership)) {
+        self.group.model(|model| model.members.get_mut(&self.life.who.id).map(change));
     }
 
     /// Judges the last response by the model.
-    pub fn judge(&self, rule: impl FnOnce(&mut Roster, &Str, Span) -> Verdict) -> Option<()> {
-        self.caller.judge(self.group.roster(|roster| rule(roster, &self.life.who.id, self.caller.span)))
+    pub fn judge(&self, rule: impl FnOnce(&mut GroupModel, &Str, Span) -> Verdict) -> Option<()> {
+        self.caller.judge(self.group.model(|model| rule(model, &self.life.who.id, self.caller.span)))
     }
 
     /// Asks the coordinator. Returns a definite response with its code.
@@ -158,7 +158,7 @@ impl Member {
         let definite = response.and_then(|response| Some((self.caller.definite(code_of(&response))?, response)));
         if definite.is_none() {
             // A new coordinator gives a session to every member that its log has.
-            self.haunt();
+            self.note_unknown_member();
         }
         definite
     }
@@ -167,7 +167,7 @@ impl Member {
     pub fn admit(&mut self) -> Option<()> {
         let Life { who, session_ms, rebalance_ms, .. } = &self.life;
         let span = self.caller.span;
-        let seat = Seat {
+        let membership = Membership {
             instance: who.instance.clone(),
             is_classic: who.is_classic,
             session: if who.is_classic { ns_of_ms(*session_ms) } else { self.group.session },
@@ -178,18 +178,18 @@ impl Member {
             unhurried: span.sent,
             ..default()
         };
-        self.life.is_seated = true;
-        self.judge(|roster, id, _| roster.admit(id, seat))
+        self.life.is_admitted = true;
+        self.judge(|model, id, _| model.admit(id, membership))
     }
 
     /// The coordinator has acknowledged the subscription.
     pub fn subscribed(&mut self) {
         let Subscription { topics, pattern, .. } = &self.life.subscription;
         let is_by_name = pattern.as_ref().is_none_or(|it| it.is_empty());
-        self.seat(|seat| {
-            seat.topics = topics.clone();
+        self.membership(|membership| {
+            membership.topics = topics.clone();
             if is_by_name {
-                seat.subscribed.get_or_insert(self.caller.span.heard);
+                membership.subscribed.get_or_insert(self.caller.span.heard);
             }
         });
         self.life.has_news = false;
@@ -197,26 +197,26 @@ impl Member {
 
     pub fn own(&mut self, partitions: Partitions) -> Option<()> {
         self.life.owned = partitions;
-        self.judge(|roster, id, span| roster.grant(id, &self.life.owned, span.heard))
+        self.judge(|model, id, span| model.grant(id, &self.life.owned, span.heard))
     }
 
     pub fn release(&mut self) {
         self.life.owned.clear();
-        self.seat(|seat| seat.owned.clear());
+        self.membership(|membership| membership.owned.clear());
     }
 
     /// The coordinator has told the member that it is none.
     pub fn lose(&mut self) {
-        self.judge(Roster::refused);
-        self.life.is_seated = false;
+        self.judge(GroupModel::refused);
+        self.life.is_admitted = false;
         self.disturb(0);
     }
 
     /// The member ends without a word.
     pub fn vanish(&mut self) {
-        self.group.roster(|roster| roster.seats.remove(&self.life.who.id));
-        self.life.is_seated = false;
-        self.haunt();
+        self.group.model(|model| model.members.remove(&self.life.who.id));
+        self.life.is_admitted = false;
+        self.note_unknown_member();
     }
 
     pub fn is_stalling(&self) -> bool {
@@ -227,13 +227,13 @@ impl Member {
     pub fn stall(&mut self, timeout: u64, claim: Option<&'static str>) {
         let due = self.caller.span.heard + timeout;
         let since = self.caller.span.sent;
-        self.seat(|seat| seat.due = claim.map(|claim| Removal { due, since, claim }));
-        self.life.refusal = Refusal::Nothing;
+        self.membership(|membership| membership.due = claim.map(|claim| Removal { due, since, claim }));
+        self.life.omission = Omission::Nothing;
         self.life.stalls_until = due + 2 * self.group.timeout;
     }
 
     pub fn end_stall(&mut self) {
-        self.seat(|seat| seat.due = None);
+        self.membership(|membership| membership.due = None);
         self.life.stalls_until = 0;
         self.life.has_news = true;
     }

@@ -10,7 +10,7 @@ mod consumer;
 mod group;
 mod invalid;
 mod member;
-mod roster;
+mod model;
 #[cfg(test)]
 mod tests;
 
@@ -45,10 +45,10 @@ pub async fn run(mut caller: Caller) {
             let act = caller.pick(&of_admin);
             admin::act(&mut caller, &group, act).await;
         }
-        if caller.takes_surprise() || caller.one_in(3) {
+        if caller.take_breach() || caller.one_in(3) {
             group = Arc::new(group.successor(&caller, &topics));
         }
-        group.roster(|roster| roster.is_dissolved = false);
+        group.model(|model| model.is_dissolved = false);
     }
 }
 
@@ -59,16 +59,16 @@ fn episode(caller: &mut Caller, group: &Group) -> Episode {
         classic: caller.pick(&[&[true][..], &[true], &[false], &[false], &[true, false], &[true, true, false]]),
         statics: caller.pick(&[&[false][..], &[false, true], &[true]]),
         calm_at,
-        end: calm_at + 2 * group.ghost_hold(),
+        end: calm_at + 2 * group.unknown_member_hold(),
     }
 }
 
 /// Acts until the members leave.
 async fn administer(caller: &mut Caller, group: &Arc<Group>, acts: &[admin::Act]) {
-    while !group.roster(|roster| roster.is_dissolved) && !caller.is_ended() && !caller.is_surprised() {
+    while !group.model(|model| model.is_dissolved) && !caller.is_ended() && !caller.has_breach() {
         caller.pace().await;
         caller.pace().await;
-        let act = if group.roster(|roster| roster.is_growing) && caller.one_in(2) {
+        let act = if group.model(|model| model.is_growing) && caller.one_in(2) {
             admin::Act::Grow
         } else {
             caller.pick(acts)

@@ -4,7 +4,7 @@ use protocol::run_time::SECOND;
 use protocol::{Str, TopicPartition};
 use runtime::surprise::Excuse;
 
-use super::roster::{Partitions, ROUNDS, Removal, Roster, Seat};
+use super::model::{GroupModel, Membership, Partitions, ROUNDS, Removal};
 use crate::unusual::verdict::{Span, claim, default};
 
 fn at(ms: u64) -> Span {
@@ -17,59 +17,60 @@ fn partitions(indexes: &[i32]) -> Partitions {
 }
 
 /// Two members of KIP-848 with sessions that end at 3 s, and a topic with four partitions.
-fn two() -> (Roster, [Str; 2]) {
-    let mut roster = Roster::default();
-    roster.partitions.insert("t".into(), 4);
-    let seat = Seat { session: 3 * SECOND, rebalance: 9 * SECOND, topics: ["t".into()].into(), ..default() };
+fn two() -> (GroupModel, [Str; 2]) {
+    let mut model = GroupModel::default();
+    model.partitions.insert("t".into(), 4);
+    let membership =
+        Membership { session: 3 * SECOND, rebalance: 9 * SECOND, topics: ["t".into()].into(), ..default() };
     for id in ["a", "b"] {
-        roster.admit(&id.into(), Seat { instance: Some(id.into()), ..seat.clone() }).unwrap();
+        model.admit(&id.into(), Membership { instance: Some(id.into()), ..membership.clone() }).unwrap();
     }
-    (roster, ["a".into(), "b".into()])
+    (model, ["a".into(), "b".into()])
 }
 
 #[test]
 fn a_member_keeps_its_place_and_its_partitions_for_a_session() {
     for (ms, is_certain) in [(2_999, true), (3_000, false)] {
-        let (mut roster, [a, b]) = two();
-        roster.grant(&a, &partitions(&[0, 1]), 0).unwrap();
-        assert_eq!(roster.grant(&b, &partitions(&[1]), at(ms).heard).is_err(), is_certain);
-        assert_eq!(roster.found_empty(true, at(ms)).is_err(), is_certain);
-        assert_eq!(roster.refused(&a, at(ms)).is_err(), is_certain);
-        let twin = Seat { instance: Some(b), admitted: at(ms), ..default() };
-        assert_eq!(roster.admit(&"c".into(), twin).is_err(), is_certain);
+        let (mut model, [a, b]) = two();
+        model.grant(&a, &partitions(&[0, 1]), 0).unwrap();
+        assert_eq!(model.grant(&b, &partitions(&[1]), at(ms).heard).is_err(), is_certain);
+        assert_eq!(model.found_empty(true, at(ms)).is_err(), is_certain);
+        assert_eq!(model.refused(&a, at(ms)).is_err(), is_certain);
+        let twin = Membership { instance: Some(b), admitted: at(ms), ..default() };
+        assert_eq!(model.admit(&"c".into(), twin).is_err(), is_certain);
     }
 }
 
 #[test]
 fn a_static_member_inherits_from_an_id_that_does_not_show_its_instance() {
-    let (mut roster, [a, b]) = two();
-    roster.give(7, &a, protocol::Bytes::new());
+    let (mut model, [a, b]) = two();
+    model.give(7, &a, protocol::Bytes::new());
     let heir = Str::from("c");
-    roster.admit(&heir, Seat { instance: Some(a), is_classic: true, ..default() }).unwrap();
-    assert!(roster.has_given(7, &heir));
-    assert!(!roster.has_given(8, &heir) && !roster.has_given(7, &b));
+    model.admit(&heir, Membership { instance: Some(a), is_classic: true, ..default() }).unwrap();
+    assert!(model.has_given(7, &heir));
+    assert!(!model.has_given(8, &heir) && !model.has_given(7, &b));
 }
 
 #[test]
 fn a_member_that_is_gone_or_due_is_not_accepted() {
-    let (mut roster, [a, b]) = two();
-    roster.left(&a, at(500));
-    assert!(roster.is_present(&a, at(499)).is_ok());
-    assert!(roster.is_present(&a, at(500)).is_err());
-    roster.seats.get_mut(&b).unwrap().due = Some(Removal { due: SECOND, since: 0, claim: "it stays" });
-    assert_eq!(claim(roster.accepted(&b, at(1_100))), None);
-    assert_eq!(claim(roster.accepted(&b, at(1_101))), Some("it stays"));
+    let (mut model, [a, b]) = two();
+    model.left(&a, at(500));
+    assert!(model.is_present(&a, at(499)).is_ok());
+    assert!(model.is_present(&a, at(500)).is_err());
+    model.members.get_mut(&b).unwrap().due = Some(Removal { due: SECOND, since: 0, claim: "it stays" });
+    assert_eq!(claim(model.accepted(&b, at(1_100))), None);
+    assert_eq!(claim(model.accepted(&b, at(1_101))), Some("it stays"));
 }
 
 #[test]
 fn a_group_is_judged_once_all_members_have_had_their_rounds() {
     let settled = |of_a: &[i32], of_b: &[i32], hold: u64| {
-        let (mut roster, [a, b]) = two();
-        roster.grant(&a, &partitions(of_a), 0).unwrap();
-        roster.grant(&b, &partitions(of_b), 0).unwrap();
-        roster.disturb(0, hold);
+        let (mut model, [a, b]) = two();
+        model.grant(&a, &partitions(of_a), 0).unwrap();
+        model.grant(&b, &partitions(of_b), 0).unwrap();
+        model.disturb(0, hold);
         let mut rounds = (1..=u64::from(ROUNDS)).flat_map(|ms| [(&a, ms), (&b, ms)]);
-        claim(rounds.try_for_each(|(id, ms)| roster.round(id, false, at(ms))))
+        claim(rounds.try_for_each(|(id, ms)| model.round(id, false, at(ms))))
     };
     assert_eq!(settled(&[0, 1], &[2, 3], 0), None);
     assert_eq!(settled(&[0, 1], &[2], 0), Some("a group has settled without an owner for a partition"));
@@ -79,20 +80,20 @@ fn a_group_is_judged_once_all_members_have_had_their_rounds() {
 
 #[test]
 fn only_its_own_refusal_by_a_full_group_explains_the_loss_of_a_member() {
-    let (mut roster, [a, b]) = two();
-    let excuses = roster.refused(&a, at(1)).unwrap_err().excuses;
+    let (mut model, [a, b]) = two();
+    let excuses = model.refused(&a, at(1)).unwrap_err().excuses;
     assert!(excuses.contains(&Excuse::turned_away(&a)) && !excuses.contains(&Excuse::turned_away(&b)));
 }
 
 #[test]
 fn a_loss_excuses_only_an_assignment_that_the_coordinator_may_have_made() {
     for (is_classic, has_given) in [(false, false), (true, false), (false, true)] {
-        let (mut roster, [a, _]) = two();
-        roster.enter(is_classic, SECOND);
+        let (mut model, [a, _]) = two();
+        model.enter(is_classic, SECOND);
         if has_given {
-            roster.give(7, &a, "given".into());
+            model.give(7, &a, "given".into());
         }
-        let breach = roster.synced(7, &a, &"other".into()).unwrap_err();
+        let breach = model.synced(7, &a, &"other".into()).unwrap_err();
         assert_eq!(breach.excuses.contains(&Excuse::Loss), !is_classic && !has_given);
     }
 }

@@ -1,6 +1,6 @@
 //! Commits, fetches and deletes the offsets of one group, with requests that are invalid in part.
 
-mod book;
+mod model;
 
 use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use protocol::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
@@ -15,8 +15,8 @@ use scenario::timers;
 use super::caller::{Caller, To, UNKNOWN};
 use super::topics::{NO_PARTITION, Topic};
 use super::verdict::{default, demand};
-use book::Book;
-pub use book::Stored;
+use model::OffsetModel;
+pub use model::Stored;
 
 /// One partition of a commit.
 pub struct Part {
@@ -33,7 +33,7 @@ pub struct Offsets {
     pub group: Str,
     /// Each topic with its first number of partitions.
     pub topics: Vec<(Topic, i32)>,
-    pub book: Book,
+    pub model: OffsetModel,
     /// The longest metadata that may be committed.
     metadata_max: usize,
 }
@@ -41,7 +41,7 @@ pub struct Offsets {
 impl Offsets {
     pub fn new(caller: &Caller, topics: Vec<(Topic, i32)>) -> Self {
         let metadata_max = timers::number(caller.scenario(), "offset.metadata.max.bytes").clamp(0, 30_000);
-        Self { group: caller.new_name("group"), topics, book: default(), metadata_max: metadata_max as usize }
+        Self { group: caller.new_name("group"), topics, model: default(), metadata_max: metadata_max as usize }
     }
 
     /// The partitions of a commit. The first one is valid.
@@ -115,7 +115,7 @@ impl Offsets {
         for part in parts.into_iter().filter(|part| part.is_valid && code.is_none_or(ErrorCode::is_ok)) {
             let partition = topic.partition(part.index);
             let leader_epoch = if caller.version >= 6 { part.stored.leader_epoch } else { Some(-1) };
-            self.book.write(&partition, Some(Stored { leader_epoch, ..part.stored }), code.is_some(), sent);
+            self.model.write(&partition, Some(Stored { leader_epoch, ..part.stored }), code.is_some(), sent);
         }
         code
     }
@@ -141,9 +141,9 @@ impl Offsets {
             let stored = found.map(|(_, _, stored)| stored).filter(|stored| stored.offset != -1);
             let partition = topic.partition(index);
             caller.judge(if require_stable {
-                self.book.read(&partition, stored)
+                self.model.read(&partition, stored)
             } else {
-                self.book.read_unstable(&partition, stored, caller.span.sent)
+                self.model.read_unstable(&partition, stored, caller.span.sent)
             })?;
         }
         Some((topic.name, unstable))
@@ -225,7 +225,7 @@ impl Offsets {
         let own = response
             .and_then(|response| caller.only(response.results.into_iter().filter(|it| it.group_id == self.group)));
         let code = own.and_then(|own| caller.definite(own.error_code));
-        self.deleted(caller, &self.book.partitions(), code, sent)
+        self.deleted(caller, &self.model.partitions(), code, sent)
     }
 
     fn deleted(
@@ -237,9 +237,9 @@ impl Offsets {
     ) -> Option<ErrorCode> {
         for partition in partitions {
             match code {
-                None | Some(ErrorCode::None) => self.book.write(partition, None, code.is_some(), sent),
+                None | Some(ErrorCode::None) => self.model.write(partition, None, code.is_some(), sent),
                 // A group that is not found has no offsets.
-                Some(ErrorCode::GroupIdNotFound) => caller.judge(self.book.read(partition, None))?,
+                Some(ErrorCode::GroupIdNotFound) => caller.judge(self.model.read(partition, None))?,
                 Some(_) => {}
             }
         }

@@ -1,11 +1,11 @@
 //! A client that writes and reads a topic with two partitions in all ways that the protocol has, right and wrong.
 
 mod fetch;
+mod invalid;
 mod log;
 mod offsets;
 mod partition;
 mod produce;
-mod spoil;
 
 use protocol::batch::TimestampType;
 use rand::RngExt;
@@ -22,7 +22,7 @@ const CHASE: (u32, u64) = (3, 10_000_000);
 #[derive(Clone, Copy)]
 enum Act {
     Produce,
-    ProduceBesideSpoilt,
+    ProduceBesideInvalid,
     ProduceOddly,
     InOrder,
     Pipeline,
@@ -43,7 +43,7 @@ enum Act {
 
 const ACTS: &[Act] = &[
     Act::Produce,
-    Act::ProduceBesideSpoilt,
+    Act::ProduceBesideInvalid,
     Act::ProduceOddly,
     Act::Pipeline,
     Act::Repeat,
@@ -71,7 +71,7 @@ pub async fn run(mut caller: Caller) {
     };
     let codec =
         if caller.one_in(3) { caller.pick(&["uncompressed", "gzip", "snappy", "lz4", "zstd"]) } else { "producer" };
-    let batch_max = spoil::BATCH_MAX.to_string();
+    let batch_max = invalid::BATCH_MAX.to_string();
     let configs = [("message.timestamp.type", word), ("compression.type", codec), ("max.message.bytes", &batch_max)];
     let Some(topic) = topics::create(&mut caller, "records", 2, &configs).await else { return };
     let mut partitions = [0, 1].map(|index| Partition {
@@ -96,7 +96,7 @@ pub async fn run(mut caller: Caller) {
             partitions[0].list_offsets(&mut caller, false).await;
             caller.sleep(CHASE.1).await;
         }
-        if caller.takes_surprise() {
+        if caller.take_breach() {
             for partition in &mut partitions {
                 partition.log = partition.log.anew(caller.now());
                 partition.writer = None;
@@ -115,7 +115,7 @@ async fn carry_out(
     let [partition, other] = partitions;
     match act {
         Act::Produce => partition.produce_beside(caller, None).await,
-        Act::ProduceBesideSpoilt => partition.produce_beside(caller, Some(other)).await,
+        Act::ProduceBesideInvalid => partition.produce_beside(caller, Some(other)).await,
         Act::ProduceOddly => partition.produce_oddly(caller).await,
         Act::InOrder => partition.produce_in_order(caller, 1).await,
         Act::Pipeline => {

@@ -6,8 +6,8 @@ use protocol::{ErrorCode, Timestamp};
 use rand::RngExt;
 use runtime::surprise::Excuse;
 
+use super::invalid::{invalid_records, with_header};
 use super::partition::{Acknowledged, Partition, Writer};
-use super::spoil::{spoilt, with_header};
 use crate::unusual::batches::{self, Part, Producer, produce, produced, versions_for};
 use crate::unusual::caller::{Caller, To, UNKNOWN};
 use crate::unusual::topics::{NO_PARTITION, Topic};
@@ -22,7 +22,7 @@ impl Partition {
         batches::batch(caller, numbers, producer, false)
     }
 
-    /// Sends a valid batch without a producer. Beside it stand unknown partitions, or spoilt records for `other`.
+    /// Sends a valid batch without a producer. Beside it stand unknown partitions, or invalid records for `other`.
     pub async fn produce_beside(&mut self, caller: &mut Caller, mut other: Option<&mut Self>) -> Option<()> {
         let batch = self.batch(caller, None);
         let mut records = batch.bytes.clone();
@@ -36,7 +36,7 @@ impl Partition {
         if let Some(other) = &mut other {
             let number = other.numbers(1).start;
             other.log.refuse(number);
-            let (records, error) = spoilt(caller, number, self.timestamps);
+            let (records, error) = invalid_records(caller, number, self.timestamps);
             parts.insert(caller.rng.random_range(0..2), Part::new(&self.topic, other.index, records));
             refusals.push((&self.topic, other.index, vec![error]));
         }

@@ -4,8 +4,8 @@ use protocol::ErrorCode;
 use rand::RngExt;
 use runtime::surprise::Excuse;
 
-use super::ledger::Fate;
 use super::losses;
+use super::model::TransactionOutcome;
 use super::producer::{Identity, Open, Transactor};
 use crate::unusual::batches::{Producer, produced};
 use crate::unusual::caller::To;
@@ -115,7 +115,7 @@ impl Transactor {
         let first = open.joined.insert(partition, open.joined[&partition] + depth)?;
         let mut pending = Vec::new();
         for sequence in first..first + depth {
-            let number = self.ledger.number(open.number);
+            let number = self.model.number(open.number);
             let producer = Producer { id: self.identity.0, epoch: self.identity.1, sequence };
             let (versions, request) = self.batch(partition, number, producer, true);
             pending.push((number, self.caller.post(node, versions, request).await?));
@@ -144,7 +144,7 @@ impl Transactor {
             let verdict = self.positions[usize::try_from(partition).ok()?].written(result.base_offset);
             let excuse = losses::old_offset(self.identity, open, partition, result.base_offset);
             self.caller.judge(verdict.or_after(excuse.as_slice()))?;
-            self.ledger.acknowledged(partition, result.base_offset, number);
+            self.model.acknowledged(partition, result.base_offset, number);
             open.written.insert(partition);
         }
         if has_gap { None } else { Some(()) }
@@ -164,9 +164,10 @@ impl Transactor {
 
     /// The producer has asked for a commit, which is certain or may have happened.
     pub fn decide(&mut self, open: &Open, is_certain: bool) {
-        self.ledger.decide(open.number, if is_certain { Fate::Committed } else { Fate::Unknown });
+        self.model
+            .decide(open.number, if is_certain { TransactionOutcome::Committed } else { TransactionOutcome::Unknown });
         for (partition, stored) in &open.offsets {
-            self.offsets.book.write(partition, Some(stored.clone()), is_certain, open.began);
+            self.offsets.model.write(partition, Some(stored.clone()), is_certain, open.began);
         }
     }
 

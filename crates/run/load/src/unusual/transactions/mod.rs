@@ -4,10 +4,10 @@
 //! In version 1 it takes a new epoch for each transaction, since a late marker could otherwise end the next one.
 
 mod course;
-mod ledger;
-mod looks;
 mod losses;
+mod model;
 mod producer;
+mod reads;
 mod wrong;
 
 use protocol::ErrorCode;
@@ -66,7 +66,7 @@ pub async fn run(mut caller: Caller) {
         offsets: Offsets::new(&caller, vec![(topic.clone(), 2)]),
         caller,
         topic,
-        ledger: default(),
+        model: default(),
         identity: NO_IDENTITY,
         since: 0,
         is_version_2: false,
@@ -90,11 +90,11 @@ pub async fn run(mut caller: Caller) {
 }
 
 impl Transactor {
-    /// Takes a new epoch, with a new protocol and timeout. After a surprise it forgets what it knew.
+    /// Takes a new epoch, with a new protocol and timeout. After an unexpected response it forgets what it knew.
     async fn renew(&mut self, is_known: bool) -> Option<()> {
-        if self.caller.takes_surprise() {
+        if self.caller.take_breach() {
             self.offsets = Offsets::new(&self.caller, vec![(self.topic.clone(), 2)]);
-            self.ledger.forget();
+            self.model.forget();
             self.identity = NO_IDENTITY;
             self.since = self.caller.now();
         }
@@ -129,7 +129,7 @@ impl Transactor {
 
     async fn transact(&mut self, acts: &[Act]) -> Option<()> {
         let began = self.caller.now();
-        let mut open = Open { number: self.ledger.begin(began), began, ..default() };
+        let mut open = Open { number: self.model.begin(began), began, ..default() };
         for _ in 0..self.caller.rng.random_range(1..=6) {
             let act = self.caller.pick(acts);
             self.act(&mut open, act).await?;
@@ -171,7 +171,7 @@ impl Transactor {
             Act::Describe => self.describe(open).await,
             _ => return self.write(open, 1).await,
         };
-        if self.caller.is_surprised() { None } else { Some(()) }
+        if self.caller.has_breach() { None } else { Some(()) }
     }
 
     /// Of two offsets the one with the later record counts, whenever its transaction ends.
@@ -188,7 +188,7 @@ impl Transactor {
             &[ErrorCode::None, ErrorCode::GroupIdNotFound],
             "an offset of a group without members cannot be changed",
         )?;
-        open.offsets.retain(|partition, _| !self.offsets.book.is_written_since(partition, sent));
+        open.offsets.retain(|partition, _| !self.offsets.model.is_written_since(partition, sent));
         Some(())
     }
 }

@@ -11,7 +11,7 @@ use protocol::messages::{
 };
 use protocol::{ErrorCode, Str, TopicPartition};
 
-use super::ledger::{Ledger, Position};
+use super::model::{Position, TransactionModel};
 use crate::unusual::batches::{self, Part, Producer, produce};
 use crate::unusual::caller::{Caller, To};
 use crate::unusual::offsets::{Offsets, Part, Stored};
@@ -24,7 +24,7 @@ pub type Identity = (i64, i16);
 /// A transaction that the producer has begun.
 #[derive(Default)]
 pub struct Open {
-    /// Its number in the ledger.
+    /// Its number in the model.
     pub number: usize,
     /// When its first request was about to be sent.
     pub began: u64,
@@ -42,7 +42,7 @@ pub struct Transactor {
     pub topic: Topic,
     pub id: Str,
     pub offsets: Offsets,
-    pub ledger: Ledger,
+    pub model: TransactionModel,
     /// What the coordinator has given it last, and when it asked for that.
     pub identity: Identity,
     pub since: u64,

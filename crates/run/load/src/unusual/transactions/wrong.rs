@@ -54,11 +54,11 @@ impl Transactor {
         self.caller.judge(verdict.unless(COMMITTED, self.since).or_after(excuse.as_slice()))
     }
 
-    /// Sends a batch that belongs to no transaction of the ledger, so that no consumer may ever return it.
+    /// Sends a batch that belongs to no transaction of the model, so that no consumer may ever return it.
     async fn write_stray(&mut self, partition: i32, producer: Producer, is_transactional: bool) -> Option<ErrorCode> {
-        let stray = self.ledger.begin(self.since);
+        let stray = self.model.begin(self.since);
         // A late batch without a transaction may find none open, and is written then.
-        let number = if is_transactional { self.ledger.number(stray) } else { u64::MAX - 1 };
+        let number = if is_transactional { self.model.number(stray) } else { u64::MAX - 1 };
         let (versions, request) = self.batch(partition, number, producer, is_transactional);
         let response = self.caller.ask_in(To::Leader(&self.topic.name, partition), versions, request).await?;
         self.caller.definite(produced(&self.caller, &response, &self.topic, partition)?.error_code)

@@ -24,7 +24,7 @@ pub async fn run(mut caller: Caller) {
         if let Some((code, permitted)) = ask(&mut caller, &topic).await {
             caller.expect(code, &permitted, CLAIM);
         }
-        caller.takes_surprise();
+        caller.take_breach();
     }
 }
 

@@ -18,8 +18,8 @@ pub fn with_header(batch: &Batch, change: impl FnOnce(&mut BatchHeader)) -> Chun
     join(&header)
 }
 
-/// Spoilt records with one record of this number, and the error that they get.
-pub fn spoilt(caller: &mut Caller, number: u64, timestamps: TimestampType) -> (Option<Chunks>, ErrorCode) {
+/// Invalid records with one record of this number, and the error that they get.
+pub fn invalid_records(caller: &mut Caller, number: u64, timestamps: TimestampType) -> (Option<Chunks>, ErrorCode) {
     use ErrorCode as E;
     const YEAR_MS: i64 = 365 * 24 * 3_600_000;
     let now = caller.cluster().env().now().wall.0;

@@ -10,7 +10,7 @@ use crate::unusual::verdict::{COMMITTED, Unless, Verdict, demand, same};
 const WITHIN: u32 = 16;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Fate {
+pub enum TransactionOutcome {
     /// Its producer has not asked for a commit.
     Uncommitted,
     Committed,
@@ -44,24 +44,24 @@ impl Position {
 }
 
 #[derive(Default)]
-pub struct Ledger {
+pub struct TransactionModel {
     /// Each transaction with the time at which it began.
-    transactions: Vec<(Fate, u64)>,
+    transactions: Vec<(TransactionOutcome, u64)>,
     /// The number of the last record.
     numbered: u64,
     /// The acknowledged records that have not been read, by partition and offset.
     unread: BTreeMap<(i32, i64), u64>,
 }
 
-impl Ledger {
+impl TransactionModel {
     /// Begins a transaction, and returns its number.
     pub fn begin(&mut self, now: u64) -> usize {
-        self.transactions.push((Fate::Uncommitted, now));
+        self.transactions.push((TransactionOutcome::Uncommitted, now));
         self.transactions.len() - 1
     }
 
-    pub fn decide(&mut self, transaction: usize, fate: Fate) {
-        self.transactions[transaction].0 = fate;
+    pub fn decide(&mut self, transaction: usize, outcome: TransactionOutcome) {
+        self.transactions[transaction].0 = outcome;
     }
 
     /// The number for a new record of a transaction.
@@ -74,7 +74,7 @@ impl Ledger {
         self.unread.insert((partition, offset), number);
     }
 
-    /// After a surprise nothing is known of the transactions so far.
+    /// After an unexpected response nothing is known of the transactions so far.
     pub fn forget(&mut self) {
         self.unread.clear();
         for (_, began) in &mut self.transactions {
@@ -86,18 +86,21 @@ impl Ledger {
     pub fn read(&mut self, partition: i32, offset: i64, number: u64, is_returned: bool) -> Verdict {
         let acknowledged = self.unread.remove(&(partition, offset)).unwrap_or(number);
         let known = usize::try_from(number >> WITHIN).ok().and_then(|at| self.transactions.get_mut(at));
-        let Some((fate, began)) = known.filter(|(_, began)| *began > 0) else { return Ok(()) };
+        let Some((outcome, began)) = known.filter(|(_, began)| *began > 0) else { return Ok(()) };
         same(&number, &acknowledged, "an offset has another record than was acknowledged").unless(COMMITTED, *began)?;
-        if *fate == Fate::Unknown {
-            *fate = if is_returned { Fate::Committed } else { Fate::Uncommitted };
+        if *outcome == TransactionOutcome::Unknown {
+            *outcome = if is_returned { TransactionOutcome::Committed } else { TransactionOutcome::Uncommitted };
         }
         let claim = if is_returned {
             "a record is visible that was not committed"
         } else {
             "a record of a committed transaction is aborted"
         };
-        let verdict =
-            demand(is_returned == (*fate == Fate::Committed), claim, format_args!("offset {offset} as {fate:?}"));
+        let verdict = demand(
+            is_returned == (*outcome == TransactionOutcome::Committed),
+            claim,
+            format_args!("offset {offset} as {outcome:?}"),
+        );
         verdict.unless(COMMITTED, *began)
     }
 
@@ -118,19 +121,19 @@ mod tests {
 
     #[test]
     fn a_transaction_is_visible_as_a_whole_and_only_if_it_may_be_committed() {
-        let reads = |fate, are_returned: [bool; 2]| {
-            let mut ledger = Ledger::default();
-            let transaction = ledger.begin(1);
-            ledger.decide(transaction, fate);
+        let reads = |outcome, are_returned: [bool; 2]| {
+            let mut model = TransactionModel::default();
+            let transaction = model.begin(1);
+            model.decide(transaction, outcome);
             are_returned.into_iter().all(|is_returned| {
-                let number = ledger.number(transaction);
-                ledger.read(0, 5, number, is_returned).is_ok()
+                let number = model.number(transaction);
+                model.read(0, 5, number, is_returned).is_ok()
             })
         };
         let seen = [[true, true], [true, false], [false, true], [false, false]];
-        assert_eq!(seen.map(|seen| reads(Fate::Committed, seen)), [true, false, false, false]);
-        assert_eq!(seen.map(|seen| reads(Fate::Uncommitted, seen)), [false, false, false, true]);
-        assert_eq!(seen.map(|seen| reads(Fate::Unknown, seen)), [true, false, false, true]);
+        assert_eq!(seen.map(|seen| reads(TransactionOutcome::Committed, seen)), [true, false, false, false]);
+        assert_eq!(seen.map(|seen| reads(TransactionOutcome::Uncommitted, seen)), [false, false, false, true]);
+        assert_eq!(seen.map(|seen| reads(TransactionOutcome::Unknown, seen)), [true, false, false, true]);
     }
 
     #[test]
@@ -145,12 +148,12 @@ mod tests {
 
     #[test]
     fn an_acknowledged_record_must_be_read() {
-        let mut ledger = Ledger::default();
-        let transaction = ledger.begin(1);
-        let number = ledger.number(transaction);
-        ledger.acknowledged(0, 5, number);
-        assert_eq!([5, 6].map(|end| ledger.has_read(0, end).is_ok()), [true, false]);
-        ledger.read(0, 5, number, false).unwrap();
-        assert!(ledger.has_read(0, 6).is_ok());
+        let mut model = TransactionModel::default();
+        let transaction = model.begin(1);
+        let number = model.number(transaction);
+        model.acknowledged(0, 5, number);
+        assert_eq!([5, 6].map(|end| model.has_read(0, end).is_ok()), [true, false]);
+        model.read(0, 5, number, false).unwrap();
+        assert!(model.has_read(0, 6).is_ok());
     }
 }

@@ -68,7 +68,7 @@ struct Place {
     stalls: Vec<(u64, u64)>,
 }
 
-pub(super) struct Ledger {
+pub(super) struct Tally {
     pub counts: Counts,
     pub seen: Seen,
     partitions: Vec<Partition>,
@@ -80,7 +80,7 @@ pub(super) struct Ledger {
     pub closed_at: Option<u64>,
 }
 
-impl Ledger {
+impl Tally {
     pub(super) fn new(counts: Counts, partitions: Vec<TopicPartition>) -> Self {
         let state = |partition: &TopicPartition| {
             let readers = counts.readers.iter().enumerate().filter(|(_, it)| partition.topic == it.topic.as_str());

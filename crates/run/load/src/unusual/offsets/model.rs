@@ -33,9 +33,9 @@ struct Register {
 }
 
 #[derive(Default)]
-pub struct Book(BTreeMap<TopicPartition, Register>);
+pub struct OffsetModel(BTreeMap<TopicPartition, Register>);
 
-impl Book {
+impl OffsetModel {
     fn register(&mut self, partition: &TopicPartition) -> &mut Register {
         self.0.entry(partition.clone()).or_insert_with(|| Register { values: vec![None], ..default() })
     }
@@ -96,28 +96,28 @@ mod tests {
     #[test]
     fn a_missing_offset_proves_a_deletion_unless_its_leader_was_behind() {
         let partition = TopicPartition::new("t", 0);
-        let mut book = Book::default();
-        book.write(&partition, stored(1), true, 0);
-        book.write(&partition, stored(2), true, 0);
-        book.write(&partition, None, false, 0);
-        book.read_unstable(&partition, None, 7).unwrap();
-        let excuses = [1, 2].map(|got| book.read(&partition, stored(got).as_ref()).unwrap_err().excuses);
+        let mut model = OffsetModel::default();
+        model.write(&partition, stored(1), true, 0);
+        model.write(&partition, stored(2), true, 0);
+        model.write(&partition, None, false, 0);
+        model.read_unstable(&partition, None, 7).unwrap();
+        let excuses = [1, 2].map(|got| model.read(&partition, stored(got).as_ref()).unwrap_err().excuses);
         assert_eq!(excuses.map(|it| it.contains(&Excuse::NewLeaderEarlier { sent_ns: 7 })), [false, true]);
     }
 
     #[test]
     fn an_uncertain_commit_may_appear_and_then_stays() {
         let partition = TopicPartition::new("t", 0);
-        let mut book = Book::default();
-        assert!(book.read(&partition, stored(1).as_ref()).is_err());
-        book.write(&partition, stored(1), true, 0);
-        book.write(&partition, stored(2), false, 0);
-        let reads = [None, stored(1), stored(2), stored(1)].map(|got| book.read(&partition, got.as_ref()).is_ok());
+        let mut model = OffsetModel::default();
+        assert!(model.read(&partition, stored(1).as_ref()).is_err());
+        model.write(&partition, stored(1), true, 0);
+        model.write(&partition, stored(2), false, 0);
+        let reads = [None, stored(1), stored(2), stored(1)].map(|got| model.read(&partition, got.as_ref()).is_ok());
         assert_eq!(reads, [false, true, true, false]);
         let with_epoch = |leader_epoch| stored(2).map(|it| Stored { leader_epoch, ..it });
-        assert!(book.read(&partition, with_epoch(None).as_ref()).is_ok());
-        assert!(book.read(&partition, with_epoch(Some(-1)).as_ref()).is_err());
-        book.write(&partition, None, true, 0);
-        assert!(book.read(&partition, stored(2).as_ref()).is_err());
+        assert!(model.read(&partition, with_epoch(None).as_ref()).is_ok());
+        assert!(model.read(&partition, with_epoch(Some(-1)).as_ref()).is_err());
+        model.write(&partition, None, true, 0);
+        assert!(model.read(&partition, stored(2).as_ref()).is_err());
     }
 }

@@ -31,8 +31,8 @@ pub struct Removal {
 
 /// A member that its coordinator has admitted.
 #[derive(Clone, Default, Debug)]
-pub struct Seat {
-    /// Its member id, which [`Roster::admit`] sets.
+pub struct Membership {
+    /// Its member id, which [`GroupModel::admit`] sets.
     pub id: Str,
     pub instance: Option<Str>,
     pub is_classic: bool,
@@ -53,14 +53,14 @@ pub struct Seat {
     /// Since when the coordinator certainly knows these topics by their names.
     pub subscribed: Option<u64>,
     /// Whether it has the assignment of a former member with its instance id, which may have had other topics.
-    pub is_heir: bool,
+    pub has_inherited: bool,
     pub owned: Partitions,
     /// Its heartbeats since the last disturbance, and whether the last one demanded something of it.
     pub rounds: u32,
     pub is_hurried: bool,
 }
 
-impl Seat {
+impl Membership {
     fn is_certain_at(&self, time: u64) -> bool {
         !self.is_doubtful && time < (self.renewed + self.session).min(self.unhurried + self.rebalance)
     }
@@ -77,8 +77,8 @@ impl Seat {
 }
 
 #[derive(Default)]
-pub struct Roster {
-    pub seats: BTreeMap<Str, Seat>,
+pub struct GroupModel {
+    pub members: BTreeMap<Str, Membership>,
     /// The ids that have left or were replaced: the request that proves it, and whether the log has that.
     gone: BTreeMap<Str, (Span, bool)>,
     /// Of each classic member that has left since the group was settled or empty: when, and its session timeout.
@@ -101,14 +101,14 @@ pub struct Roster {
     /// Whether the group has settled since.
     pub is_settled: bool,
     /// When the group may last have got a member of which nobody knows, and how long one coordinator keeps it.
-    haunted: Option<(u64, u64)>,
+    unknown_member: Option<(u64, u64)>,
     /// Whether a topic may have a partition that is not in `partitions`.
     pub is_growing: bool,
     /// Whether the members are to leave.
     pub is_dissolved: bool,
 }
 
-impl Roster {
+impl GroupModel {
     pub fn is_mixed(&self) -> bool {
         self.protocols.len() > 1
     }
@@ -119,14 +119,14 @@ impl Roster {
         self.hold = if now < self.disturbed + self.hold { self.hold.max(hold) } else { hold };
         self.disturbed = now;
         self.is_settled = false;
-        for seat in self.seats.values_mut() {
-            seat.rounds = 0;
+        for membership in self.members.values_mut() {
+            membership.rounds = 0;
         }
     }
 
     /// The group may have a member of which nobody knows, for `hold` more.
-    pub fn haunt(&mut self, now: u64, hold: u64) {
-        self.haunted = Some((now, hold));
+    pub fn note_unknown_member(&mut self, now: u64, hold: u64) {
+        self.unknown_member = Some((now, hold));
         self.disturb(now, hold);
     }
 
@@ -140,28 +140,34 @@ impl Roster {
     }
 
     /// A member has joined. It replaces the one that had its instance id.
-    pub fn admit(&mut self, id: &Str, seat: Seat) -> Verdict {
-        let is_replaced =
-            |other: &Str, old: &Seat| other != id && old.instance.is_some() && old.instance == seat.instance;
-        let replaced = self.seats.iter().find(|(other, old)| is_replaced(other, old)).map(|(other, _)| other.clone());
-        if let Some((other, old)) = replaced.and_then(|other| self.seats.remove_entry(&other)) {
-            let is_held = !old.is_classic && !seat.is_classic && old.is_certain_at(seat.admitted.heard);
+    pub fn admit(&mut self, id: &Str, membership: Membership) -> Verdict {
+        let is_replaced = |other: &Str, old: &Membership| {
+            other != id && old.instance.is_some() && old.instance == membership.instance
+        };
+        let replaced = self.members.iter().find(|(other, old)| is_replaced(other, old)).map(|(other, _)| other.clone());
+        if let Some((other, old)) = replaced.and_then(|other| self.members.remove_entry(&other)) {
+            let is_held = !old.is_classic && !membership.is_classic && old.is_certain_at(membership.admitted.heard);
             let claim = "a member took an instance id that another one has not released";
             let verdict = demand(!is_held, claim, format_args!("UNRELEASED_INSTANCE_ID: {other} has it"));
-            old.unless_moved(seat.admitted.heard, verdict)?;
-            self.gone.insert(other, (seat.admitted, seat.is_durable));
+            old.unless_moved(membership.admitted.heard, verdict)?;
+            self.gone.insert(other, (membership.admitted, membership.is_durable));
         }
         self.gone.remove(id);
-        self.instances.extend(seat.instance.clone().map(|instance| (id.clone(), instance)));
-        self.seats.insert(id.clone(), Seat { id: id.clone(), ..seat });
+        self.instances.extend(membership.instance.clone().map(|instance| (id.clone(), instance)));
+        self.members.insert(id.clone(), Membership { id: id.clone(), ..membership });
         Ok(())
     }
 
     /// A member's request to leave was acknowledged. A classic group writes that only with its next assignment.
     pub fn left(&mut self, id: &Str, span: Span) {
-        let seat = self.seats.remove(id);
-        self.unwritten.extend(seat.iter().filter(|seat| seat.is_classic).map(|seat| (span.sent, seat.session)));
-        let is_durable = seat.is_some_and(|seat| !seat.is_classic);
+        let membership = self.members.remove(id);
+        self.unwritten.extend(
+            membership
+                .iter()
+                .filter(|membership| membership.is_classic)
+                .map(|membership| (span.sent, membership.session)),
+        );
+        let is_durable = membership.is_some_and(|membership| !membership.is_classic);
         self.gone.insert(id.clone(), (span, is_durable));
     }
 
@@ -181,58 +187,61 @@ impl Roster {
 
     /// The coordinator has accepted a request of a member.
     pub fn accepted(&self, id: &Str, span: Span) -> Verdict {
-        let Some(seat) = self.seats.get(id) else { return Ok(()) };
-        let Some(Removal { due, since, claim }) = seat.due else { return Ok(()) };
+        let Some(membership) = self.members.get(id) else { return Ok(()) };
+        let Some(Removal { due, since, claim }) = membership.due else { return Ok(()) };
         // A change of the group's protocol begins all timers again.
         if self.is_mixed() {
             return Ok(());
         }
         let verdict = demand(span.proven <= due + Exchange::PROMPT_NS, claim, format_args!("no member {id} any more"));
-        let since = since.min(seat.renewed).min(seat.unhurried);
+        let since = since.min(membership.renewed).min(membership.unhurried);
         let late = Excuse::SlowTimer { from_ns: since, due_ns: due + Exchange::PROMPT_NS, seen_ns: span.proven };
         verdict.unless(COMMITTED, since).or_after(IN_MEMORY).or_after(&[late])
     }
 
     /// The coordinator has told a member that it is none.
     pub fn refused(&mut self, id: &Str, span: Span) -> Verdict {
-        let Some(seat) = self.seats.remove(id) else { return Ok(()) };
+        let Some(membership) = self.members.remove(id) else { return Ok(()) };
         let claim = "a member that kept to its timeouts lost its place";
-        seat.unless_moved(
+        membership.unless_moved(
             span.heard,
-            demand(!seat.is_certain_at(span.heard), claim, format_args!("{id} is a member")),
+            demand(!membership.is_certain_at(span.heard), claim, format_args!("{id} is a member")),
         )?;
         // While its request waits at the coordinator, a classic member has no deadline.
         let arrived = span.sent + 2 * Exchange::PROMPT_NS;
-        let has_waited = seat.is_classic && !self.is_mixed() && seat.is_certain_at(arrived);
+        let has_waited = membership.is_classic && !self.is_mixed() && membership.is_certain_at(arrived);
         let claim = "a member lost its place while it waited for a response";
         let verdict = demand(!has_waited, claim, format_args!("{id} is a member"));
-        seat.unless_moved(arrived, verdict).or_after(IN_MEMORY).or_after(&[Excuse::SlowRequest])
+        membership.unless_moved(arrived, verdict).or_after(IN_MEMORY).or_after(&[Excuse::SlowRequest])
     }
 
     /// The members that were certain from the sending of a request until its response.
-    pub fn witnesses(&self, span: Span) -> impl Iterator<Item = (&Str, &Seat)> {
-        self.seats.iter().filter(move |(_, seat)| seat.admitted.heard <= span.sent && seat.is_certain_at(span.heard))
+    pub fn certain_members(&self, span: Span) -> impl Iterator<Item = (&Str, &Membership)> {
+        self.members.iter().filter(move |(_, membership)| {
+            membership.admitted.heard <= span.sent && membership.is_certain_at(span.heard)
+        })
     }
 
     /// Judges a response that says whether the group has members.
     pub fn found_empty(&mut self, is_empty: bool, span: Span) -> Verdict {
-        if let Some((id, seat)) = self.witnesses(span).next() {
+        if let Some((id, membership)) = self.certain_members(span).next() {
             let claim = "a group with a member is taken for empty";
             let verdict = demand(!is_empty, claim, format_args!("a refusal: {id} is a member"));
-            return seat.unless_moved(span.heard, verdict);
+            return membership.unless_moved(span.heard, verdict);
         }
-        if self.seats.is_empty() && self.entering == 0 && self.disturbed + self.hold < span.proven {
+        if self.members.is_empty() && self.entering == 0 && self.disturbed + self.hold < span.proven {
             let verdict = demand(is_empty, "a group that all members have left is not empty", format_args!("success"));
             // No member need have noticed a failover.
             let until_ns = span.proven;
-            let renewed = self.haunted.map(|(from_ns, hold_ns)| Excuse::SessionRenewed { from_ns, hold_ns, until_ns });
+            let renewed =
+                self.unknown_member.map(|(from_ns, hold_ns)| Excuse::SessionRenewed { from_ns, hold_ns, until_ns });
             // A member that came back more than a session ago is gone again.
             let back_since = self.unwritten.iter().map(|&(left, session)| left.max(until_ns.saturating_sub(session)));
             let undone = back_since.min().map(|from_ns| Excuse::LeaveUndone { from_ns });
             let late =
                 Excuse::SlowTimer { from_ns: self.disturbed, due_ns: self.disturbed + self.hold, seen_ns: until_ns };
             self.unless_disturbed(verdict, late).or_after(renewed.as_slice()).or_after(undone.as_slice())?;
-            self.haunted = None;
+            self.unknown_member = None;
             self.unwritten.clear();
             self.protocols.clear();
             self.given.clear();
@@ -242,12 +251,17 @@ impl Roster {
 
     /// Judges a response which says that no member is subscribed to a topic.
     pub fn found_unsubscribed(&self, topic: &Str, span: Span) -> Verdict {
-        for (id, seat) in self.witnesses(span) {
-            let is_subscribed = seat.subscribed.is_some_and(|since| since <= span.sent) && seat.topics.contains(topic);
+        for (id, membership) in self.certain_members(span) {
+            let is_subscribed =
+                membership.subscribed.is_some_and(|since| since <= span.sent) && membership.topics.contains(topic);
             let claim = "the offset of a topic is deleted to which a member is subscribed";
             let verdict = demand(!is_subscribed, claim, format_args!("GROUP_SUBSCRIBED_TO_TOPIC because of {id}"));
             // The log of a classic group may have an earlier subscription.
-            seat.unless_moved(span.heard, verdict).or_after(if seat.is_classic { IN_MEMORY } else { &[] })?;
+            membership.unless_moved(span.heard, verdict).or_after(if membership.is_classic {
+                IN_MEMORY
+            } else {
+                &[]
+            })?;
         }
         Ok(())
     }
@@ -257,17 +271,21 @@ impl Roster {
         for id in members {
             self.is_present(id, span)?;
         }
-        let is_owed = |seat: &Seat| if self.is_mixed() { !members.is_empty() } else { seat.is_classic == is_classic };
-        for (id, seat) in self.witnesses(span).filter(|(_, seat)| seat.is_durable && is_owed(seat)) {
+        let is_owed = |membership: &Membership| {
+            if self.is_mixed() { !members.is_empty() } else { membership.is_classic == is_classic }
+        };
+        for (id, membership) in
+            self.certain_members(span).filter(|(_, membership)| membership.is_durable && is_owed(membership))
+        {
             let verdict =
                 demand(members.contains(id), "the description of a group lacks a member", format_args!("{id}"));
-            seat.unless_moved(span.heard, verdict).or_after(&[Excuse::NewLeader])?;
+            membership.unless_moved(span.heard, verdict).or_after(&[Excuse::NewLeader])?;
         }
         Ok(())
     }
 
     pub fn give(&mut self, generation: i32, id: &Str, assignment: Bytes) {
-        self.given.entry((generation, heir(id))).or_default().push(assignment);
+        self.given.entry((generation, assignment_key(id))).or_default().push(assignment);
     }
 
     /// Whether the leader of a generation has assigned to the instance of a member already. An id that a group of
@@ -275,12 +293,12 @@ impl Roster {
     pub fn has_given(&self, generation: i32, id: &Str) -> bool {
         let own = self.instances.get(id);
         let mut holders = self.instances.iter().filter(|(_, instance)| Some(*instance) == own);
-        holders.any(|(holder, _)| self.given.contains_key(&(generation, heir(holder))))
+        holders.any(|(holder, _)| self.given.contains_key(&(generation, assignment_key(holder))))
     }
 
     /// A classic member has got its assignment.
     pub fn synced(&self, generation: i32, id: &Str, assignment: &Bytes) -> Verdict {
-        let given = self.given.get(&(generation, heir(id))).map_or(&[][..], Vec::as_slice);
+        let given = self.given.get(&(generation, assignment_key(id))).map_or(&[][..], Vec::as_slice);
         let claim = "a member got another assignment than its leader gave it";
         let verdict = demand(self.is_mixed() || given.contains(assignment), claim, format_args!("one of {given:?}"));
         // A loss may bring back a member of KIP-848. Then no leader assigns, but the coordinator.
@@ -292,34 +310,37 @@ impl Roster {
 
     /// A member owns these partitions from now on.
     pub fn grant(&mut self, id: &Str, partitions: &Partitions, now: u64) -> Verdict {
-        let Some(seat) = self.seats.get(id) else { return Ok(()) };
-        let foreign = partitions.iter().find(|partition| !seat.topics.contains(&partition.topic));
+        let Some(membership) = self.members.get(id) else { return Ok(()) };
+        let foreign = partitions.iter().find(|partition| !membership.topics.contains(&partition.topic));
         let claim = "a member got a partition of a topic to which it is not subscribed";
-        let verdict = demand(foreign.is_none(), claim, format_args!("only partitions of {:?}", seat.topics));
+        let verdict = demand(foreign.is_none(), claim, format_args!("only partitions of {:?}", membership.topics));
         // A static member that returns to a classic group gets what its predecessor had.
-        if !seat.is_classic || seat.instance.is_none() {
-            verdict.unless(&[Excuse::LateRequest], seat.admitted.sent)?;
+        if !membership.is_classic || membership.instance.is_none() {
+            verdict.unless(&[Excuse::LateRequest], membership.admitted.sent)?;
         }
-        let others =
-            self.seats.iter().filter(|(other, it)| *other != id && it.is_certain_at(now) && seat.is_certain_at(now));
+        let others = self
+            .members
+            .iter()
+            .filter(|(other, it)| *other != id && it.is_certain_at(now) && membership.is_certain_at(now));
         for (other, owner) in others {
             let shared = owner.owned.intersection(partitions).next();
             let claim = "a member got a partition that another one still owns";
             let verdict = demand(shared.is_none(), claim, format_args!("not {shared:?}, which {other} owns"));
             owner.unless_moved(now, verdict)?;
         }
-        self.seats.entry(id.clone()).and_modify(|seat| seat.owned.clone_from(partitions));
+        self.members.entry(id.clone()).and_modify(|membership| membership.owned.clone_from(partitions));
         Ok(())
     }
 
     /// Counts a heartbeat of a member that does all that it is asked to. In the end the group must have settled.
     pub fn round(&mut self, id: &Str, is_hurried: bool, span: Span) -> Verdict {
-        if let Some(seat) = self.seats.get_mut(id) {
-            seat.rounds += u32::from(self.disturbed + self.hold < span.sent);
-            seat.is_hurried = is_hurried;
+        if let Some(membership) = self.members.get_mut(id) {
+            membership.rounds += u32::from(self.disturbed + self.hold < span.sent);
+            membership.is_hurried = is_hurried;
         }
-        let has_had_time = |seat: &Seat| seat.rounds >= ROUNDS && seat.is_certain_at(span.heard);
-        if self.entering > 0 || self.is_growing || self.seats.is_empty() || !self.seats.values().all(has_had_time) {
+        let has_had_time =
+            |membership: &Membership| membership.rounds >= ROUNDS && membership.is_certain_at(span.heard);
+        if self.entering > 0 || self.is_growing || self.members.is_empty() || !self.members.values().all(has_had_time) {
             return Ok(());
         }
         self.is_settled = true;
@@ -335,10 +356,16 @@ impl Roster {
     }
 
     fn is_in_order(&self) -> Verdict {
-        let owned: BTreeMap<&Str, &Partitions> = self.seats.iter().map(|(id, seat)| (id, &seat.owned)).collect();
-        let is_calm = self.seats.values().all(|seat| !seat.is_hurried);
+        let owned: BTreeMap<&Str, &Partitions> =
+            self.members.iter().map(|(id, membership)| (id, &membership.owned)).collect();
+        let is_calm = self.members.values().all(|membership| !membership.is_hurried);
         demand(is_calm, "a group goes on rebalancing without a reason", format_args!("no further rebalance"))?;
-        for topic in self.seats.values().filter(|seat| !seat.is_heir).flat_map(|seat| &seat.topics) {
+        for topic in self
+            .members
+            .values()
+            .filter(|membership| !membership.has_inherited)
+            .flat_map(|membership| &membership.topics)
+        {
             for index in 0..self.partitions.get(topic).copied().unwrap_or(0) {
                 let partition = TopicPartition::new(topic.clone(), index);
                 let has_owner = owned.values().any(|owned| owned.contains(&partition));
@@ -347,20 +374,21 @@ impl Roster {
             }
         }
         // Both of Kafka's assignors are even among members of one subscription: in all, or in each topic.
-        let Some(first) = self.seats.values().next() else { return Ok(()) };
+        let Some(first) = self.members.values().next() else { return Ok(()) };
         let is_even = |topic: Option<&Str>| {
             let count =
                 |owned: &&Partitions| owned.iter().filter(|it| topic.is_none_or(|topic| it.topic == *topic)).count();
             owned.values().map(count).max() <= owned.values().map(count).min().map(|least| least + 1)
         };
-        let are_alike = self.seats.values().all(|seat| !seat.is_classic && seat.topics == first.topics);
+        let are_alike =
+            self.members.values().all(|membership| !membership.is_classic && membership.topics == first.topics);
         let is_fair = !are_alike || is_even(None) || first.topics.iter().all(|topic| is_even(Some(topic)));
         demand(is_fair, "a group has settled with an uneven assignment", format_args!("an even one, not {owned:?}"))
     }
 }
 
 /// Who inherits the assignment of a classic member. The id of a static one is its instance id and a UUID.
-fn heir(id: &Str) -> Str {
+fn assignment_key(id: &Str) -> Str {
     const UUID: usize = 36;
     if id.contains(INSTANCE) { id[..id.len().saturating_sub(UUID)].into() } else { id.clone() }
 }

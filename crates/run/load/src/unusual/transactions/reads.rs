@@ -64,12 +64,12 @@ impl Transactor {
                 let is_returned = !batch.header.is_transactional() || !aborted.contains(&producer);
                 let mut records = batches::records(&batch).into_iter();
                 self.caller.judge(
-                    records.try_for_each(|(offset, it)| self.ledger.read(partition, offset, it.number, is_returned)),
+                    records.try_for_each(|(offset, it)| self.model.read(partition, offset, it.number, is_returned)),
                 )?;
             }
             self.positions[index].advance(end, sent);
         }
-        self.caller.judge(self.ledger.has_read(partition, self.positions[index].next))
+        self.caller.judge(self.model.has_read(partition, self.positions[index].next))
     }
 
     /// Whether every batch in the topic was verified.

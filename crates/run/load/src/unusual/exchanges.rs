@@ -9,7 +9,7 @@ use runtime::surprise::{Breach, Exchange, Subject, Surprise};
 use super::verdict::Span;
 
 /// More than a client exchanges within a session of a group.
-const KEPT: usize = 128;
+const EXCHANGES_MAX: usize = 128;
 
 /// The most characters of a message that are shown.
 const SHOWN: usize = 600;
@@ -27,14 +27,14 @@ pub struct Entry {
 }
 
 #[derive(Default)]
-pub struct Diary {
+pub struct RecentExchanges {
     exchanges: VecDeque<Exchange>,
     last: Option<Entry>,
 }
 
-impl Diary {
+impl RecentExchanges {
     pub fn add(&mut self, entry: Entry) {
-        if self.exchanges.len() == KEPT {
+        if self.exchanges.len() == EXCHANGES_MAX {
             self.exchanges.pop_front();
         }
         self.exchanges.push_back(Exchange::new(
@@ -47,7 +47,7 @@ impl Diary {
     }
 
     /// The last response has broken a rule.
-    pub fn surprise(&self, breach: Breach, subject: Subject) -> Surprise {
+    pub fn unexpected_response(&self, breach: Breach, subject: Subject) -> Surprise {
         let texts = self.last.as_ref().map(|last| {
             let request = format!("{} v{} to node {} {}", last.api, last.version, last.node, shown(&last.request));
             [request, last.response.as_ref().map_or_else(|| "none".to_owned(), |response| shown(response))]
