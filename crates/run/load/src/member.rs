@@ -23,6 +23,7 @@ use crate::worker::Worker;
 const LOOK: Duration = Duration::from_millis(250);
 
 /// A record that a member of a pipeline has read and not yet copied.
+#[derive(Clone)]
 struct Uncopied {
     partition: TopicPartition,
     input: Input,
@@ -336,7 +337,7 @@ impl Member {
             GroupEvent::Revoked { partitions } => (GroupAct::Revoked(indexes(&partitions)), 0),
             GroupEvent::Lost { partitions } => (GroupAct::Lost(indexes(&partitions)), 0),
             GroupEvent::Committed(commit) => {
-                (self.committed(&commit.offsets, commit.sent.0, commit.outcome, recorder), commit.epoch)
+                (self.committed(&commit.offsets, Time(commit.sent.0), commit.outcome, recorder), commit.epoch)
             }
             GroupEvent::Left => (GroupAct::Left, 0),
             GroupEvent::Failed { error } => (GroupAct::Failed(error.code()), 0),

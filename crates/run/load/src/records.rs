@@ -148,7 +148,7 @@ impl Records {
             let timestamp = Timestamp(SAMPLE_TIME + self.count.cast_signed());
             let number = self.key();
             let fields = self.fields(number, timestamp);
-            let value = self.size(0);
+            let value = self.size(Time::ZERO);
             let (value, _) = self.contents.draft(value, fields, &mut self.rng).finish(self.count);
             let headers = Vec::from_iter(self.contents.headers(fields, &mut self.rng));
             size += value.len();

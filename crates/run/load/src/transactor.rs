@@ -264,7 +264,7 @@ impl Transactor {
         let zombie = async {
             env.sleep(delay).await;
             if writes {
-                self.send(&mut open, env.mono().0).await;
+                self.send(&mut open, Time(env.mono().0)).await;
             }
             self.end(open).await
         };

@@ -77,21 +77,21 @@ pub fn records(batch: &Batch) -> BTreeMap<i64, Written> {
 }
 
 /// The records for one partition in a Produce request.
-pub struct Part<'a> {
-    topic: &'a Topic,
+pub struct ProducePart<'a> {
+    pub topic: &'a Topic,
     index: i32,
     records: Option<Chunks>,
 }
 
-impl<'a> Part<'a> {
+impl<'a> ProducePart<'a> {
     pub const fn new(topic: &'a Topic, index: i32, records: Option<Chunks>) -> Self {
         Self { topic, index, records }
     }
 }
 
 /// A request with `acks=all`.
-pub fn produce(parts: Vec<Part<'_>>) -> ProduceRequest {
-    let topic_data = parts.into_iter().map(|Part { topic, index, records }| TopicProduceData {
+pub fn produce(parts: Vec<ProducePart<'_>>) -> ProduceRequest {
+    let topic_data = parts.into_iter().map(|ProducePart { topic, index, records }| TopicProduceData {
         name: topic.name.clone(),
         topic_id: topic.id,
         partition_data: vec![PartitionProduceData { index, records, ..default() }],

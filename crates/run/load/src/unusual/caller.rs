@@ -10,17 +10,17 @@ use std::time::Duration;
 use client::{ClientConfig, Cluster};
 use history::ClientId;
 use protocol::messages::FindCoordinatorRequest;
-use protocol::run_time::SECOND;
+use protocol::run_time::{SECOND, Time};
 use protocol::{ErrorCode, NodeId, Request, Str};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use runtime::surprise::{Exchange, Subject};
+use runtime::surprise::Subject;
 use runtime::{Address, Env, Fact, lock};
 use scenario::Scenario;
 use transport::client::{ClientOptions, Connection, Response, RpcError};
 
 use super::exchanges::{Entry, RecentExchanges};
-use super::verdict::{Span, Verdict, among, default, demand};
+use super::verdict::{PROMPT, Span, Verdict, among, default, demand};
 use crate::record::Recorder;
 
 pub const ANY_VERSION: RangeInclusive<i16> = 0..=i16::MAX;
@@ -99,7 +99,7 @@ pub struct Caller {
     pub span: Span,
     pub version: i16,
     pub node: NodeId,
-    proven: u64,
+    proven: Time,
 }
 
 impl Caller {
@@ -121,7 +121,7 @@ impl Caller {
 
     fn of(client: Arc<Client>, rng: ChaCha8Rng, subject: Subject) -> Self {
         let (connections, patience, span) = default();
-        Self { client, connections, rng, subject, patience, span, version: 0, node: NodeId::NONE, proven: 0 }
+        Self { client, connections, rng, subject, patience, span, version: 0, node: NodeId::NONE, proven: Time::ZERO }
     }
 
     /// A further caller of the same client, with connections of its own.
@@ -151,24 +151,24 @@ impl Caller {
         cluster.host_config.values().chain([&cluster.config]).any(|config| config.contains_key(property))
     }
 
-    pub fn now(&self) -> u64 {
-        self.cluster().env().mono().0
+    pub fn now(&self) -> Time {
+        Time(self.cluster().env().mono().0)
     }
 
     pub fn is_ended(&self) -> bool {
         self.client.recorder.is_ended()
     }
 
-    pub fn sleep(&self, nanos: u64) -> runtime::Sleep {
-        self.cluster().env().sleep(Duration::from_nanos(nanos))
+    pub fn sleep(&self, duration: Duration) -> runtime::Sleep {
+        self.cluster().env().sleep(duration)
     }
 
     /// Waits for the time of the next act, and while the client has to pause.
     pub async fn pace(&mut self) {
         let pause = self.rng.random_range(0..=2 * self.client.pause);
-        self.sleep(pause).await;
+        self.sleep(Duration::from_nanos(pause)).await;
         while self.client.recorder.is_paused(self.client.id.load, self.client.id.client) && !self.is_ended() {
-            self.sleep(Exchange::PROMPT_NS).await;
+            self.sleep(PROMPT).await;
         }
     }
 
@@ -332,7 +332,7 @@ impl Caller {
             connection.close();
         }
         self.doubt_routes();
-        self.sleep(Exchange::PROMPT_NS).await;
+        self.sleep(PROMPT).await;
     }
 
     /// Sends a request in one of the versions that can express it. The newest one is likelier than the others.
@@ -353,7 +353,7 @@ impl Caller {
         let version = versions.into_iter().find(|version| request.to_chunks(*version).is_ok())?;
         let response =
             connection.send_within(&request, version, self.cluster().config().request_timeout + self.patience);
-        let span = Span { sent: self.now(), heard: 0, proven: self.proven };
+        let span = Span { sent: self.now(), heard: Time::ZERO, proven: self.proven };
         let entry = Entry { node, span, api: R::KEY.name(), version, request: Box::new(request), response: None };
         Some(Pending { entry, response })
     }

@@ -39,8 +39,8 @@ impl RecentExchanges {
         }
         self.exchanges.push_back(Exchange::new(
             entry.node,
-            entry.span.sent,
-            entry.span.heard,
+            entry.span.sent.0,
+            entry.span.heard.0,
             entry.response.is_some(),
         ));
         self.last = Some(entry);

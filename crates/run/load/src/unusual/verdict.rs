@@ -1,9 +1,11 @@
 //! The words in which the models judge.
 
 use std::fmt::{Arguments, Debug};
+use std::time::Duration;
 
 use protocol::ErrorCode;
-use runtime::surprise::{Breach, Excuse};
+use protocol::run_time::Time;
+use runtime::surprise::{Breach, Exchange, Excuse};
 
 pub type Verdict = Result<(), Breach>;
 
@@ -13,14 +15,17 @@ pub const COMMITTED: &[Excuse] = &[Excuse::Loss, Excuse::Expiry, Excuse::LateReq
 /// What may take something that a coordinator has only in memory.
 pub const IN_MEMORY: &[Excuse] = &[Excuse::FormerLeaderEarlier, Excuse::Failover];
 
-/// The times of a request, in ns.
+/// The time within which a message arrives if nothing delays it.
+pub const PROMPT: Duration = Duration::from_nanos(Exchange::PROMPT_NS);
+
+/// The times of a request.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct Span {
-    pub sent: u64,
-    pub heard: u64,
+    pub sent: Time,
+    pub heard: Time,
     /// When the last request before it was sent that got a definite response. The timers of whoever gave that response
     /// have passed this time.
-    pub proven: u64,
+    pub proven: Time,
 }
 
 /// A message with nothing set.
@@ -50,15 +55,15 @@ pub fn among(got: ErrorCode, permitted: &[ErrorCode], claim: &'static str) -> Ve
 /// Names the events that would explain a breach.
 pub trait Unless {
     /// They count from this time on.
-    fn unless(self, excuses: &[Excuse], since_ns: u64) -> Self;
+    fn unless(self, excuses: &[Excuse], since: Time) -> Self;
     /// Further ones, since the same time.
     fn or_after(self, excuses: &[Excuse]) -> Self;
 }
 
 impl Unless for Verdict {
-    fn unless(self, excuses: &[Excuse], since_ns: u64) -> Self {
+    fn unless(self, excuses: &[Excuse], since: Time) -> Self {
         self.or_after(excuses).map_err(|mut breach| {
-            breach.since_ns = since_ns;
+            breach.since_ns = since.0;
             breach
         })
     }

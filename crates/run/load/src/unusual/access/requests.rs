@@ -5,7 +5,7 @@
 use protocol::{NodeId, Str};
 use rand::RngExt;
 
-use crate::unusual::batches::{self, Part, Producer};
+use crate::unusual::batches::{self, ProducePart, Producer};
 use crate::unusual::caller::{Caller, To};
 use crate::unusual::topics::{TIMEOUT_MS, Topic, creatable};
 use crate::unusual::verdict::default;
@@ -67,7 +67,7 @@ impl Requests {
             let producer = caller.one_in(8).then_some(Producer { id: NO_PRODUCER, epoch: 0, sequence: 0 });
             let batch = batches::batch(caller, self.written..self.written + 1, producer, producer.is_some());
             let versions = batches::versions_for(&batch);
-            let mut request = batches::produce(vec![Part::new(&self.topic, 0, Some(batch.bytes))]);
+            let mut request = batches::produce(vec![ProducePart::new(&self.topic, 0, Some(batch.bytes))]);
             request.transactional_id = producer.map(|_| self.topic.name.clone());
             if pending.is_empty() && caller.one_in(6) {
                 request.acks = 0;

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use protocol::run_time::Time;
 use runtime::surprise::Excuse;
 
 use crate::unusual::verdict::{Unless, Verdict, demand, same};
@@ -33,11 +34,11 @@ pub struct Model {
     /// The configuration after each change, and the number of partitions then.
     history: Vec<(Configs, i32)>,
     /// When the topic was asked for.
-    pub since: u64,
+    pub since: Time,
 }
 
 impl Model {
-    pub const fn new(partitions: i32, since: u64) -> Self {
+    pub const fn new(partitions: i32, since: Time) -> Self {
         Self { partitions, history: Vec::new(), since }
     }
 
@@ -92,7 +93,7 @@ mod tests {
 
     #[test]
     fn a_broker_may_lag_but_shows_what_belongs_to_its_stamp() {
-        let mut model = Model::new(1, 0);
+        let mut model = Model::new(1, Time::ZERO);
         let change = |operation, value: &str| ("list", operation, value.to_owned());
         model.alter(&[model.stamp(), change(APPEND, "a")], false);
         model.partitions = 3;

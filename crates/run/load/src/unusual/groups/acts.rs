@@ -1,16 +1,18 @@
 //! What a member does wrong, and its life from one heartbeat to the next.
 
+use std::time::Duration;
+
 use protocol::messages::SyncGroupRequest;
+use protocol::run_time::{Time, nanos};
 use protocol::{ErrorCode, Str};
 use rand::RngExt;
-use runtime::surprise::Exchange;
 
 use super::classic::CONSUMER;
 use super::consumer::{LEAVES, PAUSES};
-use super::member::{Identity, Member, NO_MEMBER, OTHER_EPOCH, Omission, ns_of_ms};
+use super::member::{Identity, Member, NO_MEMBER, OTHER_EPOCH, Omission, millis};
 use super::model::{INSTANCE, Removal};
 use crate::unusual::caller::{ANY_VERSION, To};
-use crate::unusual::verdict::{among, default};
+use crate::unusual::verdict::{PROMPT, among, default};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Act {
@@ -55,15 +57,15 @@ pub struct Episode {
     pub classic: &'static [bool],
     pub statics: &'static [bool],
     /// Until then members misbehave. Afterwards they wait until the group has settled, at most until the end.
-    pub calm_at: u64,
-    pub end: u64,
+    pub calm_at: Time,
+    pub end: Time,
 }
 
 impl Member {
     /// Lives one life after the other until the episode is over.
     pub async fn run(mut self, episode: &Episode) {
         let instance = self.caller.new_name(INSTANCE);
-        let wait = self.caller.pick(&[0, 0, self.group.timeout / 4, self.group.longest()]);
+        let wait = self.caller.pick(&[Duration::ZERO, Duration::ZERO, self.group.timeout / 4, self.group.longest()]);
         self.caller.sleep(wait).await;
         while !self.is_over(episode) {
             let misbehaves = self.caller.now() < episode.calm_at;
@@ -82,8 +84,8 @@ impl Member {
             } else {
                 self.group.timeout / 2
             };
-            let pause = self.caller.rng.random_range(interval / 2..=interval);
-            self.caller.sleep(pause).await;
+            let pause = self.caller.rng.random_range(nanos(interval / 2)..=nanos(interval));
+            self.caller.sleep(Duration::from_nanos(pause)).await;
         }
         if self.life.is_admitted {
             self.leave().await;
@@ -116,7 +118,7 @@ impl Member {
             }
         }
         self.group.model(|model| model.entering -= 1);
-        self.disturb(0);
+        self.disturb(Duration::ZERO);
         if !self.life.is_admitted {
             self.caller.sleep(self.group.timeout / 3).await;
         }
@@ -124,7 +126,7 @@ impl Member {
 
     async fn beat(&mut self) {
         if self.is_stalling() {
-            self.disturb(0);
+            self.disturb(Duration::ZERO);
             if self.life.stalls_until < self.caller.now() {
                 self.end_stall();
             }
@@ -161,7 +163,7 @@ impl Member {
                 self.resubscribe(by_pattern);
             }
             Act::Rejoin => {
-                self.disturb(0);
+                self.disturb(Duration::ZERO);
                 self.life.has_news = true;
                 if !who.is_classic && who.instance.is_none() {
                     self.release();
@@ -225,7 +227,7 @@ impl Member {
         match code {
             Some(ErrorCode::None) => {
                 self.group.model(|model| model.left(&self.life.who.id, self.caller.span));
-                self.disturb(0);
+                self.disturb(Duration::ZERO);
             }
             Some(code) => {
                 self.caller.judge(among(code, &NO_MEMBER, "a member that leaves gets an error that has no reason"));
@@ -239,7 +241,7 @@ impl Member {
     fn doubt(&mut self) {
         self.release();
         self.membership(|membership| membership.is_doubtful = true);
-        self.disturb(0);
+        self.disturb(Duration::ZERO);
     }
 
     async fn miss_session(&mut self) -> Option<()> {
@@ -250,10 +252,10 @@ impl Member {
         if !is_at_rest || who.is_classic && who.instance.is_some() {
             return None;
         }
-        let session = if who.is_classic { ns_of_ms(self.life.session_ms) } else { self.group.session };
+        let session = if who.is_classic { millis(self.life.session_ms) } else { self.group.session };
         let due = self.caller.now() + session;
         self.disturb(session);
-        self.caller.sleep(session + 2 * Exchange::PROMPT_NS).await;
+        self.caller.sleep(session + 2 * PROMPT).await;
         // The response to another request proves that the coordinator's time has passed, too.
         let nobody = Identity { id: "nobody".into(), is_classic: true, ..default() };
         self.heartbeat_as(&nobody).await;
@@ -269,11 +271,11 @@ impl Member {
     async fn join_and_hang_up(&mut self) -> Option<()> {
         self.release();
         self.life.has_news = true;
-        self.disturb(0);
+        self.disturb(Duration::ZERO);
         let node = self.caller.route(To::Group(&self.group.name)).await?;
         self.life.joins_since.get_or_insert(self.caller.now());
         self.caller.post(node, 1..=i16::MAX, self.join_request()).await?;
-        self.caller.sleep(Exchange::PROMPT_NS / 4).await;
+        self.caller.sleep(PROMPT / 4).await;
         self.caller.give_up(node).await;
         Some(())
     }

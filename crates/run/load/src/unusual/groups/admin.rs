@@ -1,6 +1,8 @@
 //! The administrator of a group: it describes and deletes it, uses its offsets without being a member, lets a topic
 //! grow, and sends invalid requests.
 
+use std::time::Duration;
+
 use protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use protocol::messages::metadata_request::MetadataRequestTopic;
 use protocol::messages::{
@@ -154,7 +156,7 @@ async fn grow(caller: &mut Caller, group: &Group) -> Option<()> {
         let count = i32::try_from(count).ok().filter(|count| *count > model.partitions[&name])?;
         model.partitions.insert(name, count);
         model.is_growing = false;
-        model.disturb(caller.span.heard, 0);
+        model.disturb(caller.span.heard, Duration::ZERO);
         Some(())
     })
 }

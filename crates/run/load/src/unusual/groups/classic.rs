@@ -55,7 +55,7 @@ impl Member {
     pub async fn join(&mut self) -> Option<()> {
         self.release();
         self.life.has_news = true;
-        self.caller.patience = Duration::from_nanos(2 * self.group.longest());
+        self.caller.patience = 2 * self.group.longest();
         let done = self.join_and_sync().await;
         self.caller.patience = Duration::ZERO;
         done

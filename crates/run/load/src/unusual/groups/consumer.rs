@@ -1,12 +1,14 @@
 //! The heartbeats of a member of KIP-848.
 
+use std::time::Duration;
+
 use protocol::messages::ConsumerGroupHeartbeatRequest;
 use protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use protocol::messages::consumer_group_heartbeat_response::Assignment;
 use protocol::{ErrorCode, TopicPartition};
 use runtime::lock;
 
-use super::member::{Identity, Member, NO_MEMBER, Omission, ns_of_ms};
+use super::member::{Identity, Member, NO_MEMBER, Omission, millis};
 use super::model::Partitions;
 use crate::unusual::caller::ANY_VERSION;
 use crate::unusual::verdict::{COMMITTED, Unless, among, default, demand};
@@ -119,7 +121,7 @@ impl Member {
     fn reconcile(&mut self, assigned: Partitions) -> Option<()> {
         let must_revoke = !self.life.owned.is_subset(&assigned);
         if must_revoke && self.life.omission == Omission::Yielding {
-            self.stall(ns_of_ms(self.life.rebalance_ms), Some("a member that does not revoke stays in its group"));
+            self.stall(millis(self.life.rebalance_ms), Some("a member that does not revoke stays in its group"));
         }
         if self.is_stalling() {
             return None;
@@ -146,7 +148,9 @@ impl Member {
                     self.note_unknown_member();
                 }
             }
-            E::GroupMaxSizeReached | E::UnreleasedInstanceId if self.life.who.epoch == 0 => self.disturb(0),
+            E::GroupMaxSizeReached | E::UnreleasedInstanceId if self.life.who.epoch == 0 => {
+                self.disturb(Duration::ZERO)
+            }
             // The cluster may lack the protocol or the assignor.
             E::UnsupportedVersion | E::UnsupportedAssignor => self.vanish(),
             _ => _ = self.caller.judge(among(code, &[E::None], "a heartbeat gets an error that has no reason")),

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
+use std::time::Duration;
 
 use protocol::Str;
+use protocol::run_time::Time;
 use runtime::lock;
 use scenario::timers;
 
@@ -47,15 +49,15 @@ pub struct Subscription {
 pub struct Group {
     pub name: Str,
     /// When it got its name.
-    pub since: u64,
+    pub since: Time,
     pub topics: Vec<Topic>,
     model: Mutex<GroupModel>,
     /// Whoever sends a request about offsets takes them out meanwhile.
     offsets: Mutex<Option<Offsets>>,
-    /// The timeouts of a member lie between this time and its double, in ns.
-    pub timeout: u64,
-    /// The session of the members of KIP-848, in ns.
-    pub session: u64,
+    /// The timeouts of a member lie between this time and its double.
+    pub timeout: Duration,
+    /// The session of the members of KIP-848.
+    pub session: Duration,
     /// Whether a member has subscribed by a pattern.
     pub has_had_pattern: Mutex<bool>,
 }
@@ -72,8 +74,9 @@ impl Group {
             topics: topics.iter().map(|(topic, _)| topic.clone()).collect(),
             model: Mutex::new(model),
             offsets: Mutex::new(Some(offsets)),
-            timeout: timers::ms(caller.scenario(), "group.min.session.timeout.ms").max(600_000_000),
-            session: timers::ms(caller.scenario(), "group.consumer.session.timeout.ms"),
+            timeout: Duration::from_nanos(timers::ms(caller.scenario(), "group.min.session.timeout.ms"))
+                .max(Duration::from_millis(600)),
+            session: Duration::from_nanos(timers::ms(caller.scenario(), "group.consumer.session.timeout.ms")),
             has_had_pattern: default(),
         }
     }
@@ -104,12 +107,12 @@ impl Group {
     }
 
     /// The longest timeout of a member.
-    pub const fn longest(&self) -> u64 {
+    pub fn longest(&self) -> Duration {
         2 * self.timeout
     }
 
     /// How long a member may stay of which nobody knows: a classic one waits for a join, a sync and its session.
-    pub fn unknown_member_hold(&self) -> u64 {
+    pub fn unknown_member_hold(&self) -> Duration {
         (3 * self.longest()).max(self.session + self.timeout)
     }
 

@@ -2,9 +2,10 @@
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
+use std::time::Duration;
 
 use protocol::messages::OffsetCommitRequest;
-use protocol::run_time::{MILLISECOND, SECOND};
+use protocol::run_time::Time;
 use protocol::{ErrorCode, Str};
 use rand::RngExt;
 use runtime::lock;
@@ -23,7 +24,7 @@ pub const OTHER_EPOCH: [ErrorCode; 3] =
     [ErrorCode::IllegalGeneration, ErrorCode::StaleMemberEpoch, ErrorCode::FencedMemberEpoch];
 
 /// Kafka resolves the patterns of a group at most once in this time.
-const RESOLUTIONS: u64 = 10 * SECOND;
+const RESOLUTIONS: Duration = Duration::from_secs(10);
 
 /// What a member will not do when it is next asked to.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
@@ -60,7 +61,7 @@ pub struct Life {
     pub has_news: bool,
     pub omission: Omission,
     /// Until when it only sends heartbeats.
-    pub stalls_until: u64,
+    pub stalls_until: Time,
     /// Classic: the names of its protocols, whether it has the assignment of its generation, and the numbers of
     /// partitions by which it has assigned as the leader.
     pub protocols: Vec<&'static str>,
@@ -68,7 +69,7 @@ pub struct Life {
     pub assigned_by: Option<Vec<i32>>,
     /// When it sent the first JoinGroup request since its last generation. The next one began no earlier, unless the
     /// member is static.
-    pub joins_since: Option<u64>,
+    pub joins_since: Option<Time>,
     /// KIP-848: how many responses it has missed since the last one.
     pub missed: u32,
     pub assignor: Option<Str>,
@@ -81,9 +82,9 @@ pub struct Member {
     pub life: Life,
 }
 
-/// A timeout of the protocol in ns.
-pub fn ns_of_ms(ms: i32) -> u64 {
-    u64::from(ms.unsigned_abs()) * MILLISECOND
+/// A timeout of the protocol.
+pub fn millis(ms: i32) -> Duration {
+    Duration::from_millis(ms.unsigned_abs().into())
 }
 
 impl Member {
@@ -93,19 +94,19 @@ impl Member {
         let assigned_by = if is_classic && instance.is_some() { self.life.assigned_by.take() } else { None };
         self.life = Life { who: Identity { instance, is_classic, ..default() }, assigned_by, ..default() };
         self.draw(by_pattern);
-        self.disturb(0);
+        self.disturb(Duration::ZERO);
     }
 
     /// Changes what the member asks for.
     pub fn resubscribe(&mut self, by_pattern: bool) {
         self.draw(by_pattern);
         self.membership(|membership| membership.subscribed = None);
-        self.disturb(0);
+        self.disturb(Duration::ZERO);
     }
 
     /// Draws a subscription, protocols and an assignor, and the first time the timeouts.
     pub fn draw(&mut self, by_pattern: bool) {
-        let least = i32::try_from(self.group.timeout / 1_000_000).unwrap_or(i32::MAX / 2);
+        let least = i32::try_from(self.group.timeout.as_millis()).unwrap_or(i32::MAX / 2);
         if self.life.session_ms == 0 {
             self.life.session_ms = self.caller.rng.random_range(least..=2 * least);
             self.life.rebalance_ms = self.caller.rng.random_range(least..=2 * least);
@@ -126,10 +127,10 @@ impl Member {
     /// The member is about to tell its coordinator of a pattern. Only the first one of a group is resolved at once.
     pub fn sends_pattern(&self) {
         let is_further = std::mem::replace(&mut *lock(&self.group.has_had_pattern), true);
-        self.disturb(if is_further { RESOLUTIONS } else { 0 });
+        self.disturb(if is_further { RESOLUTIONS } else { Duration::ZERO });
     }
 
-    pub fn disturb(&self, hold: u64) {
+    pub fn disturb(&self, hold: Duration) {
         self.group.model(|model| model.disturb(self.caller.now(), hold));
     }
 
@@ -170,8 +171,8 @@ impl Member {
         let membership = Membership {
             instance: who.instance.clone(),
             is_classic: who.is_classic,
-            session: if who.is_classic { ns_of_ms(*session_ms) } else { self.group.session },
-            rebalance: ns_of_ms(*rebalance_ms),
+            session: if who.is_classic { millis(*session_ms) } else { self.group.session },
+            rebalance: millis(*rebalance_ms),
             admitted: span,
             is_durable: !who.is_classic,
             renewed: span.sent,
@@ -209,7 +210,7 @@ impl Member {
     pub fn lose(&mut self) {
         self.judge(GroupModel::refused);
         self.life.is_admitted = false;
-        self.disturb(0);
+        self.disturb(Duration::ZERO);
     }
 
     /// The member ends without a word.
@@ -220,11 +221,11 @@ impl Member {
     }
 
     pub fn is_stalling(&self) -> bool {
-        self.life.stalls_until > 0
+        self.life.stalls_until > Time::ZERO
     }
 
     /// From now on the member only sends heartbeats. If there is a claim, it must be removed within `timeout`.
-    pub fn stall(&mut self, timeout: u64, claim: Option<&'static str>) {
+    pub fn stall(&mut self, timeout: Duration, claim: Option<&'static str>) {
         let due = self.caller.span.heard + timeout;
         let since = self.caller.span.sent;
         self.membership(|membership| membership.due = claim.map(|claim| Removal { due, since, claim }));
@@ -234,7 +235,7 @@ impl Member {
 
     pub fn end_stall(&mut self) {
         self.membership(|membership| membership.due = None);
-        self.life.stalls_until = 0;
+        self.life.stalls_until = Time::ZERO;
         self.life.has_news = true;
     }
 

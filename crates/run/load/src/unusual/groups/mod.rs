@@ -15,8 +15,10 @@ mod model;
 mod tests;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::{join, join_all};
+use protocol::run_time::nanos;
 use rand::RngExt;
 
 use super::caller::Caller;
@@ -53,7 +55,7 @@ pub async fn run(mut caller: Caller) {
 }
 
 fn episode(caller: &mut Caller, group: &Group) -> Episode {
-    let calm_at = caller.now() + caller.rng.random_range(2..=8) * group.timeout;
+    let calm_at = caller.now() + Duration::from_nanos(caller.rng.random_range(2..=8u64) * nanos(group.timeout));
     Episode {
         acts: caller.acts(&[Act::Commit, Act::Commit], acts::ACTS),
         classic: caller.pick(&[&[true][..], &[true], &[false], &[false], &[true, false], &[true, true, false]]),

@@ -1,14 +1,16 @@
 //! The model of a group: who is certainly a member, who is certainly none, and what each owns.
 //!
 //! A member is certain while no deadline can have passed at its coordinator: each began after the member had sent a
-//! request whose response it knows. Times are in ns.
+//! request whose response it knows.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
+use protocol::run_time::{Time, nanos};
 use protocol::{Bytes, Str, TopicPartition};
-use runtime::surprise::{Exchange, Excuse};
+use runtime::surprise::Excuse;
 
-use crate::unusual::verdict::{COMMITTED, IN_MEMORY, Span, Unless, Verdict, demand};
+use crate::unusual::verdict::{COMMITTED, IN_MEMORY, PROMPT, Span, Unless, Verdict, demand};
 
 pub type Partitions = BTreeSet<TopicPartition>;
 
@@ -22,9 +24,9 @@ pub const ROUNDS: u32 = 7;
 #[derive(Clone, Copy, Debug)]
 pub struct Removal {
     /// By this time.
-    pub due: u64,
+    pub due: Time,
     /// When it sent the request that showed this.
-    pub since: u64,
+    pub since: Time,
     /// What is reported if it stays.
     pub claim: &'static str,
 }
@@ -36,22 +38,22 @@ pub struct Membership {
     pub id: Str,
     pub instance: Option<Str>,
     pub is_classic: bool,
-    pub session: u64,
-    pub rebalance: u64,
+    pub session: Duration,
+    pub rebalance: Duration,
     /// Its first request, or the one that put it into the log.
     pub admitted: Span,
     /// Whether the log has it, so that it outlives a failover.
     pub is_durable: bool,
     /// Its session began no earlier.
-    pub renewed: u64,
+    pub renewed: Time,
     /// No wait for its join, sync or revocation began earlier.
-    pub unhurried: u64,
+    pub unhurried: Time,
     /// Whether it has sent something that may have removed it.
     pub is_doubtful: bool,
     pub due: Option<Removal>,
     pub topics: BTreeSet<Str>,
     /// Since when the coordinator certainly knows these topics by their names.
-    pub subscribed: Option<u64>,
+    pub subscribed: Option<Time>,
     /// Whether it has the assignment of a former member with its instance id, which may have had other topics.
     pub has_inherited: bool,
     pub owned: Partitions,
@@ -61,16 +63,20 @@ pub struct Membership {
 }
 
 impl Membership {
-    fn is_certain_at(&self, time: u64) -> bool {
+    fn is_certain_at(&self, time: Time) -> bool {
         !self.is_doubtful && time < (self.renewed + self.session).min(self.unhurried + self.rebalance)
     }
 
-    /// Adds what may have taken its place away by `seen_ns`.
-    pub fn unless_moved(&self, seen_ns: u64, verdict: Verdict) -> Verdict {
+    /// Adds what may have taken its place away by `seen`.
+    pub fn unless_moved(&self, seen: Time, verdict: Verdict) -> Verdict {
         let moved = if self.is_durable { &[Excuse::FormerLeaderEarlier] } else { IN_MEMORY };
         // The member may have hung up before the response to its JoinGroup, or may not have read it yet.
         let unheard = Excuse::turned_away(&self.id);
-        let early = |from_ns, timeout| Excuse::FastTimer { from_ns, due_ns: from_ns + timeout, seen_ns };
+        let early = |from: Time, timeout: Duration| Excuse::FastTimer {
+            from_ns: from.0,
+            due_ns: (from + timeout).0,
+            seen_ns: seen.0,
+        };
         let removed = [early(self.renewed, self.session), early(self.unhurried, self.rebalance), unheard];
         verdict.unless(COMMITTED, self.admitted.sent).or_after(moved).or_after(&removed)
     }
@@ -82,7 +88,7 @@ pub struct GroupModel {
     /// The ids that have left or were replaced: the request that proves it, and whether the log has that.
     gone: BTreeMap<Str, (Span, bool)>,
     /// Of each classic member that has left since the group was settled or empty: when, and its session timeout.
-    unwritten: Vec<(u64, u64)>,
+    unwritten: Vec<(Time, Duration)>,
     /// What leaders have given to a member, or to its instance, in a generation.
     given: BTreeMap<(i32, Str), Vec<Bytes>>,
     /// The instance id of each static member that was admitted.
@@ -90,18 +96,18 @@ pub struct GroupModel {
     /// Whether members of the classic protocol, and of the other one, have come since the group was last deserted.
     protocols: BTreeSet<bool>,
     /// When a member of KIP-848 last came.
-    consumer_came: Option<u64>,
+    consumer_came: Option<Time>,
     /// How many members are on their way in.
     pub entering: u32,
     /// The number of partitions of each topic, as far as the coordinator certainly knows them.
     pub partitions: BTreeMap<Str, i32>,
     /// The last disturbance, and how long its consequences may last.
-    disturbed: u64,
-    hold: u64,
+    disturbed: Time,
+    hold: Duration,
     /// Whether the group has settled since.
     pub is_settled: bool,
     /// When the group may last have got a member of which nobody knows, and how long one coordinator keeps it.
-    unknown_member: Option<(u64, u64)>,
+    unknown_member: Option<(Time, Duration)>,
     /// Whether a topic may have a partition that is not in `partitions`.
     pub is_growing: bool,
     /// Whether the members are to leave.
@@ -115,7 +121,7 @@ impl GroupModel {
 
     /// Something has happened that may begin a rebalance, or delay one, for `hold` more. A rebalance may renew the
     /// session of a member that is away, so a hold that is not over begins again.
-    pub fn disturb(&mut self, now: u64, hold: u64) {
+    pub fn disturb(&mut self, now: Time, hold: Duration) {
         self.hold = if now < self.disturbed + self.hold { self.hold.max(hold) } else { hold };
         self.disturbed = now;
         self.is_settled = false;
@@ -125,18 +131,18 @@ impl GroupModel {
     }
 
     /// The group may have a member of which nobody knows, for `hold` more.
-    pub fn note_unknown_member(&mut self, now: u64, hold: u64) {
+    pub fn note_unknown_member(&mut self, now: Time, hold: Duration) {
         self.unknown_member = Some((now, hold));
         self.disturb(now, hold);
     }
 
-    pub fn enter(&mut self, is_classic: bool, now: u64) {
+    pub fn enter(&mut self, is_classic: bool, now: Time) {
         self.protocols.insert(is_classic);
         if !is_classic {
             self.consumer_came = Some(now);
         }
         self.entering += 1;
-        self.disturb(now, 0);
+        self.disturb(now, Duration::ZERO);
     }
 
     /// A member has joined. It replaces the one that had its instance id.
@@ -193,9 +199,9 @@ impl GroupModel {
         if self.is_mixed() {
             return Ok(());
         }
-        let verdict = demand(span.proven <= due + Exchange::PROMPT_NS, claim, format_args!("no member {id} any more"));
+        let verdict = demand(span.proven <= due + PROMPT, claim, format_args!("no member {id} any more"));
         let since = since.min(membership.renewed).min(membership.unhurried);
-        let late = Excuse::SlowTimer { from_ns: since, due_ns: due + Exchange::PROMPT_NS, seen_ns: span.proven };
+        let late = Excuse::SlowTimer { from_ns: since.0, due_ns: (due + PROMPT).0, seen_ns: span.proven.0 };
         verdict.unless(COMMITTED, since).or_after(IN_MEMORY).or_after(&[late])
     }
 
@@ -208,7 +214,7 @@ impl GroupModel {
             demand(!membership.is_certain_at(span.heard), claim, format_args!("{id} is a member")),
         )?;
         // While its request waits at the coordinator, a classic member has no deadline.
-        let arrived = span.sent + 2 * Exchange::PROMPT_NS;
+        let arrived = span.sent + 2 * PROMPT;
         let has_waited = membership.is_classic && !self.is_mixed() && membership.is_certain_at(arrived);
         let claim = "a member lost its place while it waited for a response";
         let verdict = demand(!has_waited, claim, format_args!("{id} is a member"));
@@ -232,14 +238,20 @@ impl GroupModel {
         if self.members.is_empty() && self.entering == 0 && self.disturbed + self.hold < span.proven {
             let verdict = demand(is_empty, "a group that all members have left is not empty", format_args!("success"));
             // No member need have noticed a failover.
-            let until_ns = span.proven;
-            let renewed =
-                self.unknown_member.map(|(from_ns, hold_ns)| Excuse::SessionRenewed { from_ns, hold_ns, until_ns });
+            let until_ns = span.proven.0;
+            let renewed = self.unknown_member.map(|(from, hold)| Excuse::SessionRenewed {
+                from_ns: from.0,
+                hold_ns: nanos(hold),
+                until_ns,
+            });
             // A member that came back more than a session ago is gone again.
-            let back_since = self.unwritten.iter().map(|&(left, session)| left.max(until_ns.saturating_sub(session)));
-            let undone = back_since.min().map(|from_ns| Excuse::LeaveUndone { from_ns });
-            let late =
-                Excuse::SlowTimer { from_ns: self.disturbed, due_ns: self.disturbed + self.hold, seen_ns: until_ns };
+            let back_since = self.unwritten.iter().map(|&(left, session)| left.max(span.proven - session));
+            let undone = back_since.min().map(|from| Excuse::LeaveUndone { from_ns: from.0 });
+            let late = Excuse::SlowTimer {
+                from_ns: self.disturbed.0,
+                due_ns: (self.disturbed + self.hold).0,
+                seen_ns: until_ns,
+            };
             self.unless_disturbed(verdict, late).or_after(renewed.as_slice()).or_after(undone.as_slice())?;
             self.unknown_member = None;
             self.unwritten.clear();
@@ -309,7 +321,7 @@ impl GroupModel {
     }
 
     /// A member owns these partitions from now on.
-    pub fn grant(&mut self, id: &Str, partitions: &Partitions, now: u64) -> Verdict {
+    pub fn grant(&mut self, id: &Str, partitions: &Partitions, now: Time) -> Verdict {
         let Some(membership) = self.members.get(id) else { return Ok(()) };
         let foreign = partitions.iter().find(|partition| !membership.topics.contains(&partition.topic));
         let claim = "a member got a partition of a topic to which it is not subscribed";
@@ -346,8 +358,9 @@ impl GroupModel {
         self.is_settled = true;
         self.unwritten.clear();
         // The assignment interval passes by the wall clock. What it loses matters from one round on.
-        let round_ns = span.heard.saturating_sub(self.disturbed + self.hold) / u64::from(ROUNDS);
-        let late = Excuse::ClockMoved { from_ns: self.disturbed, seen_ns: span.heard, by_ns: -round_ns.cast_signed() };
+        let round_ns = nanos(span.heard.since(self.disturbed + self.hold)) / u64::from(ROUNDS);
+        let late =
+            Excuse::ClockMoved { from_ns: self.disturbed.0, seen_ns: span.heard.0, by_ns: -round_ns.cast_signed() };
         self.unless_disturbed(self.is_in_order(), late)
     }
 

@@ -1,6 +1,8 @@
 //! The model of a group, each rule on both sides of its border.
 
-use protocol::run_time::SECOND;
+use std::time::Duration;
+
+use protocol::run_time::{SECOND, Time};
 use protocol::{Str, TopicPartition};
 use runtime::surprise::Excuse;
 
@@ -8,7 +10,7 @@ use super::model::{GroupModel, Membership, Partitions, ROUNDS, Removal};
 use crate::unusual::verdict::{Span, claim, default};
 
 fn at(ms: u64) -> Span {
-    let time = ms * 1_000_000;
+    let time = Time(ms * 1_000_000);
     Span { sent: time, heard: time, proven: time }
 }
 
@@ -20,8 +22,12 @@ fn partitions(indexes: &[i32]) -> Partitions {
 fn two() -> (GroupModel, [Str; 2]) {
     let mut model = GroupModel::default();
     model.partitions.insert("t".into(), 4);
-    let membership =
-        Membership { session: 3 * SECOND, rebalance: 9 * SECOND, topics: ["t".into()].into(), ..default() };
+    let membership = Membership {
+        session: Duration::from_secs(3),
+        rebalance: Duration::from_secs(9),
+        topics: ["t".into()].into(),
+        ..default()
+    };
     for id in ["a", "b"] {
         model.admit(&id.into(), Membership { instance: Some(id.into()), ..membership.clone() }).unwrap();
     }
@@ -32,7 +38,7 @@ fn two() -> (GroupModel, [Str; 2]) {
 fn a_member_keeps_its_place_and_its_partitions_for_a_session() {
     for (ms, is_certain) in [(2_999, true), (3_000, false)] {
         let (mut model, [a, b]) = two();
-        model.grant(&a, &partitions(&[0, 1]), 0).unwrap();
+        model.grant(&a, &partitions(&[0, 1]), Time::ZERO).unwrap();
         assert_eq!(model.grant(&b, &partitions(&[1]), at(ms).heard).is_err(), is_certain);
         assert_eq!(model.found_empty(true, at(ms)).is_err(), is_certain);
         assert_eq!(model.refused(&a, at(ms)).is_err(), is_certain);
@@ -57,25 +63,25 @@ fn a_member_that_is_gone_or_due_is_not_accepted() {
     model.left(&a, at(500));
     assert!(model.is_present(&a, at(499)).is_ok());
     assert!(model.is_present(&a, at(500)).is_err());
-    model.members.get_mut(&b).unwrap().due = Some(Removal { due: SECOND, since: 0, claim: "it stays" });
+    model.members.get_mut(&b).unwrap().due = Some(Removal { due: Time(SECOND), since: Time::ZERO, claim: "it stays" });
     assert_eq!(claim(model.accepted(&b, at(1_100))), None);
     assert_eq!(claim(model.accepted(&b, at(1_101))), Some("it stays"));
 }
 
 #[test]
 fn a_group_is_judged_once_all_members_have_had_their_rounds() {
-    let settled = |of_a: &[i32], of_b: &[i32], hold: u64| {
+    let settled = |of_a: &[i32], of_b: &[i32], hold: Duration| {
         let (mut model, [a, b]) = two();
-        model.grant(&a, &partitions(of_a), 0).unwrap();
-        model.grant(&b, &partitions(of_b), 0).unwrap();
-        model.disturb(0, hold);
+        model.grant(&a, &partitions(of_a), Time::ZERO).unwrap();
+        model.grant(&b, &partitions(of_b), Time::ZERO).unwrap();
+        model.disturb(Time::ZERO, hold);
         let mut rounds = (1..=u64::from(ROUNDS)).flat_map(|ms| [(&a, ms), (&b, ms)]);
         claim(rounds.try_for_each(|(id, ms)| model.round(id, false, at(ms))))
     };
-    assert_eq!(settled(&[0, 1], &[2, 3], 0), None);
-    assert_eq!(settled(&[0, 1], &[2], 0), Some("a group has settled without an owner for a partition"));
-    assert_eq!(settled(&[0, 1], &[2], at(1).sent), None);
-    assert_eq!(settled(&[0, 1, 2], &[3], 0), Some("a group has settled with an uneven assignment"));
+    assert_eq!(settled(&[0, 1], &[2, 3], Duration::ZERO), None);
+    assert_eq!(settled(&[0, 1], &[2], Duration::ZERO), Some("a group has settled without an owner for a partition"));
+    assert_eq!(settled(&[0, 1], &[2], Duration::from_millis(1)), None);
+    assert_eq!(settled(&[0, 1, 2], &[3], Duration::ZERO), Some("a group has settled with an uneven assignment"));
 }
 
 #[test]
@@ -89,7 +95,7 @@ fn only_its_own_refusal_by_a_full_group_explains_the_loss_of_a_member() {
 fn a_loss_excuses_only_an_assignment_that_the_coordinator_may_have_made() {
     for (is_classic, has_given) in [(false, false), (true, false), (false, true)] {
         let (mut model, [a, _]) = two();
-        model.enter(is_classic, SECOND);
+        model.enter(is_classic, Time(SECOND));
         if has_given {
             model.give(7, &a, "given".into());
         }

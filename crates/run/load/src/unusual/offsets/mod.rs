@@ -8,6 +8,7 @@ use protocol::messages::offset_fetch_request::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
 };
 use protocol::messages::{DeleteGroupsRequest, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest};
+use protocol::run_time::Time;
 use protocol::{ErrorCode, Str, TopicPartition};
 use rand::RngExt;
 use scenario::timers;
@@ -233,7 +234,7 @@ impl Offsets {
         caller: &Caller,
         partitions: &[TopicPartition],
         code: Option<ErrorCode>,
-        sent: u64,
+        sent: Time,
     ) -> Option<ErrorCode> {
         for partition in partitions {
             match code {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use protocol::run_time::Time;
 use protocol::{Str, TopicPartition};
 use runtime::surprise::Excuse;
 
@@ -27,9 +28,9 @@ impl Stored {
 #[derive(Default)]
 struct Register {
     values: Vec<Option<Stored>>,
-    since: u64,
+    since: Time,
     /// What a fetch has ruled out by finding no offset, and when it was sent. A new leader may have been behind.
-    doubtful: Vec<(Option<Stored>, u64)>,
+    doubtful: Vec<(Option<Stored>, Time)>,
 }
 
 #[derive(Default)]
@@ -45,7 +46,7 @@ impl OffsetModel {
     }
 
     /// A commit or a deletion was sent at this time. If it is not certain, it may count now, later or never.
-    pub fn write(&mut self, partition: &TopicPartition, value: Option<Stored>, is_certain: bool, sent: u64) {
+    pub fn write(&mut self, partition: &TopicPartition, value: Option<Stored>, is_certain: bool, sent: Time) {
         let register = self.register(partition);
         if is_certain {
             *register = Register { since: sent, ..default() };
@@ -53,7 +54,7 @@ impl OffsetModel {
         register.values.push(value);
     }
 
-    pub fn is_written_since(&self, partition: &TopicPartition, time: u64) -> bool {
+    pub fn is_written_since(&self, partition: &TopicPartition, time: Time) -> bool {
         self.0.get(partition).is_some_and(|register| register.since >= time)
     }
 
@@ -67,7 +68,8 @@ impl OffsetModel {
         let place = values.iter().position(is_got);
         let claim =
             if got.is_some() { "a fetched offset is not the last committed one" } else { "a committed offset is gone" };
-        let doubt = doubtful.iter().find(|it| is_got(&it.0)).map(|it| Excuse::NewLeaderEarlier { sent_ns: it.1 });
+        let doubt = doubtful.iter().find(|(value, _)| is_got(value));
+        let doubt = doubt.map(|(_, sent)| Excuse::NewLeaderEarlier { sent_ns: sent.0 });
         let verdict = demand(place.is_some(), claim, format_args!("{partition}: one of {values:?}"));
         verdict.unless(COMMITTED, *since).or_after(doubt.as_slice())?;
         values.drain(..place.unwrap_or(0));
@@ -75,7 +77,7 @@ impl OffsetModel {
     }
 
     /// The same for a fetch, sent at this time, that does not wait for the high watermark of a new leader.
-    pub fn read_unstable(&mut self, partition: &TopicPartition, got: Option<&Stored>, sent: u64) -> Verdict {
+    pub fn read_unstable(&mut self, partition: &TopicPartition, got: Option<&Stored>, sent: Time) -> Verdict {
         if got.is_none() {
             let Register { values, doubtful, .. } = self.register(partition);
             let deleted = values.iter().position(Option::is_none).unwrap_or(0);
@@ -97,10 +99,10 @@ mod tests {
     fn a_missing_offset_proves_a_deletion_unless_its_leader_was_behind() {
         let partition = TopicPartition::new("t", 0);
         let mut model = OffsetModel::default();
-        model.write(&partition, stored(1), true, 0);
-        model.write(&partition, stored(2), true, 0);
-        model.write(&partition, None, false, 0);
-        model.read_unstable(&partition, None, 7).unwrap();
+        model.write(&partition, stored(1), true, Time::ZERO);
+        model.write(&partition, stored(2), true, Time::ZERO);
+        model.write(&partition, None, false, Time::ZERO);
+        model.read_unstable(&partition, None, Time(7)).unwrap();
         let excuses = [1, 2].map(|got| model.read(&partition, stored(got).as_ref()).unwrap_err().excuses);
         assert_eq!(excuses.map(|it| it.contains(&Excuse::NewLeaderEarlier { sent_ns: 7 })), [false, true]);
     }
@@ -110,14 +112,14 @@ mod tests {
         let partition = TopicPartition::new("t", 0);
         let mut model = OffsetModel::default();
         assert!(model.read(&partition, stored(1).as_ref()).is_err());
-        model.write(&partition, stored(1), true, 0);
-        model.write(&partition, stored(2), false, 0);
+        model.write(&partition, stored(1), true, Time::ZERO);
+        model.write(&partition, stored(2), false, Time::ZERO);
         let reads = [None, stored(1), stored(2), stored(1)].map(|got| model.read(&partition, got.as_ref()).is_ok());
         assert_eq!(reads, [false, true, true, false]);
         let with_epoch = |leader_epoch| stored(2).map(|it| Stored { leader_epoch, ..it });
         assert!(model.read(&partition, with_epoch(None).as_ref()).is_ok());
         assert!(model.read(&partition, with_epoch(Some(-1)).as_ref()).is_err());
-        model.write(&partition, None, true, 0);
+        model.write(&partition, None, true, Time::ZERO);
         assert!(model.read(&partition, stored(2).as_ref()).is_err());
     }
 }

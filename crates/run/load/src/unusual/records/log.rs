@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use protocol::run_time::Time;
 use runtime::surprise::Excuse;
 
 use crate::unusual::batches::Written;
@@ -41,16 +42,16 @@ pub struct Log {
     /// The end of what is known to be committed.
     pub end: i64,
     /// The start that was acknowledged, and when that was asked for.
-    start: (i64, u64),
+    start: (i64, Time),
     /// The highest start that was asked for.
     pub deleted_below: i64,
     /// When the model began.
-    pub since: u64,
+    pub since: Time,
 }
 
 impl Log {
     /// A model that knows only what may have been deleted.
-    pub fn anew(&self, now: u64) -> Self {
+    pub fn anew(&self, now: Time) -> Self {
         Self { deleted_below: self.deleted_below, since: now, ..Self::default() }
     }
 
@@ -87,7 +88,7 @@ impl Log {
         demand(end >= self.end, claim, format_args!("{} or more", self.end)).unless(&self.excuses_of_end(), self.since)
     }
 
-    pub fn deleted(&mut self, below: i64, sent: u64) {
+    pub fn deleted(&mut self, below: i64, sent: Time) {
         self.start = self.start.max((below, sent));
     }
 
@@ -171,7 +172,7 @@ mod tests {
         assert!(log.learn(1, Written { number: 8, timestamp: 30 }, None).is_err());
         assert_eq!([3, 4, 5].map(|end| log.ends_at(end).is_ok()), [false, true, true]);
         log.deleted_below = 2;
-        log.deleted(1, 0);
+        log.deleted(1, Time::ZERO);
         assert_eq!([0, 1, 2, 3].map(|start| log.starts_at(start).is_ok()), [false, true, true, false]);
     }
 

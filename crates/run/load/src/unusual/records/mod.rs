@@ -7,6 +7,8 @@ mod offsets;
 mod partition;
 mod produce;
 
+use std::time::Duration;
+
 use protocol::batch::TimestampType;
 use rand::RngExt;
 
@@ -16,8 +18,11 @@ use super::verdict::default;
 use fetch::Session;
 use partition::Partition;
 
-/// How often a client asks the replicas for offsets after a failure, and the time between that, in ns.
-const CHASE: (u32, u64) = (3, 10_000_000);
+/// How often a client asks the replicas for offsets after a failure.
+const RETRIES: u32 = 3;
+
+/// The time between two of these requests.
+const RETRY_PAUSE: Duration = Duration::from_millis(10);
 
 #[derive(Clone, Copy)]
 enum Act {
@@ -38,7 +43,7 @@ enum Act {
     DeleteRecords,
     DescribeProducer,
     /// Not an act of its own: after a failure the client asks all replicas at once, one of which is about to lead.
-    Chase,
+    RetryListOffsets,
 }
 
 const ACTS: &[Act] = &[
@@ -60,7 +65,7 @@ const ACTS: &[Act] = &[
     Act::EndOfEpoch,
     Act::DeleteRecords,
     Act::DescribeProducer,
-    Act::Chase,
+    Act::RetryListOffsets,
 ];
 
 pub async fn run(mut caller: Caller) {
@@ -83,7 +88,7 @@ pub async fn run(mut caller: Caller) {
         numbered: 0,
     });
     let acts = caller.acts(&[Act::InOrder, Act::Fetch], ACTS);
-    let chases = acts.iter().any(|act| matches!(act, Act::Chase));
+    let retries = acts.iter().any(|act| matches!(act, Act::RetryListOffsets));
     let mut session = None;
     while !caller.is_ended() {
         caller.pace().await;
@@ -91,10 +96,10 @@ pub async fn run(mut caller: Caller) {
         caller.subject.partitions = vec![topic.partition(partitions[0].index)];
         let act = caller.pick(&acts);
         carry_out(&mut caller, &mut partitions, &mut session, act).await;
-        for _ in 0..if chases && caller.has_doubts() { CHASE.0 } else { 0 } {
+        for _ in 0..if retries && caller.has_doubts() { RETRIES } else { 0 } {
             caller.subject.partitions = vec![topic.partition(partitions[0].index)];
             partitions[0].list_offsets(&mut caller, false).await;
-            caller.sleep(CHASE.1).await;
+            caller.sleep(RETRY_PAUSE).await;
         }
         if caller.take_breach() {
             for partition in &mut partitions {
@@ -140,7 +145,7 @@ async fn carry_out(
             *session = open.fetch(caller, partitions).await.map(|()| open);
             Some(())
         }
-        Act::ListOffsets | Act::Chase => partition.list_offsets(caller, true).await,
+        Act::ListOffsets | Act::RetryListOffsets => partition.list_offsets(caller, true).await,
         Act::EndOfEpoch => partition.end_of_epoch(caller).await,
         Act::DeleteRecords => partition.delete_records(caller).await,
         Act::DescribeProducer => partition.describe_producer(caller).await,

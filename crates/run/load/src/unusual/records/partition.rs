@@ -6,6 +6,7 @@ use std::ops::Range;
 use protocol::NodeId;
 use protocol::batch::{Batch, TimestampType};
 use protocol::messages::produce_response::PartitionProduceResponse;
+use protocol::run_time::Time;
 
 use super::log::Log;
 use crate::unusual::batches::{self, Producer, Written};
@@ -18,14 +19,14 @@ pub struct Acknowledged {
     pub batch: Batch,
     pub offset: i64,
     /// When it was sent.
-    pub sent: u64,
+    pub sent: Time,
 }
 
 /// An idempotent producer with what it has written to the partition.
 pub struct Writer {
     pub next: Producer,
     /// When it was given its id.
-    pub since: u64,
+    pub since: Time,
     /// Its last batches of this epoch, the latest first.
     pub acknowledged: VecDeque<Acknowledged>,
     /// A batch without an outcome, which it sends again.

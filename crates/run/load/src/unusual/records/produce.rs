@@ -8,7 +8,7 @@ use runtime::surprise::Excuse;
 
 use super::invalid::{invalid_records, with_header};
 use super::partition::{Acknowledged, Partition, Writer};
-use crate::unusual::batches::{self, Part, Producer, produce, produced, versions_for};
+use crate::unusual::batches::{self, ProducePart, Producer, produce, produced, versions_for};
 use crate::unusual::caller::{Caller, To, UNKNOWN};
 use crate::unusual::topics::{NO_PARTITION, Topic};
 use crate::unusual::verdict::{COMMITTED, Unless, among, default, demand, same};
@@ -32,17 +32,17 @@ impl Partition {
         }
         let unknown = Topic::unknown();
         let mut refusals = Vec::new();
-        let mut parts = vec![Part::new(&self.topic, self.index, Some(records.clone()))];
+        let mut parts = vec![ProducePart::new(&self.topic, self.index, Some(records.clone()))];
         if let Some(other) = &mut other {
             let number = other.numbers(1).start;
             other.log.refuse(number);
             let (records, error) = invalid_records(caller, number, self.timestamps);
-            parts.insert(caller.rng.random_range(0..2), Part::new(&self.topic, other.index, records));
+            parts.insert(caller.rng.random_range(0..2), ProducePart::new(&self.topic, other.index, records));
             refusals.push((&self.topic, other.index, vec![error]));
         }
         for (topic, index) in [(&self.topic, NO_PARTITION), (&unknown, 0)] {
             if caller.one_in(4) {
-                parts.insert(0, Part::new(topic, index, Some(records.clone())));
+                parts.insert(0, ProducePart::new(topic, index, Some(records.clone())));
                 refusals.push((topic, index, UNKNOWN.to_vec()));
             }
         }
@@ -63,7 +63,7 @@ impl Partition {
         let is_transactional = caller.one_in(4);
         let producer = is_transactional.then_some(Producer { id: i64::MAX, epoch: 0, sequence: 0 });
         let batch = batches::batch(caller, numbers.clone(), producer, is_transactional);
-        let mut request = produce(vec![Part::new(&self.topic, self.index, Some(batch.bytes.clone()))]);
+        let mut request = produce(vec![ProducePart::new(&self.topic, self.index, Some(batch.bytes.clone()))]);
         request.acks = caller.pick(&[0, 1, 1, 2]);
         let error = match request.acks {
             2 => ErrorCode::InvalidRequiredAcks,
@@ -129,7 +129,7 @@ impl Partition {
         let node = caller.route(self.to_leader()).await?;
         let mut pending = Vec::new();
         for batch in batches {
-            let request = produce(vec![Part::new(&self.topic, self.index, Some(batch.bytes.clone()))]);
+            let request = produce(vec![ProducePart::new(&self.topic, self.index, Some(batch.bytes.clone()))]);
             pending.push(caller.post(node, versions_for(batch), request).await?);
         }
         for (batch, pending) in batches.iter().zip(pending) {
@@ -163,7 +163,7 @@ impl Partition {
     }
 
     async fn send_one(&self, caller: &mut Caller, batch: &Batch) -> Option<(ErrorCode, i64)> {
-        let request = produce(vec![Part::new(&self.topic, self.index, Some(batch.bytes.clone()))]);
+        let request = produce(vec![ProducePart::new(&self.topic, self.index, Some(batch.bytes.clone()))]);
         let response = caller.ask_in(self.to_leader(), versions_for(batch), request).await?;
         let result = produced(caller, &response, &self.topic, self.index)?;
         Some((caller.definite(result.error_code)?, result.base_offset))

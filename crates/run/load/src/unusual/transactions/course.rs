@@ -1,5 +1,7 @@
 //! The course of a transaction whose producer does right. It gives a transaction up after any uncertain outcome.
 
+use std::time::Duration;
+
 use protocol::ErrorCode;
 use rand::RngExt;
 use runtime::surprise::Excuse;
@@ -30,15 +32,15 @@ pub const FENCED: &[ErrorCode] = &[
 const ATTEMPTS: u32 = 8;
 
 impl Transactor {
-    pub fn timeout(&self) -> u64 {
-        u64::from(self.timeout_ms.unsigned_abs()) * 1_000_000
+    pub fn timeout(&self) -> Duration {
+        Duration::from_millis(self.timeout_ms.unsigned_abs().into())
     }
 
     /// Adds what may end a transaction without its producer. Nothing is owed once its timeout may have passed.
     pub fn unless_aborted(&self, open: &Open, verdict: Verdict) -> Verdict {
-        let from_ns = open.began;
-        let seen_ns = self.caller.span.heard;
-        let due_ns = from_ns + self.timeout();
+        let from_ns = open.began.0;
+        let seen_ns = self.caller.span.heard.0;
+        let due_ns = (open.began + self.timeout()).0;
         if due_ns <= seen_ns {
             return Ok(());
         }

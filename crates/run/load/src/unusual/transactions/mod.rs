@@ -11,6 +11,7 @@ mod reads;
 mod wrong;
 
 use protocol::ErrorCode;
+use protocol::run_time::Time;
 use rand::RngExt;
 use scenario::timers;
 
@@ -58,7 +59,7 @@ const ACTS: &[Act] = &[
 pub async fn run(mut caller: Caller) {
     let Some(topic) = topics::create(&mut caller, "transactions", 2, &[]).await else { return };
     let (recorder, id) = caller.recorder();
-    recorder.transactor_started(id.load, id.client, id.load, caller.now());
+    recorder.transactor_started(id.load, id.client, id.load, caller.now().0);
     let acts = caller.acts(&[Act::Write, Act::Read], ACTS);
     caller.subject.partitions = vec![topic.partition(0), topic.partition(1)];
     let mut transactor = Transactor {
@@ -68,7 +69,7 @@ pub async fn run(mut caller: Caller) {
         topic,
         model: default(),
         identity: NO_IDENTITY,
-        since: 0,
+        since: Time::ZERO,
         is_version_2: false,
         timeout_ms: 0,
         positions: default(),

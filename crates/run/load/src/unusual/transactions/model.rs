@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use protocol::run_time::Time;
 use runtime::surprise::Excuse;
 
 use crate::unusual::verdict::{COMMITTED, Unless, Verdict, demand, same};
@@ -23,11 +24,11 @@ pub enum TransactionOutcome {
 pub struct Position {
     pub next: i64,
     /// When it sent the fetch that brought it furthest.
-    since: u64,
+    since: Time,
 }
 
 impl Position {
-    pub const fn advance(&mut self, end: i64, sent: u64) {
+    pub const fn advance(&mut self, end: i64, sent: Time) {
         if end > self.next {
             self.next = end;
             self.since = sent;
@@ -46,7 +47,7 @@ impl Position {
 #[derive(Default)]
 pub struct TransactionModel {
     /// Each transaction with the time at which it began.
-    transactions: Vec<(TransactionOutcome, u64)>,
+    transactions: Vec<(TransactionOutcome, Time)>,
     /// The number of the last record.
     numbered: u64,
     /// The acknowledged records that have not been read, by partition and offset.
@@ -55,7 +56,7 @@ pub struct TransactionModel {
 
 impl TransactionModel {
     /// Begins a transaction, and returns its number.
-    pub fn begin(&mut self, now: u64) -> usize {
+    pub fn begin(&mut self, now: Time) -> usize {
         self.transactions.push((TransactionOutcome::Uncommitted, now));
         self.transactions.len() - 1
     }
@@ -78,7 +79,7 @@ impl TransactionModel {
     pub fn forget(&mut self) {
         self.unread.clear();
         for (_, began) in &mut self.transactions {
-            *began = 0;
+            *began = Time::ZERO;
         }
     }
 
@@ -86,7 +87,7 @@ impl TransactionModel {
     pub fn read(&mut self, partition: i32, offset: i64, number: u64, is_returned: bool) -> Verdict {
         let acknowledged = self.unread.remove(&(partition, offset)).unwrap_or(number);
         let known = usize::try_from(number >> WITHIN).ok().and_then(|at| self.transactions.get_mut(at));
-        let Some((outcome, began)) = known.filter(|(_, began)| *began > 0) else { return Ok(()) };
+        let Some((outcome, began)) = known.filter(|(_, began)| *began > Time::ZERO) else { return Ok(()) };
         same(&number, &acknowledged, "an offset has another record than was acknowledged").unless(COMMITTED, *began)?;
         if *outcome == TransactionOutcome::Unknown {
             *outcome = if is_returned { TransactionOutcome::Committed } else { TransactionOutcome::Uncommitted };
@@ -123,7 +124,7 @@ mod tests {
     fn a_transaction_is_visible_as_a_whole_and_only_if_it_may_be_committed() {
         let reads = |outcome, are_returned: [bool; 2]| {
             let mut model = TransactionModel::default();
-            let transaction = model.begin(1);
+            let transaction = model.begin(Time(1));
             model.decide(transaction, outcome);
             are_returned.into_iter().all(|is_returned| {
                 let number = model.number(transaction);
@@ -139,8 +140,8 @@ mod tests {
     #[test]
     fn a_write_below_the_position_needs_a_loss_since_that_was_reached() {
         let mut position = Position::default();
-        position.advance(8, 100);
-        position.advance(8, 200);
+        position.advance(8, Time(100));
+        position.advance(8, Time(200));
         assert!(position.written(8).is_ok());
         assert_eq!(position.written(7).err().map(|breach| breach.since_ns), Some(100));
         assert_eq!(position.next, 7);
@@ -149,7 +150,7 @@ mod tests {
     #[test]
     fn an_acknowledged_record_must_be_read() {
         let mut model = TransactionModel::default();
-        let transaction = model.begin(1);
+        let transaction = model.begin(Time(1));
         let number = model.number(transaction);
         model.acknowledged(0, 5, number);
         assert_eq!([5, 6].map(|end| model.has_read(0, end).is_ok()), [true, false]);

@@ -9,10 +9,11 @@ use protocol::messages::{
     AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, EndTxnRequest, InitProducerIdRequest, ProduceRequest,
     TxnOffsetCommitRequest,
 };
+use protocol::run_time::Time;
 use protocol::{ErrorCode, Str, TopicPartition};
 
 use super::model::{Position, TransactionModel};
-use crate::unusual::batches::{self, Part, Producer, produce};
+use crate::unusual::batches::{self, ProducePart, Producer, produce};
 use crate::unusual::caller::{Caller, To};
 use crate::unusual::offsets::{Offsets, Part, Stored};
 use crate::unusual::topics::Topic;
@@ -27,7 +28,7 @@ pub struct Open {
     /// Its number in the model.
     pub number: usize,
     /// When its first request was about to be sent.
-    pub began: u64,
+    pub began: Time,
     /// The partitions that have joined it, each with the sequence number of its next record.
     pub joined: BTreeMap<i32, i32>,
     pub has_offsets: bool,
@@ -45,7 +46,7 @@ pub struct Transactor {
     pub model: TransactionModel,
     /// What the coordinator has given it last, and when it asked for that.
     pub identity: Identity,
-    pub since: u64,
+    pub since: Time,
     /// Whether it has an epoch for each transaction (KIP-890).
     pub is_version_2: bool,
     pub timeout_ms: i32,
@@ -171,7 +172,7 @@ impl Transactor {
         let batch = batches::batch(&mut self.caller, number..number + 1, Some(producer), is_transactional);
         let of_codec = batches::versions_for(&batch);
         let own = self.versions(12);
-        let request = produce(vec![Part::new(&self.topic, partition, Some(batch.bytes))]);
+        let request = produce(vec![ProducePart::new(&self.topic, partition, Some(batch.bytes))]);
         (
             *of_codec.start().max(own.start())..=*own.end(),
             ProduceRequest { transactional_id: Some(self.id.clone()), ..request },

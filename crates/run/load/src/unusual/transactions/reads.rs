@@ -1,21 +1,23 @@
 //! What consumers and administrators see of a producer's transactions.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use protocol::batch::{ControlRecord, ControlType};
 use protocol::messages::describe_transactions_response::TransactionState;
 use protocol::messages::fetch_request::FetchPartition;
 use protocol::messages::{DescribeTransactionsRequest, FetchRequest, ListTransactionsRequest};
+use protocol::run_time::Time;
 use protocol::{ErrorCode, Str};
 use rand::RngExt;
-use runtime::surprise::{Exchange, Excuse};
+use runtime::surprise::Excuse;
 use scenario::timers;
 
 use super::losses;
 use super::producer::{Open, Transactor};
 use crate::unusual::batches::{self, fetch_topic};
 use crate::unusual::caller::To;
-use crate::unusual::verdict::{COMMITTED, IN_MEMORY, Unless, among, default, demand, same};
+use crate::unusual::verdict::{COMMITTED, IN_MEMORY, PROMPT, Unless, among, default, demand, same};
 
 impl Transactor {
     /// Reads on with `read_committed`. `is_settled` says that every transaction of the producer is complete.
@@ -39,7 +41,7 @@ impl Transactor {
         }
         let verdict =
             among(code, &[ErrorCode::None, ErrorCode::CorruptMessage], "a fetch gets an error that has no reason");
-        self.caller.judge(verdict.unless(COMMITTED, 0))?;
+        self.caller.judge(verdict.unless(COMMITTED, Time::ZERO))?;
         if !code.is_ok() {
             return None;
         }
@@ -49,7 +51,7 @@ impl Transactor {
                 &data.high_watermark,
                 "a transaction hangs: its coordinator has ended it",
             );
-            self.caller.judge(verdict.unless(&[Excuse::Loss, Excuse::FormerLeader, Excuse::NewLeader], 0))?;
+            self.caller.judge(verdict.unless(&[Excuse::Loss, Excuse::FormerLeader, Excuse::NewLeader], Time::ZERO))?;
         }
         let mut listed = data.aborted_transactions.unwrap_or_default();
         let mut aborted = BTreeSet::new();
@@ -82,7 +84,7 @@ impl Transactor {
         let (fetched, unstable) = self.offsets.fetch(&mut self.caller, true).await?;
         if is_settled && self.is_alone() {
             let verdict = same(&unstable[..], &[], "an offset waits for a transaction that has ended");
-            self.caller.judge(verdict.unless(COMMITTED, 0))?;
+            self.caller.judge(verdict.unless(COMMITTED, Time::ZERO))?;
         }
         let open = open?;
         let served = open.offsets.keys().find(|partition| partition.topic == fetched && !unstable.contains(partition));
@@ -158,10 +160,10 @@ impl Transactor {
         }
         // A coordinator that counts by its monotonic clock finds the transaction at its next check.
         let check = timers::ms(self.caller.scenario(), "transaction.abort.timed.out.transaction.cleanup.interval.ms");
-        let longest = self.timeout() + 2 * check;
-        let due_ns = self.caller.now() + longest;
-        self.caller.sleep(longest + 2 * Exchange::PROMPT_NS).await;
-        let late = Excuse::SlowTimer { from_ns: open.began, due_ns, seen_ns: self.caller.now() };
+        let longest = self.timeout() + Duration::from_nanos(2 * check);
+        let due = self.caller.now() + longest;
+        self.caller.sleep(longest + 2 * PROMPT).await;
+        let late = Excuse::SlowTimer { from_ns: open.began.0, due_ns: due.0, seen_ns: self.caller.now().0 };
         // The response to another request proves that the coordinator's time has passed, too.
         self.described().await?;
         let Some((code, _)) = self.end_as(self.identity, true).await else {

@@ -13,6 +13,7 @@ use protocol::messages::{
     ConsumerProtocolSubscription, JoinGroupRequest, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest,
     SyncGroupRequest,
 };
+use protocol::run_time::Time;
 use protocol::{Bytes, ErrorCode, Str, versioned};
 use rand::RngExt;
 use runtime::surprise::Excuse;
@@ -39,7 +40,7 @@ type Member = (Str, i32);
 struct Group<'a> {
     name: Str,
     topic: &'a Topic,
-    since: u64,
+    since: Time,
     /// Each timeout of its members, in ms.
     timeout_ms: i32,
 }
@@ -61,11 +62,11 @@ pub async fn ask(caller: &mut Caller, topic: &Topic) -> Outcome {
             caller.subject.partitions.clear();
             let (code, errors) =
                 if kind < 7 { group.of_classic(caller).await } else { group.of_consumer(caller).await }?;
-            let due_ns = group.since + u64::try_from(group.timeout().as_nanos()).ok()?;
-            if caller.span.heard >= due_ns {
+            let due = group.since + group.timeout();
+            if caller.span.heard >= due {
                 return None;
             }
-            let early = Excuse::FastTimer { from_ns: group.since, due_ns, seen_ns: caller.span.heard };
+            let early = Excuse::FastTimer { from_ns: group.since.0, due_ns: due.0, seen_ns: caller.span.heard.0 };
             let verdict = among(caller.definite(code)?, &errors, CLAIM).unless(COMMITTED, group.since);
             caller.judge(verdict.or_after(IN_MEMORY).or_after(&[early]));
             None

@@ -15,7 +15,7 @@ use scenario::timers;
 
 use super::outcome::{CLAIM, Outcome};
 use crate::unusual::admin::topic::NO_BROKER;
-use crate::unusual::batches::{Part, fetch_topic, produce, produced};
+use crate::unusual::batches::{ProducePart, fetch_topic, produce, produced};
 use crate::unusual::caller::{Caller, To};
 use crate::unusual::topics::{TIMEOUT_MS, Topic};
 use crate::unusual::verdict::{COMMITTED, Unless, default, demand, same};
@@ -33,19 +33,20 @@ pub async fn write(caller: &mut Caller, topic: &Topic) -> Outcome {
     let segment = usize::try_from(timers::number(caller.scenario(), "log.segment.bytes")).ok()?;
     let internal = Topic { name: OFFSETS_TOPIC.into(), id: Uuid::ZERO };
     let (parts, errors) = match caller.rng.random_range(0..5) {
-        0 => (vec![Part::new(&internal, 0, small)], vec![E::InvalidTopicException]),
+        0 => (vec![ProducePart::new(&internal, 0, small)], vec![E::InvalidTopicException]),
         // The last batch for a partition counts.
-        1 => (vec![Part::new(topic, 0, None), Part::new(topic, 0, small)], vec![E::None]),
+        1 => (vec![ProducePart::new(topic, 0, None), ProducePart::new(topic, 0, small)], vec![E::None]),
         2 if segment < 1 << 15 => (
-            vec![Part::new(topic, 0, zeros(caller, Codec::None, segment))],
+            vec![ProducePart::new(topic, 0, zeros(caller, Codec::None, segment))],
             vec![E::RecordListTooLarge, E::MessageTooLarge],
         ),
         // It is validated on another thread.
         3 if caller.one_in(4) => {
-            (vec![Part::new(topic, 0, zeros(caller, Codec::Zstd, 3 << 20))], vec![E::None, E::MessageTooLarge])
+            (vec![ProducePart::new(topic, 0, zeros(caller, Codec::Zstd, 3 << 20))], vec![E::None, E::MessageTooLarge])
         }
         _ => {
-            let mut request = produce(vec![Part::new(topic, 0, small.clone()), Part::new(topic, 1, small)]);
+            let mut request =
+                produce(vec![ProducePart::new(topic, 0, small.clone()), ProducePart::new(topic, 1, small)]);
             request.acks = 0;
             let node = caller.route(to).await?;
             caller.connect(node, None).await?.send_unanswered(&request).ok()?;
@@ -53,7 +54,7 @@ pub async fn write(caller: &mut Caller, topic: &Topic) -> Outcome {
             return None;
         }
     };
-    let written = parts[0].0;
+    let written = parts[0].topic;
     // These versions have zstd, and name their topics.
     let response = caller.ask_in(to, 7..=12, produce(parts)).await?;
     Some((
@@ -101,7 +102,7 @@ pub async fn read(caller: &mut Caller, topic: &Topic) -> Outcome {
 pub async fn delete_all(caller: &mut Caller, topic: &Topic) -> Outcome {
     let to = To::Leader(&topic.name, 0);
     let since = caller.now();
-    let response = caller.ask(to, produce(vec![Part::new(topic, 0, zeros(caller, Codec::None, 1))])).await?;
+    let response = caller.ask(to, produce(vec![ProducePart::new(topic, 0, zeros(caller, Codec::None, 1))])).await?;
     let written = produced(caller, &response, topic, 0)?;
     caller.expect(written.error_code, &[E::None], CLAIM)?;
     let partitions = vec![DeleteRecordsPartition { offset: -1, ..default() }];
