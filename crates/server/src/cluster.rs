@@ -159,7 +159,7 @@ fn cluster_id(env: &Env, data: &Path, count: u16) -> Result<String, PlanError> {
         let file = data.join(id.to_string()).join("meta.properties");
         let Ok(text) = std::fs::read_to_string(&file) else { continue };
         let properties =
-            MetaProperties::parse(&text).map_err(|error| PlanError::MetaProperties { file, error: error.into() })?;
+            text.parse::<MetaProperties>().map_err(|error| PlanError::MetaProperties { file, error: error.into() })?;
         return Ok(properties.cluster_id);
     }
     let mut rng = env.rng("cluster-id");

@@ -22,7 +22,7 @@ pub fn run_with_evidence(
 }
 
 pub fn check_trace(plan: &Scenario, trace: &TraceOf) -> Result<(), String> {
-    sim::check_trace(&plan.current(), trace)
+    sim::check_trace(&plan.current(), trace).map_err(|error| error.to_string())
 }
 
 pub fn node_properties(

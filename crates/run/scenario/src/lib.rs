@@ -149,8 +149,8 @@ fn read_checking(
     files: Option<&dyn Files>,
     checks_draws: bool,
 ) -> Result<Reading, Box<Rejection>> {
-    let decoded = problem::decode(bytes)
-        .map_err(|why| Rejection::unreadable(path, why, Some("a scenario is a TOML file".to_owned())))?;
+    let decoded = problem::decode_text(bytes)
+        .map_err(|why| Rejection::unreadable(path, why.to_string(), Some("a scenario is a TOML file".to_owned())))?;
     let mut source = Source { path: path.to_owned(), text: decoded.text.clone(), sets_from: 0 };
     let mut problems = Problems::default();
     if !sets.is_empty() {

@@ -45,11 +45,11 @@ pub struct Brokers {
 }
 
 impl Brokers {
-    /// The brokers of a scenario. `Err` names what is wrong with the configuration.
-    pub fn new(scenario: &Scenario) -> Result<Self, String> {
+    /// The brokers of a scenario.
+    pub fn new(scenario: &Scenario) -> Result<Self, node::BadConfiguration> {
         let mut configs = BTreeMap::new();
         for host in scenario.cluster.hosts() {
-            let config = node::config(scenario, &host).map_err(|error| error.to_string())?;
+            let config = node::config(scenario, &host)?;
             let properties = node::node_properties(scenario, &host, &|host, port| Address::new(host, port));
             configs.insert(host, (config, Properties::from_iter(properties)));
         }

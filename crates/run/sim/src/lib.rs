@@ -48,7 +48,7 @@ use control::queue::CommandQueue;
 pub use evidence::{Detail, Evidence};
 pub use outcome::{Options, Outcome, Recorded};
 pub use scenario::node::{CONTROLLER_PORT, PORT, node_properties};
-pub use start::check_trace;
+pub use start::{UnknownHost, check_trace};
 pub use watch::TraceOf;
 pub use world::{CHECKPOINT_EVERY, SentFrame};
 

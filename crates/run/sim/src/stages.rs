@@ -22,6 +22,7 @@ use report::controllers::ActiveControllers;
 use report::measure::{FaultSpan, Gauge, Logs, RampRow, Window};
 use report::{CoreRow, Crash, OverloadRow, ReachRow, SkippedRow, Usage};
 use runtime::{Observation, lock};
+use scenario::node::BadConfiguration;
 use scenario::timers::{self, Bound, SECOND};
 use scenario::{Scenario, Sides, setup};
 use world::{Tape, Time, TraceHash, World};
@@ -108,7 +109,7 @@ pub(super) async fn carry_out(
     Retain { detail, history: keeps_history, transcript, judges_loads }: Retain<'_>,
     Participants { bridge, queue, function }: Participants<'_>,
     progress: &mut dyn FnMut(u64),
-) -> Result<Collected, String> {
+) -> Result<Collected, BadConfiguration> {
     let traffic = judge::traffic(scenario, bridge.as_ref(), judges_loads);
     let mut stage = Stage::build(&world, scenario, options, bridge, progress)?;
     if let Some(queue) = queue {
@@ -146,8 +147,7 @@ struct Formed {
     busy: Busy,
     /// When the phases begin, ns.
     origin: u64,
-    /// `Err` says what was missing.
-    result: Result<(), String>,
+result: Result<(), start::NotFormed>,
 }
 
 /// What is known when the loads end.
@@ -187,7 +187,7 @@ impl<'a> Stage<'a> {
         options: &Options,
         bridge: Option<Bridge>,
         progress: &'a mut dyn FnMut(u64),
-    ) -> Result<Self, String> {
+    ) -> Result<Self, BadConfiguration> {
         if let Some(window) = &options.record {
             world.record(window.clone());
         }
@@ -332,8 +332,8 @@ impl<'a> Stage<'a> {
                 stopped = self.fail_fast.unless_failed(phases).await.is_none();
                 player::phases::end_phase(&mut self.driver);
             }
-            Err(message) => {
-                let crash = Crash { at_ns: origin, host: "cluster".to_owned(), message };
+            Err(error) => {
+let crash = Crash { at_ns: origin, host: "cluster".to_owned(), message: error.to_string() };
                 lock(&self.watch).processes.crashes.push(crash);
             }
         }

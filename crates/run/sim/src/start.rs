@@ -26,28 +26,51 @@ pub(super) fn client_hosts(scenario: &Scenario) -> Vec<String> {
     hosts
 }
 
-/// Checks that every host of a trace exists in the run of a plan. `Err` names the one that does not, and those that do.
-pub fn check_trace(plan: &Scenario, trace: &TraceOf) -> Result<(), String> {
+/// A trace is to show a host that the run does not have.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("there is no host `{host}`; hosts: {}", first_names(known))]
+pub struct UnknownHost {
+    host: String,
+    known: Vec<String>,
+}
+
+fn first_names(names: &[String]) -> String {
+    const SHOWN: usize = 12;
+    if names.len() > SHOWN { format!("{} and {} more", names[..SHOWN].join(", "), names.len() - SHOWN) } else { names.join(", ") }
+}
+
+/// Why a cluster has not formed.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum NotFormed {
+    #[error("no cluster within 60s: {serving} of {brokers} brokers serve")]
+    Brokers { serving: usize, brokers: usize },
+    #[error("[security] cannot be set up: {0}")]
+    Security(client::AdminError),
+    #[error(transparent)]
+    Topics(#[from] load::topics::CreateError),
+    #[error("the topics were not whole within 60s")]
+    Replicas,
+}
+
+/// Checks that every host of a trace exists in the run of a plan.
+pub fn check_trace(plan: &Scenario, trace: &TraceOf) -> Result<(), UnknownHost> {
     let TraceOf::Hosts(wanted) = trace else { return Ok(()) };
     let mut hosts = plan.cluster.hosts();
     hosts.push("world".to_owned());
     hosts.extend(client_hosts(plan));
     let exists = |host: &str| hosts.iter().any(|known| known == original_of(host).unwrap_or(host));
     let Some(unknown) = wanted.iter().find(|host| !exists(host)) else { return Ok(()) };
-    const SHOWN: usize = 12;
-    let shown = hosts[..hosts.len().min(SHOWN)].join(", ");
-    let more = if hosts.len() > SHOWN { format!(" and {} more", hosts.len() - SHOWN) } else { String::new() };
-    Err(format!("there is no host `{unknown}`; hosts: {shown}{more}"))
+    Err(UnknownHost { host: unknown.clone(), known: hosts })
 }
 
-/// Waits until the brokers serve and the topics exist with full ISRs. `Err` says what was missing.
+/// Waits until the brokers serve and the topics exist with full ISRs.
 pub(super) async fn form(
     world: &World,
     scenario: &Scenario,
     setup: &Setup,
     watch: &Arc<Mutex<Watch>>,
     driver: &mut timeline::Driver<'_>,
-) -> Result<(), String> {
+) -> Result<(), NotFormed> {
     if !scenario.needs_cluster() {
         return Ok(());
     }
@@ -56,16 +79,16 @@ pub(super) async fn form(
     let serving = || watched().cluster.unfenced.values().filter(|unfenced| **unfenced).count();
     while serving() < brokers {
         if world.now().0 > FORM_NS {
-            return Err(format!("no cluster within 60s: {} of {brokers} brokers serve", serving()));
+            return Err(NotFormed::Brokers { serving: serving(), brokers });
         }
         world.sleep(Duration::from_millis(10)).await;
         driver.report_progress();
     }
-    let env = driver.cluster().env(READER).cloned().ok_or("no host for the admin client")?;
+    let env = driver.cluster().env(READER).cloned().expect("no fault has ended the reader yet");
     if let Some(security) = scenario.security() {
         let admin = client::Admin::new(&env, load::config::config(scenario, "admin", brokers::bootstrap(scenario)));
         for change in Change::first(scenario, security) {
-            change.make(&admin).await.map_err(|error| format!("[security] cannot be set up: {error}"))?;
+            change.make(&admin).await.map_err(NotFormed::Security)?;
         }
         // The other brokers hear of the last change.
         world.sleep(Duration::from_millis(500)).await;
@@ -75,7 +98,7 @@ pub(super) async fn form(
     }
     while !watched().cluster.is_whole(setup) {
         if world.now().0 > FORM_NS {
-            return Err("the topics were not whole within 60s".to_owned());
+            return Err(NotFormed::Replicas);
         }
         world.sleep(Duration::from_millis(10)).await;
         driver.report_progress();
@@ -118,7 +141,7 @@ safety = "all"
             assert_eq!(check(host), Ok(()), "{host}");
         }
         let hosts = "b1, b2, world, reader, writers-1";
-        assert_eq!(check("b9"), Err(format!("there is no host `b9`; hosts: {hosts}")));
+        assert_eq!(check("b9").unwrap_err().to_string(), format!("there is no host `b9`; hosts: {hosts}"));
         assert_eq!(check_trace(&plan, &TraceOf::All), Ok(()));
     }
 }

@@ -67,7 +67,7 @@ impl Users for OfListener {
         self.image.caught_up()?.access().users.get(user)?.iter().find(|it| it.mechanism == hash as i8).cloned()
     }
 
-    fn bearer(&self, token: &str, now: Timestamp) -> Result<(String, Timestamp), &'static str> {
+    fn bearer(&self, token: &str, now: Timestamp) -> Result<(String, Timestamp), security::jwt::InvalidToken> {
         self.settings.bearer.as_ref().expect("the listener offers OAUTHBEARER").validate(token, now)
     }
 

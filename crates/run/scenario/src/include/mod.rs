@@ -86,7 +86,7 @@ impl Includer<'_> {
     ) -> Result<Option<T>, Refused> {
         let opened = self.files.ok_or_else(|| "this reader has no files".to_owned()).and_then(|files| {
             let (path, bytes) = files.read(name.trim())?;
-            Ok((files, source(path, problem::decode(&bytes).map_err(|why| why.to_string())?.text)))
+            Ok((files, source(path, problem::decode_text(&bytes).map_err(|why| why.to_string())?.text)))
         });
         let (files, source) = match opened {
             Ok(opened) => opened,

@@ -120,8 +120,29 @@ pub(super) struct Job {
     pub(super) topic: String,
     pub(super) order: JobKind,
     /// The result, once the job has begun.
-    pub(super) begun: Option<JobResult>,
+    pub(super) begun: Option<Arc<Mutex<JobState>>>,
 }
 
-/// `None` until the job is done. `Err` says why it was refused for good.
-pub(super) type JobResult = Arc<Mutex<Option<Result<(), String>>>>;
+/// What has become of a job that has begun.
+#[derive(Default)]
+pub(super) enum JobState {
+    #[default]
+    Running,
+    Done,
+    /// For good.
+    Refused(JobRefusal),
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum JobRefusal {
+    #[error("there is no host for an administrator")]
+    NoAdministrator,
+    #[error("there is no such topic now")]
+    NoTopic,
+    #[error("a new partition might have no replica on a sound disk")]
+    NoSoundDisk,
+    #[error("too few brokers may have a replica now")]
+    TooFewBrokers,
+    #[error(transparent)]
+    ByCluster(client::AdminError),
+}

@@ -5,7 +5,7 @@
 //! stopping.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use client::{Admin, NewTopic};
@@ -19,7 +19,7 @@ use scenario::{ELR_FEATURE, FaultLine, TopicAction, TopicOrder, Upgrade};
 
 use crate::brokers;
 use crate::timeline::driver::Driver;
-use crate::timeline::state::{Job, JobKind, JobResult};
+use crate::timeline::state::{Job, JobKind, JobRefusal, JobState};
 
 /// A broker that may get a replica. Those with sound disks come first, in a random order.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -92,26 +92,26 @@ impl Driver<'_> {
             if job.begun.is_none() && !busy.contains(&job.topic) {
                 job.begun = Some(self.request(&job));
             }
-            let ended = job.begun.as_ref().and_then(|ended| lock(ended).clone());
-            if ended.is_some() && matches!(job.order, JobKind::Reassign { cancel_after: Some(_), .. }) {
+            let ended = job.begun.as_ref().map_or(JobState::Running, |state| std::mem::take(&mut *lock(state)));
+            if !matches!(ended, JobState::Running) && matches!(job.order, JobKind::Reassign { cancel_after: Some(_), .. }) {
                 self.with_watch(|watch| watch.budget.cancelled(&job.topic));
             }
             match (ended, job.index) {
-                (None, _) => {
-                    busy.insert(job.topic.clone());
+                (JobState::Running, _) => {
+busy.insert(job.topic.clone());
                     self.topics.jobs.push(job);
                 }
-                (Some(Ok(())), Some(index)) => {
+                (JobState::Done, Some(index)) => {
                     if let Some(fault) = self.timeline.faults.get_mut(index) {
                         fault.hits += 1;
                     }
                 }
-                (Some(Err(why)), Some(index)) if !self.timeline.active[index].within_budget => {
+                (JobState::Refused(why), Some(index)) if !self.timeline.active[index].within_budget => {
                     self.timeline
                         .misses
                         .push(format!("the fault {} was refused: {why}", self.timeline.faults[index].label));
                 }
-                (Some(_), _) => {}
+                (JobState::Done | JobState::Refused(_), _) => {}
             }
         }
     }
@@ -144,13 +144,9 @@ impl Driver<'_> {
         }
     }
 
-    fn request(&mut self, job: &Job) -> JobResult {
-        let ended = JobResult::default();
-        let end = |result| *lock(&ended) = Some(result);
-        let Some(env) = self.cluster.env(load::start::READER).cloned() else {
-            end(Err("there is no host for an administrator".to_owned()));
-            return ended;
-        };
+    fn request(&mut self, job: &Job) -> Arc<Mutex<JobState>> {
+        let refused = |why| Arc::new(Mutex::new(JobState::Refused(why)));
+        let Some(env) = self.cluster.env(load::start::READER).cloned() else { return refused(JobRefusal::NoAdministrator) };
         let id = self.with_watch(|watch| watch.topics().id(&job.topic));
         if id.is_none()
             && matches!(
@@ -163,8 +159,7 @@ impl Driver<'_> {
             )
         {
             // The job that creates the topic again waits behind this one.
-            end(Err("there is no such topic now".to_owned()));
-            return ended;
+            return refused(JobRefusal::NoTopic);
         }
         let scenario = self.scenario;
         let new = || load::config::config(scenario, "administrator", brokers::bootstrap(scenario));
@@ -190,8 +185,7 @@ impl Driver<'_> {
             JobKind::AddPartitions(more) => {
                 let is_guarded = job.index.is_some_and(|index| self.timeline.active[index].within_budget);
                 if is_guarded && !self.with_watch(|watch| watch.budget.may_grow(&job.topic)) {
-                    end(Err("a new partition might have no replica on a sound disk".to_owned()));
-                    return ended;
+                    return refused(JobRefusal::NoSoundDisk);
                 }
                 let present = self
                     .with_watch(|watch| watch.cluster.partitions.keys().filter(|it| it.topic == *job.topic).count());
@@ -200,8 +194,7 @@ impl Driver<'_> {
             JobKind::Reassign { replicas, cancel_after } => {
                 let replicas = self.elsewhere(&job.topic, *replicas, cancel_after.is_some());
                 if replicas.is_empty() {
-                    end(Err("too few brokers may have a replica now".to_owned()));
-                    return ended;
+                    return refused(JobRefusal::TooFewBrokers);
                 }
                 let cancel = cancel_after.map(|after| {
                     [
@@ -216,13 +209,14 @@ impl Driver<'_> {
             self.recorder.forget(&job.topic, self.now());
         }
         let topic = Str::from(job.topic.as_str());
-        let done = Arc::clone(&ended);
+        let state = Arc::default();
+let done = Arc::clone(&state);
         let recorder = self.recorder.clone();
         env.spawn_detached("administrator", async move {
-            let result = carry_out(&admin, &topic, requests, &recorder).await;
-            *lock(&done) = Some(result);
-        });
-        ended
+            let ended = match carry_out(&admin, &topic, requests, &recorder).await { Ok(()) => JobState::Done, Err(error) => JobState::Refused(JobRefusal::ByCluster(error)) };
+*lock(&done) = ended;
+});
+state
     }
 
     /// A topic of the scenario as it was first created, except for the placement of its replicas.
