@@ -72,7 +72,9 @@ mod tests {
     fn each_record_is_there_lost_deleted_or_unread() {
         let mut history = crate::measure::tests::history(0..0);
         history.sends.truncate(8);
-        history.sends.iter_mut().for_each(|send| send.acks = 1);
+        for send in &mut history.sends {
+            send.acks = 1;
+        }
         history.sends[7].outcome = SendOutcome::Failed(7);
         let mut back = ReadBack::default();
         // Sends 0, 2, 4 and 6 have offsets 0 to 3. The first is below the log's start, the third is lost.
@@ -83,7 +85,9 @@ mod tests {
         assert_eq!(rows.len(), 1);
         let AcksRow { acked, there, unread, deleted, .. } = rows[0];
         assert_eq!((acked, there, unread, deleted, rows[0].gone()), (7, 2, 3, 1, 1));
-        history.sends.iter_mut().for_each(|send| send.acks = -1);
+        for send in &mut history.sends {
+            send.acks = -1;
+        }
         assert!(count(&history, &back, &Logs::of(&history, &back)).is_empty());
     }
 

@@ -4,14 +4,14 @@
 use config::Numbers;
 use scenario::hardware::world_config;
 use scenario::{Scenario, timers};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::format::{duration, rate};
 use crate::usage::{ResourceRow, Usage};
 use crate::users::UserRow;
 
 /// The timeouts and the hardware of a run. Figures of runs with other ones cannot be compared.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Conditions {
     /// `fast` or `kafka`, as in `[cluster]`; `None` without a cluster.
     pub timers: Option<String>,
@@ -84,7 +84,7 @@ impl Conditions {
 }
 
 /// A time in which partitions acknowledged nothing although clients were waiting.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct OutageRow {
     /// The last acknowledgement before the outage.
     pub from_ns: u64,
@@ -100,7 +100,7 @@ pub struct OutageRow {
 }
 
 /// More was offered than the cluster acknowledged, before any fault.
-#[derive(Clone, PartialEq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct OverloadRow {
     /// The beginning of the time that was examined.
     pub from_ns: u64,
@@ -151,7 +151,9 @@ impl OverloadRow {
         let offered = rate(self.offered_per_s);
         let acked = rate(self.acked_per_s);
         let mut text = format!("overloaded: {offered} offered, {acked} acknowledged, and no fault");
-        if let Some(link) = self.link.as_ref().filter(|_| self.link_busy_bp >= Self::FULL_BP) {
+        if let Some(link) = &self.link
+            && self.link_busy_bp >= Self::FULL_BP
+        {
             let width = self.link_mbit_s.map_or(String::new(), |mbit_s| format!(" of {mbit_s} Mbit/s"));
             text.push_str(&format!("; the link {link}{width} was busy {}% of the time", self.link_busy_bp / 100));
         }
@@ -173,7 +175,7 @@ impl OverloadRow {
 }
 
 /// What became of a load's records that were sent with acks=0 or acks=1.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct AcksRow {
     pub load: String,
     pub acks: i16,
@@ -201,7 +203,9 @@ mod tests {
     #[test]
     fn waits_explain_only_as_much_of_an_overload_as_they_lasted() {
         const S: u64 = 1_000_000_000;
-        let (user, topics, waits) = (String::new(), vec![String::new()], vec![0..11 * S, 18 * S..30 * S]);
+        let user = String::new();
+        let topics = vec![String::new()];
+        let waits = vec![0..11 * S, 18 * S..30 * S];
         let user = UserRow { user, topics, waits, failed_logins: 0, denied: 0, throttled: 2, mean_wait_ns: 0 };
         let overload = |acked| OverloadRow::of(10 * S, 20 * S, 100, acked).unwrap();
         assert_eq!([71, 69].map(|acked| overload(acked).is_due_to(&user)), [true, false]);

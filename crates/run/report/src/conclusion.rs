@@ -12,10 +12,12 @@ use crate::measure::{
     Delivery, FaultSpan, Gaps, Gauge, Input, Ledger, Logs, Measured, OUTAGE_NS, RampRow, Window, counts, from_sources,
     gaps, groups_of, measure_with,
 };
-use crate::objective::ObjectiveInput;
+use crate::objective::{ObjectiveInput, ProgramRecovery};
 use crate::outage::{self, OutageFacts, Pipelines};
 use crate::result::{Build, RunResult, Verdict};
-use crate::{Usage, acks, laws};
+use crate::stored::read::SCHEMA_VERSION;
+use crate::usage::Usage;
+use crate::{acks, laws};
 
 /// What happened in a run, apart from its records.
 pub struct Course<'a> {
@@ -46,14 +48,21 @@ pub struct Records<'a> {
     /// Whether every record that a consumer missed must have a known reason.
     pub is_sound: bool,
     pub ramps: Vec<RampRow>,
-    /// For each objective: its value if it is `recover(PROGRAM)`, or why there is none.
-    pub recoveries: Vec<Option<Result<f64, String>>>,
+    /// One for each objective, or none without programs.
+    pub recoveries: Vec<ProgramRecovery>,
+}
+
+/// What objectives and outages are derived from, beside the figures.
+struct Basis<'a> {
+    history: &'a History,
+    gaps: &'a Gaps<'a>,
+    pipelines: &'a Pipelines<'a>,
 }
 
 /// The result of a simulated run of which nothing is known yet.
 pub fn blank(scenario: &Scenario, path: &str, sets: &[String], seed: u64, build: &Build) -> RunResult {
     RunResult {
-        schema_version: 1,
+        schema_version: SCHEMA_VERSION,
         scenario: scenario.name.clone(),
         about: scenario.about.clone(),
         path: path.to_owned(),
@@ -90,6 +99,17 @@ pub fn blank(scenario: &Scenario, path: &str, sets: &[String], seed: u64, build:
         overload: None,
         acks: Vec::new(),
         usage: Usage::default(),
+        whose: None,
+        command_places: None,
+        is_served: false,
+        happened: Vec::new(),
+        delivery: Delivery::default(),
+        excused: Vec::new(),
+        users: Vec::new(),
+        themes: Vec::new(),
+        is_plant_unreached: false,
+        programs: Vec::new(),
+        real: None,
     }
 }
 
@@ -109,11 +129,12 @@ impl Course<'_> {
         measured.groups = groups_of(&input, &ledger, self.milestones);
         result.acks = acks::count(records.history, read_back, logs);
         let pipelines = Pipelines::of(records.history, end_ns);
-        self.judge(result, (measured, delivery), (&history, &gaps, &pipelines), records.recoveries);
+        let basis = Basis { history: &history, gaps: &gaps, pipelines: &pipelines };
+        self.judge(result, measured, delivery, basis, records.recoveries);
 
         let broken_laws = laws::broken(&laws::Books {
             measured: &result.measured,
-            delivery: &result.usage.delivery,
+            delivery: &result.delivery,
             ledger: &ledger,
             history: &history,
             responses: &responses,
@@ -138,19 +159,20 @@ impl Course<'_> {
         let mut counted = counts::measure(&self.without_pauses(counts), self.windows, self.faults, self.gauges);
         counted.measured.groups = counts::groups(counts, self.milestones);
         let gaps = counted.gaps.iter().map(|(partition, gaps)| (partition, gaps.clone())).collect();
-        let records = (&History::default(), &gaps, &Pipelines::default());
-        self.judge(result, (counted.measured, counted.delivery), records, Vec::new());
-        result
-            .usage
-            .real
-            .iter_mut()
-            .for_each(|real| real.notes.push(("generator".to_owned(), counted.sentence.clone())));
+        let basis = Basis { history: &History::default(), gaps: &gaps, pipelines: &Pipelines::default() };
+        self.judge(result, counted.measured, counted.delivery, basis, Vec::new());
+        if let Some(real) = &mut result.real {
+            real.notes.push(("generator".to_owned(), counted.sentence));
+        }
         self.join_short_end(result);
         misses.extend(counted.limited.clone());
         decide(result, misses);
         // An objective that the generator has missed says nothing about the cluster.
-        if let Some(limited) = counted.limited.filter(|_| result.verdict == Verdict::Slo) {
-            (result.verdict, result.why) = (Verdict::Inconclusive, vec![limited]);
+        if result.verdict == Verdict::Slo
+            && let Some(limited) = counted.limited
+        {
+            result.verdict = Verdict::Inconclusive;
+            result.why = vec![limited];
         }
     }
 
@@ -176,7 +198,7 @@ impl Course<'_> {
     /// before it.
     fn join_short_end(&self, result: &mut RunResult) {
         let bins = &mut result.measured.bins;
-        let is_short = |at_ns: u64| result.usage.real.is_some() && self.end_ns < at_ns + BIN_NS / 10;
+        let is_short = |at_ns: u64| result.real.is_some() && self.end_ns < at_ns + BIN_NS / 10;
         for short in bins.extract_if(.., |bin| is_short(bin.at_ns)).collect::<Vec<_>>() {
             match bins.iter_mut().rfind(|bin| bin.load == short.load && bin.topic == short.topic) {
                 Some(last) => last.append(&short),
@@ -189,9 +211,10 @@ impl Course<'_> {
     fn judge(
         &self,
         result: &mut RunResult,
-        (measured, delivery): (Measured, Delivery),
-        (history, gaps, pipelines): (&History, &Gaps<'_>, &Pipelines<'_>),
-        recoveries: Vec<Option<Result<f64, String>>>,
+        measured: Measured,
+        delivery: Delivery,
+        Basis { history, gaps, pipelines }: Basis<'_>,
+        recoveries: Vec<ProgramRecovery>,
     ) {
         let Self { scenario, setup, windows, faults, sides, milestones, active_controllers, .. } = *self;
         let Self { controller_lost, elections, candidacies, end_ns, .. } = *self;
@@ -210,24 +233,29 @@ impl Course<'_> {
         };
         let safe = is_safe(result);
         result.slo = objectives.judge(safe);
-        for ((row, objective), took) in result.slo.iter_mut().zip(&scenario.expect.slo).zip(recoveries) {
-            took.into_iter().for_each(|took| *row = objectives.judge_recovery(objective, safe, took));
+        for ((row, objective), recovery) in result.slo.iter_mut().zip(&scenario.expect.slo).zip(recoveries) {
+            if let Some(judged) = objectives.judge_recovery(objective, safe, recovery) {
+                *row = judged;
+            }
         }
         result.bound = scenario.needs_cluster().then(|| objectives.bound());
-        let users = &result.usage.users;
+        let users = &result.users;
         result.outages =
             outage::find(&OutageFacts { setup, gaps, milestones, active_controllers, faults, sides, pipelines, users });
-        match &result.usage.real {
+        match &result.real {
             // Only the first shard knows the faults.
             Some(real) if real.is_shard && faults.is_empty() => {
                 let cause = "`simctl report merge` with shard 1 names the cause";
-                result.outages.iter_mut().for_each(|outage| outage.causes = vec![cause.to_owned()]);
+                for outage in &mut result.outages {
+                    outage.causes = vec![cause.to_owned()];
+                }
             }
             Some(_) if faults.is_empty() => result.overload = overload(&measured, end_ns),
             _ => {}
         }
         result.windows = windows.to_vec();
-        (result.measured, result.usage.delivery) = (measured, delivery);
+        result.measured = measured;
+        result.delivery = delivery;
     }
 }
 

@@ -14,12 +14,12 @@ pub(crate) fn broken(checks: &[CheckRow]) -> usize {
 
 /// What a run was not judged by although it passed: without objectives, its figures may have any value.
 fn without_objectives(result: &RunResult) -> Option<String> {
-    let is_shard = result.usage.real.as_ref().is_some_and(|real| real.is_shard);
-    if is_shard || !result.slo.is_empty() || !result.usage.programs.is_empty() {
+    let is_shard = result.real.as_ref().is_some_and(|real| real.is_shard);
+    if is_shard || !result.slo.is_empty() || !result.programs.is_empty() {
         return None;
     }
     let failed = Totals::of(&result.measured.phases).errors;
-    let expired: u64 = result.usage.delivery.phases.iter().map(|row| row.expired).sum();
+    let expired: u64 = result.delivery.phases.iter().map(|row| row.expired).sum();
     let mut remarks = Vec::new();
     if failed > 0 {
         remarks.push(format!("{} operations failed", count(failed)));
@@ -30,7 +30,7 @@ fn without_objectives(result: &RunResult) -> Option<String> {
     if result.measured.lost > 0 {
         remarks.push(format!("{} lost", counted(result.measured.lost, "record")));
     }
-    let throttled = result.usage.users.iter().filter(|user| user.throttled > 0).count();
+    let throttled = result.users.iter().filter(|user| user.throttled > 0).count();
     if throttled > 0 {
         remarks.push(format!("{} waited for a quota", counted(throttled, "user")));
     }
@@ -56,7 +56,7 @@ pub(crate) fn decide(result: &mut RunResult, misses: Vec<String>) {
     let met = of(SloVerdict::Met);
     let unreached = result.reached.iter().filter(|row| row.times == 0).count();
     let mut why = Vec::new();
-    let is_throttled = result.overload.iter().any(|row| result.usage.users.iter().any(|user| row.is_due_to(user)));
+    let is_throttled = result.overload.iter().any(|row| result.users.iter().any(|user| row.is_due_to(user)));
     let overload =
         result.overload.as_ref().map(if is_throttled { OverloadRow::by_quota } else { OverloadRow::sentence });
     let plural = |number: usize, one: &str, many: &str| format!("{number} {}", if number == 1 { one } else { many });
@@ -85,13 +85,17 @@ pub(crate) fn decide(result: &mut RunResult, misses: Vec<String>) {
         why.extend(misses);
         // If an objective was met, figures were judged nevertheless. A ramp or a quota is meant to do this.
         let may_overload = met > 0 || is_throttled || !result.measured.ramps.is_empty();
-        why.extend(overload.clone().filter(|_| !may_overload));
+        if !may_overload {
+            why.extend(overload.clone());
+        }
         if why.is_empty() {
             why.extend(without_objectives(result));
         } else {
             result.verdict = Verdict::Inconclusive;
         }
-        why.extend(overload.filter(|_| may_overload));
+        if may_overload {
+            why.extend(overload);
+        }
     }
     let mut classes: Vec<&str> = result.stuck.iter().filter(|row| row.allowed).map(|row| row.class.as_str()).collect();
     classes.dedup();

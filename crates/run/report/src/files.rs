@@ -23,14 +23,18 @@ pub fn files(result: &RunResult, resolved: &str) -> Vec<(&'static str, Vec<u8>)>
         ("faults.csv", faults(result)),
         ("slo.csv", slo(result)),
     ];
-    list.extend((!result.measured.ramps.is_empty()).then(|| ("ramp.csv", ramps(result))));
-    list.extend(result.usage.machine.is_some().then(|| ("resources.csv", resources(result))));
+    if !result.measured.ramps.is_empty() {
+        list.push(("ramp.csv", ramps(result)));
+    }
+    if result.usage.machine.is_some() {
+        list.push(("resources.csv", resources(result)));
+    }
     if !result.measured.groups.is_empty() {
         list.push(("lag.csv", lag(result)));
         list.push(("rebalances.csv", rebalances(result)));
         list.push(("stalls.csv", stalls(result)));
     }
-    if !result.usage.delivery.readers.is_empty() {
+    if !result.delivery.readers.is_empty() {
         list.push(("plots/lag.svg", plot::lag(result).into_bytes()));
     }
     if result.measured.bins.iter().any(|bin| bin.offered > 0) {
@@ -218,7 +222,7 @@ fn phases(result: &RunResult) -> Vec<u8> {
                 of(latency, latency.p95_us),
                 row.errors().to_string(),
                 row.lag_max.to_string(),
-                result.usage.delivery.phases.get(index).map_or(0, |more| more.expired).to_string(),
+                result.delivery.phases.get(index).map_or(0, |more| more.expired).to_string(),
             ]
         }),
     )
@@ -247,7 +251,7 @@ fn faults(result: &RunResult) -> Vec<u8> {
     csv(
         &head,
         result.measured.faults.iter().enumerate().map(|(index, row)| {
-            let no_progress_ns = result.usage.delivery.faults.get(index).and_then(|more| more.no_progress_ns);
+            let no_progress_ns = result.delivery.faults.get(index).and_then(|more| more.no_progress_ns);
             vec![
                 row.span.label.clone(),
                 row.span.kind.clone(),

@@ -2,17 +2,19 @@
 //! must obey, and its results for people (terminal, plots) and for programs (JSON, CSV).
 //!
 //! [`RunResult`] holds everything. The same seed and build give the same bytes in every file except `env.json`, which
-//! holds what differs from run to run ([`Cost`]).
+//! holds what differs from run to run ([`Cost`]). [`read_result`] reads a `result.json` back.
 
 #![doc(hidden)]
 
 pub mod acks;
+mod bound;
 mod circumstances;
 mod command;
 pub mod conclusion;
 pub mod controllers;
 mod csv;
 mod decision;
+mod excuse;
 mod files;
 mod format;
 pub mod gauges;
@@ -25,8 +27,11 @@ pub mod objective;
 pub mod outage;
 mod plot;
 mod programs;
+mod real_target;
+pub mod released;
 pub mod removals;
 mod result;
+mod stored;
 mod story;
 pub mod svg;
 mod terminal;
@@ -37,18 +42,24 @@ mod whose;
 pub use circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
 pub use command::{command_options, command_places, options_mark, shell_word};
 pub use csv::{as_text, csv_line};
+pub use excuse::Excuse;
 pub use files::{env_json, files, seconds, trace_line};
 pub use format::{bytes, count, duration, percent, rate, words_of, wrap};
 pub use headline::{Headline, KeyFigure};
 pub use programs::{Activity, Commits, GroupProtocol, GroupUsed, ProcessExit, ProgramRow, TopicRead, TopicWritten};
+pub use real_target::RealTarget;
 pub use result::{
-    Build, CheckOutcome, CheckRow, CoreRow, Cost, Crash, LossRow, ReachRow, RunResult, SkippedRow, SloRow, SloVerdict,
-    StoryRow, StuckRow, Verdict, ViolationRow,
+    Build, CheckOutcome, CheckRow, CoreRow, Cost, Crash, EventCount, LossRow, ReachRow, RunResult, SkippedRow, SloRow,
+    SloVerdict, StoryRow, StuckRow, Verdict, ViolationRow,
 };
+pub use stored::measured::{StoredMeasured, StoredRamp, StoredStep};
+pub use stored::read::{ReadError, read_result};
+pub use stored::result::StoredResult;
+pub use stored::usage::{StoredUsage, StoredWork};
 pub use story::{check_rows, is_wanted};
 pub use terminal::findings::Judged;
 pub use terminal::{Style, closing, failure_text, story_time, summary, summary_with, table};
-pub use usage::{RealTarget, ResourceRow, Usage, WorkRow};
+pub use usage::{PredictionError, ResourceRow, Usage, WorkRow};
 pub use whose::Whose;
 
 #[cfg(test)]

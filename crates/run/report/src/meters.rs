@@ -16,24 +16,44 @@ pub struct Meters {
     at_ns: u64,
     counters: Counters,
     totals: Totals,
-    accounts: Vec<(String, &'static str, Account)>,
-    /// Number, host and name of each task, in the order of their numbers.
-    tasks: Vec<(u64, String, &'static str, Account)>,
+    accounts: Vec<PartAccount>,
+    /// In the order of their numbers.
+    tasks: Vec<TaskAccount>,
     /// That of each node, and that of each client.
     work: [Vec<[WorkDone; Work::WORDS.len()]>; 2],
+}
+
+/// The account of a part of a machine.
+#[derive(Debug, Clone)]
+struct PartAccount {
+    machine: String,
+    resource: &'static str,
+    account: Account,
+}
+
+#[derive(Debug, Clone)]
+struct TaskAccount {
+    id: u64,
+    host: String,
+    name: &'static str,
+    account: Account,
 }
 
 impl Meters {
     pub fn read(world: &World, scenario: &Scenario) -> Self {
         let work =
             |hosts: Vec<String>| hosts.iter().filter_map(|host| Some(world.work_done(world.host(host)?))).collect();
-        let tasks = world.task_accounts().into_iter();
+        let mut tasks = Vec::new();
+        for (id, host, name, account) in world.task_accounts() {
+            tasks.push(TaskAccount { id, host: world.name(host).to_string(), name, account });
+        }
+        let parts = world.accounts().into_iter();
         Self {
             at_ns: world.now().0,
             counters: world.counters(),
             totals: world.totals(),
-            accounts: world.accounts(),
-            tasks: tasks.map(|(id, host, name, account)| (id, world.name(host).to_string(), name, account)).collect(),
+            accounts: parts.map(|(machine, resource, account)| PartAccount { machine, resource, account }).collect(),
+            tasks,
             work: [scenario.cluster.hosts(), scenario.client_hosts()].map(work),
         }
     }
@@ -54,15 +74,15 @@ impl Meters {
                 bytes: now.bytes - then.bytes,
             }
         };
-        let tasks = self.tasks.iter().map(|(id, host, name, now)| {
-            let then = before.tasks.binary_search_by_key(id, |task| task.0).map(|index| before.tasks[index].3);
+        let tasks = self.tasks.iter().map(|TaskAccount { id, host, name, account: now }| {
+            let then = before.tasks.binary_search_by_key(id, |task| task.id).map(|index| before.tasks[index].account);
             row(host, format!("task {name}"), now, then.unwrap_or_default())
         });
         let rows = self
             .accounts
             .iter()
             .zip(&before.accounts)
-            .map(|((machine, resource, now), then)| row(machine, (*resource).to_owned(), now, then.2));
+            .map(|(now, then)| row(&now.machine, now.resource.to_owned(), &now.account, then.account));
         [rows.collect(), tasks.collect()]
     }
 

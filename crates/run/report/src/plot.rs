@@ -137,7 +137,7 @@ pub(super) fn lag(result: &RunResult) -> String {
         let points = times.zip(row.lag_by_bin.iter().map(|records| *records as f64));
         PlotLine { name: row.label(), colour, width: 2, pieces: vec![points.collect()] }
     };
-    let delivery = &result.usage.delivery;
+    let delivery = &result.delivery;
     let series: Vec<PlotLine> = delivery.slowest_readers(SERIES.len()).into_iter().zip(SERIES).map(line).collect();
     let y = Axis::up_to(series.iter().flat_map(PlotLine::values).fold(1.0, f64::max));
     let rebalances = result.measured.groups.iter().flat_map(|row| &row.rebalances);

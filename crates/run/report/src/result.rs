@@ -1,4 +1,4 @@
-//! The result of a run, with the fields of `result.json`.
+//! The result of a run, and its rows.
 
 use history::topics::named;
 use history::{Loss, Stuck};
@@ -7,11 +7,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
 use crate::command::{command_options, shell_word};
-use crate::measure::{Measured, Window};
+use crate::excuse::Excuse;
+use crate::measure::{Delivery, Measured, PhaseDelivery, PhaseRow, Window};
+use crate::programs::ProgramRow;
+use crate::real_target::RealTarget;
 use crate::usage::Usage;
+use crate::users::UserRow;
+use crate::whose::Whose;
 
 /// The verdict on a run. Only the command line can find [`Self::Nondeterminism`].
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
     /// Everything that was judged held.
@@ -111,7 +116,8 @@ pub struct ViolationRow {
     pub allowed: bool,
     /// In order of time.
     pub story: Vec<StoryRow>,
-    /// The place of the check's rule in the sources.
+    /// The place of the check's rule in the sources; empty in a result of the first release.
+    #[serde(default)]
     pub site: String,
     /// The partition of the first breach, if it has one.
     pub partition: Option<String>,
@@ -127,12 +133,14 @@ pub struct StoryRow {
     /// Whether this is the first wrong step.
     pub first_wrong: bool,
     /// The id of the event; 0 if the line is not about an event of the trace.
+    #[serde(default)]
     pub id: u64,
     /// Whether the check itself names the line. The others are what happened around it.
+    #[serde(default)]
     pub by_check: bool,
 }
 
-#[derive(Clone, PartialEq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct SloRow {
     /// As written in the scenario.
     pub expr: String,
@@ -154,7 +162,7 @@ pub struct SloRow {
     pub why: Option<String>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum SloVerdict {
     Met,
@@ -179,7 +187,7 @@ pub struct ReachRow {
 }
 
 /// A process that ended by itself.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Crash {
     pub at_ns: u64,
     pub host: String,
@@ -188,7 +196,7 @@ pub struct Crash {
 }
 
 /// How the core recovered while all other hosts were frozen.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct CoreRow {
     pub hosts: Vec<String>,
     /// All other hosts, and what became of them: how they were frozen, or what they were before.
@@ -200,11 +208,12 @@ pub struct CoreRow {
     /// How long the recovery took; `None` if the core did not recover.
     pub took_ns: Option<u64>,
     /// How long the recovery may take.
+    #[serde(deserialize_with = "crate::bound::read")]
     pub bound: Bound,
 }
 
 /// A partition, or the cluster, that did not recover in time.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct StuckRow {
     /// `core` or `end`.
     pub phase: String,
@@ -231,7 +240,7 @@ impl From<&Stuck> for StuckRow {
 }
 
 /// A fault of a random plan that was left out.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct SkippedRow {
     pub label: String,
     /// What it would have done, with the hosts: `power_off b2`.
@@ -244,7 +253,7 @@ pub struct SkippedRow {
 }
 
 /// Records that were lost in a power failure.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct LossRow {
     pub node: i32,
     pub partition: String,
@@ -268,7 +277,24 @@ impl From<&Loss> for LossRow {
     }
 }
 
-#[derive(Clone, PartialEq, Debug, Serialize)]
+/// How often an event that `reach` can name happened from the first phase to the last.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct EventCount {
+    pub event: &'static str,
+    pub times: u64,
+}
+
+impl From<(&'static str, u64)> for EventCount {
+    fn from((event, times): (&'static str, u64)) -> Self {
+        Self { event, times }
+    }
+}
+
+/// Everything that is known of a run. It begins as [`crate::conclusion::blank`], and is serialized as a
+/// [`crate::StoredResult`].
+#[derive(Clone, PartialEq, Debug)]
+#[non_exhaustive]
 pub struct RunResult {
     /// The version of this format.
     pub schema_version: u32,
@@ -335,6 +361,26 @@ pub struct RunResult {
     /// What became of records with acks=0 or acks=1.
     pub acks: Vec<AcksRow>,
     pub usage: Usage,
+    /// Whose conduct and CPU prices the figures have; `None` without a simulated cluster.
+    pub whose: Option<Whose>,
+    /// See [`crate::command_places`].
+    pub command_places: Option<String>,
+    /// Whether it is a run of `simctl serve --control`.
+    pub is_served: bool,
+    pub happened: Vec<EventCount>,
+    /// What became of the records on their way to the consumers, in all phases.
+    pub delivery: Delivery,
+    pub excused: Vec<Excuse>,
+    /// The users that logins, ACLs or quotas have held up.
+    pub users: Vec<UserRow>,
+    /// The themes that the seed has drawn.
+    pub themes: Vec<String>,
+    /// Whether a bug is planted at a place that the run never came to.
+    pub is_plant_unreached: bool,
+    /// The programs of the user.
+    pub programs: Vec<ProgramRow>,
+    /// `None` for a simulated run.
+    pub real: Option<RealTarget>,
 }
 
 impl RunResult {
@@ -342,14 +388,19 @@ impl RunResult {
     pub fn command(&self) -> String {
         let options = command_options(&self.sets, self.plant.as_deref());
         let run = format!("{} --seed {}{options}", shell_word(&self.path), self.seed);
-        if let Some(real) = &self.usage.real {
+        if let Some(real) = &self.real {
             return format!("simctl run {run}{}", real.options);
         }
-        match &self.usage.command_places {
-            Some(_) if self.usage.is_served => format!("simctl serve --control {run}"),
+        match &self.command_places {
+            Some(_) if self.is_served => format!("simctl serve --control {run}"),
             Some(places) => format!("simctl test {run}{places}"),
             None => format!("simctl run {run} --expect trace:{:.8}", self.trace_hash),
         }
+    }
+
+    /// The row of each load in each phase, with what became of its records.
+    pub(crate) fn delivered_phases(&self) -> impl Iterator<Item = (&PhaseRow, &PhaseDelivery)> {
+        self.measured.phases.iter().zip(&self.delivery.phases)
     }
 
     /// Whether the run has failed by a check of programs.
@@ -359,7 +410,7 @@ impl RunResult {
 
     /// Whether the run has failed, and neither by a check of programs nor by a panic in one.
     pub(crate) fn blames_cluster(&self) -> bool {
-        let is_program = |host| self.usage.programs.iter().any(|program| program.hosts.contains(host));
+        let is_program = |host| self.programs.iter().any(|program| program.hosts.contains(host));
         let has_panicked = self.violation().is_none() && self.crashes.iter().any(|crash| is_program(&crash.host));
         self.verdict == Verdict::Safety && !self.blames_program() && !has_panicked
     }
@@ -367,16 +418,21 @@ impl RunResult {
     /// The violation that is reported first. Violations that follow from others come last: a quorum that broke its
     /// promises leaves disks that disagree, and any breach may leave a cluster that makes no progress.
     pub fn violation(&self) -> Option<(&CheckRow, &ViolationRow)> {
-        let violations = self.checks.iter().filter_map(|check| match &check.outcome {
-            CheckOutcome::Violated(violation) if !violation.allowed => Some((check, &**violation)),
-            _ => None,
-        });
-        violations.min_by_key(|(check, _)| match check.id.as_str() {
-            "C-DISK" => 1,
-            "C-LIVE" => 2,
-            _ => 0,
-        })
+        first_violation(&self.checks)
     }
+}
+
+/// See [`RunResult::violation`].
+pub(crate) fn first_violation(checks: &[CheckRow]) -> Option<(&CheckRow, &ViolationRow)> {
+    let violations = checks.iter().filter_map(|check| match &check.outcome {
+        CheckOutcome::Violated(violation) if !violation.allowed => Some((check, &**violation)),
+        _ => None,
+    });
+    violations.min_by_key(|(check, _)| match check.id.as_str() {
+        "C-DISK" => 1,
+        "C-LIVE" => 2,
+        _ => 0,
+    })
 }
 
 /// What a run cost; this differs from run to run.

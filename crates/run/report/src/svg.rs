@@ -29,23 +29,29 @@ pub const IDLE: RGBColor = rgb(0x9aa3b3);
 pub const SERIES: [RGBColor; 6] =
     [rgb(0x0b6bcb), rgb(0xc2408f), rgb(0x008a8a), rgb(0x7a7a00), rgb(0x8a4fd3), rgb(0x8c5a3c)];
 
-/// Each colour: its name in a page's style sheet, its light value and its dark one.
-const PALETTE: [(&str, RGBColor, RGBColor); 15] = [
-    ("page", rgb(0xf5f6f8), rgb(0x10141b)),
-    ("card", CARD, rgb(0x191f29)),
-    ("text", TEXT, rgb(0xe3e8f0)),
-    ("dim", DIM, rgb(0x9ba6b8)),
-    ("line", GRID, rgb(0x303948)),
-    ("good", rgb(0x17753c), rgb(0x56c983)),
-    ("warn", WARN, rgb(0xeeb04a)),
-    ("bad", BAD, rgb(0xff7b80)),
-    ("idle", IDLE, rgb(0x667085)),
-    ("c0", SERIES[0], rgb(0x62aeff)),
-    ("c1", SERIES[1], rgb(0xf78acb)),
-    ("c2", SERIES[2], rgb(0x3fd0c9)),
-    ("c3", SERIES[3], rgb(0xc9c95a)),
-    ("c4", SERIES[4], rgb(0xbf95ff)),
-    ("c5", SERIES[5], rgb(0xd6a283)),
+struct Colour {
+    /// Its name in a page's style sheet.
+    name: &'static str,
+    light: RGBColor,
+    dark: RGBColor,
+}
+
+const PALETTE: [Colour; 15] = [
+    Colour { name: "page", light: rgb(0xf5f6f8), dark: rgb(0x10141b) },
+    Colour { name: "card", light: CARD, dark: rgb(0x191f29) },
+    Colour { name: "text", light: TEXT, dark: rgb(0xe3e8f0) },
+    Colour { name: "dim", light: DIM, dark: rgb(0x9ba6b8) },
+    Colour { name: "line", light: GRID, dark: rgb(0x303948) },
+    Colour { name: "good", light: rgb(0x17753c), dark: rgb(0x56c983) },
+    Colour { name: "warn", light: WARN, dark: rgb(0xeeb04a) },
+    Colour { name: "bad", light: BAD, dark: rgb(0xff7b80) },
+    Colour { name: "idle", light: IDLE, dark: rgb(0x667085) },
+    Colour { name: "c0", light: SERIES[0], dark: rgb(0x62aeff) },
+    Colour { name: "c1", light: SERIES[1], dark: rgb(0xf78acb) },
+    Colour { name: "c2", light: SERIES[2], dark: rgb(0x3fd0c9) },
+    Colour { name: "c3", light: SERIES[3], dark: rgb(0xc9c95a) },
+    Colour { name: "c4", light: SERIES[4], dark: rgb(0xbf95ff) },
+    Colour { name: "c5", light: SERIES[5], dark: rgb(0xd6a283) },
 ];
 
 const DARK: &str = "@media (prefers-color-scheme: dark)";
@@ -66,8 +72,8 @@ fn hex(RGBColor(red, green, blue): RGBColor) -> String {
 
 /// The colours as variables for the style sheet of a page.
 pub fn css_variables() -> String {
-    let light = PALETTE.map(|(name, light, _)| format!("--{name}: {};", hex(light))).join(" ");
-    let dark = PALETTE.map(|(name, _, dark)| format!("--{name}: {};", hex(dark))).join(" ");
+    let light = PALETTE.map(|Colour { name, light, .. }| format!("--{name}: {};", hex(light))).join(" ");
+    let dark = PALETTE.map(|Colour { name, dark, .. }| format!("--{name}: {};", hex(dark))).join(" ");
     format!(":root {{ {light} }}\n{DARK} {{ :root {{ {dark} }} }}\n")
 }
 
@@ -83,7 +89,7 @@ pub fn render(size: (u32, u32), title: &str, draw: &dyn Fn(&Area<'_>) -> DrawRes
         .expect("a String takes everything");
     drop(area);
     let mut rules = String::new();
-    for (_, light, dark) in PALETTE {
+    for Colour { light, dark, .. } in PALETTE {
         for property in ["fill", "stroke"] {
             let attribute = format!("{property}=\"{}\"", hex(light));
             if svg.contains(&attribute) {
@@ -116,31 +122,42 @@ pub fn label_in(colour: RGBColor, area: &Area<'_>, text: &str, at: (i32, i32), a
 
 /// Names with their colours, in as many rows as they need.
 pub struct Legend<'a> {
-    /// Each with its distance from the left edge and from the first row.
-    entries: Vec<(&'a str, RGBAColor, (i32, i32))>,
+    entries: Vec<LegendEntry<'a>>,
+}
+
+struct LegendEntry<'a> {
+    name: &'a str,
+    colour: RGBAColor,
+    /// The distance from the left edge.
+    x: i32,
+    /// The distance from the first row.
+    y: i32,
 }
 
 impl<'a> Legend<'a> {
     /// `width` is that of the plot.
     pub fn new(entries: impl Iterator<Item = (&'a str, RGBAColor)>, width: i32) -> Self {
-        let (mut x, mut y) = (MARGIN, 0);
-        let place = |(name, colour)| {
+        let mut x = MARGIN;
+        let mut y = 0;
+        let mut placed = Vec::new();
+        for (name, colour) in entries {
             let needed = width_of(name) + 32;
             if x > MARGIN && x + needed > width {
-                (x, y) = (MARGIN, y + LINE);
+                x = MARGIN;
+                y += LINE;
             }
+            placed.push(LegendEntry { name, colour, x, y });
             x += needed;
-            (name, colour, (x - needed, y))
-        };
-        Self { entries: entries.map(place).collect() }
+        }
+        Self { entries: placed }
     }
 
     pub fn height(&self) -> i32 {
-        self.entries.last().map_or(0, |(.., (_, y))| y + LINE)
+        self.entries.last().map_or(0, |last| last.y + LINE)
     }
 
     pub fn draw(&self, area: &Area<'_>, top: i32) -> DrawResult {
-        for &(name, colour, (x, y)) in &self.entries {
+        for &LegendEntry { name, colour, x, y } in &self.entries {
             let middle = top + y + LINE / 2;
             area.draw(&Circle::new((x + 5, middle), 5, colour.filled()))?;
             label(area, name, (x + 14, middle), HPos::Left)?;

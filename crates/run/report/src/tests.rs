@@ -69,6 +69,17 @@ pub(crate) fn result() -> RunResult {
         seed: 42,
         target: "sim".into(),
         usage: super::Usage::default(),
+        whose: None,
+        command_places: None,
+        is_served: false,
+        happened: Vec::new(),
+        delivery: measure::Delivery::default(),
+        excused: Vec::new(),
+        users: Vec::new(),
+        themes: Vec::new(),
+        is_plant_unreached: false,
+        programs: Vec::new(),
+        real: None,
         hardware: "ideal".into(),
         build: Build { version: "0.1.0".into(), commit: "a1b2c3d".into(), profile: "release".into() },
         trace_hash: "9c3f81d2000000000000000000000000".into(),
@@ -138,7 +149,7 @@ pub(crate) fn result() -> RunResult {
     }
 }
 
-fn failing() -> RunResult {
+pub(crate) fn failing() -> RunResult {
     let mut result = result();
     let event = |id: u64, at_ns: u64, host: &str, what: runtime::Observation| Stamped {
         id,
@@ -234,7 +245,8 @@ fn said(result: &RunResult, verbose: bool) -> String {
 fn a_check_that_excused_every_item_has_not_held_and_did_have_items() {
     let mut result = result();
     result.checks[1].outcome = CheckOutcome::NothingToJudge { why: "every item was excused".into() };
-    result.usage.excused = vec![("acked-durable", 24, "of an election"), ("one-value-per-offset", 7, "of damage")];
+    result.excused =
+        vec![Excuse::new("acked-durable", 24, "of an election"), Excuse::new("one-value-per-offset", 7, "of damage")];
     let short = said(&result, false);
     for words in [
         "checks 2/2 held, items judged 32.3k, excused 31; 1 excused every item; 1 had nothing to judge",

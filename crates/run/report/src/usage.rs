@@ -4,34 +4,19 @@ use std::fmt;
 
 use scenario::Scenario;
 use scenario::hardware::machine_of;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
-use crate::command::command_places;
 use crate::format::duration;
-use crate::measure::Delivery;
-use crate::programs::ProgramRow;
-use crate::users::UserRow;
-use crate::whose::Whose;
 
-/// Counts and times that are exact for a seed.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+/// The hardware of a run, and counts and times of its use that are exact for a seed.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct Usage {
     /// The machines in a few words; `None` if the hardware has no costs.
     pub machine: Option<String>,
     /// How far absolute figures can be trusted.
     pub trust: String,
-    /// By how many percent real values of a figure were above those that this hardware predicted, from and to.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub errors: Vec<(&'static str, [i32; 2])>,
-    /// Whose conduct and CPU prices the figures have; `None` without a cluster.
-    pub whose: Option<Whose>,
-    /// See [`command_places`].
-    #[serde(skip)]
-    pub command_places: Option<String>,
-    /// Whether it is a run of `simctl serve --control`.
-    #[serde(skip)]
-    pub is_served: bool,
+    pub errors: Vec<PredictionError>,
     pub requests: u64,
     pub network_bytes: u64,
     pub disk_operations: u64,
@@ -39,41 +24,31 @@ pub struct Usage {
     pub syncs: u64,
     pub sync_ns: u64,
     pub events: u64,
-    /// How often each event that `reach` can name happened from the first phase to the last.
-    pub happened: Vec<(&'static str, u64)>,
-    /// What became of the records on their way to the consumers, in all phases.
-    pub delivery: Delivery,
-    /// The checks that have excused items: the slug, the number of items, and the event that excuses each.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub excused: Vec<(&'static str, u64, &'static str)>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub users: Vec<UserRow>,
-    /// The themes that the seed has drawn.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub themes: Vec<String>,
-    /// Whether a bug is planted at a place that the run never came to.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub is_plant_unreached: bool,
-    /// The programs of the user.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub programs: Vec<ProgramRow>,
-    /// `None` for a simulated run.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub real: Option<RealTarget>,
     pub work: Vec<WorkRow>,
     pub resources: Vec<ResourceRow>,
 }
 
-/// What a run on real brokers says in place of conduct, timeouts and hardware.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+/// By how many percent real values of a figure were above those that a hardware profile predicted.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "(String, [i32; 2])", into = "(String, [i32; 2])")]
 #[non_exhaustive]
-pub struct RealTarget {
-    /// What the figures depend on, each with a word as its name.
-    pub notes: Vec<(String, String)>,
-    /// The options that choose the target, each after a blank.
-    pub options: String,
-    /// Whether it is one of several shards, whose objectives are judged together.
-    pub is_shard: bool,
+pub struct PredictionError {
+    /// `capacity`, `p50` or `p99`.
+    pub figure: String,
+    pub least_percent: i32,
+    pub most_percent: i32,
+}
+
+impl From<(String, [i32; 2])> for PredictionError {
+    fn from((figure, [least_percent, most_percent]): (String, [i32; 2])) -> Self {
+        Self { figure, least_percent, most_percent }
+    }
+}
+
+impl From<PredictionError> for (String, [i32; 2]) {
+    fn from(error: PredictionError) -> Self {
+        (error.figure, [error.least_percent, error.most_percent])
+    }
 }
 
 impl Usage {
@@ -84,10 +59,9 @@ impl Usage {
         let mut parts = vec![machine.cpu.map_or("CPU no time".to_owned(), |cpu| format!("{} cores", cpu.cores))];
         if let Some(drive) = machine.drive {
             parts.push(format!("p99 of fsyncs {}", duration(drive.sync.at(990_000))));
-            parts.extend(
-                (drive.write_bytes_per_second < u64::MAX)
-                    .then(|| format!("disk {} MiB/s", drive.write_bytes_per_second >> 20)),
-            );
+            if drive.write_bytes_per_second < u64::MAX {
+                parts.push(format!("disk {} MiB/s", drive.write_bytes_per_second >> 20));
+            }
         }
         parts.extend(machine.card.map(|bytes| format!("NIC {} Mbit/s", bytes / 125_000)));
         let trust = match &costs.compared {
@@ -99,17 +73,15 @@ impl Usage {
         Self {
             machine: (!costs.are_none()).then(|| parts.join(", ")),
             trust,
-            errors: costs.errors.clone(),
-            whose: Whose::of(scenario),
-            command_places: command_places(scenario),
+            errors: costs.errors.iter().map(|&(figure, percent)| (figure.to_owned(), percent).into()).collect(),
             ..Self::default()
         }
     }
 
     /// Where to expect the real value of `capacity`, `p50` or `p99`, if the profile knows its errors.
     pub fn expected(&self, figure: &str, predicted: f64) -> Option<[f64; 2]> {
-        let (_, errors) = self.errors.iter().find(|(known, _)| *known == figure)?;
-        Some(errors.map(|percent| predicted * f64::from(100 + percent) / 100.0))
+        let error = self.errors.iter().find(|error| error.figure == figure)?;
+        Some([error.least_percent, error.most_percent].map(|percent| predicted * f64::from(100 + percent) / 100.0))
     }
 }
 
@@ -127,7 +99,7 @@ pub struct WorkRow {
 }
 
 /// One resource in one phase.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ResourceRow {
     pub phase: String,

@@ -6,12 +6,12 @@ use std::ops::Range;
 use audit::{Checker, Hindered};
 use history::counted;
 use scenario::{Load, Scenario};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::format::duration;
 
 /// A user that was held up at some time of the run.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct UserRow {
     pub user: String,

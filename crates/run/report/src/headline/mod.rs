@@ -67,8 +67,10 @@ impl Headline {
 }
 
 fn reason(result: &RunResult) -> String {
-    let programs = &result.usage.programs;
-    if let Some((check, violation)) = result.violation().filter(|_| result.blames_program()) {
+    let programs = &result.programs;
+    if result.blames_program()
+        && let Some((check, violation)) = result.violation()
+    {
         return format!("{}: {}", check.slug, violation.claim);
     }
     if result.blames_cluster() && !programs.is_empty() {
@@ -86,8 +88,12 @@ fn reason(result: &RunResult) -> String {
     let names: Vec<&str> = programs.iter().map(|program| program.name.as_str()).collect();
     let warnings: usize = programs.iter().map(|program| program.warnings.len()).sum();
     let mut parts = vec![format!("{}: {held} held", names.join(", "))];
-    parts.extend((met > 0).then(|| format!("{} met", counted(met, "objective"))));
-    parts.extend((warnings > 0).then(|| counted(warnings, "warning")));
+    if met > 0 {
+        parts.push(format!("{} met", counted(met, "objective")));
+    }
+    if warnings > 0 {
+        parts.push(counted(warnings, "warning"));
+    }
     parts.join(", ")
 }
 
@@ -111,7 +117,7 @@ fn throughput(result: &RunResult, rows: &[&PhaseRow]) -> Option<KeyFigure> {
 fn worst_p99(result: &RunResult, rows: &[&PhaseRow], is_e2e: bool) -> Option<KeyFigure> {
     let of = |row: &PhaseRow| if is_e2e { row.e2e } else { row.latency };
     let row = *rows.iter().filter(|row| of(row).samples > 0).rev().max_by_key(|row| of(row).p99_us)?;
-    let all = || result.measured.phases.iter().zip(&result.usage.delivery.phases).filter(|(it, _)| it.measured);
+    let all = || result.delivered_phases().filter(|(it, _)| it.measured);
     let is_open =
         |(it, more): (_, &PhaseDelivery), share| more.unfinished(it, is_e2e, Statistic::Quantile(share)).is_some();
     let shown = |micros: u64, is_open| format!("{}{}", if is_open { "> " } else { "" }, duration(micros * 1_000));
@@ -146,7 +152,7 @@ fn lag(result: &RunResult, rows: &[&PhaseRow]) -> Option<KeyFigure> {
 
 /// A count of all groups, if it is not 0, with the name of the worst one.
 fn of_groups(result: &RunResult, name: &'static str, of: fn(&ReaderRow) -> u64, what: &str) -> Option<KeyFigure> {
-    let readers = &result.usage.delivery.readers;
+    let readers = &result.delivery.readers;
     let worst = readers.iter().max_by_key(|row| of(row)).filter(|row| of(row) > 0)?;
     let all: u64 = readers.iter().map(of).sum();
     let most = if all > of(worst) { "most " } else { "" };
@@ -176,7 +182,7 @@ fn lost(result: &RunResult) -> Option<KeyFigure> {
     let lost = result.measured.lost;
     // A cluster that is broken or stuck may not have been read to its end, and then 0 would claim too much.
     let is_judged = result.checks.iter().any(|row| matches!(row.outcome, CheckOutcome::Held { .. }));
-    let is_read = result.stuck.is_empty() && (is_judged || result.usage.real.is_none());
+    let is_read = result.stuck.is_empty() && (is_judged || result.real.is_none());
     let is_known = lost > 0 || result.verdict != Verdict::Safety && is_read;
     let has_logs = result.conditions.timers.is_some();
     let note = "acknowledged records, compacted topics aside".to_owned();

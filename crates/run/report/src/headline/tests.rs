@@ -14,7 +14,9 @@ fn key_figures_are_those_of_the_measured_phases() {
     let mut result = result();
     result.measured.phases[0].latency.p99_us = 9_000_000;
     assert_eq!(figure(&result, "p99").unwrap(), ("1.88s".into(), "in failover, where p50 is 2.0ms".into()));
-    result.measured.phases.iter_mut().for_each(|row| row.bytes_within = row.acked_within * 2_000);
+    for row in &mut result.measured.phases {
+        row.bytes_within = row.acked_within * 2_000;
+    }
     assert_eq!(figure(&result, "throughput").unwrap(), ("1.0k/s".into(), "2.00 MB/s; 1.0k/s offered".into()));
     assert_eq!(figure(&result, "outage").unwrap().0, "2.00s");
     result.windows[2].measured = false;
@@ -51,7 +53,9 @@ fn a_fault_reaches_into_the_next_phase_until_it_ends_or_the_service_recovers() {
     let warnings = |hits, end_ns, recover_ns| {
         let mut result = result();
         let row = &mut result.measured.faults[1];
-        (row.span.hits, row.span.end_ns, row.recover_ns) = (hits, end_ns, Some(recover_ns));
+        row.span.hits = hits;
+        row.span.end_ns = end_ns;
+        row.recover_ns = Some(recover_ns);
         Headline::of(&result).warnings
     };
     assert_eq!(warnings(1, 17 * S, 0), ["after: the fault cut of an earlier phase reaches 1.00s into this one"]);
@@ -63,7 +67,8 @@ fn a_fault_reaches_into_the_next_phase_until_it_ends_or_the_service_recovers() {
 #[test]
 fn the_errors_of_a_profile_make_a_range_of_a_latency_without_faults() {
     let mut result = result();
-    result.usage.errors = vec![("p50", [-50, 100])];
+    result.usage.errors =
+        vec![crate::PredictionError { figure: "p50".to_owned(), least_percent: -50, most_percent: 100 }];
     assert_eq!(figure(&result, "p99").unwrap().1, "in failover, where p50 is 2.0ms");
     result.measured.faults.clear();
     assert_eq!(figure(&result, "p99").unwrap().1, "in failover, where p50 is 2.0ms; expect a p50 of 1.0ms to 4.0ms");

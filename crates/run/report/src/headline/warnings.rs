@@ -12,11 +12,13 @@ use crate::result::RunResult;
 const REACH_NS: u64 = 100_000_000;
 
 pub(super) fn of(result: &RunResult) -> Vec<String> {
-    let plant = result.plant.iter().filter(|_| result.usage.is_plant_unreached);
-    let mut warnings: Vec<String> = plant
-        .map(|plant| format!("the code of the planted bug {plant} never ran, so this run says nothing about it"))
-        .collect();
-    warnings.extend(result.usage.users.iter().map(ToString::to_string));
+    let mut warnings = Vec::new();
+    if result.is_plant_unreached
+        && let Some(plant) = &result.plant
+    {
+        warnings.push(format!("the code of the planted bug {plant} never ran, so this run says nothing about it"));
+    }
+    warnings.extend(result.users.iter().map(ToString::to_string));
     let rows = &result.measured.phases;
     let several = rows.iter().any(|row| row.load != rows[0].load);
     for window in result.windows.iter().filter(|window| window.measured) {
@@ -26,7 +28,7 @@ pub(super) fn of(result: &RunResult) -> Vec<String> {
         }
         let texts = first_rebalances(result, window).chain(earlier_fault(result, window));
         warnings.extend(texts.map(|text| format!("{}: {text}", window.name)));
-        for (row, more) in rows.iter().zip(&result.usage.delivery.phases).filter(|(row, _)| is_own(row)) {
+        for (row, more) in result.delivered_phases().filter(|(row, _)| is_own(row)) {
             let head = if several { format!("{}, {}", row.phase, row.load) } else { row.phase.clone() };
             let backlog = more.notable_backlog(row).map(|backlog| {
                 format!("the throughput includes a backlog of {} of earlier phases", counted(backlog, "record"))

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use history::{ClientId, GroupAct};
 use scenario::Statistic;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::measure::gaps::OUTAGE_NS;
 use crate::measure::input::Input;
@@ -16,7 +16,7 @@ use crate::measure::rows::PhaseRow;
 use crate::measure::totals::Totals;
 
 /// What the rows of [`Measured`](super::Measured) do not have.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Delivery {
     /// One for each row of `Measured::phases`, in their order.
@@ -39,7 +39,7 @@ impl Delivery {
 }
 
 /// More about one load in one phase.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PhaseDelivery {
     /// Records that were deleted from their log in the phase, before a reader of their topic had read them.
@@ -70,7 +70,7 @@ impl PhaseDelivery {
 }
 
 /// Records of a phase that were on their way when a fault of a later phase began.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Spill {
     /// The label of the fault.
@@ -85,7 +85,7 @@ pub struct Spill {
 }
 
 /// What one fault did to consumers.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct FaultDelivery {
     /// The longest time in which records of a partition waited and one of its readers read none. Times in which the
@@ -97,7 +97,7 @@ pub struct FaultDelivery {
 }
 
 /// What had become of the acknowledged records of a topic for one reader when the loads ended.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ReaderRow {
     /// A consumer group, or a load without a group.

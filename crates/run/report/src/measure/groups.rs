@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use audit::event::Stamped;
 use history::ReadBack;
 use runtime::Observation;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::measure::input::Input;
 use crate::measure::ledger::{Ledger, Reader};
 use crate::measure::logs::Logs;
 
 /// A consumer group during the loads.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct GroupRow {
     pub group: String,
     /// For each bin of 250 ms: its beginning in ns, and the acknowledged records that the group had still to read at
@@ -24,7 +24,7 @@ pub struct GroupRow {
 }
 
 /// The time in which a group shared out its partitions.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Rebalance {
     pub start_ns: u64,
     /// When the coordinator had an assignment that holds, or another coordinator took over.
@@ -35,7 +35,7 @@ pub struct Rebalance {
 }
 
 /// The longest time in which records of a partition waited and the group read none of it.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Stall {
     pub partition: String,
     pub start_ns: u64,

@@ -17,7 +17,6 @@ pub(crate) fn late_after(slowest_ns: u64) -> u64 {
 
 /// Latencies in µs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
 pub struct Latency {
     /// The number of operations.
     pub samples: u64,
@@ -31,6 +30,8 @@ pub struct Latency {
     pub p9999_us: u64,
     pub max_us: u64,
     pub mean_us: u64,
+    /// 0 in a result of the first release; see [`crate::StoredMeasured::has_p95`].
+    #[serde(default)]
     pub p95_us: u64,
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use history::SendOutcome;
 use protocol::TopicPartition;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::measure::input::Input;
 use crate::measure::latency::{Samples, Times};
@@ -14,7 +14,7 @@ use crate::measure::latency::{Samples, Times};
 const BUSIEST: usize = 24;
 
 /// The acknowledged records of one partition that were to be sent in a measured phase.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PartitionRow {
     pub partition: String,

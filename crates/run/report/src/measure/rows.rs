@@ -48,7 +48,6 @@ pub struct Gauge {
 
 /// One load in one phase.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
 pub struct PhaseRow {
     pub phase: String,
     pub load: String,
@@ -101,7 +100,7 @@ impl PhaseRow {
 }
 
 /// What one fault did to the clients.
-#[derive(Clone, PartialEq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct FaultRow {
     #[serde(flatten)]
     pub span: FaultSpan,

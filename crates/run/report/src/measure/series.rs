@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use history::SendOutcome;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::measure::input::{BIN_NS, Input};
 use crate::measure::latency::{Latency, Samples, Times};
@@ -12,7 +12,7 @@ use crate::measure::ledger::Ledger;
 use crate::measure::rows::{Gauge, Window};
 
 /// One load in one bin. Counts are of events within the bin; latencies are of operations that were *intended* in it.
-#[derive(Clone, PartialEq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Bin {
     pub at_ns: u64,
     /// The phase in which the bin begins.

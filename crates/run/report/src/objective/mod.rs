@@ -39,16 +39,38 @@ pub struct ObjectiveInput<'a> {
 /// A value with the number of its samples.
 type SampledValue = Option<(f64, u64)>;
 
+/// What the judge of programs has found for an objective.
+#[derive(Clone, PartialEq, Debug)]
+pub enum ProgramRecovery {
+    /// The objective is not `recover(PROGRAM)`.
+    NotAsked,
+    Took {
+        nanos: f64,
+    },
+    Unknown {
+        why: String,
+    },
+}
+
 impl ObjectiveInput<'_> {
     /// Judges every objective. If a promise was broken (`safe` is false), objectives have no meaning.
     pub fn judge(&self, safe: bool) -> Vec<SloRow> {
         self.scenario.expect.slo.iter().map(|slo| self.row(slo, safe, self.value(slo, &slo.when))).collect()
     }
 
-    /// Judges `recover(PROGRAM)` by the time in ns that the judge of programs has found. `Err` says why there is none.
-    pub fn judge_recovery(&self, slo: &Slo, safe: bool, took: Result<f64, String>) -> SloRow {
-        let row = self.row(slo, safe, took.as_ref().ok().map(|nanos| (*nanos, 1)));
-        SloRow { why: took.err().filter(|_| safe).or(row.why), ..row }
+    /// Judges `recover(PROGRAM)` by what the judge of programs has found. `None` for another objective.
+    pub fn judge_recovery(&self, slo: &Slo, safe: bool, recovery: ProgramRecovery) -> Option<SloRow> {
+        match recovery {
+            ProgramRecovery::NotAsked => None,
+            ProgramRecovery::Took { nanos } => Some(self.row(slo, safe, Some((nanos, 1)))),
+            ProgramRecovery::Unknown { why } => {
+                let mut row = self.row(slo, safe, None);
+                if safe {
+                    row.why = Some(why);
+                }
+                Some(row)
+            }
+        }
     }
 
     /// The bound in the report: the one that the first objective with a bound uses, or else the one that every send
@@ -118,8 +140,12 @@ impl ObjectiveInput<'_> {
         let good_side = if matches!(slo.op, Op::AtLeast | Op::Above) { value - limit } else { limit - value };
         row.margin = (limit != 0.0).then_some(good_side / limit);
         row.verdict = self.verdict(met);
-        if let Some(records) = self.unfinished(slo).filter(|_| met && !matches!(slo.op, Op::AtLeast | Op::Above)) {
-            (row.verdict, row.margin) = (SloVerdict::NoSamples, None);
+        if met
+            && !matches!(slo.op, Op::AtLeast | Op::Above)
+            && let Some(records) = self.unfinished(slo)
+        {
+            row.verdict = SloVerdict::NoSamples;
+            row.margin = None;
             row.value = format!("> {}", row.value);
             row.why = Some(format!(
                 "only a lower bound: {} had not finished in the end; add a last phase with `measure = false` that \
@@ -296,10 +322,8 @@ impl ObjectiveInput<'_> {
                 Some((if took < phase.length { took as f64 } else { f64::INFINITY }, 1))
             }
             Metric::Availability => self.availability(when, scope.topic),
-            Metric::Recover => {
-                let recovery = self.recovery(slo).filter(|_| matches!(when, When::After(_)))?;
-                Some((recovery.recover_ns? as f64, 1))
-            }
+            Metric::Recover if matches!(when, When::After(_)) => Some((self.recovery(slo)?.recover_ns? as f64, 1)),
+            Metric::Recover => None,
         }
     }
 
@@ -316,7 +340,8 @@ impl ObjectiveInput<'_> {
     }
 
     fn rows<'s>(&'s self, when: &'s When, scope: Scope<'s>) -> impl Iterator<Item = (&'s PhaseRow, &'s PhaseDelivery)> {
-        let of_all = self.measured.phases.iter().zip(&self.delivery.phases).filter(move |_| scope.reader.is_none());
+        let phases = if scope.reader.is_none() { &self.measured.phases[..] } else { &[] };
+        let of_all = phases.iter().zip(&self.delivery.phases);
         let of_reader = self.readers(scope).flat_map(|reader| &reader.phases).map(|(row, more)| (row, more));
         of_all.chain(of_reader).filter(move |(row, _)| {
             let here = match when {

@@ -55,7 +55,9 @@ fn causes_with(hits: u64, events: Vec<Stamped>, kind: &str, hosts: &[&str], side
     milestones.extend([committed(1, 0, 0, 3, &[1, 2, 3]), committed(1, 1, 0, 1, &[1, 2, 3])]);
     milestones.extend(events);
     let mut active_controllers = ActiveControllers::default();
-    milestones.iter().for_each(|event| active_controllers.observe(event));
+    for event in milestones.iter() {
+        active_controllers.observe(event);
+    }
     let span = FaultSpan {
         label: "fault".into(),
         kind: kind.into(),

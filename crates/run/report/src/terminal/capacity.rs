@@ -35,9 +35,11 @@ pub(super) fn ramps(out: &mut String, result: &RunResult) {
         );
         push(out, &format!("  capacity {}", ramp.range()));
         if let Some(limit) = &ramp.limit {
-            wrap("  limit    ", &words_of(limit), " ", WIDTH).iter().for_each(|line| push(out, line));
+            for line in wrap("  limit    ", &words_of(limit), " ", WIDTH) {
+                push(out, &line);
+            }
         }
-        if result.usage.machine.is_none() && result.usage.real.is_none() {
+        if result.usage.machine.is_none() && result.real.is_none() {
             push(out, &format!("           {}", result.usage.trust));
         }
         out.push('\n');
@@ -50,9 +52,9 @@ pub(super) fn resources(out: &mut String, result: &RunResult) {
         let busy: Vec<String> =
             rows.iter().take(BUSIEST).filter(|row| row.busy_bp >= 100).map(ToString::to_string).collect();
         if !busy.is_empty() {
-            wrap(&format!("  busy in {:<width$}  ", rows[0].phase), &busy, ", ", WIDTH)
-                .iter()
-                .for_each(|line| push(out, line));
+            for line in wrap(&format!("  busy in {:<width$}  ", rows[0].phase), &busy, ", ", WIDTH) {
+                push(out, &line);
+            }
         }
     }
     out.push('\n');

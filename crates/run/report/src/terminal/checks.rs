@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::excuse::Excuse;
 use crate::format::{count, words_of, wrap};
 use crate::result::{CheckOutcome, CheckRow};
 use crate::terminal::page::{Style, WIDTH, push, table};
@@ -9,17 +10,23 @@ use crate::terminal::page::{Style, WIDTH, push, table};
 /// The slug of a check that judged no item, and the reason.
 type Idle<'a> = (&'a str, &'a str);
 
+/// A check that held.
+struct Held<'a> {
+    slug: &'a str,
+    judged: u64,
+    /// What the items are.
+    unit: &'a str,
+}
+
 pub(super) struct Checks<'a> {
     pub rows: &'a [CheckRow],
-    /// The slug, the number of items, and the reason.
-    pub excused: &'a [(&'a str, u64, &'a str)],
+    pub excused: &'a [Excuse],
 }
 
 impl Checks<'_> {
-    /// Those that held: the slug, the number of judged items, and what these are.
-    fn held(&self) -> impl Iterator<Item = (&str, u64, &str)> {
+    fn held(&self) -> impl Iterator<Item = Held<'_>> {
         self.rows.iter().filter_map(|row| match &row.outcome {
-            CheckOutcome::Held { judged, unit } => Some((row.slug.as_str(), *judged, unit.as_str())),
+            CheckOutcome::Held { judged, unit } => Some(Held { slug: &row.slug, judged: *judged, unit }),
             _ => None,
         })
     }
@@ -30,7 +37,7 @@ impl Checks<'_> {
             CheckOutcome::NothingToJudge { why } => Some((row.slug.as_str(), why.as_str())),
             _ => None,
         });
-        idle.partition(|(slug, _)| self.excused.iter().any(|(of, ..)| of == slug))
+        idle.partition(|(slug, _)| self.excused.iter().any(|excuse| excuse.slug == *slug))
     }
 
     /// The counts in a line, and the broken promises. `is_listed`: whether [`Self::list`] follows.
@@ -42,15 +49,19 @@ impl Checks<'_> {
         let held = self.held().count();
         let mut text = match held + violations.clone().count() {
             0 => "none judged".to_owned(),
-            all => format!("{held}/{all} held, items judged {}", count(self.held().map(|it| it.1).sum())),
+            all => format!("{held}/{all} held, items judged {}", count(self.held().map(|held| held.judged).sum())),
         };
-        text.push_str(&format!(", excused {}", count(self.excused.iter().map(|it| it.1).sum())));
+        text.push_str(&format!(", excused {}", count(self.excused.iter().map(|excuse| excuse.items).sum())));
         let (all_excused, empty) = self.idle();
         for (checks, what) in [(&all_excused, "excused every item"), (&empty, "had nothing to judge")] {
-            text.extend((!checks.is_empty()).then(|| format!("; {} {what}", checks.len())));
+            if !checks.is_empty() {
+                text.push_str(&format!("; {} {what}", checks.len()));
+            }
         }
         text.push_str(if is_listed { "" } else { " (-v lists all)" });
-        wrap("  checks   ", &words_of(&text), " ", WIDTH).iter().for_each(|line| push(out, line));
+        for line in wrap("  checks   ", &words_of(&text), " ", WIDTH) {
+            push(out, &line);
+        }
         for (slug, violation) in violations {
             let allowed = if violation.allowed { " (allowed)" } else { "" };
             for line in wrap("  broken   ", &words_of(&format!("{slug} — {}{allowed}", violation.claim)), " ", WIDTH)
@@ -62,23 +73,29 @@ impl Checks<'_> {
             return;
         }
         let mut by_check: BTreeMap<&str, u64> = BTreeMap::new();
-        self.excused.iter().for_each(|(slug, items, _)| *by_check.entry(slug).or_default() += items);
-        let words = by_check.into_iter().map(|(slug, items)| match self.held().find(|it| it.0 == slug) {
-            Some((_, judged, _)) => format!("{slug} {} of {}", count(items), count(items + judged)),
-            None if all_excused.iter().any(|it| it.0 == slug) => format!("{slug} all {}", count(items)),
+        for excuse in self.excused {
+            *by_check.entry(&excuse.slug).or_default() += excuse.items;
+        }
+        let words = by_check.into_iter().map(|(slug, items)| match self.held().find(|held| held.slug == slug) {
+            Some(Held { judged, .. }) => format!("{slug} {} of {}", count(items), count(items + judged)),
+            None if all_excused.iter().any(|(idle, _)| *idle == slug) => format!("{slug} all {}", count(items)),
             None => format!("{slug} {}", count(items)),
         });
-        wrap("  excused  ", &words.collect::<Vec<_>>(), " · ", WIDTH).iter().for_each(|line| push(out, line));
+        for line in wrap("  excused  ", &words.collect::<Vec<_>>(), " · ", WIDTH) {
+            push(out, &line);
+        }
     }
 
     /// What each check judged and excused.
     pub(super) fn list(&self, out: &mut String, style: Style) {
-        let rows: Vec<Vec<String>> =
-            self.held().map(|(slug, judged, unit)| vec![slug.to_owned(), unit.to_owned(), count(judged)]).collect();
+        let rows: Vec<Vec<String>> = self
+            .held()
+            .map(|Held { slug, judged, unit }| vec![slug.to_owned(), unit.to_owned(), count(judged)])
+            .collect();
         if !rows.is_empty() {
             table(out, &["held", "items", "judged"], &rows, 2);
         }
-        for (slug, items, why) in self.excused {
+        for Excuse { slug, items, why } in self.excused {
             for line in wrap("  excused  ", &words_of(&format!("{slug}: {}, as {why}", count(*items))), " ", WIDTH) {
                 push(out, &line);
             }
@@ -92,7 +109,9 @@ impl Checks<'_> {
             last = Some(format!("{} had nothing to judge (-v says why)", slugs.join(", ")));
         }
         for text in told.iter().map(|(slug, why)| format!("{slug}: {why}")).chain(last) {
-            wrap("  idle     ", &words_of(&text), " ", WIDTH).iter().for_each(|line| push(out, &style.dim(line)));
+            for line in wrap("  idle     ", &words_of(&text), " ", WIDTH) {
+                push(out, &style.dim(&line));
+            }
         }
     }
 }

@@ -11,15 +11,21 @@ pub(super) fn conditions(out: &mut String, result: &RunResult, style: Style) {
             push(out, &style.dim(&line));
         }
     };
-    if let Some(real) = &result.usage.real {
-        real.notes.iter().for_each(|(name, text)| line(name, text));
+    if let Some(real) = &result.real {
+        for (name, text) in &real.notes {
+            line(name, text);
+        }
     } else {
-        result.usage.whose.iter().for_each(|whose| line("conduct", &whose.sentence));
-        result.conditions.timeouts().iter().for_each(|timeouts| line("timeouts", timeouts));
+        if let Some(whose) = &result.whose {
+            line("conduct", &whose.sentence);
+        }
+        if let Some(timeouts) = result.conditions.timeouts() {
+            line("timeouts", &timeouts);
+        }
         line("hardware", &result.conditions.hardware(&result.hardware, &result.usage));
     }
-    if !result.usage.themes.is_empty() {
-        line("themes", &result.usage.themes.join(", "));
+    if !result.themes.is_empty() {
+        line("themes", &result.themes.join(", "));
     }
     if !result.sets.is_empty() {
         line("set", &result.sets.join("  "));
@@ -46,7 +52,9 @@ pub(super) fn outages(out: &mut String, result: &RunResult, style: Style) {
         push(out, &format!("  outage   {from} to {to}  {partitions} of {of}, up to {}", duration(outage.longest_ns)));
         let most = if style.verbose { usize::MAX } else { CAUSES };
         for cause in outage.causes.iter().take(most) {
-            wrap("           ", &words_of(cause), " ", WIDTH).iter().for_each(|line| push(out, line));
+            for line in wrap("           ", &words_of(cause), " ", WIDTH) {
+                push(out, &line);
+            }
         }
         if outage.causes.len() > most {
             push(out, &format!("           and {} more (-v)", outage.causes.len() - most));

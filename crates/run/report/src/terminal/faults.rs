@@ -17,10 +17,12 @@ pub(super) fn faults(out: &mut String, result: &RunResult, style: Style) {
     if result.measured.faults.is_empty() {
         return;
     }
-    let stall = |index: usize| result.usage.delivery.faults.get(index)?.no_progress_ns;
+    let stall = |index: usize| result.delivery.faults.get(index)?.no_progress_ns;
     let rows = result.measured.faults.iter().enumerate().map(|(index, row)| fault_cells(row, stall(index)));
     let mut head = vec!["fault", "at", "what", "hits", "outage"];
-    head.extend(stall(0).map(|_| "no progress"));
+    if stall(0).is_some() {
+        head.push("no progress");
+    }
     head.extend(["recovered", "dip", "late records"]);
     table(out, &head, &rows.collect::<Vec<_>>(), 3);
     for row in &result.measured.faults {
@@ -34,7 +36,9 @@ pub(super) fn faults(out: &mut String, result: &RunResult, style: Style) {
     if style.verbose || unknown().count() <= UNKNOWN {
         for (row, why) in unknown() {
             let head = format!("  recovered from {}: ", row.span.label);
-            wrap(&head, &words_of(why), " ", WIDTH).iter().for_each(|line| push(out, line));
+            for line in wrap(&head, &words_of(why), " ", WIDTH) {
+                push(out, &line);
+            }
         }
     }
     let idle: Vec<String> =

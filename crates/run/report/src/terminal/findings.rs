@@ -3,6 +3,7 @@
 use check::Findings;
 use serde::Serialize;
 
+use crate::excuse::Excuse;
 use crate::format::{words_of, wrap};
 use crate::result::{CheckOutcome, CheckRow, Verdict};
 use crate::story::check_rows;
@@ -21,8 +22,7 @@ pub struct Judged {
     /// The reason of the verdict.
     pub why: String,
     pub checks: Vec<CheckRow>,
-    /// The slug, the number of items, and the reason.
-    pub excused: Vec<(&'static str, u64, &'static str)>,
+    pub excused: Vec<Excuse>,
     /// The partitions with acknowledged records that were not read back.
     pub unread: Vec<String>,
 }
@@ -37,7 +37,8 @@ impl Judged {
             _ if unread.is_empty() => (Verdict::Inconclusive, "nothing was judged".to_owned()),
             _ => (Verdict::Inconclusive, "acknowledged records were not read back".to_owned()),
         };
-        Self { verdict, why, checks: check_rows(findings.checks, &[], &[], &[]), excused: findings.excused, unread }
+        let excused = findings.excused.iter().map(|&(slug, items, why)| Excuse::new(slug, items, why)).collect();
+        Self { verdict, why, checks: check_rows(findings.checks, &[], &[], &[]), excused, unread }
     }
 
     /// Each broken promise with its evidence, what held, and the verdict on `subject` as the last line.
@@ -60,7 +61,9 @@ impl Judged {
             let text = format!(
                 "{names}: no complete `read_back`, with transactions also one with `read_committed` from the same start"
             );
-            wrap("  unread   ", &words_of(&text), " ", WIDTH).iter().for_each(|line| push(&mut out, line));
+            for line in wrap("  unread   ", &words_of(&text), " ", WIDTH) {
+                push(&mut out, &line);
+            }
         }
         let word = self.verdict.word();
         let word = if self.verdict == Verdict::Pass { style.good(word) } else { style.bad(word) };

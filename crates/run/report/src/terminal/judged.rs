@@ -41,7 +41,9 @@ pub(super) fn crashes(out: &mut String, result: &RunResult, style: Style) {
     }
     for stop in &result.stops {
         let head = format!("  stopped  {:>9}  {:<6} ", story_time(stop.at_ns), stop.host);
-        wrap(&head, &words_of(&stop.message), " ", WIDTH).iter().for_each(|line| push(out, line));
+        for line in wrap(&head, &words_of(&stop.message), " ", WIDTH) {
+            push(out, &line);
+        }
     }
 }
 

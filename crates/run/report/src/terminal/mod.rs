@@ -56,10 +56,10 @@ pub(super) fn record(result: &RunResult) -> String {
 fn write(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -> String {
     let mut out = String::new();
     let headline = Headline::of(result);
-    let checks = Checks { rows: &result.checks, excused: &result.usage.excused };
+    let checks = Checks { rows: &result.checks, excused: &result.excused };
     judged::verdict(&mut out, result.verdict, &headline.reason, style);
     programs::findings(&mut out, result, style);
-    if !result.usage.programs.is_empty() {
+    if !result.programs.is_empty() {
         out.push('\n');
         if !style.verbose && !result.blames_cluster() {
             judged::crashes(&mut out, result, style);
@@ -89,12 +89,15 @@ fn write(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -
     circumstances::outages(&mut out, result, style);
     faults::skipped(&mut out, result, style);
     sparklines::sparklines(&mut out, result);
-    if let Some(failure) = failure.filter(|_| !result.blames_program()) {
-        out.push('\n');
-        out.push_str(failure);
-    } else if let Some((check, violation)) = result.violation().filter(|_| !result.blames_program()) {
-        out.push('\n');
-        judged::failure(&mut out, &check.slug, violation, style);
+    // The failure of a program is at the top.
+    if !result.blames_program() {
+        if let Some(failure) = failure {
+            out.push('\n');
+            out.push_str(failure);
+        } else if let Some((check, violation)) = result.violation() {
+            out.push('\n');
+            judged::failure(&mut out, &check.slug, violation, style);
+        }
     }
     out.push('\n');
     judged::crashes(&mut out, result, style);
@@ -133,7 +136,7 @@ pub fn closing(result: &RunResult, report: Option<&str>, cost: Option<&Cost>, st
             format!("CPU {:.2}s", cost.cpu_s),
             format!("memory {}", bytes(cost.peak_bytes)),
         ];
-        if cost.cpu_s > 0.0 && result.usage.real.is_none() {
+        if cost.cpu_s > 0.0 && result.real.is_none() {
             words.push(format!("{:.0} simulated s/CPU-s", virtual_s / cost.cpu_s));
             words.push(format!("{} events/CPU-s", format::count((result.events as f64 / cost.cpu_s) as u64)));
             if result.produce_requests > 0 {
@@ -146,7 +149,7 @@ pub fn closing(result: &RunResult, report: Option<&str>, cost: Option<&Cost>, st
             push(&mut out, &style.dim(&line));
         }
     }
-    let word = if result.verdict == Verdict::Pass || result.usage.real.is_some() { "again " } else { "repro " };
+    let word = if result.verdict == Verdict::Pass || result.real.is_some() { "again " } else { "repro " };
     push(&mut out, &format!("{word} {}", result.command()));
     out
 }
@@ -197,7 +200,7 @@ fn timeline(out: &mut String, result: &RunResult, style: Style) {
         })
         .collect();
     if let Some(last) = words.last_mut() {
-        let kind = if result.usage.real.is_some() { "in all" } else { "virtual" };
+        let kind = if result.real.is_some() { "in all" } else { "virtual" };
         let _ = write!(last, "   {} {kind}", seconds(result.virtual_ns));
     }
     // Colour codes would count as columns, so the text is wrapped before it is painted.
@@ -238,7 +241,9 @@ fn phases(out: &mut String, result: &RunResult, style: Style) {
     if style.verbose {
         head.extend(["service p99", "late p99"]);
     }
-    head.extend(has_e2e_p50.then_some("e2e p50"));
+    if has_e2e_p50 {
+        head.push("e2e p50");
+    }
     if consumed {
         head.extend(["e2e p99", "lag max"]);
     }
@@ -263,7 +268,9 @@ fn phases(out: &mut String, result: &RunResult, style: Style) {
                 cells.push(micros(row.service.p99_us, &row.service));
                 cells.push(micros(row.schedule_lag.p99_us, &row.schedule_lag));
             }
-            cells.extend(has_e2e_p50.then(|| micros(row.e2e.p50_us, &row.e2e)));
+            if has_e2e_p50 {
+                cells.push(micros(row.e2e.p50_us, &row.e2e));
+            }
             if consumed {
                 cells.push(micros(row.e2e.p99_us, &row.e2e));
                 cells.push(count(row.lag_max));
@@ -285,7 +292,7 @@ const HOT: usize = 5;
 fn hot_partitions(out: &mut String, result: &RunResult) {
     let seconds = Totals::of(result.measured.phases.iter().filter(|row| row.measured)).seconds;
     let share = |part: u64, whole: u64| format!("{:.1} %", 100.0 * part as f64 / whole as f64);
-    let hot = result.usage.delivery.partitions.iter().filter(|row| row.is_hot).take(HOT);
+    let hot = result.delivery.partitions.iter().filter(|row| row.is_hot).take(HOT);
     let rows = hot.map(|row| {
         vec![
             row.partition.clone(),
@@ -312,7 +319,7 @@ fn groups(out: &mut String, result: &RunResult) {
     let row = |row: &GroupRow| {
         let lengths = row.rebalances.iter().map(Rebalance::length_ns);
         let stall = row.stall().filter(|stall| stall.length_ns > 0);
-        let own = result.usage.delivery.readers.iter().filter(|reader| reader.reader == row.group);
+        let own = result.delivery.readers.iter().filter(|reader| reader.reader == row.group);
         let e2e = own.map(|reader| reader.e2e).max_by_key(|e2e| e2e.p99_us).unwrap_or_default();
         vec![
             row.group.clone(),

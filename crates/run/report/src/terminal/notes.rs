@@ -12,7 +12,9 @@ pub(super) fn say(out: &mut String, head: &str, text: &str) {
     let is_digits = |word: &str| word.bytes().all(|byte| byte.is_ascii_digit());
     let words: Vec<String> =
         words.chunk_by(|one, next| is_digits(one) && is_digits(next)).map(|it| it.join(" ")).collect();
-    wrap(head, &words, " ", WIDTH).iter().for_each(|line| push(out, line));
+    for line in wrap(head, &words, " ", WIDTH) {
+        push(out, &line);
+    }
 }
 
 /// How many warnings are shown without `-v`.
@@ -20,7 +22,9 @@ const WARNINGS: usize = 4;
 
 pub(super) fn warnings(out: &mut String, warnings: &[String], style: Style) {
     let shown = if style.verbose { warnings.len() } else { warnings.len().min(WARNINGS) };
-    warnings[..shown].iter().for_each(|text| say(out, "  warning  ", text));
+    for text in &warnings[..shown] {
+        say(out, "  warning  ", text);
+    }
     if shown < warnings.len() {
         push(out, &format!("           and {} more (-v)", warnings.len() - shown));
     }
@@ -28,7 +32,7 @@ pub(super) fn warnings(out: &mut String, warnings: &[String], style: Style) {
 
 /// The acknowledged records that a reader will never get.
 pub(super) fn unread(out: &mut String, result: &RunResult) {
-    for row in &result.usage.delivery.readers {
+    for row in &result.delivery.readers {
         let unread = row.unread().into_iter().filter(|(records, _)| *records > 0);
         let mut terms: Vec<(u64, &str)> = unread.collect();
         if terms.is_empty() {

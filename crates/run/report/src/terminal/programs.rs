@@ -14,8 +14,10 @@ const SHOWN: usize = 4;
 
 /// What follows the first line, which has the claim of the first broken check.
 pub(super) fn findings(out: &mut String, result: &RunResult, style: Style) {
-    let first = result.violation().filter(|_| result.blames_program());
-    first.iter().for_each(|(_, violation)| evidence(out, violation, true, style));
+    let first = if result.blames_program() { result.violation() } else { None };
+    if let Some((_, violation)) = first {
+        evidence(out, violation, true, style);
+    }
     for check in result.checks.iter().filter(|check| check.is_of_programs()) {
         let CheckOutcome::Violated(violation) = &check.outcome else { continue };
         if first.is_none_or(|(told, _)| told.slug != check.slug) {
@@ -30,24 +32,28 @@ pub(super) fn findings(out: &mut String, result: &RunResult, style: Style) {
             }
         }
     }
-    for program in &result.usage.programs {
+    for program in &result.programs {
         out.push('\n');
         row(out, program, style);
     }
-    for user in result.usage.users.iter().filter(|_| !result.usage.programs.is_empty()) {
-        say(out, "  warning  ", &user.to_string());
+    if !result.programs.is_empty() {
+        for user in &result.users {
+            say(out, "  warning  ", &user.to_string());
+        }
     }
 }
 
 fn evidence(out: &mut String, violation: &ViolationRow, with_story: bool, style: Style) {
     let width = violation.story.iter().map(|line| line.host.len()).max().unwrap_or(0);
-    for line in violation.story.iter().filter(|_| with_story) {
-        say(out, &format!("  {:>9}  {:<width$}  ", story_time(line.at_ns), line.host), &line.text);
+    if with_story {
+        for line in &violation.story {
+            say(out, &format!("  {:>9}  {:<width$}  ", story_time(line.at_ns), line.host), &line.text);
+        }
     }
     for (label, text) in &violation.evidence {
-        wrap(&format!("  {label:>9}  "), &words_of(text), " ", WIDTH)
-            .iter()
-            .for_each(|line| push(out, &style.bold(line)));
+        for line in wrap(&format!("  {label:>9}  "), &words_of(text), " ", WIDTH) {
+            push(out, &style.bold(&line));
+        }
     }
 }
 
@@ -57,11 +63,17 @@ fn row(out: &mut String, program: &ProgramRow, style: Style) {
     say(out, &format!("  {:<8} ", program.name.escape_debug().to_string()), &what.join("; "));
     for (head, numbers) in [("  held     ", &program.held), ("  counted  ", &program.counts)] {
         let words: Vec<String> = numbers.iter().map(|(what, number)| format!("{what} {}", count(*number))).collect();
-        wrap(head, &words, " · ", WIDTH).iter().filter(|_| !words.is_empty()).for_each(|line| push(out, line));
+        if !words.is_empty() {
+            for line in wrap(head, &words, " · ", WIDTH) {
+                push(out, &line);
+            }
+        }
     }
     for (head, texts) in [("  warning  ", &program.warnings), ("  unjudged ", &program.unjudged)] {
         let shown = if style.verbose { texts.len() } else { texts.len().min(SHOWN) };
-        texts[..shown].iter().for_each(|text| say(out, head, text));
+        for text in &texts[..shown] {
+            say(out, head, text);
+        }
         if shown < texts.len() {
             push(out, &format!("           and {} more (-v)", texts.len() - shown));
         }
@@ -105,11 +117,15 @@ pub(super) fn surroundings(out: &mut String, result: &RunResult, headline: &Head
             if span.hits == 0 { " (no effect)" } else { "" }
         ));
     }
-    words.extend((faults.len() > SHOWN).then(|| format!("{} more (-v)", faults.len() - SHOWN)));
+    if faults.len() > SHOWN {
+        words.push(format!("{} more (-v)", faults.len() - SHOWN));
+    }
     say(out, "  faults   ", &if faults.is_empty() { "none".to_owned() } else { words.join(" · ") });
     let of_cluster = result.checks.iter().filter(|check| !check.is_of_programs());
     let held = of_cluster.filter(|check| matches!(check.outcome, CheckOutcome::Held { .. })).count();
     let mut words = vec![format!("{} held", counted(held, "check"))];
     words.extend(headline.figures.iter().map(|figure| format!("{} {}", figure.name, figure.value)));
-    wrap("  cluster  ", &words, " · ", WIDTH).iter().for_each(|line| push(out, line));
+    for line in wrap("  cluster  ", &words, " · ", WIDTH) {
+        push(out, &line);
+    }
 }

@@ -1,0 +1,109 @@
+//! The key `measured` of `result.json`.
+
+use serde::{Deserialize, Serialize};
+
+use crate::measure::{Bin, FaultRow, GroupRow, Latency, Measured, PhaseRow, RampRow, StepRow};
+
+/// The stored form of [`Measured`].
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct StoredMeasured {
+    pub phases: Vec<PhaseRow>,
+    pub faults: Vec<FaultRow>,
+    pub bins: Vec<Bin>,
+    pub overall: Latency,
+    /// The first release wrote neither this key nor those after it.
+    pub groups: Option<Vec<GroupRow>>,
+    pub ramps: Option<Vec<StoredRamp>>,
+    pub unserved: Option<Vec<String>>,
+    pub lost: Option<u64>,
+}
+
+impl StoredMeasured {
+    /// Whether [`Latency::p95_us`] was measured. It came with the same release as the groups.
+    pub const fn has_p95(&self) -> bool {
+        self.groups.is_some()
+    }
+}
+
+impl From<&Measured> for StoredMeasured {
+    fn from(measured: &Measured) -> Self {
+        let Measured { phases, faults, bins, overall, groups, ramps, unserved, lost } = measured;
+        Self {
+            phases: phases.clone(),
+            faults: faults.clone(),
+            bins: bins.clone(),
+            overall: *overall,
+            groups: Some(groups.clone()),
+            ramps: Some(ramps.iter().map(StoredRamp::from).collect()),
+            unserved: Some(unserved.clone()),
+            lost: Some(*lost),
+        }
+    }
+}
+
+/// The stored form of [`RampRow`].
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct StoredRamp {
+    pub phase: String,
+    pub steps: Vec<StoredStep>,
+    pub capacity_per_s: f64,
+    pub is_saturated: bool,
+    /// The second release wrote neither this key nor those after it.
+    pub saturated_per_s: Option<f64>,
+    pub record_bytes: Option<f64>,
+    pub limit: Option<String>,
+}
+
+impl From<&RampRow> for StoredRamp {
+    fn from(ramp: &RampRow) -> Self {
+        let RampRow { phase, steps, capacity_per_s, is_saturated, saturated_per_s, record_bytes, limit } = ramp;
+        Self {
+            phase: phase.clone(),
+            steps: steps.iter().map(StoredStep::from).collect(),
+            capacity_per_s: *capacity_per_s,
+            is_saturated: *is_saturated,
+            saturated_per_s: *saturated_per_s,
+            record_bytes: Some(*record_bytes),
+            limit: limit.clone(),
+        }
+    }
+}
+
+/// The stored form of [`StepRow`].
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct StoredStep {
+    pub start_ns: u64,
+    pub end_ns: u64,
+    pub offered_per_s: f64,
+    /// `None` for a step without length.
+    pub acked_per_s: Option<f64>,
+    pub latency: Latency,
+    pub schedule_lag_p99_us: u64,
+    pub saturated: Option<String>,
+    pub busiest: Option<String>,
+    /// The second release wrote neither this key nor those after it.
+    pub due: Option<u64>,
+    pub acked: Option<u64>,
+    pub acked_bytes: Option<u64>,
+}
+
+impl From<&StepRow> for StoredStep {
+    fn from(step: &StepRow) -> Self {
+        Self {
+            start_ns: step.start_ns,
+            end_ns: step.end_ns,
+            offered_per_s: step.offered_per_s,
+            acked_per_s: step.acked_per_s.is_finite().then_some(step.acked_per_s),
+            latency: step.latency,
+            schedule_lag_p99_us: step.schedule_lag_p99_us,
+            saturated: step.saturated.map(str::to_owned),
+            busiest: step.busiest.clone(),
+            due: Some(step.due),
+            acked: Some(step.acked),
+            acked_bytes: Some(step.acked_bytes),
+        }
+    }
+}

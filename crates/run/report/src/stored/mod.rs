@@ -1,0 +1,11 @@
+//! The format of `result.json`. The file is written from these types and read into them, so the two cannot differ.
+//!
+//! The order of the fields is that of the keys. A key that an earlier release did not write is an `Option`.
+
+pub(crate) mod measured;
+pub(crate) mod read;
+pub(crate) mod result;
+pub(crate) mod usage;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,55 @@
+//! Reads `result.json`. What cannot be read is an error; keys that this release does not know are passed over.
+
+use std::path::{Path, PathBuf};
+
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+
+use crate::stored::result::StoredResult;
+
+/// The version of the format. A new key does not change it.
+pub(crate) const SCHEMA_VERSION: u32 = 1;
+
+/// Why a stored result cannot be read.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ReadError {
+    /// The text is no JSON, or its top level lacks a key.
+    #[error("{} is damaged: {cause}", file.display())]
+    Damaged { file: PathBuf, cause: serde_json::Error },
+    /// `place` is like `measured.phases[0].latency`.
+    #[error("{} is damaged: {place}: {cause}", file.display())]
+    DamagedAt { file: PathBuf, place: String, cause: serde_json::Error },
+    #[error("{} has schema_version {version}, and this release reads {SCHEMA_VERSION}", file.display())]
+    UnknownVersion { file: PathBuf, version: u32 },
+}
+
+/// Reads the `text` of a `result.json` of this release or an earlier one. `file` only names it in errors.
+pub fn read_result(file: &Path, text: &str) -> Result<StoredResult, ReadError> {
+    #[derive(Deserialize)]
+    #[serde(expecting = "the result of a run")]
+    struct Version {
+        schema_version: u32,
+    }
+    let text = text.trim_start_matches('\u{feff}');
+    let Version { schema_version: version } = parse(file, text)?;
+    if version != SCHEMA_VERSION {
+        return Err(ReadError::UnknownVersion { file: file.to_owned(), version });
+    }
+    parse(file, text)
+}
+
+fn parse<T: DeserializeOwned>(file: &Path, text: &str) -> Result<T, ReadError> {
+    let file = file.to_owned();
+    let mut deserializer = serde_json::Deserializer::from_str(text);
+    match serde_path_to_error::deserialize(&mut deserializer) {
+        Ok(value) => match deserializer.end() {
+            Ok(()) => Ok(value),
+            Err(cause) => Err(ReadError::Damaged { file, cause }),
+        },
+        Err(error) if error.inner().is_data() && error.path().iter().next().is_some() => {
+            Err(ReadError::DamagedAt { file, place: error.path().to_string(), cause: error.into_inner() })
+        }
+        Err(error) => Err(ReadError::Damaged { file, cause: error.into_inner() }),
+    }
+}

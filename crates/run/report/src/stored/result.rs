@@ -1,0 +1,115 @@
+//! The top level of `result.json`.
+
+use scenario::timers::Bound;
+use serde::{Deserialize, Serialize, Serializer};
+
+use crate::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
+use crate::measure::Window;
+use crate::real_target::RealTarget;
+use crate::result::{
+    Build, CheckRow, CoreRow, Crash, LossRow, ReachRow, RunResult, SkippedRow, SloRow, StuckRow, Verdict,
+};
+use crate::stored::measured::StoredMeasured;
+use crate::stored::usage::StoredUsage;
+
+/// The result of a run of this release or of an earlier one. [`RunResult`] describes the fields.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct StoredResult {
+    pub schema_version: u32,
+    pub scenario: String,
+    pub about: String,
+    pub path: String,
+    pub sets: Vec<String>,
+    pub plant: Option<String>,
+    pub seed: u64,
+    pub target: String,
+    pub hardware: String,
+    pub build: Build,
+    pub trace_hash: String,
+    pub verdict: Verdict,
+    pub why: Vec<String>,
+    pub virtual_ns: u64,
+    pub events: u64,
+    pub produce_requests: u64,
+    pub requests: u64,
+    pub keep: String,
+    pub allowed: Vec<String>,
+    pub windows: Vec<Window>,
+    pub measured: StoredMeasured,
+    pub checks: Vec<CheckRow>,
+    pub slo: Vec<SloRow>,
+    pub reached: Vec<ReachRow>,
+    #[serde(deserialize_with = "crate::bound::read_optional")]
+    pub bound: Option<Bound>,
+    pub crashes: Vec<Crash>,
+    pub stops: Vec<Crash>,
+    pub skipped: Vec<SkippedRow>,
+    pub core: Option<CoreRow>,
+    pub stuck: Vec<StuckRow>,
+    pub losses: Vec<LossRow>,
+    pub sometimes: Vec<(String, u64)>,
+    /// The first release wrote neither this key nor those after it.
+    pub conditions: Option<Conditions>,
+    pub outages: Option<Vec<OutageRow>>,
+    pub overload: Option<OverloadRow>,
+    pub acks: Option<Vec<AcksRow>>,
+    pub usage: Option<StoredUsage>,
+}
+
+impl StoredResult {
+    /// `None` for a simulated run.
+    pub fn real(&self) -> Option<&RealTarget> {
+        self.usage.as_ref()?.real.as_ref()
+    }
+}
+
+impl From<&RunResult> for StoredResult {
+    fn from(result: &RunResult) -> Self {
+        Self {
+            schema_version: result.schema_version,
+            scenario: result.scenario.clone(),
+            about: result.about.clone(),
+            path: result.path.clone(),
+            sets: result.sets.clone(),
+            plant: result.plant.clone(),
+            seed: result.seed,
+            target: result.target.clone(),
+            hardware: result.hardware.clone(),
+            build: result.build.clone(),
+            trace_hash: result.trace_hash.clone(),
+            verdict: result.verdict,
+            why: result.why.clone(),
+            virtual_ns: result.virtual_ns,
+            events: result.events,
+            produce_requests: result.produce_requests,
+            requests: result.requests,
+            keep: result.keep.clone(),
+            allowed: result.allowed.clone(),
+            windows: result.windows.clone(),
+            measured: StoredMeasured::from(&result.measured),
+            checks: result.checks.clone(),
+            slo: result.slo.clone(),
+            reached: result.reached.clone(),
+            bound: result.bound.clone(),
+            crashes: result.crashes.clone(),
+            stops: result.stops.clone(),
+            skipped: result.skipped.clone(),
+            core: result.core.clone(),
+            stuck: result.stuck.clone(),
+            losses: result.losses.clone(),
+            sometimes: result.sometimes.clone(),
+            conditions: Some(result.conditions.clone()),
+            outages: Some(result.outages.clone()),
+            overload: result.overload.clone(),
+            acks: Some(result.acks.clone()),
+            usage: Some(StoredUsage::from(result)),
+        }
+    }
+}
+
+impl Serialize for RunResult {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        StoredResult::from(self).serialize(serializer)
+    }
+}

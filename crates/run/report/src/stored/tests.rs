@@ -1,0 +1,100 @@
+//! Results that are written and read back, those of earlier commits, and damaged ones.
+
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use crate::measure::ReaderRow;
+use crate::tests::{failing, result};
+use crate::{
+    EventCount, Excuse, PredictionError, ProgramRow, ReadError, RealTarget, RunResult, StoredResult, WorkRow, files,
+    read_result, released,
+};
+
+/// What three commits wrote, with each list of rows cut to its first.
+const FIRST: &str = include_str!("samples/7e1123a.json");
+const SECOND: &str = include_str!("samples/2a76ed6.json");
+const THIRD: &str = include_str!("samples/b572886.json");
+
+fn read(text: &str) -> Result<StoredResult, ReadError> {
+    read_result(Path::new("run/result.json"), text)
+}
+
+/// A run on real brokers that has the keys which are left out when they are empty.
+fn with_optional_keys() -> RunResult {
+    let mut result = result();
+    result.usage.errors = vec![PredictionError { figure: "p50".to_owned(), least_percent: -5, most_percent: 9 }];
+    result.usage.work = vec![WorkRow { of: "nodes", kind: "all", cpu_ns: 7, ..WorkRow::default() }];
+    result.happened = vec![EventCount { event: "fenced", times: 2 }];
+    result.delivery.readers = vec![ReaderRow::default()];
+    result.excused = vec![Excuse::new("acked-durable", 24, "of an election")];
+    result.themes = vec!["disks".to_owned()];
+    result.is_plant_unreached = true;
+    result.programs = vec![ProgramRow::default()];
+    result.real = Some(RealTarget { notes: vec![("generator".to_owned(), "on".to_owned())], ..RealTarget::default() });
+    result
+}
+
+#[test]
+fn a_result_that_is_written_and_read_back_is_equal() {
+    for result in [result(), failing(), with_optional_keys()] {
+        let (_, written) = files(&result, "").into_iter().find(|(name, _)| *name == "result.json").unwrap();
+        assert_eq!(read(&String::from_utf8(written).unwrap()).unwrap(), StoredResult::from(&result));
+    }
+}
+
+#[test]
+fn excuses_events_and_errors_are_stored_as_arrays_under_usage() {
+    let usage = &json!(with_optional_keys())["usage"];
+    assert_eq!(usage["excused"], json!([["acked-durable", 24, "of an election"]]));
+    assert_eq!(usage["happened"], json!([["fenced", 2]]));
+    assert_eq!(usage["errors"], json!([["p50", [-5, 9]]]));
+}
+
+#[test]
+fn a_stored_result_is_written_again_with_the_same_keys_in_the_same_order() {
+    let before: Value = serde_json::from_str(THIRD).unwrap();
+    assert_eq!(serde_json::to_string(&read(THIRD).unwrap()).unwrap(), before.to_string());
+}
+
+#[test]
+fn what_an_earlier_release_did_not_write_is_absent() {
+    let first = read(FIRST).unwrap();
+    assert!(first.measured.phases[0].latency.p99_us > 0);
+    assert!(first.usage.is_none() && first.measured.lost.is_none() && !first.measured.has_p95());
+
+    let second = read(SECOND).unwrap();
+    assert_eq!(second.measured.lost, Some(0));
+    assert_eq!(second.measured.ramps.unwrap()[0].steps[0].due, None);
+    assert_eq!(second.usage.unwrap().delivery, None);
+}
+
+#[test]
+fn damaged_phases_are_an_error_that_names_them() {
+    let error = |damage: fn(&mut Value)| {
+        let mut stored = json!(result());
+        damage(&mut stored["measured"]["phases"]);
+        read(&stored.to_string()).unwrap_err().to_string()
+    };
+    let no_list = error(|phases| *phases = Value::Null);
+    assert!(no_list.starts_with("run/result.json is damaged: measured.phases: invalid type: null"), "{no_list}");
+    let no_number = error(|phases| phases[1]["acked"] = json!("many"));
+    assert!(no_number.contains("measured.phases[1].acked: invalid type"), "{no_number}");
+    let no_figure = error(|phases| drop(phases[2]["latency"].as_object_mut().unwrap().remove("p99_us")));
+    assert!(no_figure.contains("measured.phases[2].latency: missing field `p99_us`"), "{no_figure}");
+}
+
+#[test]
+fn only_one_whole_result_of_a_known_version_is_read() {
+    assert!(read(&format!("\u{feff}{THIRD}")).is_ok());
+    for text in ["", "{}", &THIRD[..100], &format!("{THIRD}{THIRD}")] {
+        assert!(matches!(read(text), Err(ReadError::Damaged { .. })), "{text}");
+    }
+    assert!(matches!(read(r#"{"schema_version": 2}"#), Err(ReadError::UnknownVersion { version: 2, .. })));
+}
+
+#[test]
+fn the_released_result_gives_the_same_files() {
+    let result = with_optional_keys();
+    assert_eq!(released::files(&result.clone().into(), ""), files(&result, ""));
+}

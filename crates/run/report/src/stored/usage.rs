@@ -1,0 +1,104 @@
+//! The key `usage` of `result.json`, which has the use of hardware and the facts that have no key at the top level.
+
+use serde::{Deserialize, Serialize};
+
+use crate::excuse::Excuse;
+use crate::measure::Delivery;
+use crate::programs::ProgramRow;
+use crate::real_target::RealTarget;
+use crate::result::RunResult;
+use crate::usage::{PredictionError, ResourceRow, WorkRow};
+use crate::users::UserRow;
+use crate::whose::Whose;
+
+/// [`RunResult`] and [`crate::Usage`] describe the fields. Only a simulated run has counts: with `real` they are 0.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct StoredUsage {
+    pub machine: Option<String>,
+    pub trust: String,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub errors: Vec<PredictionError>,
+    pub whose: Option<Whose>,
+    pub requests: u64,
+    pub network_bytes: u64,
+    pub disk_operations: u64,
+    pub disk_bytes: u64,
+    pub syncs: u64,
+    pub sync_ns: u64,
+    pub events: u64,
+    /// See [`Self::times`].
+    happened: Vec<(String, u64)>,
+    /// `None` in a result of the second release, which also recorded nothing from `excused` to `real`.
+    pub delivery: Option<Delivery>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub excused: Vec<Excuse>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub users: Vec<UserRow>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub themes: Vec<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_plant_unreached: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub programs: Vec<ProgramRow>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub real: Option<RealTarget>,
+    pub work: Vec<StoredWork>,
+    pub resources: Vec<ResourceRow>,
+}
+
+impl StoredUsage {
+    /// How often an event that `reach` can name happened. The file need not list those that never did.
+    pub fn times(&self, event: &str) -> u64 {
+        self.happened.iter().find(|(known, _)| known == event).map_or(0, |(_, times)| *times)
+    }
+}
+
+impl From<&RunResult> for StoredUsage {
+    fn from(result: &RunResult) -> Self {
+        let usage = &result.usage;
+        Self {
+            machine: usage.machine.clone(),
+            trust: usage.trust.clone(),
+            errors: usage.errors.clone(),
+            whose: result.whose.clone(),
+            requests: usage.requests,
+            network_bytes: usage.network_bytes,
+            disk_operations: usage.disk_operations,
+            disk_bytes: usage.disk_bytes,
+            syncs: usage.syncs,
+            sync_ns: usage.sync_ns,
+            events: usage.events,
+            happened: result.happened.iter().map(|count| (count.event.to_owned(), count.times)).collect(),
+            delivery: Some(result.delivery.clone()),
+            excused: result.excused.clone(),
+            users: result.users.clone(),
+            themes: result.themes.clone(),
+            is_plant_unreached: result.is_plant_unreached,
+            programs: result.programs.clone(),
+            real: result.real.clone(),
+            work: usage.work.iter().map(StoredWork::from).collect(),
+            resources: usage.resources.clone(),
+        }
+    }
+}
+
+/// The stored form of [`WorkRow`].
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct StoredWork {
+    /// `nodes` or `clients`.
+    pub of: String,
+    pub kind: String,
+    pub times: u64,
+    pub records: u64,
+    pub bytes: u64,
+    pub cpu_ns: u64,
+}
+
+impl From<&WorkRow> for StoredWork {
+    fn from(row: &WorkRow) -> Self {
+        let WorkRow { of, kind, times, records, bytes, cpu_ns } = *row;
+        Self { of: of.to_owned(), kind: kind.to_owned(), times, records, bytes, cpu_ns }
+    }
+}
