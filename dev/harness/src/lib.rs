@@ -39,6 +39,7 @@ pub mod event {
 pub use ::history;
 
 pub mod report {
+    pub use ::report::released::{RunResult, Usage, closing, env_json, files, summary, summary_with};
     pub use ::report::*;
     pub use ::scenario::timers::Bound;
 }

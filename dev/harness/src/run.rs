@@ -6,10 +6,19 @@ use runtime::Address;
 use scenario::released::Scenario;
 
 pub use scenario::node::{CONTROLLER_PORT, PORT};
-pub use sim::{CHECKPOINT_EVERY, Detail, Evidence, Options, Outcome, Recorded, SentFrame, TraceOf};
+pub use sim::{CHECKPOINT_EVERY, Detail, Evidence, Options, Recorded, SentFrame, TraceOf};
+
+/// What a run returns.
+#[derive(Clone, Debug)]
+pub struct Outcome {
+    pub result: report::released::RunResult,
+    pub trace: Vec<String>,
+    pub checkpoints: Vec<world::TraceHash>,
+    pub recorded: Vec<Recorded>,
+}
 
 pub fn run(scenario: &Scenario, options: &Options, progress: &mut dyn FnMut(u64)) -> Result<Outcome, String> {
-    sim::run(&scenario.current(), options, progress)
+    Ok(run_with_evidence(scenario, options, Detail::default(), progress)?.0)
 }
 
 pub fn run_with_evidence(
@@ -18,7 +27,11 @@ pub fn run_with_evidence(
     detail: Detail,
     progress: &mut dyn FnMut(u64),
 ) -> Result<(Outcome, Evidence), String> {
-    sim::run_with_evidence(&scenario.current(), options, detail, progress)
+    let mut extras = sim::Extras::default();
+extras.detail = detail;
+let finished = sim::run(&scenario.current(), options, extras, progress).map_err(|error| error.to_string())?;
+let sim::Trace { lines, checkpoints, recorded, .. } = finished.trace;
+Ok((Outcome { result: finished.result.into(), trace: lines, checkpoints, recorded }, finished.evidence))
 }
 
 pub fn check_trace(plan: &Scenario, trace: &TraceOf) -> Result<(), String> {

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use history::Seconds;
 use history::hosts::node_id;
+use protocol::run_time::{Time, nanos};
 use report::SkippedRow;
 use report::measure::FaultSpan;
-use scenario::timers::nanos;
 use scenario::{Action, FaultLine, Heal, Sides};
 
 use crate::resolve::Resolver;
 use crate::target::{Begun, Fault, Refusal, Target};
-use crate::timeline::{Active, Cue, Timeline, Todo};
+use crate::timeline::{BegunFault, Cue, Timeline, Todo};
 
 /// How often the player examines a target that is busy, and the condition of `until`.
 pub const TICK: Duration = Duration::from_millis(50);
@@ -20,14 +20,28 @@ pub const TICK: Duration = Duration::from_millis(50);
 const OF_LINKS: &[&str] =
     &["cut", "slow_link", "loss", "flap", "delay_messages", "late_message", "lost_message", "force_error"];
 
+/// Why the fault of a line has not begun.
+#[derive(Debug, thiserror::Error)]
+pub enum NotBegun {
+    #[error("the fault {label} found no host at {}", Seconds(at.0))]
+    NoHost { label: String, at: Time },
+    /// The target has refused it, or it is of a random plan and found no host.
+    #[error("{}", .0.why)]
+    LeftOut(SkippedRow),
+}
+
 /// Begins the fault in this line, or lets it wait for its event.
-pub async fn begin_line<'a>(target: &mut impl Target<'a>, index: usize) {
-    let line = target.timeline().grown.faults[index].clone();
-    if line.on.is_some() { target.await_event(index) } else { begin(target, &line, None).await }
+pub async fn begin_line<'a>(target: &mut impl Target<'a>, index: usize) -> Result<(), NotBegun> {
+    let line = target.timeline().current_plan.faults[index].clone();
+    if line.on.is_some() {
+        target.await_event(index);
+        return Ok(());
+    }
+    begin(target, &line, None).await
 }
 
 /// Begins a fault, with the event that it follows if it follows one.
-pub(crate) async fn begin<'a>(target: &mut impl Target<'a>, line: &FaultLine, cue: Option<&Cue>) {
+pub(crate) async fn begin<'a>(target: &mut impl Target<'a>, line: &FaultLine, cue: Option<&Cue>) -> Result<(), NotBegun> {
     let rng = match cue {
         Some(Cue { before: before @ 1.., .. }) => target.rng(&format!("fault/{}/{before}", line.label)),
         _ => target.rng(&format!("fault/{}", line.label)),
@@ -41,16 +55,13 @@ pub(crate) async fn begin<'a>(target: &mut impl Target<'a>, line: &FaultLine, cu
 
     let has_no_host = hosts.is_empty() && sides.as_ref().is_none_or(|(from, to)| from.is_empty() || to.is_empty());
     match action {
-        Action::Heal(which) => return heal(target, which, sides.as_ref()),
+        Action::Heal(which) => { heal(target, which, sides.as_ref()); return Ok(()); }
         Action::Topic(_) | Action::Upgrade(_) | Action::Security(_) => {}
         _ if has_no_host && line.within_budget => {
             let refusal = Refusal { reason: "nobody", why: "there is no such host now".to_owned() };
-            return skip(target, line, line.action.word().to_owned(), refusal);
+            return Err(leave_out(target, line, line.action.word().to_owned(), refusal));
         }
-        _ if has_no_host => {
-            let miss = format!("the fault {} found no host at {}", line.label, Seconds(start_ns));
-            return target.timeline().misses.push(miss);
-        }
+        _ if has_no_host => return Err(NotBegun::NoHost { label: line.label.clone(), at: Time(start_ns) }),
         _ => {}
     }
 
@@ -61,9 +72,9 @@ pub(crate) async fn begin<'a>(target: &mut impl Target<'a>, line: &FaultLine, cu
     };
     let index = target.timeline().faults.len();
     let fault = Fault { index, line, hosts: &hosts, sides: sides.as_ref(), involved: &involved };
-    let Begun { down, hits } = match target.begin(&fault) {
+    let Begun { down, hits, hit_controller } = match target.begin(&fault) {
         Ok(begun) => begun,
-        Err(refusal) => return skip(target, line, what, refusal),
+        Err(refusal) => return Err(leave_out(target, line, what, refusal)),
     };
 
     let led: usize = hosts.iter().map(|host| leaders.iter().filter(|leader| **leader == node_id(host)).count()).sum();
@@ -73,9 +84,7 @@ pub(crate) async fn begin<'a>(target: &mut impl Target<'a>, line: &FaultLine, cu
     }
     let timeline = target.timeline();
     plan_end(timeline, line, index, start_ns, !down.is_empty());
-    timeline.active.push(Active { down, ended: false, within_budget: line.within_budget });
-    timeline.sides.push(sides);
-    timeline.faults.push(FaultSpan {
+let span = FaultSpan {
         label: line.label.clone(),
         kind: line.action.word().to_owned(),
         what,
@@ -84,14 +93,17 @@ pub(crate) async fn begin<'a>(target: &mut impl Target<'a>, line: &FaultLine, cu
         hosts: involved,
         partitions: led as u64,
         hits,
-    });
-    target.after_begin(index);
+};
+timeline.faults.push(BegunFault { span, sides, hit_controller, down, ended: false, within_budget: line.within_budget });
+target.after_begin(index);
+Ok(())
 }
 
 /// Plans the end of a fault, and the start of the hosts that it stops.
 fn plan_end(timeline: &mut Timeline<'_>, line: &FaultLine, index: usize, start_ns: u64, took_hosts_down: bool) {
     let goes_on = matches!(&line.action, Action::Process(action) if action.goes_on());
-    let (lasts, restarts) = match line.restart_after.filter(|_| !goes_on) {
+    let (lasts, restarts) = match line.restart_after {
+_ if goes_on => (line.lasts, None),
         Some(after) if took_hosts_down => (Some(after), None),
         // No host is down yet: the process may stop by itself.
         Some(after) => (line.lasts.or(Some(after)), Some(after)),
@@ -105,26 +117,35 @@ fn plan_end(timeline: &mut Timeline<'_>, line: &FaultLine, index: usize, start_n
     }
 }
 
-/// Records that a fault is left out.
-pub fn skip<'a>(target: &mut impl Target<'a>, line: &FaultLine, what: String, Refusal { reason, why }: Refusal) {
+/// Notes in the trace that a fault is left out.
+pub fn leave_out<'a>(target: &mut impl Target<'a>, line: &FaultLine, what: String, refusal: Refusal) -> NotBegun {
+let Refusal { reason, why } = refusal;
     target.note(format!("{} is left out ({reason}): {why}", line.label));
     let row = SkippedRow { label: line.label.clone(), what, at_ns: target.now(), reason: reason.to_owned(), why };
-    target.timeline().skipped.push(row);
+NotBegun::LeftOut(row)
+}
+
+/// Records for the result that a fault of the plan has not begun.
+pub fn record(timeline: &mut Timeline<'_>, not_begun: NotBegun) {
+    match not_begun {
+        NotBegun::NoHost { .. } => timeline.inconclusive_reasons.push(not_begun.to_string()),
+        NotBegun::LeftOut(row) => timeline.skipped.push(row),
+    }
 }
 
 /// Ends a fault and starts its hosts again.
 pub fn end<'a>(target: &mut impl Target<'a>, index: usize) {
     let now = target.now();
-    if target.timeline().active[index].ended {
+    if target.timeline().faults[index].ended {
         return;
     }
     if target.is_stopping(index) {
         return target.timeline().plan(now + nanos(TICK), Todo::End(index));
     }
-    target.timeline().active[index].ended = true;
-    target.timeline().faults[index].end_ns = now;
+    target.timeline().faults[index].ended = true;
+    target.timeline().faults[index].span.end_ns = now;
     target.end(index);
-    let down = target.timeline().active[index].down.clone();
+    let down = target.timeline().faults[index].down.clone();
     start_again(target, &down);
     target.after_end(index);
 }
@@ -139,14 +160,14 @@ pub fn end_all<'a>(target: &mut impl Target<'a>) {
 /// Starts the hosts that have stopped because of a fault.
 pub fn restart<'a>(target: &mut impl Target<'a>, index: usize) {
     target.reap_failed();
-    let hosts = target.timeline().faults[index].hosts.clone();
+    let hosts = target.timeline().faults[index].span.hosts.clone();
     start_again(target, &hosts);
 }
 
 /// Starts hosts unless a fault keeps them down.
 pub fn start_again<'a>(target: &mut impl Target<'a>, hosts: &[String]) {
     for host in hosts {
-        if !target.timeline().active.iter().any(|active| !active.ended && active.down.contains(host)) {
+        if !target.timeline().faults.iter().any(|fault| !fault.ended && fault.down.contains(host)) {
             target.start(host);
         }
     }
@@ -159,17 +180,17 @@ fn heal<'a>(target: &mut impl Target<'a>, which: &Heal, sides: Option<&Sides>) {
         Heal::Label(meant) => label == meant.value,
         Heal::Link(_) => false,
     };
-    let is_meant: Vec<bool> = target.timeline().grown.faults.iter().map(|line| has_label(&line.label)).collect();
+    let is_meant: Vec<bool> = target.timeline().current_plan.faults.iter().map(|line| has_label(&line.label)).collect();
     target.forget_events(&|line| is_meant[line]);
     let Timeline { todo, cues, .. } = target.timeline();
     todo.retain(|_, todo| !matches!(todo, Todo::Follow(cue) if is_meant[cues[*cue].line]));
 
     let is_on_link = |span: &FaultSpan| {
-        let Some((from, to)) = sides.filter(|_| matches!(which, Heal::Link(_))) else { return false };
+        let (Heal::Link(_), Some((from, to))) = (which, sides) else { return false };
         OF_LINKS.contains(&span.kind.as_str()) && span.hosts.iter().all(|host| from.contains(host) || to.contains(host))
     };
     for index in 0..target.timeline().faults.len() {
-        let span = &target.timeline().faults[index];
+        let span = &target.timeline().faults[index].span;
         if has_label(&span.label) || is_on_link(span) {
             end(target, index);
         }

@@ -94,7 +94,7 @@ async fn do_what_is_due<'a>(target: &mut impl Target<'a>) {
             Todo::Begin(line) => faults::begin_line(target, line).await,
             Todo::Follow(cue) => {
                 let cue = timeline.cues[cue].clone();
-                let line = timeline.grown.faults[cue.line].clone();
+                let line = timeline.current_plan.faults[cue.line].clone();
                 faults::begin(target, &line, Some(&cue)).await;
             }
             Todo::End(index) if target.outlasts(index) => {}

@@ -133,6 +133,8 @@ pub struct Begun {
     pub down: Vec<String>,
     /// The number of its effects so far.
     pub hits: u64,
+    /// Whether it hit the active controller.
+    pub hit_controller: bool,
 }
 
 /// Why a fault is left out.

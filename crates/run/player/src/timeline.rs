@@ -2,12 +2,14 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::mem::take;
 
 use load::curve::Curve;
 use load::generator::Generator;
 use load::record::Recorder;
 use report::SkippedRow;
 use report::measure::{FaultSpan, RampRow, Window};
+use report::played::PlayedFault;
 use scenario::{Scenario, Sides};
 
 use crate::pacer::Pacer;
@@ -37,9 +39,13 @@ pub struct Cue {
     pub there: Option<String>,
 }
 
-/// The state of a fault that has begun.
+/// A fault that has begun.
+#[derive(Debug)]
 #[non_exhaustive]
-pub struct Active {
+pub struct BegunFault {
+    pub span: FaultSpan,
+    pub(crate) sides: Option<Sides>,
+    pub(crate) hit_controller: bool,
     /// Hosts that the fault took down. They are started again when it ends.
     pub down: Vec<String>,
     pub ended: bool,
@@ -50,7 +56,7 @@ pub struct Active {
 pub struct Timeline<'a> {
     pub(crate) scenario: &'a Scenario,
     /// The scenario with the faults that were added while it ran, and with the topics and clients that these may name.
-    pub grown: Cow<'a, Scenario>,
+    pub current_plan: Cow<'a, Scenario>,
     pub(crate) pacer: Pacer<'a>,
     /// By time and order of planning.
     pub(crate) todo: BTreeMap<(u64, usize), Todo>,
@@ -62,22 +68,29 @@ pub struct Timeline<'a> {
     /// The phases as they ran.
     pub windows: Vec<Window>,
     /// The faults as they happened.
-    pub faults: Vec<FaultSpan>,
-    /// For each of them: its state.
-    pub active: Vec<Active>,
-    /// For each of them: the hosts on both sides, if it is a fault of a link.
-    pub sides: Vec<Option<Sides>>,
+    pub faults: Vec<BegunFault>,
     /// Faults that found no host, or could not happen.
-    pub misses: Vec<String>,
+    pub inconclusive_reasons: Vec<String>,
     /// Faults of a random plan that were left out.
     pub skipped: Vec<SkippedRow>,
+}
+
+/// What a timeline leaves for the result.
+#[non_exhaustive]
+pub struct Played {
+    pub windows: Vec<Window>,
+    pub faults: Vec<PlayedFault>,
+    /// Why the run is not what its plan says.
+    pub inconclusive_reasons: Vec<String>,
+    pub skipped: Vec<SkippedRow>,
+    pub ramps: Vec<RampRow>,
 }
 
 impl<'a> Timeline<'a> {
     pub fn new(scenario: &'a Scenario, recorder: Recorder) -> Self {
         Self {
             scenario,
-            grown: Cow::Borrowed(scenario),
+current_plan: Cow::Borrowed(scenario),
             pacer: Pacer::new(scenario, recorder),
             todo: BTreeMap::new(),
             planned: 0,
@@ -85,9 +98,7 @@ impl<'a> Timeline<'a> {
             in_phase: false,
             windows: Vec::new(),
             faults: Vec::new(),
-            active: Vec::new(),
-            sides: Vec::new(),
-            misses: Vec::new(),
+inconclusive_reasons: Vec::new(),
             skipped: Vec::new(),
         }
     }
@@ -99,7 +110,7 @@ impl<'a> Timeline<'a> {
 
     /// Plans the fault whose event has come.
     pub fn follow(&mut self, cue: Cue) {
-        let delay = self.grown.faults[cue.line].on.as_ref().map_or(0, |trigger| trigger.delay);
+        let delay = self.current_plan.faults[cue.line].on.as_ref().map_or(0, |trigger| trigger.delay);
         self.plan(cue.at_ns.saturating_add(delay), Todo::Follow(self.cues.len()));
         self.cues.push(cue);
     }
@@ -119,7 +130,12 @@ impl<'a> Timeline<'a> {
         self.pacer.curve.clone()
     }
 
-    pub fn take_ramps(&mut self) -> Vec<RampRow> {
-        std::mem::take(&mut self.pacer.ramps)
+    /// Hands over what has happened, once nothing more does.
+    pub fn finish(&mut self) -> Played {
+        let mut faults = Vec::new();
+        for BegunFault { span, sides, hit_controller, .. } in take(&mut self.faults) {
+            faults.push(PlayedFault { span, sides, hit_controller });
+        }
+        Played { windows: take(&mut self.windows), faults, inconclusive_reasons: take(&mut self.inconclusive_reasons), skipped: take(&mut self.skipped), ramps: take(&mut self.pacer.ramps) }
     }
 }

@@ -3,17 +3,18 @@
 use audit::event::Stamped;
 use history::counts::{BIN_NS, Counts};
 use history::{History, ReadBack, Setup};
-use scenario::{Load, Scenario, Sides};
+use scenario::{Load, Scenario};
 
 use crate::circumstances::{Conditions, OverloadRow};
 use crate::controllers::ActiveControllers;
 use crate::decision::{broken, decide};
 use crate::measure::{
-    Delivery, FaultSpan, Gaps, Gauge, Input, Ledger, Logs, Measured, OUTAGE_NS, RampRow, Window, counts, from_sources,
+    Delivery, Gaps, Gauge, Input, Ledger, Logs, Measured, OUTAGE_NS, RampRow, Window, counts, from_sources,
     gaps, groups_of, measure_with,
 };
 use crate::objective::{ObjectiveInput, ProgramRecovery};
 use crate::outage::{self, OutageFacts, Pipelines};
+use crate::played::{PlayedFault, spans};
 use crate::result::{Build, RunResult, Verdict};
 use crate::stored::read::SCHEMA_VERSION;
 use crate::usage::Usage;
@@ -24,11 +25,7 @@ pub struct Course<'a> {
     pub scenario: &'a Scenario,
     pub setup: &'a Setup,
     pub windows: &'a [Window],
-    pub faults: &'a [FaultSpan],
-    /// For each fault of a link: its sides.
-    pub sides: &'a [Option<Sides>],
-    /// For each fault: whether it hit the active controller.
-    pub controller_lost: &'a [bool],
+    pub faults: &'a [PlayedFault],
     pub active_controllers: &'a ActiveControllers,
     pub elections: &'a [u64],
     pub candidacies: &'a [u64],
@@ -116,7 +113,8 @@ pub fn blank(scenario: &Scenario, path: &str, sets: &[String], seed: u64, build:
 impl Course<'_> {
     /// Gives a result that has its checks the figures and the verdict. `misses` make it inconclusive.
     pub fn conclude(&self, result: &mut RunResult, records: Records<'_>, misses: Vec<String>) {
-        let Self { scenario, windows, faults, gauges, end_ns, .. } = *self;
+        let Self { scenario, windows, gauges, end_ns, .. } = *self;
+let faults = &spans(self.faults);
         let Records { read_back, logs, .. } = records;
         let responses = from_sources(records.history, logs, end_ns);
         let gaps = gaps(&responses, end_ns);
@@ -156,7 +154,7 @@ impl Course<'_> {
 
     /// Like [`Self::conclude`], for the counts of the load generator.
     pub fn conclude_counted(&self, result: &mut RunResult, counts: &Counts, mut misses: Vec<String>) {
-        let mut counted = counts::measure(&self.without_pauses(counts), self.windows, self.faults, self.gauges);
+        let mut counted = counts::measure(&self.without_pauses(counts), self.windows, &spans(self.faults), self.gauges);
         counted.measured.groups = counts::groups(counts, self.milestones);
         let gaps = counted.gaps.iter().map(|(partition, gaps)| (partition, gaps.clone())).collect();
         let basis = Basis { history: &History::default(), gaps: &gaps, pipelines: &Pipelines::default() };
@@ -216,8 +214,8 @@ impl Course<'_> {
         Basis { history, gaps, pipelines }: Basis<'_>,
         recoveries: Vec<ProgramRecovery>,
     ) {
-        let Self { scenario, setup, windows, faults, sides, milestones, active_controllers, .. } = *self;
-        let Self { controller_lost, elections, candidacies, end_ns, .. } = *self;
+        let Self { scenario, setup, windows, faults, milestones, active_controllers, .. } = *self;
+        let Self { elections, candidacies, end_ns, .. } = *self;
         let objectives = ObjectiveInput {
             scenario,
             history,
@@ -225,8 +223,8 @@ impl Course<'_> {
             measured: &measured,
             delivery: &delivery,
             windows,
-            faults,
-            controller_lost,
+            faults: &spans(faults),
+            faults_of_controller: &spans(faults.iter().filter(|fault| fault.hit_controller)),
             elections,
             candidacies,
             end_ns,
@@ -241,7 +239,7 @@ impl Course<'_> {
         result.bound = scenario.needs_cluster().then(|| objectives.bound());
         let users = &result.users;
         result.outages =
-            outage::find(&OutageFacts { setup, gaps, milestones, active_controllers, faults, sides, pipelines, users });
+            outage::find(&OutageFacts { setup, gaps, milestones, active_controllers, faults, pipelines, users });
         match &result.real {
             // Only the first shard knows the faults.
             Some(real) if real.is_shard && faults.is_empty() => {

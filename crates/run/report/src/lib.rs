@@ -25,6 +25,7 @@ pub mod measure;
 pub mod meters;
 pub mod objective;
 pub mod outage;
+pub mod played;
 mod plot;
 mod programs;
 mod real_target;

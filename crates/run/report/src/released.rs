@@ -1,6 +1,6 @@
 //! The result of a run as it was released, and the functions that took it. Only the paths of releases lead here.
 
-use scenario::Scenario;
+use scenario::released::Scenario;
 use scenario::timers::Bound;
 use serde::{Serialize, Serializer};
 
@@ -99,6 +99,7 @@ struct Unreleased {
 impl Usage {
     /// The description of a scenario's hardware, of which nothing is used yet.
     pub fn of(scenario: &Scenario) -> Self {
+        let scenario = &scenario.current();
         let usage::Usage { machine, trust, errors, .. } = usage::Usage::of(scenario);
         let unreleased = Unreleased {
             errors,

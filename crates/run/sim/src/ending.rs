@@ -7,6 +7,7 @@ use std::time::Duration;
 use history::Setup;
 use history::hosts::host_of;
 use load::record::Recorder;
+use player::ending::RECOVERY_MAX;
 use protocol::{ApiKey, NodeId};
 use report::gauges::PartitionState;
 use runtime::lock;
@@ -16,9 +17,6 @@ use world::World;
 
 use crate::timeline;
 use crate::watch::Watch;
-
-/// The longest time that a run waits for a recovery. With timeouts that allow more, it ends when the cluster is whole.
-pub(super) const RECOVERY_MAX_NS: u64 = 3_600 * SECOND;
 
 /// Replaces every disk with damaged data, one after the other, each as soon as the other nodes can do without it.
 /// Otherwise the damage could stay unnoticed, since replicas do not read old data again.
@@ -99,7 +97,7 @@ pub(super) async fn settle(world: &World, scenario: &Scenario, recorder: &Record
 
 /// Waits until quotas hold no Produce request back. One that its producer has given up may still be carried out.
 pub(super) async fn await_unmuted(world: &World, watch: &Mutex<Watch>, driver: &mut timeline::Driver<'_>) {
-    let latest = world.now().0 + RECOVERY_MAX_NS;
+    let latest = (world.now() + RECOVERY_MAX).0;
     let due = || lock(watch).muted_until.get(&ApiKey::Produce).map_or(0, |until| (until + 2 * SECOND).min(latest));
     while world.now().0 < due() {
         driver.wait_until(due()).await;

@@ -4,9 +4,11 @@ use std::ops::Range;
 
 use audit::event;
 use report::{Build, RunResult};
+use scenario::Scenario;
 use serde::{Deserialize, Serialize};
 use world::{TraceHash, World};
 
+use crate::evidence::Evidence;
 use crate::watch::TraceOf;
 
 /// How a scenario is run.
@@ -25,12 +27,25 @@ pub struct Options {
     pub record: Option<Range<u64>>,
 }
 
-/// What a run returns.
+/// Everything that a run leaves.
 #[derive(Clone, Debug)]
-pub struct Outcome {
+#[non_exhaustive]
+pub struct Finished {
+    /// The scenario with what the seed has drawn.
+    pub plan: Scenario,
     pub result: RunResult,
+    pub trace: Trace,
+    pub evidence: Evidence,
+    /// What the black-box checks have read, if it was asked for.
+    pub history: Option<history::Run<'static>>,
+}
+
+/// What a run has kept of its events.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Trace {
     /// The lines of the trace, if one was wanted.
-    pub trace: Vec<String>,
+    pub lines: Vec<String>,
     /// The trace's hash after every thousandth event.
     pub checkpoints: Vec<TraceHash>,
     /// The events of [`Options::record`].

@@ -26,8 +26,8 @@ pub struct ObjectiveInput<'a> {
     pub windows: &'a [Window],
     /// As they happened.
     pub faults: &'a [FaultSpan],
-    /// For each fault: whether it hit the active controller.
-    pub controller_lost: &'a [bool],
+    /// Those of them that hit the active controller.
+    pub faults_of_controller: &'a [FaultSpan],
     /// When leaders of the quorum were elected.
     pub elections: &'a [u64],
     /// When nodes became candidates.
@@ -87,7 +87,7 @@ impl ObjectiveInput<'_> {
         let lost = match self.window(slo) {
             Some((from, to)) => {
                 let within = |fault: &FaultSpan| (from..to).contains(&fault.start_ns);
-                self.faults.iter().zip(self.controller_lost).any(|(fault, lost)| *lost && within(fault))
+                self.faults_of_controller.iter().any(within)
             }
             None => false,
         };

@@ -11,11 +11,11 @@ use history::topics::named;
 use history::{History, Seconds, Setup};
 use protocol::{NodeId, TopicPartition, Uuid};
 use runtime::Observation;
-use scenario::Sides;
 
 use crate::OutageRow;
 use crate::controllers::ActiveControllers;
 use crate::measure::{FaultSpan, Gap, Gaps, OUTAGE_NS, gaps, pipelines};
+use crate::played::PlayedFault;
 use crate::users::UserRow;
 
 #[cfg(test)]
@@ -31,9 +31,7 @@ pub struct OutageFacts<'a> {
     /// Which node led the quorum when.
     pub active_controllers: &'a ActiveControllers,
     /// As they happened.
-    pub faults: &'a [FaultSpan],
-    /// For each fault of a link: the hosts on both sides.
-    pub sides: &'a [Option<Sides>],
+    pub faults: &'a [PlayedFault],
     pub pipelines: &'a Pipelines<'a>,
     pub users: &'a [UserRow],
 }
@@ -226,7 +224,7 @@ impl<'a> RunPast<'a> {
 
     /// What can be said of a gap that no state of the cluster explains.
     fn no_reason(&self, gap: &Gap, partition: &TopicPartition) -> String {
-        let during = self.scene.faults.iter().filter(|span| gap.within(span.start_ns, span.end_ns) > 0);
+        let during = self.spans().filter(|span| gap.within(span.start_ns, span.end_ns) > 0);
         let labels: Vec<String> = during.map(|span| span.label.clone()).collect();
         let what = match self.scene.pipelines.writers.get(&*partition.topic) {
             Some(pipeline) => format!("the pipeline {pipeline} had read records and committed no copy"),
@@ -234,7 +232,7 @@ impl<'a> RunPast<'a> {
         };
         if labels.is_empty() {
             // The end of a fault may disturb too: that of `twin` kills a process.
-            let ended = self.scene.faults.iter().rfind(|span| span.end_ns.abs_diff(gap.from_ns) < OUTAGE_NS);
+            let ended = self.spans().rfind(|span| span.end_ns.abs_diff(gap.from_ns) < OUTAGE_NS);
             return match ended {
                 Some(span) => format!("{what} just after the end of a fault ({})", span.label),
                 None => format!("{what}, and no fault was active"),
@@ -294,8 +292,8 @@ impl<'a> RunPast<'a> {
         self.quota(gap, partition).or_else(|| Some(format!("led by {leader}, which had a fault ({})", fault.label)))
     }
 
-    fn acting(&self, at: u64) -> impl Iterator<Item = (usize, &'a FaultSpan)> {
-        self.scene.faults.iter().enumerate().filter(move |(_, span)| span.start_ns <= at && at < span.end_ns)
+    fn acting(&self, at: u64) -> impl Iterator<Item = (&'a PlayedFault, &'a FaultSpan)> {
+        self.scene.faults.iter().map(|fault| (fault, &fault.span)).filter(move |(_, span)| span.start_ns <= at && at < span.end_ns)
     }
 
     /// What was wrong with a host itself.
@@ -316,12 +314,15 @@ impl<'a> RunPast<'a> {
         by(&["isolate"]).map(|(_, span)| format!("cut off ({})", span.label))
     }
 
+    fn spans(&self) -> impl DoubleEndedIterator<Item = &'a FaultSpan> + use<'a> {
+ self.scene.faults.iter().map(|fault| &fault.span) }
+
     /// The fault that interrupted a link. A connection needs both directions.
     fn cut(&self, one: &str, other: &str, at: u64) -> Option<&'a str> {
         let has = |list: &[String], host: &str| list.iter().any(|known| known == host);
         let mut cuts = self.acting(at).filter(|(_, span)| matches!(span.kind.as_str(), "cut" | "flap"));
-        let cut = cuts.find(|(index, _)| {
-            self.scene.sides[*index]
+        let cut = cuts.find(|(fault, _)| {
+fault.sides
                 .as_ref()
                 .is_some_and(|(from, to)| has(from, one) && has(to, other) || has(from, other) && has(to, one))
         });

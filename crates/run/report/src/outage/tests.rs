@@ -5,6 +5,8 @@ use history::{NodeInfo, TopicInfo, hosts};
 use protocol::{LeaderEpoch, Offset, PartitionEpoch};
 use runtime::observation::{ProcessEnd, QuorumRole};
 
+use scenario::Sides;
+
 use super::*;
 
 const S: u64 = 1_000_000_000;
@@ -70,8 +72,8 @@ fn causes_with(hits: u64, events: Vec<Stamped>, kind: &str, hosts: &[&str], side
     };
     // A dead host has an earlier fault, too, which is not to blame.
     let idle = FaultSpan { label: "idle".into(), kind: "slow_disk".into(), start_ns: S, hits: 0, ..span.clone() };
-    let (faults, sides) =
-        if kind == "kill" { (vec![idle, span], vec![None, sides]) } else { (vec![span], vec![sides]) };
+let mut faults = vec![PlayedFault { span, sides, hit_controller: false }];
+if kind == "kill" { faults.insert(0, PlayedFault { span: idle, sides: None, hit_controller: false }); }
     let history = crate::measure::tests::history(10 * S..14 * S);
     let gaps = gaps(&history, 20 * S);
     let scene = OutageFacts {
@@ -80,7 +82,6 @@ fn causes_with(hits: u64, events: Vec<Stamped>, kind: &str, hosts: &[&str], side
         milestones: &milestones,
         active_controllers: &active_controllers,
         faults: &faults,
-        sides: &sides,
         pipelines: &Pipelines::default(),
         users: &[],
     };

@@ -8,6 +8,7 @@ use crate::chaos::{events, security, service, swarm};
 use crate::fault::{Action, At, FaultLine, Heal, Trigger, TriggerEvent, Upgrade};
 use crate::model::Scenario;
 use crate::model::chaos::{Chaos, ChaosWord};
+use crate::themes::THEMES;
 use crate::units::Distribution;
 
 /// The plan of a seed.
@@ -24,6 +25,14 @@ pub struct Plan {
     pub left_out: Vec<ChaosWord>,
     /// The mean interval of this seed, in thousandths of the one in the file.
     pub pace: u64,
+}
+
+impl Plan {
+    /// The themes that the seed has drawn.
+    pub fn themes(&self) -> Vec<String> {
+        let lines = self.drawn.iter().filter(|(key, _)| key == THEMES);
+        lines.flat_map(|(_, names)| names.split(", ")).map(str::to_owned).collect()
+    }
 }
 
 /// The most faults of a plan, which is enough for every window.

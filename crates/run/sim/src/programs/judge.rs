@@ -6,6 +6,7 @@ use check::{Finding, Judgement};
 use program_checks::{Ending, Standing, Subject, Traffic, Verdict, Wait};
 use program_host::{Bridge, Note};
 use report::measure::FaultSpan;
+use report::objective::ProgramRecovery;
 use runtime::lock;
 use scenario::timers::{self, SECOND};
 use scenario::{Load, LoadOptions, Scenario, Work, client_host, setup};
@@ -26,8 +27,8 @@ const PATIENCE: u64 = 60 * SECOND;
 #[derive(Default)]
 pub(crate) struct Judged {
     pub verdict: Verdict,
-    /// For each objective of the scenario: its value if it is `recover(PROGRAM)`, or why there is none.
-    pub recoveries: Vec<Option<Result<f64, String>>>,
+    /// One for each objective of the scenario.
+    pub recoveries: Vec<ProgramRecovery>,
 }
 
 /// What follows the programs of a scenario; `None` if it has none. `with_loads`: whether loads count as programs.
@@ -92,9 +93,10 @@ pub(crate) async fn await_caught_up(
         return;
     }
     let since_ns = world.now().0;
+ let faults = Vec::from_iter(driver.timeline.faults.iter().map(|fault| fault.span.clone()));
     while !is_interrupted() {
         let wait = Wait { since_ns, now_ns: world.now().0 };
-        let standing = Standing::of(&lock(&traffic), ending_of(scenario, &driver.timeline.faults), wait);
+        let standing = Standing::of(&lock(&traffic), ending_of(scenario, &faults), wait);
         if standing.is_final() {
             lock(watch).programs.standing = Some(standing);
             return;

@@ -38,7 +38,6 @@ impl Driver<'_> {
     /// From now on the run takes commands.
     pub(crate) fn take_commands(&mut self, queue: CommandQueue) {
         self.with_watch(|watch| watch.log = Some(Log::new(queue.wake.clone())));
-        self.usage.is_served = queue.verdict.is_some() && queue.bridge.is_some();
         self.queue = Some(queue);
     }
 
@@ -74,12 +73,12 @@ impl Driver<'_> {
             Request::Heal(label) => Response::Fault(self.heal(&label).await?),
             Request::Hits(label) => Response::Fault(self.fault_status(&label)?),
             Request::Client(name) => Response::Client { host: self.add_instance(&name, queue)? },
-            Request::Export => Response::Scenario(export(&self.timeline.grown, queue.own_phases, self.played_ns())),
+            Request::Export => Response::Scenario(export(&self.timeline.current_plan, queue.own_phases, self.played_ns())),
             Request::Verdict => {
                 let ends_itself = || ErrorKind::Refused.because("this run ends by itself, and then gives its verdict");
                 queue.verdict.as_ref().ok_or_else(ends_itself)?.notify_one();
                 // They have no processes that could end.
-                let suites = self.timeline.grown.programs().iter().filter(|program| program.life == Life::Once);
+                let suites = self.timeline.current_plan.programs().iter().filter(|program| program.life == Life::Once);
                 for host in suites.flat_map(|program| program.hosts()) {
                     self.cluster.ask_to_stop(&host);
                 }
@@ -96,7 +95,7 @@ impl Driver<'_> {
                     self.fault_status(label)?;
                 }
                 self.learn_topics();
-                let new = |moment: Moment<'_>| Wait::new(&event, since, timeout_ns, &self.timeline.grown, moment);
+                let new = |moment: Moment<'_>| Wait::new(&event, since, timeout_ns, &self.timeline.current_plan, moment);
                 return self.at_moment(queue, new).map(Done::Later);
             }
         }))
@@ -120,30 +119,24 @@ impl Driver<'_> {
         self.learn_topics();
         // The times of faults in an exported scenario are whole milliseconds.
         let at_ns = self.played_ns() / MILLISECOND * MILLISECOND;
-        let grown = self.timeline.grown.to_mut();
-        let index = grown.faults.len();
+        let current_plan = self.timeline.current_plan.to_mut();
+        let index = current_plan.faults.len();
         if index >= FAULTS_MAX {
             return Err(ErrorKind::Refused.because(format!("a run has at most {FAULTS_MAX} faults")));
         }
-        let told = told_to_checks(grown);
-        grown.add_fault(keys, at_ns).map_err(|error| ErrorKind::Invalid.because(error.to_string()))?;
-        let line = grown.faults[index].clone();
-        let misses = self.timeline.misses.len();
-        let skipped = self.timeline.skipped.len();
-        let refusal = if told == told_to_checks(grown) {
+        let told = told_to_checks(current_plan);
+        current_plan.add_fault(keys, at_ns).map_err(|error| ErrorKind::Invalid.because(error.to_string()))?;
+        let line = current_plan.faults[index].clone();
+        let refusal = if told == told_to_checks(current_plan) {
             if matches!(line.action, Action::Heal(_)) && line.on.is_none() {
                 self.with_watch(|watch| watch.fault_begins(&line.label));
             }
-            let spans = self.timeline.faults.len();
-            faults::begin_line(self, index).await;
-            let has_begun = self.timeline.faults.len() > spans || matches!(line.action, Action::Heal(_));
-            let skipped = self.timeline.skipped.drain(skipped..).next().map(|row| row.why);
-            skipped.or_else(|| if has_begun { None } else { self.timeline.misses.drain(misses..).next() })
+            faults::begin_line(self, index).await.err().map(|not_begun| not_begun.to_string())
         } else {
             Some("the checks must know of this fault from the start: put it into the scenario".to_owned())
         };
         if let Some(why) = refusal {
-            self.timeline.grown.to_mut().faults.pop();
+            self.timeline.current_plan.to_mut().faults.pop();
             return Err(ErrorKind::Refused.because(why));
         }
         self.fault_status(&line.label)
@@ -167,7 +160,7 @@ impl Driver<'_> {
         let is_known =
             |name: &str| [OFFSETS_TOPIC, TRANSACTIONS_TOPIC].contains(&name) || self.scenario.topic(name).is_some();
         sizes.retain(|name, _| !is_known(name));
-        let topics = &mut self.timeline.grown.to_mut().topics;
+        let topics = &mut self.timeline.current_plan.to_mut().topics;
         for (name, (partitions, replicas)) in sizes {
             match topics.iter_mut().find(|topic| topic.name.value == name) {
                 Some(topic) => topic.partitions = topic.partitions.max(partitions),
@@ -184,7 +177,7 @@ impl Driver<'_> {
     fn add_instance(&mut self, name: &str, queue: &CommandQueue) -> Result<String, Error> {
         let bridge = queue.bridge.as_ref().ok_or_else(|| ErrorKind::Refused.because("this run has no ports"))?;
         let hosts = [name.to_owned(), format!("{name}-1")];
-        if let Some(host) = hosts.into_iter().find(|host| self.timeline.grown.program_on(host).is_some()) {
+        if let Some(host) = hosts.into_iter().find(|host| self.timeline.current_plan.program_on(host).is_some()) {
             return Ok(host);
         }
         let (host, id) = self.add_client(name, "once = true")?;
@@ -206,11 +199,11 @@ impl Driver<'_> {
         let host = format!("{name}-1");
         if self.cluster.id(&host).is_some() {
             return Err(ErrorKind::Refused.because(format!("there is a host {host} already")));
-        } else if self.timeline.grown.programs().len() >= CLIENTS_MAX {
+        } else if self.timeline.current_plan.programs().len() >= CLIENTS_MAX {
             return Err(ErrorKind::Refused.because(format!("a run has at most {CLIENTS_MAX} clients")));
         }
         self.timeline
-            .grown
+            .current_plan
             .to_mut()
             .add_program(name, keys)
             .map_err(|error| ErrorKind::Invalid.because(error.to_string()))?;

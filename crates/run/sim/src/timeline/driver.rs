@@ -8,7 +8,6 @@ use futures_util::future::select;
 use load::record::Recorder;
 use player::Timeline;
 use report::Usage;
-use report::measure::FaultSpan;
 use report::meters::Meters;
 use runtime::lock;
 use scenario::Scenario;
@@ -41,8 +40,6 @@ pub struct Driver<'a> {
     pub(super) phase_began: Option<Meters>,
     /// The same for the step of a ramp.
     pub(super) step_began: Option<Meters>,
-    /// For each fault: whether it hit the active controller.
-    pub controller_lost: Vec<bool>,
     /// How busy the hardware was when the first fault began.
     pub busy_before: Option<Busy>,
     /// Where commands come in, while the run takes any.
@@ -75,7 +72,6 @@ impl<'a> Driver<'a> {
             frozen: Vec::new(),
             phase_began: None,
             step_began: None,
-            controller_lost: Vec::new(),
             busy_before: None,
             queue: None,
         }
@@ -122,7 +118,7 @@ impl<'a> Driver<'a> {
 
     /// The faults that have not ended.
     pub(super) fn lasting(&self) -> impl Iterator<Item = &Applied> {
-        self.applied.iter().zip(&self.timeline.active).filter(|(_, active)| !active.ended).map(|(applied, _)| applied)
+        self.applied.iter().zip(&self.timeline.faults).filter(|(_, active)| !active.ended).map(|(applied, _)| applied)
     }
 
     /// Whether a fault had any effect, as far as the world knows.
@@ -130,12 +126,12 @@ impl<'a> Driver<'a> {
         applied.ids.is_empty() || applied.ids.iter().any(|id| self.world.fault_state(*id).hits > 0)
     }
 
-    /// The faults as they happened, with the number of their effects.
-    pub fn take_faults(&mut self) -> Vec<FaultSpan> {
+    /// What has happened, with the effects that the world has counted for each fault.
+    pub fn finish(&mut self) -> player::Played {
         let reports = self.world.fault_states();
-        for (span, applied) in self.timeline.faults.iter_mut().zip(&self.applied) {
-            span.hits += applied.ids.iter().map(|id| reports[id.0 as usize].hits).sum::<u64>();
+        for (fault, applied) in self.timeline.faults.iter_mut().zip(&self.applied) {
+            fault.span.hits += applied.ids.iter().map(|id| reports[id.0 as usize].hits).sum::<u64>();
         }
-        std::mem::take(&mut self.timeline.faults)
+        self.timeline.finish()
     }
 }

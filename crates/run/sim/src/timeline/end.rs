@@ -42,14 +42,14 @@ impl Driver<'_> {
     /// The timeline is over. Records which faults have waited in vain.
     pub(super) fn stop_waiting(&mut self) {
         for line in self.with_watch(|watch| watch.triggers.forget(|_| true)) {
-            let fault = &self.timeline.grown.faults[line].clone();
+            let fault = &self.timeline.current_plan.faults[line].clone();
             let event = fault.on.as_ref().map_or_else(String::new, |trigger| trigger.event.value.to_string());
             if fault.within_budget {
                 let refusal = Refusal { reason: "event", why: format!("`{event}` did not happen") };
                 faults::skip(self, fault, fault.action.word().to_owned(), refusal);
             } else {
                 self.timeline
-                    .misses
+                    .inconclusive_reasons
                     .push(format!("the fault {} waited for `{event}`, which did not happen", fault.label));
             }
         }

@@ -23,7 +23,7 @@ impl Driver<'_> {
     pub async fn quiet(&mut self) {
         self.timeline.cancel();
         self.stop_waiting();
-        for index in 0..self.timeline.active.len() {
+        for index in 0..self.timeline.faults.len() {
             self.topics_end(index);
         }
         self.await_topics(MAX_TICKS).await;
@@ -50,15 +50,15 @@ impl Driver<'_> {
     pub fn heal_core(&mut self, core: &BTreeSet<String>, rng: &mut impl Rng) -> Vec<(String, &'static str)> {
         let rest: Vec<String> = self.cluster.names().filter(|host| !core.contains(*host)).cloned().collect();
         // A twin would take the id of a frozen node, which would exit after everything is healed.
-        for index in 0..self.timeline.active.len() {
-            if self.timeline.faults[index].kind == "twin" {
+        for index in 0..self.timeline.faults.len() {
+            if self.timeline.faults[index].span.kind == "twin" {
                 faults::end(self, index);
             }
         }
         let mut became = Vec::new();
         for host in rest {
             // A pause does not count, because it ends with its process.
-            let is_isolated = self.timeline.active.iter().zip(&self.timeline.faults).any(|(active, span)| {
+            let is_isolated = self.timeline.faults.iter().zip(&self.timeline.faults).any(|(active, span)| {
                 let of_the_rest = span.hosts.iter().all(|host| !core.contains(host));
                 !active.ended && of_the_rest && span.kind == "isolate" && span.hosts.contains(&host)
             });
@@ -69,10 +69,10 @@ impl Driver<'_> {
             };
             became.push((host, how));
         }
-        for index in 0..self.timeline.active.len() {
-            if self.timeline.faults[index].hosts.iter().any(|host| core.contains(host)) {
+        for index in 0..self.timeline.faults.len() {
+            if self.timeline.faults[index].span.hosts.iter().any(|host| core.contains(host)) {
                 // Hosts outside the core stay down.
-                self.timeline.active[index].down.retain(|host| core.contains(host));
+                self.timeline.faults[index].down.retain(|host| core.contains(host));
                 faults::end(self, index);
             }
         }
@@ -98,9 +98,9 @@ impl Driver<'_> {
                 watch.budget.end(now, FROM + number, true);
             }
         }
-        for index in 0..self.timeline.active.len() {
-            if self.timeline.faults[index].hosts.iter().any(|of| of == host) {
-                self.timeline.active[index].down.retain(|of| of == host);
+        for index in 0..self.timeline.faults.len() {
+            if self.timeline.faults[index].span.hosts.iter().any(|of| of == host) {
+                self.timeline.faults[index].down.retain(|of| of == host);
                 faults::end(self, index);
             }
         }

@@ -41,7 +41,7 @@ impl Driver<'_> {
             if let Some(id) = self.cluster.id(&host) {
                 // The world does not count the effects of `stop`, so they are counted here.
                 if self.applied[index].ids.is_empty() {
-                    self.timeline.faults[index].hits += 1;
+                    self.timeline.faults[index].span.hits += 1;
                 }
                 self.world.stop(id, Stop::Exit);
             }
@@ -68,15 +68,15 @@ impl Driver<'_> {
             match armed.down {
                 None if self.world.fault_state(armed.id).hits > 0 => {
                     armed.down = Some(now);
-                    let active = &mut self.timeline.active[index];
+                    let active = &mut self.timeline.faults[index];
                     if active.down.is_empty() {
-                        self.timeline.faults[index].start_ns = now;
+                        self.timeline.faults[index].span.start_ns = now;
                     }
                     active.down.push(armed.host.clone());
                 }
                 Some(since) if armed.restart_after.is_some_and(|after| since.saturating_add(after) <= now) => {
                     self.cluster.start(&armed.host);
-                    self.timeline.active[index].down.retain(|host| *host != armed.host);
+                    self.timeline.faults[index].down.retain(|host| *host != armed.host);
                     over.push(index);
                     continue;
                 }
@@ -95,7 +95,7 @@ impl Driver<'_> {
             RollStep::Stopping(host) if !self.stopping.iter().any(|(of, index)| of == host && *index == roll.index) => {
                 let host = host.clone();
                 self.cluster.start(&host);
-                self.timeline.active[roll.index].down.clear();
+                self.timeline.faults[roll.index].down.clear();
                 let ids = self.applied[roll.index].ids.clone();
                 for id in ids {
                     self.world.count_hits(id, 1);
@@ -120,7 +120,7 @@ impl Driver<'_> {
                 let Some(host) = next else { return false };
                 self.cluster.ask_to_stop(&host);
                 self.stopping.push((host.clone(), roll.index));
-                self.timeline.active[roll.index].down = vec![host.clone()];
+                self.timeline.faults[roll.index].down = vec![host.clone()];
                 roll.step = RollStep::Stopping(host);
             }
             RollStep::Stopping(_) | RollStep::Resting(_) => {}
@@ -143,9 +143,9 @@ impl Driver<'_> {
     }
 
     fn missed(&mut self, index: usize, host: &str) {
-        if !self.timeline.active[index].within_budget {
-            let label = &self.timeline.faults[index].label;
-            self.timeline.misses.push(format!("the fault {label} waited for an effect on {host} that did not come"));
+        if !self.timeline.faults[index].within_budget {
+            let label = &self.timeline.faults[index].span.label;
+            self.timeline.inconclusive_reasons.push(format!("the fault {label} waited for an effect on {host} that did not come"));
         }
     }
 
@@ -171,7 +171,7 @@ impl Driver<'_> {
                 self.processes.outlived.push(twin.host.clone());
             }
             // The original may have given up, so it is started again.
-            self.timeline.active[index].down.push(twin.host);
+            self.timeline.faults[index].down.push(twin.host);
         }
     }
 }

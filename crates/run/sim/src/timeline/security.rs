@@ -14,10 +14,10 @@ impl Driver<'_> {
         if self.security_fault(index).is_none() {
             return;
         }
-        let fault = &self.timeline.faults[index];
+        let fault = &self.timeline.faults[index].span;
         let label = fault.label.clone();
         let what = fault.what.clone();
-        let has_ended = self.timeline.active[index].ended;
+        let has_ended = self.timeline.faults[index].ended;
         let event = if has_ended { Observation::FaultEnded { label } } else { Observation::FaultBegan { label, what } };
         self.world.observe(None, event);
         self.enforce(index);
@@ -29,7 +29,7 @@ impl Driver<'_> {
         let fault = self.security_fault(index)?;
         let subject = fault.subject();
         let is_alike = |other: &usize| self.security_fault(*other).is_some_and(|it| it.subject() == subject);
-        let lasting = (0..self.timeline.active.len()).filter(|it| !self.timeline.active[*it].ended).filter(is_alike);
+        let lasting = (0..self.timeline.faults.len()).filter(|it| !self.timeline.faults[*it].ended).filter(is_alike);
         let lasts = lasting.clone().next().is_some();
         let change = match (fault, security.mechanism) {
             (SecurityFault::ChangePassword(user), Mechanism::Scram(hash)) => {
@@ -40,15 +40,15 @@ impl Driver<'_> {
                 Change::denial(&right.value, lasts || is_denied_anyway)
             }
             (SecurityFault::ExpireCertificate(_), _) => {
-                let hosts = lasting.flat_map(|it| self.timeline.faults[it].hosts.clone());
+                let hosts = lasting.flat_map(|it| self.timeline.faults[it].span.hosts.clone());
                 self.cluster.secure.as_ref()?.set_expired(hosts.collect());
-                let fault = &mut self.timeline.faults[index];
+                let fault = &mut self.timeline.faults[index].span;
                 fault.hits = fault.hosts.len() as u64;
                 return Some(());
             }
             (SecurityFault::ChangePassword(_), _) => return None,
         };
-        let index = Some(index).filter(|it| !self.timeline.active[*it].ended);
+        let index = Some(index).filter(|it| !self.timeline.faults[*it].ended);
         self.topics.jobs.push(Job {
             index,
             topic: format!("User:{}", subject?),
@@ -60,8 +60,8 @@ impl Driver<'_> {
     }
 
     fn security_fault(&self, index: usize) -> Option<&SecurityFault> {
-        let label = &self.timeline.faults[index].label;
-        match &self.timeline.grown.faults.iter().find(|line| line.label == *label)?.action {
+        let label = &self.timeline.faults[index].span.label;
+        match &self.timeline.current_plan.faults.iter().find(|line| line.label == *label)?.action {
             Action::Security(fault) => Some(fault),
             _ => None,
         }

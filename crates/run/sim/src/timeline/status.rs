@@ -23,7 +23,7 @@ impl Driver<'_> {
         let faults = shown.map(|index| self.span_status(index)).collect();
         self.with_watch(|watch| {
             let log = watch.log.as_ref().expect("a run with a queue has a log");
-            let hosts = self.scenario.cluster.hosts().into_iter().chain(self.timeline.grown.client_hosts());
+            let hosts = self.scenario.cluster.hosts().into_iter().chain(self.timeline.current_plan.client_hosts());
             Status {
                 scenario: self.scenario.name.clone(),
                 at_ns: self.now(),
@@ -64,7 +64,7 @@ impl Driver<'_> {
     }
 
     fn is_active(&self, index: usize) -> bool {
-        !self.timeline.active[index].ended && !self.applied[index].is_instant
+        !self.timeline.faults[index].ended && !self.applied[index].is_instant
     }
 
     pub(super) fn active_count(&self) -> u64 {
@@ -72,7 +72,7 @@ impl Driver<'_> {
     }
 
     fn span_status(&self, index: usize) -> Fault {
-        let span = &self.timeline.faults[index];
+        let span = &self.timeline.faults[index].span;
         let applied = &self.applied[index];
         let ended_ns = if applied.is_instant { span.start_ns } else { span.end_ns };
         Fault {
@@ -88,13 +88,13 @@ impl Driver<'_> {
 
     /// The fault with this label. Of one that has followed several events it is the last time, with the hits of all.
     pub(super) fn fault_status(&self, label: &str) -> Result<Fault, Error> {
-        let lines = &self.timeline.grown.faults;
+        let lines = &self.timeline.current_plan.faults;
         let Some(line) = lines.iter().find(|line| line.label == label) else {
             let labels: Vec<&str> = lines.iter().map(|line| line.label.as_str()).collect();
             let hint = closest(label, &labels).map(|best| format!(": did you mean `{best}`?")).unwrap_or_default();
             return Err(ErrorKind::Unknown.because(format!("no fault is called `{label}`{hint}")));
         };
-        let spans = (0..self.timeline.faults.len()).filter(|index| self.timeline.faults[*index].label == label);
+        let spans = (0..self.timeline.faults.len()).filter(|index| self.timeline.faults[*index].span.label == label);
         let begun =
             spans.map(|index| self.span_status(index)).reduce(|all, last| Fault { hits: all.hits + last.hits, ..last });
         Ok(begun.unwrap_or_else(|| {

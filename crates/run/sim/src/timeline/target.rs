@@ -56,7 +56,7 @@ impl<'a> Target<'a> for Driver<'a> {
         }
         let start = self.now();
         let controller = self.with_watch(|watch| watch.cluster.controller());
-        self.controller_lost.push(involved.iter().any(|host| Some(node_id(host)) == controller));
+        let hit_controller = involved.iter().any(|host| Some(node_id(host)) == controller);
         self.busy_before.get_or_insert_with(|| Busy::now(&self.world, self.scenario));
         self.with_watch(|watch| watch.fault_begins(&line.label));
         // The budget must know the fault first, since events that it causes are reported while it is applied.
@@ -74,8 +74,9 @@ impl<'a> Target<'a> for Driver<'a> {
         }
         // The world counts the effects of its own faults.
         let hits = applied.resting.len() as u64;
-        self.applied.push(applied);
-        Ok(Begun { down, hits })
+        assert_eq!(index, self.applied.len(), "what was applied has the index of its fault");
+self.applied.push(applied);
+        Ok(Begun { down, hits, hit_controller })
     }
 
     fn after_begin(&mut self, index: usize) {
@@ -99,7 +100,7 @@ impl<'a> Target<'a> for Driver<'a> {
     }
 
     fn after_end(&mut self, index: usize) {
-        let fault = &self.timeline.faults[index];
+        let fault = &self.timeline.faults[index].span;
         let lacked_room = |host: &String| self.with_watch(|watch| watch.processes.has_lacked_room(node_id(host)));
         if fault.kind == "disk_full"
             && (self.scenario.cluster.conduct().is_kafka() || fault.hosts.iter().any(lacked_room))
@@ -152,7 +153,7 @@ impl<'a> Target<'a> for Driver<'a> {
 
     fn await_event(&mut self, line: usize) {
         let now = self.now();
-        let trigger = self.timeline.grown.faults[line].on.as_ref().expect("the fault follows an event");
+        let trigger = self.timeline.current_plan.faults[line].on.as_ref().expect("the fault follows an event");
         self.with_watch(|watch| watch.triggers.wait(line, trigger, now));
     }
 

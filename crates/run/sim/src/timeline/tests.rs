@@ -126,9 +126,9 @@ fn a_fault_without_a_host_is_recorded() {
     let drawn = r#"at = "first", kill = "leader(orders/0)", within_budget = true, label = "drawn""#;
     driven(1, &[miss, drawn], async |driver, _| {
         assert!(
-            driver.timeline.misses.len() == 1 && driver.timeline.misses[0].contains("the fault miss found no host"),
+            driver.timeline.inconclusive_reasons.len() == 1 && driver.timeline.inconclusive_reasons[0].contains("the fault miss found no host"),
             "{:?}",
-            driver.timeline.misses
+            driver.timeline.inconclusive_reasons
         );
         assert_eq!(
             driver.timeline.skipped.iter().map(|row| (&*row.label, &*row.reason)).collect::<Vec<_>>(),
@@ -162,7 +162,7 @@ fn only_the_core_is_healed() {
         ways.insert(driven(seed, &[cut, kill], async |driver, _| {
             driver.quiet().await;
             let became = driver.heal_core(&core(&["b1", "b2", "b3"]), &mut ChaCha8Rng::seed_from_u64(seed));
-            assert!(driver.timeline.active.iter().all(|fault| fault.ended), "both hit the core");
+            assert!(driver.timeline.faults.iter().all(|fault| fault.ended), "both hit the core");
             let [(b4, down), (b5, how)] = &became[..] else { panic!("{became:?}") };
             assert_eq!((&**b4, *down, &**b5), ("b4", "down", "b5"));
             assert_eq!(driver.up().contains("b5"), *how != "kill");
@@ -183,7 +183,7 @@ fn a_host_added_to_the_core_is_healed() {
                 assert!(driver.up().contains(host), "{host}");
             }
             assert!(driver.frozen.iter().all(|(_, fault)| fault.is_none()));
-            assert!(driver.timeline.active.iter().all(|fault| fault.ended));
+            assert!(driver.timeline.faults.iter().all(|fault| fault.ended));
         });
     }
 }

@@ -42,7 +42,7 @@ impl Driver<'_> {
             TopicOrder::Delete => (JobKind::Delete, Some(JobKind::Create)),
             TopicOrder::Recreate => (JobKind::Recreate, None),
             TopicOrder::AlterConfig(config) => {
-                let own = self.timeline.grown.topic(&topic).map(|topic| topic.config.clone()).unwrap_or_default();
+                let own = self.timeline.current_plan.topic(&topic).map(|topic| topic.config.clone()).unwrap_or_default();
                 let back = config.keys().map(|name| (name.clone(), own.get(name).cloned())).collect();
                 let set = config.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
                 (JobKind::Alter(set), Some(JobKind::Alter(back)))
@@ -79,7 +79,7 @@ impl Driver<'_> {
     /// A fault ends, so its change to a topic is undone.
     pub(super) fn topics_end(&mut self, index: usize) {
         let Some((topic, order)) = self.topics.undo.remove(&index) else { return };
-        let label = self.timeline.faults[index].label.clone();
+        let label = self.timeline.faults[index].span.label.clone();
         self.world.observe(None, Observation::FaultEnded { label });
         self.topics.jobs.push(Job { index: None, topic, order, begun: None });
         self.topics_go_on();
@@ -103,13 +103,13 @@ busy.insert(job.topic.clone());
                 }
                 (JobState::Done, Some(index)) => {
                     if let Some(fault) = self.timeline.faults.get_mut(index) {
-                        fault.hits += 1;
+                        fault.span.hits += 1;
                     }
                 }
-                (JobState::Refused(why), Some(index)) if !self.timeline.active[index].within_budget => {
+                (JobState::Refused(why), Some(index)) if !self.timeline.faults[index].within_budget => {
                     self.timeline
-                        .misses
-                        .push(format!("the fault {} was refused: {why}", self.timeline.faults[index].label));
+                        .inconclusive_reasons
+                        .push(format!("the fault {} was refused: {why}", self.timeline.faults[index].span.label));
                 }
                 (JobState::Done | JobState::Refused(_), _) => {}
             }
@@ -164,7 +164,7 @@ busy.insert(job.topic.clone());
         let scenario = self.scenario;
         let new = || load::config::config(scenario, "administrator", brokers::bootstrap(scenario));
         let admin = Arc::clone(self.topics.admin.get_or_insert_with(|| Arc::new(Admin::new(&env, new()))));
-        let count = self.timeline.grown.topic(&job.topic).map_or(0, |it| it.partitions.cast_signed());
+        let count = self.timeline.current_plan.topic(&job.topic).map_or(0, |it| it.partitions.cast_signed());
         let partitions = || (0..count).collect();
         let delete = id.map(TopicRequest::Delete);
         let requests: Vec<TopicRequest> = match &job.order {
@@ -183,7 +183,7 @@ busy.insert(job.topic.clone());
             JobKind::Access(change) => vec![TopicRequest::Access(change.clone())],
             JobKind::Upgrade(level) => vec![TopicRequest::Upgrade(*level)],
             JobKind::AddPartitions(more) => {
-                let is_guarded = job.index.is_some_and(|index| self.timeline.active[index].within_budget);
+                let is_guarded = job.index.is_some_and(|index| self.timeline.faults[index].within_budget);
                 if is_guarded && !self.with_watch(|watch| watch.budget.may_grow(&job.topic)) {
                     return refused(JobRefusal::NoSoundDisk);
                 }
@@ -221,7 +221,7 @@ state
 
     /// A topic of the scenario as it was first created, except for the placement of its replicas.
     fn like_before(&self, name: &str) -> NewTopic {
-        let topic = self.timeline.grown.topic(name).expect("checked when the scenario was read");
+        let topic = self.timeline.current_plan.topic(name).expect("checked when the scenario was read");
         let new = self.placed(name, topic.partitions, topic.replicas.value);
         topic.config.iter().fold(new, |new, (name, value)| new.with_config(name, value))
     }
@@ -249,7 +249,7 @@ state
     /// Other replicas for the partitions of a topic, with at least one new one if a broker can take it. Partitions
     /// without enough suitable brokers are left out. From now on the budget does not rely on replicas that leave.
     fn elsewhere(&self, name: &str, count: Option<u32>, will_cancel: bool) -> BTreeMap<i32, Vec<NodeId>> {
-        let topic = self.timeline.grown.topic(name).expect("checked when the scenario was read");
+        let topic = self.timeline.current_plan.topic(name).expect("checked when the scenario was read");
         let count = count.unwrap_or(topic.replicas.value) as usize;
         let mut rng = self.world.rng(&format!("reassign/{name}/{}", self.now()));
         let brokers: Vec<NodeId> = self.scenario.cluster.broker_hosts().iter().map(|host| node_id(host)).collect();

@@ -1,0 +1,129 @@
+//! The end of a run, which takes the same course on every target: heal, wait, read back, end the groups.
+
+use std::time::Duration;
+
+use history::{GroupEnd, ReadBack};
+use load::record::Recorder;
+use protocol::TopicPartition;
+use protocol::run_time::Time;
+use scenario::Scenario;
+
+/// The longest time that a run waits for a recovery. With timeouts that allow more, it ends when the cluster is whole.
+pub const RECOVERY_MAX: Duration = Duration::from_secs(3_600);
+
+/// A cluster whose phases are over.
+#[expect(async_fn_in_trait, reason = "a run ends on one thread")]
+pub trait Ending {
+    /// Why the run cannot go on.
+    type Error;
+
+    fn now(&self) -> Time;
+
+    fn recorder(&self) -> &Recorder;
+
+    /// Lets the time until then pass.
+    async fn wait_until(&mut self, at: Time) -> Result<(), Self::Error>;
+
+    /// Ends all faults.
+    async fn heal(&mut self) -> Result<Healed, Self::Error>;
+
+    /// Waits until the cluster is whole and every send has an outcome, or had the time for that.
+    async fn await_recovery(&mut self, healed: Healed) -> Result<(), Self::Error>;
+
+    /// Whether every broker serves, and all replicas are in sync.
+    fn is_whole(&self) -> bool;
+
+    /// Reads these partitions once.
+    async fn read(&mut self, partitions: &[TopicPartition]) -> Reading;
+
+    /// Waits until every group has all its members, or had the time for that.
+    async fn await_groups(&mut self) -> Result<(), Self::Error>;
+
+    /// Asks the coordinators what they know, after the members have ended.
+    async fn describe_groups(&mut self) -> Vec<GroupEnd>;
+}
+
+/// When the last fault ended, and how long the cluster may take to recover.
+#[derive(Clone, Copy)]
+pub struct Healed {
+    pub at: Time,
+    pub bound: Duration,
+}
+
+impl Healed {
+    /// Until when the run waits for the recovery.
+    pub fn due(self) -> Time {
+        self.at + self.bound.min(RECOVERY_MAX)
+    }
+}
+
+pub struct Reading {
+    pub read_back: ReadBack,
+    /// Whether all responses were about the same logs.
+    pub is_consistent: bool,
+}
+
+/// What the checks need to know of the end.
+#[non_exhaustive]
+pub struct Ended {
+    /// If the cluster has recovered, its bound is no longer than the time until the end.
+    pub healed: Healed,
+    pub read_back: ReadBack,
+    pub groups: Vec<GroupEnd>,
+    pub groups_ended: Time,
+}
+
+impl Ended {
+    /// The end of a run that is stopped as it is.
+    pub fn stopped(at: Time) -> Self {
+        let healed = Healed { at, bound: Duration::ZERO };
+        Self { healed, read_back: ReadBack::default(), groups: Vec::new(), groups_ended: at }
+    }
+}
+
+/// Heals everything, gives the cluster the time that it may take to recover, and reads `partitions`.
+pub async fn end<C: Ending>(cluster: &mut C, plan: &Scenario, partitions: &[TopicPartition]) -> Result<Ended, C::Error> {
+    let mut healed = cluster.heal().await?;
+    cluster.await_recovery(healed).await?;
+    if !plan.needs_cluster() {
+        return Ok(Ended { healed, ..Ended::stopped(cluster.now()) });
+    }
+
+    let read_back = read_back(cluster, partitions, healed.due()).await;
+    let has_recovered = cluster.is_whole() && cluster.recorder().pending() == 0 && read_back.has_all(partitions);
+    // A cluster is blamed for not recovering only once it has had all its time.
+    if !has_recovered && cluster.now() < healed.due() {
+        cluster.wait_until(healed.due()).await?;
+    }
+
+    let mut groups = Vec::new();
+    let mut groups_ended = cluster.now();
+    if plan.groups().next().is_some() {
+        if plan.loads.iter().any(|load| load.habits.shape.handling.works()) {
+            cluster.recorder().stop_work(cluster.now().0);
+            // Members need a moment to notice.
+            cluster.wait_until(cluster.now() + Duration::from_millis(500)).await?;
+        }
+        cluster.await_groups().await?;
+        cluster.recorder().end_groups();
+        groups_ended = cluster.now();
+        groups = cluster.describe_groups().await;
+    }
+
+    // It is no longer whole if a session that a fault had interrupted has run out meanwhile.
+    if has_recovered && cluster.is_whole() {
+        healed.bound = healed.bound.min(cluster.now() - healed.at);
+    }
+    Ok(Ended { healed, read_back, groups, groups_ended })
+}
+
+/// Reads again until a reading is consistent, or has begun after `due`.
+async fn read_back(cluster: &mut impl Ending, partitions: &[TopicPartition], due: Time) -> ReadBack {
+    loop {
+        let began = cluster.now();
+        let reading = cluster.read(partitions).await;
+        if reading.is_consistent || began >= due {
+            return ReadBack { began_ns: Some(began.0), ..reading.read_back };
+        }
+    }
+}

@@ -1,0 +1,201 @@
+//! The last stage in the world: the checkers judge what was recorded, and the disks.
+
+use std::mem::take;
+
+use audit::RunEnd;
+use check::{Finding, Judgement};
+use load::refusals;
+use protocol::run_time::nanos;
+use report::played::spans;
+use report::users::UserRow;
+use report::{Excuse, ReachRow, check_rows};
+use runtime::lock;
+use scenario::timers;
+
+use crate::evidence::Evidence;
+use crate::outcome::{Recorded, Trace};
+use crate::stages::end::SimulatedEnd;
+use crate::stages::play::LoadsEnd;
+use crate::stages::stage::Stage;
+use crate::stages::verdict::{Observed, Unmeasured};
+use crate::{overload, programs, stuck};
+
+impl Stage<'_> {
+    pub fn judge(mut self, loads_end: LoadsEnd, ended: SimulatedEnd, keeps_history: bool) -> Unmeasured {
+        let scenario = self.scenario;
+        let SimulatedEnd { stopped, is_cut_short, .. } = ended;
+        let mut end = self.run_end(&loads_end, ended);
+        let mut played = self.driver.finish();
+        played.inconclusive_reasons.extend(refusals::find(&end.history));
+        let overloaded = self.find_overload(&loads_end, &mut end);
+
+        let mut watch = lock(&self.watch);
+        watch.topics().rename_run_end(&mut end);
+        let mut checkers = watch.take_checkers();
+        audit::gather_facts(&mut checkers, &mut end);
+        if let Some(records) = watch.programs.records.take() {
+            records.add_to(&mut end);
+        }
+        end.set_overloaded(overloaded);
+        let mut findings = match &mut checkers {
+            // Without a cluster there is nothing to judge.
+            _ if self.setup.nodes.is_empty() => Vec::new(),
+            checkers if stopped => audit::judge_stopped(checkers),
+            checkers => audit::judge(checkers, &end),
+        };
+        findings.retain(|finding| self.is_reported(finding));
+        let of_programs = programs::judge::judge(scenario, &watch, &spans(&played.faults), &findings, is_cut_short);
+        played.inconclusive_reasons.extend(of_programs.verdict.obstacles);
+
+        let mut logs = watch.removals.logs(&end, &self.recorder.deleted_ns());
+        logs.work_stopped_ns = self.recorder.work_stopped_ns();
+        let history = keeps_history.then(|| audit::history_of(&end, &checkers).into_owned());
+        // The disks are judged, and the report needs their memory.
+        end.disks.clear();
+        end.history.name();
+
+        let is_sound = !findings.iter().any(|finding| matches!(finding.judgement, Judgement::Violated(_)));
+        let safety = &scenario.expect.safety;
+        let result = &mut self.result;
+        result.checks = check_rows(findings, &watch.milestones, safety, &result.allowed);
+        // The judge of programs tells its stories by itself.
+        result.checks.extend(check_rows(of_programs.verdict.findings, &[], safety, &result.allowed));
+        result.programs = of_programs.verdict.programs;
+        result.users = UserRow::all(scenario, &checkers);
+        for (slug, items, why) in audit::excused(&checkers) {
+            if report::is_wanted(safety, slug) {
+                result.excused.push(Excuse::new(slug, items, why));
+            }
+        }
+        let in_core = end.core.iter().flat_map(|core| &core.stuck);
+        result.stuck = in_core.chain(&end.stuck).map(Into::into).collect();
+        result.losses = end.losses.iter().map(Into::into).collect();
+        drop(watch);
+
+        self.note_counts();
+        Unmeasured {
+            observed: self.observed(loads_end),
+            evidence: self.evidence(),
+            trace: self.trace(),
+            pending: self.recorder.pending(),
+            recoveries: of_programs.recoveries,
+            result: self.result,
+            played,
+            end,
+            history,
+            logs,
+            is_sound,
+        }
+    }
+
+    /// What the checkers read at the end.
+    fn run_end(&mut self, loads_end: &LoadsEnd, end: SimulatedEnd) -> RunEnd {
+        let SimulatedEnd { ended, core, core_row, stuck, .. } = end;
+        assert!(loads_end.at <= ended.healed.at, "faults are healed after the loads have ended");
+        self.result.core = core_row;
+        let disks = if self.scenario.needs_cluster() { self.driver.cluster().disks() } else { Vec::new() };
+        let mut watch = lock(&self.watch);
+        RunEnd {
+            setup: self.setup.clone(),
+            topics: watch.topics(),
+            history: self.recorder.take(),
+            read_back: ended.read_back,
+            losses: watch.ends.losses.clone(),
+            crashes: take(&mut watch.fallen),
+            spoilt: watch.processes.given_up_by_disk.iter().copied().collect(),
+            disks,
+            healed_ns: ended.healed.at.0,
+            progress_bound_ns: nanos(ended.healed.bound),
+            service_bound_ns: timers::service_bound(self.scenario),
+            core,
+            stuck,
+            overloaded: false,
+            groups: ended.groups,
+            groups_ended_ns: ended.groups_ended.0,
+            loads_ended_ns: loads_end.at.0,
+            ended_ns: self.world.now().0,
+        }
+    }
+
+    /// Notes whether the loads were more than the hardware can do. Returns the partitions that this certainly held up.
+    fn find_overload(&mut self, loads_end: &LoadsEnd, end: &mut RunEnd) -> overload::Partitions {
+        let busy = (&loads_end.busy_at_first, &loads_end.busy_before_faults);
+        self.result.overload = overload::find(&self.world, self.scenario, &end.history, busy, loads_end.struck);
+        match &self.result.overload {
+            Some(overload) if overload.is_certain() => {
+                let watch = lock(&self.watch);
+                let reached = overload::partitions(&self.world, self.scenario, (&end.history, &watch), busy);
+                stuck::for_overload(&mut end.stuck, &end.history, &reached, &overload.sentence());
+                end.overloaded = true;
+                reached
+            }
+            _ => overload::Partitions::default(),
+        }
+    }
+
+    /// The report leaves out checks of what the scenario does not have, unless the scenario names them.
+    fn is_reported(&self, finding: &Finding) -> bool {
+        if self.scenario.expect.safety.iter().any(|wanted| wanted == finding.slug) {
+            return true;
+        }
+        if finding.id.starts_with("C-GRP-") && self.scenario.groups().next().is_none() {
+            // A transaction may commit offsets for a group without members.
+            return matches!(finding.judgement, Judgement::Violated(_));
+        }
+        if check::transactions::is_of_transactions(finding.id) {
+            return !self.setup.transacted.is_empty();
+        }
+        let is_of_security = matches!(finding.id, "C-ACL" | "C-LOGIN" | "C-QUOTA");
+        !(is_of_security && matches!(finding.judgement, Judgement::NothingToJudge { .. }))
+    }
+
+    /// Writes into the result what the world and the watch have counted.
+    fn note_counts(&mut self) {
+        let watch = lock(&self.watch);
+        let result = &mut self.result;
+        result.trace_hash = self.world.trace_hash().to_string();
+        result.virtual_ns = self.world.now().0;
+        result.events = self.world.counters().events;
+        result.requests = self.driver.cluster().responses();
+        result.produce_requests = self.producers.requests();
+        result.usage = take(&mut self.driver.usage);
+        result.crashes.clone_from(&watch.processes.crashes);
+        result.stops.clone_from(&watch.processes.stops);
+        for (reach, reached) in watch.goals.reached() {
+            let what = reach.text.value.clone();
+            result.reached.push(ReachRow { what, times: reached.times, first_ns: reached.first_ns });
+        }
+    }
+
+    fn observed(&self, loads_end: LoadsEnd) -> Observed {
+        let cluster = &mut lock(&self.watch).cluster;
+        Observed {
+            active_controllers: take(&mut cluster.active_controllers),
+            gauges: cluster.gauges.over_time().to_vec(),
+            elections: cluster.elections.clone(),
+            candidacies: cluster.candidacies.clone(),
+            without_coordinator: loads_end.without_coordinator,
+        }
+    }
+
+    /// Without the history.
+    fn evidence(&self) -> Evidence {
+        let mut watch = lock(&self.watch);
+        Evidence {
+            milestones: take(&mut watch.milestones),
+            traffic: watch.traffic.take(),
+            messages: self.world.take_frames(),
+            hosts: watch.hosts.clone(),
+            ..Evidence::default()
+        }
+    }
+
+    fn trace(&self) -> Trace {
+        let lines = lock(&self.watch).take_trace();
+        Trace {
+            lines,
+            checkpoints: self.world.checkpoints().iter().map(|checkpoint| checkpoint.hash).collect(),
+            recorded: self.world.recorded().iter().map(|event| Recorded::of(event, &self.world)).collect(),
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! The part of a run that happens in the world, stage by stage: build, form, play, end, judge.
+//!
+//! Each stage writes its own part of the result, and returns what the later ones need. [`carry_out`] shows their order.
+
+mod end;
+mod judge;
+mod play;
+mod stage;
+mod verdict;
+
+use program_host::Bridge;
+use runtime::lock;
+use scenario::Scenario;
+use scenario::node::BadConfiguration;
+use world::{Tape, World};
+
+use crate::control::Function;
+use crate::control::queue::CommandQueue;
+use crate::evidence::{self, Detail};
+use crate::outcome::Options;
+use crate::programs;
+use stage::Stage;
+use verdict::Unmeasured;
+
+/// What a run keeps beyond its result.
+pub(super) struct Retain<'a> {
+    pub detail: Detail,
+    pub history: bool,
+    pub transcript: Option<&'a transcript::Recorder>,
+}
+
+/// Who takes part in a run beside its scenario.
+pub(super) struct Participants<'a> {
+    pub bridge: Option<Bridge>,
+    pub commands: Option<CommandQueue>,
+    pub function: Option<Function<'a>>,
+    /// Whether the correct loads are judged as if they were programs.
+    pub judges_loads: bool,
+}
+
+/// Carries a scenario out in a new world.
+pub(super) async fn carry_out(
+    world: World,
+    scenario: &Scenario,
+    options: &Options,
+    retain: Retain<'_>,
+    participants: Participants<'_>,
+    progress: &mut dyn FnMut(u64),
+) -> Result<Unmeasured, BadConfiguration> {
+    let Participants { bridge, commands, function, judges_loads } = participants;
+    let traffic = programs::judge::traffic(scenario, bridge.as_ref(), judges_loads);
+    let mut stage = Stage::build(&world, scenario, options, bridge, progress)?;
+    if let Some(commands) = commands {
+        stage.result.is_served = commands.verdict.is_some() && commands.bridge.is_some();
+        stage.driver.take_commands(commands);
+    }
+    let Detail { most, until_ns, .. } = retain.detail;
+    lock(&stage.watch).programs.traffic = traffic;
+    world.record_frames(Tape::new(most, until_ns));
+    lock(&stage.watch).traffic = Tape::new(most, until_ns);
+    lock(&stage.watch).transcript = retain.transcript.cloned();
+    let _log = retain.transcript.map(|recorder| evidence::transcribe(&world, recorder));
+
+    let formed = stage.form().await;
+    let loads_end = stage.play(formed, function).await;
+    let fail_fast = stage.fail_fast.clone();
+    let ended = if loads_end.stopped { None } else { fail_fast.unless_failed(stage.end()).await };
+    let ended = ended.unwrap_or_else(|| stage.stop());
+    Ok(stage.judge(loads_end, ended, retain.history))
+}

@@ -1,0 +1,155 @@
+//! The first stage: the hosts of a run, with what drives and watches them.
+
+use std::sync::{Arc, Mutex};
+
+use audit::ProgramRecords;
+use history::Setup;
+use history::hosts::DEVICE;
+use load::producer::RunningProducers;
+use load::record::Recorder;
+use load::start::{echo_partition, load_infos};
+use program_host::Bridge;
+use protocol::topics::METADATA_TOPIC;
+use report::conclusion::blank;
+use report::{RunResult, Whose, command_places};
+use runtime::{Observation, lock};
+use scenario::node::BadConfiguration;
+use scenario::{Scenario, setup, timers};
+use world::World;
+
+use crate::brokers::{self, Brokers};
+use crate::budget::{self, Budget};
+use crate::cluster::{EchoServers, Program, SimulatedCluster};
+use crate::fail_fast::FailFast;
+use crate::outcome::Options;
+use crate::programs::Programs;
+use crate::timeline::Driver;
+use crate::watch::Watch;
+use crate::{secure, start};
+
+pub(super) struct Stage<'a> {
+    pub world: World,
+    pub scenario: &'a Scenario,
+    pub setup: Setup,
+    pub producers: RunningProducers,
+    pub driver: Driver<'a>,
+    pub recorder: Recorder,
+    pub watch: Arc<Mutex<Watch>>,
+    pub fail_fast: FailFast,
+    pub programs: Option<Programs<'a>>,
+    /// As far as it is known.
+    pub result: RunResult,
+}
+
+impl<'a> Stage<'a> {
+    /// Makes the hosts, connects checkers and records to the world's events, and starts a process on each host.
+    pub fn build(
+        world: &World,
+        scenario: &'a Scenario,
+        options: &Options,
+        bridge: Option<Bridge>,
+        progress: &'a mut dyn FnMut(u64),
+    ) -> Result<Self, BadConfiguration> {
+        if let Some(window) = &options.record {
+            world.record(window.clone());
+        }
+        let setup = setup::setup(scenario);
+        let mut checkers = audit::all_with(
+            &setup,
+            setup::unclean_topics(scenario),
+            brokers::limits(scenario, &setup),
+            secure::policy(scenario),
+        );
+        // Without unusual clients their check has nothing to judge. It is left out unless the scenario names it.
+        let is_named = |slug: &str| scenario.expect.safety.iter().any(|wanted| wanted == slug);
+        checkers.retain(|it| it.id() != "C-API" || scenario.unusual().next().is_some() || is_named(it.slug()));
+        let watch = Arc::new(Mutex::new(Watch::new(
+            checkers,
+            budget(scenario, &setup),
+            &scenario.expect.reach,
+            options.trace.clone(),
+        )));
+        let watched = || lock(&watch);
+        watched().processes.registrations.set_timeouts(scenario);
+        watched().processes.ends_when_full = scenario.cluster.conduct().is_kafka();
+        if !scenario.programs().is_empty() {
+            let own = start::client_hosts(scenario).into_iter().filter(|host| scenario.program_on(host).is_none());
+            watched().programs.records = Some(ProgramRecords::new(own.collect()));
+        }
+        let fail_fast = FailFast::new(scenario, &watched());
+        follow(world, &watch, &fail_fast);
+        let partitions = if scenario.needs_cluster() {
+            setup.partitions().collect()
+        } else {
+            scenario.loads.iter().map(|load| echo_partition(&load.name.value)).collect()
+        };
+        let recorder = Recorder::new(load_infos(scenario), partitions, Some(Box::new(watched().topics())));
+        let program: Box<dyn Program> =
+            if scenario.needs_cluster() { Box::new(Brokers::new(scenario)?) } else { Box::new(EchoServers) };
+        let clients = start::client_hosts(scenario);
+        let mut hosts = SimulatedCluster::add_hosts(world, scenario, program, &clients, |id, name, node| {
+            watched().name_host(id.0, name, node);
+        });
+        hosts.keeps_packed = true;
+        if let Some(secure) = &mut hosts.secure {
+            secure.bridge.clone_from(&bridge);
+        }
+        hosts.before_start({
+            let watch = Arc::clone(&watch);
+            move |disk| lock(&watch).before_start(disk)
+        });
+        for name in scenario.cluster.hosts().iter().chain(&clients) {
+            hosts.start(name);
+        }
+        let programs = bridge.map(|bridge| Programs::new(world, scenario, bridge, &hosts));
+        let driver = Driver::new(world, scenario, Arc::clone(&watch), recorder.clone(), hosts, progress);
+        let producers = RunningProducers::default();
+        let mut result = blank(scenario, &options.path, &options.sets, options.seed, &options.build);
+        result.whose = Whose::of(scenario);
+        result.command_places = command_places(scenario);
+        Ok(Self { world: world.clone(), result, scenario, setup, producers, driver, recorder, watch, fail_fast, programs })
+    }
+
+}
+
+/// Shows every event and fact of the world to the watch, and the files that a node is about to delete.
+fn follow(world: &World, watch: &Arc<Mutex<Watch>>, fail_fast: &FailFast) {
+        world.on_event(Box::new({
+            let watch = Arc::clone(watch);
+            let world = world.clone();
+            let fail_fast = fail_fast.clone();
+            move |event| {
+                let mut watch = lock(&watch);
+                if let (Observation::QuorumTrimmed { .. } | Observation::QuorumSnapshot { .. }, Some(host)) =
+                    (&event.what, event.host)
+                {
+                    let dir = format!("{METADATA_TOPIC}-0/");
+                    let files = world.files_where(host, DEVICE, |path| path.starts_with(&dir));
+                    watch.before_trim(host.0, files, world.damage(host, DEVICE));
+                }
+                watch.event(event);
+                if let (Observation::LogStart { partition, to, .. }, Some(host)) = (&event.what, event.host) {
+                    let dir = format!("{}-{}/", partition.topic, partition.partition);
+                    let behind = format!("{dir}{:020}", to.0);
+                    let is_passed = |path: &str| path.starts_with(&dir) && path < &*behind && path.contains(".log");
+                    watch.before_deletion(host.0, world.packed_files(host, DEVICE, is_passed));
+                }
+                fail_fast.examine(&watch);
+            }
+        }));
+        world.on_fact(Box::new({
+            let watch = Arc::clone(watch);
+            move |fact| lock(&watch).fact(fact)
+        }));
+}
+
+/// The fault budget of a run. It waits for changes that have begun: a fencing takes at most a broker's session, and a
+/// change of an ISR a request's timeout; either is committed within the timeout of the quorum's requests.
+fn budget(scenario: &Scenario, setup: &Setup) -> Budget {
+    let ms = |name: &str| timers::ms(scenario, name);
+    let settle_ns = ms("broker.session.timeout.ms")
+        + timers::fencing_delay(scenario)
+        + ms("request.timeout.ms")
+        + ms("controller.quorum.request.timeout.ms");
+    Budget::new(&budget::Config { setup: setup.clone(), settle_ns })
+}

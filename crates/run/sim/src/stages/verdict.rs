@@ -1,0 +1,85 @@
+//! After the world has ended: the figures of a run, its objectives and its verdict.
+
+use audit::RunEnd;
+use history::Run;
+use player::Played;
+use report::RunResult;
+use report::conclusion::{Course, Records};
+use report::controllers::ActiveControllers;
+use report::measure::{Gauge, Logs};
+use report::objective::ProgramRecovery;
+use scenario::Plan;
+
+use crate::evidence::Evidence;
+use crate::outcome::{Finished, Trace};
+
+/// A run whose checks are judged, with what its figures are made of.
+pub(crate) struct Unmeasured {
+    /// Without figures, objectives and verdict.
+    pub(super) result: RunResult,
+    pub(super) played: Played,
+    pub(super) observed: Observed,
+    pub(super) end: RunEnd,
+    pub(super) logs: Logs,
+    /// The sends without an outcome, as the recorder counted them.
+    pub(super) pending: u64,
+    /// Whether no check of the cluster is broken.
+    pub(super) is_sound: bool,
+    pub(super) recoveries: Vec<ProgramRecovery>,
+    /// Without the history, which is in `end`.
+    pub(super) evidence: Evidence,
+    pub(super) trace: Trace,
+    /// What the black-box checks have read, if it was asked for.
+    pub(super) history: Option<Run<'static>>,
+}
+
+/// What the watch has seen of the cluster.
+pub(super) struct Observed {
+    pub active_controllers: ActiveControllers,
+    pub gauges: Vec<Gauge>,
+    pub elections: Vec<u64>,
+    pub candidacies: Vec<u64>,
+    pub without_coordinator: Vec<String>,
+}
+
+impl Unmeasured {
+    /// Measures the run, judges its objectives and decides the verdict.
+    pub fn conclude(self, plan: Plan) -> Finished {
+        let Self { mut result, mut played, observed, end, evidence, .. } = self;
+        for fault in &mut played.faults {
+            fault.span.end_ns = fault.span.end_ns.min(end.healed_ns);
+        }
+        result.skipped = played.skipped;
+        result.themes = plan.themes();
+        result.plant = probe::chosen().map(str::to_owned);
+        result.is_plant_unreached = probe::is_unreached();
+        for probe in probe::PROBES {
+            result.sometimes.push((probe.name.to_owned(), probe::times(probe.name).unwrap_or(0)));
+        }
+        let course = Course {
+            scenario: &plan.scenario,
+            setup: &end.setup,
+            windows: &played.windows,
+            faults: &played.faults,
+            active_controllers: &observed.active_controllers,
+            elections: &observed.elections,
+            candidacies: &observed.candidacies,
+            milestones: &evidence.milestones,
+            gauges: &observed.gauges,
+            end_ns: end.loads_ended_ns,
+        };
+        let records = Records {
+            history: &end.history,
+            read_back: &end.read_back,
+            logs: &self.logs,
+            pending: self.pending,
+            is_sound: self.is_sound,
+            ramps: played.ramps,
+            recoveries: self.recoveries,
+        };
+        course.conclude(&mut result, records, played.inconclusive_reasons);
+        result.measured.unserved.extend(observed.without_coordinator);
+        let evidence = Evidence { history: end.history, ..evidence };
+        Finished { plan: plan.scenario, result, trace: self.trace, evidence, history: self.history }
+    }
+}
