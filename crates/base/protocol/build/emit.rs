@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
+use crate::error::{BuildError, Problem};
 use crate::names::{ident, snake};
 use crate::parse::{Field, Kind, Message, Struct, Type, Versions};
 
@@ -141,15 +142,11 @@ fn rust_type(ty: &Type) -> String {
 }
 
 /// The default as an expression, and as a condition on `self.name`.
-fn default(scope: &Scope, field: &Field) -> Result<(String, String), String> {
+fn default(scope: &Scope, field: &Field) -> Result<(String, String), BuildError> {
     let at = format!("self.{}", ident(&field.name));
     let wrong = || {
-        format!(
-            "{}: `{}` cannot be the default of `{}`",
-            field.place,
-            field.default.as_deref().unwrap_or(""),
-            field.name
-        )
+        let default = field.default.clone().unwrap_or_default();
+        Problem::BadDefault { default, name: field.name.clone() }.at(&field.place)
     };
     let text = field.default.as_deref();
     let (value, inner_is) = match &field.ty {
@@ -276,7 +273,7 @@ fn shown(range: Versions) -> String {
     }
 }
 
-fn definition(scope: &Scope, out: &mut String) -> Result<(), String> {
+fn definition(scope: &Scope, out: &mut String) -> Result<(), BuildError> {
     let name = &scope.owner.name;
     let _ = writeln!(out, "    /// `{name}`, versions {}.", shown(scope.within));
     let _ = writeln!(out, "    #[derive(Clone, Debug, PartialEq)]\n    pub struct {name} {{");
@@ -358,7 +355,7 @@ fn reader(scope: &Scope, out: &mut String) {
     let _ = writeln!(out, "            Ok(out)\n        }}\n");
 }
 
-fn writer(scope: &Scope, out: &mut String) -> Result<(), String> {
+fn writer(scope: &Scope, out: &mut String) -> Result<(), BuildError> {
     let flexible = When::of(scope.message.flexible, scope.within);
     out.push_str(scope.attributes());
     let _ = writeln!(out, "        pub(super) fn write(&self, e: &mut Encoder, v: i16) -> Result<(), EncodeError> {{");
@@ -419,7 +416,7 @@ fn writer(scope: &Scope, out: &mut String) -> Result<(), String> {
 }
 
 /// `messages.rs`.
-pub fn messages(messages: &[Message]) -> Result<String, String> {
+pub fn messages(messages: &[Message]) -> Result<String, BuildError> {
     let mut out = String::new();
     for message in messages {
         let name = &message.root.name;
@@ -441,7 +438,7 @@ pub fn messages(messages: &[Message]) -> Result<String, String> {
             message.valid.first, message.valid.last
         );
         if message.kind == Kind::Request {
-            let api = name.strip_suffix("Request").ok_or_else(|| format!("the request `{name}` is not named so"))?;
+            let api = name.strip_suffix("Request").ok_or_else(|| BuildError::RequestName { name: name.to_string() })?;
             let _ = writeln!(
                 out,
                 "\n    impl Request for {name} {{\n        const KEY: ApiKey = ApiKey::{api};\n        type Response = super::{}::{api}Response;\n    }}",

@@ -9,6 +9,7 @@
 )]
 
 mod emit;
+mod error;
 mod json;
 mod names;
 mod parse;
@@ -16,6 +17,8 @@ mod random;
 mod tables;
 
 use std::path::{Path, PathBuf};
+
+use error::BuildError;
 
 /// The APIs whose requests and responses are generated: all except share groups, streams groups and telemetry. Every
 /// crate depends on this one, so unused messages are left out to save compile time.
@@ -115,11 +118,11 @@ fn main() {
     }
 }
 
-fn generate() -> Result<(), String> {
+fn generate() -> Result<(), BuildError> {
     println!("cargo::rerun-if-changed=schemas");
     println!("cargo::rerun-if-changed=build");
-    let root = PathBuf::from(std::env::var("CARGO_MANIFEST_DIR").map_err(|error| error.to_string())?).join("schemas");
-    let out = PathBuf::from(std::env::var("OUT_DIR").map_err(|error| error.to_string())?);
+    let root = PathBuf::from(std::env::var("CARGO_MANIFEST_DIR")?).join("schemas");
+    let out = PathBuf::from(std::env::var("OUT_DIR")?);
 
     let mut messages = Vec::new();
     for family in FAMILIES {
@@ -130,7 +133,7 @@ fn generate() -> Result<(), String> {
     for path in listed(&root.join("rpc"))? {
         let name = path.file_stem().and_then(|stem| stem.to_str()).and_then(|stem| stem.split_once('-'));
         let Some((_, api)) = name else {
-            return Err(format!("{}: a file of an API is named NNN-Name.schema", path.display()));
+            return Err(BuildError::FileName { path });
         };
         if let Some(at) = missing.iter().position(|wanted| *wanted == api) {
             missing.swap_remove(at);
@@ -138,7 +141,7 @@ fn generate() -> Result<(), String> {
         }
     }
     if !missing.is_empty() {
-        return Err(format!("no schema for {}", missing.join(", ")));
+        return Err(BuildError::NoSchema { apis: missing });
     }
 
     let api_versions = tables::Csv::read(&root.join("api_versions.csv"))?;
@@ -153,20 +156,20 @@ fn generate() -> Result<(), String> {
 }
 
 /// The files of a folder by name.
-fn listed(folder: &Path) -> Result<Vec<PathBuf>, String> {
-    let entries = std::fs::read_dir(folder).map_err(|error| format!("{}: {error}", folder.display()))?;
+fn listed(folder: &Path) -> Result<Vec<PathBuf>, BuildError> {
+    let entries = std::fs::read_dir(folder).map_err(|error| BuildError::file(folder, error))?;
     let mut paths = entries
         .map(|entry| entry.map(|entry| entry.path()))
         .collect::<Result<Vec<_>, _>>()
-        .map_err(|error| error.to_string())?;
+        .map_err(BuildError::FolderEntry)?;
     paths.sort();
     Ok(paths)
 }
 
-fn read(path: &Path) -> Result<String, String> {
-    std::fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))
+fn read(path: &Path) -> Result<String, BuildError> {
+    std::fs::read_to_string(path).map_err(|error| BuildError::file(path, error))
 }
 
-fn write(path: &Path, text: &str) -> Result<(), String> {
-    std::fs::write(path, text).map_err(|error| format!("{}: {error}", path.display()))
+fn write(path: &Path, text: &str) -> Result<(), BuildError> {
+    std::fs::write(path, text).map_err(|error| BuildError::file(path, error))
 }

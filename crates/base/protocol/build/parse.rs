@@ -10,6 +10,8 @@
 
 use std::path::Path;
 
+use super::error::{BuildError, Problem};
+
 /// A range of versions, which is empty if `first > last`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Versions {
@@ -139,7 +141,7 @@ pub struct Message {
 }
 
 /// Reads one file.
-pub fn file(path: &Path) -> Result<Vec<Message>, String> {
+pub fn file(path: &Path) -> Result<Vec<Message>, BuildError> {
     let shown = path.strip_prefix(path.ancestors().nth(3).unwrap_or(path)).unwrap_or(path).display().to_string();
     text(&shown, &super::read(path)?)
 }
@@ -151,7 +153,7 @@ struct Line<'a> {
 }
 
 /// Reads the text of one file, called `name` in errors.
-pub fn text(name: &str, text: &str) -> Result<Vec<Message>, String> {
+pub fn text(name: &str, text: &str) -> Result<Vec<Message>, BuildError> {
     let mut messages: Vec<Message> = Vec::new();
     let mut lines = Vec::new();
     for (index, line) in text.lines().enumerate() {
@@ -161,11 +163,11 @@ pub fn text(name: &str, text: &str) -> Result<Vec<Message>, String> {
         let place = format!("{name}:{}", index + 1);
         let blanks = line.len() - line.trim_start_matches(' ').len();
         if blanks % 2 != 0 {
-            return Err(format!("{place}: indented by {blanks} blanks, not by two a level"));
+            return Err(Problem::OddIndent { blanks }.at(&place));
         }
         let tokens: Vec<&str> = line.trim().split(' ').collect();
         if tokens.contains(&"") {
-            return Err(format!("{place}: more than one blank between two tokens"));
+            return Err(Problem::ExtraBlank.at(&place));
         }
         lines.push(Line { level: blanks / 2, tokens, place });
     }
@@ -182,10 +184,10 @@ pub fn text(name: &str, text: &str) -> Result<Vec<Message>, String> {
     Ok(messages)
 }
 
-fn head(line: &Line) -> Result<Message, String> {
+fn head(line: &Line) -> Result<Message, BuildError> {
     let place = &line.place;
     let ["message", name, attributes @ ..] = line.tokens.as_slice() else {
-        return Err(format!("{place}: expected `message NAME kind=KIND …`"));
+        return Err(Problem::NoMessage.at(place));
     };
     let mut kind = None;
     let mut key = None;
@@ -202,25 +204,27 @@ fn head(line: &Line) -> Result<Message, String> {
                     "coordinator-key" => Kind::CoordinatorKey,
                     "coordinator-value" => Kind::CoordinatorValue,
                     "data" => Kind::Data,
-                    _ => return Err(format!("{place}: unknown kind `{value}`")),
+                    _ => return Err(Problem::UnknownKind { value: value.to_owned() }.at(place)),
                 });
             }
-            Some(("key", value)) => key = Some(value.parse().map_err(|_| format!("{place}: bad key `{value}`"))?),
+            Some(("key", value)) => {
+                key = Some(value.parse().map_err(|_| Problem::BadKey { value: value.to_owned() }.at(place))?)
+            }
             Some(("valid", value)) => valid = Some(versions(place, value)?),
             Some(("flexible", value)) => flexible = versions(place, value)?,
             Some(("listeners", _)) => {}
             // The table of the API versions tells which versions are stable.
             None if *attribute == "latestUnstable" => {}
-            _ => return Err(format!("{place}: unknown attribute `{attribute}` of a message")),
+            _ => return Err(Problem::UnknownMessageAttribute { attribute: (*attribute).to_owned() }.at(place)),
         }
     }
-    let valid = valid.ok_or_else(|| format!("{place}: `{name}` has no valid="))?;
+    let valid = valid.ok_or_else(|| Problem::NoValidVersions { name: (*name).to_owned() }.at(place))?;
     if valid.last == i16::MAX {
-        return Err(format!("{place}: the valid versions of `{name}` have no end"));
+        return Err(Problem::EndlessVersions { name: (*name).to_owned() }.at(place));
     }
-    let kind = kind.ok_or_else(|| format!("{place}: `{name}` has no kind="))?;
+    let kind = kind.ok_or_else(|| Problem::NoKind { name: (*name).to_owned() }.at(place))?;
     if matches!(kind, Kind::Request | Kind::Response | Kind::Metadata) && key.is_none() {
-        return Err(format!("{place}: `{name}` has no key="));
+        return Err(Problem::NoKey { name: (*name).to_owned() }.at(place));
     }
     let root = Struct { name: (*name).to_owned(), versions: valid, fields: Vec::new() };
     Ok(Message { kind, key, valid, flexible, root, structs: Vec::new() })
@@ -233,24 +237,26 @@ fn fields(
     level: usize,
     into: &mut Vec<Field>,
     structs: &mut Vec<Struct>,
-) -> Result<usize, String> {
+) -> Result<usize, BuildError> {
     while let Some(line) = lines.get(at) {
         let place = &line.place;
         if line.level < level {
             break;
         }
         if line.level > level {
-            return Err(format!("{place}: deeper than its parent's fields"));
+            return Err(Problem::TooDeep.at(place));
         }
         at += 1;
         let (name, versions) = if line.tokens[0] == "struct" {
             let ["struct", name, range] = line.tokens.as_slice() else {
-                return Err(format!("{place}: expected `struct NAME v=VERSIONS`"));
+                return Err(Problem::NoStruct.at(place));
             };
             if level != 1 {
-                return Err(format!("{place}: a named struct stands at the first level"));
+                return Err(Problem::NestedStruct.at(place));
             }
-            let range = range.strip_prefix("v=").ok_or_else(|| format!("{place}: expected v= instead of `{range}`"))?;
+            let range = range
+                .strip_prefix("v=")
+                .ok_or_else(|| Problem::NoStructVersions { range: (*range).to_owned() }.at(place))?;
             ((*name).to_owned(), self::versions(place, range)?)
         } else {
             let field = field(line)?;
@@ -260,10 +266,10 @@ fn fields(
         };
         if lines.get(at).is_some_and(|next| next.level > level) {
             if name.is_empty() {
-                return Err(format!("{}: fields below a field that is no struct", lines[at].place));
+                return Err(Problem::FieldsOfPlainField.at(&lines[at].place));
             }
             if structs.iter().any(|known| known.name == name) {
-                return Err(format!("{place}: struct `{name}` has fields already"));
+                return Err(Problem::DuplicateStruct { name }.at(place));
             }
             let mut inner = Vec::new();
             at = fields(lines, at, level + 1, &mut inner, structs)?;
@@ -273,16 +279,16 @@ fn fields(
     Ok(at)
 }
 
-fn field(line: &Line) -> Result<Field, String> {
+fn field(line: &Line) -> Result<Field, BuildError> {
     let place = &line.place;
     let [name, ty, attributes @ ..] = line.tokens.as_slice() else {
-        return Err(format!("{place}: expected `NAME TYPE v=VERSIONS …`"));
+        return Err(Problem::NoField.at(place));
     };
     if !name.starts_with(|first: char| first.is_ascii_alphabetic()) || !name.chars().all(|c| c.is_ascii_alphanumeric())
     {
-        return Err(format!("{place}: `{name}` is no name of a field"));
+        return Err(Problem::BadFieldName { name: (*name).to_owned() }.at(place));
     }
-    let ty = Type::parse(ty).ok_or_else(|| format!("{place}: unknown type `{ty}`"))?;
+    let ty = Type::parse(ty).ok_or_else(|| Problem::UnknownType { ty: (*ty).to_owned() }.at(place))?;
     let mut range = None;
     let mut field = Field {
         name: (*name).to_owned(),
@@ -302,29 +308,31 @@ fn field(line: &Line) -> Result<Field, String> {
             Some(("v", value)) => range = Some(versions(place, value)?),
             Some(("null", value)) => field.nullable = versions(place, value)?,
             Some(("tagged", value)) => field.tagged = versions(place, value)?,
-            Some(("tag", value)) => tag = Some(value.parse().map_err(|_| format!("{place}: bad tag `{value}`"))?),
+            Some(("tag", value)) => {
+                tag = Some(value.parse().map_err(|_| Problem::BadTag { value: value.to_owned() }.at(place))?)
+            }
             Some(("default", value)) => field.default = Some(value.to_owned()),
             Some(("flexible", value)) => field.flexible = Some(versions(place, value)?),
             Some(("entity", _)) => {}
             None if *attribute == "ignorable" => field.ignorable = true,
             None if matches!(*attribute, "mapKey" | "zeroCopy") => {}
-            _ => return Err(format!("{place}: unknown attribute `{attribute}` of a field")),
+            _ => return Err(Problem::UnknownFieldAttribute { attribute: (*attribute).to_owned() }.at(place)),
         }
     }
-    field.versions = range.ok_or_else(|| format!("{place}: `{name}` has no v="))?;
+    field.versions = range.ok_or_else(|| Problem::NoFieldVersions { name: (*name).to_owned() }.at(place))?;
     if field.tagged.is_empty() != tag.is_none() {
-        return Err(format!("{place}: `{name}` has tagged= without tag=, or the other way round"));
+        return Err(Problem::HalfTagged { name: (*name).to_owned() }.at(place));
     }
     field.tag = tag.unwrap_or(0);
     Ok(field)
 }
 
-fn versions(place: &str, text: &str) -> Result<Versions, String> {
-    Versions::parse(text).ok_or_else(|| format!("{place}: `{text}` is no range of versions"))
+fn versions(place: &str, text: &str) -> Result<Versions, BuildError> {
+    Versions::parse(text).ok_or_else(|| Problem::BadVersions { text: text.to_owned() }.at(place))
 }
 
 /// Checks what the grammar alone does not guarantee.
-fn check(message: &Message) -> Result<(), String> {
+fn check(message: &Message) -> Result<(), BuildError> {
     let all = || message.structs.iter().chain([&message.root]);
     for owner in all() {
         for (index, field) in owner.fields.iter().enumerate() {
@@ -332,22 +340,24 @@ fn check(message: &Message) -> Result<(), String> {
             if let Some(name) = field.ty.struct_name()
                 && !message.structs.iter().any(|known| known.name == name)
             {
-                return Err(format!("{place}: no struct `{name}` in `{}`", message.root.name));
+                return Err(
+                    Problem::UnknownStruct { name: name.to_owned(), message: message.root.name.clone() }.at(place)
+                );
             }
             if owner.fields[..index].iter().any(|earlier| earlier.name == field.name) {
-                return Err(format!("{place}: a second field `{}`", field.name));
+                return Err(Problem::DuplicateField { name: field.name.clone() }.at(place));
             }
             let tagged = field.tagged.and(message.valid);
             if tagged.and(message.flexible) != tagged {
-                return Err(format!("{place}: `{}` is tagged in a version that is not flexible", field.name));
+                return Err(Problem::TaggedButNotFlexible { name: field.name.clone() }.at(place));
             }
             if !field.nullable.is_empty()
                 && !matches!(field.ty, Type::String | Type::Bytes | Type::Records | Type::Struct(_) | Type::Array(_))
             {
-                return Err(format!("{place}: `{}` has a type that is never null", field.name));
+                return Err(Problem::TypeNeverNull { name: field.name.clone() }.at(place));
             }
             if field.default.as_deref() == Some("null") && field.nullable.is_empty() {
-                return Err(format!("{place}: `{}` is null by default and never nullable", field.name));
+                return Err(Problem::DefaultNeverNull { name: field.name.clone() }.at(place));
             }
         }
     }

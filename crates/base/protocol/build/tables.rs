@@ -3,6 +3,8 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
+use crate::error::BuildError;
+
 /// A CSV file with a header line and without quoted cells.
 pub struct Csv {
     name: String,
@@ -11,26 +13,33 @@ pub struct Csv {
 }
 
 impl Csv {
-    pub fn read(path: &Path) -> Result<Self, String> {
+    pub fn read(path: &Path) -> Result<Self, BuildError> {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         let text = crate::read(path)?;
         let mut lines = text.lines().map(|line| line.split(',').map(str::to_owned).collect::<Vec<_>>());
-        let header = lines.next().ok_or_else(|| format!("{name}: empty"))?;
+        let header = lines.next().ok_or_else(|| BuildError::EmptyTable { table: name.clone() })?;
         let rows: Vec<Vec<String>> = lines.collect();
         match rows.iter().position(|row| row.len() != header.len()) {
-            Some(index) => Err(format!("{name}:{}: not as many cells as the header has", index + 2)),
+            Some(index) => Err(BuildError::CellCount { table: name, line: index + 2 }),
             None => Ok(Self { name, header, rows }),
         }
     }
 
-    fn cell<'a>(&'a self, row: usize, column: &str) -> Result<&'a str, String> {
-        let at = self.header.iter().position(|known| known == column);
-        at.map(|at| self.rows[row][at].as_str()).ok_or_else(|| format!("{}:1: no column `{column}`", self.name))
+    fn cell<'a>(&'a self, row: usize, column: &str) -> Result<&'a str, BuildError> {
+        match self.header.iter().position(|known| known == column) {
+            Some(at) => Ok(&self.rows[row][at]),
+            None => Err(BuildError::NoColumn { table: self.name.clone(), column: column.to_owned() }),
+        }
     }
 
-    fn number(&self, row: usize, column: &str) -> Result<i16, String> {
+    fn number(&self, row: usize, column: &str) -> Result<i16, BuildError> {
         let text = self.cell(row, column)?;
-        text.parse().map_err(|_| format!("{}:{}: `{text}` in column `{column}` is no number", self.name, row + 2))
+        text.parse().map_err(|_| BuildError::NoNumber {
+            table: self.name.clone(),
+            line: row + 2,
+            column: column.to_owned(),
+            text: text.to_owned(),
+        })
     }
 }
 
@@ -45,7 +54,7 @@ fn range(text: &str) -> Option<(i16, i16)> {
 }
 
 /// `enum ApiKey`, and one `ApiFacts` for each key. Removed keys are left out.
-pub fn api_keys(table: &Csv) -> Result<String, String> {
+pub fn api_keys(table: &Csv) -> Result<String, BuildError> {
     let mut rows = Vec::new();
     for row in 0..table.rows.len() {
         if table.cell(row, "removed")? == "false" {
@@ -71,7 +80,7 @@ pub fn api_keys(table: &Csv) -> Result<String, String> {
             _ => table.number(row, column),
         };
         let advertised =
-            |column: &str| -> Result<String, String> { Ok(format!("{:?}", range(table.cell(row, column)?))) };
+            |column: &str| -> Result<String, BuildError> { Ok(format!("{:?}", range(table.cell(row, column)?))) };
         let flag = |column: &str| table.cell(row, column);
         let _ = writeln!(variants, "    /// `{name}`, versions {oldest}-{latest}.\n    {name} = {key},");
         let _ = writeln!(from, "            {key} => Self::{name},");
@@ -95,7 +104,7 @@ pub fn api_keys(table: &Csv) -> Result<String, String> {
         "/// What a request asks for.\n#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]\n#[repr(i16)]\npub enum ApiKey {{\n{variants}}}\n\n\
          impl ApiKey {{\n    /// Every key, by number.\n    pub const ALL: &'static [Self] = &[{all}];\n\n\
          /// The key of a number; `None` where Kafka 4.3.1 knows none.\n    pub const fn from_code(code: i16) -> Option<Self> {{\n        Some(match code {{\n{from}            _ => return None,\n        }})\n    }}\n\n\
-         const fn facts(self) -> &'static ApiFacts {{\n        match self {{\n{facts}        }}\n    }}\n}}\n"
+         pub(crate) const fn facts(self) -> &'static ApiFacts {{\n        match self {{\n{facts}        }}\n    }}\n}}\n"
     ))
 }
 
@@ -112,7 +121,7 @@ pub fn any_request(apis: &[&str]) -> String {
 }
 
 /// `enum ErrorCode`.
-pub fn error_codes(table: &Csv) -> Result<String, String> {
+pub fn error_codes(table: &Csv) -> Result<String, BuildError> {
     let mut variants = String::new();
     let mut from = String::new();
     let mut facts = String::new();
@@ -126,7 +135,8 @@ pub fn error_codes(table: &Csv) -> Result<String, String> {
         let _ = write!(all, "Self::{variant}, ");
         let _ = writeln!(
             facts,
-            "            Self::{variant} => ({name:?}, {}, {}, {}),",
+            "            Self::{variant} => ErrorFacts {{ name: {name:?}, retriable: {}, invalid_metadata: {}, \
+             refresh_retriable: {} }},",
             table.cell(row, "retriable")?,
             table.cell(row, "invalid_metadata")?,
             table.cell(row, "refresh_retriable")?,
@@ -137,6 +147,6 @@ pub fn error_codes(table: &Csv) -> Result<String, String> {
          #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]\n#[repr(i16)]\npub enum ErrorCode {{\n{variants}}}\n\n\
          impl ErrorCode {{\n    /// Every code of Kafka 4.3.1.\n    pub const ALL: &'static [Self] = &[{all}];\n\n\
          /// The code of a number; one that Kafka 4.3.1 does not know is `UnknownServerError`, as its clients do.\n    pub const fn from_code(code: i16) -> Self {{\n        match code {{\n{from}            _ => Self::UnknownServerError,\n        }}\n    }}\n\n\
-         const fn facts(self) -> (&'static str, bool, bool, bool) {{\n        match self {{\n{facts}        }}\n    }}\n}}\n"
+         const fn facts(self) -> ErrorFacts {{\n        match self {{\n{facts}        }}\n    }}\n}}\n"
     ))
 }

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 include!(concat!(env!("OUT_DIR"), "/api_keys.rs"));
 
-struct ApiFacts {
+pub(crate) struct ApiFacts {
     name: &'static str,
     oldest: i16,
     /// Below `oldest` where no version is stable.
@@ -17,7 +17,7 @@ struct ApiFacts {
     controller: bool,
     advertised_broker: Option<(i16, i16)>,
     advertised_controller: Option<(i16, i16)>,
-    cluster_action: bool,
+    pub(crate) cluster_action: bool,
     forwardable: bool,
 }
 
@@ -86,11 +86,6 @@ impl ApiKey {
     /// The versions that a controller of Kafka 4.3.1 lists in its response to ApiVersions.
     pub fn advertised_by_controllers(self) -> Option<RangeInclusive<i16>> {
         self.facts().advertised_controller.map(|(first, last)| first..=last)
-    }
-
-    /// Whether only nodes of the cluster may send this request.
-    pub const fn is_cluster_action(self) -> bool {
-        self.facts().cluster_action
     }
 
     /// Whether a broker forwards this request to the controller in an Envelope.

@@ -109,7 +109,9 @@ impl Chunks {
         let mut all: Self = pieces.collect();
         for (part, pieces) in runs {
             all.append(read(&part));
-            pieces.into_iter().for_each(|piece| all.push(piece));
+            for piece in pieces {
+                all.push(piece);
+            }
         }
         all
     }
@@ -197,7 +199,9 @@ impl Chunks {
     /// # Panics
     /// If there are fewer bytes.
     pub fn advance(&mut self, mut n: usize) {
-        while let Some(first) = self.list.front_mut().filter(|_| n > 0) {
+        while n > 0
+            && let Some(first) = self.list.front_mut()
+        {
             if n < first.len() {
                 first.advance(n);
                 self.len -= n;
@@ -238,7 +242,9 @@ impl Chunks {
     pub fn copy_to(&self, out: &mut [u8]) -> usize {
         let mut filled = 0;
         for chunk in self.list.iter() {
-            if let Some(rest) = chunk.get(..out.len()).filter(|_| filled == 0) {
+            if filled == 0
+                && let Some(rest) = chunk.get(..out.len())
+            {
                 // Usually the first piece is enough, and the caller's length is a constant.
                 out.copy_from_slice(rest);
                 return out.len();
@@ -271,7 +277,9 @@ impl Chunks {
     /// A copy of all bytes.
     pub fn to_vec(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(self.len);
-        self.list.iter().for_each(|chunk| out.extend_from_slice(chunk));
+        for chunk in self.list.iter() {
+            out.extend_from_slice(chunk);
+        }
         out
     }
 }
@@ -311,7 +319,9 @@ impl From<Vec<u8>> for Chunks {
 impl FromIterator<Bytes> for Chunks {
     fn from_iter<I: IntoIterator<Item = Bytes>>(pieces: I) -> Self {
         let mut out = Self::new();
-        pieces.into_iter().for_each(|piece| out.push(piece));
+        for piece in pieces {
+            out.push(piece);
+        }
         out
     }
 }
@@ -394,7 +404,8 @@ mod tests {
     proptest! {
         #[test]
         fn a_rope_equals_a_plain_list_of_bytes(steps in steps()) {
-            let (mut rope, mut plain) = (Chunks::new(), Vec::new());
+            let mut rope = Chunks::new();
+            let mut plain = Vec::new();
             for step in steps {
                 let within = |at: usize| at % (plain.len() + 1);
                 match step {
@@ -421,7 +432,8 @@ mod tests {
                         plain.drain(..n);
                     }
                     Step::Slice(a, b) => {
-                        let (a, b) = (within(a), within(b));
+                        let a = within(a);
+                        let b = within(b);
                         let part = rope.slice(a.min(b), a.max(b));
                         prop_assert_eq!(part.to_vec(), &plain[a.min(b)..a.max(b)]);
                     }

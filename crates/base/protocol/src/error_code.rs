@@ -4,6 +4,14 @@ use std::fmt;
 
 include!(concat!(env!("OUT_DIR"), "/error_codes.rs"));
 
+/// A row of the table of error codes.
+struct ErrorFacts {
+    name: &'static str,
+    retriable: bool,
+    invalid_metadata: bool,
+    refresh_retriable: bool,
+}
+
 impl ErrorCode {
     /// Its number on the wire.
     pub const fn code(self) -> i16 {
@@ -12,7 +20,7 @@ impl ErrorCode {
 
     /// Its name, as in `NOT_LEADER_OR_FOLLOWER`.
     pub const fn name(self) -> &'static str {
-        self.facts().0
+        self.facts().name
     }
 
     /// Whether this is `None`: no error.
@@ -22,17 +30,17 @@ impl ErrorCode {
 
     /// Whether the same request may succeed later.
     pub const fn is_retriable(self) -> bool {
-        self.facts().1
+        self.facts().retriable
     }
 
     /// Whether a client should ask for metadata before it tries again.
     pub const fn is_invalid_metadata(self) -> bool {
-        self.facts().2
+        self.facts().invalid_metadata
     }
 
     /// Whether the error is a `RefreshRetriableException` in Kafka: retriable after fresh metadata.
     pub const fn is_refresh_retriable(self) -> bool {
-        self.facts().3
+        self.facts().refresh_retriable
     }
 }
 

@@ -21,6 +21,7 @@ mod message;
 pub mod messages;
 mod metadata_record;
 mod pieces;
+mod released;
 pub mod run_time;
 mod spare;
 mod str;

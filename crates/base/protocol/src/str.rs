@@ -53,7 +53,8 @@ impl Str {
 impl PartialEq for Str {
     #[inline]
     fn eq(&self, other: &Self) -> bool {
-        let (ours, theirs): (&[u8], &[u8]) = (&self.bytes, &other.bytes);
+        let ours: &[u8] = &self.bytes;
+        let theirs: &[u8] = &other.bytes;
         ours.len() == theirs.len() && (ours.as_ptr() == theirs.as_ptr() || ours == theirs)
     }
 }

@@ -12,7 +12,9 @@ use golden::{ToJson, Visitor, unhex};
 use peak_alloc::PeakAlloc;
 use proptest::prelude::*;
 use proptest::sample::Index;
-use protocol::batch::{Batch, BatchBuilder, Codec, EXPANDED_MAX, Rules, single, validate, validate_if_quick};
+use protocol::batch::{
+    Batch, BatchBuilder, Codec, EXPANDED_MAX, QuickCheck, Rules, single, validate, validate_if_quick,
+};
 use protocol::{ApiKey, Bytes, Chunks, Decoder, ErrorCode, Message, Timestamp};
 
 #[global_allocator]
@@ -121,7 +123,9 @@ fn zstd_frames_cannot_demand_huge_windows() {
     let _alone = alone();
     // A window of 4 TiB, and blocks of 128 KiB in four bytes each.
     let mut frame = vec![0x28, 0xb5, 0x2f, 0xfd, 0, 31 << 3 | 7];
-    (0..4_000).for_each(|_| frame.extend([0x02, 0, 0x10, 0]));
+    for _ in 0..4_000 {
+        frame.extend([0x02, 0, 0x10, 0]);
+    }
     let bytes = batch(Codec::Zstd, 1, &[&frame[..], &[0x03, 0, 0x10, 0]].concat());
     let memory = memory_of(|| assert!(!judge(&bytes, &Rules::new(Timestamp(0)))));
     assert!(memory < 1 << 20, "{memory} bytes for {}", bytes.len());
@@ -135,7 +139,9 @@ fn expanding(count: u8, ending: &[u8]) -> Batch {
         // A plain block of 12 bytes: length, attributes, deltas, no key, the length of the value.
         frame.extend([12 << 3, 0, 0, 0x92, 0x80, 0x80, 0x20, 0, 0, 2 * index, 1, 0x80, 0x80, 0x80, 0x20]);
         // Blocks of 128 KiB of zeros, then one more zero for the number of headers.
-        (0..256).for_each(|_| frame.extend([0x02, 0, 0x10, 0]));
+        for _ in 0..256 {
+            frame.extend([0x02, 0, 0x10, 0]);
+        }
         frame.extend([1 << 3, 0, 0, 0]);
     }
     frame.extend(ending);
@@ -156,7 +162,7 @@ fn what_a_leader_accepts_every_reader_reads() {
     assert!(beyond.records().is_err() && beyond.expanded_bound() > EXPANDED_MAX);
     for (walk_records, compression) in [(true, None), (false, None), (true, Some(Codec::Lz4))] {
         let rules = Rules { walk_records, compression, ..Rules::new(Timestamp(0)) };
-        let memory = memory_of(|| assert_eq!(validate_if_quick(&within, &rules), None));
+        let memory = memory_of(|| assert_eq!(validate_if_quick(&within, &rules), QuickCheck::TooSlow));
         assert!(memory < 4 << 20, "{memory} bytes to find that it is not quick");
         let memory = memory_of(|| {
             let taken = validate(&within, &Rules { max_message_bytes: 2 << 20, ..rules }).expect("within the limit");
@@ -208,7 +214,7 @@ fn no_codec_expands_beyond_its_bound() {
         let batch = builder.build().expect("a batch");
         assert!((3 << 20..6 << 20).contains(&batch.expanded_bound()), "{codec}: {}", batch.expanded_bound());
         let rules = Rules { max_message_bytes: i32::MAX, ..Rules::new(Timestamp(0)) };
-        assert_eq!(validate_if_quick(&batch, &rules).is_some(), codec == Codec::None, "{codec}");
+        assert_eq!(validate_if_quick(&batch, &rules) != QuickCheck::TooSlow, codec == Codec::None, "{codec}");
     }
 }
 
@@ -264,9 +270,15 @@ fn hurt(bytes: &mut Vec<u8>, damage: Vec<Damage>) {
     }
 }
 
+struct GoldenRequest {
+    key: ApiKey,
+    version: i16,
+    body: Vec<u8>,
+}
+
 /// Requests of every API and version: those of the golden messages.
-fn requests() -> &'static [(ApiKey, i16, Vec<u8>)] {
-    static REQUESTS: OnceLock<Vec<(ApiKey, i16, Vec<u8>)>> = OnceLock::new();
+fn requests() -> &'static [GoldenRequest] {
+    static REQUESTS: OnceLock<Vec<GoldenRequest>> = OnceLock::new();
     REQUESTS.get_or_init(|| {
         let mut found = Vec::new();
         for key in ApiKey::ALL.iter().copied() {
@@ -276,7 +288,7 @@ fn requests() -> &'static [(ApiKey, i16, Vec<u8>)] {
             }
             for line in golden::objects(&format!("messages/{file}")) {
                 let version = line["version"].as_i64().expect("a version") as i16;
-                found.push((key, version, unhex(line["hex"].as_str().expect("hex"))));
+                found.push(GoldenRequest { key, version, body: unhex(line["hex"].as_str().expect("hex")) });
             }
         }
         assert!(!found.is_empty(), "no request to damage");
@@ -303,7 +315,7 @@ proptest! {
     #[test]
     fn damaged_requests_cannot_exhaust_the_memory(which: Index, damage in damage()) {
         let _alone = alone();
-        let (key, version, body) = which.get(requests());
+        let GoldenRequest { key, version, body } = which.get(requests());
         let mut body = body.clone();
         hurt(&mut body, damage);
         let len = body.len();

@@ -40,6 +40,6 @@ pub use limits::EXPANDED_MAX;
 pub use old::{AnyBatch, AnyBatches, OldBatch, OldHeader};
 pub use plain::{PlainBatch, PlainRecord};
 pub use records::{Record, RecordHeader, Records};
-pub use validate::{Invalid, Rules, single, validate, validate_if_quick};
+pub use validate::{Invalid, QuickCheck, Rules, single, validate, validate_if_quick};
 pub use view::{Batch, Batches};
 pub use walk::{RecordFacts, walk};

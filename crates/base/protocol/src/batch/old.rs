@@ -139,7 +139,9 @@ impl OldBatch {
         let Some(last) = records.last().map(|last| last.offset) else { return Err(bad(0, "there is none")) };
         if header.magic == 1 {
             let from = header.last_offset.0 - last.0;
-            records.iter_mut().for_each(|record| record.offset = record.offset.plus(from));
+            for record in records.iter_mut() {
+                record.offset = record.offset.plus(from);
+            }
         }
         let first = records[0].offset;
         for record in &mut records {

@@ -75,7 +75,9 @@ impl<'a> Rewrite<'a> {
             return Err(error);
         }
         let mut header = BatchHeader { count: records.count, ..records.rewrite.header };
-        if let Some(newest) = records.newest.filter(|_| header.timestamp_type() == TimestampType::CreateTime) {
+        if let Some(newest) = records.newest
+            && header.timestamp_type() == TimestampType::CreateTime
+        {
             header.max_timestamp = newest;
         }
         output.bytes.shrink_to_fit();

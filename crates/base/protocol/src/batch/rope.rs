@@ -25,7 +25,8 @@ impl BufRead for Rope {
         while self.at == self.piece.len()
             && let Some(next) = self.rest.next()
         {
-            (self.piece, self.at) = (next, 0);
+            self.piece = next;
+            self.at = 0;
         }
         Ok(&self.piece[self.at..])
     }

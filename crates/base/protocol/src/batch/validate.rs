@@ -115,13 +115,25 @@ pub fn validate(batch: &Batch, rules: &Rules) -> Result<Batch, Invalid> {
     check_records(batch, rules, limit).unwrap_or_else(|error| Err(unreadable(&error)))
 }
 
-/// Like [`validate`] if that takes a few milliseconds at most; otherwise `None`.
-pub fn validate_if_quick(batch: &Batch, rules: &Rules) -> Option<Result<Batch, Invalid>> {
+/// The answer of [`validate_if_quick`].
+#[derive(PartialEq, Debug)]
+pub enum QuickCheck {
+    /// What [`validate`] answers.
+    Done(Result<Batch, Invalid>),
+    /// Only [`validate`] can tell.
+    TooSlow,
+}
+
+/// Like [`validate`] if that takes a few milliseconds at most.
+pub fn validate_if_quick(batch: &Batch, rules: &Rules) -> QuickCheck {
     if batch.bytes.len() > QUICK_PLAIN {
-        return fits(batch, rules).err().map(Err);
+        return match fits(batch, rules) {
+            Ok(()) => QuickCheck::TooSlow,
+            Err(invalid) => QuickCheck::Done(Err(invalid)),
+        };
     }
     if let Err(invalid) = check_header(batch, rules) {
-        return Some(Err(invalid));
+        return QuickCheck::Done(Err(invalid));
     }
     let limit = match other_codec(batch, rules) {
         Some(_) => QUICK_RECOMPRESSED,
@@ -129,8 +141,9 @@ pub fn validate_if_quick(batch: &Batch, rules: &Rules) -> Option<Result<Batch, I
         None => QUICK_EXPANDED,
     };
     match check_records(batch, rules, limit) {
-        Err(BatchError::TooLarge(_)) => None,
-        checked => Some(checked.unwrap_or_else(|error| Err(unreadable(&error)))),
+        Err(BatchError::TooLarge(_)) => QuickCheck::TooSlow,
+        Err(error) => QuickCheck::Done(Err(unreadable(&error))),
+        Ok(checked) => QuickCheck::Done(checked),
     }
 }
 

@@ -101,7 +101,9 @@ impl Batch {
     pub(super) fn from_parts(mut header: BatchHeader, body: Chunks) -> Self {
         header.length = (HEADER_SIZE - LENGTH_END + body.len()) as i32;
         let mut crc = crc32c::crc32c(&header.to_bytes()[CRC_FROM..]);
-        body.iter().for_each(|piece| crc = crc32c::crc32c_append(crc, piece));
+        for piece in body.iter() {
+            crc = crc32c::crc32c_append(crc, piece);
+        }
         header.crc = crc;
         let mut bytes = Chunks::from(Bytes::copy_from_slice(&header.to_bytes()));
         bytes.append(body);

@@ -31,7 +31,13 @@ impl Header {
         let descriptor = *bytes.get(4)?;
         let is_single_segment = descriptor & 0x20 != 0;
         let from = 5 + usize::from(!is_single_segment) + [0, 1, 2, 4][usize::from(descriptor & 3)];
-        let size = from + [usize::from(is_single_segment), 2, 4, 8][usize::from(descriptor >> 6)];
+        let size_bytes = match descriptor >> 6 {
+            0 => usize::from(is_single_segment),
+            1 => 2,
+            2 => 4,
+            _ => 8,
+        };
+        let size = from + size_bytes;
         let content_size = bytes.get(from..size)?;
         let window = if is_single_segment {
             content_size.iter().rev().fold(0, |size, byte| size << 8 | u64::from(*byte))

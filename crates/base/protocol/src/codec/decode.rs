@@ -79,7 +79,9 @@ impl Decoder {
         let mut out = [0; N];
         let pieces = [&self.front[self.at..]].into_iter().chain(self.rest.iter().map(|piece| &piece[..]));
         let mut from = pieces.flatten();
-        out.iter_mut().zip(&mut from).for_each(|(to, byte)| *to = *byte);
+        for (to, byte) in out.iter_mut().zip(&mut from) {
+            *to = *byte;
+        }
         Some(out)
     }
 

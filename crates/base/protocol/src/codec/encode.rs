@@ -109,7 +109,9 @@ impl Encoder {
 
     /// Adds a rope without copying its large pieces.
     pub fn share_rope(&mut self, rope: Chunks) {
-        rope.into_iter().for_each(|piece| self.share(piece));
+        for piece in rope {
+            self.share(piece);
+        }
     }
 
     /// Sets the field that is written next, for errors.
@@ -263,7 +265,9 @@ impl Encoder {
                 }
                 // Small pieces are shared too: a copy of a batch's own prefix would pin this buffer in the log of the
                 // receiver.
-                value.iter().for_each(|piece| self.push(piece.clone()));
+                for piece in value.iter() {
+                    self.push(piece.clone());
+                }
                 Ok(())
             }
             None => self.null(flexible, false, nullable),

@@ -346,22 +346,27 @@ fn what_kafka_refuses_is_refused_with_kafkas_code() {
     let code = |batch: &Batch, rules: &Rules| validate(batch, rules).map_err(|invalid| invalid.error);
     let body = sample(Codec::None, 2).body().to_vec();
     for codec in CODECS {
-        let good = forged(codec, &body, |header| (header.count, header.last_offset_delta) = (2, 1));
+        let good = forged(codec, &body, |header| {
+            header.count = 2;
+            header.last_offset_delta = 1;
+        });
         assert!(code(&good, &rules).is_ok(), "{codec}");
-        let bad = |change: fn(&mut protocol::batch::BatchHeader)| {
-            code(&forged(codec, &body, change), &rules).expect_err("refused")
+        let bad = |count: i32, last_offset_delta: i32, change: fn(&mut protocol::batch::BatchHeader)| {
+            let batch = forged(codec, &body, |header| {
+                header.count = count;
+                header.last_offset_delta = last_offset_delta;
+                change(header);
+            });
+            code(&batch, &rules).expect_err("refused")
         };
-        assert_eq!(bad(|h| (h.count, h.last_offset_delta, h.base_offset) = (2, 1, Offset(1))), InvalidRecord);
-        assert_eq!(bad(|h| (h.count, h.last_offset_delta) = (3, 2)), InvalidRecord, "{codec}: fewer than said");
-        assert_eq!(bad(|h| (h.count, h.last_offset_delta) = (1, 0)), InvalidRecord, "{codec}: bytes left over");
-        assert_eq!(bad(|h| (h.count, h.last_offset_delta) = (2, 2)), InvalidRecord);
-        assert_eq!(bad(|h| (h.count, h.last_offset_delta) = (0, -1)), InvalidRecord);
-        assert_eq!(bad(|h| (h.count, h.last_offset_delta) = (i32::MAX, i32::MAX - 1)), InvalidRecord, "{codec}");
-        assert_eq!(
-            bad(|h| (h.count, h.last_offset_delta, h.attributes) = (2, 1, h.attributes.with_control(true))),
-            InvalidRecord
-        );
-        assert_eq!(bad(|h| (h.count, h.last_offset_delta, h.producer_id) = (2, 1, 4)), InvalidRecord);
+        assert_eq!(bad(2, 1, |h| h.base_offset = Offset(1)), InvalidRecord);
+        assert_eq!(bad(3, 2, |_| {}), InvalidRecord, "{codec}: fewer than said");
+        assert_eq!(bad(1, 0, |_| {}), InvalidRecord, "{codec}: bytes left over");
+        assert_eq!(bad(2, 2, |_| {}), InvalidRecord);
+        assert_eq!(bad(0, -1, |_| {}), InvalidRecord);
+        assert_eq!(bad(i32::MAX, i32::MAX - 1, |_| {}), InvalidRecord, "{codec}");
+        assert_eq!(bad(2, 1, |h| h.attributes = h.attributes.with_control(true)), InvalidRecord);
+        assert_eq!(bad(2, 1, |h| h.producer_id = 4), InvalidRecord);
         let small = Rules { max_message_bytes: good.bytes.len() as i32 - 1, ..rules };
         assert_eq!(code(&good, &small), Err(MessageTooLarge));
         assert!(code(&good, &Rules { max_message_bytes: good.bytes.len() as i32, ..rules }).is_ok());
@@ -384,7 +389,8 @@ fn what_kafka_refuses_is_refused_with_kafkas_code() {
     // A compressed body that is not valid, with a valid checksum.
     for codec in &CODECS[1..] {
         let plain = forged(Codec::None, &body, |header| {
-            (header.count, header.last_offset_delta) = (2, 1);
+            header.count = 2;
+            header.last_offset_delta = 1;
             header.attributes = Attributes(0).with_codec(*codec);
         });
         assert_eq!(code(&plain, &rules), Err(UnknownServerError), "{codec}");

@@ -13,27 +13,21 @@ use crate::golden;
 struct Vector<'a>(&'a Value);
 
 impl Visitor for Vector<'_> {
-    type Out = Result<(), String>;
+    type Out = ();
 
-    fn visit<M: Message + ToJson + PartialEq + std::fmt::Debug>(self) -> Self::Out {
+    fn visit<M: Message + ToJson + PartialEq + std::fmt::Debug>(self) {
         let vector = self.0;
         let version = vector["version"].as_i64().expect("a version") as i16;
         let bytes = unhex(vector["hex"].as_str().expect("hex"));
         let place = format!("{} v{version} {}#{}", M::NAME, vector["kind"], vector["index"]);
 
         // The bytes are read in one piece, and cut so that values lie across pieces.
-        let message =
-            M::decode_exact(protocol::Chunks::from(bytes.clone()), version).map_err(|error| error.to_string())?;
+        let message = M::decode_exact(protocol::Chunks::from(bytes.clone()), version).expect(&place);
         for size in [1, 3, 7] {
-            let same = M::decode_exact(in_pieces(&bytes, size), version).map_err(|error| error.to_string())?;
-            if same != message {
-                return Err(format!("{place}: pieces of {size} bytes give another message"));
-            }
+            let same = M::decode_exact(in_pieces(&bytes, size), version).expect(&place);
+            assert_eq!(same, message, "{place}: pieces of {size} bytes give another message");
         }
-        let json = message.to_json(version);
-        if json != vector["json"] {
-            return Err(format!("{place}: fields\n  {json}\n  {}", vector["json"]));
-        }
+        assert_eq!(message.to_json(version), vector["json"], "{place}: fields");
         let mut tags = Vec::new();
         message.unknown_tags("$".into(), &mut tags);
         let wanted = vector.get("unknownTags").and_then(Value::as_array).cloned().unwrap_or_default();
@@ -41,16 +35,9 @@ impl Visitor for Vector<'_> {
             list.sort_by_key(|tag| (tag["path"].as_str().map(str::to_owned), tag["tag"].as_u64()));
             list
         };
-        let tags = sorted(tags);
-        let wanted = sorted(wanted);
-        if tags != wanted {
-            return Err(format!("{place}: unknown tagged fields {tags:?}, not {wanted:?}"));
-        }
-        let encoded = message.to_bytes(version).map_err(|error| format!("{place}: {error}"))?;
-        if encoded != bytes {
-            return Err(format!("{place}: bytes\n  {}\n  {}", hex(&encoded), hex(&bytes)));
-        }
-        Ok(())
+        assert_eq!(sorted(tags), sorted(wanted), "{place}: unknown tagged fields");
+        let encoded = message.to_bytes(version).expect(&place);
+        assert!(encoded == bytes, "{place}: bytes\n  {}\n  {}", hex(&encoded), hex(&bytes));
     }
 }
 
@@ -58,13 +45,11 @@ impl Visitor for Vector<'_> {
 fn golden_vectors_decode_and_encode_unchanged() {
     let mut done = BTreeMap::new();
     let mut unknown = BTreeMap::new();
-    let mut wrong = Vec::new();
     for file in golden::names("messages") {
         for vector in golden::objects(&format!("messages/{file}")) {
             let name = vector["message"].as_str().expect("a message").to_owned();
             match golden::with_message(&name, Vector(&vector)) {
-                Some(Ok(())) => *done.entry(name).or_insert(0) += 1,
-                Some(Err(error)) => wrong.push(error),
+                Some(()) => *done.entry(name).or_insert(0) += 1,
                 None => *unknown.entry(name).or_insert(0) += 1,
             }
         }
@@ -77,7 +62,6 @@ fn golden_vectors_decode_and_encode_unchanged() {
         unknown.len(),
         unknown.keys().cloned().collect::<Vec<_>>().join(" ")
     ));
-    assert!(wrong.is_empty(), "{} vectors differ, the first:\n{}", wrong.len(), wrong[..wrong.len().min(5)].join("\n"));
     assert!(total > 0, "no vectors found");
 }
 

@@ -1,14 +1,19 @@
 //! The reader of schema files, which the build script uses, reports each violation of the grammar with file and line.
 
 #[allow(dead_code, reason = "the build script uses all of it")]
+#[path = "../../build/error.rs"]
+mod error;
+#[allow(dead_code, reason = "the build script uses all of it")]
 #[path = "../../build/parse.rs"]
 mod parse;
 
 use std::path::Path;
 
+use error::BuildError;
+
 #[expect(clippy::disallowed_methods, reason = "tests read files")]
-fn read(path: &Path) -> Result<String, String> {
-    std::fs::read_to_string(path).map_err(|error| error.to_string())
+fn read(path: &Path) -> Result<String, BuildError> {
+    std::fs::read_to_string(path).map_err(|error| BuildError::file(path, error))
 }
 
 const GOOD: &str = "\
@@ -65,9 +70,9 @@ fn a_bad_schema_is_an_error_with_file_and_line() {
         assert_ne!(bad, GOOD, "{from}");
         match parse::text("bad", &bad) {
             Ok(_) => panic!("{to}: not refused"),
-            Err(error) => assert_eq!(error, wanted),
+            Err(error) => assert_eq!(error.to_string(), wanted),
         }
     }
     let missing = "message Data1 kind=data valid=0\n  Part Part v=0+\n";
-    assert_eq!(parse::text("bad", missing).expect_err("bad"), "bad:2: no struct `Part` in `Data1`");
+    assert_eq!(parse::text("bad", missing).expect_err("bad").to_string(), "bad:2: no struct `Part` in `Data1`");
 }

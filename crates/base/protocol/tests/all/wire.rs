@@ -11,21 +11,28 @@ use serde_json::Value;
 
 use crate::golden;
 
-/// Reads the body behind a header and writes both again. Returns how many bytes were left over.
+/// Reads the body behind a header and writes both again.
 struct Body<'a> {
     input: &'a mut Decoder,
     version: i16,
     out: Encoder,
 }
 
+/// A frame that was read and written again.
+struct Rewritten {
+    bytes: Vec<u8>,
+    /// The number of bytes that were not read.
+    left: usize,
+}
+
 impl Visitor for Body<'_> {
-    type Out = Result<(Vec<u8>, usize), String>;
+    type Out = Rewritten;
 
     fn visit<M: Message + ToJson + PartialEq + std::fmt::Debug>(self) -> Self::Out {
         let Self { input, version, mut out } = self;
-        let message = M::decode(input, version).map_err(|error| error.to_string())?;
-        message.encode(&mut out, version).map_err(|error| error.to_string())?;
-        Ok((out.finish().to_vec(), input.remaining()))
+        let message = M::decode(input, version).expect(M::NAME);
+        message.encode(&mut out, version).expect(M::NAME);
+        Rewritten { bytes: out.finish().to_vec(), left: input.remaining() }
     }
 }
 
@@ -39,15 +46,14 @@ struct Tally {
 }
 
 impl Tally {
-    fn judge(&mut self, name: String, frame: &[u8], result: Option<Result<(Vec<u8>, usize), String>>) {
+    fn judge(&mut self, name: String, frame: &[u8], result: Option<Rewritten>) {
         match result {
             None => *self.not_generated.entry(name).or_default() += 1,
-            Some(Err(error)) => self.wrong.push(error),
             // librdkafka writes the null array of a Metadata request with more bytes than the version has: the rest
             // must be ignored.
-            Some(Ok((bytes, left))) if left > 0 && frame.starts_with(&bytes) => self.left_over += 1,
-            Some(Ok((bytes, 0))) if bytes == frame => *self.same.entry(name).or_default() += 1,
-            Some(Ok((bytes, left))) => {
+            Some(Rewritten { bytes, left }) if left > 0 && frame.starts_with(&bytes) => self.left_over += 1,
+            Some(Rewritten { bytes, left: 0 }) if bytes == frame => *self.same.entry(name).or_default() += 1,
+            Some(Rewritten { bytes, left }) => {
                 self.wrong.push(format!("{name}, {left} left over:\n  {}\n  {}", hex(&bytes), hex(frame)));
             }
         }
