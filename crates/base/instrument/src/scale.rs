@@ -37,23 +37,49 @@ thread_local! {
     static VALUES: Cell<Values> = const { Cell::new([None; Scale::ALL.len()]) };
 }
 
+/// The property of a scenario that sets a [`Scale`].
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct ScaleProperty {
+    pub scale: Scale,
+    pub name: &'static str,
+    /// The values that it may have.
+    pub range: RangeInclusive<u32>,
+}
+
 impl Scale {
     /// All of them, each with its property in a scenario and its range.
-    pub const ALL: &[(Self, &str, RangeInclusive<u32>)] = &[
-        (Self::PieceBytes, "wavetank.world.piece.bytes", 128..=1 << 30),
-        (Self::TurnItems, "wavetank.world.turn.items", 1..=10_000),
-        (Self::UpkeepMs, "wavetank.world.upkeep.ms", 100..=300_000),
-        (Self::OffsetsRetentionMs, "wavetank.world.offsets.retention.ms", 100..=86_400_000),
-        (Self::ProducerIdsBlock, "wavetank.world.producer.ids.block", 1..=1_000_000),
-        (Self::FirstProducerEpoch, "wavetank.world.first.producer.epoch", 0..=32_766),
-        (Self::UncleanElectionMs, "wavetank.world.unclean.election.ms", 100..=300_000),
-        (Self::ForwardMs, "wavetank.world.forward.ms", 100..=60_000),
-        (Self::SessionPartitions, "wavetank.world.session.partitions", 1..=50_000),
+    pub const ALL: &[ScaleProperty] = &[
+        ScaleProperty { scale: Self::PieceBytes, name: "wavetank.world.piece.bytes", range: 128..=1 << 30 },
+        ScaleProperty { scale: Self::TurnItems, name: "wavetank.world.turn.items", range: 1..=10_000 },
+        ScaleProperty { scale: Self::UpkeepMs, name: "wavetank.world.upkeep.ms", range: 100..=300_000 },
+        ScaleProperty {
+            scale: Self::OffsetsRetentionMs,
+            name: "wavetank.world.offsets.retention.ms",
+            range: 100..=86_400_000,
+        },
+        ScaleProperty {
+            scale: Self::ProducerIdsBlock,
+            name: "wavetank.world.producer.ids.block",
+            range: 1..=1_000_000,
+        },
+        ScaleProperty {
+            scale: Self::FirstProducerEpoch,
+            name: "wavetank.world.first.producer.epoch",
+            range: 0..=32_766,
+        },
+        ScaleProperty {
+            scale: Self::UncleanElectionMs,
+            name: "wavetank.world.unclean.election.ms",
+            range: 100..=300_000,
+        },
+        ScaleProperty { scale: Self::ForwardMs, name: "wavetank.world.forward.ms", range: 100..=60_000 },
+        ScaleProperty { scale: Self::SessionPartitions, name: "wavetank.world.session.partitions", range: 1..=50_000 },
     ];
 
     /// Its property in a scenario.
     pub const fn property(self) -> &'static str {
-        Self::ALL[self as usize].1
+        Self::ALL[self as usize].name
     }
 
     /// The value of this thread's world, if it has one.
@@ -79,7 +105,7 @@ pub struct Scaled(Values);
 impl Scaled {
     /// `value_of` gives the value of each scale that has one.
     pub fn new(value_of: impl Fn(Scale) -> Option<u32>) -> Self {
-        Self(VALUES.replace(std::array::from_fn(|row| value_of(Scale::ALL[row].0))))
+        Self(VALUES.replace(std::array::from_fn(|row| value_of(Scale::ALL[row].scale))))
     }
 }
 
@@ -95,9 +121,9 @@ mod tests {
 
     #[test]
     fn a_value_lowers_its_own_limit_while_it_is_kept() {
-        for (scale, property, _) in Scale::ALL {
+        for ScaleProperty { scale, name: property, .. } in Scale::ALL {
             let scaled = Scaled::new(|other| (other.property() == *property).then_some(200));
-            let limits: Vec<u64> = Scale::ALL.iter().map(|(other, ..)| other.limit(1_000)).collect();
+            let limits: Vec<u64> = Scale::ALL.iter().map(|other| other.scale.limit(1_000)).collect();
             assert_eq!(limits.iter().filter(|limit| **limit == 200).count(), 1);
             assert_eq!((scale.limit(1_000), scale.limit(100)), (200, 100));
             drop(scaled);

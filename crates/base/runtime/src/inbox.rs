@@ -79,7 +79,9 @@ fn take<T>(mut state: MutexGuard<'_, State<T>>) -> Option<T> {
     if !state.senders_waiting.is_empty() {
         let senders = std::mem::take(&mut state.senders_waiting);
         drop(state);
-        senders.into_iter().for_each(Waker::wake);
+        for waker in senders {
+            waker.wake();
+        }
     }
     cause::set(cause);
     Some(message)
@@ -223,6 +225,8 @@ impl<T> Drop for Inbox<T> {
             (std::mem::take(&mut shared.queue), std::mem::take(&mut shared.senders_waiting))
         });
         drop(queue);
-        wakers.into_iter().for_each(Waker::wake);
+        for waker in wakers {
+            waker.wake();
+        }
     }
 }

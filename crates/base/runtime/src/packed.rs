@@ -32,8 +32,10 @@ impl Packed {
     /// `None` unless it takes less than half of the memory.
     pub fn of(bytes: &[u8]) -> Option<Arc<Self>> {
         u32::try_from(bytes.len()).ok()?;
-        let (mut kept, mut gaps) = (Vec::new(), Vec::new());
-        let (mut from, mut at) = (0, 0);
+        let mut kept = Vec::new();
+        let mut gaps = Vec::new();
+        let mut from = 0;
+        let mut at = 0;
         while let Some((seed, rest)) = bytes[at..].split_first_chunk::<WORD>() {
             // No id is so large that it needs the first byte.
             let len = if seed[0] == 0 { generated(u64::from_be_bytes(*seed), rest) } else { 0 };
@@ -68,7 +70,9 @@ impl Packed {
             bytes.extend_from_slice(before);
             let at = bytes.len();
             bytes.resize(at + (gap.len as usize).min((end - at).next_multiple_of(WORD)), 0);
-            bytes[at..].as_chunks_mut().0.iter_mut().for_each(|word| *word = splitmix64(&mut state).to_be_bytes());
+            for word in bytes[at..].as_chunks_mut().0.iter_mut() {
+                *word = splitmix64(&mut state).to_be_bytes();
+            }
         }
         bytes.extend_from_slice(&kept[..end.saturating_sub(bytes.len())]);
         Bytes::from(bytes).slice(wanted.start - start..end)
@@ -102,7 +106,9 @@ mod tests {
         for mut id in 0..5_u64 {
             bytes.extend(&b"head"[..id as usize]);
             bytes.extend(id.to_be_bytes());
-            (0..12).for_each(|_| bytes.extend(splitmix64(&mut id).to_be_bytes()));
+            for _ in 0..12 {
+                bytes.extend(splitmix64(&mut id).to_be_bytes());
+            }
         }
         bytes.pop();
         bytes
@@ -114,7 +120,9 @@ mod tests {
         let packed = Packed::of(&bytes).unwrap();
         assert_eq!(packed.kept.len(), 10 + 5 * WORD + 7);
         for to in 0..=bytes.len() {
-            (0..=to).for_each(|from| assert_eq!(packed.unpack(from..to), bytes[from..to]));
+            for from in 0..=to {
+                assert_eq!(packed.unpack(from..to), bytes[from..to]);
+            }
         }
     }
 

@@ -137,7 +137,9 @@ impl Node {
     pub fn kill(&self) {
         self.state.killed.store(true, Relaxed);
         self.resume();
-        lock(&self.state.tasks).values().for_each(Wake::wake_by_ref);
+        for task in lock(&self.state.tasks).values() {
+            task.wake_by_ref();
+        }
     }
 
     pub fn pause(&self) {
@@ -191,7 +193,9 @@ impl Turn {
     }
 
     fn abort(self: &Arc<Self>) {
-        self.task.iter().for_each(|task| task.aborted.store(true, Relaxed));
+        if let Some(task) = &self.task {
+            task.aborted.store(true, Relaxed);
+        }
         self.wake_by_ref();
     }
 

@@ -17,7 +17,9 @@ use crate::ids::HostId;
 use crate::inner::Inner;
 use crate::net::aim::Swap;
 use crate::net::conn::SocketState;
+use crate::net::force::ForcedResponse;
 use crate::net::ids::{ConnId, PipeId};
+use crate::net::pipe::UnreadMessage;
 
 /// A task or a disk operation that takes so many ns makes its host [`Fact::Busy`].
 const BUSY: u64 = 10_000_000;
@@ -73,22 +75,26 @@ impl Inner {
         let forced = self.force_response(id, written);
         let mut outgoing = *written;
         let mut instead = None;
-        if let Some((request, body, frame)) = &forced {
+        if let Some(ForcedResponse { request, body, frame }) = &forced {
             outgoing.frame = Frame { api: request.frame.api, is_answer: true, bytes: frame.len() };
-            (outgoing.version, outgoing.body) = (request.version, body);
+            outgoing.version = request.version;
+            outgoing.body = body;
             instead = Some(frame.clone());
         }
         let message = self.wire_message(id, &outgoing);
-        if let Some(request) = message.as_ref().filter(|_| !outgoing.frame.is_answer) {
+        if let Some(request) = &message
+            && !outgoing.frame.is_answer
+        {
             instead = self.force_request(id, request, outgoing.expects_response, at);
         }
         let end = at + instead.as_ref().map_or(written.frame.bytes, Bytes::len) as u64;
         if let Some(conn) = self.net.get(id.conn) {
             let pipe = &mut conn.pipes[id.side];
-            let (writer, is_forced) = (pipe.from, instead.is_some());
+            let writer = pipe.from;
+            let is_forced = instead.is_some();
             pipe.swaps.extend(instead.map(|instead| Swap { at, len: written.frame.bytes, instead }));
             if let Some(message) = &message {
-                pipe.unread.push_back((end, Arc::clone(message), is_forced));
+                pipe.unread.push_back(UnreadMessage { end, message: Arc::clone(message), is_forced });
                 self.report_message(writer, Fact::MessageWritten(Arc::clone(message)), is_forced);
             }
         }
@@ -99,7 +105,10 @@ impl Inner {
     /// The message with its route and its request, unless neither a subscriber nor a fault may want it.
     fn wire_message(&mut self, id: PipeId, outgoing: &Outgoing<'_>) -> Option<Arc<WireMessage>> {
         let is_wanted = self.reports_facts || !self.net.aims.is_empty();
-        let conn = self.net.get(id.conn).filter(|_| is_wanted)?;
+        if !is_wanted {
+            return None;
+        }
+        let conn = self.net.get(id.conn)?;
         let mut route = Route::default();
         route.from = Arc::clone(&self.hosts[conn.pipes[id.side].from.index()].name);
         route.to = Arc::clone(&self.hosts[conn.pipes[id.side].to.index()].name);
@@ -134,8 +143,8 @@ impl Inner {
         let Some(conn) = self.net.get(id.conn) else { return };
         conn.pipes[id.side].read += bytes as u64;
         while let Some(pipe) = self.net.get(id.conn).map(|conn| &mut conn.pipes[id.side])
-            && pipe.unread.front().is_some_and(|(end, ..)| *end <= pipe.read)
-            && let Some((_, message, is_forced)) = pipe.unread.pop_front()
+            && pipe.unread.front().is_some_and(|unread| unread.end <= pipe.read)
+            && let Some(UnreadMessage { message, is_forced, .. }) = pipe.unread.pop_front()
         {
             let reader = pipe.to;
             message.read_ns.get_or_init(|| self.now);

@@ -190,7 +190,9 @@ mod tests {
         /// Steps are (what, a number): push, cancel one of the events, move those of a host, or take what is due.
         #[test]
         fn events_come_by_time_and_then_by_number(steps in prop::collection::vec((0..8_u8, 0..200_u64), 0..400)) {
-            let (mut heap, mut plain, mut keys) = (Heap::default(), BTreeMap::new(), Vec::new());
+            let mut heap = Heap::default();
+            let mut plain = BTreeMap::new();
+            let mut keys = Vec::new();
             for (what, number) in steps {
                 match what {
                     0..4 => {

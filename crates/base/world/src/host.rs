@@ -6,10 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::task::Waker;
 
-use runtime::{Completion, DiskResult};
-
 use crate::clock::{ClockSetting, HostClock};
 use crate::disk::device::Device;
+use crate::disk::event::ReadyCompletion;
 use crate::executor::Node;
 use crate::fault::process::CrashPoint;
 use crate::net::ports::HostNet;
@@ -61,7 +60,7 @@ pub(crate) struct HostState {
     /// The effects at which a process of this host is to end.
     pub crash_points: Vec<CrashPoint>,
     /// Completions that wait while the process is paused.
-    pub parked: Vec<(u64, Completion, DiskResult)>,
+    pub parked: Vec<ReadyCompletion>,
 }
 
 pub(crate) struct RunningProcess {

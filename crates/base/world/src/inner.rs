@@ -13,6 +13,7 @@ use runtime::cause::Cause;
 use runtime::observation::ProcessEnd;
 use runtime::{Completion, DiskResult, Observation};
 
+use crate::disk::event::ReadyCompletion;
 use crate::disk::profile::DiskProfile;
 use crate::event::{Event, FactEvent};
 use crate::executor::Node;
@@ -63,7 +64,7 @@ pub struct Counters {
 #[derive(Default)]
 pub(crate) struct Out {
     pub wakes: Vec<(u64, Waker)>,
-    pub completions: Vec<(u64, HostId, u32, Completion, DiskResult)>,
+    pub completions: Vec<ReadyCompletion>,
     pub events: Vec<Event>,
     pub facts: Vec<FactEvent>,
     /// Values that are only dropped.
@@ -247,10 +248,12 @@ impl Inner {
         let why = if let End::Panicked { task, message } = end { format!("{task}: {message}") } else { String::new() };
         let cause = Cause(self.begin(Some(host), Kind::Ended, how as u64));
         self.observe(Some(host), cause, Observation::ProcessEnded { how, why });
-        self.out.garbage.extend(parked.into_iter().map(|(_, done, result)| Garbage::Completion(done, Some(result))));
+        self.out.garbage.extend(parked.into_iter().map(|parked| Garbage::Completion(parked.done, Some(parked.result))));
         self.close_all(host, process.start, machine_stays);
         self.close_files(host);
-        waiters.into_iter().for_each(|waker| self.wake(Some(waker)));
+        for waker in waiters {
+            self.wake(Some(waker));
+        }
         process.node.kill();
         self.out.garbage.push(Garbage::Node(process.node));
     }
@@ -274,9 +277,8 @@ impl Inner {
         let parked = std::mem::take(&mut state.parked);
         let Some(process) = &state.process else { return };
         process.node.resume();
-        let start = process.start;
         self.begin(Some(host), Kind::Resumed, 0);
         self.wake_thread(host);
-        self.out.completions.extend(parked.into_iter().map(|(cause, done, result)| (cause, host, start, done, result)));
+        self.out.completions.extend(parked);
     }
 }

@@ -81,10 +81,7 @@ impl World {
     /// How long each link of limited width has been sending so far, in ns, without the time in which faults slowed it.
     /// The key is sender and receiver.
     pub fn busy_links(&self) -> BTreeMap<(HostId, HostId), u64> {
-        self.with(|inner| {
-            let links = inner.net.links.busy(inner.now);
-            links.map(|(from, to, busy)| ((from, to), busy)).collect()
-        })
+        self.with(|inner| inner.net.links.busy(inner.now).collect())
     }
 
     /// Sets the speed of the disk called `device`.

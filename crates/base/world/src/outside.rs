@@ -46,6 +46,8 @@ impl Inner {
 
     pub fn set_date(&mut self, date_ms: i64) {
         self.epoch_ms = date_ms - (self.now / 1_000_000).cast_signed();
-        self.hosts.iter().for_each(|host| host.clock.epoch_ms.store(self.epoch_ms, Relaxed));
+        for host in &self.hosts {
+            host.clock.epoch_ms.store(self.epoch_ms, Relaxed);
+        }
     }
 }

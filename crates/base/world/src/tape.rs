@@ -61,7 +61,9 @@ mod tests {
     #[test]
     fn a_tape_keeps_the_last_items_before_its_end() {
         let mut tape = Tape::new(3, 6);
-        (1..10).for_each(|at| tape.push(at, at));
+        for at in 1..10 {
+            tape.push(at, at);
+        }
         assert_eq!(tape.take(), [4, 5, 6]);
     }
 }

@@ -170,9 +170,9 @@ mod tests {
         let of = |window: Range<u64>| {
             let mut trace = Trace::new(1);
             trace.window = window;
-            (1..=5).for_each(|at| {
+            for at in 1..=5 {
                 trace.event(at, 0, 1, 0);
-            });
+            }
             trace
         };
         let kept = of(2..4);
@@ -186,9 +186,9 @@ mod tests {
     fn the_hash_sees_order_and_every_field() {
         let of = |events: &[(u64, u32, u8, u64)]| {
             let mut trace = Trace::new(1);
-            events.iter().for_each(|&(at, host, kind, size)| {
+            for &(at, host, kind, size) in events {
                 trace.event(at, host, kind, size);
-            });
+            }
             trace.hash()
         };
         let base = of(&[(1, 2, 3, 4), (5, 6, 7, 8)]);

@@ -17,6 +17,7 @@ use runtime::cause::{self, Cause};
 use runtime::{Observation, lock};
 
 use crate::clock::{ClockSetting, EPOCH_MS, HostClock};
+use crate::disk::event::ReadyCompletion;
 use crate::disk::profile::DiskProfile;
 use crate::event::{Event, FactEvent};
 use crate::executor::{Executor, Node, quietly};
@@ -433,13 +434,15 @@ impl World {
         if !out.facts.is_empty()
             && let Some(subscriber) = &mut *lock(&self.0.fact_subscriber)
         {
-            out.facts.drain(..).for_each(subscriber);
+            for fact in out.facts.drain(..) {
+                subscriber(fact);
+            }
         }
         for (event, waker) in out.wakes.drain(..) {
             cause::set(Cause(event));
             waker.wake();
         }
-        for (event, host, start, done, result) in out.completions.drain(..) {
+        for ReadyCompletion { cause: event, host, start, done, result } in out.completions.drain(..) {
             cause::set(Cause(event));
             if let Err(message) = quietly(|| done(result)) {
                 self.with(|inner| {
@@ -466,13 +469,17 @@ impl World {
             }
         };
         for event in events {
-            subscribers.iter_mut().for_each(|subscriber| subscriber(event));
+            for subscriber in subscribers.iter_mut() {
+                subscriber(event);
+            }
         }
         while self.0.has_later.load(Relaxed) {
             self.0.has_later.store(false, Relaxed);
             let later = std::mem::take(&mut *lock(&self.0.later));
             for event in later {
-                subscribers.iter_mut().for_each(|subscriber| subscriber(&event));
+                for subscriber in subscribers.iter_mut() {
+                    subscriber(&event);
+                }
             }
         }
     }

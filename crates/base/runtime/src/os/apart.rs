@@ -70,7 +70,13 @@ impl Apart {
 fn start_thread() -> mpsc::Sender<Job> {
     let (sender, jobs) = mpsc::channel::<Job>();
     let builder = std::thread::Builder::new().name("wavetank-apart".to_owned());
-    builder.spawn(move || jobs.into_iter().for_each(|job| job())).expect("room for one of a few threads");
+    builder
+        .spawn(move || {
+            for job in jobs {
+                job();
+            }
+        })
+        .expect("room for one of a few threads");
     sender
 }
 

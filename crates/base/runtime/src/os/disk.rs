@@ -136,7 +136,8 @@ impl Shared {
 /// Reads up to `max` bytes from the beginning of a part, for a connection that cannot send from files.
 pub fn read_part(part: &FilePart, max: usize) -> BoxFuture<io::Result<Chunks>> {
     let shared = Arc::clone(&part.file).downcast::<Shared>().expect("a part that this arm's disk gave");
-    let (at, len) = (part.at, part.len.min(max));
+    let at = part.at;
+    let len = part.len.min(max);
     Box::pin(async move {
         let file = Arc::clone(&shared.file);
         let bytes = match read_cached(&file.file, at, len as u64) {

@@ -46,7 +46,8 @@ impl OwnListeners {
         let (_, listener) = all.iter().find(|(at, _)| takes(*at))?;
         let server = Address::new(to.ip().to_canonical().to_string(), to.port());
         let client = Address { port: 0, ..server.clone() };
-        let (requests, responses) = (duplex(WINDOW), duplex(WINDOW));
+        let requests = duplex(WINDOW);
+        let responses = duplex(WINDOW);
         let end = |reads, writes, local: &Address, peer: &Address| Connection {
             reader: ReadHalf(Box::new(Half(reads))),
             writer: WriteHalf(Box::new(Half(writes))),

@@ -71,7 +71,8 @@ mod tests {
         run("", None, |env| async move {
             env.sleep(Duration::from_millis(20)).await;
             let threads = OwnThread::start(&env, "own", 1, 1);
-            let (own, at) = (threads[0].env().clone(), env.mono() + Duration::from_micros(1_500));
+            let own = threads[0].env().clone();
+            let at = env.mono() + Duration::from_micros(1_500);
             let task = threads[0].env().spawn("sleeping", async move {
                 PreciseTimer::new(&own).sleep_until(at).await;
                 (own.mono(), std::thread::current().name().map(str::to_owned))

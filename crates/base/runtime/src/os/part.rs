@@ -21,11 +21,17 @@ pub struct Part(Guard);
 
 /// What the tasks of a part see of it: its state, and that it has changed.
 #[derive(Clone, Debug)]
-pub(super) struct Guard(Arc<(Mutex<State>, Notify)>);
+pub(super) struct Guard(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    state: Mutex<State>,
+    changed: Notify,
+}
 
 impl Part {
     pub(super) fn new() -> (Self, Guard) {
-        let guard = Guard(Arc::new((Mutex::new(State::Running), Notify::new())));
+        let guard = Guard(Arc::new(Shared { state: Mutex::new(State::Running), changed: Notify::new() }));
         (Self(guard.clone()), guard)
     }
 
@@ -35,9 +41,9 @@ impl Part {
     }
 
     fn set(&self, new: State) {
-        let (state, changed) = &*self.0.0;
-        *lock(state) = new;
-        changed.notify_waiters();
+        let Self(Guard(shared)) = self;
+        *lock(&shared.state) = new;
+        shared.changed.notify_waiters();
     }
 }
 
@@ -50,7 +56,7 @@ impl Drop for Part {
 impl Guard {
     /// Polls a task while its part runs.
     pub(super) async fn run(self, mut task: Pin<Box<dyn Future<Output = ()> + Send>>) {
-        let (state, changed) = &*self.0;
+        let Shared { state, changed } = &*self.0;
         loop {
             // It hears of every change from here on.
             let changed = changed.notified();

@@ -188,7 +188,8 @@ impl Process {
     /// A process with the same clock whose tasks run on the caller's runtime. Their panics are those of this one.
     pub(super) fn on_this_runtime(self: Arc<Self>) -> Arc<Self> {
         let new = Arc::into_inner(Self::new(self.root.clone(), None)).expect("nobody else has it");
-        let (guard, routes) = (self.guard.clone(), Arc::clone(&self.routes));
+        let guard = self.guard.clone();
+        let routes = Arc::clone(&self.routes);
         let process = Self { started: self.started, key: self.key, guard, routes, locals: self.locals.clone(), ..new };
         process.on_panic(move |panic| self.panicked(panic.clone()));
         Arc::new(process)

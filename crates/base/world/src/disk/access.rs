@@ -2,15 +2,15 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use protocol::FilePart;
-use runtime::{Chunks, Completion, DiskOp, DiskOutput, Observation, OpenFile, OpenMode, RawDisk, Work, cause::Cause};
+use runtime::{Completion, DiskOp, Observation, OpenFile, RawDisk, Work, cause::Cause};
 
 use crate::disk::device::Device;
-use crate::disk::event::{DiskEvent, Synced};
+use crate::disk::event::{DiskEvent, ReadyCompletion};
 use crate::disk::glob::Glob;
-use crate::disk::handle::SimFile;
+use crate::disk::operation::{HeldFile, Operation, Performed, Touched};
 use crate::disk::part;
 use crate::disk::profile::Cost;
 use crate::heap::Scheduled;
@@ -87,11 +87,6 @@ fn paths(op: &DiskOp) -> [Option<&str>; 2] {
     }
 }
 
-/// Refuses a write to a file that was opened for reading only.
-fn check_writable(file: &SimFile) -> io::Result<()> {
-    if file.writable { Ok(()) } else { Err(io::Error::new(io::ErrorKind::PermissionDenied, "opened read only")) }
-}
-
 impl Inner {
     pub fn device_mut(&mut self, host: HostId, device: &str) -> &mut Device {
         let profile = self.disk_profile;
@@ -106,149 +101,70 @@ impl Inner {
         state.devices.get_mut(device).expect("just made")
     }
 
-    fn submit(
-        &mut self,
-        world: &World,
-        disk: &SimDisk,
-        op: DiskOp,
-        done: Completion,
-    ) -> Option<(OpenFile, Arc<SimFile>)> {
-        let now = self.now;
+    /// Performs an operation and schedules its completion. Returns its file, for the caller to drop.
+    fn submit(&mut self, world: &World, disk: &SimDisk, op: DiskOp, done: Completion) -> Option<HeldFile> {
         self.counters.disk_ops += 1;
+        let Performed { code, cost, result, touched } = self.perform(world, disk, op);
+        let at = self.completion_time(disk, cost, &touched);
+        let Touched { file, syncs, bytes, .. } = touched;
+        self.count_operation(cost, bytes, at);
+
+        let device = self.device_mut(disk.host, &disk.device);
+        let boot = device.boot;
+        if !device.hits.is_empty() {
+            let path = file.as_ref().map_or("the directory", |file| &file.open.path);
+            self.report_hits(disk, path, result.as_ref().err());
+        }
+        self.report_if_busy(disk.host, self.now, at);
+
+        let device = Arc::clone(&disk.device);
+        let event = DiskEvent { host: disk.host, start: disk.start, device, boot, syncs, code, bytes, done, result };
+        self.heap.push(at, Scheduled::Disk(Box::new(event)));
+        file
+    }
+
+    /// Lets an operation change the page cache, under the faults that concern its paths.
+    fn perform(&mut self, world: &World, disk: &SimDisk, op: DiskOp) -> Performed {
+        let now = self.now;
         let is_meant = |files: &Glob| paths(&op).into_iter().flatten().any(|path| files.matches(path));
         let of_files = self.faults.of_files.iter().map(|(fault, files)| (*fault, is_meant(files))).collect();
         let descriptor = if matches!(op, DiskOp::Open { .. }) { self.check_descriptors(disk.host) } else { Ok(()) };
         let packs = self.counters.bytes_written > PACKS_FROM;
-        let write = |device: &mut Device, id: u64, at: u64, data: Chunks| {
-            let end = at + data.len() as u64;
-            let result = device.write(id, at, data);
-            if packs {
-                device.file(id).pack(end);
-            }
-            result
-        };
         let device = self.device_mut(disk.host, &disk.device);
         device.troubles.of_files = of_files;
-        let mut file = None;
-        let mut syncs = None;
-        let mut position = 0;
-        let mut bytes = 0;
-        let open_file = |file: &mut Option<(OpenFile, Arc<SimFile>)>, open: OpenFile| {
-            let sim = SimFile::of(&open);
-            let parts = (sim.file, Arc::clone(&sim));
-            *file = Some((open, sim));
-            parts
-        };
-        let (code, cost, result) = match op {
-            DiskOp::Open { path, mode } => {
-                let result = descriptor.and_then(|()| device.open(now, &path, mode)).map(|id| {
-                    let raw = SimFile {
-                        world: world.clone(),
-                        host: disk.host,
-                        device: Arc::clone(&disk.device),
-                        handles: device.handles,
-                        file: id,
-                        writable: mode != OpenMode::ReadOnly,
-                        cuts: AtomicU64::new(0),
-                    };
-                    DiskOutput::Opened(OpenFile { path: path.into(), raw: Arc::new(raw) })
-                });
-                (1, Cost::Write, result)
-            }
-            DiskOp::Append { file: open, data } => {
-                let (id, sim) = open_file(&mut file, open);
-                let at = device.file(id).len;
-                (position, bytes) = (at, data.len() as u64);
-                (2, Cost::Write, check_writable(&sim).and_then(|()| write(device, id, at, data)))
-            }
-            DiskOp::WriteAt { file: open, at, data } => {
-                let (id, sim) = open_file(&mut file, open);
-                (position, bytes) = (at, data.len() as u64);
-                (3, Cost::Write, check_writable(&sim).and_then(|()| write(device, id, at, data)))
-            }
-            DiskOp::ReadAt { file: open, at, len } => {
-                let (id, _) = open_file(&mut file, open);
-                let result = device.check_faults(Cost::Read).map(|()| {
-                    let chunks = device.file(id).read(at, len);
-                    (position, bytes) = (at, chunks.len() as u64);
-                    DiskOutput::Read(chunks)
-                });
-                (4, Cost::Read, result)
-            }
-            DiskOp::Sync { file: open } => {
-                let (id, _) = open_file(&mut file, open);
-                let ticket = device.next_ticket;
-                device.next_ticket += 1;
-                device.file(id).seal(ticket);
-                let (fate, result) = device.sync();
-                syncs = Some((Synced::File(id, ticket), fate));
-                (5, Cost::Sync, result)
-            }
-            DiskOp::SetLen { file: open, len } => {
-                let (id, sim) = open_file(&mut file, open);
-                let growth = len.saturating_sub(device.file(id).len);
-                let result = check_writable(&sim).and_then(|()| device.check_faults(Cost::Write)).and_then(|()| {
-                    device.check_room(growth)?;
-                    sim.cuts.fetch_add(1, Relaxed);
-                    device.file(id).set_len(len);
-                    Ok(DiskOutput::Done)
-                });
-                (6, Cost::Write, result)
-            }
-            DiskOp::Len { file: open } => {
-                let (id, _) = open_file(&mut file, open);
-                (7, Cost::Read, Ok(DiskOutput::Len(device.file(id).len)))
-            }
-            DiskOp::Rename { from, to } => (8, Cost::Write, device.rename(now, &from, &to).map(|()| DiskOutput::Done)),
-            DiskOp::Remove { path } => (9, Cost::Write, device.remove(now, &path).map(|()| DiskOutput::Done)),
-            DiskOp::CreateDir { path } => (10, Cost::Write, device.create_dir(now, &path).map(|()| DiskOutput::Done)),
-            DiskOp::RemoveDir { path } => (11, Cost::Write, device.remove_dir(now, &path).map(|()| DiskOutput::Done)),
-            DiskOp::List { path } => (12, Cost::Read, device.list(&path)),
-            DiskOp::SyncDir { path } => {
-                let ticket = device.next_ticket;
-                device.next_ticket += 1;
-                let result = device.names.seal(&path, ticket).and_then(|()| {
-                    let (fate, result) = device.sync();
-                    syncs = Some((Synced::Names(ticket), fate));
-                    result
-                });
-                (13, Cost::Sync, result)
-            }
-            DiskOp::Space => (14, Cost::Read, Ok(DiskOutput::Space(device.space()))),
-        };
-        let (time, fault) = device.time(cost);
-        let ends = self.end_of(disk, cost, time, file.as_ref().map(|(_, sim)| sim.file), position..position + bytes);
+        let touched = Touched::default();
+        let operation = Operation { world, host: disk.host, device_name: &disk.device, device, now, packs, touched };
+        operation.perform(op, descriptor)
+    }
+
+    /// When an operation completes: not before the earlier ones on its file, or on the names if it has no file.
+    fn completion_time(&mut self, disk: &SimDisk, cost: Cost, touched: &Touched) -> u64 {
+        let file = touched.file.as_ref().map(|file| file.sim.file);
+        let (time, slowed_by) = self.device_mut(disk.host, &disk.device).time(cost);
+        let ends = self.end_of(disk, cost, time, file, touched.position..touched.position + touched.bytes);
         let device = self.device_mut(disk.host, &disk.device);
-        let last = match &file {
-            Some((_, sim)) => &mut device.file(sim.file).last_done,
+        let last = match file {
+            Some(id) => &mut device.file(id).last_done,
             None => &mut device.names_done,
         };
         let at = ends.max(*last);
         *last = at;
-        let boot = device.boot;
-        let hit = !device.hits.is_empty();
-        if let Some(fault) = fault {
+        if let Some(fault) = slowed_by {
             self.faults.hit(fault);
         }
+        at
+    }
+
+    /// Adds an operation that completes at `at` to the counters of the run.
+    fn count_operation(&mut self, cost: Cost, bytes: u64, at: u64) {
         match cost {
             Cost::Read => self.counters.bytes_read += bytes,
             Cost::Write => self.counters.bytes_written += bytes,
             Cost::Sync => {
                 self.counters.syncs += 1;
-                self.hardware.totals.sync_ns += at - now;
+                self.hardware.totals.sync_ns += at - self.now;
             }
         }
-        if hit {
-            let path = file.as_ref().map_or_else(|| Arc::from("the directory"), |(open, _)| Arc::clone(&open.path));
-            self.report_hits(disk, &path, result.as_ref().err());
-        }
-        self.report_if_busy(disk.host, now, at);
-        let host = disk.host;
-        let start = disk.start;
-        let device = Arc::clone(&disk.device);
-        let event = DiskEvent { host, start, device, boot, syncs, code, bytes, done, result };
-        self.heap.push(at, Scheduled::Disk(Box::new(event)));
-        file
     }
 
     /// When an operation on a range of a file ends. Without a machine it takes `time`.
@@ -318,7 +234,9 @@ impl Inner {
         for device in self.hosts[host.index()].devices.values_mut() {
             hits.append(&mut device.hits);
         }
-        hits.iter().for_each(|fault| self.faults.hit(*fault));
+        for fault in &hits {
+            self.faults.hit(*fault);
+        }
         hits
     }
 
@@ -348,9 +266,9 @@ impl Inner {
         if state.process.as_ref().is_none_or(|process| process.start != start) {
             self.out.garbage.push(Garbage::Completion(done, Some(result)));
         } else if state.paused > 0 {
-            state.parked.push((current, done, result));
+            state.parked.push(ReadyCompletion { cause: current, host, start, done, result });
         } else {
-            self.out.completions.push((current, host, start, done, result));
+            self.out.completions.push(ReadyCompletion { cause: current, host, start, done, result });
         }
     }
 

@@ -36,7 +36,8 @@ impl Extent {
     }
 
     fn slice(&self, from: u64, to: u64) -> Self {
-        let (start, end) = ((from - self.at) as usize, (to - self.at) as usize);
+        let start = (from - self.at) as usize;
+        let end = (to - self.at) as usize;
         let bytes = match &self.bytes {
             Piece::Plain(bytes) => Piece::Plain(bytes.slice(start..end)),
             Piece::Packed(packed, range) => Piece::Packed(Arc::clone(packed), range.start + start..range.start + end),
@@ -62,7 +63,8 @@ impl Extents {
     }
 
     fn put(&mut self, new: Extent) {
-        let (at, end) = (new.at, new.end());
+        let at = new.at;
+        let end = new.end();
         if self.0.last().is_none_or(|last| last.end() <= at) {
             self.0.push(new);
             return;

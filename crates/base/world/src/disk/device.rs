@@ -11,7 +11,7 @@ pub use runtime::Damage;
 use runtime::{DiskOutput, DiskSpace, OpenMode, Packed};
 
 use crate::disk::event::DiskEvent;
-use crate::disk::file::File;
+use crate::disk::file::{DamagedRange, File};
 use crate::disk::names::{Names, Node};
 use crate::disk::profile::{Cost, DiskProfile, SlowDisk};
 use crate::disk::trouble::Troubles;
@@ -102,8 +102,8 @@ impl Device {
     /// Refuses `more` bytes if they do not fit.
     pub fn check_room(&mut self, more: u64) -> io::Result<()> {
         let full = self.troubles.full();
-        let Some(capacity) = self.limit().filter(|_| more > 0) else { return Ok(()) };
-        if self.used() + more <= capacity {
+        let Some(capacity) = self.limit() else { return Ok(()) };
+        if more == 0 || self.used() + more <= capacity {
             return Ok(());
         }
         // Deleted files keep their space until the journal is committed. If space is short, that happens before an
@@ -253,7 +253,8 @@ impl Device {
             );
             let slower = time.max(nanos(absolute)).saturating_mul(u64::from(slow.x));
             if slower > time {
-                (time, slowed_by) = (slower, Some(*fault));
+                time = slower;
+                slowed_by = Some(*fault);
             }
         }
         (time, slowed_by)
@@ -308,13 +309,17 @@ impl Device {
 
     /// The bytes that faults have corrupted and that have not been written again.
     pub fn damage(&self) -> Vec<Damage> {
-        let of =
-            |path: &str, &(from, to, word): &(u64, u64, &'static str)| Damage { path: path.to_owned(), from, to, word };
+        let of = |path: &str, &DamagedRange { from, to, word }: &DamagedRange| Damage {
+            path: path.to_owned(),
+            from,
+            to,
+            word,
+        };
         let corrupted = self.names.files().flat_map(|(path, id)| {
             let damage = self.files.get(&id).map_or(&[][..], |file| &file.damage);
             damage.iter().map(move |damage| of(path, damage))
         });
-        let vanished = self.vanished.iter().map(|(path, word)| of(path, &(0, u64::MAX, word)));
+        let vanished = self.vanished.iter().map(|(path, word)| of(path, &DamagedRange { from: 0, to: u64::MAX, word }));
         corrupted.chain(vanished).collect()
     }
 

@@ -27,6 +27,17 @@ impl std::fmt::Debug for DiskEvent {
     }
 }
 
+/// An operation that has completed, of which its process is yet to hear.
+pub(crate) struct ReadyCompletion {
+    /// The number of the event in which it completed.
+    pub cause: u64,
+    pub host: HostId,
+    /// The number of the process on its host.
+    pub start: u32,
+    pub done: Completion,
+    pub result: DiskResult,
+}
+
 /// What an fsync covers: a file or the names, each with the number of the fsync.
 #[derive(Clone, Copy)]
 pub(crate) enum Synced {

@@ -18,6 +18,15 @@ pub(crate) const PAGE: u64 = 4096;
 const PACKED_MIN: u64 = 64 << 10;
 const PACKED_MAX: u64 = 4 << 20;
 
+/// The damaged bytes `from..to` of a file.
+#[derive(Clone, Copy)]
+pub(crate) struct DamagedRange {
+    pub from: u64,
+    pub to: u64,
+    /// The word of the fault that caused the damage.
+    pub word: &'static str,
+}
+
 #[derive(Default)]
 pub(crate) struct File {
     pub content: Extents,
@@ -29,8 +38,8 @@ pub(crate) struct File {
     pub layers: VecDeque<Layer>,
     /// The pages that a failed fsync dropped and that have not been written again.
     pub lost: Option<Lost>,
-    /// Bytes that differ from what was written and called durable, with the word of the fault that caused it.
-    pub damage: Vec<(u64, u64, &'static str)>,
+    /// Bytes that differ from what was written and called durable.
+    pub damage: Vec<DamagedRange>,
     /// The number of names of this file, of names that a power loss could restore, and of open handles.
     pub names: u32,
     pub pending: u32,
@@ -82,7 +91,7 @@ impl File {
         self.packed = self.packed.min(at);
         // If a process writes back corrupted bytes that it has read, they remain corrupted.
         let kept: Vec<_> =
-            self.damage.iter().filter(|(from, to, _)| self.repeats(at, &data, *from, *to)).copied().collect();
+            self.damage.iter().filter(|range| self.repeats(at, &data, range.from, range.to)).copied().collect();
         let mut place = at;
         for piece in data {
             let len = piece.len() as u64;
@@ -91,8 +100,8 @@ impl File {
         }
         self.len = self.len.max(end);
         self.clear_damage(at, end);
-        for (from, to, word) in kept {
-            self.damage.push((from.max(at), to.min(end), word));
+        for DamagedRange { from, to, word } in kept {
+            self.damage.push(DamagedRange { from: from.max(at), to: to.min(end), word });
         }
     }
 
@@ -265,7 +274,7 @@ impl File {
     /// Marks bytes that a fault has changed on the medium.
     pub fn mark_damaged(&mut self, from: u64, to: u64, word: &'static str) {
         self.clear_damage(from, to);
-        self.damage.push((from, to, word));
+        self.damage.push(DamagedRange { from, to, word });
     }
 
     /// Marks `from..to` as undamaged.
@@ -274,10 +283,10 @@ impl File {
             return;
         }
         let damage = std::mem::take(&mut self.damage);
-        for (start, end, word) in damage {
+        for DamagedRange { from: start, to: end, word } in damage {
             for (start, end) in [(start, end.min(from)), (start.max(to), end)] {
                 if start < end {
-                    self.damage.push((start, end, word));
+                    self.damage.push(DamagedRange { from: start, to: end, word });
                 }
             }
         }

@@ -16,6 +16,7 @@ pub(crate) mod glob;
 mod handle;
 pub(crate) mod loss;
 mod names;
+mod operation;
 pub(crate) mod part;
 mod power;
 pub(crate) mod profile;

@@ -269,7 +269,11 @@ impl Names {
                         numbers.retain(|sealed| *sealed != number);
                     }
                 }
-                None => change.dirs().for_each(|dir| self.no_longer_unsealed(dir, number)),
+                None => {
+                    for dir in change.dirs() {
+                        self.no_longer_unsealed(dir, number);
+                    }
+                }
             }
         }
         files

@@ -54,7 +54,9 @@ impl Device {
             if let Some(mut of_file) = file.power_loss(lose, torn_write, zero_tail.is_some(), rng) {
                 of_file.device = Arc::clone(name);
                 of_file.path = paths.get(id).cloned().unwrap_or_default();
-                self.hits.extend(zero_tail.filter(|_| of_file.zeros > 0));
+                if of_file.zeros > 0 {
+                    self.hits.extend(zero_tail);
+                }
                 losses.push((*id, of_file));
             }
         }

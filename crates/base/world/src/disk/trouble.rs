@@ -159,9 +159,8 @@ impl Troubles {
         short
     }
 
-    /// The fault that misdirects a sector of a write, which of its `sectors` that is, and a random number for the new
-    /// place.
-    pub fn misdirects(&mut self, sectors: u64) -> Option<(FaultId, u64, u64)> {
+    /// Whether a fault misdirects one of the `sectors` of a write.
+    pub fn misdirects(&mut self, sectors: u64) -> Option<Misdirection> {
         let mut astray = None;
         for trouble in &mut self.all {
             if let Harm::Misdirect(which) = trouble.harm
@@ -169,9 +168,19 @@ impl Troubles {
                 && trouble.hits(which)
             {
                 let sector = below(&mut trouble.rng, sectors);
-                astray = astray.or(Some((trouble.fault, sector, rand::Rng::next_u64(&mut trouble.rng))));
+                let place = rand::Rng::next_u64(&mut trouble.rng);
+                astray.get_or_insert(Misdirection { fault: trouble.fault, sector, place });
             }
         }
         astray
     }
+}
+
+/// A sector of a write that goes to another place.
+pub(crate) struct Misdirection {
+    pub fault: FaultId,
+    /// Which of the sectors of the write it is.
+    pub sector: u64,
+    /// A random number for the new place.
+    pub place: u64,
 }

@@ -10,6 +10,7 @@ use crate::disk::device::Device;
 use crate::disk::event::{Fate, Synced};
 use crate::disk::glob::Glob;
 use crate::disk::profile::Cost;
+use crate::disk::trouble::Misdirection;
 use crate::ids::FaultId;
 use crate::streams::{below, strikes};
 
@@ -32,7 +33,7 @@ impl Device {
         let sectors = if end > at { end.div_ceil(SECTOR) - at / SECTOR } else { 0 };
         match self.troubles.misdirects(sectors) {
             None => self.file(id).write(at, data),
-            Some((fault, sector, place)) => {
+            Some(Misdirection { fault, sector, place }) => {
                 let first = (at / SECTOR + sector) * SECTOR;
                 self.astray(fault, id, at, data, (first.max(at), (first + SECTOR).min(end)), place);
             }

@@ -120,7 +120,9 @@ impl Hardware {
     }
 
     pub fn spend(&mut self, nanos: u64) {
-        self.polling.iter_mut().for_each(|polling| polling.spent += nanos);
+        if let Some(polling) = &mut self.polling {
+            polling.spent += nanos;
+        }
     }
 
     /// The CPU time of the present poll so far. What the task does now takes effect that much later.

@@ -41,7 +41,10 @@ impl Quantiles {
             let value = p50 as f64 * libm::pow(p99 as f64 / p50 as f64, part);
             (libm::round(share * f64::from(ALL)) as u32, libm::round(value) as u64)
         };
-        Self::new((-STEPS_TO_END..=STEPS_TO_END).map(point).collect()).filter(|_| p50 > 0)
+        if p50 == 0 {
+            return None;
+        }
+        Self::new((-STEPS_TO_END..=STEPS_TO_END).map(point).collect())
     }
 
     /// The shares in parts per million, and their values.

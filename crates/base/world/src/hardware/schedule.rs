@@ -116,7 +116,8 @@ impl Inner {
         let must_yield = lane.is_some() && now - since >= SLICE && !self.cpu(host).0.waiting.is_empty();
         if is_paused || must_yield || !self.choose_lane(host, since) {
             let (cores, threads) = self.cpu(host);
-            (threads.running, threads.asleep_since) = (threads.running - 1, now);
+            threads.running = threads.running - 1;
+            threads.asleep_since = now;
             match cores.waiting.pop_front() {
                 Some(next) => self.give_core(next, None),
                 None => cores.idle += 1,
@@ -179,7 +180,9 @@ impl Inner {
         if lane.has_ended {
             self.end_lane(id);
         }
-        wakes.into_iter().chain([id]).for_each(|id| self.make_ready(id));
+        for id in wakes.into_iter().chain([id]) {
+            self.make_ready(id);
+        }
     }
 
     /// The task has ended, perhaps within its poll.

@@ -73,7 +73,9 @@ impl Inner {
         pipe.last_arrive = arrive;
         for index in first_new..pipe.flights.len() {
             let flight = &mut pipe.flights[index];
-            (flight.depart, flight.arrive, flight.lost) = (depart, arrive, loss.is_some());
+            flight.depart = depart;
+            flight.arrive = arrive;
+            flight.lost = loss.is_some();
         }
         let first = &mut pipe.flights[first_new];
         for mark in &marks {
@@ -94,7 +96,9 @@ impl Inner {
         }
         let from = pipe.from;
         let to = pipe.to;
-        marks.iter().for_each(|mark| self.struck(mark, from, to));
+        for mark in marks.iter() {
+            self.struck(mark, from, to);
+        }
     }
 
     /// Sends lost data again, all at once, when it is known that they will arrive.
@@ -112,10 +116,13 @@ impl Inner {
         let late = link.late.draw();
         let by = late.map_or(0, |(_, by)| by);
         let arrive = depart.saturating_add(link.draw_latency()).saturating_add(by);
-        (pipe.card_free, pipe.last_arrive) = (depart, arrive);
+        pipe.card_free = depart;
+        pipe.last_arrive = arrive;
         for flight in &mut pipe.flights {
             let arrive = if flight.hold.is_some() { arrive.max(flight.arrive) } else { arrive };
-            (flight.depart, flight.arrive, flight.lost) = (depart, arrive, false);
+            flight.depart = depart;
+            flight.arrive = arrive;
+            flight.lost = false;
         }
         if let Some((fault, _)) = late {
             self.faults.hit(fault);
@@ -194,7 +201,9 @@ impl Inner {
         }
         if self.is_hung(id.conn, 1 - id.side) {
             let hung = self.host(to).net.hung.clone();
-            hung.iter().for_each(|(fault, _)| self.faults.hit(*fault));
+            for (fault, _) in hung.iter() {
+                self.faults.hit(*fault);
+            }
         }
         if self.drops(to, from) {
             self.start_recovery(id, depart);

@@ -15,6 +15,14 @@ use crate::inner::Inner;
 use crate::net::aim::{Blow, Effect, Forced, Mark};
 use crate::net::ids::PipeId;
 
+/// The response that a client reads instead of the one to a stand-in.
+pub(crate) struct ForcedResponse {
+    /// The request that the stand-in stood for.
+    pub request: Arc<WireMessage>,
+    pub body: Chunks,
+    pub frame: Bytes,
+}
+
 impl Inner {
     /// A client will write this request behind `at` bytes. Returns the frame that travels instead, if a fault forces
     /// its response. A request that expects none is lost with its connection, which Kafka closes for an error.
@@ -56,18 +64,18 @@ impl Inner {
         }))
     }
 
-    /// A server will write this response. If that is for a stand-in, returns the request that it stood for, and the
-    /// body and the frame of the forced response.
-    pub fn force_response(&mut self, id: PipeId, response: &Outgoing<'_>) -> Option<(Arc<WireMessage>, Chunks, Bytes)> {
+    /// A server will write this response. If that is for a stand-in, returns the forced response.
+    pub fn force_response(&mut self, id: PipeId, response: &Outgoing<'_>) -> Option<ForcedResponse> {
         let forced = &mut self.net.get(id.conn)?.forced;
         forced.front().filter(|it| response.frame.is_answer && it.request.correlation_id == response.correlation_id)?;
         let Forced { request, fault, error, respond } = forced.pop_front()?;
-        let (api, route) = (request.frame.api, &request.route);
+        let api = request.frame.api;
+        let route = &request.route;
         self.count_strike(fault, format!("{api} request {} -> {} with {error}", route.from, route.to));
         let body = respond(response.body);
         let has_tags = api.response_header_version(request.version) >= 1;
         let frame = frame(has_tags, &body, |header| header.put_i32(request.correlation_id));
-        Some((request, body, frame))
+        Some(ForcedResponse { request, body, frame })
     }
 }
 
@@ -76,6 +84,8 @@ fn frame(has_tags: bool, body: &Chunks, write_header: impl FnOnce(&mut BytesMut)
     let mut rest = BytesMut::new();
     write_header(&mut rest);
     rest.put_bytes(0, has_tags.into());
-    body.iter().for_each(|piece| rest.put_slice(piece));
+    for piece in body.iter() {
+        rest.put_slice(piece);
+    }
     [&(rest.len() as u32).to_be_bytes(), &rest[..]].concat().into()
 }

@@ -49,7 +49,9 @@ impl Inner {
         }
         let refusing = if from == to { Vec::new() } else { self.host(to).net.refusing.clone() };
         if !refusing.is_empty() {
-            refusing.iter().for_each(|fault| self.faults.hit(*fault));
+            for fault in refusing.iter() {
+                self.faults.hit(*fault);
+            }
             let at = self.now + self.latency(to, from);
             self.heap.push(at, Scheduled::ConnectResult(id, ConnectOutcome::Refused));
             return;
@@ -201,7 +203,9 @@ impl Inner {
     pub fn close_listening(&mut self, listening: Listening, machine_stays: bool) {
         self.out.garbage.extend(listening.waker.map(Garbage::Waker));
         if machine_stays {
-            listening.queue.into_iter().for_each(|conn| self.refuse(conn));
+            for conn in listening.queue {
+                self.refuse(conn);
+            }
         }
     }
 }

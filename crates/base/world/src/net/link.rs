@@ -149,13 +149,13 @@ impl Links {
         Self { default, rows: Vec::new(), isolated: Vec::new() }
     }
 
-    /// The links of limited width, with the time that each has been sending so far.
-    pub fn busy(&self, now: u64) -> impl Iterator<Item = (HostId, HostId, u64)> {
+    /// The sender and the receiver of each link of limited width, with the time that each has been sending so far.
+    pub fn busy(&self, now: u64) -> impl Iterator<Item = ((HostId, HostId), u64)> {
         let number = |index: usize| HostId(u32::try_from(index).expect("fewer hosts than that"));
         self.rows.iter().enumerate().flat_map(move |(from, row)| {
             let links = row.iter().enumerate().filter_map(|(to, link)| Some((to, link.as_deref()?)));
             let limited = links.filter(|(_, link)| link.profile.bytes_per_second.is_some());
-            limited.map(move |(to, link)| (number(from), number(to), link.busy(now)))
+            limited.map(move |(to, link)| ((number(from), number(to)), link.busy(now)))
         })
     }
 

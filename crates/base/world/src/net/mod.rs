@@ -13,7 +13,7 @@ pub(crate) mod aim;
 pub(crate) mod conn;
 pub(crate) mod connect;
 mod flow;
-mod force;
+pub(crate) mod force;
 mod handshake;
 mod hold;
 pub(crate) mod ids;

@@ -15,6 +15,14 @@ use crate::heap::Key;
 use crate::ids::HostId;
 use crate::net::aim::{Mark, Swap};
 
+/// A message that has not been read whole.
+pub(crate) struct UnreadMessage {
+    /// The number of bytes of the stream up to its end.
+    pub end: u64,
+    pub message: Arc<WireMessage>,
+    pub is_forced: bool,
+}
+
 /// A piece of data on its way. An empty one is the FIN.
 pub(crate) struct Flight {
     pub bytes: Bytes,
@@ -67,8 +75,8 @@ pub(crate) struct Pipe {
     pub marks: VecDeque<Mark>,
     /// Frames that were announced and not written yet, and do not travel as they are; in order.
     pub swaps: VecDeque<Swap>,
-    /// Messages that have not been read whole, each with the number of bytes up to its end, and whether it is forced.
-    pub unread: VecDeque<(u64, Arc<WireMessage>, bool)>,
+    /// Messages that have not been read whole.
+    pub unread: VecDeque<UnreadMessage>,
     /// The number of bytes that were read.
     pub read: u64,
     pub fin: Fin,

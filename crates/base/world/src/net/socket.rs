@@ -286,7 +286,9 @@ impl Inner {
             _ => [None, None],
         };
         self.silence(PipeId { conn: id, side });
-        wakers.into_iter().for_each(|waker| self.wake(waker));
+        for waker in wakers {
+            self.wake(waker);
+        }
     }
 
     fn release_port(&mut self, id: ConnId, side: usize) {

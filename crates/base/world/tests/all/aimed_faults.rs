@@ -114,7 +114,9 @@ fn other_messages_are_left_alone() {
         assert_eq!(arrivals(&world, &mut pair.far, 2).await, [100 * US, 100 * US]);
         send(&mut pair.far, &[(ApiKey::Fetch, true)]).await;
         assert_eq!(arrivals(&world, &mut pair.near, 1).await, [100 * US]);
-        ids.iter().for_each(|(what, id)| assert_eq!(world.fault(*id).hits, 0, "{what}"));
+        for (what, id) in ids.iter() {
+            assert_eq!(world.fault(*id).hits, 0, "{what}");
+        }
         let all = Messages { link: Link::between(a, b), answers: false, kinds: kind(None, Some(9092)), nth: None };
         let fault = world.apply(NetworkFault::LostMessage(all));
         send(&mut pair.near, &[PRODUCE]).await;

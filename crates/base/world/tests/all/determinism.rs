@@ -52,7 +52,9 @@ fn run(seed: u64) -> (TraceHash, u64) {
             let env = world.start(hosts[index]);
             env.spawn_detached("node", node(env.clone(), [names[(index + 1) % 3], names[(index + 2) % 3]]));
         };
-        (0..3).for_each(start);
+        for index in 0..3 {
+            start(index);
+        }
         world.sleep(Duration::from_secs(2)).await;
         if seed % 2 == 1 {
             let cut = world.apply(NetworkFault::Cut(Link::one_way(hosts[0], hosts[1])));

@@ -96,7 +96,9 @@ fn a_task_uses_one_core_and_a_process_that_stops_leaves_its_core_to_others() {
         assert_share(1.0).await;
         world.resume(b);
         assert_share(2.0 / 3.0).await;
-        [b, c].into_iter().for_each(|host| world.stop(host, Stop::Kill));
+        for host in [b, c] {
+            world.stop(host, Stop::Kill);
+        }
         assert_share(1.0).await;
     });
 }
@@ -190,7 +192,9 @@ fn a_process_pauses_by_its_cpu_time_and_leaves_the_core_to_others() {
         // Each uses 10 s of CPU time, in turns.
         for _ in 0..10_000 {
             for (env, late) in envs.iter().zip(&late) {
-                let (own, late, due) = (env.clone(), Arc::clone(late), env.mono());
+                let own = env.clone();
+                let late = Arc::clone(late);
+                let due = env.mono();
                 env.spawn_detached("job", async move {
                     late.fetch_add(u64::from(own.mono().0 - due.0 > 20 * MS), Relaxed);
                     own.charge(MS);

@@ -87,7 +87,9 @@ impl Inner {
             device.begin(id, &fault, rng);
         }
         let cause = Cause(self.current);
-        rotten.iter().for_each(|_| self.faults.hit(id));
+        for _ in rotten.iter() {
+            self.faults.hit(id);
+        }
         rotten.dedup();
         for path in rotten {
             self.report_damage(host, cause, fault.word(), path);

@@ -45,7 +45,11 @@ impl World {
 
     /// Counts effects of a fault that code outside the world carries out.
     pub fn count_hits(&self, id: FaultId, hits: u64) {
-        self.with(|inner| (0..hits).for_each(|_| inner.faults.hit(id)));
+        self.with(|inner| {
+            for _ in 0..hits {
+                inner.faults.hit(id);
+            }
+        });
     }
 
     /// What became of one fault.

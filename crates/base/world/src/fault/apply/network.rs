@@ -99,7 +99,9 @@ impl Inner {
                         self.reset_where(|a, b| pairs.contains(&(a, b)))
                     }
                 };
-                (0..count).for_each(|_| self.faults.hit(id));
+                for _ in 0..count {
+                    self.faults.hit(id);
+                }
             }
             NetworkFault::RefuseConnections(host) => self.host_mut(host).net.refusing.push(id),
             NetworkFault::Hang(host) => {

@@ -89,14 +89,18 @@ impl Inner {
             self.faults.hit(id);
         }
         self.end(host, End::Killed, true);
-        self.host_mut(host).devices.values_mut().for_each(Device::wipe);
+        for device in self.host_mut(host).devices.values_mut() {
+            device.wipe();
+        }
         let cause = Cause(self.begin(Some(host), Kind::Wiped, 0));
         self.observe(Some(host), cause, Observation::DiskReplaced);
     }
 
     fn copy_disks(&mut self, id: FaultId, of: HostId, on: HostId) {
         assert!(self.host(on).process.is_none(), "a process runs on {}", self.host(on).name);
-        self.host_mut(on).devices.values_mut().for_each(Device::wipe);
+        for device in self.host_mut(on).devices.values_mut() {
+            device.wipe();
+        }
         let read =
             |(name, device): (&Arc<str>, &Device)| (Arc::clone(name), device.contents(|_| true), device.damage());
         let disks: Vec<_> = self.host(of).devices.iter().map(read).collect();
@@ -105,7 +109,9 @@ impl Inner {
             let profile = self.host(of).devices[&name].profile;
             let device = self.device_mut(on, &name);
             device.profile = profile;
-            files.into_iter().for_each(|(path, content)| device.put(now, &path, content));
+            for (path, content) in files {
+                device.put(now, &path, content);
+            }
             device.copy_damage(damage);
         }
         self.faults.hit(id);

@@ -104,7 +104,8 @@ wired! {
         assert_eq!(error.kind(), ErrorKind::TimedOut);
         // The attempt takes as long as SYNs with back-off would, although Linux sends the first ones a second apart
         // since 6.5.
-        let (took, expected) = (since(&wire.a, start), 1_000 * MS * ((2 << SYN_RETRIES) - 1));
+        let took = since(&wire.a, start);
+        let expected = 1_000 * MS * ((2 << SYN_RETRIES) - 1);
         assert!(took >= expected && took < expected + 1_000 * MS, "{took:?}");
         assert!(wire.world().is_none() || took == expected, "{took:?}");
     }
@@ -113,7 +114,8 @@ wired! {
         let mut doorman = wire.listen().await;
         wire.cut(Way::There);
         let connecting = wire.a.spawn("connect", {
-            let (env, address) = (wire.a.clone(), doorman.address.clone());
+            let env = wire.a.clone();
+            let address = doorman.address.clone();
             async move { env.connect(address).await }
         });
         wire.a.sleep(500 * MS).await;
@@ -144,7 +146,8 @@ wired! {
         // Linux accepts one connection more than the backlog.
         assert_eq!(kept.len(), BACKLOG + 1);
         let waiting = wire.a.spawn("connect", {
-            let (env, address) = (wire.a.clone(), doorman.address.clone());
+            let env = wire.a.clone();
+            let address = doorman.address.clone();
             async move { env.connect(address).await }
         });
         wire.a.sleep(100 * MS).await;

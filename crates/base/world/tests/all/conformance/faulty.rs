@@ -15,7 +15,7 @@ const SMALL: usize = 1 << 20;
 /// Why no file system can be mounted here; `None` if it is possible.
 pub fn missing() -> Option<String> {
     let root = tempfile::tempdir().expect("a temporary directory");
-    Mounted::new(root.path().join("probe"), SMALL).err()
+    Mounted::new(root.path().join("probe"), SMALL).err().map(|error| error.to_string())
 }
 
 /// A disk of [`SMALL`] bytes; `None` if there cannot be one here.

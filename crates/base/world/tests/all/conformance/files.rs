@@ -313,7 +313,8 @@ both! {
     }
 
     async fn two_disks_are_two(arm) {
-        let (one, two) = (arm.a.disk("one"), arm.a.disk("two"));
+        let one = arm.a.disk("one");
+        let two = arm.a.disk("two");
         one.open("a", OpenMode::Create).await.unwrap();
         assert_eq!(two.list("").await.unwrap(), []);
         assert_eq!(arm.a.disk("one").list("").await.unwrap().len(), 1);

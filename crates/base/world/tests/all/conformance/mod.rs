@@ -6,6 +6,7 @@
 //! faults, power losses, exact times. `docs/world.md` lists all behaviours, and [`table`] compares it with the tests.
 
 mod arm;
+mod command;
 mod degraded;
 mod faulty;
 mod files;

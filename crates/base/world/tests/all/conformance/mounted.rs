@@ -3,19 +3,17 @@
 use std::path::PathBuf;
 use std::process::Command;
 
+use super::command::{CommandError, execute};
+
 /// A mounted file system of a given size. It is unmounted when this is dropped.
 pub struct Mounted(PathBuf);
 
 impl Mounted {
-    pub fn new(at: PathBuf, bytes: usize) -> Result<Self, String> {
+    pub fn new(at: PathBuf, bytes: usize) -> Result<Self, CommandError> {
         std::fs::create_dir_all(&at).expect("a directory");
         let size = format!("size={bytes}");
-        let output = Command::new("mount").args(["-t", "tmpfs", "-o", &size, "wavetank"]).arg(&at).output();
-        match output {
-            Ok(output) if output.status.success() => Ok(Self(at)),
-            Ok(output) => Err(format!("mount: {}", String::from_utf8_lossy(&output.stderr).trim())),
-            Err(error) => Err(format!("mount: {error}")),
-        }
+        execute("mount", Command::new("mount").args(["-t", "tmpfs", "-o", &size, "wavetank"]).arg(&at))?;
+        Ok(Self(at))
     }
 }
 

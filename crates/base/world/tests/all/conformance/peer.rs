@@ -117,7 +117,9 @@ impl Peer {
     pub fn go_on(&self) {
         match &self.kind {
             Kind::World { world, stops, .. } => {
-                stops.lock().expect("one thread").drain(..).for_each(|stop| world.heal(stop));
+                for stop in stops.lock().expect("one thread").drain(..) {
+                    world.heal(stop);
+                }
             }
             Kind::Os { .. } => self.signal("-CONT"),
         }

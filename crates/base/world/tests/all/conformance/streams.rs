@@ -79,7 +79,8 @@ both! {
     }
 
     async fn listeners_without_a_port_get_different_ones(arm) {
-        let (one, two) = (arm.listen().await, arm.listen().await);
+        let one = arm.listen().await;
+        let two = arm.listen().await;
         assert!(one.local().port != 0 && two.local().port != 0);
         assert_ne!(one.local().port, two.local().port);
     }
@@ -162,7 +163,8 @@ both! {
                 read.join().await.unwrap()
             }
         };
-        let (one, two) = (run(&arm.a, client), run(&arm.b, server));
+        let one = run(&arm.a, client);
+        let two = run(&arm.b, server);
         assert!(one.await == pattern(0, total) && two.await == pattern(0, total));
     }
 
@@ -336,7 +338,8 @@ both! {
         let mut listener = arm.listen().await;
         let one = arm.a.connect(arm.at(&listener)).await.unwrap();
         let mut two = arm.a.connect(arm.at(&listener)).await.unwrap();
-        let (mut first, mut second) = (listener.accept().await.unwrap(), listener.accept().await.unwrap());
+        let mut first = listener.accept().await.unwrap();
+        let mut second = listener.accept().await.unwrap();
         drop(one);
         assert_eq!(read_to_end(&mut first.reader).await, b"");
         two.writer.write_chunks(text("here")).await.unwrap();
@@ -362,7 +365,8 @@ both! {
         });
         let clients: Vec<_> = (0..100_usize)
             .map(|index| {
-                let (env, address) = (arm.a.clone(), address.clone());
+                let env = arm.a.clone();
+                let address = address.clone();
                 arm.a.spawn("client", async move {
                     let mut client = env.connect(address).await.unwrap();
                     client.writer.write_chunks(pattern(index * 1_000, 1_000).into()).await.unwrap();

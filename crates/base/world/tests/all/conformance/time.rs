@@ -45,7 +45,8 @@ both! {
         let start = arm.a.now().mono;
         let tasks: Vec<_> = [30, 10, 50, 20, 40]
             .map(|ms| {
-                let (env, ended) = (arm.a.clone(), Arc::clone(&ended));
+                let env = arm.a.clone();
+                let ended = Arc::clone(&ended);
                 arm.a.spawn("sleeper", async move {
                     env.sleep_until(start + MS * ms).await;
                     ended.lock().unwrap().push((env.now().mono, ms));
@@ -187,8 +188,10 @@ both! {
     }
 
     async fn a_task_aborted_at_once_never_runs(arm) {
-        let (ran, dropped) = (counter(), counter());
-        let (guard, seen) = (Counts(Arc::clone(&dropped)), Arc::clone(&ran));
+        let ran = counter();
+        let dropped = counter();
+        let guard = Counts(Arc::clone(&dropped));
+        let seen = Arc::clone(&ran);
         let env = arm.a.clone();
         let task = arm.a.spawn("task", async move {
             let _guard = guard;
@@ -253,7 +256,8 @@ both! {
     async fn many_senders_lose_nothing(arm) {
         let (post, mut inbox) = inbox(8);
         for sender in 0..20_u32 {
-            let (post, env) = (post.clone(), arm.a.clone());
+            let post = post.clone();
+            let env = arm.a.clone();
             arm.a.spawn_detached("sender", async move {
                 for message in 0..100_u32 {
                     post.send((sender, message)).await.unwrap();
@@ -273,7 +277,8 @@ both! {
     }
 
     async fn a_task_that_wakes_itself_lets_others_run(arm) {
-        let (done, seen) = (counter(), counter());
+        let done = counter();
+        let seen = counter();
         let other = Arc::clone(&done);
         arm.a.spawn_detached("other", async move {
             other.fetch_add(1, Ordering::SeqCst);

@@ -17,6 +17,8 @@ use std::time::Duration;
 use runtime::{Address, Connection, Env, Inbox, Post, inbox, os};
 use world::{Config, End, FaultId, HostId, Link, LinkProfile, NetworkFault, Stop, TcpProfile, World};
 
+use super::command::{CommandError, execute};
+
 pub const RETRIES: u32 = 3;
 pub const SYN_RETRIES: u32 = 1;
 pub const BACKLOG: usize = 4;
@@ -124,7 +126,9 @@ impl Wire {
     pub fn heal(&self) {
         match &self.kind {
             Kind::World { world, faults, .. } => {
-                faults.lock().expect("one thread").drain(..).for_each(|fault| world.heal(fault));
+                for fault in faults.lock().expect("one thread").drain(..) {
+                    world.heal(fault);
+                }
             }
             Kind::Os(spaces) => spaces.neighbours(true, true, ""),
         }
@@ -184,7 +188,7 @@ struct Namespaces {
 }
 
 impl Namespaces {
-    fn new() -> Result<Self, String> {
+    fn new() -> Result<Self, CommandError> {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let number = COUNT.fetch_add(1, Ordering::Relaxed);
         let names = ["a", "b"].map(|side| format!("wavetank-{}-{number}-{side}", std::process::id()));
@@ -221,7 +225,7 @@ impl Namespaces {
         run(&format!("ip {}", arguments.join(" "))).expect("it was allowed before");
     }
 
-    fn tc(&self, discipline: &str) -> Result<(), String> {
+    fn tc(&self, discipline: &str) -> Result<(), CommandError> {
         run(&format!("ip netns exec {} tc qdisc replace dev v0 root {discipline}", self.names[0]))
     }
 
@@ -247,25 +251,22 @@ impl Drop for Namespaces {
 }
 
 /// Runs a command whose words are separated by spaces. In the last word, `|` stands for a space.
-fn run(command: &str) -> Result<(), String> {
+fn run(command: &str) -> Result<(), CommandError> {
     let mut words = command.split(' ').map(|word| word.replace('|', " "));
     let program = words.next().expect("a program");
-    let output = Command::new(program).args(words).output().map_err(|error| format!("{command}: {error}"))?;
-    if output.status.success() {
-        return Ok(());
-    }
-    Err(format!("{command}: {}", String::from_utf8_lossy(&output.stderr).trim()))
+    execute(command, Command::new(program).args(words))
 }
 
 /// Why the machine lacks what a test needs; `None` if it has it.
 pub fn missing(need: Need) -> Option<String> {
     static CABLE: OnceLock<Option<String>> = OnceLock::new();
     static NETEM: OnceLock<Option<String>> = OnceLock::new();
-    let cable = CABLE.get_or_init(|| Namespaces::new().err());
+    let cable = CABLE.get_or_init(|| Namespaces::new().err().map(|error| error.to_string()));
     if need == Need::Cable || cable.is_some() {
         return cable.clone();
     }
-    let probe = || Namespaces::new().and_then(|spaces| spaces.tc("netem delay 1ms")).err();
+    let probe =
+        || Namespaces::new().and_then(|spaces| spaces.tc("netem delay 1ms")).err().map(|error| error.to_string());
     NETEM.get_or_init(probe).clone()
 }
 
