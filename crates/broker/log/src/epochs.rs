@@ -234,7 +234,9 @@ mod tests {
         /// The log is written record by record. The cache gives the same responses as a scan of all records.
         #[test]
         fn answers_are_those_of_a_scan(steps in prop::collection::vec((0..3u8, 0..6usize), 1..40), ask in 0..40i32) {
-            let (mut cache, mut model, mut epoch) = (LeaderEpochCache::new(), Model::default(), 0);
+            let mut cache = LeaderEpochCache::new();
+            let mut model = Model::default();
+            let mut epoch = 0;
             for (what, n) in steps {
                 match what {
                     0 => {

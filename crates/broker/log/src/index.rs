@@ -190,26 +190,36 @@ mod tests {
         assert_eq!(index.entries().len(), 2);
     }
 
+    /// A batch as a scan of the segment finds it.
+    #[derive(Debug)]
+    struct Scanned {
+        first: i64,
+        last: i64,
+        position: u64,
+    }
+
     proptest! {
         #[test]
         fn a_lookup_finds_what_a_scan_finds(
             base in 0..1000i64, batches in prop::collection::vec((1..5i64, 61..400u32), 1..60), interval in 0..1500u32, cut in 0..60usize,
         ) {
             let mut index = OffsetIndex::new(Offset(base));
-            let (mut end, mut position, mut scan) = (base, 0u64, Vec::new());
+            let mut end = base;
+            let mut position = 0u64;
+            let mut scan = Vec::new();
             for (records, size) in &batches {
                 let last = end + records - 1;
                 index.note(Offset(last), position, *size, interval);
-                scan.push((end, last, position));
+                scan.push(Scanned { first: end, last, position });
                 position += u64::from(*size);
                 end = last + 1;
             }
-            let check = |index: &OffsetIndex, scan: &[(i64, i64, u64)]| {
-                for (first, last, at) in scan {
+            let check = |index: &OffsetIndex, scan: &[Scanned]| {
+                for Scanned { first, last, position: at } in scan {
                     for offset in *first..=*last {
                         let (from, to) = index.lookup(Offset(offset));
                         prop_assert!(from <= *at, "offset {offset} lies at {at}, lookup says {from}");
-                        prop_assert!(scan.iter().any(|batch| batch.2 == from), "{from} begins a batch");
+                        prop_assert!(scan.iter().any(|batch| batch.position == from), "{from} begins a batch");
                         prop_assert!(to.is_none_or(|to| to >= *at), "offset {offset} lies at {at}, bound {to:?}");
                         prop_assert!(to.is_none_or(|to| to - from <= u64::from(interval) + 2 * 400), "{from} to {to:?}");
                     }
@@ -220,7 +230,7 @@ mod tests {
             let read = OffsetIndex::parse(Offset(base), &index.print()).0;
             prop_assert_eq!(read.entries(), index.entries());
             let cut = cut.min(scan.len() - 1);
-            index.truncate(scan[cut].2);
+            index.truncate(scan[cut].position);
             check(&index, &scan[..cut])?;
         }
 

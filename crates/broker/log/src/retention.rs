@@ -99,7 +99,7 @@ mod tests {
     }
 
     fn start(segments: &[SegmentFacts], retention: Retention, high_watermark: i64) -> Option<i64> {
-        expired(segments, retention, Offset(0), Offset(high_watermark), NOW).map(|found| found.0.0)
+        expired(segments, retention, Offset(0), Offset(high_watermark), NOW).map(|(start, _)| start.0)
     }
 
     #[test]
@@ -123,7 +123,8 @@ mod tests {
     #[test]
     fn an_empty_segment_among_others_goes_with_them() {
         let mut logs = segments(&[900, 0, 900, 0]);
-        (logs[1].size, logs[1].newest) = (0, Timestamp(i64::MIN));
+        logs[1].size = 0;
+        logs[1].newest = Timestamp(i64::MIN);
         assert_eq!(start(&logs, Retention { ms: 800, ..KEEP }, 40), Some(30));
     }
 

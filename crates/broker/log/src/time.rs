@@ -227,29 +227,41 @@ mod tests {
         assert!(!index.is_full(36));
     }
 
+    /// A batch as a scan of the segment finds it.
+    #[derive(Debug)]
+    struct Scanned {
+        first: i64,
+        last: i64,
+        newest: i64,
+    }
+
     proptest! {
         #[test]
         fn a_lookup_by_time_never_skips_a_match(
             base in 0..1000i64, batches in prop::collection::vec((1..5i64, -1..60i64, 61..400u32), 1..60), interval in 0..1500u32, cut in 0..60usize,
         ) {
-            let (mut offsets, mut index) = (OffsetIndex::new(Offset(base)), TimeIndex::new(Offset(base)));
-            let (mut end, mut position, mut scan) = (base, 0, Vec::new());
+            let mut offsets = OffsetIndex::new(Offset(base));
+            let mut index = TimeIndex::new(Offset(base));
+            let mut end = base;
+            let mut position = 0;
+            let mut scan = Vec::new();
             for (records, newest, size) in &batches {
                 let last = end + records - 1;
                 let due = offsets.note(Offset(last), position, *size, interval);
                 index.note(Offset(last), Timestamp(*newest), due);
-                scan.push((end, last, *newest));
+                scan.push(Scanned { first: end, last, newest: *newest });
                 position += u64::from(*size);
                 end = last + 1;
             }
-            let check = |index: &TimeIndex, scan: &[(i64, i64, i64)]| {
-                let newest = scan.iter().map(|batch| batch.2).max().filter(|newest| *newest >= 0);
-                let first = newest.and_then(|newest| scan.iter().find(|batch| batch.2 == newest));
-                prop_assert_eq!(index.largest().map(|entry| (entry.timestamp.0, entry.offset.0)), first.map(|batch| (batch.2, batch.1)));
+            let check = |index: &TimeIndex, scan: &[Scanned]| {
+                let newest = scan.iter().map(|batch| batch.newest).max().filter(|newest| *newest >= 0);
+                let first = newest.and_then(|newest| scan.iter().find(|batch| batch.newest == newest));
+                let largest = index.largest().map(|entry| (entry.timestamp.0, entry.offset.0));
+                prop_assert_eq!(largest, first.map(|batch| (batch.newest, batch.last)));
                 for time in 0..60 {
                     let from = index.lookup(Timestamp(time)).0;
-                    let found = scan.iter().find(|batch| batch.2 >= time);
-                    prop_assert!(found.is_none_or(|batch| from <= batch.1), "{time}: {from}, first is {found:?}");
+                    let found = scan.iter().find(|batch| batch.newest >= time);
+                    prop_assert!(found.is_none_or(|batch| from <= batch.last), "{time}: {from}, first is {found:?}");
                 }
                 Ok(())
             };
@@ -259,12 +271,12 @@ mod tests {
             let (read, tail) = TimeIndex::parse(Offset(base), &finished.print());
             prop_assert_eq!((&read, tail), (&finished, IndexTail::None));
             let cut = cut.min(scan.len() - 1);
-            let at = Offset(scan[cut].0);
+            let at = Offset(scan[cut].first);
             let expected = index.uncertain_from(at);
             let from = index.truncate(at);
             prop_assert_eq!(from, expected);
             if let Some(from) = from {
-                for (_, last, newest) in scan[..cut].iter().filter(|batch| batch.1 >= from.0) {
+                for Scanned { last, newest, .. } in scan[..cut].iter().filter(|batch| batch.last >= from.0) {
                     index.note(Offset(*last), Timestamp(*newest), false);
                 }
             }

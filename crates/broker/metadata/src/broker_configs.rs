@@ -1,13 +1,13 @@
 //! The properties of a broker in Kafka 4.3.1: name, type, default, range, and how they can be changed.
 //!
 //! The table is `broker_configs.csv` beside this file, with one property in each line, as Kafka's own `KafkaConfig`
-//! prints it. [`broker_config`] finds a property, and [`BrokerConfig::check`] checks the form of a value. The table
+//! prints it. [`broker_config`] finds a property, and [`BrokerConfig::validate`] checks the form of a value. The table
 //! does not say which properties this broker uses.
 
 use std::sync::LazyLock;
 
 pub use crate::config_value::ConfigType;
-use crate::config_value::{Read, read};
+use crate::config_value::{Read, ValueError, read};
 
 /// How a property can be changed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -62,51 +62,49 @@ const LEAST: &[(&str, i64)] = &[
 
 impl BrokerConfig {
     /// Checks that a value has the form of this property, and otherwise says what is wrong.
-    pub fn check(&self, value: &str) -> Result<(), String> {
+    pub fn validate(&self, value: &str) -> Result<(), ValueError> {
         match read(self.kind, value)? {
             Read::Boolean(_) => Ok(()),
             Read::Whole(0) if self.name.starts_with("log.retention.") && self.name != "log.retention.bytes" => {
-                Err("must be at least 1, or -1 for no limit".to_owned())
+                Err(ValueError::ZeroRetention)
             }
             Read::Whole(number) => match LEAST.iter().find(|(name, _)| *name == self.name) {
-                Some((_, least)) if number < *least => Err(format!("must be at least {least}")),
+                Some((_, least)) if number < *least => Err(ValueError::TooSmall { least: least.to_string() }),
                 _ => self.within(number as f64),
             },
             Read::Fraction(number) => self.within(number),
-            Read::Text(text) if self.valid.starts_with("non-empty") && text.is_empty() => {
-                Err("must not be empty".to_owned())
-            }
+            Read::Text(text) if self.valid.starts_with("non-empty") && text.is_empty() => Err(ValueError::Empty),
             Read::Text(text) => self.each_known(&[text]),
-            Read::Words(words) if words.contains(&"") => Err("has an empty word".to_owned()),
+            Read::Words(words) if words.contains(&"") => Err(ValueError::EmptyWord),
             Read::Words(words) => self.each_known(&words),
         }
     }
 
     /// Checks a number against `[least,...]` or `[least,...,greatest]`. The latter may be followed by ` or -1`.
-    fn within(&self, number: f64) -> Result<(), String> {
+    fn within(&self, number: f64) -> Result<(), ValueError> {
         let (range, or) = self.valid.split_once(" or ").unwrap_or((self.valid, ""));
         let Some((least, greatest)) = range.trim_matches(['[', ']']).split_once(",...") else { return Ok(()) };
         let bound = |text: &str| text.trim_start_matches(',').parse::<f64>().ok();
         if bound(or) == Some(number) {
             Ok(())
         } else if bound(least).is_some_and(|least| number < least) {
-            Err(format!("must be at least {least}"))
+            Err(ValueError::TooSmall { least: least.to_string() })
         } else if bound(greatest).is_some_and(|greatest| number > greatest) {
-            Err(format!("must be no more than {}", greatest.trim_start_matches(',')))
+            Err(ValueError::TooLarge { greatest: greatest.trim_start_matches(',').to_owned() })
         } else {
             Ok(())
         }
     }
 
     /// Checks texts against `[word, word]`.
-    fn each_known(&self, texts: &[&str]) -> Result<(), String> {
+    fn each_known(&self, texts: &[&str]) -> Result<(), ValueError> {
         let (any_case, words) = match self.valid.strip_prefix("(case insensitive) ") {
             Some(words) => (true, words),
             None => (false, self.valid),
         };
         let Some(words) = words.strip_prefix('[').and_then(|words| words.strip_suffix(']')) else { return Ok(()) };
         let known = |word: &&str| words.split(", ").any(|it| it == *word || any_case && it.eq_ignore_ascii_case(word));
-        if texts.iter().all(known) { Ok(()) } else { Err(format!("must be one of {words}")) }
+        if texts.iter().all(known) { Ok(()) } else { Err(ValueError::UnknownWord { known: words.to_owned() }) }
     }
 }
 
@@ -162,7 +160,7 @@ mod tests {
             if let Some(default) = config.default
                 && !default.is_empty()
             {
-                assert_eq!(config.check(default), Ok(()), "{config:?}");
+                assert_eq!(config.validate(default), Ok(()), "{config:?}");
             }
         }
     }
@@ -184,7 +182,7 @@ mod tests {
             ("log.roll.ms", "0", "must be at least 1"),
         ] {
             let config = broker_config(name).expect(name);
-            assert_eq!(config.check(value), Err(problem.to_owned()), "{name}={value}");
+            assert_eq!(config.validate(value).expect_err(name).to_string(), problem, "{name}={value}");
         }
         for (name, value) in [
             ("num.partitions", " 12 "),
@@ -195,7 +193,7 @@ mod tests {
             ("controller.quorum.voters", ""),
             ("connections.max.idle.ms", "-1"),
         ] {
-            assert_eq!(broker_config(name).expect(name).check(value), Ok(()), "{name}={value}");
+            assert_eq!(broker_config(name).expect(name).validate(value), Ok(()), "{name}={value}");
         }
         assert_eq!(broker_config("zookeeper.connect"), None);
     }

@@ -59,23 +59,63 @@ pub fn printed(kind: ConfigType, value: &str) -> String {
     }
 }
 
+/// What is wrong with the value of a configuration.
+#[derive(Clone, PartialEq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ValueError {
+    #[error("neither true nor false")]
+    NotBoolean,
+    #[error("not a whole number")]
+    NotWhole,
+    #[error("not a number")]
+    NotNumber,
+    #[error("does not fit: the greatest is {max}")]
+    Overflow { max: i64 },
+    #[error("does not fit: the least is {min}")]
+    Underflow { min: i64 },
+    #[error("must be at least {least}")]
+    TooSmall { least: String },
+    #[error("must be no more than {greatest}")]
+    TooLarge { greatest: String },
+    #[error("must be at least 1, or -1 for no limit")]
+    ZeroRetention,
+    #[error("must not be empty")]
+    Empty,
+    #[error("has an empty word")]
+    EmptyWord,
+    #[error("must be one of {known}")]
+    UnknownWord { known: String },
+    #[error("must be between 1 and 9, or -1")]
+    GzipLevel,
+    #[error("must be compact, delete, both or neither")]
+    CleanupPolicy,
+    #[error("must be *, or a list of replicas as partition:broker")]
+    ThrottledReplicas,
+    #[error("must be latest, earliest or by_duration: and a duration such as P1DT2H")]
+    OffsetReset,
+    #[error("must be read_committed or read_uncommitted")]
+    IsolationLevel,
+    #[error("{why}")]
+    Unsupported { why: &'static str },
+}
+
 /// Parses a value, or says what is wrong with it.
-pub(crate) fn read(kind: ConfigType, value: &str) -> Result<Read<'_>, String> {
+pub(crate) fn read(kind: ConfigType, value: &str) -> Result<Read<'_>, ValueError> {
     let text = trimmed(value);
     let whole = |min: i64, max: i64| match text.parse::<i128>() {
-        Ok(number) if number > i128::from(max) => Err(format!("does not fit: the greatest is {max}")),
-        Ok(number) if number < i128::from(min) => Err(format!("does not fit: the least is {min}")),
+        Ok(number) if number > i128::from(max) => Err(ValueError::Overflow { max }),
+        Ok(number) if number < i128::from(min) => Err(ValueError::Underflow { min }),
         Ok(number) => Ok(Read::Whole(number as i64)),
-        Err(_) => Err("not a whole number".to_owned()),
+        Err(_) => Err(ValueError::NotWhole),
     };
     match kind {
         ConfigType::Boolean if text.eq_ignore_ascii_case("true") => Ok(Read::Boolean(true)),
         ConfigType::Boolean if text.eq_ignore_ascii_case("false") => Ok(Read::Boolean(false)),
-        ConfigType::Boolean => Err("neither true nor false".to_owned()),
+        ConfigType::Boolean => Err(ValueError::NotBoolean),
         ConfigType::Short => whole(i16::MIN.into(), i16::MAX.into()),
         ConfigType::Int => whole(i32::MIN.into(), i32::MAX.into()),
         ConfigType::Long => whole(i64::MIN, i64::MAX),
-        ConfigType::Double => fraction(text).map(Read::Fraction).ok_or_else(|| "not a number".to_owned()),
+        ConfigType::Double => fraction(text).map(Read::Fraction).ok_or(ValueError::NotNumber),
         ConfigType::List => Ok(Read::Words(words(text))),
         ConfigType::String | ConfigType::Class | ConfigType::Password => Ok(Read::Text(text)),
     }

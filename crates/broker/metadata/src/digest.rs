@@ -28,14 +28,24 @@ impl Digest {
     /// The digest of an image.
     pub fn of(image: &Image) -> Self {
         let mut digest = Self::default();
-        image.brokers().for_each(|it| digest.broker(it));
-        image.controllers().for_each(|it| digest.controller(it));
+        for it in image.brokers() {
+            digest.broker(it);
+        }
+        for it in image.controllers() {
+            digest.controller(it);
+        }
         for topic in image.topics() {
             digest.topic(topic.id, &topic.name);
-            topic.partitions.iter().for_each(|(number, it)| digest.partition(topic.id, *number, it));
+            for (number, it) in topic.partitions.iter() {
+                digest.partition(topic.id, *number, it);
+            }
         }
-        image.all_configs().iter().for_each(|(resource, configs)| digest.configs(resource, configs));
-        image.features().iter().for_each(|(name, level)| digest.feature(name, *level));
+        for (resource, configs) in image.all_configs().iter() {
+            digest.configs(resource, configs);
+        }
+        for (name, level) in image.features().iter() {
+            digest.feature(name, *level);
+        }
         digest.producer_ids(image.next_producer_id());
         digest
     }
@@ -185,6 +195,7 @@ impl Sampling {
 
     /// Notes the cost of a digest.
     pub fn paid(&mut self, things: usize) {
-        (self.credit, self.last) = (0, things);
+        self.credit = 0;
+        self.last = things;
     }
 }

@@ -107,7 +107,9 @@ impl Image {
             }
             Record::EndTransaction(_) => {
                 let records = self.transaction.take().expect("a metadata transaction ends that never began");
-                records.iter().for_each(|record| self.replay(offset, record, delta));
+                for record in records.iter() {
+                    self.replay(offset, record, delta);
+                }
             }
             Record::AbortTransaction(_) => {
                 assert!(self.transaction.take().is_some(), "offset {offset}: no metadata transaction to abort");

@@ -160,18 +160,30 @@ impl MetadataVersion {
         let elr = self.has_elr();
         match &mut record {
             Record::RegisterBroker(it) => {
-                it.cordoned_log_dirs.take_if(|_| !self.has_cordoned_directories());
-                it.log_dirs.retain(|_| directories);
+                if !self.has_cordoned_directories() {
+                    it.cordoned_log_dirs = None;
+                }
+                if !directories {
+                    it.log_dirs.clear();
+                }
             }
             Record::Partition(it) => {
-                it.directories.retain(|_| directories);
-                it.eligible_leader_replicas.take_if(|_| !elr);
-                it.last_known_elr.take_if(|_| !elr);
+                if !directories {
+                    it.directories.clear();
+                }
+                if !elr {
+                    it.eligible_leader_replicas = None;
+                    it.last_known_elr = None;
+                }
             }
             Record::PartitionChange(it) => {
-                it.directories.take_if(|_| !directories);
-                it.eligible_leader_replicas.take_if(|_| !elr);
-                it.last_known_elr.take_if(|_| !elr);
+                if !directories {
+                    it.directories = None;
+                }
+                if !elr {
+                    it.eligible_leader_replicas = None;
+                    it.last_known_elr = None;
+                }
             }
             _ => {}
         }

@@ -24,6 +24,7 @@ mod image;
 mod kept;
 mod level;
 mod partition;
+mod released;
 pub mod removed_configs;
 mod resource;
 mod snapshot;

@@ -136,7 +136,9 @@ impl LogView {
     /// Empties the log, which then begins at the end of a snapshot.
     pub(crate) fn reset(&mut self, start: SnapshotId, out: &mut Effects) {
         self.begins_at(start);
-        (self.end, self.appended, self.flushed) = (start.end, start.end, start.end);
+        self.end = start.end;
+        self.appended = start.end;
+        self.flushed = start.end;
         self.epochs.truncate_from_end(start.end);
         self.generation += 1;
         self.flushing = false;

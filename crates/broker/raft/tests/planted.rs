@@ -6,7 +6,23 @@ mod cluster;
 
 use std::time::Duration;
 
-use cluster::{Cluster, Life};
+use cluster::{Cluster, Life, Violation};
+
+/// Whether a violation is one that two leaders of an epoch, or the loss of a leader's records, leads to.
+fn is_telling(violation: &Violation) -> bool {
+    match violation {
+        Violation::Diverged { .. }
+        | Violation::Misplaced { .. }
+        | Violation::TwoLeaders { .. }
+        | Violation::NotDurable { .. }
+        | Violation::NothingCommitted { .. } => true,
+        // `Effect::Fatal` has only a sentence.
+        Violation::Fatal { why, .. } => {
+            ["where", "truncate", "committed", "two leaders"].iter().any(|word| why.contains(word))
+        }
+        _ => false,
+    }
+}
 
 #[test]
 fn a_leader_that_restarts_as_leader_is_caught() {
@@ -20,13 +36,9 @@ fn a_leader_that_restarts_as_leader_is_caught() {
         power: true,
         snapshots: None,
     };
-    let caught: Vec<String> = (0..50).filter_map(|seed| Cluster::run(seed, life).err()).collect();
-    let kinds = caught.iter().map(|why| why.chars().take(160).collect::<String>()).collect::<Vec<_>>().join("\n");
+    let caught: Vec<_> = (0..50).filter_map(|seed| Cluster::run(seed, life).err()).collect();
+    let kinds =
+        caught.iter().map(|run| run.to_string().chars().take(160).collect::<String>()).collect::<Vec<_>>().join("\n");
     assert!(caught.len() >= 8, "KAFKA-10527 shows in {} of 50 lives only:\n{kinds}", caught.len());
-    let telling = ["where", "truncate", "committed", "two leaders", "durable"];
-    assert!(
-        caught.iter().any(|why| telling.iter().any(|word| why.contains(word))),
-        "caught for another reason: {}",
-        caught[0]
-    );
+    assert!(caught.iter().any(|run| is_telling(&run.violation)), "caught for another reason: {}", caught[0]);
 }

@@ -37,9 +37,14 @@ impl Indexing {
         let from = self.from;
         let end = &mut self.end;
         let mut note = |key: Option<SipHasher13>, offset: Offset| {
-            if let Some(key) = key.filter(|_| fits && offset >= from) {
+            if let Some(key) = key
+                && fits
+                && offset >= from
+            {
                 fits = keys.put_hashed(&key, offset);
-                *end = if fits { offset.plus(1) } else { *end };
+                if fits {
+                    *end = offset.plus(1);
+                }
             }
         };
         let read = match batch {
@@ -217,7 +222,7 @@ impl Filter {
     /// What becomes of a batch without records.
     fn empty(&self, batch: &Batch, is_border: bool) -> Fate {
         let header = &batch.header;
-        let last = self.producers.get(&header.producer_id).filter(|_| header.has_producer());
+        let last = if header.has_producer() { self.producers.get(&header.producer_id) } else { None };
         let is_last_of_producer = last.is_some_and(|last| match last {
             LastOfProducer::Batch(offset) => *offset == header.last_offset(),
             LastOfProducer::Marker(epoch) => header.is_control() && *epoch == header.producer_epoch,
@@ -277,7 +282,7 @@ impl Filter {
         self.filtered.kept += kept;
         // Tombstones of a batch that is still dirty in part have not become clean.
         let is_new = header.delete_horizon().is_none() && header.last_offset() < self.end;
-        let horizon = Some(self.horizon).filter(|_| tombstones && is_new);
+        let horizon = if tombstones && is_new { Some(self.horizon) } else { None };
         if kept == 0 {
             Ok(self.empty(batch, is_border))
         } else if kept == u64::from(header.count.unsigned_abs()) && horizon.is_none() {

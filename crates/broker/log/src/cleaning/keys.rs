@@ -132,7 +132,8 @@ mod tests {
     proptest! {
         #[test]
         fn the_last_offset_of_each_key_is_found(puts in prop::collection::vec(0..40u8, 0..200), secret in any::<[u8; 16]>()) {
-            let (mut keys, mut plain) = (KeyOffsets::new(secret, 40, 1 << 20, 0.9), BTreeMap::new());
+            let mut keys = KeyOffsets::new(secret, 40, 1 << 20, 0.9);
+            let mut plain = BTreeMap::new();
             for (offset, key) in puts.iter().enumerate() {
                 prop_assert!(keys.put(&[*key], Offset(offset as i64)));
                 plain.insert(*key, Offset(offset as i64));

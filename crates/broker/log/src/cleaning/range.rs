@@ -83,7 +83,7 @@ pub fn dirty(
     );
     let later = || finished.iter().filter(|segment| segment.end > from);
     let is_young = |segment: &&SegmentAge| segment.newest.0 > now.0.saturating_sub(rules.min_lag_ms);
-    let young = later().find(is_young).filter(|_| rules.min_lag_ms > 0);
+    let young = if rules.min_lag_ms > 0 { later().find(is_young) } else { None };
     let bound = young.map_or(bound, |young| bound.min(young.base));
     let whole = finished.iter().take_while(|segment| segment.end <= bound);
     let to = whole.last().map_or(segments[0].base, |last| last.end).max(from);

@@ -121,7 +121,7 @@ impl Log {
             (
                 record.offset.0,
                 if is_control { "!".to_owned() } else { key },
-                record.value.as_ref().filter(|_| !is_control).map(text),
+                if is_control { None } else { record.value.as_ref().map(text) },
             )
         };
         records.map(reported).collect()
@@ -267,7 +267,9 @@ fn a_batch_that_no_leader_would_accept_is_compacted() {
     // A zstd frame. A plain block begins a record with the key `a` and a value of 512 MiB.
     let mut frame = vec![0x28, 0xb5, 0x2f, 0xfd, 0, 7 << 3, 15 << 3, 0, 0];
     frame.extend([0x96, 0x80, 0x80, 0x80, 0x04, 0, 0, 0, 2, b'a', 0x80, 0x80, 0x80, 0x80, 0x04]);
-    (0..4096).for_each(|_| frame.extend([0x02, 0, 0x10, 0]));
+    for _ in 0..4096 {
+        frame.extend([0x02, 0, 0x10, 0]);
+    }
     // The last block ends it, and has a record with the key `b`.
     frame.extend([10 << 3 | 1, 0, 0, 0, 16, 0, 0, 2, 2, b'b', 2, b'2', 0]);
     let mut log = Log::default();
@@ -397,7 +399,7 @@ impl Model {
                 for (number, (key, is_tombstone)) in records.iter().enumerate() {
                     let value = if *is_tombstone { None } else { bytes("x") };
                     builder.append(Timestamp(7), Some(Bytes::copy_from_slice(&[*key])), value, &[]);
-                    let producer = Some(producer).filter(|_| in_transaction);
+                    let producer = in_transaction.then_some(producer);
                     let known = Known { key: *key, is_tombstone: *is_tombstone, batch: base, producer };
                     self.records.insert(base + number as i64, known);
                 }

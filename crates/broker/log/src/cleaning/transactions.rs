@@ -65,7 +65,9 @@ impl Transactions {
     /// The planted bug `cleaner_forgets_between_segments`: no batch counts as met any more.
     pub(super) fn forget_batches(&mut self) {
         self.committed.clear();
-        self.aborted.values_mut().for_each(|(_, met)| *met = false);
+        for (_, met) in self.aborted.values_mut() {
+            *met = false;
+        }
     }
 
     /// Takes a control batch.

@@ -152,17 +152,14 @@ impl ProducerStates {
         self.end = span.end();
         self.moved(was, is);
         let aborts = producer.marker.is_some_and(|marker| marker.outcome == Outcome::Abort);
-        (aborts && !was.is_none()).then(|| AbortedTransaction {
-            producer: producer.id,
-            first: was,
-            last: span.last,
-            last_stable: self
-                .open
-                .first()
-                .copied()
-                .filter(|_| !instrument::planted!(aborted_list_ends_early))
-                .unwrap_or(span.end()),
-        })
+        if !aborts || was.is_none() {
+            return None;
+        }
+        let last_stable = match self.open.first() {
+            Some(first) if !instrument::planted!(aborted_list_ends_early) => *first,
+            _ => span.end(),
+        };
+        Some(AbortedTransaction { producer: producer.id, first: was, last: span.last, last_stable })
     }
 
     /// Notes that the open transaction of a producer began at `was` and now begins at `is`.

@@ -280,11 +280,11 @@ proptest! {
                     let history = history.min(snapshot);
                     let at = Offset(naive.written[..snapshot].last().map_or(0, |last| last.last.0 + 1));
                     let mut below = Rebuild::new(None, at);
-                    naive.written[..snapshot].iter().for_each(|span| assert!(below.take(span)));
+                    for span in &naive.written[..snapshot] { assert!(below.take(span)); }
                     let below = below.finish().snapshot();
                     let below = ProducerSnapshot::parse(&below.print()).expect("printed just now");
                     let mut rebuild = Rebuild::new(Some((at, below)), Offset(naive.end()));
-                    naive.written[history..].iter().for_each(|span| assert!(rebuild.take(span)));
+                    for span in &naive.written[history..] { assert!(rebuild.take(span)); }
                     states = rebuild.finish();
                     if history > 0 {
                         // The rebuilt states may know less than there was. The model then starts from what is known.

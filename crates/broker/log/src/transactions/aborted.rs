@@ -84,7 +84,9 @@ impl AbortedTransactions {
     pub fn replace(&mut self, range: Range<Offset>, left: Vec<AbortedTransaction>) {
         let later = self.entries.split_off(self.from(range.end));
         self.truncate(range.start);
-        left.into_iter().for_each(|aborted| self.push(aborted));
+        for aborted in left {
+            self.push(aborted);
+        }
         self.entries.extend(later);
     }
 

@@ -88,7 +88,9 @@ impl Story {
             max_timestamp: Timestamp(1),
             producer: Some(producer),
         };
-        self.states.take(&span).into_iter().for_each(|aborted| self.aborted.push(aborted));
+        if let Some(aborted) = self.states.take(&span) {
+            self.aborted.push(aborted);
+        }
         self.undecided.take(&span);
         self.batches.push(span);
     }
@@ -210,7 +212,8 @@ proptest! {
             log.states.check_invariants();
         }
         let check = |log: &mut Story, high_watermark: i64| -> Result<(), TestCaseError> {
-            let (stable, mut reported) = (log.stable(high_watermark), log.aborted(0, high_watermark));
+            let stable = log.stable(high_watermark);
+            let mut reported = log.aborted(0, high_watermark);
             reported.sort_unstable();
             let (expected, aborted) = naive(&log.batches, high_watermark);
             prop_assert_eq!(stable, expected);
@@ -231,12 +234,13 @@ proptest! {
         let kept = cut.min(log.batches.len());
         let snapshot = snapshot.min(kept);
         log.batches.truncate(kept);
-        let (at, end) = (log.batches[..snapshot].last().map_or(Offset::ZERO, BatchSpan::end), log.end());
+        let at = log.batches[..snapshot].last().map_or(Offset::ZERO, BatchSpan::end);
+        let end = log.end();
         let mut below = Rebuild::new(None, at);
-        log.batches[..snapshot].iter().for_each(|span| assert!(below.take(span)));
+        for span in &log.batches[..snapshot] { assert!(below.take(span)); }
         let below = ProducerSnapshot::parse(&below.finish().snapshot().print()).expect("printed just now");
         let mut rebuild = Rebuild::new(Some((at, below)), end);
-        log.batches[snapshot / 2..].iter().for_each(|span| assert!(rebuild.take(span)));
+        for span in &log.batches[snapshot / 2..] { assert!(rebuild.take(span)); }
         let again = rebuild.aborted();
         log.aborted.truncate(end);
         prop_assert!(again.iter().eq(log.aborted.within(at..end)), "{:?} of {:?}", again, log.aborted);
@@ -267,7 +271,9 @@ fn a_damaged_marker_tells_what_is_left_of_it() {
     let damaged = |changes: &[(usize, u8)]| {
         let mut batch = marker(Outcome::Commit, 5, 3, 0);
         let mut bytes = batch.bytes.to_vec();
-        changes.iter().for_each(|(at, byte)| bytes[*at] = *byte);
+        for (at, byte) in changes.iter() {
+            bytes[*at] = *byte;
+        }
         batch.bytes = bytes.into();
         Marker::of(&batch)
     };

@@ -3,8 +3,10 @@
 //! Most keys have the name of a broker's property without `group.` at its beginning. They inherit its value, and its
 //! type and range are theirs.
 
+use protocol::Str;
+
 use crate::broker_configs::{ConfigType, broker_config};
-use crate::config_value::{read, trimmed};
+use crate::config_value::{ValueError, read, trimmed};
 use crate::resource::Configs;
 
 /// A key of a group.
@@ -36,10 +38,20 @@ const INHERITED: &[&str] = &[
 ];
 
 /// The keys that no broker has.
-const OWN: &[(&str, ConfigType, &str)] = &[
-    ("share.auto.offset.reset", ConfigType::String, "latest"),
-    ("share.isolation.level", ConfigType::String, "read_uncommitted"),
-    ("share.renew.acknowledge.enable", ConfigType::Boolean, "true"),
+const OWN: &[GroupConfig] = &[
+    GroupConfig { name: "share.auto.offset.reset", kind: ConfigType::String, default: "latest", broker_name: None },
+    GroupConfig {
+        name: "share.isolation.level",
+        kind: ConfigType::String,
+        default: "read_uncommitted",
+        broker_name: None,
+    },
+    GroupConfig {
+        name: "share.renew.acknowledge.enable",
+        kind: ConfigType::Boolean,
+        default: "true",
+        broker_name: None,
+    },
 ];
 
 /// All keys of a group, in the order of their names.
@@ -49,43 +61,63 @@ pub fn group_configs() -> Vec<GroupConfig> {
         let name = broker_name.strip_prefix("group.")?;
         Some(GroupConfig { name, kind: broker.kind, default: broker.default?, broker_name: Some(broker_name) })
     });
-    let own = OWN.iter().map(|(name, kind, default)| GroupConfig { name, kind: *kind, default, broker_name: None });
+    let own = OWN.iter().copied();
     let mut all: Vec<GroupConfig> = inherited.chain(own).collect();
     all.sort_unstable_by_key(|config| config.name);
     all
 }
 
+/// What is wrong with the configuration of a group.
+#[derive(Clone, PartialEq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum GroupConfigError {
+    #[error("unknown group config name: {name}")]
+    Unknown { name: Str },
+    #[error("invalid value {value} for configuration {name}: {problem}")]
+    Invalid { name: Str, value: Str, problem: ValueError },
+    #[error("{kind}.session.timeout.ms must be greater than {kind}.heartbeat.interval.ms")]
+    SessionTooShort { kind: &'static str },
+    #[error("{name} must be at least {min}, see {property}")]
+    BelowBound { name: String, min: i64, property: String },
+    #[error("{name} must be at most {max}, see {property}")]
+    AboveBound { name: String, max: i64, property: String },
+}
+
 /// Checks the keys and values of a group.
-pub fn check_group(set: &Configs) -> Result<(), String> {
+pub fn validate_group(set: &Configs) -> Result<(), GroupConfigError> {
     let known = group_configs();
     for (name, value) in set {
         let config = known.iter().find(|config| *config.name == **name);
-        let config = config.ok_or_else(|| format!("unknown group config name: {name}"))?;
-        check_value(config, value).map_err(|why| format!("invalid value {value} for configuration {name}: {why}"))?;
+        let config = config.ok_or_else(|| GroupConfigError::Unknown { name: name.clone() })?;
+        check_value(config, value).map_err(|problem| GroupConfigError::Invalid {
+            name: name.clone(),
+            value: value.clone(),
+            problem,
+        })?;
     }
     for kind in ["consumer", "share", "streams"] {
         let number = |rest: &str| trimmed(set.get(&*format!("{kind}.{rest}"))?).parse::<i64>().ok();
         if let (Some(session), Some(heartbeat)) = (number("session.timeout.ms"), number("heartbeat.interval.ms"))
             && session <= heartbeat
         {
-            return Err(format!("{kind}.session.timeout.ms must be greater than {kind}.heartbeat.interval.ms"));
+            return Err(GroupConfigError::SessionTooShort { kind });
         }
     }
     Ok(())
 }
 
-fn check_value(config: &GroupConfig, value: &str) -> Result<(), String> {
+fn check_value(config: &GroupConfig, value: &str) -> Result<(), ValueError> {
     if let Some(broker) = config.broker_name.and_then(broker_config) {
-        return broker.check(value);
+        return broker.validate(value);
     }
     read(config.kind, value)?;
     let text = trimmed(value);
     match config.name {
         "share.auto.offset.reset" if !["latest", "earliest"].contains(&text) && !text.starts_with("by_duration:P") => {
-            Err("must be latest, earliest or by_duration: and a duration such as P1DT2H".to_owned())
+            Err(ValueError::OffsetReset)
         }
         "share.isolation.level" if !["read_committed", "read_uncommitted"].contains(&text) => {
-            Err("must be read_committed or read_uncommitted".to_owned())
+            Err(ValueError::IsolationLevel)
         }
         _ => Ok(()),
     }
@@ -93,7 +125,11 @@ fn check_value(config: &GroupConfig, value: &str) -> Result<(), String> {
 
 /// Checks a value against the bounds that a broker's properties `group.*.min.*` and `group.*.max.*` set. `broker` has
 /// the values of its properties.
-pub fn check_bounds<'a>(name: &str, value: &str, broker: impl Fn(&str) -> Option<&'a str>) -> Result<(), String> {
+pub fn validate_bounds<'a>(
+    name: &str,
+    value: &str,
+    broker: impl Fn(&str) -> Option<&'a str>,
+) -> Result<(), GroupConfigError> {
     let (Some((kind, rest)), Ok(value)) = (name.split_once('.'), trimmed(value).parse::<i64>()) else { return Ok(()) };
     let bound = |which: &str| {
         let property = format!("group.{kind}.{which}.{rest}");
@@ -101,20 +137,22 @@ pub fn check_bounds<'a>(name: &str, value: &str, broker: impl Fn(&str) -> Option
         number.map(|number| (number, property))
     };
     match (bound("min"), bound("max")) {
-        (Some((min, property)), _) if value < min => Err(format!("{name} must be at least {min}, see {property}")),
-        (_, Some((max, property))) if value > max => Err(format!("{name} must be at most {max}, see {property}")),
+        (Some((min, property)), _) if value < min => {
+            Err(GroupConfigError::BelowBound { name: name.to_owned(), min, property })
+        }
+        (_, Some((max, property))) if value > max => {
+            Err(GroupConfigError::AboveBound { name: name.to_owned(), max, property })
+        }
         _ => Ok(()),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use protocol::Str;
-
     use super::*;
 
-    fn check(values: &[(&str, &str)]) -> Result<(), String> {
-        check_group(&values.iter().map(|(name, value)| (Str::from(*name), Str::from(*value))).collect())
+    fn check(values: &[(&str, &str)]) -> Result<(), GroupConfigError> {
+        validate_group(&values.iter().map(|(name, value)| (Str::from(*name), Str::from(*value))).collect())
     }
 
     #[test]
@@ -145,8 +183,8 @@ mod tests {
             "group.consumer.max.session.timeout.ms" => Some("60000"),
             _ => None,
         };
-        let check = |value| check_bounds("consumer.session.timeout.ms", value, broker).is_ok();
+        let check = |value| validate_bounds("consumer.session.timeout.ms", value, broker).is_ok();
         assert_eq!(["5999", "6000", "60000", "60001"].map(check), [false, true, true, false]);
-        assert!(check_bounds("share.isolation.level", "read_committed", broker).is_ok());
+        assert!(validate_bounds("share.isolation.level", "read_committed", broker).is_ok());
     }
 }

@@ -5,7 +5,7 @@
 //! files use the key's *broker* name.
 
 mod docs;
-pub mod group;
+pub mod group_keys;
 mod operation;
 
 use std::collections::BTreeMap;
@@ -13,9 +13,10 @@ use std::collections::BTreeMap;
 use protocol::Str;
 
 use crate::broker_configs::{ConfigType, broker_config};
-use crate::config_value::{Read, is_true, read, trimmed};
+use crate::config_value::{Read, ValueError, is_true, read, trimmed};
 use crate::resource::{Configs, ResourceKind};
 
+pub use crate::released::group;
 pub use docs::topic_doc;
 pub use operation::Operation;
 
@@ -276,7 +277,7 @@ pub fn check(set: &[(Str, Option<Str>)], inherited: Inherited<'_>) -> Result<Con
         check_value(config, value).map_err(|problem| ConfigProblem::Invalid {
             name: name.clone(),
             value: value.clone(),
-            problem,
+            problem: problem.to_string(),
         })?;
         configs.insert(name.detached(), value.detached());
     }
@@ -287,11 +288,11 @@ pub fn check(set: &[(Str, Option<Str>)], inherited: Inherited<'_>) -> Result<Con
     Ok(configs)
 }
 
-fn check_value(config: &TopicConfig, value: &str) -> Result<(), String> {
+fn check_value(config: &TopicConfig, value: &str) -> Result<(), ValueError> {
     if let Some((_, why)) = NOT_HERE.iter().find(|(name, _)| *name == config.name)
         && is_true(value)
     {
-        return Err((*why).to_owned());
+        return Err(ValueError::Unsupported { why });
     }
     let (min, max, number) = match (config.kind, read(config.kind_of_value(), value)?) {
         (Kind::Int { min, max } | Kind::Long { min, max }, Read::Whole(number)) => {
@@ -299,22 +300,22 @@ fn check_value(config: &TopicConfig, value: &str) -> Result<(), String> {
         }
         (Kind::Double { min, max }, Read::Fraction(number)) => (min, max, number),
         (Kind::GzipLevel, Read::Whole(-1 | 1..=9)) => return Ok(()),
-        (Kind::GzipLevel, _) => return Err("must be between 1 and 9, or -1".to_owned()),
+        (Kind::GzipLevel, _) => return Err(ValueError::GzipLevel),
         (Kind::Choice(known), Read::Text(text)) if !known.contains(&text) => {
-            return Err(format!("must be one of {}", known.join(", ")));
+            return Err(ValueError::UnknownWord { known: known.join(", ") });
         }
         (Kind::Policies, Read::Words(words)) if !words.iter().all(|word| ["compact", "delete"].contains(word)) => {
-            return Err("must be compact, delete, both or neither".to_owned());
+            return Err(ValueError::CleanupPolicy);
         }
         (Kind::Throttled, Read::Words(words)) if words != ["*"] && !words.iter().all(is_replica) => {
-            return Err("must be *, or a list of replicas as partition:broker".to_owned());
+            return Err(ValueError::ThrottledReplicas);
         }
         _ => return Ok(()),
     };
     if number < min {
-        Err(format!("must be at least {min}"))
+        Err(ValueError::TooSmall { least: min.to_string() })
     } else if number > max {
-        Err(format!("must be no more than {max}"))
+        Err(ValueError::TooLarge { greatest: max.to_string() })
     } else {
         Ok(())
     }

@@ -15,9 +15,9 @@ use protocol::messages::{
 };
 use protocol::{ErrorCode, NodeId, Str};
 
-use super::topics::{Refusal, topic_name_problem};
+use super::topics::{Refusal, check_topic_name};
 use super::{BATCH_RECORDS_MAX, Work};
-use crate::configs::group::check_group;
+use crate::configs::group_keys::validate_group;
 use crate::configs::{self, Operation};
 use crate::partition::ids;
 use crate::resource::{ConfigResource, Configs, ResourceKind};
@@ -155,10 +155,10 @@ impl Work<'_> {
             ResourceKind::Group if resource.name.is_empty() => {
                 return Err((ErrorCode::InvalidRequest, "there is no configuration of all groups".to_owned()));
             }
-            ResourceKind::Group => check_group(&whole).map_err(|why| (ErrorCode::InvalidConfig, why))?,
+            ResourceKind::Group => validate_group(&whole).map_err(|why| (ErrorCode::InvalidConfig, why.to_string()))?,
             _ => self.check_broker(resource)?,
         }
-        let min_isr = changes.get(configs::MIN_ISR).filter(|_| self.state.has_elr());
+        let min_isr = if self.state.has_elr() { changes.get(configs::MIN_ISR) } else { None };
         if is_broker && let Some(value) = min_isr {
             let why = match (&*resource.name, value) {
                 ("", Some(_)) => None,
@@ -206,14 +206,16 @@ impl Work<'_> {
         let kept: Vec<_> = kept.collect();
         let topic_name = if topic.is_some() { resource.name.clone() } else { Str::EMPTY };
         self.push(ClearElrRecord { topic_name, ..Default::default() }.into());
-        kept.into_iter().for_each(|record| self.push(record.into()));
+        for record in kept {
+            self.push(record.into());
+        }
     }
 
     fn check_topic(&self, resource: &ConfigResource, whole: &Configs) -> Result<(), Refusal> {
         if resource.name.is_empty() {
             return Err((ErrorCode::InvalidRequest, "there is no configuration of all topics".to_owned()));
         }
-        topic_name_problem(&resource.name).map_err(|why| (ErrorCode::InvalidTopicException, why))?;
+        check_topic_name(&resource.name).map_err(|why| (ErrorCode::InvalidTopicException, why.to_string()))?;
         let set: Vec<_> = whole.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
         configs::check(&set, self.state.inherited(&self.config.topic_defaults))
             .map_err(|problem| (ErrorCode::InvalidConfig, problem.to_string()))?;

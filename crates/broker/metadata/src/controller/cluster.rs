@@ -85,8 +85,9 @@ impl Work<'_> {
         // The same incarnation registers again, because it did not get the response. Its state stays the same
         // (KAFKA-16952).
         let again = known.is_some();
-        let same = known.filter(|known| known.incarnation == request.incarnation_id);
-        let same = same.filter(|_| !instrument::planted!(repeated_registration_is_new));
+        let same = known.filter(|known| {
+            known.incarnation == request.incarnation_id && !instrument::planted!(repeated_registration_is_new)
+        });
         match (again, &same) {
             (true, Some(_)) => instrument::sometimes!("broker_same_incarnation"),
             (true, None) => instrument::sometimes!("broker_registered_again"),

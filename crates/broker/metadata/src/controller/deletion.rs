@@ -17,7 +17,9 @@ impl Work<'_> {
             return request.refused(ErrorCode::TopicDeletionDisabled);
         }
         let mut requested = NamedTopics::default();
-        request.topic_names.iter().for_each(|name| requested.name(name));
+        for name in request.topic_names.iter() {
+            requested.name(name);
+        }
         for topic in &request.topics {
             match (&topic.name, topic.topic_id.is_zero()) {
                 (Some(name), true) => requested.name(name),

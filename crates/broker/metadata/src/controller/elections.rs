@@ -116,7 +116,9 @@ impl PartitionChange<'_> {
                 record.last_known_elr = Some(Vec::new());
             }
             if unclean {
-                (isr, elr, recovery) = (vec![leader], Vec::new(), LeaderRecovery::Recovering);
+                isr = vec![leader];
+                elr = Vec::new();
+                recovery = LeaderRecovery::Recovering;
             } else if elr.contains(&leader) {
                 instrument::sometimes!("eligible_leader_elected");
                 isr = vec![leader];
@@ -127,7 +129,7 @@ impl PartitionChange<'_> {
         if leader.is_none() && min_isr.is_some() && partition.last_known_elr.is_empty() {
             let last_leader = if partition.leader.is_none() {
                 // It lost its leader before eligible leader replicas were on, so only its ISR names the last one.
-                partition.isr.first().copied().filter(|_| isr.is_empty())
+                if isr.is_empty() { partition.isr.first().copied() } else { None }
             } else {
                 Some(partition.leader)
             };
@@ -141,7 +143,8 @@ impl PartitionChange<'_> {
             if assignment.replicas != before.replicas {
                 let (replicas, directories) =
                     assignment.replicas.iter().map(|(id, directory)| (id.0, *directory)).unzip();
-                (record.replicas, record.directories) = (Some(replicas), Some(directories));
+                record.replicas = Some(replicas);
+                record.directories = Some(directories);
             }
             record.adding_replicas = (assignment.adding != before.adding).then(|| ids(&assignment.adding));
             record.removing_replicas = (assignment.removing != before.removing).then(|| ids(&assignment.removing));
@@ -264,7 +267,9 @@ mod tests {
             leader: leader.first().map_or(-1, |id| id.0),
             ..Default::default()
         });
-        (state.isr, state.elr, state.last_known_elr) = (isr, elr, last_known_elr);
+        state.isr = isr;
+        state.elr = elr;
+        state.last_known_elr = last_known_elr;
         state
     }
 

@@ -35,15 +35,45 @@ pub fn level_refused(feature: &str, level: i16, why: &str) -> UpdateFeaturesResp
     }
 }
 
+/// Why a feature cannot get a level.
+#[derive(Clone, PartialEq, Debug, thiserror::Error)]
+enum LevelError {
+    #[error("this version does not know the feature")]
+    UnknownFeature,
+    #[error("this version does not know the level")]
+    UnknownLevel,
+    #[error("this version has the levels {least} to {greatest}")]
+    OutOfRange { least: i16, greatest: i16 },
+    #[error("this version has not the function that it is for")]
+    NotImplemented,
+    #[error("{role} {id} does not know this level")]
+    UnknownToNode { role: &'static str, id: NodeId },
+    #[error("it is {present}, and a downgrade must be asked for as one")]
+    NoUpgrade { present: i16 },
+    #[error("it is {present}: that is no downgrade")]
+    NoDowngrade { present: i16 },
+    #[error("unknown kind of update {kind}")]
+    UnknownKind { kind: i8 },
+    #[error("this version cannot go back from {present}")]
+    Irreversible { present: i16 },
+    #[error("it needs metadata.version {needs}")]
+    NeedsVersion { needs: &'static str },
+    #[error("it is {} ({present}), and may have records that {next} cannot read", present.level())]
+    UnreadableRecords { present: MetadataVersion, next: MetadataVersion },
+}
+
 impl Work<'_> {
     pub(super) fn update_features(&mut self, request: &UpdateFeaturesRequest) -> UpdateFeaturesResponse {
         for update in &request.feature_updates {
             if let Err(why) = self.check_level(update, &request.feature_updates) {
-                return level_refused(&update.feature, update.max_version_level, &why);
+                return level_refused(&update.feature, update.max_version_level, &why.to_string());
             }
         }
-        let updates = request.feature_updates.iter().filter(|_| !request.validate_only);
-        updates.for_each(|update| self.set_level(&update.feature, update.max_version_level));
+        if !request.validate_only {
+            for update in &request.feature_updates {
+                self.set_level(&update.feature, update.max_version_level);
+            }
+        }
         let result = |update: &FeatureUpdateKey| UpdatableFeatureResult {
             feature: update.feature.clone(),
             error_message: None,
@@ -61,36 +91,38 @@ impl Work<'_> {
     }
 
     /// Checks one update. `all` has the other updates of the request.
-    fn check_level(&self, update: &FeatureUpdateKey, all: &[FeatureUpdateKey]) -> Result<(), String> {
+    fn check_level(&self, update: &FeatureUpdateKey, all: &[FeatureUpdateKey]) -> Result<(), LevelError> {
         let feature = &*update.feature;
         let level = update.max_version_level;
         let present = self.level(&update.feature);
         let idle = IDLE_FEATURES.iter().find(|(name, _)| name == &feature).map(|(_, levels)| levels);
-        let levels = feature::levels(feature).or(idle).filter(|_| feature != KRAFT_VERSION);
-        let levels = levels.ok_or("this version does not know the feature")?;
+        if feature == KRAFT_VERSION {
+            return Err(LevelError::UnknownFeature);
+        }
+        let levels = feature::levels(feature).or(idle).ok_or(LevelError::UnknownFeature)?;
         if !levels.contains(&level) {
-            return Err(format!("this version has the levels {} to {}", levels.start(), levels.end()));
+            return Err(LevelError::OutOfRange { least: *levels.start(), greatest: *levels.end() });
         }
         match idle {
             None => self.check_nodes(feature, level)?,
             Some(_) if all.iter().any(|it| *it.feature == *METADATA_VERSION) => {}
-            Some(_) => return Err("this version has not the function that it is for".to_owned()),
+            Some(_) => return Err(LevelError::NotImplemented),
         }
         // Version 0 of the request has a flag instead of the type.
         let kind = if update.allow_downgrade && level < present { DOWNGRADE } else { update.upgrade_type };
         match kind {
             UPGRADE if level < present => {
-                return Err(format!("it is {present}, and a downgrade must be asked for as one"));
+                return Err(LevelError::NoUpgrade { present });
             }
             DOWNGRADE | UNSAFE_DOWNGRADE if level > present => {
-                return Err(format!("it is {present}: that is no downgrade"));
+                return Err(LevelError::NoDowngrade { present });
             }
             UPGRADE | DOWNGRADE | UNSAFE_DOWNGRADE => {}
-            kind => return Err(format!("unknown kind of update {kind}")),
+            kind => return Err(LevelError::UnknownKind { kind }),
         }
         match feature {
             METADATA_VERSION => self.check_version(level),
-            ELR_VERSION if level < present => Err(format!("this version cannot go back from {present}")),
+            ELR_VERSION if level < present => Err(LevelError::Irreversible { present }),
             ELR_VERSION | GROUP_VERSION if level > 0 => {
                 let version = all.iter().find(|it| *it.feature == *METADATA_VERSION);
                 let version = version.map_or(self.level(METADATA_VERSION), |it| it.max_version_level);
@@ -98,20 +130,22 @@ impl Work<'_> {
                     ELR_VERSION => (MetadataVersion::has_elr, "23 (4.0-IV1)"),
                     _ => (MetadataVersion::has_consumer_groups, "22 (4.0-IV0)"),
                 };
-                let knows = MetadataVersion::from_level(version).is_some_and(knows);
-                knows.then_some(()).ok_or_else(|| format!("it needs metadata.version {needs}"))
+                if !MetadataVersion::from_level(version).is_some_and(knows) {
+                    return Err(LevelError::NeedsVersion { needs });
+                }
+                Ok(())
             }
             _ => Ok(()),
         }
     }
 
     /// Checks that all brokers and all registered controllers support the level.
-    fn check_nodes(&self, feature: &str, level: i16) -> Result<(), String> {
+    fn check_nodes(&self, feature: &str, level: i16) -> Result<(), LevelError> {
         let knows = |range: Option<&VersionRange>| match range {
             Some(range) => (range.min..=range.max).contains(&level),
             None => level == 0,
         };
-        let unaware = |what: &str, id: &NodeId| Err(format!("{what} {id} does not know this level"));
+        let unaware = |role: &'static str, id: &NodeId| Err(LevelError::UnknownToNode { role, id: *id });
         let mut brokers = self.state.brokers.iter();
         if let Some((id, _)) = brokers.find(|(_, it)| !knows(it.features.get(feature))) {
             return unaware("broker", id);
@@ -123,12 +157,12 @@ impl Work<'_> {
         }
     }
 
-    fn check_version(&self, level: i16) -> Result<(), String> {
+    fn check_version(&self, level: i16) -> Result<(), LevelError> {
         let present = self.state.version();
         let next = MetadataVersion::from_level(level);
-        let next = next.ok_or("this version does not know the level")?;
+        let next = next.ok_or(LevelError::UnknownLevel)?;
         if next < present && present.has_more_records_than(next) {
-            return Err(format!("it is {} ({present}), and may have records that {next} cannot read", present.level()));
+            return Err(LevelError::UnreadableRecords { present, next });
         }
         Ok(())
     }
@@ -158,6 +192,8 @@ impl Work<'_> {
             let default = || topic_config(&name).and_then(|config| config.default).map(Str::from_static);
             records.push(cluster.record(name.clone(), self.config.topic_defaults.get(&name).cloned().or_else(default)));
         }
-        records.into_iter().for_each(|record| self.push(record));
+        for record in records {
+            self.push(record);
+        }
     }
 }

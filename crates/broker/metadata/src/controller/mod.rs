@@ -146,7 +146,9 @@ impl Controller {
     pub fn load(&mut self, last: Offset, records: impl IntoIterator<Item = Record>) {
         assert!(self.active.is_none(), "a snapshot up to offset {last} while leading");
         self.state.clear();
-        records.into_iter().for_each(|record| self.state.replay(last, &record));
+        for record in records {
+            self.state.replay(last, &record);
+        }
         self.state.commit(last);
     }
 
@@ -193,7 +195,9 @@ impl Controller {
         let mut work = self.work(now)?;
         let mut draft = Draft::new(work.state, work.rng);
         change(&mut draft);
-        draft.records.into_iter().for_each(|record| work.push(record));
+        for record in draft.records {
+            work.push(record);
+        }
         work.finish(None, out);
         Some(work.active.next_offset.plus(-1))
     }

@@ -30,7 +30,9 @@ impl Work<'_> {
             });
         }
         if !request.validate_only || instrument::planted!(validation_adds_partitions) {
-            records.into_iter().for_each(|record| self.push(record));
+            for record in records {
+                self.push(record);
+            }
         }
         CreatePartitionsResponse { results, ..Default::default() }
     }

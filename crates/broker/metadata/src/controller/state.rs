@@ -129,7 +129,9 @@ impl State {
             Record::EndTransaction(_) => {
                 let records = self.transaction.get().clone().expect("a metadata transaction ends that never began");
                 self.transaction.set(offset, None);
-                records.iter().for_each(|record| self.change(offset, record));
+                for record in records.iter() {
+                    self.change(offset, record);
+                }
             }
             Record::AbortTransaction(_) => {
                 assert!(self.in_transaction(), "offset {offset}: no metadata transaction to abort");
@@ -196,7 +198,9 @@ impl State {
                 });
                 let concerned = self.partitions.iter().filter(|(id, _)| named.is_none_or(|named| named == id.topic_id));
                 let cleared: Vec<_> = concerned.filter_map(|(id, it)| Some((*id, it.without_elr()?))).collect();
-                cleared.into_iter().for_each(|(id, new)| self.partitions.insert(offset, id, Arc::new(new)));
+                for (id, new) in cleared {
+                    self.partitions.insert(offset, id, Arc::new(new));
+                }
             }
             Record::RemoveTopic(record) => {
                 let id = record.topic_id;
@@ -278,12 +282,24 @@ impl State {
 
     pub(super) fn digest(&self) -> Digest {
         let mut digest = Digest::default();
-        self.brokers.iter().for_each(|(_, it)| digest.broker(it));
-        self.controllers.iter().for_each(|(_, it)| digest.controller(it));
-        self.topics.iter().for_each(|(id, name)| digest.topic(*id, name));
-        self.partitions.iter().for_each(|(id, it)| digest.partition(id.topic_id, id.partition, it));
-        self.configs.iter().for_each(|(resource, configs)| digest.configs(resource, configs));
-        self.features.iter().for_each(|(name, level)| digest.feature(name, *level));
+        for (_, it) in self.brokers.iter() {
+            digest.broker(it);
+        }
+        for (_, it) in self.controllers.iter() {
+            digest.controller(it);
+        }
+        for (id, name) in self.topics.iter() {
+            digest.topic(*id, name);
+        }
+        for (id, it) in self.partitions.iter() {
+            digest.partition(id.topic_id, id.partition, it);
+        }
+        for (resource, configs) in self.configs.iter() {
+            digest.configs(resource, configs);
+        }
+        for (name, level) in self.features.iter() {
+            digest.feature(name, *level);
+        }
         digest.producer_ids(*self.next_producer_id.get());
         digest
     }

@@ -131,8 +131,8 @@ impl Work<'_> {
     }
 
     fn check_name(&self, name: &Str) -> Result<(), Refusal> {
-        if let Err(why) = topic_name_problem(name) {
-            return Err((ErrorCode::InvalidTopicException, why));
+        if let Err(why) = check_topic_name(name) {
+            return Err((ErrorCode::InvalidTopicException, why.to_string()));
         }
         if self.state.ids.contains_key(name) {
             return Err((ErrorCode::TopicAlreadyExists, format!("topic '{name}' already exists")));
@@ -284,16 +284,26 @@ fn described(own: &Configs, inherited: Inherited<'_>) -> Vec<CreatableTopicConfi
         .collect()
 }
 
-/// Checks the name of a topic, and otherwise says why it is not valid.
-pub fn topic_name_problem(name: &str) -> Result<(), String> {
+/// Why a name is not valid for a topic.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum TopicNameError<'a> {
+    #[error("topic name is invalid: the empty string is not allowed")]
+    Empty,
+    #[error("topic name is invalid: '{name}' is not allowed")]
+    Reserved { name: &'a str },
+    #[error("topic name is invalid: the length is longer than 249 characters")]
+    TooLong,
+    #[error("topic name is invalid: '{name}' contains characters other than ASCII alphanumerics, '.', '_' and '-'")]
+    IllegalCharacter { name: &'a str },
+}
+
+pub(super) fn check_topic_name(name: &str) -> Result<(), TopicNameError<'_>> {
     let legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     match name {
-        "" => Err("topic name is invalid: the empty string is not allowed".to_owned()),
-        "." | ".." => Err(format!("topic name is invalid: '{name}' is not allowed")),
-        _ if name.len() > 249 => Err("topic name is invalid: the length is longer than 249 characters".to_owned()),
-        _ if !name.chars().all(legal) => Err(format!(
-            "topic name is invalid: '{name}' contains characters other than ASCII alphanumerics, '.', '_' and '-'"
-        )),
+        "" => Err(TopicNameError::Empty),
+        "." | ".." => Err(TopicNameError::Reserved { name }),
+        _ if name.len() > 249 => Err(TopicNameError::TooLong),
+        _ if !name.chars().all(legal) => Err(TopicNameError::IllegalCharacter { name }),
         _ => Ok(()),
     }
 }

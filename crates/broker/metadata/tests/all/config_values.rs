@@ -30,7 +30,7 @@ fn values_are_checked_and_printed_like_in_kafka() {
             (topic_config(name).expect("a key").kind_of_value(), verdict)
         } else {
             let config = broker_config(name).expect("a key");
-            (config.kind, config.check(value))
+            (config.kind, config.validate(value).map_err(|error| error.to_string()))
         };
         judged += 1;
         if verdict.is_ok() != (taken == "true") {

@@ -179,7 +179,7 @@ proptest! {
                 Change::Partition { id, old, new, .. } => {
                     let known = partitions.iter().position(|(topic, it)| *topic == id.topic_id && Some(it) == old.as_ref());
                     prop_assert_eq!(known.is_some(), old.is_some());
-                    known.into_iter().for_each(|known| drop(partitions.remove(known)));
+                    if let Some(known) = known { partitions.remove(known); }
                     partitions.push((id.topic_id, new));
                 }
                 Change::Broker { id, new, .. } => {

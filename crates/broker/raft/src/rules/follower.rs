@@ -41,7 +41,8 @@ impl Quorum {
         let deadline = self.config.is_voter().then(|| now.mono + self.config.fetch_timeout);
         match &mut self.role {
             Role::Follower(role) if self.election.leader == Some(node) => {
-                (role.deadline, role.has_fetched) = (deadline, true);
+                role.deadline = deadline;
+                role.has_fetched = true;
                 true
             }
             _ => false,

@@ -209,9 +209,11 @@ impl Quorum {
             {
                 replica.last_caught_up = Some(last.wall);
             }
-            (replica.end, replica.leader_end) = (Some(offset), end);
+            replica.end = Some(offset);
+            replica.leader_end = end;
         }
-        (replica.last_fetch, replica.directory) = (Some(now), key.directory);
+        replica.last_fetch = Some(now);
+        replica.directory = key.directory;
         replica.begin_at = begin_at;
         if let Some(voter) = voter {
             leader.fetched.insert(voter.id);

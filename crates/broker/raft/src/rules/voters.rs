@@ -20,7 +20,8 @@ impl Quorum {
             return self.fatal("the voters changed under a leader that did not change them".to_owned(), out);
         }
         let voted = self.config.is_voter();
-        (self.config.voters, self.config.voters_in_log) = (voters, in_log);
+        self.config.voters = voters;
+        self.config.voters_in_log = in_log;
         if self.role.name() == RoleName::Leader {
             if begins_to_name {
                 // This node has the longest log. The voters will elect it again, and the new epoch begins with their

@@ -22,7 +22,8 @@ fn draw(seed: u64) -> Life {
 }
 
 fn all_hold(seeds: std::ops::Range<u64>, life: impl Fn(u64) -> Life) {
-    let failures: Vec<String> = seeds.clone().filter_map(|seed| Cluster::run(seed, life(seed)).err()).collect();
+    let failures: Vec<String> =
+        seeds.clone().filter_map(|seed| Cluster::run(seed, life(seed)).err()).map(|run| run.to_string()).collect();
     assert!(
         failures.is_empty(),
         "{} of {} seeds fail:\n{}",

@@ -135,7 +135,7 @@ impl Followed {
 
     /// The position from which it is to be fetched.
     fn wanted(&self) -> Option<FetchPosition> {
-        self.position.filter(|_| self.state == State::Fetching)
+        if self.state == State::Fetching { self.position } else { None }
     }
 }
 

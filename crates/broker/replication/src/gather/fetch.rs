@@ -145,7 +145,9 @@ impl FetchGather {
                     instrument::sometimes!("fetch_timed_out");
                 }
                 self.phase = Phase::LastReads;
-                self.parts.iter_mut().for_each(|part| part.read = false);
+                for part in &mut self.parts {
+                    part.read = false;
+                }
                 self.unread = self.parts.len();
                 Some(FetchGatherEffect::ReadAnew)
             }

@@ -344,9 +344,11 @@ impl Leader {
             let seen = self.followers.get(&id).and_then(|follower| follower.broker_epoch);
             // Before version 15 a Fetch has no broker epoch. The request names the registration that was found
             // eligible, so that it cannot add a later process, which may have lost records.
-            let eligible = replica.brokers.get(&id).filter(|_| joining == Some(id));
-            let epoch = eligible.map(|broker| broker.epoch).or(seen);
-            (id, epoch.filter(|_| !instrument::planted!(stale_broker_epoch_isr)).unwrap_or(BrokerEpoch::NONE))
+            let eligible = if joining == Some(id) { replica.brokers.get(&id) } else { None };
+            match eligible.map(|broker| broker.epoch).or(seen) {
+                Some(epoch) if !instrument::planted!(stale_broker_epoch_isr) => (id, epoch),
+                _ => (id, BrokerEpoch::NONE),
+            }
         };
         let request = AlterPartition {
             leader_epoch: replica.leader_epoch,

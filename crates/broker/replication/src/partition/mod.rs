@@ -119,7 +119,11 @@ impl Partition {
                 RoleState::Leader(leader) => leader.repeat(replica, PendingAppend { token, acks, next }, out),
                 _ => out.push(Effect::Refuse { token, error: ErrorCode::NotLeaderOrFollower }),
             },
-            Event::Transactional { batches } => batches.iter().for_each(|span| replica.undecided.take(span)),
+            Event::Transactional { batches } => {
+                for span in batches.iter() {
+                    replica.undecided.take(span);
+                }
+            }
             Event::Appended { end } => self.appended(now, end, out),
             Event::AppendFailed { from } => self.append_failed(now, from, out),
             Event::EpochAssigned { epoch } => {
@@ -307,7 +311,9 @@ impl Partition {
             replica.acknowledge(append, out);
         }
         let mut repeats = std::mem::take(&mut replica.repeats);
-        repeats.extract_if(.., |repeat| repeat.next <= end).for_each(|repeat| replica.acknowledge(repeat, out));
+        for repeat in repeats.extract_if(.., |repeat| repeat.next <= end) {
+            replica.acknowledge(repeat, out);
+        }
         replica.repeats = repeats;
         replica.fire_reached(WatchKind::LogEnd, end, out);
         self.log_moved(now, out);

@@ -10,11 +10,19 @@ use super::event::{Token, WatchKind};
 /// The requests whose watches have ended. There is seldom more than one.
 type Tokens = SmallVec<[Token; 2]>;
 
+/// A request that waits for an offset.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+struct Watch {
+    kind: WatchKind,
+    offset: Offset,
+    token: Token,
+}
+
 /// The watches of a partition.
 #[derive(Clone, Default, Debug)]
 pub(super) struct Watches {
-    /// Invariant: contains (kind, offset, token) if and only if `by_token` maps the token to (kind, offset).
-    ordered: BTreeSet<(WatchKind, Offset, Token)>,
+    /// Invariant: contains a watch if and only if `by_token` maps its token to its kind and offset.
+    ordered: BTreeSet<Watch>,
     by_token: BTreeMap<Token, (WatchKind, Offset)>,
 }
 
@@ -22,12 +30,12 @@ impl Watches {
     pub(super) fn add(&mut self, token: Token, kind: WatchKind, offset: Offset) {
         self.remove(token);
         self.by_token.insert(token, (kind, offset));
-        self.ordered.insert((kind, offset, token));
+        self.ordered.insert(Watch { kind, offset, token });
     }
 
     pub(super) fn remove(&mut self, token: Token) {
         if let Some((kind, offset)) = self.by_token.remove(&token) {
-            self.ordered.remove(&(kind, offset, token));
+            self.ordered.remove(&Watch { kind, offset, token });
         }
     }
 
@@ -49,24 +57,27 @@ impl Watches {
 
     /// Whether any request waits for `kind`.
     pub(super) fn has_kind(&self, kind: WatchKind) -> bool {
-        let first = (kind, Offset(i64::MIN), Token(0));
-        self.ordered.range(first..).next().is_some_and(|(found, ..)| *found == kind)
+        let first = Watch { kind, offset: Offset(i64::MIN), token: Token(0) };
+        self.ordered.range(first..).next().is_some_and(|found| found.kind == kind)
     }
 
     pub(super) fn check_invariants(&self) {
         assert_eq!(self.ordered.len(), self.by_token.len(), "watches are not the same by offset and by token");
-        for (kind, offset, token) in &self.ordered {
+        for Watch { kind, offset, token } in &self.ordered {
             assert_eq!(self.by_token.get(token), Some(&(*kind, *offset)), "watch {token:?} is lost");
         }
     }
 
     fn take_range(&mut self, kind: WatchKind, from: Offset, to: Offset) -> Tokens {
-        if self.ordered.first().is_none_or(|first| (first.0, first.1) > (kind, to)) {
+        if self.ordered.first().is_none_or(|first| (first.kind, first.offset) > (kind, to)) {
             return Tokens::new();
         }
-        let range = (kind, from, Token(0))..=(kind, to, Token(u64::MAX));
-        let found: Tokens = self.ordered.range(range).map(|(_, _, token)| *token).collect();
-        found.iter().for_each(|token| self.remove(*token));
+        let first = Watch { kind, offset: from, token: Token(0) };
+        let last = Watch { kind, offset: to, token: Token(u64::MAX) };
+        let found: Tokens = self.ordered.range(first..=last).map(|watch| watch.token).collect();
+        for token in found.iter() {
+            self.remove(*token);
+        }
         found
     }
 }

@@ -227,7 +227,9 @@ impl<K: Clone + Ord> SessionCache<K> {
     /// # Panics
     /// If an invariant does not hold.
     pub fn check_invariants(&self) {
-        self.shards.iter().for_each(Shard::check_invariants);
+        for shard in &self.shards {
+            shard.check_invariants();
+        }
     }
 
     #[cfg(test)]

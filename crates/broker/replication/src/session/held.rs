@@ -128,9 +128,13 @@ impl<K: Clone + Ord> Session<K> {
     /// Calls `each` with the partitions that are due, or with `all`, in order.
     pub(super) fn visit(&self, all: bool, mut each: impl FnMut(Due<K>)) {
         if all {
-            self.entries.iter().for_each(|(rank, entry)| each(entry.due(*rank)));
+            for (rank, entry) in self.entries.iter() {
+                each(entry.due(*rank));
+            }
         } else {
-            self.due.iter().for_each(|rank| each(self.entries[rank].due(*rank)));
+            for rank in self.due.iter() {
+                each(self.entries[rank].due(*rank));
+            }
         }
     }
 

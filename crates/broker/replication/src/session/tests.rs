@@ -9,10 +9,10 @@ use protocol::{BrokerEpoch, ErrorCode, LeaderEpoch, Monotonic, NodeId, Now, Offs
 use super::*;
 use crate::{FetchOrder, FetchOutcome, FetchPosition, Fetcher, FetcherConfig, FetcherEffect, FetcherEvent};
 
-const SECOND: Duration = Duration::from_secs(1);
+const ONE_SECOND: Duration = Duration::from_secs(1);
 
 fn at(seconds: u64) -> Monotonic {
-    Monotonic(0) + SECOND * u32::try_from(seconds).expect("a short test")
+    Monotonic(0) + ONE_SECOND * u32::try_from(seconds).expect("a short test")
 }
 
 fn asked(offset: i64) -> PartitionFetch {
@@ -282,12 +282,14 @@ impl Both {
             slots,
             truth: Default::default(),
             copies: [Copy { epoch: Some(0), ..Copy::default() }; PARTITIONS],
-            fetcher: Fetcher::new(FetcherConfig { backoff: SECOND }),
+            fetcher: Fetcher::new(FetcherConfig { backoff: ONE_SECOND }),
             waiting: None,
             session: 0,
             read: 0,
         };
-        (0..PARTITIONS).for_each(|partition| both.follow(partition));
+        for partition in 0..PARTITIONS {
+            both.follow(partition);
+        }
         both.step(FetcherEvent::Tick);
         both
     }
@@ -343,7 +345,9 @@ impl Both {
             Op::Exchange(fate) => self.exchange(fate),
             Op::LeaderRestarts => {
                 self.leader = Leader { drawn: self.leader.drawn, ..Leader::new(self.slots) };
-                self.truth.iter_mut().for_each(|truth| truth.watched.clear());
+                for truth in &mut self.truth {
+                    truth.watched.clear();
+                }
             }
             Op::SessionEvicted => self.leader.cache.close(self.session),
             Op::Unfollow(partition) => {

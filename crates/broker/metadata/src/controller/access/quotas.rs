@@ -9,7 +9,7 @@ use protocol::messages::client_quota_record::{self, ClientQuotaRecord};
 use protocol::messages::{AlterClientQuotasRequest, AlterClientQuotasResponse};
 use security::quota::{CLIENT_ID, Entity, IP, Key, USER, address_of};
 
-use super::draft::{AccessChange, Draft, invalid, outcome};
+use super::draft::{AccessChange, Draft, Refusal, invalid, outcome};
 use crate::kept::{Subject, entity};
 
 impl AccessChange for AlterClientQuotasRequest {
@@ -25,9 +25,9 @@ impl AccessChange for AlterClientQuotasRequest {
             let records = if let [changes] = named[&entity][..] {
                 records(draft, &entity, changes)
             } else {
-                Err("the entity is named twice")
+                Err(invalid("the entity is named twice"))
             };
-            let added = records.map_err(invalid).and_then(|it| if self.validate_only { Ok(()) } else { draft.add(it) });
+            let added = records.and_then(|it| if self.validate_only { Ok(()) } else { draft.add(it) });
             let (error_code, error_message) = outcome(added);
             let part = |(entity_type, entity_name)| EntityData { entity_type, entity_name, ..Default::default() };
             EntryData {
@@ -41,20 +41,20 @@ impl AccessChange for AlterClientQuotasRequest {
     }
 }
 
-fn records(draft: &Draft<'_>, entity: &Entity, changes: &[OpData]) -> Result<Vec<Record>, &'static str> {
+fn records(draft: &Draft<'_>, entity: &Entity, changes: &[OpData]) -> Result<Vec<Record>, Refusal> {
     let is_address = match entity.iter().map(|(kind, _)| kind.as_str()).collect::<Vec<_>>()[..] {
         [IP] => true,
         [USER | CLIENT_ID] | [CLIENT_ID, USER] => false,
-        _ => return Err("an entity is a user, a client-id, both, or an ip"),
+        _ => return Err(invalid("an entity is a user, a client-id, both, or an ip")),
     };
     let mut records = Vec::new();
     for (index, change) in changes.iter().enumerate() {
         if changes[..index].iter().any(|before| before.key == change.key) {
-            return Err("a key is named twice");
+            return Err(invalid("a key is named twice"));
         }
         let key = Key::ALL.into_iter().find(|it| change.key == it.name() && (*it == Key::Connections) == is_address);
         if !change.remove {
-            check(key.ok_or("this kind of entity has no such quota")?, change.value, entity)?;
+            check(key.ok_or(invalid("this kind of entity has no such quota"))?, change.value, entity)?;
         } else if !draft.state.kept.contains_key(&Subject::Quota(entity.clone(), change.key.clone())) {
             continue;
         }
@@ -73,15 +73,19 @@ fn records(draft: &Draft<'_>, entity: &Entity, changes: &[OpData]) -> Result<Vec
     Ok(records)
 }
 
-fn check(key: Key, value: f64, entity: &Entity) -> Result<(), &'static str> {
+fn check(key: Key, value: f64, entity: &Entity) -> Result<(), Refusal> {
     let mut names = entity.iter().filter_map(|(_, name)| name.as_ref());
     let most = if key == Key::Connections { f64::from(i32::MAX) } else { i64::MAX as f64 };
     match key {
-        _ if !value.is_finite() || value <= 0.0 => Err("a quota must be a finite number above 0"),
-        _ if names.clone().any(|name| name.is_empty()) => Err("a name is empty"),
+        _ if !value.is_finite() || value <= 0.0 => Err(invalid("a quota must be a finite number above 0")),
+        _ if names.clone().any(|name| name.is_empty()) => Err(invalid("a name is empty")),
         Key::RequestTime | Key::Mutations => Ok(()),
-        Key::Connections if names.any(|name| address_of(name).is_none()) => Err("the name is not an IP address"),
-        _ if value.fract() != 0.0 || value > most => Err("this quota must be a whole number that fits its type"),
+        Key::Connections if names.any(|name| address_of(name).is_none()) => {
+            Err(invalid("the name is not an IP address"))
+        }
+        _ if value.fract() != 0.0 || value > most => {
+            Err(invalid("this quota must be a whole number that fits its type"))
+        }
         _ => Ok(()),
     }
 }

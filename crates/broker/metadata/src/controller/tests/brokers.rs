@@ -207,7 +207,10 @@ fn fenced_brokers_can_stop_at_once() {
 fn a_broker_that_asks_to_be_fenced_can_stop_at_once() {
     let mut cluster = Cluster::new(2);
     let orders = cluster.topic_on("orders", &[1, 2]);
-    let response = cluster.beat_with(1, |request| (request.want_fence, request.want_shut_down) = (true, true));
+    let response = cluster.beat_with(1, |request| {
+        request.want_fence = true;
+        request.want_shut_down = true;
+    });
     assert!(response.should_shut_down && response.is_fenced);
     assert_eq!(cluster.state(orders), (2, vec![2]));
 }
@@ -217,7 +220,10 @@ fn a_heartbeat_that_was_overtaken_fences_nobody() {
     let mut cluster = Cluster::new(2);
     let orders = cluster.topic_on("orders", &[1, 2]);
     cluster.beat_with(1, |_| {});
-    let late = cluster.beat_with(1, |request| (request.want_fence, request.current_metadata_offset) = (true, 1));
+    let late = cluster.beat_with(1, |request| {
+        request.want_fence = true;
+        request.current_metadata_offset = 1;
+    });
     assert!(!late.is_fenced);
     assert_eq!(cluster.state(orders), (1, vec![1, 2]));
 }

@@ -25,9 +25,13 @@ impl Cluster {
     /// The `silent` brokers stop sending heartbeats, the `others` continue.
     fn falls_silent(&mut self, silent: &[i32], others: &[i32]) {
         self.advance(SESSION);
-        others.iter().for_each(|id| drop(self.beat(*id)));
+        for id in others.iter() {
+            self.beat(*id);
+        }
         self.tick();
-        silent.iter().for_each(|id| assert!(self.controller.state.brokers.get(&NodeId(*id)).expect("known").fenced));
+        for id in silent.iter() {
+            assert!(self.controller.state.brokers.get(&NodeId(*id)).expect("known").fenced);
+        }
     }
 
     /// A broker shuts down cleanly, which first moves its leaderships away.

@@ -111,7 +111,9 @@ impl Cluster {
                     self.log.extend(records.into_iter().map(Some));
                     self.ends.push(self.log.len());
                     let last = Offset(self.log.len() as i64 - 1);
-                    replies.into_iter().for_each(|reply| self.replies.push(last, reply));
+                    for reply in replies {
+                        self.replies.push(last, reply);
+                    }
                     self.controller.step(self.now(), Event::Appended { ticket, last }, &mut Effects::new());
                 }
                 Effect::Reply { to, response, after } if after.is_none() => {

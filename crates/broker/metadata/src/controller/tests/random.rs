@@ -188,7 +188,9 @@ impl Complete {
                         let incarnation = u128::from_be_bytes(new.incarnation.0) as u64;
                         let again = old.as_ref().is_some_and(|old| old.incarnation == new.incarnation);
                         if !again && !Self::is_clean(incarnation) {
-                            self.holders.values_mut().for_each(|holders| _ = holders.remove(id));
+                            for holders in self.holders.values_mut() {
+                                holders.remove(id);
+                            }
                         }
                     }
                     _ => {}
@@ -305,7 +307,11 @@ fn run(ops: Vec<Op>, elr: bool) {
                 let request = cluster.wish(id, &members, |wish| match stale {
                     0 => wish.leader_epoch -= 1,
                     1 => wish.partition_epoch -= 1,
-                    2 => wish.new_isr_with_epochs.iter_mut().for_each(|it| it.broker_epoch = -1),
+                    2 => {
+                        for it in wish.new_isr_with_epochs.iter_mut() {
+                            it.broker_epoch = -1;
+                        }
+                    }
                     _ => {}
                 });
                 cluster.call(Request::AlterPartition(request));

@@ -64,7 +64,9 @@ fn only_new_partitions_need_an_active_broker() {
     let mut cluster = Cluster::new(4);
     let orders = cluster.topic_on("orders", &[1, 2]);
     cluster.advance(SESSION);
-    [1, 2].iter().for_each(|id| drop(cluster.beat(*id)));
+    for id in [1, 2].iter() {
+        cluster.beat(*id);
+    }
     cluster.tick();
     assert_eq!(cluster.move_to(Some(&[3, 4])), ErrorCode::None);
     assert_eq!(cluster.moving(), Some((vec![3, 4, 1, 2], vec![3, 4], vec![1, 2])));
@@ -106,7 +108,9 @@ fn cancelling_can_need_an_unclean_election() {
         assert_eq!(cluster.move_to(Some(&[3, 4])), ErrorCode::None);
         assert_eq!(cluster.set_isr(orders, &[1, 2, 3]).error_code, 0);
         cluster.advance(SESSION);
-        [3, 4].iter().for_each(|id| drop(cluster.beat(*id)));
+        for id in [3, 4].iter() {
+            cluster.beat(*id);
+        }
         cluster.tick();
         assert_eq!(cluster.state(orders), (3, vec![3]));
         assert_eq!(cluster.move_to(None), ErrorCode::InvalidReplicaAssignment, "1 and 2 are silent");

@@ -56,7 +56,10 @@ impl Disk {
 
     /// Empties the log, which then begins at the end of a snapshot.
     pub fn reset(&mut self, start: SnapshotId) {
-        (self.file, self.durable, self.common, self.start) = (Vec::new(), Vec::new(), 0, start.end);
+        self.file = Vec::new();
+        self.durable = Vec::new();
+        self.common = 0;
+        self.start = start.end;
         self.snapshots.retain(|snapshot| snapshot.id.end >= start.end);
     }
 

@@ -9,6 +9,7 @@ mod disk;
 mod faults;
 mod process;
 mod promises;
+mod violation;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
@@ -25,8 +26,25 @@ use rand_chacha::ChaCha8Rng;
 
 use disk::{Disk, Entry};
 use promises::Promises;
+use violation::Verdict;
+pub use violation::Violation;
 
-pub type Verdict = Result<(), String>;
+/// A run in which a promise was broken.
+#[derive(Debug, thiserror::Error)]
+#[error("seed {seed} at {at:?}: {violation}; {life:?}")]
+pub struct FailedRun {
+    seed: u64,
+    at: Monotonic,
+    pub violation: Violation,
+    life: Life,
+}
+
+/// Who waits for the response to a request.
+struct Requester {
+    node: NodeId,
+    incarnation: u64,
+    correlation: u64,
+}
 
 /// The parameters of a run.
 #[derive(Clone, Copy, Debug)]
@@ -93,8 +111,8 @@ struct Process {
     barrier: Option<(Effect, VecDeque<Effect>)>,
     /// Events that arrived since then.
     held: VecDeque<Event>,
-    /// The received requests by their number: the sender, its incarnation and its correlation.
-    asked: BTreeMap<u64, (NodeId, u64, u64)>,
+    /// The received requests by their number.
+    asked: BTreeMap<u64, Requester>,
     next_request: u64,
     /// The epoch that the host leads.
     leads: Option<LeaderEpoch>,
@@ -128,9 +146,9 @@ pub struct Cluster {
 
 impl Cluster {
     /// Runs a cluster.
-    pub fn run(seed: u64, life: Life) -> Verdict {
+    pub fn run(seed: u64, life: Life) -> Result<(), Box<FailedRun>> {
         let mut cluster = Self::new(seed, life);
-        cluster.live().map_err(|why| format!("seed {seed} at {:?}: {why}; {life:?}", cluster.now))
+        cluster.live().map_err(|violation| Box::new(FailedRun { seed, at: cluster.now, violation, life }))
     }
 
     fn new(seed: u64, life: Life) -> Self {
@@ -178,17 +196,17 @@ impl Cluster {
     fn demand_progress(&self, before: Offset) -> Verdict {
         let leaders: Vec<_> = self.views().filter(|(_, view)| view.role == RoleName::Leader).collect();
         if leaders.len() != 1 {
-            return Err(format!("after healing {} nodes lead", leaders.len()));
+            return Err(Violation::NotOneLeader { leaders: leaders.len() });
         }
         if self.promises.committed_end() <= before {
-            return Err(format!("nothing was committed after healing: still {before}"));
+            return Err(Violation::NothingCommitted { before });
         }
         for (id, view) in self.views() {
             let Some(known) = view.high_watermark else {
-                return Err(format!("node {id} knows no high watermark after healing"));
+                return Err(Violation::NoWatermark { id });
             };
             if known <= before {
-                return Err(format!("node {id} has heard of nothing since healing: {known} <= {before}"));
+                return Err(Violation::NoProgress { id, known, before });
             }
         }
         Ok(())
@@ -288,7 +306,8 @@ impl Cluster {
     }
 
     fn reply(&mut self, id: NodeId, to: u64, mut response: Response) -> Verdict {
-        let (node, incarnation, correlation) = self.process(id).asked.remove(&to).expect("asked, and answered once");
+        let Requester { node, incarnation, correlation } =
+            self.process(id).asked.remove(&to).expect("asked, and answered once");
         self.promises.replied(id, node, &response)?;
         if let Response::Fetch(fetch) = &mut response
             && let Records::From { offset, end, .. } = fetch.records

@@ -66,7 +66,7 @@ impl Cluster {
                 let process = self.process(id);
                 let number = process.next_request;
                 process.next_request += 1;
-                process.asked.insert(number, (from, incarnation, correlation));
+                process.asked.insert(number, Requester { node: from, incarnation, correlation });
                 Event::Request { from: number, request }
             }
             Input::Barrier => {
@@ -102,7 +102,9 @@ impl Cluster {
             }
             Input::Snapshot(snapshot, event) => {
                 let disk = &mut self.nodes.get_mut(&id).expect("known").disk;
-                snapshot.into_iter().for_each(|snapshot| disk.keep(snapshot));
+                if let Some(snapshot) = snapshot {
+                    disk.keep(snapshot);
+                }
                 self.step_or_hold(id, event(snapshot))?;
                 if self.nodes[&id].process.is_none() {
                     return Ok(());
@@ -205,7 +207,7 @@ impl Cluster {
             }
             Effect::StorePiece { snapshot, position, bytes, last } => {
                 if position + bytes.len() as u64 != if last { SNAPSHOT_BYTES } else { position + SNAPSHOT_BYTES / 3 } {
-                    return Err(format!("node {id} stores {} bytes at {position}, last: {last}", bytes.len()));
+                    return Err(Violation::WrongPiece { id, bytes: bytes.len(), position, last });
                 }
                 let whole = last.then_some(Snapshot { id: snapshot, size: SNAPSHOT_BYTES, timestamp: Timestamp(0) });
                 self.store(id, whole, |whole| Event::PieceStored { whole });
@@ -238,7 +240,7 @@ impl Cluster {
             Effect::Elected { epoch, start } => {
                 let end = self.process(id).quorum.view().log_end;
                 if start != end {
-                    return Err(format!("node {id} elected at {start}, its log ends at {end}"));
+                    return Err(Violation::WrongEpochStart { id, start, end });
                 }
                 self.process(id).leads = Some(epoch);
                 let delay = self.micros(0..5_000);
@@ -247,7 +249,7 @@ impl Cluster {
             }
             Effect::Lost { epoch } => {
                 if self.process(id).leads.take() != Some(epoch) {
-                    return Err(format!("node {id} lost an epoch {epoch} that it did not lead"));
+                    return Err(Violation::LostUnledEpoch { id, epoch });
                 }
             }
             Effect::Proposed { .. } | Effect::Refused { .. } => {}
@@ -261,7 +263,7 @@ impl Cluster {
             }
             Effect::Fatal { why } => {
                 self.process(id).fatal = true;
-                return Err(format!("node {id} stops: {why}"));
+                return Err(Violation::Fatal { id, why });
             }
         }
         Ok(())

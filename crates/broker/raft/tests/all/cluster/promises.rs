@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use protocol::{LeaderEpoch, NodeId, Offset, Timestamp};
 use raft::{Election, Response, RoleName, Snapshot, SnapshotId, View};
 
-use super::Verdict;
 use super::disk::{Disk, Entry};
+use super::violation::{Verdict, Violation};
 
 pub struct Promises {
     voters: Vec<NodeId>,
@@ -60,7 +60,7 @@ impl Promises {
         if let Some(before) = self.persisted.insert(node, election)
             && election.epoch < before.epoch
         {
-            return Err(format!("node {node}: epoch {} after {}", election.epoch, before.epoch));
+            return Err(Violation::EpochFell { node, epoch: election.epoch, before: before.epoch });
         }
         Ok(())
     }
@@ -68,17 +68,17 @@ impl Promises {
     pub fn seen(&mut self, node: NodeId, view: View) -> Verdict {
         let durable = self.persisted.get(&node).map_or(LeaderEpoch(0), |election| election.epoch);
         if view.epoch < durable {
-            return Err(format!("node {node} has forgotten epoch {durable}: {}", view.epoch));
+            return Err(Violation::EpochForgotten { node, durable, epoch: view.epoch });
         }
         if let Some(before) = self.views.insert(node, view)
             && (view.epoch < before.epoch || view.high_watermark < before.high_watermark)
         {
-            return Err(format!("node {node} went back: {before:?} -> {view:?}"));
+            return Err(Violation::WentBack { node, before: Box::new(before), view: Box::new(view) });
         }
         if view.role == RoleName::Leader {
             let leader = *self.leaders.entry(view.epoch).or_insert(node);
             if leader != node {
-                return Err(format!("epoch {} has two leaders: {leader} and {node}", view.epoch));
+                return Err(Violation::TwoLeaders { epoch: view.epoch, leader, node });
             }
         }
         Ok(())
@@ -93,7 +93,7 @@ impl Promises {
         if vote.granted && voted {
             let former = *self.votes.entry((voter, vote.header.epoch)).or_insert(candidate);
             if former != candidate {
-                return Err(format!("{voter} voted for {former} and {candidate} in epoch {}", vote.header.epoch));
+                return Err(Violation::TwoVotes { voter, former, candidate, epoch: vote.header.epoch });
             }
         }
         Ok(())
@@ -107,17 +107,17 @@ impl Promises {
         let first = log.partition_point(|entry| entry.header.base < from);
         for entry in log[first..].iter().take_while(|entry| entry.header.base < offset) {
             if entry.header.last >= offset {
-                return Err(format!("node {node}: the high watermark {offset} lies inside a batch"));
+                return Err(Violation::WatermarkInsideBatch { node, offset });
             }
             match Disk::find(&self.committed, entry.header.base) {
                 Some(known) if known == entry => {}
-                Some(known) => return Err(format!("node {node} has {entry:?} where {known:?} was committed")),
+                Some(known) => return Err(Violation::Diverged { node, entry: *entry, known: *known }),
                 None if entry.header.base == self.committed_end() => self.committed.push(*entry),
-                None => return Err(format!("node {node} has {entry:?} where nothing can be")),
+                None => return Err(Violation::Misplaced { node, entry: *entry }),
             }
         }
         if disk.end() < offset {
-            return Err(format!("node {node}: the high watermark {offset} is beyond its log"));
+            return Err(Violation::WatermarkBeyondLog { node, offset });
         }
         self.agreed.insert(node, offset);
         self.majority_has(offset, disks)
@@ -128,7 +128,7 @@ impl Promises {
         let Some(last) = self.committed.iter().rfind(|entry| entry.header.last < offset) else { return Ok(()) };
         let have = self.voters.iter().filter(|voter| disks[voter].has_durably(last)).count();
         if have <= self.voters.len() / 2 {
-            return Err(format!("{last:?} is committed, but durable on {have} of {} voters", self.voters.len()));
+            return Err(Violation::NotDurable { last: *last, have, voters: self.voters.len() });
         }
         Ok(())
     }
