@@ -94,9 +94,13 @@ pub fn all_with(
 pub fn gather_facts(checkers: &mut [Box<dyn Checker>], run: &mut RunEnd) {
     let mut facts = LogFacts::default();
     facts.are_complete = true;
-    checkers.iter_mut().for_each(|checker| checker.add_facts(run, &mut facts));
+    for checker in checkers.iter_mut() {
+        checker.add_facts(run, &mut facts);
+    }
     let cleaned = facts.partitions.iter().filter(|(_, facts)| !facts.cleanings.is_empty());
-    cleaned.for_each(|(partition, _)| disk::note_compacted(&mut run.setup, partition));
+    for (partition, _) in cleaned {
+        disk::note_compacted(&mut run.setup, partition);
+    }
     run.crashes.log_facts = facts;
 }
 
@@ -123,7 +127,9 @@ pub fn excused(checkers: &[Box<dyn Checker>]) -> Vec<(&'static str, u64, &'stati
 /// The history of a run with the facts that the black-box checks need, for a file.
 pub fn history_of<'a>(end: &'a RunEnd, checkers: &[Box<dyn Checker>]) -> Run<'a> {
     let mut run = end.black_box();
-    checkers.iter().for_each(|checker| checker.add_to_history(end, &mut run));
+    for checker in checkers.iter() {
+        checker.add_to_history(end, &mut run);
+    }
     run
 }
 

@@ -118,9 +118,9 @@ impl ProgramRecords {
         }
         for (partition, facts) in &mut facts.partitions {
             let mut deleted = std::mem::take(&mut facts.deleted);
-            deleted
-                .iter_mut()
-                .for_each(|(offset, value)| disown(facts.is_of_program(*offset), partition, *offset, value));
+            for (offset, value) in deleted.iter_mut() {
+                disown(facts.is_of_program(*offset), partition, *offset, value);
+            }
             facts.deleted = deleted;
         }
     }

@@ -69,7 +69,9 @@ impl Checker for Progress {
             check::progress::judge_with(&run.black_box(), &mut tally, |partition| self.problem(run, partition));
         let states = run.setup.partitions().filter_map(|partition| self.states.get(&partition)?.last());
         let without = states.filter(|state| state.is_well(&run.spoilt) && !state.is_well(&[]));
-        without.for_each(|_| tally.excuse_judged("a replica outside the ISR cannot start from its damaged disk"));
+        for _ in without {
+            tally.excuse_judged("a replica outside the ISR cannot start from its damaged disk");
+        }
         self.tally = tally;
         judgement
     }

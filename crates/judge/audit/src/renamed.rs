@@ -41,7 +41,9 @@ impl Topics {
         };
         let mut disk = disk.clone();
         disk.files = disk.files.iter().map(|(path, content)| (moved(path), content.clone())).collect();
-        disk.damage.iter_mut().for_each(|damage| damage.path = moved(&damage.path));
+        for damage in &mut disk.damage {
+            damage.path = moved(&damage.path);
+        }
         Some(disk)
     }
 

@@ -217,7 +217,9 @@ impl Replica {
     fn forget_cleaned(&mut self) {
         let cleaned = self.cleaned;
         if cleaned > Offset::ZERO {
-            self.writers.values_mut().for_each(|batches| batches.retain(|(_, base)| *base >= cleaned));
+            for batches in self.writers.values_mut() {
+                batches.retain(|(_, base)| *base >= cleaned);
+            }
         }
     }
 
@@ -240,8 +242,12 @@ impl Replica {
             from < end
         });
         // A batch that the cut divides is gone, too. Where it matters, cuts lie between batches.
-        self.writers.values_mut().for_each(|writer| writer.retain(|(_, base)| *base < to));
-        self.expired.values_mut().flatten().for_each(|below| *below = to.min(*below));
+        for writer in self.writers.values_mut() {
+            writer.retain(|(_, base)| *base < to);
+        }
+        for below in self.expired.values_mut().flatten() {
+            *below = to.min(*below);
+        }
         self.end = self.end.min(to);
     }
 }
@@ -302,7 +308,9 @@ impl Shadow {
             event.what,
             Observation::DiskReplaced | Observation::ProcessEnded { how: ProcessEnd::PowerLost, .. }
         ) {
-            self.of_node(node).for_each(|(_, replica)| replica.harm = replica.harm.max(Some(Harm::Crash)));
+            for (_, replica) in self.of_node(node) {
+                replica.harm = replica.harm.max(Some(Harm::Crash));
+            }
         }
         match &event.what {
             Observation::ProcessEnded { .. } => {
@@ -433,11 +441,16 @@ mod tests {
     #[test]
     fn a_process_that_takes_over_again_lacks_what_replaced_its_batches() {
         let mut shadow = Shadow::default();
-        let (partition, node) = (TopicPartition::new("t", 0), NodeId(1));
-        (0..2).for_each(|offset| shadow.at(&partition, node).append(Offset(offset), mark(offset)));
+        let partition = TopicPartition::new("t", 0);
+        let node = NodeId(1);
+        for offset in 0..2 {
+            shadow.at(&partition, node).append(Offset(offset), mark(offset));
+        }
         assert_eq!(shadow.change_disk(node), 0);
         let later = |last| HeldBatch { epoch: LeaderEpoch(2), ..mark(last) };
-        (1..3).for_each(|offset| shadow.at(&partition, node).append(Offset(offset), later(offset)));
+        for offset in 1..3 {
+            shadow.at(&partition, node).append(Offset(offset), later(offset));
+        }
         assert_eq!(shadow.change_disk(node), 2);
         let replica = shadow.at(&partition, node);
         replica.found(Offset(2));

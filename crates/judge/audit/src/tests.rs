@@ -60,7 +60,9 @@ impl StreamFixture {
 
     fn observe(&mut self, event: &Stamped) {
         self.run.crashes.observe(event);
-        self.checkers.iter_mut().for_each(|checker| checker.observe(event));
+        for checker in &mut self.checkers {
+            checker.observe(event);
+        }
     }
 
     /// Adds an event at the time of the last one.

@@ -148,7 +148,9 @@ impl Memory {
                 judge.view(&View { partition, whose, start, end, records });
             }
         }
-        disks().for_each(|disk| self.judge_clean_parts(disk));
+        for disk in disks() {
+            self.judge_clean_parts(disk);
+        }
     }
 
     fn judge_clean_parts(&mut self, disk: &HostDisk) {

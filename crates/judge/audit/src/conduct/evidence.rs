@@ -88,11 +88,21 @@ impl Evidence {
                     _ => leaders.ends(node, at_ns),
                 }
             }
-            Observation::ProcessEnded { .. } => self.leaders.values_mut().for_each(|it| it.ends(node, at_ns)),
-            Observation::DiskReplaced => self.leaders.values_mut().for_each(|it| _ = it.damaged.remove(&node)),
+            Observation::ProcessEnded { .. } => {
+                for it in self.leaders.values_mut() {
+                    it.ends(node, at_ns);
+                }
+            }
+            Observation::DiskReplaced => {
+                for it in self.leaders.values_mut() {
+                    it.damaged.remove(&node);
+                }
+            }
             Observation::DiskFault { error: true, .. } => _ = self.disk_errors.insert(node, at_ns),
             Observation::DiskFault { path, .. } => {
-                partition_of_file(path).iter().for_each(|partition| _ = self.of(partition).damaged.insert(node));
+                if let Some(partition) = &partition_of_file(path) {
+                    self.of(partition).damaged.insert(node);
+                }
             }
             _ => {}
         }

@@ -40,7 +40,8 @@ impl WallClocks {
         let mut errors = Vec::new();
         for (it, end_ns) in std::iter::once(Setting::default()).chain(settings()).zip(ends) {
             let gained = |at_ns: u64| i128::from(at_ns - it.at_ns) * i128::from(it.drift_ppm) / 1_000_000;
-            let (first, last) = (it.at_ns.max(from_ns), end_ns.min(to_ns));
+            let first = it.at_ns.max(from_ns);
+            let last = end_ns.min(to_ns);
             if first <= last {
                 errors.extend([first, last].map(|at_ns| (at_ns, i128::from(it.ahead_ns) + gained(at_ns))));
             }

@@ -153,10 +153,12 @@ mod tests {
     fn an_original_that_returns_with_a_longer_log_lacks_only_what_its_twin_had_instead() {
         let lost = |twins_epoch: i32, then: &[Observation]| {
             let appended = |offset: i64, epoch: i32| {
-                let (base, leader_epoch) = (Offset(offset), LeaderEpoch(epoch));
+                let base = Offset(offset);
+                let leader_epoch = LeaderEpoch(epoch);
                 Observation::Appended { partition: orders(), base, last: base, leader_epoch, crc: 7, producer: None }
             };
-            let (start, end) = (Offset::ZERO, Offset(3));
+            let start = Offset::ZERO;
+            let end = Offset(3);
             let mut lost = Lost::default();
             let mut committed = Vec::new();
             for (host, what) in [
@@ -182,7 +184,8 @@ mod tests {
         assert_eq!([2, 1].map(|epoch| lost(epoch, &[])), [[false, true], [false, false]]);
         // Its unseen batches prove no loss once it has cut those that differed, or has led.
         let opened = |end| {
-            let (start, end) = (Offset::ZERO, Offset(end));
+            let start = Offset::ZERO;
+            let end = Offset(end);
             Observation::LogOpened { partition: orders(), start, end, clean: false, producers: Vec::new() }
         };
         assert_eq!([2, 1].map(|cut| lost(2, &[opened(cut), opened(3)])), [[false, true], [false, false]]);

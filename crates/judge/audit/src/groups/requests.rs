@@ -71,7 +71,11 @@ impl Requests {
                 self.count_deleting(request, 1);
                 self.arrived(request, fact.at_ns, begun);
             }
-            Fact::MessageWritten(response) => response.request.iter().for_each(|it| self.count_deleting(it, -1)),
+            Fact::MessageWritten(response) => {
+                if let Some(it) = &response.request {
+                    self.count_deleting(it, -1);
+                }
+            }
             _ => {}
         }
     }

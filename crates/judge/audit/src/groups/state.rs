@@ -286,9 +286,11 @@ mod tests {
         let mut own = ConsumerGroupCurrentMemberAssignmentValue { member_epoch: 3, ..Default::default() };
         own.assigned_partitions.resize_with(2, Default::default);
         for (it, (topic, partitions)) in own.assigned_partitions.iter_mut().zip([(1, vec![0]), (2, vec![0, 1])]) {
-            (it.topic_id, it.partitions) = (id(topic), partitions);
+            it.topic_id = id(topic);
+            it.partitions = partitions;
         }
-        let (key, value) = (Bytes::from_static(b"\0\x08\0\x07billing\0\x01a"), versioned::write(&own, 0).ok());
+        let key = Bytes::from_static(b"\0\x08\0\x07billing\0\x01a");
+        let value = versioned::write(&own, 0).ok();
         let record = LogRecord { offset: 0, producer: NO_PRODUCER, is_control: false, key, value };
         let mut table = Table::default();
         table.take(OFFSETS_TOPIC, &record).unwrap();
@@ -303,7 +305,8 @@ mod tests {
         member.member_id = "a".into();
         member.member_epoch = member_epoch;
         for &(topic, partitions) in topics {
-            let (topic_id, partitions) = (id(topic), partitions.to_vec());
+            let topic_id = id(topic);
+            let partitions = partitions.to_vec();
             member.assignment.topic_partitions.push(DescribedPartitions { topic_id, partitions, ..Default::default() });
         }
         let answer = GroupAnswer::Consumer(group);

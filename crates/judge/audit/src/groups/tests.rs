@@ -52,12 +52,16 @@ impl Scene {
     fn event(&mut self, at_ms: u64, node: i32, what: Observation) {
         let host = format!("b{node}").into();
         let event = Stamped { id: at_ms, at_ns: at_ms * MS, host, node: NodeId(node), cause: 0, what };
-        self.checkers.iter_mut().filter(|it| it.id().starts_with("C-GRP-")).for_each(|it| it.observe(&event));
+        for it in self.checkers.iter_mut().filter(|it| it.id().starts_with("C-GRP-")) {
+            it.observe(&event);
+        }
     }
 
     fn fact(&mut self, at_ms: u64, what: Fact) {
         let fact = StampedFact::new(0, at_ms * MS, "b1".into(), NodeId(1), what);
-        self.checkers.iter_mut().filter(|it| it.id().starts_with("C-GRP-")).for_each(|it| it.observe_fact(&fact));
+        for it in self.checkers.iter_mut().filter(|it| it.id().starts_with("C-GRP-")) {
+            it.observe_fact(&fact);
+        }
     }
 
     fn step(&mut self, at_ms: u64, step: CoordinatorStep) {
@@ -202,7 +206,9 @@ fn a_transactional_id_has_to_expire_once_its_last_record_is_committed() {
             epoch_start: Offset(0),
         };
         scene.event(10, 1, role);
-        (20..200).step_by(5).for_each(|at_ms| scene.step(at_ms, CoordinatorStep::Woke));
+        for at_ms in (20..200).step_by(5) {
+            scene.step(at_ms, CoordinatorStep::Woke);
+        }
         scene.judge("C-TXN-EXP").err()
     };
     assert_eq!([judge(0), judge(1)], [None, Some("a transactional id does not expire".to_owned())]);
@@ -223,7 +229,9 @@ fn a_transactional_id_expires_only_when_it_is_idle_for_its_lifetime() {
 fn a_request_is_late_only_if_the_producer_has_gone_on() {
     let upsets = |act: &dyn Fn(&mut Scene)| {
         let mut scene = Scene::new(TRANSACTIONS_TOPIC);
-        [(10, 1), (20, 4), (30, 1)].into_iter().for_each(|(at_ms, status)| scene.transaction(at_ms, status));
+        for (at_ms, status) in [(10, 1), (20, 4), (30, 1)] {
+            scene.transaction(at_ms, status);
+        }
         act(&mut scene);
         crate::gather_facts(&mut scene.checkers, &mut scene.end);
         scene.history().log_facts.upsets.clone()
@@ -296,7 +304,9 @@ fn a_fault_excuses_a_long_rebalance_only_while_the_coordinator_does_not_run() {
             scene.event(1, 1, Observation::FaultBegan { label: String::new(), what: String::new() });
         }
         scene.state(10, "PreparingRebalance", 1);
-        woke.iter().for_each(|at_ms| scene.step(*at_ms, CoordinatorStep::Woke));
+        for at_ms in woke.iter() {
+            scene.step(*at_ms, CoordinatorStep::Woke);
+        }
         scene.state(500, "Stable", 1);
         scene.judge("C-GRP-LIVE").ok()
     };
@@ -334,7 +344,8 @@ fn a_revocation_is_missed_only_after_the_rebalance_timeout() {
         const ASSIGNMENT: &[u8] = b"\0\x08\0\x07billing\0\x01a";
         let mut scene = Scene::new(OFFSETS_TOPIC);
         scene.end.history = sample::group(vec![(1, 0, history::GroupAct::Started)]);
-        let (group_id, member_id) = ("billing".into(), "a".into());
+        let group_id = "billing".into();
+        let member_id = "a".into();
         scene.arrives(&ConsumerGroupHeartbeatRequest { group_id, member_id, ..Default::default() }, 1, 9, 10);
         let member = ConsumerGroupMemberMetadataValue { rebalance_timeout_ms: 50, ..Default::default() };
         scene.write(10, b"\0\x05\0\x07billing\0\x01a", versioned::write(&member, 0).ok());

@@ -306,7 +306,9 @@ impl Checker for IsrSound {
             self.stale(&history);
             for (partition, states) in &history {
                 let early = states.windows(2).filter_map(|pair| moves::ended_early(partition, &pair[0], &pair[1]));
-                early.for_each(|violation| self.tally.breach(|| violation));
+                for violation in early {
+                    self.tally.breach(|| violation);
+                }
             }
             self.prefixes(&history, *all);
         }

@@ -85,7 +85,9 @@ impl Checker for SameMetadata {
         for claim in &self.claims {
             claims.entry(claim.offset).or_default().push(claim);
         }
-        run.disks.iter().for_each(|disk| log.archive().take_snapshots(disk));
+        for disk in &run.disks {
+            log.archive().take_snapshots(disk);
+        }
         let mut snapshots: BTreeMap<Offset, Vec<(Arc<str>, Snapshot)>> = BTreeMap::new();
         for ((host, _), snapshot) in std::mem::take(&mut log.archive().snapshots) {
             snapshots.entry(snapshot.end.plus(-1)).or_default().push((host, snapshot));

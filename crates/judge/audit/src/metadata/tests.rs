@@ -131,7 +131,9 @@ impl MetadataFixture {
         let id = self.clock;
         let host = Arc::from(format!("b{node}"));
         let event = Stamped { id, at_ns: id, host, node: NodeId(node), cause: 0, what };
-        self.checkers.iter_mut().for_each(|checker| checker.observe(&event));
+        for checker in &mut self.checkers {
+            checker.observe(&event);
+        }
         self
     }
 

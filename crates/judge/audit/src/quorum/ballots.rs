@@ -49,7 +49,9 @@ impl Ballots {
             Observation::QuorumOpened { .. } => {
                 self.starting.push(node);
                 // A candidate may have lost a part of the log for which it got votes.
-                self.votes.iter_mut().filter(|vote| vote.given.0 == node).for_each(|vote| vote.log = None);
+                for vote in self.votes.iter_mut().filter(|vote| vote.given.0 == node) {
+                    vote.log = None;
+                }
             }
             Observation::QuorumState { role, epoch, voted, .. } => {
                 if self.starting.extract_if(.., |starting| *starting == node).count() > 0 {

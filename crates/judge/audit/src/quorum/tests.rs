@@ -31,7 +31,9 @@ impl QuorumFixture {
         let id = self.next;
         self.next += 1;
         let event = Stamped { id, at_ns: id, host: Arc::from(format!("c{node}")), node: NodeId(node), cause: 0, what };
-        self.checkers.iter_mut().for_each(|checker| checker.observe(&event));
+        for checker in &mut self.checkers {
+            checker.observe(&event);
+        }
         self
     }
 
@@ -119,7 +121,9 @@ fn only_a_vote_lost_by_its_disk_may_be_forgotten() {
         fixture.state(3, QuorumRole::Unattached, 3, -1, 1);
         let damage = vec![runtime::Damage { path: path.to_owned(), from: 0, to: u64::MAX, word: "fsync_lie" }];
         let disk = HostDisk { host: Arc::from("c3"), node: NodeId(3), files: Default::default(), damage };
-        fixture.checkers.iter_mut().for_each(|checker| checker.before_start(&disk));
+        for checker in &mut fixture.checkers {
+            checker.before_start(&disk);
+        }
         fixture.state(3, QuorumRole::Unattached, 2, -1, -1);
         fixture.verdicts()
     };

@@ -161,7 +161,9 @@ mod tests {
             let batch = ProducerBatch { id: 7, epoch: 0, base_sequence: 0 };
             fixture.append_of(1, 0, batch);
             let fact = StampedFact::new(1, 1, "b1".into(), protocol::NodeId(1), Fact::RefusedBatch { records });
-            fixture.checkers.iter_mut().for_each(|checker| checker.observe_fact(&fact));
+            for checker in &mut fixture.checkers {
+                checker.observe_fact(&fact);
+            }
             fixture.emit(1, Observation::OutOfOrder { partition: orders(), batch, next: Offset(1) });
             fixture.claim("C-DUP").is_some()
         };

@@ -104,7 +104,9 @@ impl PartitionMemory {
             later.offsets.start = from;
         }
         if let Some(mut own) = elections.get(place).cloned() {
-            (own.leader_epoch, own.offsets.start, own.is_unclean) = (leader_epoch, from, is_unclean);
+            own.leader_epoch = leader_epoch;
+            own.offsets.start = from;
+            own.is_unclean = is_unclean;
             elections.insert(place, own);
         }
     }

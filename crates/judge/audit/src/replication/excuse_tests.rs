@@ -27,7 +27,8 @@ fn excuses(mut fixture: StreamFixture, id: &str) -> Option<Vec<&'static str>> {
 
 fn reopen(fixture: &mut StreamFixture, node: i32, how: ProcessEnd, end: i64) {
     fixture.emit(node, Observation::ProcessEnded { how, why: String::new() });
-    let (start, end) = (Offset::ZERO, Offset(end));
+    let start = Offset::ZERO;
+    let end = Offset(end);
     fixture.emit(node, Observation::LogOpened { partition: orders(), start, end, clean: false, producers: Vec::new() });
 }
 
@@ -39,7 +40,9 @@ fn two_records(setup: Setup, is_unclean: bool) -> StreamFixture {
         fixture.append(node, 1, 1, 0xbb);
     }
     fixture.high_watermark(1, ReplicaRole::Leader, 1, 2, &[1, 2]);
-    (0..2).for_each(|id| fixture.acknowledged(id, id.cast_signed()));
+    for id in 0..2 {
+        fixture.acknowledged(id, id.cast_signed());
+    }
     fixture
 }
 
@@ -101,7 +104,9 @@ fn a_client_may_ask_for_an_unclean_election() {
 fn a_loss_from_a_disk_needs_harm_and_the_election_of_that_replica() {
     let lose = |elr, crashed: &[i32], how, leader| {
         let mut fixture = two_records(Setup { keep: Keep::Nothing, elr, ..Setup::default() }, false);
-        crashed.iter().for_each(|node| reopen(&mut fixture, *node, how, 1));
+        for node in crashed.iter() {
+            reopen(&mut fixture, *node, how, 1);
+        }
         fixture.role(leader, ReplicaRole::Leader, 2, if crashed.contains(&leader) { 1 } else { 2 });
         fixture.read_back(&[0]);
         excuses(fixture, "C-ACK")
@@ -136,11 +141,14 @@ fn a_former_process_counts_only_for_what_it_copied_and_outside_the_controllers_i
         for offset in [1, 2] {
             fixture.append(1, offset, 1, 0xbb);
         }
-        let (base, leader_epoch) = (Offset(1), LeaderEpoch(1));
+        let base = Offset(1);
+        let leader_epoch = LeaderEpoch(1);
         let what =
             Observation::Appended { partition: orders(), base, last: base, leader_epoch, crc: 0xbb, producer: None };
         let event = Stamped { id: 99, at_ns: 99, host: Arc::from(host), node: NodeId::NONE, cause: 0, what };
-        fixture.checkers.iter_mut().for_each(|checker| checker.observe_superseded(&event));
+        for checker in &mut fixture.checkers {
+            checker.observe_superseded(&event);
+        }
         fixture.high_watermark(1, ReplicaRole::Leader, 1, to, &[1, 2]);
         excuses(fixture, "C-HWSAFE")
     };
@@ -166,7 +174,8 @@ fn a_takeover_excuses_only_the_batches_that_its_disk_had_in_another_epoch() {
     let excused = |epoch: i32| {
         let mut memory = Memory::new(Setup::default(), Default::default());
         let appended = |offset: i64, epoch: i32| {
-            let (base, leader_epoch) = (Offset(offset), LeaderEpoch(epoch));
+            let base = Offset(offset);
+            let leader_epoch = LeaderEpoch(epoch);
             Observation::Appended { partition: orders(), base, last: base, leader_epoch, crc: 7, producer: None }
         };
         for (host, what) in [
@@ -193,10 +202,14 @@ fn an_original_that_returns_with_a_longer_log_takes_only_what_its_twin_had_inste
         fixture.append(1, 1, 1, 0xbb);
         let what = Observation::ProcessStarted;
         let event = Stamped { id: 99, at_ns: 99, host: Arc::from("b1-twin"), node: NodeId(1), cause: 0, what };
-        fixture.checkers.iter_mut().for_each(|checker| checker.observe(&event));
+        for checker in &mut fixture.checkers {
+            checker.observe(&event);
+        }
         fixture.append(1, 1, twins_epoch, 0xbb);
         fixture.high_watermark(1, ReplicaRole::Leader, twins_epoch, 2, &[1]);
-        (0..2).for_each(|id| fixture.acknowledged(id, id.cast_signed()));
+        for id in 0..2 {
+            fixture.acknowledged(id, id.cast_signed());
+        }
         fixture.emit(1, Observation::ProcessEnded { how: ProcessEnd::PowerLost, why: String::new() });
         fixture.emit(1, Observation::ProcessStarted);
         reopen(&mut fixture, 1, ProcessEnd::Killed, 3);
@@ -217,12 +230,15 @@ fn a_wrong_batch_that_both_disks_had_fails_after_a_takeover() {
         fixture.high_watermark(1, ReplicaRole::Leader, 1, 2, &[1]);
         fixture.emit(2, Observation::ProcessStarted);
         fixture.append(2, 1, epoch, 0xbb);
-        let (base, leader_epoch) = (Offset(1), LeaderEpoch(2));
+        let base = Offset(1);
+        let leader_epoch = LeaderEpoch(2);
         let wrong =
             Observation::Appended { partition: orders(), base, last: base, leader_epoch, crc: 0xbb, producer: None };
         for what in [Observation::ProcessStarted, wrong] {
             let event = Stamped { id: 99, at_ns: 99, host: Arc::from("b2-twin"), node: NodeId(2), cause: 0, what };
-            fixture.checkers.iter_mut().for_each(|checker| checker.observe(&event));
+            for checker in &mut fixture.checkers {
+                checker.observe(&event);
+            }
         }
         fixture.emit(2, Observation::ProcessStarted);
         fixture.append(2, 2, epoch, 0xcc);
@@ -238,7 +254,9 @@ fn what_a_superseded_leader_was_seen_to_commit_may_be_read() {
         uncommitted(|fixture| {
             let what = Observation::ProcessStarted;
             let event = Stamped { id: 9, at_ns: 9, host: "b1-twin".into(), node: NodeId(1), cause: 0, what };
-            fixture.checkers.iter_mut().for_each(|checker| checker.observe(&event));
+            for checker in &mut fixture.checkers {
+                checker.observe(&event);
+            }
             let what = Observation::HighWatermark {
                 partition: orders(),
                 role,
@@ -250,7 +268,9 @@ fn what_a_superseded_leader_was_seen_to_commit_may_be_read() {
                 min_isr: 1,
             };
             let event = Stamped { id: 10, at_ns: 10, host: "b1".into(), node: NodeId::NONE, cause: 0, what };
-            fixture.checkers.iter_mut().for_each(|checker| checker.observe_superseded(&event));
+            for checker in &mut fixture.checkers {
+                checker.observe_superseded(&event);
+            }
         })
     };
     assert_eq!(reached(ReplicaRole::Leader, 2), Some(vec![]));
@@ -277,13 +297,17 @@ fn a_repeat_is_stored_only_after_a_due_expiry_on_the_leader() {
         fixture.run.history.loads[0].idempotent = true;
         fixture.role(1, ReplicaRole::Leader, 1, 0);
         let batch = ProducerBatch { id: 7, epoch: 0, base_sequence: 0 };
-        [1, 2].into_iter().for_each(|node| fixture.append_of(node, 0, batch));
+        for node in [1, 2] {
+            fixture.append_of(node, 0, batch);
+        }
         fixture.high_watermark(1, ReplicaRole::Leader, 1, 1, &[1, 2]);
         fixture.acknowledged(0, 0);
         let expired = Fact::ProducerExpired { partition: orders(), id: 7, last: Offset(0), next: Offset(1) };
         for what in [Fact::ClockSet { before_ns: 0, after_ns: ahead_ns, drift_ppm: 0 }, expired] {
             let fact = StampedFact::new(0, at_ns, Arc::from(format!("b{node}")), NodeId(node), what);
-            fixture.checkers.iter_mut().for_each(|checker| checker.observe_fact(&fact));
+            for checker in &mut fixture.checkers {
+                checker.observe_fact(&fact);
+            }
         }
         fixture.next = at_ns;
         fixture.append_of(1, 1, batch);
@@ -318,7 +342,9 @@ fn a_former_leader_commits_nothing_that_an_unclean_one_owes() {
     let mut fixture = two_records(Setup::default(), true);
     fixture.commit(3, 2, &[3]);
     fixture.role(3, ReplicaRole::Leader, 3, 1);
-    [1, 2].into_iter().for_each(|node| fixture.append(node, 2, 1, 0xcc));
+    for node in [1, 2] {
+        fixture.append(node, 2, 1, 0xcc);
+    }
     fixture.high_watermark(1, ReplicaRole::Leader, 1, 3, &[1, 2]);
     crate::gather_facts(&mut fixture.checkers, &mut fixture.run);
     let elections = &fixture.run.crashes.log_facts.of(&orders()).elections;
@@ -343,7 +369,9 @@ fn an_election_takes_what_a_superseded_leader_was_seen_to_commit_in_an_earlier_e
             min_isr: 1,
         };
         let event = Stamped { id: 99, at_ns: S, host: "b1".into(), node: NodeId::NONE, cause: 0, what };
-        fixture.checkers.iter_mut().for_each(|checker| checker.observe_superseded(&event));
+        for checker in &mut fixture.checkers {
+            checker.observe_superseded(&event);
+        }
         fixture.acknowledged(2, offset);
         fixture.run.history.sends[2].sent_ns = sent_ns;
         fixture.run.history.sends[2].done_ns = done_ns;

@@ -66,7 +66,9 @@ impl Memory {
         }
         for (partition, mut cleanings) in cleanings {
             cleanings.sort_unstable();
-            (1..cleanings.len()).for_each(|index| cleanings[index].1 = cleanings[index].1.max(cleanings[index - 1].1));
+            for index in 1..cleanings.len() {
+                cleanings[index].1 = cleanings[index].1.max(cleanings[index - 1].1);
+            }
             all.of_mut(&partition).cleanings = cleanings;
         }
     }
@@ -91,12 +93,16 @@ impl Memory {
                 see(&send.partition, offset, Value::Of(send.id));
             }
         }
-        history.reads.iter().for_each(|read| see(history.partition_of(read), read.offset, read.value));
+        for read in &history.reads {
+            see(history.partition_of(read), read.offset, read.value);
+        }
         let deleted = self.partitions.iter().map(|(partition, known)| (partition, &known.facts.deleted));
         for (partition, records) in
             deleted.chain(run.read_back.all().map(|(partition, read)| (partition, &read.records)))
         {
-            records.iter().for_each(|(offset, value)| see(partition, *offset, *value));
+            for (offset, value) in records.iter() {
+                see(partition, *offset, *value);
+            }
         }
         clients
     }

@@ -147,7 +147,9 @@ impl Checker for PromiseChecker {
         match &fact.what {
             _ if !self.feeds() => {}
             Fact::MessageWritten(message) if message.frame.api == ApiKey::ElectLeaders && !message.frame.is_answer => {
-                message.decode().into_iter().for_each(|request| self.memory().asked_for_elections(request));
+                if let Some(request) = message.decode() {
+                    self.memory().asked_for_elections(request);
+                }
             }
             Fact::ProducerExpired { partition, id, next, .. } => self.memory().expired(fact, partition, *id, *next),
             Fact::RefusedBatch { records } => self.memory().refused_records = Some(*records),

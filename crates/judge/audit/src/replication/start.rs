@@ -47,7 +47,9 @@ impl Confirmed<'_> {
 impl Memory {
     /// Notes which logs are damaged, and forgets the starts of those that are not on the disk any more.
     pub(super) fn before_start(&mut self, disk: &HostDisk) {
-        disk.damage.iter().for_each(|damage| self.shadow.damaged(disk.node, &damage.path));
+        for damage in &disk.damage {
+            self.shadow.damaged(disk.node, &damage.path);
+        }
         self.starts.forget(disk.node, self.now_ns, |partition| {
             let dir = format!("{}-{}/", partition.topic, partition.partition);
             !disk.files.keys().any(|path| path.starts_with(&dir) || path.contains(&format!("/{dir}")))

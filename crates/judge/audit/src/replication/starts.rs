@@ -60,7 +60,9 @@ impl Starts {
         let starts = self.known.entry(node).or_default();
         let (gone, kept): (BTreeMap<_, _>, _) = std::mem::take(starts).into_iter().partition(|(it, _)| gone(it));
         *starts = kept;
-        gone.keys().for_each(|it| self.fell(node, it, Fall { at_ns, to: Offset::ZERO, is_forgotten: false }));
+        for it in gone.keys() {
+            self.fell(node, it, Fall { at_ns, to: Offset::ZERO, is_forgotten: false });
+        }
     }
 
     /// A consumer got the batches with these offsets.

@@ -353,11 +353,15 @@ fn deleted_records_are_not_served_later() {
 fn a_slow_consumer_may_process_deleted_records_that_nobody_served_since() {
     let served = |at_ns, start| {
         deleted(|fixture| {
-            (1..3).for_each(|offset| fixture.append(1, offset, 1, 0xbb));
+            for offset in 1..3 {
+                fixture.append(1, offset, 1, 0xbb);
+            }
             fixture.high_watermark(1, ReplicaRole::Leader, 1, 3, &[1, 2]);
             moved(fixture, 0, start);
             fixture.next = at_ns;
-            let (from, to, leader_epoch) = (Offset(0), Offset(2), LeaderEpoch(1));
+            let from = Offset(0);
+            let to = Offset(2);
+            let leader_epoch = LeaderEpoch(1);
             fixture.emit(1, Observation::Served { partition: orders(), from, to, high_watermark: to, leader_epoch });
             for (offset, at_ns) in [(0, 70), (1, 71)] {
                 fixture.read(offset, offset.cast_unsigned());
@@ -387,7 +391,8 @@ fn only_a_replica_that_missed_or_forgot_a_deletion_may_undo_it() {
             fixture.next = 60;
             if let Some(node) = killed {
                 fixture.emit(node, Observation::ProcessEnded { how: ProcessEnd::Killed, why: String::new() });
-                let (start, end) = (Offset(0), Offset(2));
+                let start = Offset(0);
+                let end = Offset(2);
                 fixture
                     .emit(node, Observation::LogOpened { partition, start, end, clean: false, producers: Vec::new() });
             }

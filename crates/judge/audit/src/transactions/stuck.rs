@@ -46,7 +46,9 @@ mod tests {
         let at_ns = epoch.into();
         let mut observe =
             |what| lost.observe(&Stamped { id: 0, at_ns, host: "b1".into(), node: NodeId(1), cause: 0, what });
-        let (role, leader_epoch, start) = (ReplicaRole::Leader, LeaderEpoch(epoch.into()), Offset(cut));
+        let role = ReplicaRole::Leader;
+        let leader_epoch = LeaderEpoch(epoch.into());
+        let start = Offset(cut);
         observe(Observation::Truncated { partition: orders(), from: start, to: start, leader_epoch });
         observe(Observation::ReplicaRole {
             partition: orders(),

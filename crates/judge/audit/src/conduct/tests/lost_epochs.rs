@@ -56,7 +56,8 @@ impl Scene {
         let state = TransactionLogValue { producer_id, producer_epoch, ..Default::default() };
         let mut batch = BatchBuilder::new(Codec::None);
         batch.append(Timestamp(0), Some(Bytes::from_static(b"\0\0\0\x01t")), versioned::write(&state, 0).ok(), &[]);
-        let (base, epoch) = (Offset(base), LeaderEpoch(epoch));
+        let base = Offset(base);
+        let epoch = LeaderEpoch(epoch);
         self.coordinates(ms, CoordinatorStep::Wrote { base, epoch, batch: batch.build().unwrap() })
     }
 }

@@ -77,9 +77,11 @@ impl Scene {
     /// Whether a response of this node at 2 s is excused, whose expectation rests on the time since 1 s.
     fn excuses(self, excuse: Excuse, node: i32) -> bool {
         let mut breach = Breach::new("it is wrong", String::new());
-        (breach.excuses, breach.since_ns) = (vec![excuse], 1_000 * MS);
+        breach.excuses = vec![excuse];
+        breach.since_ns = 1_000 * MS;
         let mut subject = Subject::default();
-        (subject.partitions, subject.producer_id) = (vec![partition()], Some(7));
+        subject.partitions = vec![partition()];
+        subject.producer_id = Some(7);
         subject.group = Some("g".into());
         let exchange = Exchange::new(NodeId(node), 1_990 * MS, 2_000 * MS, true);
         let surprise = Surprise::new(breach, subject, vec![exchange], Default::default());
@@ -99,7 +101,10 @@ fn a_loss_is_a_new_leader_without_committed_records() {
 #[test]
 fn an_earlier_loss_counts_if_a_replica_still_serves_its_records() {
     let excuses = |scene: Scene, ms: u64, to: i64, offset: i64| {
-        let (partition, from, to, leader_epoch) = (partition(), Offset(0), Offset(to), LeaderEpoch(2));
+        let partition = partition();
+        let from = Offset(0);
+        let to = Offset(to);
+        let leader_epoch = LeaderEpoch(2);
         let served = Observation::Served { partition, from, to, high_watermark: to, leader_epoch };
         scene.event(ms, 3, served).excuses(Excuse::LostRecordServed { offset }, 2)
     };
@@ -199,7 +204,8 @@ fn a_wall_clock_excuses_by_what_that_of_the_leader_has_moved_meanwhile() {
 
 #[test]
 fn drift_excuses_a_timer_by_what_the_clock_of_a_leader_has_gained_or_lost() {
-    let (from_ns, seen_ns) = (1_000 * MS, 2_000 * MS);
+    let from_ns = 1_000 * MS;
+    let seen_ns = 2_000 * MS;
     let early = |ms: u64| Excuse::FastTimer { from_ns, due_ns: seen_ns + ms * MS, seen_ns };
     let late = |ms: u64| Excuse::SlowTimer { from_ns, due_ns: seen_ns - ms * MS, seen_ns };
     let excuses = |host: &str, drift_ppm, excuse| {

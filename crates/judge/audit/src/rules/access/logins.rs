@@ -52,7 +52,8 @@ impl Login {
             });
             return None;
         }
-        let (mechanism, challenged) = (self.mechanism.take()?, self.challenged.take());
+        let mechanism = self.mechanism.take()?;
+        let challenged = self.challenged.take();
         let message = &request.decode::<SaslAuthenticateRequest>()?.auth_bytes;
         let (user, is_last) = match challenged {
             Some(user) => (user, true),
@@ -66,7 +67,8 @@ impl Login {
         if is_last {
             self.session = Some((user, response.written_ns));
         } else {
-            (self.mechanism, self.challenged) = (Some(mechanism), Some(user));
+            self.mechanism = Some(mechanism);
+            self.challenged = Some(user);
         }
         None
     }

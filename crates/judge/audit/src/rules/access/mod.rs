@@ -106,7 +106,8 @@ impl Access {
                 self.ledgers.remove(&fact.host);
                 let process = known::of(&mut self.processes, &fact.host);
                 process.version.set(fact.at_ns, 0);
-                (process.applied, process.registered) = (None, None);
+                process.applied = None;
+                process.registered = None;
             }
             Fact::MetadataApplied { last, records } => {
                 let process = known::of(&mut self.processes, &fact.host);
@@ -162,7 +163,8 @@ impl Access {
 
     /// The versions by which a request may have been judged. Those of a controller count for a forwarded one.
     fn versions(&self, judge: &Judge<'_>, request: &WireMessage) -> Option<RangeInclusive<Version>> {
-        let (own, read_ns) = (self.processes.get(&judge.node.host)?, *request.read_ns.get()?);
+        let own = self.processes.get(&judge.node.host)?;
+        let read_ns = *request.read_ns.get()?;
         if !request.frame.api.is_forwardable() {
             return Some(own.version_at(read_ns)..=*own.version.now());
         }
@@ -171,14 +173,16 @@ impl Access {
     }
 
     pub fn answered(&mut self, x: &Exchange<'_>) -> Option<()> {
-        let (request, api) = (x.request, x.request.frame.api);
+        let request = x.request;
+        let api = x.request.frame.api;
         let may_wait = matches!(api, ApiKey::Produce | ApiKey::Fetch) || self.committed.has_had_quotas();
         let wait_ns = if may_wait { wait_in(x.response).unwrap_or(0) } else { 0 };
         let counts = wait_ns > 0 || self.committed.has_had_quotas();
         if !counts && self.policy.user_on.is_none() {
             return None;
         }
-        let (user, versions) = (self.user(request), self.versions(x, request)?);
+        let user = self.user(request);
+        let versions = self.versions(x, request)?;
         let client = Client { user, request, limits: x.node.limits?, committed: &self.committed, versions };
         if self.policy.needs_login {
             let login = self.logins.entry(request.route.connection).or_default();
@@ -250,7 +254,8 @@ impl Access {
     }
 
     fn may_write(&self, judge: &Judge<'_>, request: &WireMessage, topic: Resource<'_>) -> Option<bool> {
-        let (user, versions) = (self.user(request), self.versions(judge, request)?);
+        let user = self.user(request);
+        let versions = self.versions(judge, request)?;
         let client = Client { user, request, limits: judge.node.limits?, committed: &self.committed, versions };
         let right = needs::on(Operation::Write, topic);
         Some(!self.is_restricted(&client.user) || client.versions.clone().any(|it| client.has(it, &right)))

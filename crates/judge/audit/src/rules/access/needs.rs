@@ -33,7 +33,7 @@ macro_rules! partitions {
     ($part:ident, $topics:expr, $name:ident $($id:ident)?, $parts:ident, [$($before:expr),*] $operation:expr) => {
         for it in &$topics {
             let topic = topic(&it.$name, None$(.or(Some(it.$id)))?.unwrap_or(Uuid::ZERO));
-            it.$parts.iter().for_each(|it| $part(&[$($before,)* on($operation, topic)], it.error_code));
+for it in &it.$parts { $part(&[$($before,)* on($operation, topic)], it.error_code); }
         }
     };
 }
@@ -41,7 +41,9 @@ macro_rules! partitions {
 /// Passes each entry of a list in the response, which needs one right.
 macro_rules! each {
     ($x:ident, $part:ident, $response:ident . $list:ident, |$it:ident| $right:expr) => {
-        $x.response.decode::<m::$response>()?.$list.iter().for_each(|$it| $part(&[$right], $it.error_code))
+        for $it in $x.response.decode::<m::$response>()?.$list.iter() {
+            $part(&[$right], $it.error_code);
+        }
     };
 }
 
@@ -64,7 +66,9 @@ pub fn parts(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
                 let all = response.responses.iter().flat_map(|it| &it.partitions);
                 // A false follower gets the denial of a topic.
                 let codes = all.map(|it| if it.error_code == TOPIC_DENIED { CLUSTER_DENIED } else { it.error_code });
-                codes.for_each(|code| part(&[on(ClusterAction, Cluster)], code));
+                for code in codes {
+                    part(&[on(ClusterAction, Cluster)], code);
+                }
             }
         }
         ApiKey::ListOffsets => {
@@ -80,7 +84,9 @@ pub fn parts(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
         ApiKey::OffsetForLeaderEpoch => {
             for topic in &x.response.decode::<m::OffsetForLeaderEpochResponse>()?.topics {
                 let right = Right(Describe, Topic(&topic.topic), Some(ClusterAction));
-                topic.partitions.iter().for_each(|it| part(&[right], it.error_code));
+                for it in &topic.partitions {
+                    part(&[right], it.error_code);
+                }
             }
         }
         ApiKey::Metadata => {
@@ -106,7 +112,8 @@ fn of_produce(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
     let (request, response) = x.decode::<m::ProduceRequest>()?;
     let is_transactional = request.parts().filter_map(|(_, it)| header(it)).any(|it| it.is_transactional());
     for (key, result) in response.parts() {
-        let (writes, code) = (on(Write, topic(&key.name, key.id)), result.error_code);
+        let writes = on(Write, topic(&key.name, key.id));
+        let code = result.error_code;
         match &request.transactional_id {
             Some(id) if is_transactional => part(&[on(Write, TransactionalId(id)), writes], code),
             None if is_transactional && code == ErrorCode::TransactionalIdAuthorizationFailed.code() => {
@@ -197,18 +204,23 @@ fn of_transactions(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
             let (request, response) = x.decode::<m::AddPartitionsToTxnRequest>()?;
             for topic in &response.results_by_topic_v3_and_below {
                 let rights = [writes(&request.v3_and_below_transactional_id), on(Write, Topic(&topic.name))];
-                topic.results_by_partition.iter().for_each(|it| part(&rights, it.partition_error_code));
+                for it in &topic.results_by_partition {
+                    part(&rights, it.partition_error_code);
+                }
             }
         }
         ApiKey::TxnOffsetCommit => {
             let (request, response) = x.decode::<m::TxnOffsetCommitRequest>()?;
-            let (id, group) = (writes(&request.transactional_id), on(Read, Group(&request.group_id)));
+            let id = writes(&request.transactional_id);
+            let group = on(Read, Group(&request.group_id));
             partitions!(part, response.topics, name, partitions, [id, group] Read);
         }
         ApiKey::DescribeTransactions => {
             for it in &x.response.decode::<m::DescribeTransactionsResponse>()?.transaction_states {
                 part(&[on(Describe, TransactionalId(&it.transactional_id))], it.error_code);
-                it.topics.iter().for_each(|it| part(&[on(Describe, Topic(&it.topic))], 0));
+                for it in &it.topics {
+                    part(&[on(Describe, Topic(&it.topic))], 0);
+                }
             }
         }
         ApiKey::ListTransactions => {

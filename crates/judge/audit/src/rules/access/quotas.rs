@@ -76,7 +76,8 @@ pub struct Ledger(BTreeMap<(&'static str, Account), Used>);
 impl Ledger {
     /// Changes each account in which a request could count.
     fn each(&mut self, key: &'static str, user: &Str, id: &Str, change: impl Fn(&mut Used)) {
-        let (user, id) = (Some(user.clone()), Some(id.clone()));
+        let user = Some(user.clone());
+        let id = Some(id.clone());
         for account in [(user.clone(), None), (None, id.clone()), (user, id)] {
             change(self.0.entry((key, account)).or_default());
         }
@@ -126,10 +127,12 @@ impl Ledger {
         let x = &x.about("user", &client.user);
         let id = &x.request.client_id.clone().unwrap_or_default();
         let quotas = |key| client.versions.clone().map(move |it| client.committed.quota(it, key, &client.user, id));
-        let (span, window) = (client.limits.quota_span, client.limits.quota_window);
+        let span = client.limits.quota_span;
+        let window = client.limits.quota_window;
         let least = (window - span).max(span);
         let time = |bytes: usize, quota: f64| (bytes as f64 / quota * SECOND as f64) as u64;
-        let (read_ns, now_ns) = (x.shown(x.read_ns), x.shown(x.now_ns));
+        let read_ns = x.shown(x.read_ns);
+        let now_ns = x.shown(x.now_ns);
         let oldest_ns = read_ns.saturating_sub(window + span);
 
         if wait_ns > 0 {

@@ -50,7 +50,8 @@ impl Client<'_> {
 
     /// Judges a part of a response. `in_force` is the version that was committed when the request was read.
     pub fn judge_part(&self, judge: &Judge<'_>, in_force: Version, rights: &[Right<'_>], code: i16) {
-        let (judge, code) = (judge.about("user", &self.user), ErrorCode::from_code(code));
+        let judge = judge.about("user", &self.user);
+        let code = ErrorCode::from_code(code);
         if is_denial(code.code()) {
             let mut meant = rights.iter().filter(|right| denial(right.1) == code);
             judge.require(

@@ -182,7 +182,9 @@ impl Classic {
                 let join: &JoinGroupRequest = request.decode()?;
                 if join.member_id.is_empty() && join.group_instance_id.is_some() {
                     let known = self.at(judge, &join.group_id, groups.0.get(&join.group_id)?)?;
-                    known.members.values_mut().for_each(|it| it.is_leaving |= it.instance == join.group_instance_id);
+                    for it in known.members.values_mut() {
+                        it.is_leaving |= it.instance == join.group_instance_id;
+                    }
                     known.announced = None;
                 }
                 (&join.group_id, &join.member_id)

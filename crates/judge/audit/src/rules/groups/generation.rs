@@ -94,8 +94,12 @@ impl Generation {
         });
         let mut loaded = Self { leads_since_ns, began_ns: leads_since_ns, phase: Track::new(phase), ..Self::default() };
         loaded.used_ns = leads_since_ns;
-        record.flatten().into_iter().for_each(|record| loaded.take_members(record));
-        loaded.members.values_mut().for_each(|member| member.awaited_until_ns = None);
+        if let Some(record) = record.flatten() {
+            loaded.take_members(record);
+        }
+        for member in loaded.members.values_mut() {
+            member.awaited_until_ns = None;
+        }
         loaded
     }
 

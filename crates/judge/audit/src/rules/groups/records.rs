@@ -238,7 +238,8 @@ impl Group {
 /// The epoch for a new regular expression may wait until that is resolved.
 fn judge_subscription(judge: &Judge<'_>, old: &Subscription, new: &Subscription, has_group_epoch: bool) {
     let has_regex = |it: &Subscription| it.subscribed_topic_regex.as_ref().is_some_and(|regex| !regex.is_empty());
-    let (before, after) = (&old.subscribed_topic_names, &new.subscribed_topic_names);
+    let before = &old.subscribed_topic_names;
+    let after = &new.subscribed_topic_names;
     let has_changed = before != after || has_regex(old) && !has_regex(new);
     judge.require(
         Promise::Step,

@@ -216,7 +216,9 @@ impl Cluster {
             Observation::ProcessEnded { .. } => {
                 node.started_ns = u64::MAX;
                 node.image.set(event.at_ns, Offset::ZERO);
-                node.replicas.values_mut().for_each(|replica| replica.go_offline(event.at_ns));
+                for replica in node.replicas.values_mut() {
+                    replica.go_offline(event.at_ns);
+                }
                 node.voter = Voter::default();
                 node.waiting = Waiting::default();
             }

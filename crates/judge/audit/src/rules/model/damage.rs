@@ -26,7 +26,9 @@ impl DamagedOffsets {
 
     /// The segment with this offset takes the next appends.
     pub fn cut(&mut self, to: Offset) {
-        self.segments.iter_mut().filter(|it| it.start <= to && to <= it.end).for_each(|it| it.end = NO_END);
+        for it in self.segments.iter_mut().filter(|it| it.start <= to && to <= it.end) {
+            it.end = NO_END;
+        }
     }
 
     pub fn cleaned(&mut self, end: Offset) {

@@ -65,7 +65,9 @@ impl Written {
 pub fn records(batch: &Batch) -> Option<Vec<LogRecord>> {
     let mut records = Vec::new();
     batch_records(&Bytes::from(batch.bytes.to_vec()), &mut records)?;
-    records.iter_mut().for_each(|record| record.offset -= batch.header.base_offset.0);
+    for record in records.iter_mut() {
+        record.offset -= batch.header.base_offset.0;
+    }
     Some(records)
 }
 

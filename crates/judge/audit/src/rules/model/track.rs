@@ -103,7 +103,9 @@ mod tests {
     #[test]
     fn a_forgotten_past_contradicts_nothing() {
         let mut track = Track::new(0);
-        (1..=2 * KEPT as u64).for_each(|at| track.set(at, at));
+        for at in 1..=2 * KEPT as u64 {
+            track.set(at, at);
+        }
         assert!(track.ever(5, |_| false));
         assert!(!track.always(5, |_| true));
         assert!(track.always(2 * KEPT as u64, |_| true));

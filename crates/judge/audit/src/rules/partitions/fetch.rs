@@ -71,7 +71,8 @@ fn replicas<'a>(x: &'a Exchange<'_>, fetched: &'a Fetched<'_>) -> impl Iterator<
 
 /// When a replica had opened its log or begun its leader epoch, if that was within the window. Requests wait for both.
 fn readied_ns(x: &Exchange<'_>, replica: &Replica) -> Option<u64> {
-    let (role, since_ns) = (replica.role.now(), replica.role.since());
+    let role = replica.role.now();
+    let since_ns = replica.role.since();
     let is_opened = || !role.topic.is_empty() && replica.role.at(x.read_ns).is_some_and(|it| it.topic != role.topic);
     (since_ns > x.read_ns && (role.leads() || is_opened())).then_some(since_ns)
 }

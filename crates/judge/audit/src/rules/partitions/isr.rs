@@ -269,7 +269,8 @@ pub fn fetch_written(judge: &Judge<'_>, request: &FetchRequest) {
 
 /// Judges that a leader does not serve the former process of a follower (KIP-903).
 pub fn judge_broker_epoch(x: &Exchange<'_>, request: &FetchRequest, fetched: &Fetched<'_>) {
-    let (replica, epoch) = (NodeId(request.replica_state.replica_id), request.replica_state.replica_epoch);
+    let replica = NodeId(request.replica_state.replica_id);
+    let epoch = request.replica_state.replica_epoch;
     let is_listed = |key: &Key| request.parts().any(|(listed, _)| listed == *key);
     let served = fetched.answered.iter().find(|(.., data)| is_plain(data));
     if epoch >= 0 && served.is_some_and(|(key, ..)| is_listed(key)) {

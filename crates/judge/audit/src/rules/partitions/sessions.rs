@@ -240,7 +240,8 @@ impl Session {
             entry.known =
                 (data.error_code == 0).then_some((Offset(data.high_watermark), Offset(data.log_start_offset)));
             if size(data) > 0 || data.error_code != 0 {
-                (entry.passed_over, entry.throttled) = (0, 0);
+                entry.passed_over = 0;
+                entry.throttled = 0;
             }
             fetched.answered.push((key, entry.asked, data));
         }
@@ -269,7 +270,8 @@ impl Session {
                 entry.passed_over += 1;
                 entry.throttled += usize::from(throttled.is_some());
             } else if throttled.is_none() {
-                (entry.passed_over, entry.throttled) = (0, 0);
+                entry.passed_over = 0;
+                entry.throttled = 0;
             }
             let most = 2 * partitions + 2;
             judge.require_unless(

@@ -32,7 +32,9 @@ fn authorize(lab: &mut Lab, registered: i64, acls: impl IntoIterator<Item = Acl>
 }
 
 fn allow(operation: i8) -> Acl {
-    let (resource_name, principal, host) = (ORDERS.into(), "User:ann".into(), "*".into());
+    let resource_name = ORDERS.into();
+    let principal = "User:ann".into();
+    let host = "*".into();
     m!(AccessControlEntryRecord {
         resource_type: 2,
         resource_name,
@@ -112,7 +114,8 @@ fn records_without_a_response_need_their_right_too() {
 /// The first exchange of a login. The salt of `ann` is `abc`.
 fn log_in(lab: &mut Lab, mechanism: &str, [message, reply]: [&'static str; 2], error_code: i16) {
     secure(lab, [m!(UserScramCredentialRecord { name: "ann".into(), mechanism: 1, salt: "abc".into() }).into()]);
-    (lab.dispatcher.access.policy.needs_login, lab.connection) = (true, Some(1));
+    lab.dispatcher.access.policy.needs_login = true;
+    lab.connection = Some(1);
     lab.orders(2);
     lab.call((m!(SaslHandshakeRequest { mechanism: mechanism.into() }), m!(SaslHandshakeResponse {})));
     let response = m!(SaslAuthenticateResponse { auth_bytes: reply.into(), error_code });

@@ -223,7 +223,9 @@ fn the_record_of_an_assignment_that_timed_out_comes_only_with_the_epoch_that_it_
             complete(lab);
             lab.elect((OFFSETS_TOPIC, protocol::Uuid::from_halves(9, 9)), 2, image);
             lab.call((sync(4, assignment).0, m!(SyncGroupResponse { error_code: error.code() })));
-            (2..=last_epoch).for_each(|epoch| lab.lead(OFFSETS_TOPIC, epoch));
+            for epoch in 2..=last_epoch {
+                lab.lead(OFFSETS_TOPIC, epoch);
+            }
             lab.wait(ms);
             write(lab, 4, &["a"]);
         });

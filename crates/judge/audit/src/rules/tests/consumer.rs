@@ -193,7 +193,9 @@ fn an_epoch_may_go_back_only_if_compaction_had_passed_the_lost_one() {
             lab.record(OFFSETS_TOPIC, key(3, &["g"]), Some(value(&m!(ConsumerGroupMetadataValue { epoch }))));
         };
         lab.coordinate(OFFSETS_TOPIC);
-        [5, 6].into_iter().for_each(|epoch| write(lab, epoch));
+        for epoch in [5, 6] {
+            write(lab, epoch);
+        }
         lab.compact_and_lose(OFFSETS_TOPIC, pick(wrong, 1, 2), 1);
         write(lab, 2);
     });
@@ -216,7 +218,9 @@ fn only_a_compaction_that_reached_the_leader_lets_an_epoch_go_back() {
                 lab.record(OFFSETS_TOPIC, key(3, &[group]), Some(value(&m!(ConsumerGroupMetadataValue { epoch }))));
             };
             lab.coordinate(OFFSETS_TOPIC);
-            [("g", 5), ("h", 5), ("g", 6)].into_iter().for_each(|(group, epoch)| write(lab, group, epoch));
+            for (group, epoch) in [("g", 5), ("h", 5), ("g", 6)] {
+                write(lab, group, epoch);
+            }
             for &(node, step) in pick(wrong, outside, inside) {
                 lab.node = node;
                 match step {
@@ -230,14 +234,17 @@ fn only_a_compaction_that_reached_the_leader_lets_an_epoch_go_back() {
             write(lab, "g", 2);
         });
     };
-    let (compacts, copies) = ((1, Compacts(3)), (2, Copies(1, 0, 1)));
+    let compacts = (1, Compacts(3));
+    let copies = (2, Copies(1, 0, 1));
     check(&[copies, compacts], &[compacts, copies]);
     check(&[(2, Copies(1, 0, 0)), compacts, (2, Copies(1, 1, 1))], &[compacts, copies]);
     // It compacts by itself, without and with the later record.
     let own = (2, Compacts(1));
     check(&[copies, compacts, own], &[(2, Copies(1, 0, 2)), compacts, own, (2, Copies(1, 1, 1))]);
     // It copies all again from node 3.
-    let (third, leads, again) = ((3, Copies(1, 0, 1)), (3, Leads(2)), (2, Copies(2, 0, 1)));
+    let third = (3, Copies(1, 0, 1));
+    let leads = (3, Leads(2));
+    let again = (2, Copies(2, 0, 1));
     check(&[third, compacts, copies, leads, again], &[copies, compacts, third, leads, again]);
 }
 

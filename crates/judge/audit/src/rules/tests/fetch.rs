@@ -261,7 +261,8 @@ pub fn next(session_id: i32, session_epoch: i32) -> Fetch {
 
 #[test]
 fn a_new_leader_epoch_ends_the_wait_of_an_evicted_session_before_the_replica_has_its_role() {
-    let (own, other) = ((ORDERS, ORDERS_ID), ("audit", Uuid::from_halves(9, 9)));
+    let own = (ORDERS, ORDERS_ID);
+    let other = ("audit", Uuid::from_halves(9, 9));
     for outside in [(other, 2, 12, 1), (own, 1, 12, 1), (own, 2, 11, 1), (own, 2, 12, 2)] {
         excused("a Fetch was answered with nothing before its wait was over", "the broker had learnt", |lab, wrong| {
             let (topic, epoch, image, correlation_id) = pick(wrong, outside, (own, 2, 12, 1));
@@ -269,7 +270,8 @@ fn a_new_leader_epoch_ends_the_wait_of_an_evicted_session_before_the_replica_has
             // Of an earlier request.
             lab.fact(Fact::FetchLostSession { client_id: "".into(), correlation_id: 1, image: Offset::ZERO });
             let mut fetch = next(5, 1);
-            (fetch.request.max_wait_ms, fetch.request.min_bytes) = (500, 1);
+            fetch.request.max_wait_ms = 500;
+            fetch.request.min_bytes = 1;
             let meanwhile = |lab: &mut Lab| {
                 lab.elect(topic, epoch, 11);
                 lab.fact(Fact::FetchLostSession { client_id: "".into(), correlation_id, image: Offset(image) });
@@ -321,8 +323,9 @@ fn a_session_reports_the_changes_of_its_partitions() {
         let fetch = |session_id, session_epoch, last_epoch| {
             let mut fetch =
                 Fetch::new(|asked, _| (asked.current_leader_epoch, asked.last_fetched_epoch) = (3, last_epoch));
-            (fetch.request.session_id, fetch.request.session_epoch, fetch.response.session_id) =
-                (session_id, session_epoch, 5);
+            fetch.request.session_id = session_id;
+            fetch.request.session_epoch = session_epoch;
+            fetch.response.session_id = 5;
             fetch
         };
         fetch(0, 0, 1).play(lab);
@@ -331,7 +334,9 @@ fn a_session_reports_the_changes_of_its_partitions() {
     });
     rule("a partition of a fetch session starves while others get records", |lab, wrong| {
         begin(lab);
-        (1..=pick(wrong, 7, 6)).for_each(|epoch| crowded_out(epoch).play(lab));
+        for epoch in 1..=pick(wrong, 7, 6) {
+            crowded_out(epoch).play(lab);
+        }
     });
 }
 
@@ -456,7 +461,9 @@ fn damage_excuses_a_session_for_the_records_of_that_segment_and_for_no_other_new
             if commits {
                 lab.commit(ORDERS);
             }
-            (1..=2).for_each(|epoch| follow(lab, next(5, epoch), false, 0));
+            for epoch in 1..=2 {
+                follow(lab, next(5, epoch), false, 0);
+            }
         });
     }
 }
@@ -481,7 +488,8 @@ fn damage_excuses_the_batches_of_that_segment_only() {
 
 #[test]
 fn a_damaged_segment_gets_other_offsets_by_compaction_and_truncation() {
-    let (claim, why) = ("a Fetch got no batch although there were records to read", "a fault had damaged");
+    let claim = "a Fetch got no batch although there were records to read";
+    let why = "a fault had damaged";
     excused(claim, why, |lab, wrong| {
         lab.orders(2);
         damage(lab, "orders-0", [2, 3]);
@@ -492,10 +500,13 @@ fn a_damaged_segment_gets_other_offsets_by_compaction_and_truncation() {
         lab.lead(ORDERS, 1);
         damage(lab, "orders-0", [0, 1]);
         if !wrong {
-            let (partition, leader_epoch) = (partition(ORDERS), LeaderEpoch(0));
+            let partition = partition(ORDERS);
+            let leader_epoch = LeaderEpoch(0);
             lab.event(Observation::Truncated { partition, from: Offset(2), to: Offset(0), leader_epoch });
         }
-        (0..2).for_each(|sequence| lab.append(ORDERS, batch(0, sequence, false)));
+        for sequence in 0..2 {
+            lab.append(ORDERS, batch(0, sequence, false));
+        }
         lab.commit(ORDERS);
         Fetch::new(|asked, _| asked.fetch_offset = 1).play(lab);
     });

@@ -281,7 +281,9 @@ impl Lab {
         self.role(topic, ReplicaRole::Follower, epoch);
         let (from, _, leader_epoch) = self.log(topic);
         self.event(Observation::Truncated { partition: partition(topic), from, to: Offset(cut), leader_epoch });
-        let (partition, base, leader_epoch) = (partition(topic), Offset(offset), LeaderEpoch(1));
+        let partition = partition(topic);
+        let base = Offset(offset);
+        let leader_epoch = LeaderEpoch(1);
         self.event(Observation::Appended { partition, base, last: base, leader_epoch, crc: 0, producer: None });
     }
 
@@ -316,7 +318,9 @@ impl Lab {
     /// The node leads `orders` in epoch 1, and has committed so many batches.
     pub fn orders(&mut self, batches: i32) {
         self.lead(ORDERS, 1);
-        (0..batches).for_each(|sequence| self.append(ORDERS, batch(0, sequence, false)));
+        for sequence in 0..batches {
+            self.append(ORDERS, batch(0, sequence, false));
+        }
         self.commit(ORDERS);
     }
 

@@ -358,7 +358,8 @@ fn register(lab: &mut Lab, fenced: bool, offset: i64) {
 }
 
 fn register_in(lab: &mut Lab, epoch: i64, fenced: bool, offset: i64) {
-    let (broker, epoch) = (protocol::NodeId(2), protocol::BrokerEpoch(epoch));
+    let broker = protocol::NodeId(2);
+    let epoch = protocol::BrokerEpoch(epoch);
     lab.event(Observation::BrokerCommitted { broker, epoch, fenced, offset: Offset(offset) });
 }
 
@@ -392,7 +393,9 @@ fn a_follower_whose_log_cannot_be_compared_need_not_join() {
                 lab.event(Observation::LogStart { partition: partition(ORDERS), from: Offset(0), to: Offset(deleted) });
                 lab.wait(1);
                 let asked = &mut fetch.request.topics[0].partitions[0];
-                (asked.current_leader_epoch, asked.last_fetched_epoch, asked.log_start_offset) = (2, last_epoch, start);
+                asked.current_leader_epoch = 2;
+                asked.last_fetched_epoch = last_epoch;
+                asked.log_start_offset = start;
                 fetch.response.responses[0].partitions[0].log_start_offset = deleted;
             };
             catch_up(lab, &before, |lab| lab.wait(51));

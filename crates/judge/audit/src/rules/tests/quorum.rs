@@ -119,7 +119,9 @@ fn a_fetch_waits_for_writes_of_the_quorum_state_that_follow_each_other() {
                     }
                     for ms in writes_ms {
                         lab.wait(ms);
-                        let (epoch, leader, voted) = (LeaderEpoch(4), NodeId::NONE, NodeId::NONE);
+                        let epoch = LeaderEpoch(4);
+                        let leader = NodeId::NONE;
+                        let voted = NodeId::NONE;
                         lab.event(Observation::QuorumPersisted { epoch, leader, voted });
                     }
                     lab.wait(after_ms);
@@ -138,7 +140,9 @@ fn only_a_request_of_the_quorum_stays_unanswered_for_a_write_of_its_state() {
             let request =
                 if is_vote { lab.read(&VoteRequest::default()) } else { lab.read(&ListOffsetsRequest::default()) };
             lab.wait(written_ms);
-            let (epoch, leader, voted) = (LeaderEpoch(4), NodeId::NONE, NodeId::NONE);
+            let epoch = LeaderEpoch(4);
+            let leader = NodeId::NONE;
+            let voted = NodeId::NONE;
             lab.event(Observation::QuorumPersisted { epoch, leader, voted });
             lab.wait(49);
             lab.fact(Fact::RequestAbandoned(request));

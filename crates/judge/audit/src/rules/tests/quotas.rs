@@ -183,7 +183,8 @@ fn throttled(lab: &mut Lab, mut fetch: Fetch, (wait_ms, is_empty): (i32, bool)) 
 
 #[test]
 fn a_fetch_may_lack_its_partitions_only_if_it_has_a_wait_and_nothing_else() {
-    let (why, inside) = ("a quota gave the Fetch a wait", (1, true));
+    let why = "a quota gave the Fetch a wait";
+    let inside = (1, true);
     for outside in [(0, true), (1, false)] {
         excused("a response does not name each partition of its request once", why, |lab, wrong| {
             throttled(lab, Fetch::new(|_, _| {}), pick(wrong, outside, inside)).play(lab);
@@ -199,7 +200,8 @@ fn a_fetch_may_lack_its_partitions_only_if_it_has_a_wait_and_nothing_else() {
     excused("a Fetch was answered with nothing before its wait was over", why, |lab, wrong| {
         begin(lab);
         let mut fetch = throttled(lab, next(5, 1), pick(wrong, (0, true), inside));
-        (fetch.request.max_wait_ms, fetch.request.min_bytes) = (500, 1);
+        fetch.request.max_wait_ms = 500;
+        fetch.request.min_bytes = 1;
         fetch.play(lab);
     });
     excused("a Fetch waited longer than it allows", why, |lab, wrong| {

@@ -104,7 +104,9 @@ fn a_transaction_keeps_its_age_on_a_leader_with_a_damaged_log() {
             lab.lead(TRANSACTIONS_TOPIC, 2);
             write_aged(lab, ONGOING, epoch, &[0, 1], began_ms..300);
             lab.node = 2;
-            let (partition, base, leader_epoch) = (partition(TRANSACTIONS_TOPIC), Offset(1), LeaderEpoch(2));
+            let partition = partition(TRANSACTIONS_TOPIC);
+            let base = Offset(1);
+            let leader_epoch = LeaderEpoch(2);
             lab.event(Observation::Appended { partition, base, last: base, leader_epoch, crc: 0, producer: None });
             lab.lead(TRANSACTIONS_TOPIC, 3);
             lab.wait(rest_ms);
