@@ -1,7 +1,10 @@
-//! The names that the methods of [`Topics`] had in the release 7e1123a.
+//! Released items that nothing here uses, and the released names of the methods of [`Topics`].
 
+use history::{Send, Setup};
 use protocol::{Str, Uuid};
 
+use crate::disk::parsed::Logs;
+use crate::disk::reader::{self, ReplicaLog};
 use crate::event::Stamped;
 use crate::run_end::{HostDisk, RunEnd};
 use crate::topics::{PresentEvent, Topics};
@@ -43,4 +46,16 @@ impl Topics {
     pub fn judged(&self, run: &mut RunEnd) {
         self.rename_run_end(run);
     }
+}
+
+impl RunEnd {
+    /// Whether a leader may have forgotten the producer of this send before the last request with it arrived.
+    pub fn may_have_expired(&self, send: &Send) -> bool {
+        self.setup.may_forget_producer(send.intended_ns, self.ended_ns)
+    }
+}
+
+/// The logs that no fault has damaged.
+pub fn sound_logs(disk: &HostDisk, setup: &Setup) -> Vec<ReplicaLog> {
+    Logs::of(disk, reader::logs(&disk.files, setup)).sound
 }

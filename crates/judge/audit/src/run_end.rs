@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use history::{CoreEnd, GroupEnd, History, Loss, ReadBack, Recovery, Run, Send, Setup, Stuck};
+use history::{CoreEnd, GroupEnd, History, Loss, ReadBack, Recovery, Run, Setup, Stuck};
 use protocol::topics::METADATA_TOPIC;
 use protocol::{Chunks, NodeId, TopicPartition};
 use runtime::Damage;
@@ -60,11 +60,6 @@ pub struct RunEnd {
 }
 
 impl RunEnd {
-    /// Whether a leader may have forgotten the producer of this send before the last request with it arrived.
-    pub fn may_have_expired(&self, send: &Send) -> bool {
-        self.setup.may_forget_producer(send.intended_ns, self.ended_ns)
-    }
-
     /// Names the partitions that an overload has reached. The other facts must have been gathered.
     pub fn set_overloaded(&mut self, partitions: BTreeSet<TopicPartition>) {
         self.crashes.log_facts.overloaded = partitions;

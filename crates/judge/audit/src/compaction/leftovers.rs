@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     /// A log of one key. `v` is a value, `V` and `T` are a value and a tombstone in a transaction, `C` and `A` markers.
-    fn of(log: &str, clean: Range<i64>) -> Vec<(i64, i64, bool)> {
+    fn of(log: &str, clean: Range<i64>) -> Vec<Leftover> {
         let record = |(offset, kind): (i64, char)| LogRecord {
             offset,
             producer: if kind == 'v' { -1 } else { 7 },
@@ -56,14 +56,14 @@ mod tests {
             value: (kind != 'T').then(Bytes::new),
         };
         let records: Vec<_> = (0..).zip(log.chars()).map(record).collect();
-        leftovers(&records, clean).into_iter().map(|it| (it.offset, it.later, it.is_deleted)).collect()
+        leftovers(&records, clean)
     }
 
     #[test]
     fn a_committed_record_in_the_clean_part_leaves_no_older_one() {
-        assert_eq!(of("vv", 0..2), [(0, 1, false)]);
-        assert_eq!(of("vATC", 0..3), [(0, 2, true)], "its marker may be dirty");
-        assert_eq!(of("VAVC", 0..4), [(0, 2, false)]);
+        assert_eq!(of("vv", 0..2), [Leftover { offset: 0, later: 1, is_deleted: false }]);
+        assert_eq!(of("vATC", 0..3), [Leftover { offset: 0, later: 2, is_deleted: true }], "its marker may be dirty");
+        assert_eq!(of("VAVC", 0..4), [Leftover { offset: 0, later: 2, is_deleted: false }]);
     }
 
     #[test]

@@ -54,7 +54,14 @@ struct KeepsLast(Arc<Mutex<Memory>>);
 struct Tombstones(Arc<Mutex<Memory>>);
 
 /// When replicas got offsets: from, to, time.
-type Got = BTreeMap<TopicPartition, Vec<(Offset, Offset, u64)>>;
+type Got = BTreeMap<TopicPartition, Vec<Append>>;
+
+/// Offsets that a replica appended.
+struct Append {
+    from: Offset,
+    to: Offset,
+    at_ns: u64,
+}
 
 #[derive(Default)]
 struct Memory {
@@ -110,7 +117,11 @@ impl Memory {
             Observation::Appended { last, .. } => {
                 let end = last.plus(1);
                 let before = self.ends.insert((node, partition.clone()), end).unwrap_or(Offset::ZERO);
-                known::of(&mut self.got, partition).push((before.min(*last), end, event.at_ns));
+                known::of(&mut self.got, partition).push(Append {
+                    from: before.min(*last),
+                    to: end,
+                    at_ns: event.at_ns,
+                });
             }
             Observation::LogOpened { end, .. } | Observation::Truncated { to: end, .. } => {
                 self.ends.insert((node, partition.clone()), *end);
@@ -189,7 +200,7 @@ fn may_have_missed(got: &Got, run: &Run<'_>, tombstone: &Send, offset: Offset) -
     let kept_ms = run.setup.compacted(&tombstone.partition).unwrap_or(0);
     let is_over = |at_ns: u64| is_due(run, None, tombstone.sent_ns..=at_ns, at_ns, kept_ms).is_some();
     let mut got = got.get(&tombstone.partition).into_iter().flatten();
-    got.any(|(from, to, at_ns)| (*from..*to).contains(&offset) && is_over(*at_ns))
+    got.any(|it| (it.from..it.to).contains(&offset) && is_over(it.at_ns))
 }
 
 /// The sound logs of compacted topics.

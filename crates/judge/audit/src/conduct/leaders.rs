@@ -118,7 +118,10 @@ impl Leaders {
 
     /// Takes the offsets that a replica has served to a consumer.
     pub fn serves(&mut self, node: NodeId, offsets: Range<i64>, at_ns: u64) {
-        let Some(leader) = self.newest.filter(|_| self.lost_ns.is_some()) else { return };
+        if self.lost_ns.is_none() {
+            return;
+        }
+        let Some(leader) = self.newest else { return };
         // What a leader lacks is the end of another log.
         for offset in offsets.rev().map(Offset) {
             let Some(epoch) = self.epoch_at(node, offset).filter(|epoch| *epoch < leader.epoch) else { return };

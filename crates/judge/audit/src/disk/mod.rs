@@ -28,7 +28,7 @@ use check::forgotten::reason;
 use check::{Excused, Judgement, Tally, Violation};
 use history::topics::named;
 use history::{Forgetting, Setup, hosts};
-use parsed::{Logs, ParsedDisks, damaged_partitions, unreported};
+use parsed::{ParsedDisks, damaged_partitions, unreported};
 use producers::{Expiries, Producers};
 use protocol::topics::OFFSETS_TOPIC;
 use protocol::{NodeId, Offset, TopicPartition};
@@ -38,6 +38,7 @@ use runtime::{Fact, Observation, lock};
 
 use crate::checker::Checker;
 use crate::event::{Stamped, StampedFact};
+pub use crate::released::sound_logs;
 use crate::run_end::{HostDisk, RunEnd};
 
 #[cfg(test)]
@@ -130,7 +131,10 @@ impl RecoverySound {
 
     /// Judges each gap in the offsets of an undeclared topic's log.
     fn gaps(&mut self, host: &str, log: &ReplicaLog) {
-        let Some(cleaned) = self.gaps_below(&log.partition).filter(|_| log.compacted) else { return };
+        if !log.compacted {
+            return;
+        }
+        let Some(cleaned) = self.gaps_below(&log.partition) else { return };
         let ends = std::iter::once(log.first).chain(log.batches.iter().map(|batch| batch.last.plus(1)));
         let bases = log.batches.iter().map(|batch| batch.base).chain([log.end]);
         for (from, to) in ends.zip(bases).filter(|(from, to)| from < to) {
@@ -251,7 +255,9 @@ impl RecoverySound {
             });
         }
         // The coordinator of groups numbers each batch from 0.
-        if let Some(wrong) = log.producers.wrong.as_ref().filter(|_| log.partition.topic != OFFSETS_TOPIC) {
+        if let Some(wrong) = &log.producers.wrong
+            && log.partition.topic != OFFSETS_TOPIC
+        {
             let is_deleted = log.producers.wrong_after.is_some_and(|after| after < log_start(run, &log.partition));
             self.tally.breach_unless(is_deleted.then_some(reason(Forgetting::LogStart)), || {
                 Violation::new("a log holds a batch of a producer that does not follow the one before")
@@ -295,11 +301,6 @@ fn log_start(run: &RunEnd, partition: &TopicPartition) -> Offset {
 fn concerns_all_logs(path: &str) -> bool {
     let others = ["replication-offset-checkpoint", "cleaner-offset-checkpoint", "meta.properties"];
     !path.contains('/') && !others.iter().any(|other| path.starts_with(other))
-}
-
-/// The logs that no fault has damaged.
-pub fn sound_logs(disk: &HostDisk, setup: &Setup) -> Vec<ReplicaLog> {
-    Logs::of(disk, reader::logs(&disk.files, setup)).sound
 }
 
 impl Checker for RecoverySound {

@@ -19,7 +19,7 @@ pub(crate) struct Logs {
 }
 
 impl Logs {
-    pub(super) fn of(disk: &HostDisk, logs: Vec<ReplicaLog>) -> Self {
+    pub(crate) fn of(disk: &HostDisk, logs: Vec<ReplicaLog>) -> Self {
         let partitions = damaged_partitions(disk);
         let (damaged, sound) = logs.into_iter().partition(|log| partitions.contains(&log.partition));
         Self { sound, damaged }

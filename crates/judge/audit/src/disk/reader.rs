@@ -262,7 +262,10 @@ fn segment<'a>(
         if batch.base != log.end {
             let last = Offset(log.end.0 + batch.last.0 - batch.base.0);
             match stated_base(&mut rest).or(next) {
-                Some(next) if next == last.0 + 1 => (batch.base, batch.last) = (log.end, last),
+                Some(next) if next == last.0 + 1 => {
+                    batch.base = log.end;
+                    batch.last = last;
+                }
                 None if !log.compacted => return content.len() - rest.len() - batch.size,
                 _ => {}
             }
@@ -272,8 +275,12 @@ fn segment<'a>(
             return content.len() - rest.len() - batch.size;
         }
         while let Some((at, snapshot)) = snapshots.next_if(|(at, _)| *at <= batch.base) {
-            let wrong = log.producers.differ_from(snapshot).filter(|_| at == log.end);
-            log.wrong_snapshot = log.wrong_snapshot.take().or_else(|| wrong.map(|wrong| format!("{at}: {wrong}")));
+            if at == log.end
+                && log.wrong_snapshot.is_none()
+                && let Some(wrong) = log.producers.differ_from(snapshot)
+            {
+                log.wrong_snapshot = Some(format!("{at}: {wrong}"));
+            }
         }
         log.producers.take(numbered, batch.base, batch.last);
         log.end = Offset(batch.last.0 + 1);

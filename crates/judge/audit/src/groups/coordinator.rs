@@ -13,11 +13,11 @@ use protocol::messages::{OffsetCommitValue, TransactionLogValue};
 use protocol::{Monotonic, Now, Offset, Str, TopicPartition, Uuid};
 
 use crate::event::StampedFact;
-use crate::groups::due::{Group, due};
+use crate::groups::due::{Due, Group, due};
 use crate::groups::log::{LogRecord, batch_records};
 use crate::groups::requests::Requests;
 use crate::groups::revocations::Revocations;
-use crate::groups::table::{Item, Key, Table, value};
+use crate::groups::table::{Item, Key, StoredOffset, Table, value};
 
 /// Something is overdue if it was due at the ends of so many intervals in a row.
 const INTERVALS: u8 = 4;
@@ -108,7 +108,7 @@ impl Coordinator {
 
     /// An offset without the id of its topic belongs to any topic of that name.
     pub fn topics_deleted(&mut self, topics: &[(Uuid, Str)]) {
-        for (key, partition, bytes) in self.table.offsets() {
+        for StoredOffset { key, partition, bytes } in self.table.offsets() {
             let of = value::<OffsetCommitValue>(bytes).map_or(Uuid::ZERO, |offset| offset.topic_id);
             if topics.iter().any(|(id, name)| *name == partition.topic && (of.is_zero() || of == *id)) {
                 self.deleted.insert(key.clone());
@@ -127,7 +127,9 @@ impl Coordinator {
         let mut removed_groups = Vec::new();
         for mut record in records(batch) {
             record.offset += base.0 - batch.header.base_offset.0;
-            if let Some(key) = Key::read(&self.partition.topic, &record).filter(|_| !record.is_control) {
+            if !record.is_control
+                && let Some(key) = Key::read(&self.partition.topic, &record)
+            {
                 self.changes(&key, &record, &mut changes);
                 let missed = self.revocations.wrote(&self.table, &key, &record, step.now.mono);
                 changes.extend(missed.map(|member| Change::MissedRevocation(key.name.clone(), member)));
@@ -139,10 +141,12 @@ impl Coordinator {
                         self.overdue.remove(&key);
                     }
                 }
-                let early = self.early(&key, &record, step);
+                let mut early = self.early(&key, &record, step);
                 let is_due = early == Some(None);
-                let is_asked = || step.requests.is_deleting(&step.fact.host, &key.name);
-                match (&key.item, early.map(|why| why.filter(|_| !is_asked()))) {
+                if matches!(early, Some(Some(_))) && step.requests.is_deleting(&step.fact.host, &key.name) {
+                    early = Some(None);
+                }
+                match (&key.item, early) {
                     (_, None) => {}
                     (Item::Classic | Item::Epoch, Some(early)) => removed_groups.push((key, early)),
                     (item, Some(early)) => {
@@ -194,8 +198,10 @@ impl Coordinator {
         let due = due(&self.table, &self.group(&key.name, step.fact.at_ns), key, self.lifetime_ms)?;
         let now_ms = step.now.wall.0.max(self.woke_ms);
         Some(match due {
-            Ok(due_ms) => (now_ms < due_ms).then(|| format!("it was due {} ms later by this clock", due_ms - now_ms)),
-            Err(why) => Some(why.to_owned()),
+            Due::At(due_ms) => {
+                (now_ms < due_ms).then(|| format!("it was due {} ms later by this clock", due_ms - now_ms))
+            }
+            Due::Stays(why) => Some(why.to_owned()),
         })
     }
 
@@ -228,7 +234,7 @@ impl Coordinator {
                 tally.judged += 1;
                 // As in Kafka, a transactional id does not change while its last record is not committed.
                 let is_changing = key.item == Item::Transaction && self.table.offset(key) >= Some(step.high_watermark);
-                if !is_changing && due.is_ok_and(|due_ms| due_ms <= earliest_ms) {
+                if !is_changing && matches!(due, Due::At(due_ms) if due_ms <= earliest_ms) {
                     let intervals = before.get(key).map_or(1, |intervals| intervals.saturating_add(1));
                     self.overdue.insert(key.clone(), intervals);
                     if intervals == INTERVALS {

@@ -11,7 +11,11 @@ use protocol::{Bytes, Decoder, Str};
 use crate::groups::table::{Item, Key, Table, value};
 
 /// The time on the wall clock from which on something is due to expire, or why it has to stay.
-pub type Due = Result<i64, &'static str>;
+pub enum Due {
+    /// In milliseconds of the wall clock.
+    At(i64),
+    Stays(&'static str),
+}
 
 /// What the expiry of a group and of its offsets depends on.
 #[derive(Default)]
@@ -63,9 +67,9 @@ impl Group {
         let had_members = !record.protocol_type.is_empty() && !self.has_members;
         self.empty_since = Some(record.current_state_timestamp).filter(|at| had_members && *at != -1);
         for member in &record.members {
-            match subscription(&member.subscription).filter(|_| record.protocol_type == "consumer") {
-                Some(topics) => self.subscribed.extend(topics),
-                None => self.may_read_all = true,
+            match subscription(&member.subscription) {
+                Some(topics) if record.protocol_type == "consumer" => self.subscribed.extend(topics),
+                _ => self.may_read_all = true,
             }
         }
     }
@@ -84,25 +88,25 @@ pub fn due(table: &Table, group: &Group, key: &Key, lifetime_ms: i64) -> Option<
         Item::Transaction => {
             let state: TransactionLogValue = table.get(key)?;
             match state.transaction_status {
-                0 | 4 | 5 => Ok(state.transaction_last_update_timestamp_ms.saturating_add(lifetime_ms)),
-                _ => Err("its transaction is not complete"),
+                0 | 4 | 5 => Due::At(state.transaction_last_update_timestamp_ms.saturating_add(lifetime_ms)),
+                _ => Due::Stays("its transaction is not complete"),
             }
         }
-        Item::Offset(_) | Item::Classic | Item::Epoch if group.is_rebalancing => Err("the group rebalances"),
-        Item::Offset(_) if table.undecided(key).next().is_some() => Err("an open transaction commits it"),
+        Item::Offset(_) | Item::Classic | Item::Epoch if group.is_rebalancing => Due::Stays("the group rebalances"),
+        Item::Offset(_) if table.undecided(key).next().is_some() => Due::Stays("an open transaction commits it"),
         Item::Offset(partition) if group.may_read_all || group.subscribed.contains(&partition.topic) => {
-            Err("a member is subscribed to its topic")
+            Due::Stays("a member is subscribed to its topic")
         }
         Item::Offset(_) => {
             let offset: OffsetCommitValue = table.get(key)?;
-            Ok(match offset.expire_timestamp {
+            Due::At(match offset.expire_timestamp {
                 -1 => group.empty_since.unwrap_or(offset.commit_timestamp).saturating_add(lifetime_ms),
                 chosen => chosen,
             })
         }
-        Item::Classic | Item::Epoch if group.has_members => Err("the group has members"),
-        Item::Classic | Item::Epoch if group.has_offsets => Err("the group has offsets"),
-        Item::Classic | Item::Epoch => Ok(i64::MIN),
+        Item::Classic | Item::Epoch if group.has_members => Due::Stays("the group has members"),
+        Item::Classic | Item::Epoch if group.has_offsets => Due::Stays("the group has offsets"),
+        Item::Classic | Item::Epoch => Due::At(i64::MIN),
         _ => return None,
     })
 }

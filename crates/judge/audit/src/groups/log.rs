@@ -8,13 +8,21 @@
 
 use std::collections::BTreeMap;
 
-use protocol::{Bytes, Chunks};
+use protocol::{Bytes, Chunks, Offset};
 
 use crate::disk::reader::ReplicaLog;
 use crate::fields::Fields;
 
 /// The producer of a batch that belongs to no transaction.
 pub const NO_PRODUCER: i64 = -1;
+
+/// A batch that is compressed, or whose records are torn.
+#[derive(Debug, thiserror::Error)]
+#[error("{dir}: the batch at offset {base}")]
+pub struct UnreadableBatch {
+    dir: String,
+    base: Offset,
+}
 
 /// A record, or the end of a transaction.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -29,11 +37,11 @@ pub struct LogRecord {
 }
 
 /// The records of a log. `Err` says what cannot be read.
-pub fn records(files: &BTreeMap<String, Chunks>, log: &ReplicaLog) -> Result<Vec<LogRecord>, String> {
+pub fn records(files: &BTreeMap<String, Chunks>, log: &ReplicaLog) -> Result<Vec<LogRecord>, UnreadableBatch> {
     let mut records = Vec::new();
     for (batch, bytes) in log.contents(files) {
         batch_records(&Bytes::from(bytes.to_vec()), &mut records)
-            .ok_or_else(|| format!("{}: the batch at offset {}", log.dir, batch.base))?;
+            .ok_or_else(|| UnreadableBatch { dir: log.dir.clone(), base: batch.base })?;
     }
     Ok(records)
 }

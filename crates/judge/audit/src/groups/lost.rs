@@ -12,6 +12,14 @@ use crate::known;
 use crate::shadow::{Held, HeldBatch, Shadow};
 use crate::takeovers::Takeovers;
 
+/// The election of a partition's leader.
+#[derive(Clone, Copy)]
+struct Elected {
+    epoch: LeaderEpoch,
+    node: NodeId,
+    at_ns: u64,
+}
+
 /// A batch of a partition: its first offset, and the epoch in which it was written.
 pub type BatchId = (Offset, LeaderEpoch);
 
@@ -27,7 +35,7 @@ pub struct LostBatch {
 #[derive(Default)]
 struct Log {
     /// The leader with the highest epoch, and when it was elected.
-    leader: Option<(LeaderEpoch, NodeId, u64)>,
+    leader: Option<Elected>,
     /// What is committed in this leader's log.
     committed: Vec<(Offset, HeldBatch)>,
     /// The producer of each batch that has one, and when the batch was first appended.
@@ -82,7 +90,7 @@ impl Lost {
     }
 
     pub fn leader(&self, partition: &TopicPartition) -> Option<NodeId> {
-        self.logs.get(partition)?.leader.map(|(_, node, _)| node)
+        self.logs.get(partition)?.leader.map(|leader| leader.node)
     }
 
     pub fn observe(&mut self, event: &Stamped) {
@@ -106,8 +114,8 @@ impl Lost {
             }
             Observation::ReplicaRole { partition, role: ReplicaRole::Leader, leader_epoch, .. } => {
                 let log = known::of(&mut self.logs, partition);
-                if log.leader.is_none_or(|(newest, ..)| newest <= *leader_epoch) {
-                    log.leader = Some((*leader_epoch, event.node, event.at_ns));
+                if log.leader.is_none_or(|newest| newest.epoch <= *leader_epoch) {
+                    log.leader = Some(Elected { epoch: *leader_epoch, node: event.node, at_ns: event.at_ns });
                     let mut committed = std::mem::take(&mut log.committed);
                     while committed.pop_if(|batch| self.is_lost(partition, *batch, event.at_ns)).is_some() {}
                     known::of(&mut self.logs, partition).committed = committed;
@@ -116,7 +124,7 @@ impl Lost {
             Observation::HighWatermark { partition, role: ReplicaRole::Leader, leader_epoch, from, to, .. } => {
                 let log = known::of(&mut self.logs, partition);
                 let Some(replica) = self.shadow.replica(partition, event.node) else { return };
-                if log.leader.is_none_or(|(newest, ..)| newest <= *leader_epoch) {
+                if log.leader.is_none_or(|newest| newest.epoch <= *leader_epoch) {
                     let end = log.committed.last().map_or(Offset::ZERO, |(_, batch)| batch.last.plus(1));
                     log.committed.extend(replica.batches(end, *to));
                 } else {
@@ -131,7 +139,7 @@ impl Lost {
 
     /// Notes a committed batch as lost if the newest leader lacks it.
     fn is_lost(&mut self, partition: &TopicPartition, (base, batch): (Offset, HeldBatch), lost_ns: u64) -> bool {
-        let Some((_, node, elected_ns)) = self.logs[partition].leader else { return false };
+        let Some(Elected { node, at_ns: elected_ns, .. }) = self.logs[partition].leader else { return false };
         let is_lost = self.shadow.replica(partition, node).is_some_and(|replica| match replica.held(base) {
             Held::Batch(held) => held.epoch != batch.epoch,
             Held::Nothing => true,
@@ -178,7 +186,8 @@ mod tests {
             for what in then.iter().cloned() {
                 lost.observe(&Stamped { id: 9, at_ns: 9, host: "b1".into(), node: NodeId(1), cause: 0, what });
             }
-            known::of(&mut lost.logs, &orders()).leader = Some((LeaderEpoch(3), NodeId(1), 9));
+            known::of(&mut lost.logs, &orders()).leader =
+                Some(Elected { epoch: LeaderEpoch(3), node: NodeId(1), at_ns: 9 });
             Vec::from_iter(committed.into_iter().map(|batch| lost.is_lost(&orders(), batch, 9)))
         };
         assert_eq!([2, 1].map(|epoch| lost(epoch, &[])), [[false, true], [false, false]]);

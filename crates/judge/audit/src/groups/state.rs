@@ -31,6 +31,13 @@ use crate::groups::table::{Item, Key, Table, value};
 use crate::groups::witness::Shared;
 use crate::run_end::RunEnd;
 
+/// The last state of a group that a coordinator reported.
+struct Reported {
+    partition: TopicPartition,
+    at_ns: u64,
+    members: u32,
+}
+
 type Partitions = BTreeSet<(Uuid, i32)>;
 
 fn is_readable(item: &Item, bytes: &Bytes) -> bool {
@@ -120,8 +127,8 @@ fn consumers_differ(table: &Table, group: &Str, described: &ConsumerGroup, left_
 
 /// What only the log or only the coordinator's response has; `None` if they have the same.
 fn difference(log: impl IntoIterator<Item = String>, response: impl IntoIterator<Item = String>) -> Option<String> {
-    let (log, response): (BTreeSet<String>, BTreeSet<String>) =
-        (log.into_iter().collect(), response.into_iter().collect());
+    let log = BTreeSet::from_iter(log);
+    let response = BTreeSet::from_iter(response);
     let only = |one: &BTreeSet<String>, other| {
         let items: Vec<&str> = one.difference(other).map(String::as_str).collect();
         if items.is_empty() { "nothing".to_owned() } else { items.join(", ") }
@@ -137,7 +144,7 @@ fn listed<'a>(topics: impl Iterator<Item = (Uuid, &'a Vec<i32>)>) -> Partitions 
 
 pub struct CoordinatorState {
     /// By group: the partition of its records, the time of its last report, and its members then.
-    reported: BTreeMap<String, (TopicPartition, u64, u32)>,
+    reported: BTreeMap<String, Reported>,
     /// When the deletion of each topic was first reported.
     deleted_ns: BTreeMap<Uuid, u64>,
     witness: Shared,
@@ -162,7 +169,7 @@ impl CoordinatorState {
             GroupAnswer::None => 0,
         };
         let reported = self.reported.get(&end.name);
-        reported.is_some_and(|&(_, at_ns, members)| at_ns > end.asked_ns && (members as usize) < described)
+        reported.is_some_and(|it| it.at_ns > end.asked_ns && (it.members as usize) < described)
     }
 
     /// Whether the response equals the log without the topics that were deleted before it was asked for. As in Kafka,
@@ -194,7 +201,9 @@ impl CoordinatorState {
                         }
                     }
                     Err(why) => {
-                        self.tally.breach(|| Violation::new("the log of groups cannot be read").with("where", why));
+                        self.tally.breach(|| {
+                            Violation::new("the log of groups cannot be read").with("where", why.to_string())
+                        });
                     }
                 }
             }
@@ -214,7 +223,10 @@ impl Checker for CoordinatorState {
 
     fn observe(&mut self, event: &Stamped) {
         if let Observation::GroupState { partition, group, members, .. } = &event.what {
-            self.reported.insert(group.to_string(), (partition.clone(), event.at_ns, *members));
+            self.reported.insert(
+                group.to_string(),
+                Reported { partition: partition.clone(), at_ns: event.at_ns, members: *members },
+            );
         } else if let Observation::TopicDeleted { topic_id, .. } = &event.what {
             self.deleted_ns.entry(*topic_id).or_insert(event.at_ns);
         }
@@ -226,7 +238,7 @@ impl Checker for CoordinatorState {
         for (partition, record) in
             logs.iter().flat_map(|(it, (_, records))| records.iter().map(move |record| (it, record)))
         {
-            let key = Key::read(OFFSETS_TOPIC, record).filter(|_| !record.is_control);
+            let key = if record.is_control { None } else { Key::read(OFFSETS_TOPIC, record) };
             let is_readable = key.zip(record.value.as_ref()).is_none_or(|(key, bytes)| is_readable(&key.item, bytes));
             if table.take(OFFSETS_TOPIC, record).is_none() || !is_readable {
                 self.tally.breach(|| {
@@ -254,7 +266,7 @@ impl Checker for CoordinatorState {
                 self.tally.judged += 1;
                 continue;
             };
-            let is_damaged = self.reported.get(&end.name).is_some_and(|(partition, ..)| {
+            let is_damaged = self.reported.get(&end.name).is_some_and(|Reported { partition, .. }| {
                 let leader = self.witness.lock().lost.leader(partition);
                 let is_damaged = run.disks.iter().any(|disk| Some(disk.node) == leader && !disk.damage.is_empty());
                 is_damaged && logs.get(partition).is_none_or(|(leads, _)| !leads)

@@ -13,6 +13,14 @@ use crate::event::Stamped;
 use crate::groups::coordinator::Coordinator;
 use crate::run_end::RunEnd;
 
+/// What the controller has committed of a partition.
+struct PartitionState {
+    epoch: i32,
+    leader: NodeId,
+    isr: Vec<NodeId>,
+    replicas: Vec<NodeId>,
+}
+
 /// A host that believes that it is the coordinator.
 pub struct Believer {
     pub coordinator: Coordinator,
@@ -30,7 +38,7 @@ pub struct Succession {
     /// What holds for all groups of the partition.
     pub facts: GroupFacts,
     /// The last state that the controller committed: its epoch, the leader, the ISR and the replicas.
-    state: Option<(i32, NodeId, Vec<NodeId>, Vec<NodeId>)>,
+    state: Option<PartitionState>,
     min_isr: usize,
 }
 
@@ -74,9 +82,14 @@ impl Succession {
         match &event.what {
             // A restarted leader of the quorum reports the past again.
             Observation::PartitionCommitted { leader, partition_epoch, isr, replicas, .. }
-                if self.state.as_ref().is_none_or(|(epoch, ..)| *epoch < partition_epoch.0) =>
+                if self.state.as_ref().is_none_or(|state| state.epoch < partition_epoch.0) =>
             {
-                self.state = Some((partition_epoch.0, *leader, isr.clone(), replicas.clone()));
+                self.state = Some(PartitionState {
+                    epoch: partition_epoch.0,
+                    leader: *leader,
+                    isr: isr.clone(),
+                    replicas: replicas.clone(),
+                });
             }
             Observation::HighWatermark { min_isr, .. } => self.min_isr = self.min_isr.max(*min_isr as usize),
             _ => {}
@@ -93,7 +106,7 @@ impl Succession {
 
     /// Whether the partition takes no records in the end, and one of its replicas is damaged.
     pub fn is_halted(&self, end: &RunEnd) -> bool {
-        let Some((_, leader, isr, replicas)) = &self.state else { return false };
+        let Some(PartitionState { leader, isr, replicas, .. }) = &self.state else { return false };
         let is_down = |node: &NodeId| end.spoilt.contains(node);
         let is_damaged = |node: &NodeId| end.disks.iter().any(|disk| disk.node == *node && !disk.damage.is_empty());
         let takes_records =

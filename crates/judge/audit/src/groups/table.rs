@@ -69,13 +69,28 @@ pub fn value<M: Message>(bytes: &Bytes) -> Option<M> {
 /// A value, with the offset of its record.
 type Entry = (i64, Bytes);
 
+/// What the record at an offset replaced.
+struct Undo {
+    at: i64,
+    key: Key,
+    producer: i64,
+    before: Option<Entry>,
+}
+
+/// An offset that a group has committed, perhaps in an open transaction.
+pub struct StoredOffset<'a> {
+    pub key: &'a Key,
+    pub partition: &'a TopicPartition,
+    pub bytes: &'a Bytes,
+}
+
 #[derive(Default)]
 pub struct Table {
     entries: BTreeMap<Key, Entry>,
     /// What open transactions will commit, with their producers.
     undecided: BTreeMap<(Key, i64), Entry>,
     /// For each change: the offset of its record, the key with its producer, and what was there before.
-    undo: Vec<(i64, Key, i64, Option<Entry>)>,
+    undo: Vec<Undo>,
 }
 
 impl Table {
@@ -106,7 +121,7 @@ impl Table {
 
     fn change(&mut self, at: i64, key: Key, producer: i64, entry: Option<Entry>) {
         let before = self.set(key.clone(), producer, entry);
-        self.undo.push((at, key, producer, before));
+        self.undo.push(Undo { at, key, producer, before });
     }
 
     fn set(&mut self, key: Key, producer: i64, entry: Option<Entry>) -> Option<Entry> {
@@ -120,7 +135,7 @@ impl Table {
 
     /// Takes back the records from this offset on.
     pub fn revert(&mut self, from: i64) {
-        while let Some((_, key, producer, before)) = self.undo.pop_if(|(at, ..)| *at >= from) {
+        while let Some(Undo { key, producer, before, .. }) = self.undo.pop_if(|undo| undo.at >= from) {
             self.set(key, producer, before);
         }
     }
@@ -151,10 +166,10 @@ impl Table {
     }
 
     /// The offsets of all groups, also those in open transactions.
-    pub fn offsets(&self) -> impl Iterator<Item = (&Key, &TopicPartition, &Bytes)> {
+    pub fn offsets(&self) -> impl Iterator<Item = StoredOffset<'_>> {
         let all = self.entries.iter().chain(self.undecided.iter().map(|((key, _), entry)| (key, entry)));
         all.filter_map(|(key, (_, value))| match &key.item {
-            Item::Offset(partition) => Some((key, partition, value)),
+            Item::Offset(partition) => Some(StoredOffset { key, partition, bytes: value }),
             _ => None,
         })
     }

@@ -28,6 +28,21 @@ use crate::run_end::{HostDisk, RunEnd};
 
 const MS: u64 = 1_000_000;
 
+#[derive(PartialEq, Eq, Debug)]
+enum Verdict {
+    Holds { excused: u64 },
+    Violated { claim: String },
+}
+
+impl Verdict {
+    fn excused(self) -> Option<u64> {
+        match self {
+            Self::Holds { excused } => Some(excused),
+            Self::Violated { .. } => None,
+        }
+    }
+}
+
 /// All checkers, and a coordinator on the first broker for which things expire after 100 ms. Times are in ms.
 struct Scene {
     checkers: Vec<Box<dyn Checker>>,
@@ -120,11 +135,11 @@ impl Scene {
     }
 
     /// The number of excused items, or the claim of a breach.
-    fn judge(&mut self, id: &str) -> Result<u64, String> {
+    fn judge(&mut self, id: &str) -> Verdict {
         let checker = self.checkers.iter_mut().find(|checker| checker.id() == id).unwrap();
         match checker.finish(&self.end) {
-            Judgement::Violated(violation) => Err(violation.claim),
-            _ => Ok(checker.excused().values().sum()),
+            Judgement::Violated(violation) => Verdict::Violated { claim: violation.claim },
+            _ => Verdict::Holds { excused: checker.excused().values().sum() },
         }
     }
 
@@ -146,7 +161,7 @@ fn an_offset_expires_when_its_group_was_empty_for_the_retention_by_that_clock() 
         before(&mut scene);
         scene.write(at_ms, OFFSET, None);
         let expiries = scene.history().group_facts["billing"].expired.len();
-        scene.judge("C-GRP-EXP").ok().map(|_| expiries)
+        scene.judge("C-GRP-EXP").excused().map(|_| expiries)
     };
     assert_eq!((judge(150, &|_| {}), judge(149, &|_| {})), (Some(1), None));
     assert_eq!((judge(60, &|it| it.ahead_ms = 90), judge(60, &|it| it.ahead_ms = 89)), (Some(1), None));
@@ -173,8 +188,8 @@ fn a_group_expires_only_without_offsets() {
         scene.write(3, GROUP, None);
         (scene.judge("C-GRP-EXP"), scene.history().group_facts["billing"].removed.len())
     };
-    assert_eq!(judge(true), (Ok(0), 1));
-    assert_eq!(judge(false), (Err("a group expired too early".to_owned()), 0));
+    assert_eq!(judge(true), (Verdict::Holds { excused: 0 }, 1));
+    assert_eq!(judge(false), (Verdict::Violated { claim: "a group expired too early".to_owned() }, 0));
 }
 
 #[test]
@@ -188,8 +203,8 @@ fn what_is_due_has_to_expire() {
         }
         scene.judge("C-GRP-EXP")
     };
-    assert_eq!((judge(135, false), judge(200, true)), (Ok(0), Ok(0)));
-    assert_eq!(judge(140, false), Err("an offset does not expire".to_owned()));
+    assert_eq!((judge(135, false), judge(200, true)), (Verdict::Holds { excused: 0 }, Verdict::Holds { excused: 0 }));
+    assert_eq!(judge(140, false), Verdict::Violated { claim: "an offset does not expire".to_owned() });
 }
 
 #[test]
@@ -209,9 +224,10 @@ fn a_transactional_id_has_to_expire_once_its_last_record_is_committed() {
         for at_ms in (20..200).step_by(5) {
             scene.step(at_ms, CoordinatorStep::Woke);
         }
-        scene.judge("C-TXN-EXP").err()
+        scene.judge("C-TXN-EXP")
     };
-    assert_eq!([judge(0), judge(1)], [None, Some("a transactional id does not expire".to_owned())]);
+    assert!(matches!(judge(0), Verdict::Holds { .. }));
+    assert_eq!(judge(1), Verdict::Violated { claim: "a transactional id does not expire".to_owned() });
 }
 
 #[test]
@@ -220,7 +236,7 @@ fn a_transactional_id_expires_only_when_it_is_idle_for_its_lifetime() {
         let mut scene = Scene::new(TRANSACTIONS_TOPIC);
         scene.transaction(10, status);
         scene.write(at_ms, ID, None);
-        scene.judge("C-TXN-EXP").is_ok()
+        scene.judge("C-TXN-EXP").excused().is_some()
     };
     assert_eq!([holds(4, 110), holds(4, 109), holds(1, 500)], [true, false, false]);
 }
@@ -242,8 +258,13 @@ fn a_request_is_late_only_if_the_producer_has_gone_on() {
     assert_eq!(upsets(&|it| it.arrives(&markers, 1, 29, 40)), late(30));
     assert_eq!(upsets(&|it| it.arrives(&markers, 1, 31, 400)), []);
     let end = EndTxnRequest { producer_id: 7, ..Default::default() };
-    let ends =
-        |version, written: [u64; 2]| upsets(&|it| written.iter().for_each(|ms| it.arrives(&end, version, *ms, 40)));
+    let ends = |version, written: [u64; 2]| {
+        upsets(&|it| {
+            for ms in written {
+                it.arrives(&end, version, ms, 40);
+            }
+        })
+    };
     assert_eq!(ends(4, [18, 15]), late(40));
     assert_eq!((ends(4, [15, 18]), ends(5, [18, 15])), (Vec::new(), Vec::new()));
 }
@@ -308,7 +329,7 @@ fn a_fault_excuses_a_long_rebalance_only_while_the_coordinator_does_not_run() {
             scene.step(*at_ms, CoordinatorStep::Woke);
         }
         scene.state(500, "Stable", 1);
-        scene.judge("C-GRP-LIVE").ok()
+        scene.judge("C-GRP-LIVE").excused()
     };
     assert_eq!((judge(true, &[20, 500]), judge(true, &[20, 200, 300]), judge(false, &[])), (Some(1), None, None));
 }
@@ -326,7 +347,7 @@ fn a_response_is_compared_with_the_log_but_for_what_was_removed_after_it() {
         scene.end.groups.push(GroupEnd { name: "billing".to_owned(), asked_ns: 200 * MS, offsets, answer });
         scene.commit(0);
         after(&mut scene);
-        scene.judge("C-GRP-FOLD").ok()
+        scene.judge("C-GRP-FOLD").excused()
     };
     assert_eq!(judge(true, &|it| it.state(201, "Empty", 0)), Some(1));
     assert_eq!(judge(true, &|it| it.state(199, "Empty", 0)), None, "the member was removed before the request");

@@ -6,13 +6,21 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use protocol::{NodeId, Offset};
 use runtime::lock;
 
-use crate::metadata::log::{self, Batch, Snapshot};
+use crate::metadata::log::{self, Batch, ReadError, Snapshot};
 use crate::run_end::{HostDisk, RunEnd};
 
 pub(super) const BEYOND: &str = "no disk has the committed metadata log that far";
 
 /// The committed batches of the metadata log, and whether these are all. `Err` says why they cannot be read.
-pub(super) type CommittedLog = Result<(Vec<Batch>, bool), String>;
+pub(super) type CommittedLog = Result<(Vec<Batch>, bool), UnreadableLog>;
+
+/// The metadata log on a host's disk cannot be read.
+#[derive(Debug, thiserror::Error)]
+#[error("the metadata log of {host}: {why}")]
+pub(super) struct UnreadableLog {
+    host: Arc<str>,
+    why: ReadError,
+}
 
 /// What was read of metadata logs before nodes deleted it.
 #[derive(Default, Debug)]
@@ -56,7 +64,7 @@ fn committed(run: &RunEnd, high_watermark: Offset, archive: &Archive) -> Committ
     let mut longest: Vec<Batch> = archive.batches.clone();
     for disk in run.disks.iter().filter(|disk| voters.is_empty() || voters.contains(&disk.node)) {
         let batches =
-            log::read(disk, archive.end()).map_err(|why| format!("the metadata log of {}: {why}", disk.host))?;
+            log::read(disk, archive.end()).map_err(|why| UnreadableLog { host: Arc::clone(&disk.host), why })?;
         let follows = batches.first().is_some_and(|first| first.base == archive.end());
         if follows && end(&batches) > end(&longest) {
             longest.truncate(archive.batches.len());

@@ -363,7 +363,7 @@ impl IsrSound {
 
     /// A broker that is eligible although it has just returned and could not prove a clean shutdown.
     fn unproven(&self, state: &MetadataState, partition: &replay::MetadataPartition) -> Option<String> {
-        state.returned.iter().find_map(|(id, former, epoch)| {
+        state.returned.iter().find_map(|replay::Returned { id, former, epoch }| {
             let marker = self.proofs.get(&(*id, *epoch))?;
             (partition.elr.contains(id) && *marker != Some(*former)).then(|| match marker {
                 None => format!("broker {id} is eligible and has returned without the marker of a clean shutdown"),
@@ -508,7 +508,10 @@ fn unsound(
         return Some("brokers are eligible although enough are in sync".to_owned());
     }
     let last_of_leaderless = !has_elr && partition.leader == -1 && members.len() == 1;
-    partition.isr.iter().filter(|_| !last_of_leaderless).find_map(|(member, since)| {
+    if last_of_leaderless {
+        return None;
+    }
+    partition.isr.iter().find_map(|(member, since)| {
         let Some(broker) = state.brokers.get(member) else { return Some(format!("broker {member} is not registered")) };
         if broker.fenced {
             return Some(format!("broker {member} is fenced"));

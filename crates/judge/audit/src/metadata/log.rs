@@ -10,9 +10,28 @@
 //! ```
 
 use bytes::Bytes;
-use protocol::{Chunks, MetadataRecord, Offset};
+use protocol::{Chunks, DecodeError, MetadataRecord, Offset};
 
 use crate::run_end::{HostDisk, is_metadata_dir};
+
+/// Why the metadata log or a snapshot cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub enum ReadError {
+    #[error("the batch at offset {base} is compressed")]
+    Compressed { base: i64 },
+    #[error("record {number} of the batch at offset {base} is torn")]
+    Torn { number: i32, base: i64 },
+    #[error("record {number} of the batch at offset {base} cannot be read: {error}")]
+    Undecodable { number: i32, base: i64, error: DecodeError },
+    #[error("the batch at offset {base} is of epoch {epoch}")]
+    OtherEpoch { base: i64, epoch: i32 },
+    #[error("it does not begin with a header")]
+    NoHeader,
+    #[error("it does not end with a footer")]
+    NoFooter,
+    #[error("{bytes} bytes behind offset {end} are no batch")]
+    TrailingBytes { bytes: usize, end: i64 },
+}
 
 /// A batch of the metadata log.
 #[derive(Clone, Debug)]
@@ -34,26 +53,41 @@ pub struct Snapshot {
 
 impl Snapshot {
     /// The records, or why they cannot be read.
-    pub fn records(&self) -> Result<Vec<MetadataRecord>, String> {
+    pub fn records(&self) -> Result<Vec<MetadataRecord>, ReadError> {
         snapshot(self.content.clone().into_contiguous(), self.epoch)
     }
 }
 
 /// The files of the metadata log whose names have this suffix, with the part before it.
-fn files<'a>(disk: &'a HostDisk, suffix: &'a str) -> impl Iterator<Item = (&'a str, &'a String, &'a Chunks)> {
+fn files<'a>(disk: &'a HostDisk, suffix: &'a str) -> impl Iterator<Item = File<'a>> {
     disk.files.iter().filter_map(move |(path, content)| {
         let (dir, name) = path.rsplit_once('/')?;
         let name = name.strip_suffix(suffix)?;
-        is_metadata_dir(dir).then_some((name, path, content))
+        is_metadata_dir(dir).then_some(File { name, path, content })
     })
+}
+
+/// A file in the directory of the metadata log.
+struct File<'a> {
+    /// Without the suffix.
+    name: &'a str,
+    path: &'a str,
+    content: &'a Chunks,
+}
+
+/// The file of a snapshot.
+struct SnapshotFile<'a> {
+    end: Offset,
+    epoch: i32,
+    path: &'a str,
+    content: &'a Chunks,
 }
 
 /// The batches from the log's first one up to the first that is not whole or has an unexpected offset. Batches that
 /// end below `from` are left out. `Err` names the record that cannot be read.
-pub fn read(disk: &HostDisk, from: Offset) -> Result<Vec<Batch>, String> {
-    let segment = |(name, _, content): (&str, &String, &Chunks)| {
-        Some((name.parse::<i64>().ok()?, content.clone().into_contiguous()))
-    };
+pub fn read(disk: &HostDisk, from: Offset) -> Result<Vec<Batch>, ReadError> {
+    let segment =
+        |File { name, content, .. }: File<'_>| Some((name.parse::<i64>().ok()?, content.clone().into_contiguous()));
     let mut segments: Vec<(i64, Bytes)> = files(disk, ".log").filter_map(segment).collect();
     segments.sort_by_key(|segment| segment.0);
     let mut batches = Vec::new();
@@ -75,52 +109,52 @@ pub fn read(disk: &HostDisk, from: Offset) -> Result<Vec<Batch>, String> {
 
 /// The files of complete and undamaged snapshots, each with its end and its epoch. The snapshot with the voters of a
 /// new quorum, which ends at 0, is left out.
-fn snapshot_files(disk: &HostDisk) -> impl Iterator<Item = (Offset, i32, &String, &Chunks)> {
-    files(disk, ".checkpoint").filter_map(|(name, path, content)| {
+fn snapshot_files(disk: &HostDisk) -> impl Iterator<Item = SnapshotFile<'_>> {
+    files(disk, ".checkpoint").filter_map(|File { name, path, content }| {
         let (end, epoch) = name.split_once('-')?;
         let end = Offset(end.parse().ok().filter(|end| *end > 0)?);
         let is_damaged = disk.damage.iter().any(|damage| damage.path == *path);
-        (!is_damaged).then_some((end, epoch.parse().ok()?, path, content))
+        (!is_damaged).then_some(SnapshotFile { end, epoch: epoch.parse().ok()?, path, content })
     })
 }
 
 /// The snapshots that are complete and undamaged.
 pub fn snapshots(disk: &HostDisk) -> impl Iterator<Item = Snapshot> {
-    snapshot_files(disk).map(|(end, epoch, path, content)| Snapshot {
+    snapshot_files(disk).map(|SnapshotFile { end, epoch, path, content }| Snapshot {
         end,
         epoch,
-        path: path.clone(),
+        path: path.to_owned(),
         content: content.clone(),
     })
 }
 
 /// The end of the newest of the [`snapshots`], or 0 if there is none.
 pub fn newest_snapshot_end(disk: &HostDisk) -> Offset {
-    snapshot_files(disk).map(|(end, ..)| end).max().unwrap_or(Offset::ZERO)
+    snapshot_files(disk).map(|file| file.end).max().unwrap_or(Offset::ZERO)
 }
 
 /// Reads batches that are numbered from 0; the first and the last hold control records.
-fn snapshot(mut bytes: Bytes, epoch: i32) -> Result<Vec<MetadataRecord>, String> {
+fn snapshot(mut bytes: Bytes, epoch: i32) -> Result<Vec<MetadataRecord>, ReadError> {
     let mut next = 0;
     let mut last_is_control = false;
     let mut records = Vec::new();
     while let Some(size) = whole(&bytes, next) {
         let bytes = bytes.split_to(size);
         if i32_at(&bytes, 12) != epoch {
-            return Err(format!("the batch at offset {next} is of epoch {}", i32_at(&bytes, 12)));
+            return Err(ReadError::OtherEpoch { base: next, epoch: i32_at(&bytes, 12) });
         }
         let batch = batch(&bytes)?;
         last_is_control = batch.records.is_empty();
         if next == 0 && !last_is_control {
-            return Err("it does not begin with a header".to_owned());
+            return Err(ReadError::NoHeader);
         }
         next = batch.last.0 + 1;
         records.extend(batch.records.into_iter().map(|(_, record)| record));
     }
     match bytes.len() {
         0 if last_is_control && next > 1 => Ok(records),
-        0 => Err("it does not end with a footer".to_owned()),
-        left => Err(format!("{left} bytes behind offset {next} are no batch")),
+        0 => Err(ReadError::NoFooter),
+        left => Err(ReadError::TrailingBytes { bytes: left, end: next }),
     }
 }
 
@@ -140,11 +174,14 @@ fn whole(bytes: &[u8], due: i64) -> Option<usize> {
         return None;
     }
     let size = usize::try_from(i32_at(bytes, 8)).ok()?.checked_add(12)?;
-    let body = bytes.get(21..size).filter(|_| size >= HEADER)?;
+    if size < HEADER {
+        return None;
+    }
+    let body = bytes.get(21..size)?;
     (crc32c::crc32c(body) == i32_at(bytes, 17) as u32).then_some(size)
 }
 
-fn batch(bytes: &Bytes) -> Result<Batch, String> {
+fn batch(bytes: &Bytes) -> Result<Batch, ReadError> {
     let base = i64_at(bytes, 0);
     let attributes = i16::from_be_bytes([bytes[21], bytes[22]]);
     let last = Offset(base + i64::from(i32_at(bytes, 23)));
@@ -152,17 +189,16 @@ fn batch(bytes: &Bytes) -> Result<Batch, String> {
     let compressed = attributes & 7 != 0;
     let control = attributes & 0x20 != 0;
     if compressed {
-        return Err(format!("the batch at offset {base} is compressed"));
+        return Err(ReadError::Compressed { base });
     }
     if control {
         return Ok(batch);
     }
     let mut reader = Reader { bytes, at: HEADER };
     for number in 0..i32_at(bytes, 57) {
-        let at = || format!("record {number} of the batch at offset {base}");
-        let (delta, value) = reader.record().ok_or_else(|| format!("{} is torn", at()))?;
+        let (delta, value) = reader.record().ok_or(ReadError::Torn { number, base })?;
         let (record, _) =
-            MetadataRecord::decode_framed(value).map_err(|error| format!("{} cannot be read: {error}", at()))?;
+            MetadataRecord::decode_framed(value).map_err(|error| ReadError::Undecodable { number, base, error })?;
         batch.records.push((Offset(base + delta), record));
     }
     Ok(batch)

@@ -12,6 +12,57 @@ use protocol::messages::register_broker_record::RegisterBrokerRecord;
 use protocol::messages::register_controller_record::RegisterControllerRecord;
 use protocol::{MetadataRecord as Record, Uuid};
 
+/// How a record contradicts those before it.
+#[derive(Debug, thiserror::Error)]
+pub enum ApplyError {
+    #[error("a transaction within another")]
+    NestedTransaction,
+    #[error("the end of a transaction that never began")]
+    EndWithoutBegin,
+    #[error("the abort of a transaction that never began")]
+    AbortWithoutBegin,
+    #[error("topic {name} is created twice")]
+    TopicExists { name: String },
+    #[error("an unknown topic is removed")]
+    UnknownTopicRemoved,
+    #[error("partition {number} of the unknown topic {topic}")]
+    UnknownTopic { number: i32, topic: Uuid },
+    #[error("partition {number} of {topic} {why}")]
+    Partition { number: i32, topic: String, why: PartitionError },
+    #[error("producer ids below {next} are given out, after those below {before}")]
+    ProducerIdsGoBack { next: i64, before: i64 },
+    #[error("the unknown broker {id} is changed")]
+    UnknownBroker { id: i32 },
+    #[error("broker {id} has epoch {epoch}, changed is {changed}")]
+    OtherBrokerEpoch { id: i32, epoch: i64, changed: i64 },
+}
+
+/// How a record contradicts those before it about its partition.
+#[derive(Debug, thiserror::Error)]
+pub enum PartitionError {
+    #[error("is created twice")]
+    CreatedTwice,
+    #[error("is changed before it was created")]
+    ChangedEarly,
+    #[error("is cleared before it was created")]
+    ClearedEarly,
+}
+
+/// A broker that has registered again.
+#[derive(Debug)]
+pub struct Returned {
+    pub id: i32,
+    pub former: i64,
+    pub epoch: i64,
+}
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+struct ConfigKey {
+    kind: i8,
+    resource: String,
+    name: String,
+}
+
 /// One registration of a broker.
 #[derive(Clone, Debug)]
 pub struct MetadataBroker {
@@ -55,7 +106,7 @@ pub struct MetadataState {
     pub topics: BTreeMap<Uuid, MetadataTopic>,
     controllers: BTreeMap<i32, RegisterControllerRecord>,
     /// Values by kind, resource and key.
-    configs: BTreeMap<(i8, String, String), String>,
+    configs: BTreeMap<ConfigKey, String>,
     features: BTreeMap<String, i16>,
     /// The first producer id that no broker was given.
     next_producer_id: i64,
@@ -68,7 +119,7 @@ pub struct MetadataState {
     /// Whether the last batch changed a broker.
     pub brokers_changed: bool,
     /// Brokers that the last batch registered again: id, old epoch, new epoch.
-    pub returned: Vec<(i32, i64, i64)>,
+    pub returned: Vec<Returned>,
 }
 
 impl MetadataState {
@@ -105,22 +156,18 @@ impl MetadataState {
     }
 
     /// Applies one record. `Err` says what is wrong with it.
-    pub fn apply(&mut self, record: &Record) -> Result<(), String> {
+    pub fn apply(&mut self, record: &Record) -> Result<(), ApplyError> {
         match record {
-            Record::BeginTransaction(_) if self.transaction.is_some() => Err("a transaction within another".to_owned()),
+            Record::BeginTransaction(_) if self.transaction.is_some() => Err(ApplyError::NestedTransaction),
             Record::BeginTransaction(_) => {
                 self.transaction = Some(Vec::new());
                 Ok(())
             }
             Record::EndTransaction(_) => {
-                let records = self.transaction.take().ok_or("the end of a transaction that never began")?;
+                let records = self.transaction.take().ok_or(ApplyError::EndWithoutBegin)?;
                 records.iter().try_for_each(|record| self.change(record))
             }
-            Record::AbortTransaction(_) => self
-                .transaction
-                .take()
-                .map(drop)
-                .ok_or_else(|| "the abort of a transaction that never began".to_owned()),
+            Record::AbortTransaction(_) => self.transaction.take().map(drop).ok_or(ApplyError::AbortWithoutBegin),
             _ => match &mut self.transaction {
                 Some(records) => {
                     records.push(record.clone());
@@ -131,7 +178,7 @@ impl MetadataState {
         }
     }
 
-    fn change(&mut self, record: &Record) -> Result<(), String> {
+    fn change(&mut self, record: &Record) -> Result<(), ApplyError> {
         match record {
             Record::RegisterBroker(it) => {
                 let epoch = it.broker_epoch;
@@ -139,7 +186,7 @@ impl MetadataState {
                 let leaving = it.in_controlled_shutdown;
                 let broker = MetadataBroker { epoch, fenced, leaving, record: it.clone() };
                 if let Some(former) = self.brokers.get(&it.broker_id).filter(|former| former.epoch != epoch) {
-                    self.returned.push((it.broker_id, former.epoch, epoch));
+                    self.returned.push(Returned { id: it.broker_id, former: former.epoch, epoch });
                 }
                 self.set_broker(it.broker_id, Some(broker));
             }
@@ -164,18 +211,18 @@ impl MetadataState {
             Record::Topic(it) => {
                 let name = it.name.to_string();
                 if self.topics.contains_key(&it.topic_id) || self.topics.values().any(|topic| topic.name == name) {
-                    return Err(format!("topic {name} is created twice"));
+                    return Err(ApplyError::TopicExists { name });
                 }
                 self.replace(None, Some(topic_hash(it.topic_id, &name)));
                 self.topics.insert(it.topic_id, MetadataTopic { name, partitions: BTreeMap::new() });
             }
             Record::Partition(it) => self.set_partition(it.topic_id, it.partition_id, |old, epochs| match old {
-                Some(_) => Err("is created twice".to_owned()),
+                Some(_) => Err(PartitionError::CreatedTwice),
                 None => Ok(MetadataPartition::created(it, epochs)),
             })?,
             Record::PartitionChange(it) => {
                 self.set_partition(it.topic_id, it.partition_id, |old, epochs| match old {
-                    None => Err("is changed before it was created".to_owned()),
+                    None => Err(PartitionError::ChangedEarly),
                     Some(old) => Ok(old.changed(it, epochs)),
                 })?
             }
@@ -189,26 +236,30 @@ impl MetadataState {
                 let cleared: Vec<(Uuid, i32)> = topics.flat_map(numbers).collect();
                 for (topic, number) in cleared {
                     self.set_partition(topic, number, |old, _| {
-                        let old = old.ok_or("is cleared before it was created")?.clone();
+                        let old = old.ok_or(PartitionError::ClearedEarly)?.clone();
                         let partition_epoch = old.partition_epoch + 1;
                         Ok(MetadataPartition { elr: Vec::new(), last_known_elr: Vec::new(), partition_epoch, ..old })
                     })?;
                 }
             }
             Record::RemoveTopic(it) => {
-                let topic = self.topics.remove(&it.topic_id).ok_or("an unknown topic is removed")?;
+                let topic = self.topics.remove(&it.topic_id).ok_or(ApplyError::UnknownTopicRemoved)?;
                 self.replace(Some(topic_hash(it.topic_id, &topic.name)), None);
                 for (number, partition) in &topic.partitions {
                     self.replace(Some(partition_hash(it.topic_id, *number, partition)), None);
                 }
-                let of_topic = |key: &(i8, String, String)| key.0 == 2 && key.1 == topic.name;
+                let of_topic = |key: &ConfigKey| key.kind == 2 && key.resource == topic.name;
                 let keys: Vec<_> = self.configs.keys().filter(|key| of_topic(key)).cloned().collect();
                 for key in keys {
                     self.set_config(key, None);
                 }
             }
             Record::Config(it) if matches!(it.resource_type, 2 | 4 | 16 | 32) => {
-                let key = (it.resource_type, it.resource_name.to_string(), it.name.to_string());
+                let key = ConfigKey {
+                    kind: it.resource_type,
+                    resource: it.resource_name.to_string(),
+                    name: it.name.to_string(),
+                };
                 self.set_config(key, it.value.as_ref().map(ToString::to_string));
             }
             Record::FeatureLevel(it) => {
@@ -217,16 +268,16 @@ impl MetadataState {
                     0 => self.features.remove(&name),
                     level => self.features.insert(name.clone(), level),
                 };
-                let hash = |level: i16| Some(feature_hash(&name, level)).filter(|_| level != 0);
+                let hash = |level: i16| (level != 0).then(|| feature_hash(&name, level));
                 self.replace(old.and_then(hash), hash(it.feature_level));
             }
             Record::ProducerIds(it) => {
                 let before = self.next_producer_id;
                 let next = it.next_producer_id;
                 if next <= before {
-                    return Err(format!("producer ids below {next} are given out, after those below {before}"));
+                    return Err(ApplyError::ProducerIdsGoBack { next, before });
                 }
-                let hash = |next: i64| Some(Hash(7).n(next).0).filter(|_| next > 0);
+                let hash = |next: i64| (next > 0).then(|| Hash(7).n(next).0);
                 self.replace(hash(before), hash(next));
                 self.next_producer_id = next;
             }
@@ -243,7 +294,10 @@ impl MetadataState {
     /// The topic's `min.insync.replicas`. A leader with fewer commits nothing while another replica is out of sync.
     pub fn min_isr(&self, topic: &MetadataTopic) -> usize {
         let of = |kind: i8, resource: &str| {
-            self.configs.get(&(kind, resource.to_owned(), "min.insync.replicas".to_owned()))?.parse::<usize>().ok()
+            self.configs
+                .get(&ConfigKey { kind, resource: resource.to_owned(), name: "min.insync.replicas".to_owned() })?
+                .parse::<usize>()
+                .ok()
         };
 
         of(2, &topic.name).or_else(|| of(4, "")).unwrap_or(1)
@@ -253,8 +307,8 @@ impl MetadataState {
         self.digest = self.digest.wrapping_sub(old.unwrap_or(0)).wrapping_add(new.unwrap_or(0));
     }
 
-    fn broker(&self, id: i32) -> Result<&MetadataBroker, String> {
-        self.brokers.get(&id).ok_or_else(|| format!("the unknown broker {id} is changed"))
+    fn broker(&self, id: i32) -> Result<&MetadataBroker, ApplyError> {
+        self.brokers.get(&id).ok_or(ApplyError::UnknownBroker { id })
     }
 
     fn set_broker(&mut self, id: i32, new: Option<MetadataBroker>) {
@@ -267,7 +321,7 @@ impl MetadataState {
         self.replace(old.as_ref().map(broker_hash), hash);
     }
 
-    fn set_config(&mut self, key: (i8, String, String), value: Option<String>) {
+    fn set_config(&mut self, key: ConfigKey, value: Option<String>) {
         let hash = value.as_ref().map(|value| config_hash(&key, value));
         let old = match value {
             Some(value) => self.configs.insert(key.clone(), value),
@@ -280,15 +334,15 @@ impl MetadataState {
         &mut self,
         topic: Uuid,
         number: i32,
-        make: impl FnOnce(Option<&MetadataPartition>, &dyn Fn(i32) -> i64) -> Result<MetadataPartition, String>,
-    ) -> Result<(), String> {
+        make: impl FnOnce(Option<&MetadataPartition>, &dyn Fn(i32) -> i64) -> Result<MetadataPartition, PartitionError>,
+    ) -> Result<(), ApplyError> {
         let Some(known) = self.topics.get_mut(&topic) else {
-            return Err(format!("partition {number} of the unknown topic {topic}"));
+            return Err(ApplyError::UnknownTopic { number, topic });
         };
         let brokers = &self.brokers;
         let epoch = |id: i32| brokers.get(&id).map_or(-1, |broker| broker.epoch);
         let old = known.partitions.get(&number);
-        let new = make(old, &epoch).map_err(|why| format!("partition {number} of {} {why}", known.name))?;
+        let new = make(old, &epoch).map_err(|why| ApplyError::Partition { number, topic: known.name.clone(), why })?;
         let hashes = (old.map(|old| partition_hash(topic, number, old)), partition_hash(topic, number, &new));
         known.partitions.insert(number, new);
         self.replace(hashes.0, Some(hashes.1));
@@ -298,9 +352,9 @@ impl MetadataState {
 }
 
 impl MetadataBroker {
-    fn changed(&self, it: &BrokerRegistrationChangeRecord) -> Result<Self, String> {
+    fn changed(&self, it: &BrokerRegistrationChangeRecord) -> Result<Self, ApplyError> {
         if it.broker_epoch != self.epoch {
-            return Err(format!("broker {} has epoch {}, changed is {}", it.broker_id, self.epoch, it.broker_epoch));
+            return Err(ApplyError::OtherBrokerEpoch { id: it.broker_id, epoch: self.epoch, changed: it.broker_epoch });
         }
         let mut next = self.clone();
         match it.fenced {
@@ -387,6 +441,21 @@ impl MetadataPartition {
 /// The hash of one entity, while it is computed.
 struct Hash(u64);
 
+/// A listener of a broker or a controller.
+struct EndPoint<'a> {
+    name: &'a str,
+    host: &'a str,
+    port: u16,
+    protocol: i16,
+}
+
+/// The levels of a feature that a node supports.
+struct Feature<'a> {
+    name: &'a str,
+    lowest: i16,
+    highest: i16,
+}
+
 impl Hash {
     fn n(mut self, word: impl Into<i64>) -> Self {
         self.0 = (self.0 ^ word.into() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
@@ -409,15 +478,17 @@ impl Hash {
     }
 
     /// Adds the listeners of a registration, sorted by name: host, port, security protocol.
-    fn ends(self, mut ends: Vec<(&str, &str, u16, i16)>) -> Self {
-        ends.sort_by_key(|(name, ..)| *name);
-        self.all(&ends, |hash, (name, host, port, protocol)| hash.text(name).text(host).n(*port).n(*protocol))
+    fn ends(self, mut ends: Vec<EndPoint<'_>>) -> Self {
+        ends.sort_by_key(|it| it.name);
+        self.all(&ends, |hash, EndPoint { name, host, port, protocol }| {
+            hash.text(name).text(host).n(*port).n(*protocol)
+        })
     }
 
     /// Adds the features of a registration, sorted by name: lowest and highest level.
-    fn features(self, mut features: Vec<(&str, i16, i16)>) -> Self {
-        features.sort_by_key(|(name, ..)| *name);
-        self.all(&features, |hash, (name, lowest, highest)| hash.text(name).n(*lowest).n(*highest))
+    fn features(self, mut features: Vec<Feature<'_>>) -> Self {
+        features.sort_by_key(|it| it.name);
+        self.all(&features, |hash, Feature { name, lowest, highest }| hash.text(name).n(*lowest).n(*highest))
     }
 
     fn all<T>(self, list: &[T], one: impl Fn(Self, &T) -> Self) -> Self {
@@ -434,15 +505,33 @@ fn broker_hash(it: &MetadataBroker) -> u64 {
         Some(rack) => hash.text(rack),
         None => hash.n(-1),
     };
-    let ends = r.end_points.iter().map(|end| (&*end.name, &*end.host, end.port, end.security_protocol));
-    let features = r.features.iter().map(|it| (&*it.name, it.min_supported_version, it.max_supported_version));
+    let ends = r.end_points.iter().map(|end| EndPoint {
+        name: &end.name,
+        host: &end.host,
+        port: end.port,
+        protocol: end.security_protocol,
+    });
+    let features = r.features.iter().map(|it| Feature {
+        name: &it.name,
+        lowest: it.min_supported_version,
+        highest: it.max_supported_version,
+    });
     hash.ends(ends.collect()).features(features.collect()).0
 }
 
 fn controller_hash(it: &RegisterControllerRecord) -> u64 {
     let hash = Hash(2).n(it.controller_id).id(it.incarnation_id);
-    let ends = it.end_points.iter().map(|end| (&*end.name, &*end.host, end.port, end.security_protocol));
-    let features = it.features.iter().map(|it| (&*it.name, it.min_supported_version, it.max_supported_version));
+    let ends = it.end_points.iter().map(|end| EndPoint {
+        name: &end.name,
+        host: &end.host,
+        port: end.port,
+        protocol: end.security_protocol,
+    });
+    let features = it.features.iter().map(|it| Feature {
+        name: &it.name,
+        lowest: it.min_supported_version,
+        highest: it.max_supported_version,
+    });
     hash.ends(ends.collect()).features(features.collect()).0
 }
 
@@ -458,7 +547,7 @@ fn partition_hash(topic: Uuid, number: i32, it: &MetadataPartition) -> u64 {
     hash.n(it.leader).n(it.leader_epoch).n(it.partition_epoch).n(it.recovery).0
 }
 
-fn config_hash((kind, resource, key): &(i8, String, String), value: &str) -> u64 {
+fn config_hash(ConfigKey { kind, resource, name: key }: &ConfigKey, value: &str) -> u64 {
     Hash(5).n(*kind).text(resource).text(key).text(value).0
 }
 

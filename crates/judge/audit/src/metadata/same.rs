@@ -16,6 +16,17 @@ use crate::metadata::log::{self, Batch, Snapshot};
 use crate::metadata::replay::{self, MetadataState};
 use crate::run_end::{HostDisk, RunEnd};
 
+/// Why a snapshot does not hold what the log says.
+#[derive(Debug, thiserror::Error)]
+enum SnapshotError {
+    #[error(transparent)]
+    Unreadable(#[from] log::ReadError),
+    #[error(transparent)]
+    Contradictory(#[from] replay::ApplyError),
+    #[error("it builds {built}, the log below its end {log}")]
+    Differs { built: String, log: String },
+}
+
 /// The metadata that a node reported.
 #[derive(Debug)]
 struct Claim {
@@ -77,7 +88,7 @@ impl Checker for SameMetadata {
         let batches = match log.of(run, self.high_watermark.0) {
             Ok((batches, _)) => batches,
             Err(why) => {
-                tally.breach(|| Violation::new("the metadata log cannot be read").with("log", why.clone()));
+                tally.breach(|| Violation::new("the metadata log cannot be read").with("log", why.to_string()));
                 return tally.verdict(nothing);
             }
         };
@@ -116,7 +127,7 @@ impl Checker for SameMetadata {
                     tally.breach(|| {
                         let violation = Violation::new("a snapshot does not hold what the log says")
                             .with("snapshot", format!("{} on {host}", snapshot.path))
-                            .with("but", why);
+                            .with("but", why.to_string());
                         match self.written.iter().find(|(end, _)| *end == snapshot.end) {
                             Some((_, event)) => violation.at(event),
                             None => violation,
@@ -150,13 +161,13 @@ impl Checker for SameMetadata {
 }
 
 /// Checks that a snapshot's records build this state.
-fn holds(snapshot: &Snapshot, state: &MetadataState) -> Result<(), String> {
+fn holds(snapshot: &Snapshot, state: &MetadataState) -> Result<(), SnapshotError> {
     let mut built = MetadataState::default();
     snapshot.records()?.iter().try_for_each(|record| built.apply(record))?;
     if built.digest() == state.digest() {
         return Ok(());
     }
-    Err(format!("it builds {}, the log below its end {}", built.summary(), state.summary()))
+    Err(SnapshotError::Differs { built: built.summary(), log: state.summary() })
 }
 
 fn differs(claim: &Claim) -> Violation {

@@ -12,6 +12,13 @@ use protocol::{LeaderEpoch, Offset, TopicPartition};
 use crate::event::Stamped;
 use crate::replication::memory::{Acked, Memory};
 
+/// Whether a record with `acks=1` may be gone.
+enum Absence {
+    Excused(&'static str),
+    /// Its acknowledgement, and why it should be there.
+    Wrong(Acked, &'static str),
+}
+
 impl Memory {
     pub(super) fn acknowledged_by_one(
         &mut self,
@@ -26,7 +33,7 @@ impl Memory {
         known.acks_one.entry(base).or_default().push(Acked { last, epoch, node: event.node, at_ns: event.at_ns });
         // The response may leave after the leader was deposed and its log was cut, but not before the batch was
         // appended.
-        let appended = known.first_seen.get(&(base, epoch)).is_some_and(|(_, seen, ..)| *seen == last);
+        let appended = known.first_seen.get(&(base, epoch)).is_some_and(|seen| seen.last == last);
         if !appended {
             self.acks_one.breach(|| {
                 Violation::new("a batch was acknowledged with acks=1 that its leader's log did not have")
@@ -44,12 +51,12 @@ impl Memory {
             self.acks_one.judged += 1;
             let lost = match fates.of(send, offset) {
                 Fate::There => continue,
-                Fate::Excused(why) => Err(why),
-                Fate::DeletedEarly(_) | Fate::Gone(_) => self.illegally_lost(send, offset),
+                Fate::Excused(why) => Absence::Excused(why),
+                Fate::DeletedEarly(_) | Fate::Gone(_) => self.absence(send, offset),
             };
             let (acked, why) = match lost {
-                Ok(wrong) => wrong,
-                Err(excuse) => {
+                Absence::Wrong(acked, why) => (acked, why),
+                Absence::Excused(excuse) => {
                     self.acks_one.excuse_judged(excuse);
                     continue;
                 }
@@ -69,21 +76,21 @@ impl Memory {
         }
     }
 
-    /// The acknowledgement of a record that is gone, and why it should be there. `Err` is its excuse.
-    fn illegally_lost(&self, send: &Send, offset: Offset) -> Result<(Acked, &'static str), &'static str> {
-        let unseen = "no leader was seen to acknowledge it";
-        let known = self.partitions.get(&send.partition).ok_or(unseen)?;
+    /// Judges an acknowledged record that is gone.
+    fn absence(&self, send: &Send, offset: Offset) -> Absence {
+        let unseen = Absence::Excused("no leader was seen to acknowledge it");
+        let Some(known) = self.partitions.get(&send.partition) else { return unseen };
         let batches = known.acks_one.range(..=offset).rev().flat_map(|(_, batches)| batches.iter().rev());
         let mut timely = batches.filter(|acked| (send.sent_ns..=send.done_ns).contains(&acked.at_ns));
-        let acked = *timely.find(|acked| acked.last >= offset).ok_or(unseen)?;
+        let Some(&acked) = timely.find(|acked| acked.last >= offset) else { return unseen };
         if known.led.get(&acked.epoch).is_some_and(|(_, high_watermark)| *high_watermark > offset) {
-            return Ok((acked, "its leader's high watermark had passed it"));
+            return Absence::Wrong(acked, "its leader's high watermark had passed it");
         }
         let mut later = known.began.iter().filter(|(epoch, _)| **epoch > acked.epoch);
         if later.any(|(_, began)| *began <= (acked.epoch, offset)) {
             instrument::sometimes!("acks_one_lost");
-            return Err("a leader was elected before it had copied the record");
+            return Absence::Excused("a leader was elected before it had copied the record");
         }
-        Ok((acked, "every leader since has had it"))
+        Absence::Wrong(acked, "every leader since has had it")
     }
 }

@@ -6,7 +6,7 @@ use check::Violation;
 use protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use crate::event::Stamped;
-use crate::replication::memory::{Memory, committed, shown};
+use crate::replication::memory::{Contradiction, Memory, committed, shown};
 
 impl Memory {
     /// C-LEADERCOMP: a new leader has everything that was committed or acknowledged before.
@@ -47,7 +47,7 @@ impl Memory {
                     .with("missing", format!("offsets {} to {}", end.0, owed.0 - 1))
                     .at(event)
             });
-        } else if let Some((base, mark, held)) = missing {
+        } else if let Some(Contradiction { base, mark, held }) = missing {
             self.complete.breach(|| {
                 Violation::new("a new leader holds other records than those committed")
                     .with("election", format!("{partition}: {} leads epoch {epoch}", event.host))

@@ -43,8 +43,10 @@ impl Memory {
     ) {
         let known = self.partitions.of(partition);
         let leads = known.led.get(&epoch).is_some_and(|(leader, _)| *leader == event.node);
-        let replica = self.shadow.replica(partition, event.node).filter(|_| leads && batch.base_sequence >= 0);
-        let Some(replica) = replica else { return };
+        if !leads || batch.base_sequence < 0 {
+            return;
+        }
+        let Some(replica) = self.shadow.replica(partition, event.node) else { return };
         let last = replica.last_records_of(batch.id);
         let forgotten = replica.forgotten(batch.id, base).filter(|(below, _)| *below <= base && last < Some(*below));
         let cause = match last {
@@ -73,12 +75,17 @@ impl Memory {
         }
         // A replica that still has what the leader lacks may be elected later, and hold the first copy.
         let lost = known.facts.elections.iter().map(|election| election.offsets.start).min();
-        if let Some((from, ((highest, _), (_, last, ..)))) = lost.zip(known.first_seen.last_key_value()) {
-            let below = (*highest).max(*last).plus(1);
+        if let Some(from) = lost
+            && let Some(((highest, _), seen)) = known.first_seen.last_key_value()
+        {
+            let below = (*highest).max(seen.last).plus(1);
             known.note_forgotten(event, batch.id, (below, Forgetting::Loss), from);
         }
         // A batch on its way into the log already counts among the last five.
-        let Some(at) = replica.recent(batch).filter(|_| replica.end == next) else { return };
+        if replica.end != next {
+            return;
+        }
+        let Some(at) = replica.recent(batch) else { return };
         self.no_duplicate.judged += 1;
         let excuse = forgotten.filter(|(below, _)| at < *below).map(|(_, cause)| reason(cause));
         let ends_elsewhere = |records: u32| match replica.held(at) {

@@ -23,7 +23,10 @@ const UNCLEAN: i8 = 1;
 impl Memory {
     /// A client has asked for elections. Each request allows one unclean election in each of its partitions.
     pub(super) fn asked_for_elections(&mut self, request: &ElectLeadersRequest) {
-        for (partition, known) in self.partitions.iter_mut().filter(|_| request.election_type == UNCLEAN) {
+        if request.election_type != UNCLEAN {
+            return;
+        }
+        for (partition, known) in self.partitions.iter_mut() {
             let TopicPartition { topic, partition } = named(partition);
             let is_named = request
                 .topic_partitions
@@ -56,7 +59,7 @@ impl Memory {
             let newest = known.lineage.epoch_at(owed.plus(-1)).and_then(|epoch| {
                 known.first_seen.range(..(owed, LeaderEpoch::NONE)).rfind(|((_, of), _)| *of == epoch)
             });
-            let since_ns = newest.map_or(0, |(_, (.., at_ns))| *at_ns);
+            let since_ns = newest.map_or(0, |(_, seen)| seen.at_ns);
             let crashes = self.crashes.last.iter().filter(|(_, at_ns)| *at_ns >= since_ns);
             let crashed = crashes.filter(|(node, _)| known.isrs.iter().any(|(_, isr)| isr.contains(node)));
             self.setup.may_vanish(partition, crashed.count())

@@ -4,32 +4,40 @@ use protocol::{LeaderEpoch, Offset};
 
 use crate::shadow::HeldBatch;
 
+/// Where consecutive batches of one epoch and one producer begin.
+#[derive(Debug)]
+struct Stretch {
+    base: Offset,
+    epoch: LeaderEpoch,
+    producer: Option<i64>,
+}
+
 /// The offsets at which the epoch or the producer changes, in order.
 #[derive(Default, Debug)]
-pub(super) struct Lineage(Vec<(Offset, LeaderEpoch, Option<i64>)>);
+pub(super) struct Lineage(Vec<Stretch>);
 
 impl Lineage {
     /// Takes the next committed batch.
     pub(super) fn add(&mut self, base: Offset, batch: HeldBatch) {
-        if self.0.last().is_none_or(|(_, epoch, producer)| (*epoch, *producer) != (batch.epoch, batch.producer)) {
-            self.0.push((base, batch.epoch, batch.producer));
+        if self.0.last().is_none_or(|last| last.epoch != batch.epoch || last.producer != batch.producer) {
+            self.0.push(Stretch { base, epoch: batch.epoch, producer: batch.producer });
         }
     }
 
     /// Forgets the offsets from this one on.
     pub(super) fn cut(&mut self, from: Offset) {
-        self.0.truncate(self.0.partition_point(|(base, ..)| *base < from));
+        self.0.truncate(self.0.partition_point(|it| it.base < from));
     }
 
-    fn at(&self, offset: Offset) -> Option<&(Offset, LeaderEpoch, Option<i64>)> {
-        self.0[..self.0.partition_point(|(base, ..)| *base <= offset)].last()
+    fn at(&self, offset: Offset) -> Option<&Stretch> {
+        self.0[..self.0.partition_point(|it| it.base <= offset)].last()
     }
 
     pub(super) fn epoch_at(&self, offset: Offset) -> Option<LeaderEpoch> {
-        Some(self.at(offset)?.1)
+        Some(self.at(offset)?.epoch)
     }
 
     pub(super) fn producer_at(&self, offset: Offset) -> Option<i64> {
-        self.at(offset)?.2
+        self.at(offset)?.producer
     }
 }

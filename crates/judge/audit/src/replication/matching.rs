@@ -6,19 +6,19 @@ use history::hosts::HostOf;
 use protocol::{Offset, TopicPartition};
 
 use crate::event::Stamped;
-use crate::replication::memory::{DAMAGED, Memory, shown};
+use crate::replication::memory::{DAMAGED, FirstAppend, Memory, shown};
 use crate::shadow::{Held, HeldBatch};
 
 impl Memory {
     /// Checks that equal offset and epoch mean equal bytes, on whichever replica and at any time.
     pub(super) fn first_seen(&mut self, event: &Stamped, partition: &TopicPartition, base: Offset, mark: HeldBatch) {
         let known = self.partition(partition);
+        let seen = FirstAppend { node: event.node, last: mark.last, crc: mark.crc, at_ns: event.at_ns };
         if base < known.cleaned.0 {
-            known.first_seen.insert((base, mark.epoch), (event.node, mark.last, mark.crc, event.at_ns));
+            known.first_seen.insert((base, mark.epoch), seen);
             return;
         }
-        let (node, last, crc, _) =
-            *known.first_seen.entry((base, mark.epoch)).or_insert((event.node, mark.last, mark.crc, event.at_ns));
+        let FirstAppend { node, last, crc, .. } = *known.first_seen.entry((base, mark.epoch)).or_insert(seen);
         if node == event.node && (last, crc) == (mark.last, mark.crc) {
             return;
         }

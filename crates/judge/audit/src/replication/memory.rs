@@ -20,6 +20,29 @@ use crate::replication::starts;
 use crate::shadow::{Held, HeldBatch, Replica, Shadow};
 use crate::takeovers::Takeovers;
 
+/// The first append of a batch to any replica.
+#[derive(Clone, Copy)]
+pub(super) struct FirstAppend {
+    pub(super) node: NodeId,
+    pub(super) last: Offset,
+    pub(super) crc: u32,
+    pub(super) at_ns: u64,
+}
+
+/// An ISR that the controller has committed.
+pub(super) struct CommittedIsr {
+    pub(super) leader_epoch: LeaderEpoch,
+    pub(super) partition_epoch: i32,
+    pub(super) members: Vec<NodeId>,
+}
+
+/// A committed batch, and what a replica holds in its place.
+pub(super) struct Contradiction {
+    pub(super) base: Offset,
+    pub(super) mark: HeldBatch,
+    pub(super) held: Held,
+}
+
 /// A batch that a leader acknowledged.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Acked {
@@ -53,9 +76,9 @@ pub(super) struct PartitionMemory {
     /// For a node and an epoch: the end of the last batch that its process appended after another had taken over.
     pub(super) superseded_ends: BTreeMap<(NodeId, LeaderEpoch), Offset>,
     /// For a base offset and epoch: the first node with the batch, the batch's last offset and CRC, and the time.
-    pub(super) first_seen: BTreeMap<(Offset, LeaderEpoch), (NodeId, Offset, u32, u64)>,
+    pub(super) first_seen: BTreeMap<(Offset, LeaderEpoch), FirstAppend>,
     /// The last ISR that the controller committed, with the leader epoch and the partition epoch.
-    pub(super) controller_isr: Option<(LeaderEpoch, i32, Vec<NodeId>)>,
+    pub(super) controller_isr: Option<CommittedIsr>,
     /// The highest partition epoch that a leader has heard of. A controller may be stopped between a commit and its
     /// report.
     pub(super) heard_epoch: i32,
@@ -113,15 +136,11 @@ impl PartitionMemory {
     }
 
     /// The first committed batch in these offsets that the replica does not hold as it was committed.
-    pub(super) fn contradicts(
-        &self,
-        replica: &Replica,
-        offsets: impl RangeBounds<Offset>,
-    ) -> Option<(Offset, HeldBatch, Held)> {
+    pub(super) fn contradicts(&self, replica: &Replica, offsets: impl RangeBounds<Offset>) -> Option<Contradiction> {
         self.committed.range(offsets).find_map(|(base, mark)| match replica.held(*base) {
             Held::Batch(held) if held == *mark => None,
             Held::Unseen => None,
-            held => Some((*base, *mark, held)),
+            held => Some(Contradiction { base: *base, mark: *mark, held }),
         })
     }
 }
@@ -204,7 +223,7 @@ impl Memory {
                     .partition(partition)
                     .controller_isr
                     .as_ref()
-                    .is_some_and(|(epoch, ..)| epoch == leader_epoch) =>
+                    .is_some_and(|isr| isr.leader_epoch == *leader_epoch) =>
             {
                 self.joiners_have_all(event, partition, *leader_epoch, maximal, committed);
             }
@@ -314,7 +333,7 @@ impl Memory {
             Observation::PartitionCommitted { partition, leader, leader_epoch, partition_epoch, isr, elr, .. } => {
                 let known = self.partition(partition);
                 // A restarted leader of the quorum reports the past again.
-                if known.controller_isr.as_ref().is_none_or(|(_, epoch, _)| *epoch < partition_epoch.0) {
+                if known.controller_isr.as_ref().is_none_or(|isr| isr.partition_epoch < partition_epoch.0) {
                     if !leader.is_none() && known.is_outsider(*leader, *leader_epoch) {
                         known.unclean.insert(*leader_epoch);
                     }
@@ -322,9 +341,15 @@ impl Memory {
                     if known.isrs.last().is_none_or(|(_, last)| last != isr) {
                         known.isrs.push((event.at_ns, isr.clone()));
                     }
-                    let before = known.controller_isr.replace((*leader_epoch, partition_epoch.0, isr.clone()));
-                    if let Some((_, _, before)) = before.filter(|(epoch, ..)| epoch == leader_epoch) {
-                        self.joiners_have_all(event, partition, *leader_epoch, isr, &before);
+                    let before = known.controller_isr.replace(CommittedIsr {
+                        leader_epoch: *leader_epoch,
+                        partition_epoch: partition_epoch.0,
+                        members: isr.clone(),
+                    });
+                    if let Some(before) = before
+                        && before.leader_epoch == *leader_epoch
+                    {
+                        self.joiners_have_all(event, partition, *leader_epoch, isr, &before.members);
                     }
                 }
             }

@@ -9,7 +9,7 @@ use check::Violation;
 use protocol::{Offset, TopicPartition};
 
 use crate::event::Stamped;
-use crate::replication::memory::{DAMAGED, Memory, committed, shown};
+use crate::replication::memory::{Contradiction, DAMAGED, Memory, committed, shown};
 
 impl Memory {
     /// Judges a fetch: a consumer got the batches with these offsets while the high watermark was this one.
@@ -43,7 +43,7 @@ impl Memory {
             });
         }
         let Some(known) = known else { return };
-        if let Some((base, mark, held)) = known.contradicts(replica, from..to) {
+        if let Some(Contradiction { base, mark, held }) = known.contradicts(replica, from..to) {
             self.readable.breach_unless(known.replaced(replica.last_epoch(), base), || {
                 Violation::new("a consumer got other records than those that were committed")
                     .with("fetch", fetch())

@@ -6,7 +6,7 @@ use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
 
 use crate::event::Stamped;
-use crate::replication::memory::{DAMAGED, Memory};
+use crate::replication::memory::{CommittedIsr, DAMAGED, Memory};
 
 const LOST: &str = "the member had the offsets until its disk lost them";
 const FORMER: &str = "the member's former process had copied the offsets";
@@ -28,20 +28,23 @@ impl Memory {
         let known = self.partitions.get(partition);
         let controller = known.and_then(|known| known.controller_isr.as_ref());
         let heard = known.map_or(0, |known| known.heard_epoch);
-        let present = controller.filter(|(of_leader, of_partition, _)| *of_leader == epoch && *of_partition >= heard);
-        let others = present.iter().flat_map(|(.., isr)| isr).filter(|node| !claimed.contains(node));
+        let present = controller.filter(|isr| isr.leader_epoch == epoch && isr.partition_epoch >= heard);
+        let others = present.iter().flat_map(|isr| &isr.members).filter(|node| !claimed.contains(node));
         let members = claimed.iter().chain(others);
         let behind = members.clone().filter_map(|node| {
             let replica = self.shadow.replica(partition, *node);
             let end = replica.map_or(Offset::ZERO, |replica| replica.end);
             // A replica that was removed, or learns earlier that the topic is deleted, may have removed a log that
             // the leader has counted.
-            let is_removed = || controller.is_some_and(|(.., isr)| !isr.contains(node));
+            let is_removed = || controller.is_some_and(|isr| !isr.members.contains(node));
             let has_left = || replica.is_none() && (is_removed() || self.deleted.contains(&partition.topic));
             (end < to).then(|| {
                 // A former leader counts what a member had fetched before a lossy election made it cut its log.
                 let is_ahead = replica.is_some_and(|replica| replica.leader_epoch > epoch);
-                let replaced = known.filter(|_| is_ahead).and_then(|known| known.replaced(epoch, end));
+                let replaced = match known {
+                    Some(known) if is_ahead => known.replaced(epoch, end),
+                    _ => None,
+                };
                 let lost = replica.is_some_and(|replica| replica.has_lost(to)).then_some(LOST).or(replaced);
                 // A leader that has not heard of a twin counts the process that goes on fetching.
                 let copied = known.and_then(|known| known.superseded_ends.get(&(*node, epoch)));
@@ -75,9 +78,8 @@ impl Memory {
         else {
             return;
         };
-        let is_member = |(epoch, _, isr): &(LeaderEpoch, i32, Vec<NodeId>)| {
-            *epoch == replica.leader_epoch && isr.contains(&event.node)
-        };
+        let is_member =
+            |isr: &CommittedIsr| isr.leader_epoch == replica.leader_epoch && isr.members.contains(&event.node);
         if !known.controller_isr.as_ref().is_some_and(is_member) {
             return;
         }

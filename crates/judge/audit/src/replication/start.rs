@@ -21,7 +21,7 @@ use runtime::observation::ReplicaRole;
 use crate::event::Stamped;
 use crate::known::{self, Offset0};
 use crate::replication::memory::{DAMAGED, Memory};
-use crate::replication::starts::Fall;
+use crate::replication::starts::{Fall, Raise};
 use crate::run_end::{HostDisk, RunEnd};
 use crate::shadow::Replica;
 
@@ -80,7 +80,7 @@ impl Memory {
         let moves = known::of(&mut self.starts.moves, partition);
         moves.highest = moves.highest.max(Offset0(to));
         if replica.is_some_and(|replica| replica.role == ReplicaRole::Leader) {
-            moves.raises.push((event.at_ns, event.node, to));
+            moves.raises.push(Raise { at_ns: event.at_ns, node: event.node, to });
         }
         let high_watermark = replica.map_or(Offset::NONE, |replica| replica.high_watermark);
         if to > high_watermark {
@@ -94,7 +94,8 @@ impl Memory {
         let known = self.starts.known.entry(event.node).or_default().insert(partition.clone(), to);
         let before = known.map_or(from, |known| known.max(from));
         let anew = self.starts.anew.as_ref();
-        let anew = anew.is_some_and(|(node, of, at)| (*node, of, *at) == (event.node, partition, event.at_ns));
+        let anew =
+            anew.is_some_and(|it| it.node == event.node && it.partition == *partition && it.at_ns == event.at_ns);
         if to < before && !anew {
             self.starts.back = Some((before, event.clone()));
         }
@@ -106,9 +107,9 @@ impl Memory {
         for deletion in &run.history.deletions {
             let Some(answered_ns) = deletion.answered_ns else { continue };
             let mut raises = self.starts.moves.get(&deletion.partition).into_iter().flat_map(|moves| &moves.raises);
-            let raise = raises.rfind(|(at_ns, _, to)| *at_ns <= answered_ns && *to == deletion.below);
-            let raised_ns = raise.map_or(0, |(at_ns, ..)| *at_ns);
-            let confirmed = Confirmed { deletion, answered_ns, leader: raise.map(|(_, node, _)| *node), raised_ns };
+            let raise = raises.rfind(|raise| raise.at_ns <= answered_ns && raise.to == deletion.below);
+            let raised_ns = raise.map_or(0, |raise| raise.at_ns);
+            let confirmed = Confirmed { deletion, answered_ns, leader: raise.map(|raise| raise.node), raised_ns };
             self.leader_remembers(&confirmed);
             deletions.entry(&deletion.partition).or_default().push(confirmed);
         }
@@ -121,7 +122,7 @@ impl Memory {
                 let sources = |from_ns| self.sources(partition, offset, from_ns..=at_ns, at_ns == run.ended_ns);
                 let mut raises = self.starts.moves.get(partition).into_iter().flat_map(|moves| &moves.raises);
                 // Retention may have deleted more already.
-                let was_deleted = raises.any(|(at_ns, _, to)| *at_ns <= it.answered_ns && *to >= it.deletion.below);
+                let was_deleted = raises.any(|raise| raise.at_ns <= it.answered_ns && raise.to >= it.deletion.below);
                 let is_buffered = was_deleted && sources(it.answered_ns).next().is_none();
                 let buffered = is_buffered.then_some("the consumer had fetched the record before it was deleted");
                 (sources(0).find_map(|node| self.unaware(node, it, at_ns)).or(buffered), it)
@@ -162,9 +163,12 @@ impl Memory {
         is_end: bool,
     ) -> impl Iterator<Item = NodeId> {
         let served = self.starts.moves.get(partition).into_iter().flat_map(|moves| &moves.served);
-        let served = served.filter(move |(at_ns, _, offsets)| within.contains(at_ns) && offsets.contains(&offset));
-        let leader = self.partitions.get(partition).filter(|_| is_end).and_then(|known| known.led.last_key_value());
-        served.map(|(_, node, _)| *node).chain(leader.map(|(_, (leader, _))| *leader))
+        let served = served.filter(move |it| within.contains(&it.at_ns) && it.offsets.contains(&offset));
+        let leader = match self.partitions.get(partition) {
+            Some(known) if is_end => known.led.last_key_value(),
+            _ => None,
+        };
+        served.map(|it| it.node).chain(leader.map(|(_, (leader, _))| *leader))
     }
 
     /// Whether a node was outside the ISR at some moment of a deletion, which then does not wait for it.

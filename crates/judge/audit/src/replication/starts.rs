@@ -8,6 +8,30 @@ use protocol::{NodeId, Offset, TopicPartition};
 use crate::event::{self, Stamped};
 use crate::known::{self, Offset0};
 
+/// A leader raised its log start.
+#[derive(Debug)]
+pub(super) struct Raise {
+    pub(super) at_ns: u64,
+    pub(super) node: NodeId,
+    pub(super) to: Offset,
+}
+
+/// A replica served offsets below the highest log start.
+#[derive(Debug)]
+pub(super) struct Served {
+    pub(super) at_ns: u64,
+    pub(super) node: NodeId,
+    pub(super) offsets: Range<Offset>,
+}
+
+/// A replica's log began anew.
+#[derive(Debug)]
+pub(super) struct Reset {
+    pub(super) node: NodeId,
+    pub(super) partition: TopicPartition,
+    pub(super) at_ns: u64,
+}
+
 /// A replica's log begins lower than it did.
 #[derive(Debug)]
 pub(super) struct Fall {
@@ -23,10 +47,10 @@ pub(super) struct Moves {
     /// The highest start of any replica.
     pub(super) highest: Offset0,
     /// When leaders raised their starts: time, node and offset.
-    pub(super) raises: Vec<(u64, NodeId, Offset)>,
+    pub(super) raises: Vec<Raise>,
     pub(super) falls: BTreeMap<NodeId, Vec<Fall>>,
     /// What consumers got from below the highest start: time, node and offsets.
-    pub(super) served: Vec<(u64, NodeId, Range<Offset>)>,
+    pub(super) served: Vec<Served>,
 }
 
 #[derive(Default, Debug)]
@@ -38,7 +62,7 @@ pub(super) struct Starts {
     /// same instant.
     pub(super) back: Option<(Offset, Stamped)>,
     /// The last log that was cut to nothing, or below its start: node, partition and time.
-    pub(super) anew: Option<(NodeId, TopicPartition, u64)>,
+    pub(super) anew: Option<Reset>,
     pub(super) moves: BTreeMap<TopicPartition, Moves>,
 }
 
@@ -68,7 +92,7 @@ impl Starts {
     /// A consumer got the batches with these offsets.
     pub(super) fn served(&mut self, event: &Stamped, partition: &TopicPartition, offsets: Range<Offset>) {
         if let Some(moves) = self.moves.get_mut(partition).filter(|moves| offsets.start < moves.highest.0) {
-            moves.served.push((event.at_ns, event.node, offsets));
+            moves.served.push(Served { at_ns: event.at_ns, node: event.node, offsets });
         }
     }
 
@@ -84,7 +108,7 @@ impl Starts {
             if before.is_some() {
                 self.back = None;
             }
-            self.anew = Some((event.node, partition.clone(), event.at_ns));
+            self.anew = Some(Reset { node: event.node, partition: partition.clone(), at_ns: event.at_ns });
             self.fell(event.node, partition, Fall { at_ns: event.at_ns, to, is_forgotten: false });
         }
     }

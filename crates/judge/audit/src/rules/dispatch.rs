@@ -156,8 +156,10 @@ impl Dispatcher {
         let log = self.cluster.logs.get(partition)?;
         let view = log.lineage.view(epoch)?;
         let is_sound = self.cluster.replica(fact.node, partition).is_some_and(|replica| !replica.is_damaged);
-        let judge = judge((&self.cluster, &self.tallies), fact.node, fact.at_ns, fact);
-        let judge = judge.filter(|_| is_sound).map(|judge| judge.on(partition));
+        let judge = match judge((&self.cluster, &self.tallies), fact.node, fact.at_ns, fact) {
+            Some(judge) if is_sound => Some(judge.on(partition)),
+            _ => None,
+        };
         let written = Written::of(batch);
         if let Some((judge, written)) = judge.zip(written) {
             produce::submitted(&judge, partition, (log, view), header, written);

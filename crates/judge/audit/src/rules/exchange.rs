@@ -13,6 +13,13 @@ use crate::rules::model::replica::{Replica, Role};
 use crate::rules::model::versions::{States, Versions};
 use crate::rules::parts::{Key, Partitioned};
 
+/// What a request and its response say of one partition.
+pub struct Paired<'a, A, B> {
+    pub key: Key,
+    pub asked: &'a A,
+    pub result: &'a B,
+}
+
 /// A node has just written a response. The *window* of the exchange begins at `read_ns` and ends now.
 #[derive(Clone, Copy)]
 pub struct Exchange<'a> {
@@ -93,7 +100,7 @@ impl<'a> Exchange<'a> {
         &self,
         request: &'a A,
         response: &'a B,
-    ) -> Vec<(Key, &'a A::Part, &'a B::Part)> {
+    ) -> Vec<Paired<'a, A::Part, B::Part>> {
         let mut asked = BTreeMap::new();
         for (key, part) in request.parts() {
             asked.entry(key).and_modify(|(once, _)| *once = None).or_insert((Some(part), false));
@@ -105,7 +112,7 @@ impl<'a> Exchange<'a> {
                 None | Some((Some(_), true)) => wrong = Some(key),
                 Some((part, is_answered)) => {
                     *is_answered = true;
-                    pairs.extend(part.map(|part| (key, part, result)));
+                    pairs.extend(part.map(|part| Paired { key, asked: part, result }));
                 }
             }
         }
@@ -123,7 +130,10 @@ impl<'a> Exchange<'a> {
     pub fn led(&self, replica: &'a Replica) -> Option<Led<'a>> {
         let role = replica.role.during(self.read_ns).find(|role| role.leads())?;
         let is_sound = !replica.is_damaged && role.topic == replica.partition.topic;
-        let log = self.cluster.logs.get(&replica.partition).filter(|_| is_sound)?;
+        if !is_sound {
+            return None;
+        }
+        let log = self.cluster.logs.get(&replica.partition)?;
         let from = replica.high_watermark.at(self.read_ns).copied().unwrap_or(Offset::ZERO);
         Some(Led { replica, log, view: log.lineage.view(role.epoch)?, from: from.min(*replica.high_watermark.now()) })
     }

@@ -44,18 +44,26 @@ use judge::Promise;
 pub use model::limits::Limits;
 
 /// Each check with its id, and with why it may have nothing to judge.
-const CHECKS: [(Promise, &str, &str); 10] = [
-    (Promise::Fence, "C-FENCE", "no node accepted a request"),
-    (Promise::Valid, "C-VALID", "no node answered a request"),
-    (Promise::Early, "C-EARLY", "no node confirmed anything"),
-    (Promise::Step, "C-STEP", "no epoch was changed or named"),
-    (Promise::Prompt, "C-PROMPT", "nothing waited"),
-    (Promise::Session, "C-SESSION", "no broker began a fetch session"),
-    (Promise::State, "C-STATE", "no replica or coordinator answered a request"),
-    (Promise::Acl, "C-ACL", "no ordinary user made a request to an authorizer"),
-    (Promise::Login, "C-LOGIN", "no listener has SASL"),
-    (Promise::Quota, "C-QUOTA", "no client had a quota"),
+const CHECKS: [RuleCheck; 10] = [
+    RuleCheck { promise: Promise::Fence, id: "C-FENCE", nothing: "no node accepted a request" },
+    RuleCheck { promise: Promise::Valid, id: "C-VALID", nothing: "no node answered a request" },
+    RuleCheck { promise: Promise::Early, id: "C-EARLY", nothing: "no node confirmed anything" },
+    RuleCheck { promise: Promise::Step, id: "C-STEP", nothing: "no epoch was changed or named" },
+    RuleCheck { promise: Promise::Prompt, id: "C-PROMPT", nothing: "nothing waited" },
+    RuleCheck { promise: Promise::Session, id: "C-SESSION", nothing: "no broker began a fetch session" },
+    RuleCheck { promise: Promise::State, id: "C-STATE", nothing: "no replica or coordinator answered a request" },
+    RuleCheck { promise: Promise::Acl, id: "C-ACL", nothing: "no ordinary user made a request to an authorizer" },
+    RuleCheck { promise: Promise::Login, id: "C-LOGIN", nothing: "no listener has SASL" },
+    RuleCheck { promise: Promise::Quota, id: "C-QUOTA", nothing: "no client had a quota" },
 ];
+
+/// The check under which the rules of a promise are reported.
+struct RuleCheck {
+    promise: Promise,
+    id: &'static str,
+    /// Why there was nothing to judge.
+    nothing: &'static str,
+}
 
 /// The checkers. They share one dispatcher, which the first of them feeds.
 pub fn checkers(setup: &Setup, limits: BTreeMap<NodeId, Limits>, policy: Policy) -> Vec<Box<dyn Checker>> {
@@ -64,7 +72,7 @@ pub fn checkers(setup: &Setup, limits: BTreeMap<NodeId, Limits>, policy: Policy)
     dispatcher.access.policy = policy;
     dispatcher.cluster.voters = setup.nodes.iter().filter(|node| node.controller).map(|node| node.id).collect();
     let dispatcher = Arc::new(Mutex::new(dispatcher));
-    let checker = |(promise, id, nothing)| {
+    let checker = |RuleCheck { promise, id, nothing }| {
         Box::new(RuleChecker { promise, id, nothing, dispatcher: Arc::clone(&dispatcher) }) as Box<dyn Checker>
     };
     CHECKS.map(checker).into()
@@ -79,7 +87,7 @@ struct RuleChecker {
 
 impl RuleChecker {
     fn feeds(&self) -> bool {
-        self.promise == CHECKS[0].0
+        self.promise == CHECKS[0].promise
     }
 
     fn tally<T>(&self, read: impl FnOnce(&mut Tally) -> T) -> T {

@@ -30,7 +30,7 @@ pub fn judge(judge: &Judge<'_>, request: &WireMessage, free_ns: u64, muted: Mute
     let detail = format_args!("it may wait for {}", Seconds(bound_ns));
     let claim = "a request got no response in its time";
     let since_ns = free_ns.max(read_ns);
-    let held = judge.quorum_held(since_ns + bound_ns).filter(|_| is_for_quorum(request));
+    let held = if is_for_quorum(request) { judge.quorum_held(since_ns + bound_ns) } else { None };
     judge.within_unless(since_ns, bound_ns, held.max(muted.excuse(bound_ns)), claim, detail);
     Some(())
 }

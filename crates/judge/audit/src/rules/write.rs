@@ -9,6 +9,14 @@ use crate::groups::log::LogRecord;
 use crate::rules::judge::Judge;
 use crate::rules::model::lineage::{Stamp, View};
 
+/// The key of a coordinator's record.
+pub struct RecordKey {
+    pub kind: i16,
+    /// The group or the transactional id.
+    pub name: Str,
+    pub rest: Bytes,
+}
+
 /// A record that a leader writes to a coordinator's partition.
 #[derive(Clone, Copy)]
 pub struct Write<'a> {
@@ -25,10 +33,14 @@ pub struct Write<'a> {
 
 impl Write<'_> {
     /// The kind of the record, the name of its group or transactional id, and the rest of its key.
-    pub fn key(&self) -> Option<(i16, Str, Bytes)> {
+    pub fn key(&self) -> Option<RecordKey> {
+        if self.record.is_control {
+            return None;
+        }
         let mut key = self.record.key.clone();
-        let kind = key.try_get_i16().ok().filter(|_| !self.record.is_control)?;
-        Some((kind, text(&mut key)?, key))
+        let kind = key.try_get_i16().ok()?;
+        let name = text(&mut key)?;
+        Some(RecordKey { kind, name, rest: key })
     }
 
     /// `None` for a tombstone.
@@ -40,5 +52,8 @@ impl Write<'_> {
 /// Takes a string from a key.
 pub fn text(key: &mut Bytes) -> Option<Str> {
     let length = usize::from(key.try_get_u16().ok()?);
-    (length <= key.len()).then(|| Str::from_utf8(key.split_to(length)).ok())?
+    if length > key.len() {
+        return None;
+    }
+    Str::from_utf8(key.split_to(length)).ok()
 }

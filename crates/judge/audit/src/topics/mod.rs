@@ -172,7 +172,10 @@ impl Topics {
     /// The event as the runner should see it.
     pub fn present(&self, event: &Stamped) -> PresentEvent {
         let mut state = self.lock();
-        let Some(partition) = partition_of(&event.what).filter(|_| state.moved) else { return PresentEvent::Unchanged };
+        if !state.moved {
+            return PresentEvent::Unchanged;
+        }
+        let Some(partition) = partition_of(&event.what) else { return PresentEvent::Unchanged };
         let name = Str::from(name_of(&partition.topic));
         let Some((_, Some(id))) = state.now.get(&name).copied() else { return PresentEvent::Deleted };
         if state.checker_name(&name, id) != partition.topic {

@@ -25,6 +25,14 @@ use crate::transactions::stuck::why_no_marker;
 /// The excuse for what a replica lacks because its node is down.
 const DOWN: &str = "the replica's node cannot start, because its disk is damaged";
 
+/// The last record of a transactional id.
+struct LastState {
+    offset: i64,
+    /// Its place in [`ORDER`].
+    number: usize,
+    state: TransactionLogValue,
+}
+
 pub fn judge(run: &RunEnd, witness: &Witness, facts: &Facts<'_>, tallies: &mut Tallies) {
     let is_judged = |log: &&ReplicaLog| {
         let it = &log.partition;
@@ -94,7 +102,8 @@ impl Replica<'_> {
             let may_expire = written.open.is_empty();
             let before = written.last[0].replace(*batch);
             if epoch < std::mem::replace(&mut written.epoch, epoch) {
-                tallies.of(Check::Markers).count_breach(self.expired(id, before, batch).filter(|_| may_expire), || {
+                let excuse = if may_expire { self.expired(id, before, batch) } else { None };
+                tallies.of(Check::Markers).count_breach(excuse, || {
                     self.at(Violation::new("the epoch of a producer goes back in a log"), batch.base)
                 });
             }
@@ -146,15 +155,17 @@ impl Replica<'_> {
     }
 
     fn states(&self, tallies: &mut Tallies) {
-        let mut last: BTreeMap<Bytes, (i64, usize, TransactionLogValue)> = BTreeMap::new();
+        let mut last: BTreeMap<Bytes, LastState> = BTreeMap::new();
         // Compaction has removed no record between these offsets.
         let mut whole = 0..0;
         for record in self.log.contents(&self.disk.files).flat_map(|(_, bytes)| records(bytes.to_vec())) {
             whole = if record.offset == whole.end { whole.start } else { record.offset }..record.offset + 1;
             let before = last.remove(&record.key);
             let Some((next, state)) = record.value.as_ref().and_then(state) else { continue };
-            last.insert(record.key, (record.offset, next, state));
-            let Some((_, before, _)) = before.filter(|(offset, ..)| whole.contains(offset)) else { continue };
+            last.insert(record.key, LastState { offset: record.offset, number: next, state });
+            let Some(LastState { number: before, .. }) = before.filter(|it| whole.contains(&it.offset)) else {
+                continue;
+            };
             tallies.of(Check::Markers).judged += 1;
             if !ORDER[before].1.contains(&next) {
                 let step = format!("{} after {}", ORDER[next].0, ORDER[before].0);
@@ -162,7 +173,8 @@ impl Replica<'_> {
                 tallies.of(Check::Markers).breach(|| self.at(violation, Offset(record.offset)).with("step", step));
             }
         }
-        for (offset, number, state) in last.values().filter(|(_, number, _)| ORDER[*number].0.starts_with("Prepare")) {
+        for LastState { offset, number, state } in last.values().filter(|it| ORDER[it.number].0.starts_with("Prepare"))
+        {
             let needs = |partition: &TopicPartition| {
                 let TopicPartition { topic, partition: index } = named(partition);
                 let mut topics = state.transaction_partitions.iter().flatten();

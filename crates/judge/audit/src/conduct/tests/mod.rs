@@ -62,7 +62,10 @@ impl Scene {
     }
 
     fn stores(self, ms: u64, node: i32, base: i64, epoch: i32) -> Self {
-        let (partition, base, last, leader_epoch) = (partition(), Offset(base), Offset(base + 3), LeaderEpoch(epoch));
+        let partition = partition();
+        let last = Offset(base + 3);
+        let base = Offset(base);
+        let leader_epoch = LeaderEpoch(epoch);
         self.event(ms, node, Observation::Appended { partition, base, last, leader_epoch, crc: 0, producer: None })
     }
 

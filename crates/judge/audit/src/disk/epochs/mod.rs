@@ -34,6 +34,23 @@ mod tests;
 
 const POINTS: &str = "recovery-point-offset-checkpoint";
 
+/// Why a file is no list of leader epochs.
+#[derive(Debug, thiserror::Error)]
+enum EpochFileError {
+    #[error("it is not a text")]
+    NotText,
+    #[error("it has another version")]
+    OtherVersion,
+    #[error("it does not say how many epochs it has")]
+    NoCount,
+    #[error("line `{line}`")]
+    BadLine { line: String },
+    #[error("it has {found} epochs and says {stated}")]
+    WrongCount { found: usize, stated: usize },
+    #[error("epoch {epoch} at {start} is followed by {next_epoch} at {next_start}")]
+    OutOfOrder { epoch: LeaderEpoch, start: Offset, next_epoch: LeaderEpoch, next_start: Offset },
+}
+
 /// Epochs and their first offsets, both rising.
 type Entries = Vec<(LeaderEpoch, Offset)>;
 
@@ -187,8 +204,8 @@ impl Epochs {
             self.tally.breach(|| {
                 Violation::new("a leader reports a wrong end of an epoch")
                     .with("request", format!("{partition} on {}: the end of epoch {asked}", event.host))
-                    .with("returned", format!("epoch {} ends at {}", reported.0, reported.1.0))
-                    .with("log", format!("epoch {} ends at {}", truth.0, truth.1.0))
+                    .with("returned", format!("epoch {} ends at {}", reported.0, reported.1))
+                    .with("log", format!("epoch {} ends at {}", truth.0, truth.1))
                     .at(event)
             });
         }
@@ -301,7 +318,9 @@ impl Epochs {
             Ok(entries) => entries,
             Err(why) if whole => {
                 return self.tally.breach(|| {
-                    Violation::new("a file of leader epochs is no such file").with("log", whose()).with("file", why)
+                    Violation::new("a file of leader epochs is no such file")
+                        .with("log", whose())
+                        .with("file", why.to_string())
                 });
             }
             // The broker builds the file again from the batches.
@@ -383,33 +402,34 @@ fn contradiction(entries: &Entries, log: &ReplicaLog) -> Option<String> {
     })
 }
 
-fn parse(content: &Chunks) -> Result<Entries, String> {
+fn parse(content: &Chunks) -> Result<Entries, EpochFileError> {
     let bytes = content.to_vec();
-    let text = std::str::from_utf8(&bytes).map_err(|_| "it is not a text".to_owned())?;
+    let text = std::str::from_utf8(&bytes).map_err(|_| EpochFileError::NotText)?;
     if text.is_empty() {
         return Ok(Vec::new());
     }
     let mut lines = text.lines();
     let number = |line: Option<&str>| line.and_then(|line| line.trim().parse::<usize>().ok());
     if number(lines.next()) != Some(0) {
-        return Err("it has another version".to_owned());
+        return Err(EpochFileError::OtherVersion);
     }
-    let count = number(lines.next()).ok_or("it does not say how many epochs it has")?;
+    let count = number(lines.next()).ok_or(EpochFileError::NoCount)?;
     let entry = |line: &str| {
         let (epoch, start) = line.split_once(' ')?;
         Some((LeaderEpoch(epoch.parse().ok()?), Offset(start.trim().parse().ok()?)))
     };
-    let entries: Entries =
-        lines.map(|line| entry(line).ok_or_else(|| format!("line `{line}`"))).collect::<Result<_, _>>()?;
+    let entries: Entries = lines
+        .map(|line| entry(line).ok_or_else(|| EpochFileError::BadLine { line: line.to_owned() }))
+        .collect::<Result<_, _>>()?;
     if entries.len() != count {
-        return Err(format!("it has {} epochs and says {count}", entries.len()));
+        return Err(EpochFileError::WrongCount { found: entries.len(), stated: count });
     }
-    match entries.windows(2).find(|pair| pair[0].0 >= pair[1].0 || pair[0].1 >= pair[1].1) {
-        Some(pair) => {
-            Err(format!("epoch {} at {} is followed by {} at {}", pair[0].0, pair[0].1, pair[1].0, pair[1].1))
+    for (&(epoch, start), &(next_epoch, next_start)) in entries.iter().zip(entries.iter().skip(1)) {
+        if epoch >= next_epoch || start >= next_start {
+            return Err(EpochFileError::OutOfOrder { epoch, start, next_epoch, next_start });
         }
-        None => Ok(entries),
     }
+    Ok(entries)
 }
 
 /// The checker C-EPOCH. It must judge after [`super::RecoverySound`].

@@ -93,7 +93,7 @@ impl Committed {
             Record::ClientQuota(it) => {
                 let part = |kind| it.entity.iter().find(|it| it.entity_type == kind).map(|it| it.entity_name.clone());
                 let values = self.quotas.entry((it.key.clone(), part("user"), part("client-id"))).or_default();
-                values.insert(version, Some(it.value).filter(|_| !it.remove));
+                values.insert(version, (!it.remove).then_some(it.value));
             }
             Record::UserScramCredential(it) => {
                 self.salts.entry((it.name, it.mechanism)).or_default().insert(version, Some(it.salt));

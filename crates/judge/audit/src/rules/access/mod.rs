@@ -29,7 +29,7 @@ use crate::rules::parts::Partitioned;
 use client::Client;
 use committed::{Committed, Operation, Resource, Version};
 use logins::Login;
-use quotas::{Ledger, wait_in};
+use quotas::{QuotaUsage, wait_in};
 
 type UserOn = Box<dyn Fn(&str) -> Str + Send>;
 
@@ -52,7 +52,7 @@ pub struct Access {
     newest: Track<Version>,
     /// By host.
     processes: BTreeMap<Arc<str>, Process>,
-    ledgers: BTreeMap<Arc<str>, Ledger>,
+    usage: BTreeMap<Arc<str>, QuotaUsage>,
     /// By connection.
     logins: BTreeMap<u64, Login>,
     /// By connection: when its last wait ends, at the earliest and at the latest, by the node's clock.
@@ -103,7 +103,7 @@ impl Access {
         let timers = || &cluster.delays(&fact.host).timers;
         match &fact.what {
             Fact::MetadataApplied { last, .. } if last.is_none() => {
-                self.ledgers.remove(&fact.host);
+                self.usage.remove(&fact.host);
                 let process = known::of(&mut self.processes, &fact.host);
                 process.version.set(fact.at_ns, 0);
                 process.applied = None;
@@ -121,7 +121,7 @@ impl Access {
             }
             Fact::ProduceTaken { principal, client_id, bytes } => {
                 let user = principal.strip_prefix("User:")?.into();
-                self.ledgers.get_mut(&fact.host)?.produce_taken(&user, client_id, *bytes, timers().shown(fact.at_ns));
+                self.usage.get_mut(&fact.host)?.produce_taken(&user, client_id, *bytes, timers().shown(fact.at_ns));
             }
             Fact::MessageRead(response) if response.frame.is_answer => {
                 let registration = Some(response).filter(|it| it.frame.api == ApiKey::BrokerRegistration)?;
@@ -130,7 +130,7 @@ impl Access {
             }
             Fact::MessageRead(request) if self.committed.has_had_quotas() => {
                 let user = self.user(request);
-                known::of(&mut self.ledgers, &fact.host).take(&user, request, timers().shown(fact.at_ns));
+                known::of(&mut self.usage, &fact.host).take(&user, request, timers().shown(fact.at_ns));
             }
             Fact::MessageWritten(response) => self.responded(&fact.host, cluster, response)?,
             _ => {}
@@ -151,7 +151,7 @@ impl Access {
                 let user = self.user(request);
                 let timers = &cluster.delays(host).timers;
                 let [read_ns, now_ns] = [*request.read_ns.get()?, response.written_ns].map(|at_ns| timers.shown(at_ns));
-                known::of(&mut self.ledgers, host).take(&user, response, now_ns);
+                known::of(&mut self.usage, host).take(&user, response, now_ns);
                 let wait_ns = wait_in(response).filter(|wait_ns| *wait_ns > 0)?;
                 let latest = self.muted.get(&connection).map_or(0, |end| *end.end()).max(now_ns + wait_ns);
                 self.muted.insert(connection, read_ns + wait_ns..=latest);
@@ -192,7 +192,7 @@ impl Access {
             }
         }
         if counts {
-            known::of(&mut self.ledgers, &x.node.host).judge(x, &client, wait_ns);
+            known::of(&mut self.usage, &x.node.host).judge(x, &client, wait_ns);
         }
         if let Some(end_ns) = self.muted.get(&request.route.connection).map(|end| *end.start()) {
             x.require(

@@ -173,8 +173,11 @@ fn of_groups(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
             for it in &x.response.decode::<m::ConsumerGroupDescribeResponse>()?.groups {
                 let assigned = it.members.iter().flat_map(|it| &it.assignment.topic_partitions).map(|it| it.topic_id);
                 // A denial does not tell which topic is hidden.
-                let any = x.cluster.topics.keys().copied().filter(|_| it.error_code == TOPIC_DENIED);
-                let resources = assigned.chain(any).map(TopicId).chain([Group(&it.group_id)]);
+                let mut topics = Vec::from_iter(assigned);
+                if it.error_code == TOPIC_DENIED {
+                    topics.extend(x.cluster.topics.keys());
+                }
+                let resources = topics.into_iter().map(TopicId).chain([Group(&it.group_id)]);
                 part(&Vec::from_iter(resources.map(|resource| on(Describe, resource))), it.error_code);
             }
         }

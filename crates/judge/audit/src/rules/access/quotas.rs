@@ -71,9 +71,9 @@ struct Used {
 
 /// What one process has counted, by the key of the quota.
 #[derive(Default)]
-pub struct Ledger(BTreeMap<(&'static str, Account), Used>);
+pub struct QuotaUsage(BTreeMap<(&'static str, Account), Used>);
 
-impl Ledger {
+impl QuotaUsage {
     /// Changes each account in which a request could count.
     fn each(&mut self, key: &'static str, user: &Str, id: &Str, change: impl Fn(&mut Used)) {
         let user = Some(user.clone());
@@ -116,7 +116,7 @@ impl Ledger {
             ApiKey::Fetch => {
                 let (request, response) = x.decode::<m::FetchRequest>()?;
                 let is_consumer = Reader::of(request, x.request.version).replica.is_none();
-                (FETCH, response.parts().filter(|_| is_consumer).map(|(_, data)| size(data)).sum())
+                (FETCH, if is_consumer { response.parts().map(|(_, data)| size(data)).sum() } else { 0 })
             }
             // Only their time counts.
             _ => ("", 0),
@@ -155,7 +155,10 @@ impl Ledger {
         }
 
         let applying = quotas(key).next()?.filter(|first| quotas(key).all(|it| it.as_ref() == Some(first)));
-        let (quota, account) = applying.filter(|_| bytes > 0)?;
+        let (quota, account) = applying?;
+        if bytes == 0 {
+            return None;
+        }
         let used = self.0.entry((key, account)).or_default();
         // What was answered after this request was read may have been counted after it.
         let before = used.certainly.since(now_ns.saturating_sub(window) + STEP);

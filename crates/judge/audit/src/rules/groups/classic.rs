@@ -11,8 +11,8 @@ use protocol::{ApiKey, ErrorCode, NodeId, Str, TopicPartition};
 use runtime::WireMessage;
 
 use crate::rules::exchange::{Exchange, Led};
-use crate::rules::groups::generation::{Generation, Phase};
-use crate::rules::groups::state::{Group, Groups};
+use crate::rules::groups::generation::{Announced, Generation, Phase};
+use crate::rules::groups::state::{AtCoordinator, Group, Groups};
 use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::limits::nanos;
 use crate::rules::model::lineage::View;
@@ -44,7 +44,7 @@ impl Classic {
             if let Some(why) = gone {
                 judge.excuse(Promise::Step, why);
             }
-            let record = record.filter(|_| gone.is_none());
+            let record = if gone.is_none() { record } else { None };
             let loaded = Generation::loaded(since_ns, record.map(|record| record.map(|(_, record)| record)));
             self.0.insert((judge.node.id, name.detached()), loaded);
         }
@@ -241,7 +241,7 @@ impl Classic {
                 x.require(Promise::Fence, !is_stranger, "a coordinator accepted a request of no member", detail);
                 let claim = "a coordinator told a member of a stable group to join again";
                 x.require(Promise::Valid, error.is_ok() || !is_stable, claim, detail);
-                if let Some(member) = known.members.get_mut(id).filter(|_| renews) {
+                if renews && let Some(member) = known.members.get_mut(id) {
                     member.renewed_ns = member.renewed_ns.max(x.read_ns);
                 }
             }
@@ -272,7 +272,7 @@ impl Classic {
         let (request, response) = x.decode::<HeartbeatRequest>()?;
         let error = x.coordinator_error(response.error_code);
         // A broker that loads its groups answers every heartbeat without an error.
-        let (x, group, led) = groups.find(x, (&request.group_id, &request.member_id), false)?;
+        let AtCoordinator { x, group, led } = groups.find(x, (&request.group_id, &request.member_id), false)?;
         led.replica.loaded_ns.filter(|loaded_ns| *loaded_ns < x.read_ns)?;
         let instance = request.group_instance_id.as_ref();
         let generation = request.generation_id;
@@ -291,7 +291,7 @@ impl Classic {
         let (request, response) = x.decode::<SyncGroupRequest>()?;
         let error = x.coordinator_error(response.error_code);
         let id = &request.member_id;
-        let (x, group, led) = groups.find(x, (&request.group_id, id), error.is_ok())?;
+        let AtCoordinator { x, group, led } = groups.find(x, (&request.group_id, id), error.is_ok())?;
         if error == ErrorCode::CoordinatorNotAvailable {
             self.at(&x, &request.group_id, group)?.assignments.timed_out(&x, led.replica, request);
         }
@@ -333,13 +333,14 @@ impl Classic {
         }
         let id = &response.member_id;
         let generation = response.generation_id;
-        let (x, group, led) = groups.find(x, (&request.group_id, id), true)?;
+        let AtCoordinator { x, group, led } = groups.find(x, (&request.group_id, id), true)?;
         let known = self.at(&x, &request.group_id, group).filter(|known| known.phase.now().is_some())?;
         let state = *known.phase.now();
-        let announced = (generation, response.protocol_name.as_ref().map(Str::detached), response.leader.detached());
+        let protocol = response.protocol_name.as_ref().map(Str::detached);
+        let announced = Announced { generation, protocol, leader: response.leader.detached() };
         let detail = format_args!("generation, protocol and leader are {announced:?}, while the group is {state:?}");
         let is_returning = request.member_id.is_empty() && request.group_instance_id.is_some();
-        let others = known.announced.take().filter(|others| others.0 == generation && !is_returning);
+        let others = known.announced.take().filter(|others| others.generation == generation && !is_returning);
         let is_offered = request.protocols.iter().any(|it| Some(&it.name) == response.protocol_name.as_ref());
         let has_list = response.members.iter().any(|member| member.member_id == *id);
         x.require(
@@ -363,16 +364,18 @@ impl Classic {
         if state == Some((Phase::Completing, generation)) {
             known.admit(&x, id, request);
         }
-        known.announced = Some(announced).filter(|_| !is_returning);
+        known.announced = (!is_returning).then_some(announced);
         Some(())
     }
 
     pub fn leave(&mut self, x: &Exchange<'_>, groups: &Groups) -> Option<()> {
         let (request, response) = x.decode::<LeaveGroupRequest>()?;
-        x.coordinator_error(response.error_code).is_ok().then_some(())?;
+        if !x.coordinator_error(response.error_code).is_ok() {
+            return None;
+        }
         let listed = response.members.iter().filter(|member| member.error_code == 0).map(|member| &member.member_id);
         for id in listed.chain([&request.member_id]).filter(|id| !id.is_empty()) {
-            let (x, group, _) = groups.find(x, (&request.group_id, id), true)?;
+            let AtCoordinator { x, group, .. } = groups.find(x, (&request.group_id, id), true)?;
             let known = self.at(&x, &request.group_id, group).filter(|known| known.phase.now().is_some())?;
             known.joins.left(id);
             if known.members.contains_key(id) {

@@ -7,7 +7,7 @@ use protocol::messages::ConsumerGroupHeartbeatRequest;
 use protocol::{ErrorCode, Str};
 
 use crate::rules::exchange::Exchange;
-use crate::rules::groups::state::{Assignment, Contact, Group, Groups, Partition};
+use crate::rules::groups::state::{Assignment, AtCoordinator, Contact, Group, Groups, Partition};
 use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::limits::nanos;
 
@@ -33,12 +33,21 @@ impl Groups {
         let (request, response) = x.decode::<ConsumerGroupHeartbeatRequest>()?;
         let error = x.about("group", &request.group_id).coordinator_error(response.error_code);
         let epoch = request.member_epoch;
-        if let Some(contact) = self.heard(x, request).filter(|_| error.is_ok() && epoch >= 0) {
+        if let Some(contact) = self.heard(x, request)
+            && error.is_ok()
+            && epoch >= 0
+        {
             contact.renewed_ns = contact.renewed_ns.max(x.read_ns);
         }
-        let id = response.member_id.as_ref().filter(|_| error.is_ok()).unwrap_or(&request.member_id);
-        let (x, group, led) = self.find(x, (&request.group_id, id), error.is_ok())?;
-        let member = group.members.get(id).filter(|_| epoch >= 0)?;
+        let id = match &response.member_id {
+            Some(id) if error.is_ok() => id,
+            _ => &request.member_id,
+        };
+        let AtCoordinator { x, group, led } = self.find(x, (&request.group_id, id), error.is_ok())?;
+        if epoch < 0 {
+            return None;
+        }
+        let member = group.members.get(id)?;
         let states = led.states(&member.assignment)?;
         // A member has the epoch before if a response was lost. Then it owns no more than it was assigned.
         let fits = |state: &Assignment| {
@@ -85,7 +94,10 @@ impl Group {
     pub fn judge_consumers(&self, judge: &Judge<'_>) -> Option<()> {
         let replica = judge.node.replicas.get(&self.home)?;
         // A coordinator gives all members new timeouts when it has loaded its log, and after a failed append.
-        let loaded_ns = replica.loaded_ns.filter(|_| replica.role.now().leads())?.max(judge.delays().failing_until());
+        if !replica.role.now().leads() {
+            return None;
+        }
+        let loaded_ns = replica.loaded_ns?.max(judge.delays().failing_until());
         let (_, view) = judge.cluster.log_of(replica)?;
         for (id, member) in &self.members {
             let Some(Some((stamp, assignment))) = member.assignment.newest(view) else { continue };

@@ -1,6 +1,7 @@
 //! What a coordinator has of a classic group beside its record: the phase of a rebalance, and the timers of members.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use protocol::Str;
 use protocol::messages::{GroupMetadataValue, JoinGroupRequest};
@@ -11,6 +12,20 @@ use crate::rules::groups::join_phase::JoinPhase;
 use crate::rules::judge::Judge;
 use crate::rules::model::limits::{MILLISECOND, nanos};
 use crate::rules::model::track::Track;
+
+/// What all JoinGroup responses of a generation agree on.
+#[derive(PartialEq, Eq)]
+pub struct Announced {
+    pub generation: i32,
+    pub protocol: Option<Str>,
+    pub leader: Str,
+}
+
+impl fmt::Debug for Announced {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "({}, {:?}, {:?})", self.generation, self.protocol, self.leader)
+    }
+}
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Phase {
@@ -80,7 +95,7 @@ pub struct Generation {
     /// When members were confirmed to have left.
     pub left: BTreeMap<Str, u64>,
     /// The generation, protocol and leader in the last JoinGroup response.
-    pub announced: Option<(i32, Option<Str>, Str)>,
+    pub announced: Option<Announced>,
     pub joins: JoinPhase,
     pub assignments: Assignments,
 }

@@ -45,7 +45,8 @@ impl JoinPhase {
             let unseen = judge.node.waiting.messages::<JoinGroupRequest>(group).filter_map(|(message, it)| {
                 let asks =
                     message.version >= ID_REQUIRED_FROM && it.member_id.is_empty() && it.group_instance_id.is_none();
-                message.read_ns.get().filter(|_| asks).map(|read_ns| read_ns + nanos(it.session_timeout_ms))
+                let read_ns = *message.read_ns.get()?;
+                asks.then(|| read_ns + nanos(it.session_timeout_ms))
             });
             let complete_ns = self.offered.values().copied().fold(self.changed_ns, u64::max);
             judge.within_unless(

@@ -6,7 +6,7 @@ use protocol::{ErrorCode, Offset, Str, TopicPartition, Uuid};
 use crate::groups::log::NO_PRODUCER;
 use crate::rules::exchange::{Exchange, Led};
 use crate::rules::groups::classic::{Claim, Classic};
-use crate::rules::groups::state::{Assignment, Commit, Group, Groups};
+use crate::rules::groups::state::{Assignment, AtCoordinator, Commit, Group, Groups};
 use crate::rules::judge::{DELETED, Promise};
 use crate::rules::model::cluster::client_topic;
 use crate::rules::model::lineage::Stamp;
@@ -16,10 +16,19 @@ use crate::rules::parts::Key;
 /// The errors that tell a member of a consumer group that its epoch is over.
 const STALE: &[ErrorCode] = &[ErrorCode::StaleMemberEpoch, ErrorCode::IllegalGeneration, ErrorCode::UnknownMemberId];
 
+/// The offset of a partition in a commit or a fetch, with the error code of the response.
+struct PartitionOffset {
+    key: Key,
+    offset: i64,
+    code: i16,
+}
+
 pub fn commit(x: &Exchange<'_>, groups: &Groups, classic: &mut Classic) -> Option<()> {
     let (request, response) = x.decode::<OffsetCommitRequest>()?;
     let pairs = x.paired(request, response).into_iter();
-    let parts: Vec<_> = pairs.map(|(key, asked, result)| (key, asked.committed_offset, result.error_code)).collect();
+    let parts: Vec<_> = pairs
+        .map(|it| PartitionOffset { key: it.key, offset: it.asked.committed_offset, code: it.result.error_code })
+        .collect();
     let claim = Claim {
         group: &request.group_id,
         member: &request.member_id,
@@ -33,7 +42,9 @@ pub fn commit(x: &Exchange<'_>, groups: &Groups, classic: &mut Classic) -> Optio
 pub fn commit_in_transaction(x: &Exchange<'_>, groups: &Groups, classic: &mut Classic) -> Option<()> {
     let (request, response) = x.decode::<TxnOffsetCommitRequest>()?;
     let pairs = x.paired(request, response).into_iter();
-    let parts: Vec<_> = pairs.map(|(key, asked, result)| (key, asked.committed_offset, result.error_code)).collect();
+    let parts: Vec<_> = pairs
+        .map(|it| PartitionOffset { key: it.key, offset: it.asked.committed_offset, code: it.result.error_code })
+        .collect();
     let claim = Claim {
         group: &request.group_id,
         member: &request.member_id,
@@ -51,10 +62,10 @@ fn judge_commit(
     classic: &mut Classic,
     mut claim: Claim<'_>,
     producer: i64,
-    parts: &[(Key, i64, i16)],
+    parts: &[PartitionOffset],
 ) -> Option<()> {
     // What the group says holds for every partition that has no error of its own.
-    let errors = parts.iter().map(|(.., code)| x.about("group", claim.group).coordinator_error(*code));
+    let errors = parts.iter().map(|part| x.about("group", claim.group).coordinator_error(part.code));
     let is_own = |error: &ErrorCode| {
         matches!(
             error,
@@ -62,8 +73,8 @@ fn judge_commit(
         )
     };
     claim.error = errors.filter(|error| !is_own(error)).last()?;
-    let (x, group, led) = groups.find(x, (claim.group, claim.member), claim.error.is_ok())?;
-    for (key, offset, _) in parts.iter().filter(|(.., code)| *code == 0) {
+    let AtCoordinator { x, group, led } = groups.find(x, (claim.group, claim.member), claim.error.is_ok())?;
+    for PartitionOffset { key, offset, .. } in parts.iter().filter(|part| part.code == 0) {
         let Some(partition) = key.resolve(x.cluster) else { continue };
         let is_it = |commit: &Commit| commit.offset == *offset && commit.producer == producer;
         let states = group.offsets.get(&partition).map(|versions| led.states(versions));
@@ -90,7 +101,7 @@ fn judge_member_epoch(
     group: &Group,
     led: &Led<'_>,
     claim: &Claim<'_>,
-    parts: &[(Key, i64, i16)],
+    parts: &[PartitionOffset],
 ) -> Option<()> {
     let epoch = claim.generation;
     let states = match group.members.get(claim.member) {
@@ -103,7 +114,7 @@ fn judge_member_epoch(
     let has_had = |state: &Assignment, key: &Key| {
         state.owned().any(|((id, number), since)| *number == key.partition && is_of(key, id) && *since <= epoch)
     };
-    let judged = || parts.iter().filter(|(.., code)| *code == claim.error.code()).map(|(key, ..)| key);
+    let judged = || parts.iter().filter(|part| part.code == claim.error.code()).map(|part| &part.key);
     let fits =
         |state: &Assignment| epoch == state.epoch || epoch < state.epoch && judged().all(|key| has_had(state, key));
     let newest = states.as_ref().and_then(|states| states.newest());
@@ -133,9 +144,10 @@ fn judge_member_epoch(
 pub fn fetch(x: &Exchange<'_>, groups: &Groups) -> Option<()> {
     let (request, response) = x.decode::<OffsetFetchRequest>()?;
     let judge =
-        |name: &Str, member: (Option<&Str>, i32), code: i16, parts: &mut dyn Iterator<Item = (Key, i64, i16)>| {
+        |name: &Str, member: (Option<&Str>, i32), code: i16, parts: &mut dyn Iterator<Item = PartitionOffset>| {
             let error = x.about("group", name).coordinator_error(code);
-            let (x, group, led) = groups.find(x, (name, member.0.map_or("", Str::as_str)), error.is_ok())?;
+            let AtCoordinator { x, group, led } =
+                groups.find(x, (name, member.0.map_or("", Str::as_str)), error.is_ok())?;
             if let Some(states) = member.0.and_then(|id| led.states(&group.members.get(id)?.assignment))
                 && group.is_consumer_group(&led) == Some(true)
             {
@@ -150,7 +162,10 @@ pub fn fetch(x: &Exchange<'_>, groups: &Groups) -> Option<()> {
                     x.require_unless(Promise::Valid, !states.always(is_current), gone, claim, detail);
                 }
             }
-            for (key, offset, code) in parts.filter(|_| error.is_ok()) {
+            if !error.is_ok() {
+                return Some(());
+            }
+            for PartitionOffset { key, offset, code } in parts {
                 let Some(partition) = key.resolve(x.cluster) else { continue };
                 let Some(possible) = Possible::of(&led, group, &partition) else { continue };
                 possible.judge(&x, (&partition, key.id), (offset, ErrorCode::from_code(code)), request.require_stable);
@@ -160,7 +175,11 @@ pub fn fetch(x: &Exchange<'_>, groups: &Groups) -> Option<()> {
     if x.request.version < 8 {
         let mut parts = response.topics.iter().flat_map(|topic| {
             let key = |number| Key::new(&topic.name, Uuid::ZERO, number);
-            topic.partitions.iter().map(move |it| (key(it.partition_index), it.committed_offset, it.error_code))
+            topic.partitions.iter().map(move |it| PartitionOffset {
+                key: key(it.partition_index),
+                offset: it.committed_offset,
+                code: it.error_code,
+            })
         });
         // Version 1 has the group's error in each partition.
         return (x.request.version > 1)
@@ -169,7 +188,11 @@ pub fn fetch(x: &Exchange<'_>, groups: &Groups) -> Option<()> {
     for (asked, result) in request.groups.iter().zip(&response.groups).filter(|(a, b)| a.group_id == b.group_id) {
         let mut parts = result.topics.iter().flat_map(|topic| {
             let key = |number| Key::new(&topic.name, topic.topic_id, number);
-            topic.partitions.iter().map(move |it| (key(it.partition_index), it.committed_offset, it.error_code))
+            topic.partitions.iter().map(move |it| PartitionOffset {
+                key: key(it.partition_index),
+                offset: it.committed_offset,
+                code: it.error_code,
+            })
         });
         judge(&asked.group_id, (asked.member_id.as_ref(), asked.member_epoch), result.error_code, &mut parts);
     }
@@ -217,8 +240,12 @@ impl Possible {
             possible.was_pending |= is_transactional && end.is_none_or(|(offset, _)| offset >= led.from);
             possible.is_pending |= end.is_none() && stamp.offset < led.from && !is_removed;
             is_removed |= commit.is_none();
-            possible.topics.extend(commit.filter(|_| !is_replaced || end.is_none()).map(|commit| commit.topic));
-            if let Some((offset, true)) = end.filter(|_| !is_replaced) {
+            if let Some(commit) = commit
+                && (!is_replaced || end.is_none())
+            {
+                possible.topics.push(commit.topic);
+            }
+            if !is_replaced && let Some((offset, true)) = end {
                 if offset < led.view.epoch.committed {
                     possible.offsets.push(commit.map_or(-1, |commit| commit.offset));
                 }
@@ -245,7 +272,7 @@ impl Possible {
                 || x.cluster.has_lacked(x.node, &partition.topic, x.read_ns);
             let excuse = (offset == -1 && is_other_topic).then_some(DELETED);
             let claim = "OffsetFetch returned an offset that is not the committed one";
-            let why_gone = self.why_gone.filter(|_| self.older.contains(&offset));
+            let why_gone = if self.older.contains(&offset) { self.why_gone } else { None };
             x.require_unless(Promise::State, self.offsets.contains(&offset), excuse.or(why_gone), claim, detail);
             let claim = "OffsetFetch returned an offset that an open transaction may replace";
             x.require_unless(Promise::Early, !(stable && self.is_pending), excuse, claim, detail);

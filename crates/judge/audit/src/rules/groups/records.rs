@@ -19,12 +19,12 @@ use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::cluster::client_topic;
 use crate::rules::model::limits::{MILLISECOND, nanos};
 use crate::rules::model::lineage::View;
-use crate::rules::write::{Write, text};
+use crate::rules::write::{RecordKey, Write, text};
 
 impl Groups {
     /// `converts` says that the batch of the record changes the protocol of a group.
     pub fn write(&mut self, write: &Write<'_>, converts: bool, classic: &mut Classic) -> Option<()> {
-        let (kind, name, mut key) = write.key()?;
+        let RecordKey { kind, name, rest: mut key } = write.key()?;
         let group = self.0.entry(name.clone()).or_insert_with(|| Group::new(write.home.clone()));
         let judge = write.judge.map(|judge| judge.about("group", &name));
         let Write { view, stamp, .. } = *write;
@@ -42,7 +42,7 @@ impl Groups {
             2 => {
                 let new: Option<GroupMetadataValue> = write.value();
                 if let Some(judge) = judge {
-                    classic.written(&judge, &name, group, view, new.as_ref().filter(|_| !converts));
+                    classic.written(&judge, &name, group, view, if converts { None } else { new.as_ref() });
                 }
                 group.classic.push(stamp, new);
             }
@@ -50,7 +50,7 @@ impl Groups {
                 let new = write.value().map(|value: ConsumerGroupMetadataValue| value.epoch);
                 if let (Some(judge), Some(old), Some(new)) = (judge, group.epoch.value(view), new) {
                     let claim = "the epoch of a consumer group did not rise by one";
-                    let excuse = group.epoch.why_gone(view, |_| true).filter(|_| new <= *old);
+                    let excuse = if new <= *old { group.epoch.why_gone(view, |_| true) } else { None };
                     judge.require_unless(
                         Promise::Step,
                         new == old + 1,
@@ -63,7 +63,10 @@ impl Groups {
             }
             6 => {
                 let new = write.value().map(|value: ConsumerGroupTargetAssignmentMetadataValue| value.assignment_epoch);
-                if let Some(judge) = judge.filter(|_| new.is_some() && !converts) {
+                if let Some(judge) = judge
+                    && new.is_some()
+                    && !converts
+                {
                     group.judge_target(&judge, view);
                 }
                 group.target_epoch.push(stamp, new);
@@ -74,7 +77,7 @@ impl Groups {
                     group.epoch.push(stamp, Some(1));
                 }
                 let id = text(&mut key)?;
-                let judge = judge.filter(|_| !converts).map(|judge| judge.about("member", &id));
+                let judge = if converts { None } else { judge.map(|judge| judge.about("member", &id)) };
                 group.write_member(&Write { judge, ..*write }, kind, (&name, &id));
             }
             _ => {}
@@ -132,7 +135,7 @@ impl Group {
             let unknown = self.why_unknown(judge, view, member);
             why = why.or(unknown);
             let is_explained = unknown.is_some() || partitions().all(|partition| certain.insert(partition));
-            let excuse = why.filter(|_| is_explained);
+            let excuse = if is_explained { why } else { None };
             let claim = "a target assignment gives a partition to two members";
             let judge = judge.about("member", id);
             judge.require_unless(Promise::State, twice.is_none(), excuse, claim, format_args!("{twice:?}"));
@@ -144,10 +147,11 @@ impl Group {
         let sizes = || shares.iter().map(|(_, size, _)| *size);
         let (least, most) = sizes().min().zip(sizes().max())?;
         let known = || shares.iter().filter(|(.., is_known)| *is_known).map(|(_, size, _)| *size);
+        let are_known_balanced = known().max().unwrap_or(0) - known().min().unwrap_or(0) <= topics;
         judge.require_unless(
             Promise::State,
             most - least <= topics || shares.iter().any(|(subscription, ..)| *subscription != shares[0].0),
-            why.filter(|_| known().max().unwrap_or(0) - known().min().unwrap_or(0) <= topics),
+            if are_known_balanced { why } else { None },
             "a target assignment is not balanced among members with one subscription",
             format_args!("they get between {least} and {most} partitions of {topics} topics"),
         );
@@ -164,7 +168,7 @@ impl Group {
         let target_epoch = self.target_epoch.newest(view)?.map_or(1, |(_, epoch)| *epoch);
         let rises = new.epoch <= 0 || old.is_none_or(|old| old.epoch <= new.epoch);
         let claim = "the epoch of a member went back, or passed that of the target assignment";
-        let excuse = member.assignment.why_gone(view, |_| true).filter(|_| new.epoch <= target_epoch);
+        let excuse = if new.epoch <= target_epoch { member.assignment.why_gone(view, |_| true) } else { None };
         judge.require_unless(Promise::Step, rises && new.epoch <= target_epoch, excuse, claim, detail);
         let has_regex = subscription.subscribed_topic_regex.as_ref().is_some_and(|regex| !regex.is_empty());
         for partition in new.assigned.keys().filter(|partition| old.is_none_or(|old| !old.owns(partition))) {
@@ -181,7 +185,7 @@ impl Group {
                 format_args!("{partition:?} of {owner:?}"),
             );
             // A static member that returns takes over what it had, in the epoch 0.
-            let topic = judge.cluster.topics.get(&partition.0).filter(|_| !has_regex && new.epoch > 0);
+            let topic = if !has_regex && new.epoch > 0 { judge.cluster.topics.get(&partition.0) } else { None };
             let is_wanted =
                 topic.is_none_or(|topic| subscription.subscribed_topic_names.contains(&client_topic(topic)));
             judge.require(Promise::State, is_wanted, "a member got a topic to which it is not subscribed", detail);
@@ -223,11 +227,15 @@ impl Group {
         let has_passed = |since_ns: u64, timeout_ns: u64| judge.now_ns + MILLISECOND >= since_ns + timeout_ns;
         let is_too_slow = !old.revoking.is_empty() && has_passed(stamp.at_ns, nanos(subscription.rebalance_timeout_ms));
         let session_ns = judge.node.limits?.consumer_session;
-        let revocation = judge.why_early(stamp.at_ns, nanos(subscription.rebalance_timeout_ms));
+        let revocation = if old.revoking.is_empty() {
+            None
+        } else {
+            judge.why_early(stamp.at_ns, nanos(subscription.rebalance_timeout_ms))
+        };
         judge.require_unless(
             Promise::Valid,
             is_too_slow || has_passed(renewed_ns, session_ns),
-            revocation.filter(|_| !old.revoking.is_empty()).or(judge.why_early(renewed_ns, session_ns)).or(gone),
+            revocation.or(judge.why_early(renewed_ns, session_ns)).or(gone),
             "a coordinator removed a member of a consumer group before its timeout",
             format_args!("its session was renewed at {}", Seconds(renewed_ns)),
         );

@@ -13,6 +13,13 @@ use crate::rules::judge::Judge;
 use crate::rules::model::lineage::View;
 use crate::rules::model::versions::Versions;
 
+/// An exchange about a group, with that group and the log of its coordinator.
+pub struct AtCoordinator<'a> {
+    pub x: Exchange<'a>,
+    pub group: &'a Group,
+    pub led: Led<'a>,
+}
+
 /// A partition by the id of its topic.
 pub type Partition = (Uuid, i32);
 
@@ -138,9 +145,9 @@ impl Groups {
         x: &Exchange<'a>,
         (name, member): (&'a Str, &'a str),
         is_accepted: bool,
-    ) -> Option<(Exchange<'a>, &'a Group, Led<'a>)> {
+    ) -> Option<AtCoordinator<'a>> {
         let group = self.0.get(name)?;
         let x = x.on(&group.home).about("group", name).about("member", member);
-        Some((x, group, x.coordinator(&group.home, is_accepted)?))
+        Some(AtCoordinator { x, group, led: x.coordinator(&group.home, is_accepted)? })
     }
 }

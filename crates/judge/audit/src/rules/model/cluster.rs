@@ -107,7 +107,10 @@ impl Cluster {
 
     /// The log of a replica as it is now, unless a fault has damaged it.
     pub fn log_of(&self, replica: &Replica) -> Option<(&Log, View<'_>)> {
-        let log = self.logs.get(&replica.partition).filter(|_| !replica.is_damaged)?;
+        if replica.is_damaged {
+            return None;
+        }
+        let log = self.logs.get(&replica.partition)?;
         Some((log, log.lineage.view(replica.last_epoch?)?))
     }
 
@@ -222,7 +225,11 @@ impl Cluster {
                 node.voter = Voter::default();
                 node.waiting = Waiting::default();
             }
-            Observation::DiskReplaced => node.replicas.values_mut().for_each(Replica::lose_log),
+            Observation::DiskReplaced => {
+                for replica in node.replicas.values_mut() {
+                    replica.lose_log();
+                }
+            }
             Observation::DiskFault { error: true, .. } => {
                 known::of(&mut self.delays, &event.host).disk_failed(event.at_ns);
             }

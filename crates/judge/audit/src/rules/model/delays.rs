@@ -67,9 +67,9 @@ impl Delays {
             _ => self.slow.change(false, now_ns),
         }
         if by == Hindrance::Standstill {
-            match self.pauses.last_mut().filter(|_| self.paused.open > 0) {
-                Some(last) => last.end = now_ns,
-                None => self.pauses.push(now_ns..now_ns),
+            match self.pauses.last_mut() {
+                Some(last) if self.paused.open > 0 => last.end = now_ns,
+                _ => self.pauses.push(now_ns..now_ns),
             }
             self.paused.change(begins, now_ns);
         }

@@ -8,6 +8,13 @@ use std::ops::Range;
 
 use protocol::{LeaderEpoch, NodeId, Offset};
 
+/// Offsets at which the log of a node may lack records.
+struct NodeGaps {
+    node: NodeId,
+    offsets: Range<Offset>,
+    how: Gaps,
+}
+
 /// Where and when a leader wrote something.
 #[derive(Clone, Copy, Debug)]
 pub struct Stamp {
@@ -51,7 +58,7 @@ pub enum Gaps {
 #[derive(Default)]
 pub struct Lineage {
     /// In order of time.
-    gaps: Vec<(NodeId, Range<Offset>, Gaps)>,
+    gaps: Vec<NodeGaps>,
     /// The highest end of a compaction.
     gaps_below: Option<Offset>,
     epochs: BTreeMap<LeaderEpoch, Epoch>,
@@ -100,7 +107,7 @@ impl Lineage {
             self.gaps_below = self.gaps_below.max(Some(offsets.end));
         }
         if Some(offsets.start) < self.gaps_below && !offsets.is_empty() {
-            self.gaps.push((node, offsets, how));
+            self.gaps.push(NodeGaps { node, offsets, how });
         }
     }
 
@@ -165,7 +172,7 @@ impl View<'_> {
         // A response may arrive when its sender has another log, so no node leaves this set.
         let mut have_lacked = BTreeSet::<NodeId>::new();
         let mut leader_lacks = false;
-        for (node, _, how) in self.lineage.gaps.iter().filter(|(_, offsets, _)| offsets.contains(&offset)) {
+        for NodeGaps { node, how, .. } in self.lineage.gaps.iter().filter(|it| it.offsets.contains(&offset)) {
             let lacks = match *how {
                 Gaps::Compacted(last, end) => {
                     if end <= later.offset || last.and_then(|it| self.lineage.view(it)?.holds(later)) == Some(false) {

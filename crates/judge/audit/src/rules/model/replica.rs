@@ -129,7 +129,8 @@ impl Replica {
                 self.role_epoch = leader_epoch;
                 self.commits(at_ns, high_watermark);
                 if role == ReplicaRole::Leader {
-                    let parent = self.last_epoch.replace(leader_epoch).filter(|_| !self.is_damaged);
+                    let parent = if self.is_damaged { None } else { self.last_epoch };
+                    self.last_epoch = Some(leader_epoch);
                     log.lineage.elected(leader_epoch, event.node, epoch_start, parent);
                     log.lineage.commit(leader_epoch, high_watermark);
                 }

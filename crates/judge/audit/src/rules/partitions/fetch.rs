@@ -13,7 +13,7 @@ use crate::rules::model::limits::{MILLISECOND, nanos};
 use crate::rules::model::replica::Replica;
 use crate::rules::partitions::offsets::{diverges, epoch_end, judge_epoch_end, judge_last_stable};
 use crate::rules::partitions::roles::Roles;
-use crate::rules::partitions::sessions::{Asked, Fetched, Reader, is_plain, size};
+use crate::rules::partitions::sessions::{Answered, Asked, Fetched, Reader, is_plain, size};
 
 /// A broker that is short of memory lets no Fetch wait longer.
 const SCARCE_WAIT: u64 = 100 * MILLISECOND;
@@ -24,7 +24,7 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetche
     let mut is_first = true;
     let held = replicas(x, fetched).flatten().filter_map(|replica| readied_ns(x, replica)).max();
     let held = held.map(|until_ns| (until_ns, NOT_READY));
-    for (key, asked, data) in &fetched.answered {
+    for Answered { key, asked, data } in &fetched.answered {
         // As in Kafka, a negative size gets UNKNOWN_SERVER_ERROR.
         if asked.max_bytes < 0 || request.max_bytes < 0 {
             continue;
@@ -65,7 +65,7 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetche
 
 /// The node's replica of each partition of a Fetch.
 fn replicas<'a>(x: &'a Exchange<'_>, fetched: &'a Fetched<'_>) -> impl Iterator<Item = Option<&'a Replica>> {
-    let keys = fetched.answered.iter().map(|(key, ..)| key).chain(fetched.omitted.iter().map(|(key, _)| key));
+    let keys = fetched.answered.iter().map(|it| &it.key).chain(fetched.omitted.iter().map(|(key, _)| key));
     keys.map(|key| x.node.replicas.get(&key.resolve(x.cluster)?))
 }
 
@@ -84,7 +84,7 @@ fn is_idle(x: &Exchange<'_>, fetched: &Fetched<'_>) -> bool {
         changes.into_iter().chain([replica.high_watermark.since()]).all(|at_ns| at_ns < x.read_ns)
     };
     fetched.is_complete
-        && fetched.answered.iter().all(|(.., data)| is_plain(data) && size(data) == 0)
+        && fetched.answered.iter().all(|it| is_plain(it.data) && size(it.data) == 0)
         && fetched.answered.len() + fetched.omitted.len() > 0
         && replicas(x, fetched).all(|replica| replica.is_some_and(has_stood_still))
 }
@@ -177,7 +177,7 @@ impl Part<'_> {
             let end = if reader.reads_committed { data.last_stable_offset } else { data.high_watermark };
             let has_records =
                 end > offset.0 || !reader.replica.is_none() && replica.end.always(x.read_ns, |it| *it > offset);
-            let is_crowded_out = || fetched.answered.iter().any(|(.., other)| size(other) > 0);
+            let is_crowded_out = || fetched.answered.iter().any(|other| size(other.data) > 0);
             return x.require_unless(
                 Promise::State,
                 !has_records || !is_plain(data) || is_crowded_out(),

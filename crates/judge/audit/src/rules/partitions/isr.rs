@@ -18,13 +18,22 @@ use crate::rules::parts::{Key, Partitioned};
 
 const REFUSED: &str = "the leader had waited for another change of the ISR, which was refused";
 
+/// A follower's Fetch that got a response.
+#[derive(Clone, Copy)]
+struct Served {
+    read_ns: u64,
+    offset: Offset,
+    /// The end of the leader's log at the response.
+    end: Offset,
+}
+
 /// What a leader certainly knows of a follower, and what it may know.
 #[derive(Default)]
 struct Follower {
     /// The offset of its last Fetch that was read, and the highest one.
     asked: Option<(Offset, Offset)>,
     /// Of the last Fetch that was served: when it was read, its offset, and the leader's end at the response.
-    served: Option<(u64, Offset, Offset)>,
+    served: Option<Served>,
     /// The leader has seen it caught up at this time, or later.
     caught_up_ns: Option<u64>,
     /// Since when each of its Fetch requests has obliged the leader to add it to the ISR.
@@ -66,7 +75,7 @@ impl Leader {
         let joinable_ns = &mut self.followers.entry(from).or_default().joinable_ns;
         let since_ns = joinable_ns.filter(|since_ns| *since_ns > self.reported_ns).unwrap_or(x.read_ns);
         let excuse =
-            is_joinable.then(|| why_uncompared(x, replica, asked).or(x.cluster.why_ineligible(from))).flatten();
+            if is_joinable { why_uncompared(x, replica, asked).or(x.cluster.why_ineligible(from)) } else { None };
         *joinable_ns = (is_joinable && excuse.is_none()).then_some(since_ns);
         if is_joinable {
             x.on(&replica.partition).require_unless(
@@ -168,18 +177,19 @@ impl Leaders {
     pub fn fetch_answered(&mut self, x: &Exchange<'_>, from: NodeId, broker_epoch: i64, fetched: &Fetched<'_>) {
         let is_eligible =
             x.cluster.eligible_since(x.node, from, broker_epoch).is_some_and(|at_ns| at_ns + SLACK < x.read_ns);
-        let plain = fetched.answered.iter().filter(|(.., data)| is_plain(data)).map(|(key, asked, _)| (key, asked));
+        let plain = fetched.answered.iter().filter(|it| is_plain(it.data)).map(|it| (&it.key, &it.asked));
         for (key, asked) in plain.chain(fetched.omitted.iter().map(|(key, asked)| (key, asked))) {
             let Some(name) = key.resolve(x.cluster) else { continue };
             let replica = x.node.replicas.get(&name).filter(|replica| replica.role.since() < x.read_ns);
             let Some((replica, leader)) = replica.zip(self.of(x.node.id, name)) else { continue };
             let follower = leader.followers.entry(from).or_default();
-            let before = follower.served.replace((x.read_ns, asked.offset, *replica.end.now()));
+            let before =
+                follower.served.replace(Served { read_ns: x.read_ns, offset: asked.offset, end: *replica.end.now() });
             let behind_ns = replica.end.holds_since(x.read_ns, |end| *end > asked.offset);
             let caught_up_ns = if behind_ns.is_none_or(|at_ns| at_ns > x.free_ns + SLACK) {
                 Some(x.read_ns)
             } else {
-                before.filter(|(.., end)| asked.offset >= *end).map(|(read_ns, ..)| read_ns)
+                before.filter(|before| asked.offset >= before.end).map(|before| before.read_ns)
             };
             follower.caught_up_ns = follower.caught_up_ns.max(caught_up_ns);
             leader.judge_joining(x, replica, from, asked, is_eligible);
@@ -206,7 +216,7 @@ impl Leaders {
         let end = *replica.end.now();
         for id in replica.isr.now().iter().filter(|id| !isr.contains(id)) {
             let Some(follower) = leader.followers.get(id) else { continue };
-            let has_all = follower.served.is_some_and(|(_, offset, _)| offset == end)
+            let has_all = follower.served.is_some_and(|served| served.offset == end)
                 && follower.asked.is_some_and(|(offset, _)| offset == end);
             let caught_up_ns = follower.caught_up_ns.unwrap_or(0);
             let was_recent = follower.caught_up_ns.is_some() && judge.now_ns + SLACK < caught_up_ns + lag;
@@ -214,7 +224,7 @@ impl Leaders {
             judge.on(partition).require_unless(
                 Promise::Valid,
                 !has_all && !was_recent,
-                early.or(judge.why_slow(caught_up_ns)).filter(|_| !has_all),
+                if has_all { None } else { early.or(judge.why_slow(caught_up_ns)) },
                 "a leader removes a follower from the ISR that is caught up",
                 format_args!(
                     "{} was caught up at {}; the lag may be {}",
@@ -272,8 +282,8 @@ pub fn judge_broker_epoch(x: &Exchange<'_>, request: &FetchRequest, fetched: &Fe
     let replica = NodeId(request.replica_state.replica_id);
     let epoch = request.replica_state.replica_epoch;
     let is_listed = |key: &Key| request.parts().any(|(listed, _)| listed == *key);
-    let served = fetched.answered.iter().find(|(.., data)| is_plain(data));
-    if epoch >= 0 && served.is_some_and(|(key, ..)| is_listed(key)) {
+    let served = fetched.answered.iter().find(|it| is_plain(it.data));
+    if epoch >= 0 && served.is_some_and(|it| is_listed(&it.key)) {
         let since_ns = x.cluster.superseded_since(x.node, replica, epoch).unwrap_or(x.read_ns);
         x.require_unless(
             Promise::Fence,

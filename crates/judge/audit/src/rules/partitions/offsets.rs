@@ -6,7 +6,7 @@ use history::hosts::HostOf;
 use protocol::messages::{DeleteRecordsRequest, ListOffsetsRequest, MetadataRequest, OffsetForLeaderEpochRequest};
 use protocol::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
 
-use crate::rules::exchange::Exchange;
+use crate::rules::exchange::{Exchange, Paired};
 use crate::rules::judge::Promise;
 use crate::rules::model::lineage::View;
 use crate::rules::model::log::Log;
@@ -23,7 +23,8 @@ const REMOVED: &str = "the transaction's first batch was compacted or deleted";
 
 /// The log of a replica that has kept its role and its records since the request was read.
 fn steady_log<'a>(x: &Exchange<'a>, replica: &Replica) -> Option<(&'a Log, View<'a>)> {
-    x.cluster.log_of(replica).filter(|_| replica.cut_ns < x.read_ns && replica.role.since() < x.read_ns)
+    let is_steady = replica.cut_ns < x.read_ns && replica.role.since() < x.read_ns;
+    if is_steady { x.cluster.log_of(replica) } else { None }
 }
 
 /// Judges a last stable offset that was read with one of these high watermarks.
@@ -82,10 +83,12 @@ pub fn judge_epoch_end(x: &Exchange<'_>, replica: &Replica, asked: LeaderEpoch, 
 
 pub fn offset_for_leader_epoch(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
     let (request, response) = x.decode::<OffsetForLeaderEpochRequest>()?;
-    for (key, asked, result) in x.paired(request, response) {
+    for Paired { key, asked, result } in x.paired(request, response) {
         let error = x.partition_error(result.error_code);
         let demand = Demand { epoch: asked.current_leader_epoch, ..Demand::LEADER };
-        if let Some(replica) = roles.judge(x, &key, error, demand).filter(|_| error.is_ok()) {
+        if let Some(replica) = roles.judge(x, &key, error, demand)
+            && error.is_ok()
+        {
             let said = (LeaderEpoch(result.leader_epoch), Offset(result.end_offset));
             judge_epoch_end(&x.on(&replica.partition), replica, LeaderEpoch(asked.leader_epoch), said);
         }
@@ -95,7 +98,7 @@ pub fn offset_for_leader_epoch(x: &Exchange<'_>, roles: &mut Roles) -> Option<()
 
 pub fn list_offsets(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
     let (request, response) = x.decode::<ListOffsetsRequest>()?;
-    for (key, asked, result) in x.paired(request, response) {
+    for Paired { key, asked, result } in x.paired(request, response) {
         let error = x.partition_error(result.error_code);
         let epoch = asked.current_leader_epoch;
         let demand = Demand { epoch, needs_leader: request.replica_id != DEBUGGING, may_refuse: epoch < -1 };
@@ -134,9 +137,9 @@ pub fn list_offsets(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
 /// A lookup by time finds only a record that the consumer may read.
 fn judge_lookup(x: &Exchange<'_>, replica: &Replica, found: Offset, reads_committed: bool) {
     let Some((log, view)) = steady_log(x, replica) else { return };
-    let open = log.last_stable(view, *replica.end.now()).filter(|_| reads_committed);
+    let open = if reads_committed { log.last_stable(view, *replica.end.now()) } else { None };
     let committed = *replica.high_watermark.now();
-    let end = open.into_iter().fold(committed, Offset::min);
+    let end = open.map_or(committed, |open| open.min(committed));
     let excuse = (found < committed && log.is_removed(end.plus(-1))).then_some(REMOVED);
     let claim = "a lookup by time found a record that its consumer may not read yet";
     x.require_unless(
@@ -150,7 +153,10 @@ fn judge_lookup(x: &Exchange<'_>, replica: &Replica, found: Offset, reads_commit
 
 /// KIP-207: a leader names the end of its partition if, and only if, it has committed what former leaders may have.
 fn judge_certainty(x: &Exchange<'_>, replica: &Replica, error: ErrorCode) {
-    let Some(led) = x.led(replica).filter(|_| replica.role.since() < x.read_ns) else { return };
+    if replica.role.since() >= x.read_ns {
+        return;
+    }
+    let Some(led) = x.led(replica) else { return };
     let start = led.view.epoch.start;
     let detail = format_args!("{error} with high watermark {}; its epoch begins at {start}", led.view.epoch.committed);
     if error.is_ok() {
@@ -163,7 +169,7 @@ fn judge_certainty(x: &Exchange<'_>, replica: &Replica, error: ErrorCode) {
 
 pub fn delete_records(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
     let (request, response) = x.decode::<DeleteRecordsRequest>()?;
-    for (key, asked, result) in x.paired(request, response) {
+    for Paired { key, asked, result } in x.paired(request, response) {
         let error = x.partition_error(result.error_code);
         let Some(replica) = roles.judge(x, &key, error, Demand::LEADER) else { continue };
         let judge = x.judge.on(&replica.partition);

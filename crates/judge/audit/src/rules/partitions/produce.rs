@@ -8,7 +8,7 @@ use protocol::topics::OFFSETS_TOPIC;
 use protocol::{ErrorCode, Offset, TopicPartition};
 use runtime::observation::ProducerBatch;
 
-use crate::rules::exchange::Exchange;
+use crate::rules::exchange::{Exchange, Paired};
 use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::limits::{MILLISECOND, nanos};
 use crate::rules::model::lineage::View;
@@ -23,7 +23,7 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
     // When the last partition had its outcome, if that is known of all.
     let mut due_ns = Some(x.free_ns);
     let mut last = None;
-    for (key, asked, result) in x.paired(request, response) {
+    for Paired { key, asked, result } in x.paired(request, response) {
         let error = x.partition_error(result.error_code);
         let (Some(replica), Some(batch)) = (roles.judge(x, &key, error, Demand::LEADER), header(asked)) else {
             due_ns = None;
@@ -51,7 +51,10 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
         };
         // A repeated batch of a transaction may first have waited for its coordinator.
         let is_known = is_appended && (!batch.is_transactional() || decided_ns > Some(x.free_ns));
-        due_ns = due_ns.zip(decided_ns).map(|(others, own)| others.max(own)).filter(|_| is_known);
+        due_ns = match (due_ns, decided_ns) {
+            (Some(others), Some(own)) if is_known => Some(others.max(own)),
+            _ => None,
+        };
         last = Some(x);
     }
     let claim = "a waiting Produce request was not answered when its outcome was decided";

@@ -57,14 +57,16 @@ impl Roles {
         let partition = key.resolve(x.cluster)?;
         let replica = x.node.replicas.get(&partition);
         let judge = x.judge.on(replica.map_or(&partition, |replica| &replica.partition));
-        let topic = x.cluster.topics.get(&key.id).filter(|_| !key.id.is_zero());
+        let topic = if key.id.is_zero() { None } else { x.cluster.topics.get(&key.id) };
         let is_of_topic = |role: &Role| topic.is_none_or(|topic| *topic == role.topic);
         let ever = |holds: &dyn Fn(&Role) -> bool| replica.is_some_and(|replica| replica.role.ever(x.read_ns, holds));
         let role = replica.map(|replica| replica.role.now());
         let detail = format_args!("{error} for epoch {}, while it is {role:?}", demand.epoch);
         if !error.is_ok() {
             let is_right = |role: &Role| role.leads() && demand.is_met_by(role) && is_of_topic(role);
-            if let Some(replica) = replica.filter(|_| ELSEWHERE.contains(&error) && !demand.may_refuse)
+            if let Some(replica) = replica
+                && ELSEWHERE.contains(&error)
+                && !demand.may_refuse
                 && replica.role.since() < x.read_ns
                 && is_right(replica.role.now())
             {

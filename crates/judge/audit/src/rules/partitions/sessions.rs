@@ -21,6 +21,13 @@ const EXAMINED: usize = 16;
 
 const THROTTLED: &str = "the leader throttled this Fetch of a follower outside the ISR";
 
+/// A partition of a Fetch response, and what the request or its session had asked of it.
+pub struct Answered<'a> {
+    pub key: Key,
+    pub asked: Asked,
+    pub data: &'a PartitionData,
+}
+
 /// Who fetches.
 #[derive(Clone, Copy)]
 pub struct Reader {
@@ -86,7 +93,7 @@ impl Asked {
 #[derive(Default)]
 pub struct Fetched<'a> {
     /// In the order of the response.
-    pub answered: Vec<(Key, Asked, &'a PartitionData)>,
+    pub answered: Vec<Answered<'a>>,
     pub omitted: Vec<(Key, Asked)>,
     /// Whether these lists have all partitions.
     pub is_complete: bool,
@@ -209,7 +216,8 @@ impl Sessions {
             session.advance(x, request, response);
             self.0.insert((x.node.id, response.session_id), session);
         }
-        let answered: Vec<_> = pairs.into_iter().map(|(key, part, data)| (key, Asked::of(part), data)).collect();
+        let answered: Vec<_> =
+            pairs.into_iter().map(|it| Answered { key: it.key, asked: Asked::of(it.asked), data: it.result }).collect();
         Fetched { is_complete: answered.len() == response.parts().count(), answered, ..Fetched::default() }
     }
 }
@@ -224,9 +232,11 @@ impl Session {
             let entry = self.entries.entry(Key { name: key.name.detached(), ..key });
             entry.or_insert(Entry { asked, known: None, answered: 0, passed_over: 0, throttled: 0 }).asked = asked;
         }
-        for topic in request.forgotten_topics_data.iter().filter(|_| self.responses > 1) {
-            for partition in &topic.partitions {
-                self.entries.remove(&Key::new(&topic.topic, topic.topic_id, *partition));
+        if self.responses > 1 {
+            for topic in &request.forgotten_topics_data {
+                for partition in &topic.partitions {
+                    self.entries.remove(&Key::new(&topic.topic, topic.topic_id, *partition));
+                }
             }
         }
         let mut fetched = Fetched::default();
@@ -243,7 +253,7 @@ impl Session {
                 entry.passed_over = 0;
                 entry.throttled = 0;
             }
-            fetched.answered.push((key, entry.asked, data));
+            fetched.answered.push(Answered { key, asked: entry.asked, data });
         }
         if is_withheld(response) {
             return withheld(x, self.entries.iter().map(|(key, entry)| (key.clone(), entry.asked)));
@@ -265,7 +275,7 @@ impl Session {
             let judge = x.judge.on(&replica.partition);
             let offset = entry.asked.offset;
             let waits = reader.has_records_since(replica, x.read_ns - 1, offset, -1) == Some(x.read_ns - 1);
-            let throttled = reader.throttled(replica, x.read_ns).filter(|_| waits);
+            let throttled = if waits { reader.throttled(replica, x.read_ns) } else { None };
             if waits && has_records {
                 entry.passed_over += 1;
                 entry.throttled += usize::from(throttled.is_some());
@@ -304,7 +314,8 @@ impl Session {
                     replica.high_watermark.now(),
                     replica.end.now()
                 );
-                match throttled.or(replica.damaged.excuse(offset)).filter(|_| !has_other_news) {
+                let excuse = if has_other_news { None } else { throttled.or(replica.damaged.excuse(offset)) };
+                match excuse {
                     None => self.suspected = Some(judge.violation(claim, detail)),
                     excuse => judge.require_unless(Promise::Session, false, excuse, claim, detail),
                 }

@@ -8,7 +8,7 @@ use protocol::{NodeId, Offset, TopicPartition, Uuid};
 use runtime::Observation;
 
 use crate::event::Stamped;
-use crate::rules::exchange::Exchange;
+use crate::rules::exchange::{Exchange, Paired};
 use crate::rules::judge::Promise;
 
 /// The committed states of one thing, by the offsets of their records.
@@ -123,7 +123,9 @@ impl Controller {
     pub fn alter_partition(&self, x: &Exchange<'_>) -> Option<()> {
         let (request, response) = x.decode::<AlterPartitionRequest>().filter(|(_, it)| it.error_code == 0)?;
         self.accepted(x, request.broker_id, request.broker_epoch);
-        for (key, asked, result) in x.paired(request, response).into_iter().filter(|(.., it)| it.error_code == 0) {
+        for Paired { key, asked, result } in
+            x.paired(request, response).into_iter().filter(|it| it.result.error_code == 0)
+        {
             let Some(topic) = x.cluster.topics.get(&key.id) else { continue };
             let partition = TopicPartition::new(topic.clone(), key.partition);
             let x = x.on(&partition);

@@ -157,17 +157,21 @@ impl BrokerSessions {
 impl Term {
     /// A broker may shut down if, and only if, all others know that its partitions have moved.
     fn judge_shutdown(&self, x: &Exchange<'_>, controller: &Controller, key: (NodeId, i64), may: bool) -> Option<()> {
+        let (leaving, _) = key;
         let own = self.sessions.get(&key)?;
         let (_, moved_below) = own.moved_below.filter(|(at_ns, _)| *at_ns < x.read_ns)?;
         let timeout = x.node.limits?.broker_session;
         let others = unfenced(controller, *x.node.voter.high_watermark.at(x.read_ns)?)
-            .filter(|(id, _)| *id != key.0)
+            .filter(|(id, _)| *id != leaving)
             .map(|(id, broker)| (id, self.sessions.get(&(id, broker.epoch))));
         if may {
             let is_alive = |session: &Session| x.now_ns < session.renewed.now() + timeout;
             // A fenced broker may go at once.
-            controller.brokers.get(&key.0)?.known(x).filter(|broker| !broker.is_fenced)?;
-            let from = own.moves_from.filter(|_| is_alive(own))?;
+            controller.brokers.get(&leaving)?.known(x).filter(|broker| !broker.is_fenced)?;
+            let from = own.moves_from?;
+            if !is_alive(own) {
+                return None;
+            }
             let is_unaware = |session: &Session| {
                 is_alive(session)
                     && session.resigned_ns.is_none_or(|at_ns| at_ns + timeout < x.read_ns)
@@ -197,7 +201,7 @@ impl Term {
                 !all.iter().all(|session| session.is_some_and(|it| it.offset.always(x.read_ns, is_enough))),
                 all.iter().flatten().any(|it| !it.has_shown(x.read_ns, is_enough)).then_some(UNANSWERED),
                 "a broker must wait with its shutdown although all others know that its partitions have moved",
-                format_args!("{} had given them up below offset {moved_below}", HostOf(key.0.0)),
+                format_args!("{} had given them up below offset {moved_below}", HostOf(leaving.0)),
             );
         }
         Some(())

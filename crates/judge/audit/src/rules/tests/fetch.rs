@@ -321,8 +321,10 @@ fn a_session_reports_the_changes_of_its_partitions() {
         lab.orders(2);
         lab.lead(ORDERS, 3);
         let fetch = |session_id, session_epoch, last_epoch| {
-            let mut fetch =
-                Fetch::new(|asked, _| (asked.current_leader_epoch, asked.last_fetched_epoch) = (3, last_epoch));
+            let mut fetch = Fetch::new(|asked, _| {
+                asked.current_leader_epoch = 3;
+                asked.last_fetched_epoch = last_epoch;
+            });
             fetch.request.session_id = session_id;
             fetch.request.session_epoch = session_epoch;
             fetch.response.session_id = 5;
@@ -410,7 +412,10 @@ fn a_throttle_excuses_late_records_until_the_wait_is_over() {
         excused("a waiting Fetch was not answered when its records came", "the leader throttled", |lab, wrong| {
             let (is_throttled, ms) = pick(wrong, outside, (true, 549));
             lab.orders(2);
-            let mut fetch = Fetch::new(|asked, data| (asked.fetch_offset, data.records) = (0, records(&[0])));
+            let mut fetch = Fetch::new(|asked, data| {
+                asked.fetch_offset = 0;
+                data.records = records(&[0]);
+            });
             fetch.request.max_wait_ms = 500;
             follow(lab, fetch, is_throttled, ms);
         });
@@ -479,7 +484,10 @@ fn damage_excuses_the_batches_of_that_segment_only() {
         excused(claim, "a fault had damaged", |lab, wrong| {
             lab.orders(2);
             damage(lab, "orders-0", [0, pick(wrong, 1, 2)]);
-            let mut fetch = Fetch::new(|asked, data| (asked.fetch_offset, data.records) = (1, records(offsets)));
+            let mut fetch = Fetch::new(|asked, data| {
+                asked.fetch_offset = 1;
+                data.records = records(offsets);
+            });
             fetch.request.isolation_level = 1;
             fetch.play(lab);
         });

@@ -96,6 +96,13 @@ pub struct Lab {
     pub connection: Option<u64>,
 }
 
+/// What the rules know of a replica's log.
+pub struct LogState {
+    pub end: Offset,
+    pub high_watermark: Offset,
+    pub leader_epoch: LeaderEpoch,
+}
+
 impl Lab {
     /// The cluster has three voters, and node 1 has an empty replica of `orders`.
     fn new() -> Self {
@@ -222,15 +229,20 @@ impl Lab {
     }
 
     /// The end, the high watermark and the leader epoch of a replica.
-    pub fn log(&self, topic: &str) -> (Offset, Offset, LeaderEpoch) {
+    pub fn log(&self, topic: &str) -> LogState {
         let replica = self.dispatcher.cluster.replica(NodeId(self.node), &partition(topic));
-        replica.map_or((Offset::ZERO, Offset::ZERO, LeaderEpoch::NONE), |replica| {
-            (*replica.end.now(), *replica.high_watermark.now(), replica.role.now().epoch)
-        })
+        replica.map_or(
+            LogState { end: Offset::ZERO, high_watermark: Offset::ZERO, leader_epoch: LeaderEpoch::NONE },
+            |replica| LogState {
+                end: *replica.end.now(),
+                high_watermark: *replica.high_watermark.now(),
+                leader_epoch: replica.role.now().epoch,
+            },
+        )
     }
 
     pub fn role(&mut self, topic: &str, role: ReplicaRole, epoch: i32) {
-        let (end, high_watermark, _) = self.log(topic);
+        let LogState { end, high_watermark, .. } = self.log(topic);
         self.event(Observation::ReplicaRole {
             partition: partition(topic),
             role,
@@ -256,7 +268,7 @@ impl Lab {
     pub fn isr(&mut self, topic: &str, partition_epoch: i32, committed: &[i32], maximal: &[i32]) {
         self.event(Observation::Isr {
             partition: partition(topic),
-            leader_epoch: self.log(topic).2,
+            leader_epoch: self.log(topic).leader_epoch,
             partition_epoch: PartitionEpoch(partition_epoch),
             committed: ids(committed),
             maximal: ids(maximal),
@@ -265,7 +277,7 @@ impl Lab {
 
     /// The leader appends a batch of one record.
     pub fn append(&mut self, topic: &str, batch: Batch) {
-        let (base, _, leader_epoch) = self.log(topic);
+        let LogState { end: base, leader_epoch, .. } = self.log(topic);
         self.fact(Fact::BatchWritten { partition: partition(topic), leader_epoch, base, batch });
         let partition = partition(topic);
         self.event(Observation::Appended { partition, base, last: base, leader_epoch, crc: 0, producer: None });
@@ -279,7 +291,7 @@ impl Lab {
     /// The node follows in an epoch, cuts its log at `cut`, and copies the batch of epoch 1 at `offset`.
     pub fn copy(&mut self, topic: &str, epoch: i32, cut: i64, offset: i64) {
         self.role(topic, ReplicaRole::Follower, epoch);
-        let (from, _, leader_epoch) = self.log(topic);
+        let LogState { end: from, leader_epoch, .. } = self.log(topic);
         self.event(Observation::Truncated { partition: partition(topic), from, to: Offset(cut), leader_epoch });
         let partition = partition(topic);
         let base = Offset(offset);
@@ -295,14 +307,14 @@ impl Lab {
     pub fn compact_and_lose(&mut self, topic: &str, compacted: i64, cut: i64) {
         self.compact(topic, compacted);
         self.role(topic, ReplicaRole::Follower, 2);
-        let (from, _, leader_epoch) = self.log(topic);
+        let LogState { end: from, leader_epoch, .. } = self.log(topic);
         self.event(Observation::Truncated { partition: partition(topic), from, to: Offset(cut), leader_epoch });
         self.lead(topic, 3);
     }
 
     /// The leader commits all that it has.
     pub fn commit(&mut self, topic: &str) {
-        let (to, from, leader_epoch) = self.log(topic);
+        let LogState { end: to, high_watermark: from, leader_epoch } = self.log(topic);
         self.event(Observation::HighWatermark {
             partition: partition(topic),
             role: ReplicaRole::Leader,

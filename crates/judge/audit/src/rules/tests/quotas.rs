@@ -128,7 +128,10 @@ fn the_time_for_a_response_begins_when_the_wait_of_its_connection_is_over() {
         wait(lab, Fetch::new(|_, _| {}), |lab| lab.wait(ms + 500))
     });
     judge("a waiting Fetch was not answered when its records came", false, |lab, ms| {
-        let fetch = Fetch::new(|asked, data| (asked.fetch_offset, data.records) = (0, records(&[0])));
+        let fetch = Fetch::new(|asked, data| {
+            asked.fetch_offset = 0;
+            data.records = records(&[0]);
+        });
         wait(lab, fetch, |lab| lab.wait(ms));
     });
     judge("a waiting Produce request was not answered when its outcome was decided", false, |lab, ms| {
@@ -174,7 +177,11 @@ fn throttled(lab: &mut Lab, mut fetch: Fetch, (wait_ms, is_empty): (i32, bool)) 
     fetch.response.throttle_time_ms = wait_ms;
     fetch.response.responses.clear();
     if !is_empty {
-        let other = Fetch::new(|asked, data| (asked.partition, data.partition_index, data.error_code) = (1, 1, 3));
+        let other = Fetch::new(|asked, data| {
+            asked.partition = 1;
+            data.partition_index = 1;
+            data.error_code = 3;
+        });
         fetch.request.topics.extend(other.request.topics);
         fetch.response.responses = other.response.responses;
     }

@@ -137,7 +137,7 @@ fn a_wrong_clock_excuses_only_an_abort_that_it_made_look_due() {
         lab.fact(Fact::Hindered { by: pick(wrong, Hindrance::WallClock, Hindrance::ClockJump), begins: true });
         lab.fact(Fact::Hindered { by: Hindrance::WallClock, begins: false });
         open(lab);
-        let last = lab.log(TRANSACTIONS_TOPIC).0.plus(-1);
+        let last = lab.log(TRANSACTIONS_TOPIC).end.plus(-1);
         lab.node = 2;
         lab.copy(TRANSACTIONS_TOPIC, 1, 0, last.0);
         lab.lead(TRANSACTIONS_TOPIC, 2);

@@ -136,7 +136,10 @@ fn judge_sent(judge: &Judge<'_>, transactions: &Transactions, marker: &WritableT
 pub fn answered(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
     let (request, response) = x.decode::<WriteTxnMarkersRequest>()?;
     for (marker, result) in request.markers.iter().zip(&response.markers) {
-        for (key, code) in results(result).filter(|_| result.producer_id == marker.producer_id) {
+        if result.producer_id != marker.producer_id {
+            continue;
+        }
+        for (key, code) in results(result) {
             let error = x.partition_error(code);
             let replica = roles.judge(x, &key, error, Demand { may_refuse: true, ..Demand::LEADER });
             if let Some(led) = replica.and_then(|replica| x.led(replica)) {

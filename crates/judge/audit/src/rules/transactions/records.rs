@@ -15,7 +15,7 @@ use crate::rules::write::Write;
 
 impl Transactions {
     pub fn write(&mut self, write: &Write<'_>, markers: &Markers) -> Option<()> {
-        let (_, name, _) = write.key()?;
+        let name = write.key()?.name;
         let mut new = write.value().map(|value| Transaction::of(&value, (write.stamp.at_ns, Arc::clone(write.host))));
         let id = self.ids.entry(name.clone());
         let id = id.or_insert_with(|| TransactionalId { home: write.home.clone(), states: Versions::default() });
@@ -109,7 +109,7 @@ fn judge_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transa
     // An error that one clock had all the time is in both timestamps.
     let may_differ =
         old.began.1 != judge.node.host || judge.delays().stepped_ns >= Some(old.began.0.saturating_sub(SLACK));
-    let by_stamps = why_wrong_age(judge, old).filter(|_| may_differ && new.stamped_age_ns >= old.timeout_ns);
+    let by_stamps = if may_differ && new.stamped_age_ns >= old.timeout_ns { why_wrong_age(judge, old) } else { None };
     judge.require_unless(
         Promise::Valid,
         judge.now_ns + 2 * MILLISECOND >= old.began.0 + old.timeout_ns,
@@ -129,16 +129,22 @@ fn why_wrong_age(judge: &Judge<'_>, open: &Transaction) -> Option<&'static str> 
 
 fn judge_timeout(judge: &Judge<'_>, id: &TransactionalId) -> Option<()> {
     let replica = judge.node.replicas.get(&id.home)?;
-    let loaded_ns = replica.loaded_ns.filter(|_| replica.role.now().leads())?;
+    if !replica.role.now().leads() {
+        return None;
+    }
+    let loaded_ns = replica.loaded_ns?;
     let (_, view) = judge.cluster.log_of(replica)?;
     let (stamp, open) = id.states.newest(view)?.filter(|(_, state)| state.phase == Phase::Ongoing)?;
     let overdue_ns = (open.began.0 + open.timeout_ns).max(loaded_ns).max(replica.role.since()).max(replica.isr.since());
     let settled_ns = replica.high_watermark.holds_since(overdue_ns, |end: &Offset| *end > stamp.offset)?;
     // It can write only while enough replicas are in sync, and may have to wait for a new producer id.
     let is_whole = replica.min_isr.is_some_and(|least| replica.isr.now().len() >= least as usize);
-    let check = judge.node.limits.filter(|_| is_whole && open.epoch < LAST_EPOCH)?.transaction_check;
+    if !is_whole || open.epoch >= LAST_EPOCH {
+        return None;
+    }
+    let check = judge.node.limits?.transaction_check;
     // With a wrong wall clock the timeout counts from the first check that finds the transaction.
-    let bound_ns = why_wrong_age(judge, open).map_or(check, |_| open.timeout_ns + 2 * check);
+    let bound_ns = if why_wrong_age(judge, open).is_some() { open.timeout_ns + 2 * check } else { check };
     let claim = "a coordinator does not abort a transaction whose timeout is over";
     judge.within(settled_ns, bound_ns, claim, format_args!("{open:?} began at {}", Seconds(open.began.0)));
     Some(())
