@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::time::Duration;
 
 use check::{Check, Excused, Judgement, Violation};
 use history::{LogFacts, Run};
+use protocol::run_time::{Time, nanos};
 use protocol::{ApiKey, Str};
 
 use crate::event::{Stamped, StampedFact};
@@ -25,10 +27,11 @@ pub struct Hindered {
 }
 
 impl Hindered {
-    pub(crate) fn muted(&mut self, api: ApiKey, at_ns: u64, wait_ns: u64) {
+    pub(crate) fn muted(&mut self, api: ApiKey, at: Time, wait: Duration) {
         self.throttled += 1;
-        self.throttled_ns = self.throttled_ns.saturating_add(wait_ns);
-        let end_ns = at_ns.saturating_add(wait_ns);
+        self.throttled_ns = self.throttled_ns.saturating_add(nanos(wait));
+        let Time(at_ns) = at;
+        let Time(end_ns) = at + wait;
         match self.waits.last_mut() {
             _ if api == ApiKey::Fetch => {}
             Some(last) if at_ns <= last.end => last.end = last.end.max(end_ns),

@@ -8,9 +8,10 @@ use std::sync::Arc;
 use check::StoryLine;
 use history::counted;
 use history::hosts::node_name as name;
+use protocol::run_time::Time;
 use protocol::{NodeId, Offset, TopicPartition};
 use runtime::observation::{ProcessEnd, QuorumRole, ReplicaRole};
-use runtime::{Fact, Observation};
+use runtime::{Fact, Observation, WireMessage};
 
 /// An observation with its time and host.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -26,6 +27,13 @@ pub struct Stamped {
     /// The world event that caused this one; 0 if the cause is not known.
     pub cause: u64,
     pub what: Observation,
+}
+
+impl Stamped {
+    /// When it happened.
+    pub const fn at(&self) -> Time {
+        Time(self.at_ns)
+    }
 }
 
 impl check::Event for Stamped {
@@ -57,6 +65,29 @@ pub struct StampedFact {
 impl StampedFact {
     pub const fn new(after: u64, at_ns: u64, host: Arc<str>, node: NodeId, what: Fact) -> Self {
         Self { after, at_ns, host, node, what, is_forced: false }
+    }
+
+    /// When it happened.
+    pub const fn at(&self) -> Time {
+        Time(self.at_ns)
+    }
+}
+
+/// The times of a message on the wire.
+pub(crate) trait MessageTimes {
+    fn written_at(&self) -> Time;
+
+    /// `None` until its receiver has read it.
+    fn read_at(&self) -> Option<Time>;
+}
+
+impl MessageTimes for WireMessage {
+    fn written_at(&self) -> Time {
+        Time(self.written_ns)
+    }
+
+    fn read_at(&self) -> Option<Time> {
+        self.read_ns.get().copied().map(Time)
     }
 }
 

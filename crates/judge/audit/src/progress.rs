@@ -2,9 +2,11 @@
 //! start because a fault has damaged their disks need not be in an ISR.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use check::{Excused, Judgement, Tally};
 use history::Seconds;
+use protocol::run_time::Time;
 use protocol::{NodeId, TopicPartition};
 use runtime::Observation;
 
@@ -13,7 +15,7 @@ use crate::event::{Stamped, nodes};
 use crate::run_end::RunEnd;
 
 struct CommittedState {
-    at_ns: u64,
+    at: Time,
     leader: NodeId,
     isr: Vec<NodeId>,
     replicas: Vec<NodeId>,
@@ -28,8 +30,8 @@ impl CommittedState {
 
 /// Since when a partition has been well without a break. A change of leaders is no break: the balancer may choose
 /// another leader at any time (`leader.imbalance.check.interval.seconds`).
-fn well_since(states: &[CommittedState], unbootable: &[NodeId]) -> Option<u64> {
-    states.iter().rev().take_while(|state| state.is_well(unbootable)).last().map(|state| state.at_ns)
+fn well_since(states: &[CommittedState], unbootable: &[NodeId]) -> Option<Time> {
+    states.iter().rev().take_while(|state| state.is_well(unbootable)).last().map(|state| state.at)
 }
 
 #[derive(Default)]
@@ -52,12 +54,8 @@ impl Checker for Progress {
             let known = self.epochs.get(partition).copied().unwrap_or(-1);
             if partition_epoch.0 > known {
                 self.epochs.insert(partition.clone(), partition_epoch.0);
-                let state = CommittedState {
-                    at_ns: event.at_ns,
-                    leader: *leader,
-                    isr: isr.clone(),
-                    replicas: replicas.clone(),
-                };
+                let state =
+                    CommittedState { at: event.at(), leader: *leader, isr: isr.clone(), replicas: replicas.clone() };
                 self.states.entry(partition.clone()).or_default().push(state);
             }
         }
@@ -87,12 +85,12 @@ impl Progress {
         let states = self.states.get(partition).map_or(&[][..], Vec::as_slice);
         let Some(state) = states.last() else { return Some("was never created".to_owned()) };
         if state.leader.is_none() {
-            return Some(format!("has had no leader since {}", Seconds(state.at_ns)));
+            return Some(format!("has had no leader since {}", Seconds(state.at.0)));
         }
         match well_since(states, &run.spoilt) {
             None => Some(format!("has ISR {} of replicas {}", nodes(&state.isr), nodes(&state.replicas))),
-            Some(at_ns) if at_ns > run.healed_ns + run.progress_bound_ns => {
-                Some(format!("recovered only at {}", Seconds(at_ns)))
+            Some(at) if at > Time(run.healed_ns) + Duration::from_nanos(run.progress_bound_ns) => {
+                Some(format!("recovered only at {}", Seconds(at.0)))
             }
             Some(_) => None,
         }

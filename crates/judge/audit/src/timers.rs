@@ -1,26 +1,30 @@
 //! The monotonic clock of a host, which a fault may make run fast or slow.
 
+use std::time::Duration;
+
+use protocol::run_time::Time;
+
 const MILLION: u64 = 1_000_000;
 
 /// From a moment on, the clock shows `rate` ns for a million true ones.
 #[derive(Clone, Copy)]
 struct Speed {
-    true_ns: u64,
-    shown_ns: u64,
+    true_time: Time,
+    shown: Time,
     rate: u64,
 }
 
 #[derive(Default)]
 pub struct Timers(Vec<Speed>);
 
-fn scaled(ns: u64, times: u64, by: u64) -> u64 {
-    (u128::from(ns) * u128::from(times) / u128::from(by)) as u64
+fn scaled(length: Duration, times: u64, by: u64) -> Duration {
+    Duration::from_nanos((length.as_nanos() * u128::from(times) / u128::from(by)) as u64)
 }
 
 impl Timers {
-    pub fn set(&mut self, true_ns: u64, drift_ppm: i64) {
+    pub fn set(&mut self, true_time: Time, drift_ppm: i64) {
         let rate = MILLION.saturating_add_signed(drift_ppm).max(1);
-        self.0.push(Speed { true_ns, shown_ns: self.shown(true_ns), rate });
+        self.0.push(Speed { true_time, shown: self.shown(true_time), rate });
     }
 
     fn last(&self, has_begun: impl Fn(&Speed) -> bool) -> Option<&Speed> {
@@ -28,34 +32,34 @@ impl Timers {
     }
 
     /// What the clock shows at a true time.
-    pub fn shown(&self, true_ns: u64) -> u64 {
-        let speed = self.last(|it| it.true_ns <= true_ns);
-        speed.map_or(true_ns, |it| it.shown_ns + scaled(true_ns - it.true_ns, it.rate, MILLION))
+    pub fn shown(&self, true_time: Time) -> Time {
+        let speed = self.last(|it| it.true_time <= true_time);
+        speed.map_or(true_time, |it| it.shown + scaled(true_time - it.true_time, it.rate, MILLION))
     }
 
     /// What it has gained between two true times while it ran fast. No timer within them was early by more.
-    pub fn gained(&self, from_ns: u64, to_ns: u64) -> u64 {
-        self.error(from_ns, to_ns, |rate| rate.saturating_sub(MILLION))
+    pub fn gained(&self, from: Time, to: Time) -> Duration {
+        self.error(from, to, |rate| rate.saturating_sub(MILLION))
     }
 
     /// What it has lost between two true times while it ran slow. No timer within them was late by more.
-    pub fn lost(&self, from_ns: u64, to_ns: u64) -> u64 {
-        self.error(from_ns, to_ns, |rate| MILLION.saturating_sub(rate))
+    pub fn lost(&self, from: Time, to: Time) -> Duration {
+        self.error(from, to, |rate| MILLION.saturating_sub(rate))
     }
 
-    fn error(&self, from_ns: u64, mut to_ns: u64, ppm_at_rate: fn(u64) -> u64) -> u64 {
-        let mut error_ns = 0;
+    fn error(&self, from: Time, mut to: Time, ppm_at_rate: fn(u64) -> u64) -> Duration {
+        let mut error = Duration::ZERO;
         for speed in self.0.iter().rev() {
-            let lasted_ns = to_ns.saturating_sub(speed.true_ns.max(from_ns));
-            error_ns += scaled(lasted_ns, ppm_at_rate(speed.rate), MILLION);
-            to_ns = to_ns.min(speed.true_ns);
+            let lasted = to - speed.true_time.max(from);
+            error += scaled(lasted, ppm_at_rate(speed.rate), MILLION);
+            to = to.min(speed.true_time);
         }
-        error_ns
+        error
     }
 
     /// When it shows a time, if it keeps its present speed.
-    pub fn true_time(&self, shown_ns: u64) -> u64 {
-        let speed = self.last(|it| it.shown_ns <= shown_ns);
-        speed.map_or(shown_ns, |it| it.true_ns.saturating_add(scaled(shown_ns - it.shown_ns, MILLION, it.rate)))
+    pub fn true_time(&self, shown: Time) -> Time {
+        let speed = self.last(|it| it.shown <= shown);
+        speed.map_or(shown, |it| it.true_time + scaled(shown - it.shown, MILLION, it.rate))
     }
 }

@@ -23,6 +23,7 @@ use check::compaction::{Judge, NO_KEY, NO_TOMBSTONE, View};
 use check::{Excused, Judgement, Tally, Violation};
 use history::topics::named;
 use history::{Run, Send, Setup};
+use protocol::run_time::Time;
 use protocol::{NodeId, Offset, TopicPartition};
 use runtime::{Observation, lock};
 
@@ -60,7 +61,7 @@ type Got = BTreeMap<TopicPartition, Vec<Append>>;
 struct Append {
     from: Offset,
     to: Offset,
-    at_ns: u64,
+    at: Time,
 }
 
 #[derive(Default)]
@@ -117,11 +118,7 @@ impl Memory {
             Observation::Appended { last, .. } => {
                 let end = last.plus(1);
                 let before = self.ends.insert((node, partition.clone()), end).unwrap_or(Offset::ZERO);
-                known::of(&mut self.got, partition).push(Append {
-                    from: before.min(*last),
-                    to: end,
-                    at_ns: event.at_ns,
-                });
+                known::of(&mut self.got, partition).push(Append { from: before.min(*last), to: end, at: event.at() });
             }
             Observation::LogOpened { end, .. } | Observation::Truncated { to: end, .. } => {
                 self.ends.insert((node, partition.clone()), *end);
@@ -198,9 +195,9 @@ impl Memory {
 /// Whether a replica may have got no tombstone at this offset, because its time was over.
 fn may_have_missed(got: &Got, run: &Run<'_>, tombstone: &Send, offset: Offset) -> bool {
     let kept_ms = run.setup.compacted(&tombstone.partition).unwrap_or(0);
-    let is_over = |at_ns: u64| is_due(run, None, tombstone.sent_ns..=at_ns, at_ns, kept_ms).is_some();
+    let is_over = |at: Time| is_due(run, None, tombstone.sent_ns..=at.0, at.0, kept_ms).is_some();
     let mut got = got.get(&tombstone.partition).into_iter().flatten();
-    got.any(|it| (it.from..it.to).contains(&offset) && is_over(it.at_ns))
+    got.any(|it| (it.from..it.to).contains(&offset) && is_over(it.at))
 }
 
 /// The sound logs of compacted topics.

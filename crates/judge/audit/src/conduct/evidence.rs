@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use history::hosts::{host_of, partition_of_file};
 use protocol::messages::{JoinGroupRequest, JoinGroupResponse};
+use protocol::run_time::Time;
 use protocol::topics::{METADATA_TOPIC, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ApiKey, ErrorCode, NodeId, Offset, TopicPartition};
 use runtime::observation::{ProducerBatch, QuorumRole, ReplicaRole};
@@ -13,7 +15,7 @@ use runtime::{CoordinatorStep, Fact, Observation, WireMessage};
 
 use super::leaders::{Leaders, Term};
 use super::wall_clocks::{Setting, WallClocks};
-use crate::event::{Stamped, StampedFact};
+use crate::event::{MessageTimes, Stamped, StampedFact};
 use crate::groups::witness::Shared;
 use crate::timers::Timers;
 
@@ -21,13 +23,13 @@ use crate::timers::Timers;
 #[derive(Default)]
 struct Requests {
     /// When the newest request that has arrived was written.
-    newest_ns: u64,
-    late_ns: Option<u64>,
-    slow_ns: Option<u64>,
+    newest_at: Time,
+    late_at: Option<Time>,
+    slow_at: Option<Time>,
     /// A process responded whose twin has taken its place.
-    displaced_ns: Option<u64>,
+    displaced_at: Option<Time>,
     /// Each refusal of a member by a full group, with its time.
-    turned_away: Vec<(Excuse, u64)>,
+    turned_away: Vec<(Excuse, Time)>,
 }
 
 pub struct Evidence {
@@ -36,23 +38,24 @@ pub struct Evidence {
     leaders: BTreeMap<TopicPartition, Leaders>,
     requests: BTreeMap<Arc<str>, Requests>,
     /// When an operation last failed on the disk of each node.
-    disk_errors: BTreeMap<NodeId, u64>,
+    disk_errors: BTreeMap<NodeId, Time>,
     clocks: WallClocks,
     /// The monotonic clocks of the hosts that have drifted.
     timers: BTreeMap<Arc<str>, Timers>,
     /// The checksums of the forwarded requests that have arrived, and when one last arrived again.
     forwarded: BTreeSet<u32>,
-    repeated_ns: Option<u64>,
+    repeated_at: Option<Time>,
 }
 
 impl Evidence {
     pub fn new(witness: &Shared) -> Self {
         let (leaders, requests, disk_errors, clocks, timers, forwarded) = Default::default();
-        Self { witness: witness.clone(), leaders, requests, disk_errors, clocks, timers, forwarded, repeated_ns: None }
+        Self { witness: witness.clone(), leaders, requests, disk_errors, clocks, timers, forwarded, repeated_at: None }
     }
 
     pub fn observe(&mut self, event: &Stamped) {
-        let Stamped { node, at_ns, .. } = *event;
+        let node = event.node;
+        let at = event.at();
         match &event.what {
             Observation::ReplicaRole {
                 partition,
@@ -62,35 +65,35 @@ impl Evidence {
                 high_watermark,
                 ..
             } => {
-                self.of(partition).leads(node, *leader_epoch, *log_end_offset, at_ns);
-                self.of(partition).commits(node, *high_watermark, at_ns);
+                self.of(partition).leads(node, *leader_epoch, *log_end_offset, at);
+                self.of(partition).commits(node, *high_watermark, at);
             }
-            Observation::ReplicaRole { partition, .. } => self.of(partition).ends(node, at_ns),
-            Observation::LogRemoved { partition } => self.of(partition).removes(node, at_ns),
+            Observation::ReplicaRole { partition, .. } => self.of(partition).ends(node, at),
+            Observation::LogRemoved { partition } => self.of(partition).removes(node, at),
             Observation::HighWatermark { partition, role: ReplicaRole::Leader, to, .. } => {
-                self.of(partition).commits(node, *to, at_ns);
+                self.of(partition).commits(node, *to, at);
             }
             Observation::Appended { partition, base, leader_epoch, producer, .. } => {
                 let leaders = self.of(partition);
                 leaders.stores(node, *base, *leader_epoch);
                 if let Some(batch) = producer {
-                    leaders.appends(*batch, *base, at_ns);
+                    leaders.appends(*batch, *base, at);
                 }
             }
-            Observation::Served { partition, from, to, .. } => self.of(partition).serves(node, from.0..to.0, at_ns),
+            Observation::Served { partition, from, to, .. } => self.of(partition).serves(node, from.0..to.0, at),
             Observation::PartitionCommitted { partition, leader, partition_epoch, isr, elr, .. } => {
-                self.of(partition).registers(partition_epoch.0, *leader, [&isr[..], elr].concat(), at_ns);
+                self.of(partition).registers(partition_epoch.0, *leader, [&isr[..], elr].concat(), at);
             }
             Observation::QuorumState { role, epoch, .. } => {
                 let leaders = self.of(&TopicPartition::new(METADATA_TOPIC, 0));
                 match role {
-                    QuorumRole::Leader => leaders.leads(node, *epoch, Offset::ZERO, at_ns),
-                    _ => leaders.ends(node, at_ns),
+                    QuorumRole::Leader => leaders.leads(node, *epoch, Offset::ZERO, at),
+                    _ => leaders.ends(node, at),
                 }
             }
             Observation::ProcessEnded { .. } => {
                 for it in self.leaders.values_mut() {
-                    it.ends(node, at_ns);
+                    it.ends(node, at);
                 }
             }
             Observation::DiskReplaced => {
@@ -98,7 +101,7 @@ impl Evidence {
                     it.damaged.remove(&node);
                 }
             }
-            Observation::DiskFault { error: true, .. } => _ = self.disk_errors.insert(node, at_ns),
+            Observation::DiskFault { error: true, .. } => _ = self.disk_errors.insert(node, at),
             Observation::DiskFault { path, .. } => {
                 if let Some(partition) = &partition_of_file(path) {
                     self.of(partition).damaged.insert(node);
@@ -110,48 +113,48 @@ impl Evidence {
 
     pub fn observe_fact(&mut self, fact: &StampedFact) {
         match &fact.what {
-            Fact::MessageRead(message) if !message.frame.is_answer => self.arrived(message, fact.at_ns),
+            Fact::MessageRead(message) if !message.frame.is_answer => self.arrived(message, fact.at()),
             &Fact::ClockSet { after_ns: ahead_ns, drift_ppm, .. } => {
-                self.clocks.set(&fact.host, Setting { at_ns: fact.at_ns, ahead_ns, drift_ppm })
+                self.clocks.set(&fact.host, Setting { at: fact.at(), ahead_ns, drift_ppm })
             }
             Fact::TimersSet { drift_ppm } => {
-                self.timers.entry(fact.host.clone()).or_default().set(fact.at_ns, *drift_ppm)
+                self.timers.entry(fact.host.clone()).or_default().set(fact.at(), *drift_ppm)
             }
             Fact::Coordinator { step: CoordinatorStep::Refused(_), .. } => {
-                _ = self.disk_errors.insert(fact.node, fact.at_ns)
+                _ = self.disk_errors.insert(fact.node, fact.at())
             }
             Fact::MessageWritten(message) if message.frame.is_answer && fact.node.is_none() => {
-                self.requests.entry(message.route.to.clone()).or_default().displaced_ns = Some(fact.at_ns);
+                self.requests.entry(message.route.to.clone()).or_default().displaced_at = Some(fact.at());
             }
             // An error that a fault forces removes nobody.
             Fact::MessageWritten(message) if message.frame.api == ApiKey::JoinGroup && !fact.is_forced => {
-                self.join_answered(message, fact.at_ns);
+                self.join_answered(message, fact.at());
             }
             _ => {}
         }
     }
 
-    fn join_answered(&mut self, response: &WireMessage, at_ns: u64) -> Option<()> {
+    fn join_answered(&mut self, response: &WireMessage, at: Time) -> Option<()> {
         let join: &JoinGroupRequest = response.request.as_ref()?.decode()?;
         if response.decode::<JoinGroupResponse>()?.error_code == ErrorCode::GroupMaxSizeReached.code() {
             let requests = self.requests.entry(response.route.to.clone()).or_default();
-            requests.turned_away.push((Excuse::turned_away(&join.member_id), at_ns));
+            requests.turned_away.push((Excuse::turned_away(&join.member_id), at));
         }
         Some(())
     }
 
-    fn arrived(&mut self, request: &WireMessage, at_ns: u64) {
+    fn arrived(&mut self, request: &WireMessage, at: Time) {
         let requests = self.requests.entry(request.route.from.clone()).or_default();
-        let due_ns = request.written_ns + Exchange::PROMPT_NS;
-        if due_ns < at_ns {
-            requests.slow_ns = Some(at_ns);
+        let due_at = request.written_at() + Duration::from_nanos(Exchange::PROMPT_NS);
+        if due_at < at {
+            requests.slow_at = Some(at);
         }
-        if due_ns <= requests.newest_ns {
-            requests.late_ns = Some(at_ns);
+        if due_at <= requests.newest_at {
+            requests.late_at = Some(at);
         }
-        requests.newest_ns = requests.newest_ns.max(request.written_ns);
+        requests.newest_at = requests.newest_at.max(request.written_at());
         if request.frame.api == ApiKey::Envelope && !self.forwarded.insert(crc32c::crc32c(&request.body.to_vec())) {
-            self.repeated_ns = Some(at_ns);
+            self.repeated_at = Some(at);
         }
     }
 
@@ -175,30 +178,31 @@ impl Evidence {
     /// Whether an event of this kind concerns the surprise of a client.
     pub fn has(&self, excuse: Excuse, client: &str, surprise: &Surprise) -> bool {
         let Surprise { breach, subject, exchanges, .. } = surprise;
-        let since_ns = breach.since_ns;
-        let is_since = |at_ns: Option<u64>| at_ns.is_some_and(|at_ns| at_ns >= since_ns);
+        let since = Time(breach.since_ns);
+        let is_since = |at: Option<Time>| at.is_some_and(|at| at >= since);
         let partitions = self.partitions(subject);
         let leaders = || partitions.iter().filter_map(|partition| self.leaders.get(partition));
-        let terms = || leaders().flat_map(|leaders| leaders.terms_since(since_ns));
-        let timers = |from_ns: u64, to_ns: u64| {
-            terms().filter_map(move |it| Some((self.timers.get(&*host_of(it.node))?, it.within(from_ns, to_ns))))
+        let terms = || leaders().flat_map(|leaders| leaders.terms_since(since));
+        let timers = |from: Time, to: Time| {
+            terms().filter_map(move |it| Some((self.timers.get(&*host_of(it.node))?, it.within(from, to))))
         };
         let requests = self.requests.get(client);
         let last = &exchanges[exchanges.len().saturating_sub(1)..];
-        let was_behind = |it: &Exchange| terms().any(|term| is_asked(term, it) && term.caught_up_ns >= it.sent_ns);
+        let was_behind =
+            |it: &Exchange| terms().any(|term| is_asked(term, it) && term.caught_up_at >= Time(it.sent_ns));
         let is_reused = |partition: Option<i32>, producer: (i64, i16)| {
             self.keeps_lost_epoch(subject, partition, producer, |it| it.epoch == producer.1 && it.base_sequence == 0)
         };
-        let has_failed_over = |from_ns: u64| {
-            let mut terms = leaders().flat_map(|leaders| leaders.terms_since(from_ns));
-            terms.any(|term| term.from_ns >= from_ns || self.disk_errors.get(&term.node) >= Some(&from_ns))
+        let has_failed_over = |from: Time| {
+            let mut terms = leaders().flat_map(|leaders| leaders.terms_since(from));
+            terms.any(|term| term.from >= from || self.disk_errors.get(&term.node) >= Some(&from))
         };
         match excuse {
             Excuse::Loss => leaders().any(|leaders| {
-                is_since(leaders.lost_ns) || leaders.terms_since(since_ns).any(|it| leaders.damaged.contains(&it.node))
+                is_since(leaders.lost_at) || leaders.terms_since(since).any(|it| leaders.damaged.contains(&it.node))
             }),
             Excuse::LostRecordServed { offset } => {
-                leaders().any(|it| is_since(it.lost_served_ns.get(&offset).copied()))
+                leaders().any(|it| is_since(it.lost_served_at.get(&offset).copied()))
             }
             Excuse::EpochBehind { partition, producer } => {
                 self.keeps_lost_epoch(subject, partition, producer, |it| it.epoch > producer.1)
@@ -219,37 +223,45 @@ impl Evidence {
                 self.own(subject, partition).is_some_and(|it| it.is_reopened(producer))
             }
             Excuse::Expiry => is_since(self.last_expiry(subject)),
-            Excuse::LateRequest => is_since(requests.and_then(|it| it.late_ns)),
-            Excuse::SlowRequest => is_since(requests.and_then(|it| it.slow_ns)),
+            Excuse::LateRequest => is_since(requests.and_then(|it| it.late_at)),
+            Excuse::SlowRequest => is_since(requests.and_then(|it| it.slow_at)),
             Excuse::TurnedAway { .. } => {
-                requests.is_some_and(|it| it.turned_away.iter().any(|(of, at_ns)| *of == excuse && *at_ns >= since_ns))
+                requests.is_some_and(|it| it.turned_away.iter().any(|(of, at)| *of == excuse && *at >= since))
             }
-            Excuse::RepeatedForward => is_since(self.repeated_ns),
+            Excuse::RepeatedForward => is_since(self.repeated_at),
             Excuse::FormerLeader => self.was_replaced(client, &partitions, last),
             Excuse::FormerLeaderEarlier => {
-                let earlier = &exchanges[exchanges.partition_point(|exchange| exchange.heard_ns < since_ns)..];
+                let earlier = &exchanges[exchanges.partition_point(|exchange| Time(exchange.heard_ns) < since)..];
                 self.was_replaced(client, &partitions, earlier)
             }
             Excuse::NewLeader => last.iter().any(was_behind),
             Excuse::NewLeaderEarlier { sent_ns } => exchanges.iter().filter(|it| it.sent_ns == sent_ns).any(was_behind),
-            Excuse::Failover => has_failed_over(since_ns),
-            Excuse::LeaveUndone { from_ns } => has_failed_over(from_ns),
+            Excuse::Failover => has_failed_over(since),
+            Excuse::LeaveUndone { from_ns } => has_failed_over(Time(from_ns)),
             Excuse::SessionRenewed { from_ns, hold_ns, until_ns } => {
-                let mut starts: Vec<u64> =
-                    leaders().flat_map(|leaders| leaders.terms_since(from_ns)).map(|term| term.from_ns).collect();
+                let from = Time(from_ns);
+                let hold = Duration::from_nanos(hold_ns);
+                let mut starts: Vec<Time> =
+                    leaders().flat_map(|leaders| leaders.terms_since(from)).map(|term| term.from).collect();
                 starts.sort_unstable();
-                let renew = |last: u64, start: u64| if start <= last + hold_ns { last.max(start) } else { last };
-                let renewed_ns = starts.into_iter().fold(from_ns, renew);
-                from_ns < renewed_ns && until_ns <= renewed_ns + hold_ns
+                let renew = |last: Time, start: Time| if start <= last + hold { last.max(start) } else { last };
+                let renewed_at = starts.into_iter().fold(from, renew);
+                from < renewed_at && Time(until_ns) <= renewed_at + hold
             }
             Excuse::FastTimer { from_ns, due_ns, seen_ns } => {
-                timers(from_ns, seen_ns).any(|(it, (from_ns, to_ns))| due_ns <= seen_ns + it.gained(from_ns, to_ns))
+                let due_at = Time(due_ns);
+                let seen_at = Time(seen_ns);
+                timers(Time(from_ns), seen_at).any(|(it, (from, to))| due_at <= seen_at + it.gained(from, to))
             }
             Excuse::SlowTimer { from_ns, due_ns, seen_ns } => {
-                timers(from_ns, seen_ns).any(|(it, (from_ns, to_ns))| seen_ns <= due_ns + it.lost(from_ns, to_ns))
+                let due_at = Time(due_ns);
+                let seen_at = Time(seen_ns);
+                timers(Time(from_ns), seen_at).any(|(it, (from, to))| seen_at <= due_at + it.lost(from, to))
             }
             Excuse::ClockMoved { from_ns, seen_ns, by_ns } => leaders().any(|leaders| {
-                let nodes = leaders.terms_since(from_ns).map(|term| (term.node, term.within(from_ns, seen_ns)));
+                let from = Time(from_ns);
+                let seen_at = Time(seen_ns);
+                let nodes = leaders.terms_since(from).map(|term| (term.node, term.within(from, seen_at)));
                 self.clocks.have_moved(nodes, by_ns)
             }),
             _ => false,
@@ -272,13 +284,13 @@ impl Evidence {
         let of_group = || self.leaders.get(self.partitions(subject).iter().find(|it| it.topic == OFFSETS_TOPIC)?);
         let Some(leaders) = number.map_or_else(of_group, |number| self.own(subject, number)) else { return false };
         let witness = self.witness.lock();
-        let Some(given_ns) = witness.epoch_given_ns(refused) else { return false };
-        leaders.epochs_of(refused.0).filter(|(kept, _)| conflicts(kept)).any(|(kept, kept_ns)| {
-            witness.epoch_losses((kept.id, kept.epoch)).any(|lost| (kept_ns..=given_ns).contains(&lost.elected_ns))
+        let Some(given_at) = witness.epoch_given_at(refused) else { return false };
+        leaders.epochs_of(refused.0).filter(|(kept, _)| conflicts(kept)).any(|(kept, kept_at)| {
+            witness.epoch_losses((kept.id, kept.epoch)).any(|lost| (kept_at..=given_at).contains(&lost.elected_at))
         })
     }
 
-    fn last_expiry(&self, subject: &Subject) -> Option<u64> {
+    fn last_expiry(&self, subject: &Subject) -> Option<Time> {
         let witness = self.witness.lock();
         let forgotten =
             |partition: &TopicPartition| witness.forgotten.get(&(partition.clone(), subject.producer_id?))?.last();
@@ -292,20 +304,23 @@ impl Evidence {
 
     /// Whether one of these responses came from a leader of the partitions that had been replaced.
     fn was_replaced(&self, client: &str, partitions: &[TopicPartition], exchanges: &[Exchange]) -> bool {
-        let displaced_ns = self.requests.get(client).and_then(|requests| requests.displaced_ns);
+        let displaced_at = self.requests.get(client).and_then(|requests| requests.displaced_at);
         exchanges.iter().filter(|exchange| exchange.is_answered).any(|exchange| {
             let is_former = |partition: &TopicPartition| {
                 // Any broker may have forwarded a request to a controller.
                 let is_forwarded = partition.topic == METADATA_TOPIC;
-                let mut terms = self.leaders.get(partition).into_iter().flat_map(|it| it.terms_since(exchange.sent_ns));
-                terms.any(|term| (is_forwarded || is_asked(term, exchange)) && term.replaced_ns <= exchange.heard_ns)
+                let mut terms =
+                    self.leaders.get(partition).into_iter().flat_map(|it| it.terms_since(Time(exchange.sent_ns)));
+                terms.any(|term| {
+                    (is_forwarded || is_asked(term, exchange)) && term.replaced_at <= Time(exchange.heard_ns)
+                })
             };
-            displaced_ns.is_some_and(|at_ns| at_ns >= exchange.sent_ns) || partitions.iter().any(is_former)
+            displaced_at.is_some_and(|at| at >= Time(exchange.sent_ns)) || partitions.iter().any(is_former)
         })
     }
 }
 
 /// Whether a request may have reached the leader of a term.
 fn is_asked(term: &Term, exchange: &Exchange) -> bool {
-    term.node == exchange.node && term.from_ns <= exchange.heard_ns && exchange.sent_ns <= term.until_ns
+    term.node == exchange.node && term.from <= Time(exchange.heard_ns) && Time(exchange.sent_ns) <= term.until
 }

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset};
 use runtime::observation::ProducerBatch;
 
 /// The time of what has not happened.
-pub const NEVER: u64 = u64::MAX;
 
 /// A time in which a replica believes that it leads.
 #[derive(Clone, Copy, Debug)]
@@ -16,18 +16,18 @@ pub struct Term {
     epoch: LeaderEpoch,
     /// The end of its log at the election.
     first_end: Offset,
-    pub from_ns: u64,
+    pub from: Time,
     /// When its high watermark reached `first_end`.
-    pub caught_up_ns: u64,
+    pub caught_up_at: Time,
     /// When another replica began to lead a later epoch.
-    pub replaced_ns: u64,
-    pub until_ns: u64,
+    pub replaced_at: Time,
+    pub until: Time,
 }
 
 impl Term {
     /// Its part of a time. That ends before it begins if there is none.
-    pub fn within(&self, from_ns: u64, to_ns: u64) -> (u64, u64) {
-        (self.from_ns.max(from_ns), self.until_ns.min(to_ns))
+    pub fn within(&self, from: Time, to: Time) -> (Time, Time) {
+        (self.from.max(from), self.until.min(to))
     }
 }
 
@@ -40,9 +40,9 @@ pub struct Leaders {
     /// The partition epoch of the last committed state, and the replicas that it allows to elect without a loss.
     electable: Option<(i32, Vec<NodeId>)>,
     /// When a replica that lacks committed records last became the leader.
-    pub lost_ns: Option<u64>,
+    pub lost_at: Option<Time>,
     /// By offset: when a replica last served a record that the newest leader lacks.
-    pub lost_served_ns: BTreeMap<i64, u64>,
+    pub lost_served_at: BTreeMap<i64, Time>,
     /// The term of the newest leader, as it began.
     newest: Option<Term>,
     /// Where the leader epochs begin in the log of each replica.
@@ -50,55 +50,55 @@ pub struct Leaders {
     /// The replicas whose bytes a fault has changed.
     pub damaged: BTreeSet<NodeId>,
     /// The markers, and the batches that begin an epoch of a producer: where and when each was first appended.
-    epochs: BTreeMap<ProducerBatch, (Offset, u64)>,
+    epochs: BTreeMap<ProducerBatch, (Offset, Time)>,
     /// The offset and producer of each marker that no election has taken.
     markers: BTreeSet<(Offset, i64)>,
     /// By producer: when an election last took a committed marker.
-    lost_markers: BTreeMap<i64, u64>,
+    lost_markers: BTreeMap<i64, Time>,
 }
 
 impl Leaders {
     /// The terms that had not ended before this time.
-    pub fn terms_since(&self, since_ns: u64) -> impl Iterator<Item = &Term> {
-        self.present.iter().chain(self.past.iter().rev().take_while(move |term| term.until_ns >= since_ns))
+    pub fn terms_since(&self, since: Time) -> impl Iterator<Item = &Term> {
+        self.present.iter().chain(self.past.iter().rev().take_while(move |term| term.until >= since))
     }
 
-    pub fn leads(&mut self, node: NodeId, epoch: LeaderEpoch, end: Offset, at_ns: u64) {
+    pub fn leads(&mut self, node: NodeId, epoch: LeaderEpoch, end: Offset, at: Time) {
         for term in self.present.iter_mut().filter(|term| term.node != node && term.epoch < epoch) {
-            term.replaced_ns = term.replaced_ns.min(at_ns);
+            term.replaced_at = term.replaced_at.min(at);
         }
-        let is_late = self.terms_since(0).take(self.present.len() + 1).any(|term| term.epoch > epoch);
+        let is_late = self.terms_since(Time::ZERO).take(self.present.len() + 1).any(|term| term.epoch > epoch);
         // A leader that is elected again goes on with what it has in memory.
-        if let Some(term) = self.present.iter_mut().find(|term| term.node == node && term.replaced_ns == NEVER) {
+        if let Some(term) = self.present.iter_mut().find(|term| term.node == node && term.replaced_at == Time::NEVER) {
             term.epoch = epoch;
             return;
         }
-        self.ends(node, at_ns);
+        self.ends(node, at);
         self.epochs.retain(|_, (base, _)| is_late || *base < end);
         if !is_late {
             let taken = self.markers.split_off(&(end, i64::MIN));
-            self.lost_markers.extend(taken.range(..(Offset(self.committed), i64::MIN)).map(|(_, id)| (*id, at_ns)));
+            self.lost_markers.extend(taken.range(..(Offset(self.committed), i64::MIN)).map(|(_, id)| (*id, at)));
         }
         if end.0 < self.committed {
-            self.lost_ns = Some(at_ns);
+            self.lost_at = Some(at);
             self.committed = end.0;
         }
-        let replaced_ns = if is_late { at_ns } else { NEVER };
-        let caught_up_ns = NEVER;
-        let term = Term { node, epoch, first_end: end, from_ns: at_ns, caught_up_ns, replaced_ns, until_ns: NEVER };
+        let replaced_at = if is_late { at } else { Time::NEVER };
+        let caught_up_at = Time::NEVER;
+        let term = Term { node, epoch, first_end: end, from: at, caught_up_at, replaced_at, until: Time::NEVER };
         self.present.push(term);
         if !is_late {
             self.newest = Some(term);
         }
     }
 
-    pub fn ends(&mut self, node: NodeId, at_ns: u64) {
+    pub fn ends(&mut self, node: NodeId, at: Time) {
         let ended = self.present.extract_if(.., |term| term.node == node);
-        self.past.extend(ended.map(|term| Term { until_ns: at_ns, ..term }));
+        self.past.extend(ended.map(|term| Term { until: at, ..term }));
     }
 
-    pub fn removes(&mut self, node: NodeId, at_ns: u64) {
-        self.ends(node, at_ns);
+    pub fn removes(&mut self, node: NodeId, at: Time) {
+        self.ends(node, at);
         self.starts.remove(&node);
         self.newest = self.newest.filter(|term| term.node != node);
     }
@@ -117,8 +117,8 @@ impl Leaders {
     }
 
     /// Takes the offsets that a replica has served to a consumer.
-    pub fn serves(&mut self, node: NodeId, offsets: Range<i64>, at_ns: u64) {
-        if self.lost_ns.is_none() {
+    pub fn serves(&mut self, node: NodeId, offsets: Range<i64>, at: Time) {
+        if self.lost_at.is_none() {
             return;
         }
         let Some(leader) = self.newest else { return };
@@ -128,26 +128,26 @@ impl Leaders {
             if offset < leader.first_end && self.epoch_at(leader.node, offset).is_none_or(|own| own == epoch) {
                 return;
             }
-            self.lost_served_ns.insert(offset.0, at_ns);
+            self.lost_served_at.insert(offset.0, at);
         }
     }
 
-    pub fn appends(&mut self, batch: ProducerBatch, base: Offset, at_ns: u64) {
+    pub fn appends(&mut self, batch: ProducerBatch, base: Offset, at: Time) {
         if batch.base_sequence < 0 {
             self.markers.insert((base, batch.id));
         }
         if batch.base_sequence <= 0 {
-            self.epochs.entry(batch).or_insert((base, at_ns));
+            self.epochs.entry(batch).or_insert((base, at));
         }
     }
 
     /// The markers and first batches of a producer that no election has taken, and when each was appended.
-    pub fn epochs_of(&self, id: i64) -> impl Iterator<Item = (ProducerBatch, u64)> {
-        self.epochs.iter().filter(move |(batch, _)| batch.id == id).map(|(batch, (_, at_ns))| (*batch, *at_ns))
+    pub fn epochs_of(&self, id: i64) -> impl Iterator<Item = (ProducerBatch, Time)> {
+        self.epochs.iter().filter(move |(batch, _)| batch.id == id).map(|(batch, (_, at))| (*batch, *at))
     }
 
     /// Where and when the first batch of this epoch was appended.
-    pub fn first_batch(&self, (id, epoch): (i64, i16)) -> Option<(Offset, u64)> {
+    pub fn first_batch(&self, (id, epoch): (i64, i16)) -> Option<(Offset, Time)> {
         self.epochs.get(&ProducerBatch { id, epoch, base_sequence: 0 }).copied()
     }
 
@@ -159,24 +159,24 @@ impl Leaders {
 
     /// Whether it is open because an election has kept its first batch and taken a committed marker.
     pub fn is_reopened(&self, producer: (i64, i16)) -> bool {
-        let Some((_, first_ns)) = self.first_batch(producer) else { return false };
-        self.is_open(producer) && self.lost_markers.get(&producer.0).is_some_and(|lost_ns| *lost_ns > first_ns)
+        let Some((_, first_at)) = self.first_batch(producer) else { return false };
+        self.is_open(producer) && self.lost_markers.get(&producer.0).is_some_and(|lost_at| *lost_at > first_at)
     }
 
     /// Takes the high watermark of a leader.
-    pub fn commits(&mut self, node: NodeId, high_watermark: Offset, at_ns: u64) {
+    pub fn commits(&mut self, node: NodeId, high_watermark: Offset, at: Time) {
         self.committed = self.committed.max(high_watermark.0);
         for term in self.present.iter_mut().filter(|term| term.node == node && term.first_end <= high_watermark) {
-            term.caught_up_ns = term.caught_up_ns.min(at_ns);
+            term.caught_up_at = term.caught_up_at.min(at);
         }
     }
 
     /// Takes a state that the controller has committed. An unclean leader may have a longer log with other records.
-    pub fn registers(&mut self, partition_epoch: i32, leader: NodeId, electable: Vec<NodeId>, at_ns: u64) {
+    pub fn registers(&mut self, partition_epoch: i32, leader: NodeId, electable: Vec<NodeId>, at: Time) {
         match &self.electable {
             Some((known, _)) if *known >= partition_epoch => return,
             Some((_, before)) if !leader.is_none() && !before.contains(&leader) => {
-                self.lost_ns = Some(at_ns);
+                self.lost_at = Some(at);
                 self.committed = i64::MAX;
             }
             _ => {}

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use history::hosts::node_id;
 use protocol::NodeId;
+use protocol::run_time::{Time, nanos};
 
-/// From `at_ns` on a clock is `ahead_ns` ahead, and gains `drift_ppm`.
+/// From `at` on a clock is `ahead_ns` ahead, and gains `drift_ppm`.
 #[derive(Clone, Copy, Default)]
 pub struct Setting {
-    pub at_ns: u64,
+    pub at: Time,
     pub ahead_ns: i64,
     pub drift_ppm: i64,
 }
@@ -23,9 +24,9 @@ impl WallClocks {
 
     /// Whether a reading of one of these clocks was `by_ns` further ahead than an earlier reading of one of them, or
     /// further behind if that is negative. Each node comes with the time in which its clock may have been read.
-    pub fn have_moved(&self, nodes: impl Iterator<Item = (NodeId, (u64, u64))>, by_ns: i64) -> bool {
+    pub fn have_moved(&self, nodes: impl Iterator<Item = (NodeId, (Time, Time))>, by_ns: i64) -> bool {
         let mut errors: Vec<_> = nodes.flat_map(|(node, during)| self.errors(node, during)).collect();
-        errors.sort_by_key(|(at_ns, _)| *at_ns);
+        errors.sort_by_key(|(at, _)| *at);
         let mut least = i128::MAX;
         errors.into_iter().map(|(_, error)| error * i128::from(by_ns.signum())).any(|error| {
             least = least.min(error);
@@ -34,16 +35,16 @@ impl WallClocks {
     }
 
     /// The time and the clock's error at both ends of each setting, in order.
-    fn errors(&self, node: NodeId, (from_ns, to_ns): (u64, u64)) -> Vec<(u64, i128)> {
+    fn errors(&self, node: NodeId, (from, to): (Time, Time)) -> Vec<(Time, i128)> {
         let settings = || self.0.get(&node).into_iter().flatten().copied();
-        let ends = settings().map(|next| next.at_ns).chain([u64::MAX]);
+        let ends = settings().map(|next| next.at).chain([Time::NEVER]);
         let mut errors = Vec::new();
-        for (it, end_ns) in std::iter::once(Setting::default()).chain(settings()).zip(ends) {
-            let gained = |at_ns: u64| i128::from(at_ns - it.at_ns) * i128::from(it.drift_ppm) / 1_000_000;
-            let first = it.at_ns.max(from_ns);
-            let last = end_ns.min(to_ns);
+        for (it, ends_at) in std::iter::once(Setting::default()).chain(settings()).zip(ends) {
+            let gained = |at: Time| i128::from(nanos(at - it.at)) * i128::from(it.drift_ppm) / 1_000_000;
+            let first = it.at.max(from);
+            let last = ends_at.min(to);
             if first <= last {
-                errors.extend([first, last].map(|at_ns| (at_ns, i128::from(it.ahead_ns) + gained(at_ns))));
+                errors.extend([first, last].map(|at| (at, i128::from(it.ahead_ns) + gained(at))));
             }
         }
         errors

@@ -10,6 +10,7 @@ use check::{Tally, Violation};
 use history::Seconds;
 use protocol::batch::Batch;
 use protocol::messages::{OffsetCommitValue, TransactionLogValue};
+use protocol::run_time::Time;
 use protocol::{Monotonic, Now, Offset, Str, TopicPartition, Uuid};
 
 use crate::event::StampedFact;
@@ -48,7 +49,7 @@ pub struct Coordinator {
     table: Table,
     pub serves: bool,
     /// The classic groups in a rebalance, and since when.
-    rebalancing: BTreeMap<Str, u64>,
+    rebalancing: BTreeMap<Str, Time>,
     revocations: Revocations,
     /// The offsets of topics that it knows to be deleted.
     deleted: BTreeSet<Key>,
@@ -98,9 +99,9 @@ impl Coordinator {
         self.overdue.clear();
     }
 
-    pub fn group_entered(&mut self, group: &Str, state: &str, at_ns: u64) {
+    pub fn group_entered(&mut self, group: &Str, state: &str, at: Time) {
         if matches!(state, "PreparingRebalance" | "CompletingRebalance") {
-            self.rebalancing.entry(group.clone()).or_insert(at_ns);
+            self.rebalancing.entry(group.clone()).or_insert(at);
         } else {
             self.rebalancing.remove(group);
         }
@@ -117,8 +118,8 @@ impl Coordinator {
     }
 
     /// A rebalance that began at this very time may have begun after the coordinator decided.
-    fn group(&self, name: &Str, at_ns: u64) -> Group {
-        Group::of(&self.table, name, self.rebalancing.get(name).is_some_and(|since_ns| *since_ns < at_ns))
+    fn group(&self, name: &Str, at: Time) -> Group {
+        Group::of(&self.table, name, self.rebalancing.get(name).is_some_and(|since| *since < at))
     }
 
     /// Takes a batch that the coordinator appends, and judges its tombstones.
@@ -166,7 +167,7 @@ impl Coordinator {
         for (key, early) in removed_groups {
             changes.extend(early.is_none().then(|| Change::GroupRemoved(key.name.clone())));
             // A group that changes its protocol has the other kind of record in the same batch.
-            if !self.group(&key.name, step.fact.at_ns).exists {
+            if !self.group(&key.name, step.fact.at()).exists {
                 self.judge_removal(&key, early, step, tally);
             }
         }
@@ -195,7 +196,7 @@ impl Coordinator {
         if record.value.is_some() || self.deleted.remove(key) {
             return None;
         }
-        let due = due(&self.table, &self.group(&key.name, step.fact.at_ns), key, self.lifetime_ms)?;
+        let due = due(&self.table, &self.group(&key.name, step.fact.at()), key, self.lifetime_ms)?;
         let now_ms = step.now.wall.0.max(self.woke_ms);
         Some(match due {
             Due::At(due_ms) => {
@@ -225,9 +226,9 @@ impl Coordinator {
         let before = std::mem::take(&mut self.overdue);
         let keys: Vec<&Key> = self.table.keys().collect();
         for keys in keys.chunk_by(|one, two| one.name == two.name) {
-            let mut group = self.group(&keys[0].name, u64::MAX);
+            let mut group = self.group(&keys[0].name, Time::NEVER);
             // A client that has got its id and has not joined with it yet keeps its group.
-            let is_joined = step.requests.is_joining(&keys[0].name, step.fact.at_ns);
+            let is_joined = step.requests.is_joining(&keys[0].name, step.fact.at());
             group.is_rebalancing |= is_joined && !keys.iter().any(|key| matches!(key.item, Item::Offset(_)));
             for &key in keys {
                 let Some(due) = due(&self.table, &group, key, self.lifetime_ms) else { continue };

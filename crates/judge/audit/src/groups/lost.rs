@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
@@ -17,7 +18,7 @@ use crate::takeovers::Takeovers;
 struct Elected {
     epoch: LeaderEpoch,
     node: NodeId,
-    at_ns: u64,
+    at: Time,
 }
 
 /// A batch of a partition: its first offset, and the epoch in which it was written.
@@ -27,9 +28,9 @@ pub struct LostBatch {
     pub partition: TopicPartition,
     pub id: BatchId,
     /// When the leader without it was elected.
-    pub elected_ns: u64,
+    pub elected_at: Time,
     /// The same, or later if a former leader went on and committed it then.
-    pub lost_ns: u64,
+    pub lost_at: Time,
 }
 
 #[derive(Default)]
@@ -39,7 +40,7 @@ struct Log {
     /// What is committed in this leader's log.
     committed: Vec<(Offset, HeldBatch)>,
     /// The producer of each batch that has one, and when the batch was first appended.
-    appended: BTreeMap<BatchId, (i64, u64)>,
+    appended: BTreeMap<BatchId, (i64, Time)>,
     /// Those of them that are markers.
     markers: BTreeSet<BatchId>,
     /// The batches that compaction has passed on some replica, and where it last ended on each.
@@ -57,12 +58,12 @@ pub struct Lost {
 
 impl Lost {
     /// The producer of a batch, and when the batch was first appended.
-    pub fn appended(&self, partition: &TopicPartition, id: BatchId) -> Option<(i64, u64)> {
+    pub fn appended(&self, partition: &TopicPartition, id: BatchId) -> Option<(i64, Time)> {
         self.logs.get(partition)?.appended.get(&id).copied()
     }
 
     /// The same, if the batch is a marker.
-    pub fn marker(&self, partition: &TopicPartition, id: BatchId) -> Option<(i64, u64)> {
+    pub fn marker(&self, partition: &TopicPartition, id: BatchId) -> Option<(i64, Time)> {
         self.appended(partition, *self.logs.get(partition)?.markers.get(&id)?)
     }
 
@@ -76,11 +77,11 @@ impl Lost {
     /// Whether the log has lost a marker that had followed the batch at this offset, and no other one follows it.
     pub fn has_lost_marker(&self, partition: &TopicPartition, base: Offset) -> bool {
         let kept = self.logs.get(partition).and_then(|log| log.committed.iter().find(|(at, _)| *at == base));
-        let Some((producer, since_ns)) = kept.and_then(|(_, it)| self.appended(partition, (base, it.epoch))) else {
+        let Some((producer, since)) = kept.and_then(|(_, it)| self.appended(partition, (base, it.epoch))) else {
             return false;
         };
         let behind = self.batches.iter().filter(|it| it.partition == *partition && it.id.0 > base);
-        behind.filter_map(|it| self.marker(partition, it.id)).any(|(of, at_ns)| of == producer && at_ns >= since_ns)
+        behind.filter_map(|it| self.marker(partition, it.id)).any(|(of, at)| of == producer && at >= since)
             && self.next_marker(partition, producer, base).is_none()
     }
 
@@ -101,7 +102,7 @@ impl Lost {
         match &event.what {
             Observation::Appended { partition, base, leader_epoch, producer: Some(producer), .. } => {
                 let log = known::of(&mut self.logs, partition);
-                log.appended.entry((*base, *leader_epoch)).or_insert((producer.id, event.at_ns));
+                log.appended.entry((*base, *leader_epoch)).or_insert((producer.id, event.at()));
                 if producer.base_sequence < 0 {
                     log.markers.insert((*base, *leader_epoch));
                 }
@@ -115,9 +116,9 @@ impl Lost {
             Observation::ReplicaRole { partition, role: ReplicaRole::Leader, leader_epoch, .. } => {
                 let log = known::of(&mut self.logs, partition);
                 if log.leader.is_none_or(|newest| newest.epoch <= *leader_epoch) {
-                    log.leader = Some(Elected { epoch: *leader_epoch, node: event.node, at_ns: event.at_ns });
+                    log.leader = Some(Elected { epoch: *leader_epoch, node: event.node, at: event.at() });
                     let mut committed = std::mem::take(&mut log.committed);
-                    while committed.pop_if(|batch| self.is_lost(partition, *batch, event.at_ns)).is_some() {}
+                    while committed.pop_if(|batch| self.is_lost(partition, *batch, event.at())).is_some() {}
                     known::of(&mut self.logs, partition).committed = committed;
                 }
             }
@@ -129,7 +130,7 @@ impl Lost {
                     log.committed.extend(replica.batches(end, *to));
                 } else {
                     for batch in Vec::from_iter(replica.batches(*from, *to)) {
-                        self.is_lost(partition, batch, event.at_ns);
+                        self.is_lost(partition, batch, event.at());
                     }
                 }
             }
@@ -138,15 +139,15 @@ impl Lost {
     }
 
     /// Notes a committed batch as lost if the newest leader lacks it.
-    fn is_lost(&mut self, partition: &TopicPartition, (base, batch): (Offset, HeldBatch), lost_ns: u64) -> bool {
-        let Some(Elected { node, at_ns: elected_ns, .. }) = self.logs[partition].leader else { return false };
+    fn is_lost(&mut self, partition: &TopicPartition, (base, batch): (Offset, HeldBatch), lost_at: Time) -> bool {
+        let Some(Elected { node, at: elected_at, .. }) = self.logs[partition].leader else { return false };
         let is_lost = self.shadow.replica(partition, node).is_some_and(|replica| match replica.held(base) {
             Held::Batch(held) => held.epoch != batch.epoch,
             Held::Nothing => true,
             Held::Unseen => replica.differs_from.is_some_and(|from| from <= base),
         });
         if is_lost {
-            self.batches.push(LostBatch { partition: partition.clone(), id: (base, batch.epoch), elected_ns, lost_ns });
+            self.batches.push(LostBatch { partition: partition.clone(), id: (base, batch.epoch), elected_at, lost_at });
         }
         is_lost
     }
@@ -187,8 +188,8 @@ mod tests {
                 lost.observe(&Stamped { id: 9, at_ns: 9, host: "b1".into(), node: NodeId(1), cause: 0, what });
             }
             known::of(&mut lost.logs, &orders()).leader =
-                Some(Elected { epoch: LeaderEpoch(3), node: NodeId(1), at_ns: 9 });
-            Vec::from_iter(committed.into_iter().map(|batch| lost.is_lost(&orders(), batch, 9)))
+                Some(Elected { epoch: LeaderEpoch(3), node: NodeId(1), at: Time(9) });
+            Vec::from_iter(committed.into_iter().map(|batch| lost.is_lost(&orders(), batch, Time(9))))
         };
         assert_eq!([2, 1].map(|epoch| lost(epoch, &[])), [[false, true], [false, false]]);
         // Its unseen batches prove no loss once it has cut those that differed, or has led.

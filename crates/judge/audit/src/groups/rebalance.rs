@@ -2,10 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use check::{Excused, Judgement, Tally, Violation};
 use history::{Seconds, Setup};
-use protocol::{Str, TopicPartition};
+use protocol::run_time::{Time, nanos};
+use protocol::{Monotonic, Str, TopicPartition};
 use runtime::{CoordinatorStep, Fact, Observation};
 
 use crate::checker::Checker;
@@ -14,16 +16,16 @@ use crate::groups::witness::Shared;
 use crate::run_end::RunEnd;
 
 /// A coordinator that takes a step has handled the timeouts that were due so long before its last one.
-const HANDLED_NS: u64 = 100_000_000;
+const HANDLED: Duration = Duration::from_millis(100);
 
 /// A state of a rebalance.
 struct Waiting {
     since: Stamped,
     partition: TopicPartition,
     /// When the timeouts end by the coordinator's clock, counted from its first step in this state.
-    due_ns: Option<u64>,
+    due_at: Option<Monotonic>,
     /// That clock at its first step after that.
-    overdue_ns: Option<u64>,
+    overdue_at: Option<Monotonic>,
     /// Whether it has gone on working after that.
     was_running: bool,
 }
@@ -32,11 +34,11 @@ struct Waiting {
 /// the coordinator itself up, or its clock.
 pub struct RebalanceEnds {
     /// The longest time that a group may spend in one state of a rebalance.
-    most_ns: u64,
+    most: Duration,
     /// Faults that act now.
     faults: BTreeSet<String>,
-    /// When the last fault ended; `u64::MAX` while one acts.
-    calm_since_ns: u64,
+    /// When the last fault ended; `Time::NEVER` while one acts.
+    calm_since: Time,
     /// By the coordinator's host and the group.
     open: BTreeMap<(Arc<str>, Str), Waiting>,
     witness: Shared,
@@ -46,34 +48,34 @@ pub struct RebalanceEnds {
 impl RebalanceEnds {
     pub fn new(setup: &Setup, witness: &Shared) -> Self {
         Self {
-            most_ns: setup.rebalance_ns,
+            most: Duration::from_nanos(setup.rebalance_ns),
             faults: BTreeSet::new(),
-            calm_since_ns: 0,
+            calm_since: Time::ZERO,
             open: BTreeMap::new(),
             witness: witness.clone(),
             tally: Tally::default(),
         }
     }
 
-    fn left(&mut self, waiting: &Waiting, at_ns: u64) {
-        let took_ns = at_ns.saturating_sub(waiting.since.at_ns);
-        if took_ns <= self.most_ns {
+    fn left(&mut self, waiting: &Waiting, at: Time) {
+        let took = at - waiting.since.at();
+        if took <= self.most {
             self.tally.judged += 1;
             return;
         }
-        let was_held_up = waiting.since.at_ns < self.calm_since_ns && !waiting.was_running;
+        let was_held_up = waiting.since.at() < self.calm_since && !waiting.was_running;
         self.tally.count_breach(was_held_up.then_some("a fault held the coordinator up"), || {
             Violation::new("a group waited too long for its members")
-                .with("took", format!("{}, the timeouts allow {}", Seconds(took_ns), Seconds(self.most_ns)))
+                .with("took", format!("{}, the timeouts allow {}", Seconds(nanos(took)), Seconds(nanos(self.most))))
                 .at(&waiting.since)
         });
     }
 
     /// Coordinators end, and the next ones begin anew.
-    fn end(&mut self, at_ns: u64, ends: impl Fn(&str, &Waiting) -> bool) {
+    fn end(&mut self, at: Time, ends: impl Fn(&str, &Waiting) -> bool) {
         for (key, waiting) in std::mem::take(&mut self.open) {
             if ends(&key.0, &waiting) {
-                self.left(&waiting, at_ns);
+                self.left(&waiting, at);
             } else {
                 self.open.insert(key, waiting);
             }
@@ -90,27 +92,27 @@ impl Checker for RebalanceEnds {
         match &event.what {
             Observation::FaultBegan { label, .. } => {
                 self.faults.insert(label.clone());
-                self.calm_since_ns = u64::MAX;
+                self.calm_since = Time::NEVER;
             }
             Observation::FaultEnded { label } => {
                 self.faults.remove(label);
                 if self.faults.is_empty() {
-                    self.calm_since_ns = event.at_ns;
+                    self.calm_since = event.at();
                 }
             }
             Observation::GroupState { partition, group, state, .. } => {
                 let key = (Arc::clone(&event.host), group.clone());
                 if let Some(waiting) = self.open.remove(&key) {
-                    self.left(&waiting, event.at_ns);
+                    self.left(&waiting, event.at());
                 }
                 if matches!(*state, "PreparingRebalance" | "CompletingRebalance") {
                     let since = event.clone();
                     let partition = partition.clone();
                     self.open
-                        .insert(key, Waiting { since, partition, due_ns: None, overdue_ns: None, was_running: false });
+                        .insert(key, Waiting { since, partition, due_at: None, overdue_at: None, was_running: false });
                 }
             }
-            Observation::ProcessEnded { .. } => self.end(event.at_ns, |_, it| it.since.node == event.node),
+            Observation::ProcessEnded { .. } => self.end(event.at(), |_, it| it.since.node == event.node),
             _ => {}
         }
     }
@@ -119,12 +121,12 @@ impl Checker for RebalanceEnds {
         let Fact::Coordinator { partition, now, step } = &fact.what else { return };
         let is_own = |host: &str, waiting: &Waiting| *host == *fact.host && waiting.partition == *partition;
         if matches!(step, CoordinatorStep::Refused(_) | CoordinatorStep::Ended) {
-            return self.end(fact.at_ns, is_own);
+            return self.end(fact.at(), is_own);
         }
-        let now_ns = now.mono.0;
+        let now = now.mono;
         for (_, waiting) in self.open.iter_mut().filter(|((host, _), waiting)| is_own(host, waiting)) {
-            if now_ns > *waiting.due_ns.get_or_insert(now_ns.saturating_add(self.most_ns)) {
-                waiting.was_running = now_ns >= *waiting.overdue_ns.get_or_insert(now_ns) + HANDLED_NS;
+            if now > *waiting.due_at.get_or_insert(now + self.most) {
+                waiting.was_running = now >= *waiting.overdue_at.get_or_insert(now) + HANDLED;
             }
         }
     }
@@ -134,7 +136,7 @@ impl Checker for RebalanceEnds {
     }
 
     fn finish(&mut self, run: &RunEnd) -> Judgement {
-        self.end(run.groups_ended_ns, |_, _| true);
+        self.end(Time(run.groups_ended_ns), |_, _| true);
         check::groups::members::judge(&self.witness.run(run), &mut self.tally)
     }
 

@@ -2,34 +2,36 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use history::{Upset, UpsetBy};
 use protocol::messages::{
     ConsumerGroupHeartbeatRequest, DeleteGroupsRequest, EndTxnRequest, JoinGroupRequest, OffsetDeleteRequest,
     WriteTxnMarkersRequest,
 };
+use protocol::run_time::Time;
 use protocol::{ApiKey, Str};
 use runtime::{Fact, WireMessage};
 
-use crate::event::StampedFact;
+use crate::event::{MessageTimes, StampedFact};
 
 /// From this version on, EndTxn gives its producer the next epoch.
 const EPOCH_EACH_FROM: i16 = 5;
 
 /// When coordinators began the transactions of each producer id, and in which epoch.
 #[derive(Default)]
-pub struct Begun(BTreeMap<i64, Vec<(u64, i16)>>);
+pub struct Begun(BTreeMap<i64, Vec<(Time, i16)>>);
 
 impl Begun {
-    pub fn add(&mut self, (id, epoch): (i64, i16), at_ns: u64) {
-        self.0.entry(id).or_default().push((at_ns, epoch));
+    pub fn add(&mut self, (id, epoch): (i64, i16), at: Time) {
+        self.0.entry(id).or_default().push((at, epoch));
     }
 
     /// The upset of the last transaction that a producer had begun by a time.
-    pub fn upset(&self, id: i64, at_ns: u64, by: UpsetBy) -> Option<Upset> {
+    pub fn upset(&self, id: i64, at: Time, by: UpsetBy) -> Option<Upset> {
         let all = self.0.get(&id)?;
-        let (began_ns, epoch) = all[..all.partition_point(|(began_ns, _)| *began_ns <= at_ns)].last()?;
-        Some(Upset::new((id, *epoch), *began_ns, by))
+        let (began_at, epoch) = all[..all.partition_point(|(began_at, _)| *began_at <= at)].last()?;
+        Some(Upset::new((id, *epoch), began_at.0, by))
     }
 }
 
@@ -37,19 +39,19 @@ impl Begun {
 pub struct Requests {
     pub upsets: Vec<Upset>,
     /// By group: when a heartbeat was read behind a later one, and the host that wrote both.
-    pub late_heartbeats: BTreeMap<Str, Vec<(u64, Arc<str>)>>,
+    pub late_heartbeats: BTreeMap<Str, Vec<(Time, Arc<str>)>>,
     /// By group and member id (KIP-848): the host that sends its heartbeats.
     pub hosts: BTreeMap<(Str, Str), Arc<str>>,
     /// By group: the shortest rebalance timeout in ns, and when it was first read.
-    pub rebalance_timeouts: BTreeMap<Str, (u64, u64)>,
+    pub rebalance_timeouts: BTreeMap<Str, (Duration, Time)>,
     /// By the host of a client: when it wrote the latest EndTxn of version 1 that has arrived, and for which producer.
-    ends: BTreeMap<Arc<str>, (u64, i64)>,
+    ends: BTreeMap<Arc<str>, (Time, i64)>,
     /// The same for heartbeats.
-    heartbeats: BTreeMap<Arc<str>, u64>,
+    heartbeats: BTreeMap<Arc<str>, Time>,
     /// By broker and group: the requests to delete something that have no response yet.
     deleting: BTreeMap<(Arc<str>, Str), i64>,
     /// By group: until when a client that asked to join may keep it.
-    joining: BTreeMap<Str, u64>,
+    joining: BTreeMap<Str, Time>,
 }
 
 impl Requests {
@@ -69,7 +71,7 @@ impl Requests {
             _ if fact.is_forced => {}
             Fact::MessageRead(request) if !request.frame.is_answer => {
                 self.count_deleting(request, 1);
-                self.arrived(request, fact.at_ns, begun);
+                self.arrived(request, fact.at(), begun);
             }
             Fact::MessageWritten(response) => {
                 if let Some(it) = &response.request {
@@ -84,8 +86,8 @@ impl Requests {
         self.deleting.get(&(Arc::clone(broker), group.clone())).is_some_and(|requests| *requests > 0)
     }
 
-    pub fn is_joining(&self, group: &Str, at_ns: u64) -> bool {
-        self.joining.get(group).is_some_and(|until_ns| at_ns <= *until_ns)
+    pub fn is_joining(&self, group: &Str, at: Time) -> bool {
+        self.joining.get(group).is_some_and(|until| at <= *until)
     }
 
     fn count_deleting(&mut self, request: &WireMessage, more: i64) {
@@ -99,61 +101,62 @@ impl Requests {
         }
     }
 
-    fn has_timeout(&mut self, group: &Str, timeout_ms: i32, at_ns: u64) {
+    fn has_timeout(&mut self, group: &Str, timeout_ms: i32, at: Time) {
         if let Ok(timeout_ms) = u64::try_from(timeout_ms) {
-            let own = (timeout_ms * 1_000_000, at_ns);
+            let own = (Duration::from_millis(timeout_ms), at);
             self.rebalance_timeouts.entry(group.clone()).and_modify(|known| *known = own.min(*known)).or_insert(own);
         }
     }
 
-    fn arrived(&mut self, request: &WireMessage, at_ns: u64, begun: &Begun) -> Option<()> {
+    fn arrived(&mut self, request: &WireMessage, at: Time, begun: &Begun) -> Option<()> {
         let client = &request.route.from;
-        let written_ns = request.written_ns;
-        let upset = |id, at_ns| begun.upset(id, at_ns, UpsetBy::LateRequest);
+        let written_at = request.written_at();
+        let upset = |id, at| begun.upset(id, at, UpsetBy::LateRequest);
         match request.frame.api {
             // It ends the transaction that its producer has begun last, which the coordinator may just be adding.
             ApiKey::EndTxn if request.version < EPOCH_EACH_FROM => {
                 let end: &EndTxnRequest = request.decode()?;
-                if self.ends.get(client).is_some_and(|(latest_ns, _)| written_ns < *latest_ns) {
-                    self.upsets.push(Upset::new((end.producer_id, end.producer_epoch), at_ns, UpsetBy::LateRequest));
+                if self.ends.get(client).is_some_and(|(latest, _)| written_at < *latest) {
+                    self.upsets.push(Upset::new((end.producer_id, end.producer_epoch), at.0, UpsetBy::LateRequest));
                 } else {
-                    self.ends.insert(Arc::clone(client), (written_ns, end.producer_id));
+                    self.ends.insert(Arc::clone(client), (written_at, end.producer_id));
                 }
             }
             // What belongs to a transaction that has ended joins the present one.
             ApiKey::Produce | ApiKey::TxnOffsetCommit => {
-                let (_, id) = self.ends.get(client).filter(|(ended_ns, _)| written_ns < *ended_ns)?;
-                let (own, present) = upset(*id, written_ns).zip(upset(*id, at_ns))?;
+                let (_, id) = self.ends.get(client).filter(|(ended_at, _)| written_at < *ended_at)?;
+                let (own, present) = upset(*id, written_at).zip(upset(*id, at))?;
                 if own != present && own.producer == present.producer {
                     self.upsets.extend([own, present]);
                 }
             }
             ApiKey::WriteTxnMarkers => {
                 for marker in &request.decode::<WriteTxnMarkersRequest>()?.markers {
-                    let present = upset(marker.producer_id, at_ns);
-                    self.upsets
-                        .extend(present.filter(|it| written_ns < it.at_ns && it.producer.1 == marker.producer_epoch));
+                    let present = upset(marker.producer_id, at);
+                    self.upsets.extend(
+                        present.filter(|it| written_at < Time(it.at_ns) && it.producer.1 == marker.producer_epoch),
+                    );
                 }
             }
             ApiKey::ConsumerGroupHeartbeat => {
                 let heartbeat: &ConsumerGroupHeartbeatRequest = request.decode()?;
-                self.has_timeout(&heartbeat.group_id, heartbeat.rebalance_timeout_ms, at_ns);
+                self.has_timeout(&heartbeat.group_id, heartbeat.rebalance_timeout_ms, at);
                 let member = (heartbeat.group_id.clone(), heartbeat.member_id.clone());
                 self.hosts.entry(member).or_insert_with(|| Arc::clone(client));
-                let latest_ns = self.heartbeats.entry(Arc::clone(client)).or_default();
-                *latest_ns = written_ns.max(*latest_ns);
-                if written_ns < *latest_ns {
+                let latest = self.heartbeats.entry(Arc::clone(client)).or_default();
+                *latest = written_at.max(*latest);
+                if written_at < *latest {
                     let group = heartbeat.group_id.clone();
-                    self.late_heartbeats.entry(group).or_default().push((at_ns, Arc::clone(client)));
+                    self.late_heartbeats.entry(group).or_default().push((at, Arc::clone(client)));
                 }
             }
             ApiKey::JoinGroup => {
                 let join: &JoinGroupRequest = request.decode()?;
-                self.has_timeout(&join.group_id, join.rebalance_timeout_ms, at_ns);
+                self.has_timeout(&join.group_id, join.rebalance_timeout_ms, at);
                 // The coordinator's clock may be slow.
-                let kept_ns = 2 * u64::try_from(join.session_timeout_ms).ok()? * 1_000_000;
-                let until_ns = self.joining.entry(join.group_id.clone()).or_default();
-                *until_ns = (at_ns + kept_ns).max(*until_ns);
+                let kept = 2 * Duration::from_millis(u64::try_from(join.session_timeout_ms).ok()?);
+                let until = self.joining.entry(join.group_id.clone()).or_default();
+                *until = (at + kept).max(*until);
             }
             _ => {}
         }

@@ -20,6 +20,7 @@ use protocol::messages::{
     ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMetadataValue, ConsumerGroupTargetAssignmentMemberValue,
     ConsumerGroupTargetAssignmentMetadataValue, GroupMetadataValue, OffsetCommitValue,
 };
+use protocol::run_time::Time;
 use protocol::topics::OFFSETS_TOPIC;
 use protocol::{Bytes, LeaderEpoch, Offset, Str, TopicPartition, Uuid};
 use runtime::Observation;
@@ -34,7 +35,7 @@ use crate::run_end::RunEnd;
 /// The last state of a group that a coordinator reported.
 struct Reported {
     partition: TopicPartition,
-    at_ns: u64,
+    at: Time,
     members: u32,
 }
 
@@ -146,7 +147,7 @@ pub struct CoordinatorState {
     /// By group: the partition of its records, the time of its last report, and its members then.
     reported: BTreeMap<String, Reported>,
     /// When the deletion of each topic was first reported.
-    deleted_ns: BTreeMap<Uuid, u64>,
+    deleted_at: BTreeMap<Uuid, Time>,
     witness: Shared,
     tally: Tally,
 }
@@ -155,7 +156,7 @@ impl CoordinatorState {
     pub fn new(witness: &Shared) -> Self {
         Self {
             reported: BTreeMap::new(),
-            deleted_ns: BTreeMap::new(),
+            deleted_at: BTreeMap::new(),
             witness: witness.clone(),
             tally: Tally::default(),
         }
@@ -169,7 +170,7 @@ impl CoordinatorState {
             GroupAnswer::None => 0,
         };
         let reported = self.reported.get(&end.name);
-        reported.is_some_and(|it| it.at_ns > end.asked_ns && (it.members as usize) < described)
+        reported.is_some_and(|it| it.at > Time(end.asked_ns) && (it.members as usize) < described)
     }
 
     /// Whether the response equals the log without the topics that were deleted before it was asked for. As in Kafka,
@@ -178,7 +179,7 @@ impl CoordinatorState {
         let GroupAnswer::Consumer(described) = &end.answer else { return false };
         let lists = described.members.iter().flat_map(|it| [&it.assignment, &it.target_assignment]);
         let named: BTreeSet<Uuid> = lists.flat_map(|it| &it.topic_partitions).map(|it| it.topic_id).collect();
-        let deleted = self.deleted_ns.iter().filter(|(_, at_ns)| **at_ns <= end.asked_ns).map(|(id, _)| *id);
+        let deleted = self.deleted_at.iter().filter(|(_, at)| **at <= Time(end.asked_ns)).map(|(id, _)| *id);
         let left_out: Vec<Uuid> = deleted.filter(|id| !named.contains(id)).collect();
         consumers_differ(table, &Str::from(end.name.as_str()), described, &left_out).is_none()
     }
@@ -225,10 +226,10 @@ impl Checker for CoordinatorState {
         if let Observation::GroupState { partition, group, members, .. } = &event.what {
             self.reported.insert(
                 group.to_string(),
-                Reported { partition: partition.clone(), at_ns: event.at_ns, members: *members },
+                Reported { partition: partition.clone(), at: event.at(), members: *members },
             );
         } else if let Observation::TopicDeleted { topic_id, .. } = &event.what {
-            self.deleted_ns.entry(*topic_id).or_insert(event.at_ns);
+            self.deleted_at.entry(*topic_id).or_insert(event.at());
         }
     }
 

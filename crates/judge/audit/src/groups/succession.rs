@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use history::GroupFacts;
 use history::hosts::partition_of_file;
+use protocol::run_time::{Time, nanos};
 use protocol::{LeaderEpoch, Monotonic, NodeId, Offset, TopicPartition};
 use runtime::Observation;
 
@@ -26,7 +27,7 @@ pub struct Believer {
     pub coordinator: Coordinator,
     pub epoch: LeaderEpoch,
     /// The time of its last step, and what its monotonic clock showed then.
-    pub clock: (u64, Monotonic),
+    pub clock: (Time, Monotonic),
 }
 
 #[derive(Default)]
@@ -43,7 +44,7 @@ pub struct Succession {
 }
 
 /// Begins or ends the last of some times.
-fn set(times: &mut Vec<Range<u64>>, lasts: bool, at_ns: u64) {
+fn set(times: &mut Vec<Range<u64>>, lasts: bool, Time(at_ns): Time) {
     match times.last_mut().filter(|last| last.end == u64::MAX) {
         Some(last) if !lasts => last.end = at_ns,
         None if lasts => times.push(at_ns..u64::MAX),
@@ -53,24 +54,25 @@ fn set(times: &mut Vec<Range<u64>>, lasts: bool, at_ns: u64) {
 
 impl Succession {
     pub fn begin(&mut self, host: &Arc<str>, believer: Believer) {
-        self.facts.new_coordinators.push(believer.clock.0);
+        let (began_at, _) = believer.clock;
+        self.facts.new_coordinators.push(began_at.0);
         self.newest = self.newest.max(Some(believer.epoch));
         self.believers.insert(Arc::clone(host), believer);
     }
 
     /// The believers may have changed.
-    pub fn changed(&mut self, at_ns: u64) {
+    pub fn changed(&mut self, at: Time) {
         let is_present = |it: &Believer| it.coordinator.serves && Some(it.epoch) == self.newest;
         let is_sole = self.believers.len() == 1 && self.believers.values().all(is_present);
-        set(&mut self.facts.sole_coordinator, is_sole, at_ns);
-        set(&mut self.facts.two_coordinators, self.believers.len() > 1, at_ns);
+        set(&mut self.facts.sole_coordinator, is_sole, at);
+        set(&mut self.facts.two_coordinators, self.believers.len() > 1, at);
     }
 
-    pub fn read_clock(&mut self, host: &str, at_ns: u64, mono: Monotonic) {
+    pub fn read_clock(&mut self, host: &str, at: Time, mono: Monotonic) {
         let Some(believer) = self.believers.get_mut(host) else { return };
-        let (before_ns, before) = std::mem::replace(&mut believer.clock, (at_ns, mono));
-        let gained_ns = mono.0.saturating_sub(before.0).saturating_sub(at_ns - before_ns);
-        self.facts.fast_clocks.extend((gained_ns > 0).then_some((before_ns..at_ns, gained_ns)));
+        let (before_at, before) = std::mem::replace(&mut believer.clock, (at, mono));
+        let gained_ns = mono.0.saturating_sub(before.0).saturating_sub(nanos(at - before_at));
+        self.facts.fast_clocks.extend((gained_ns > 0).then_some((before_at.0..at.0, gained_ns)));
     }
 
     pub fn observe(&mut self, event: &Stamped) {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use check::Tally;
 use history::{GroupFacts, Rollback, Run, Setup, Upset, UpsetBy};
 use protocol::batch::AnyBatch;
+use protocol::run_time::{Time, nanos};
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{Now, Offset, Str, TopicPartition};
 use runtime::{CoordinatorStep, Fact, Observation, lock};
@@ -44,7 +45,7 @@ impl Shared {
 /// A batch that a coordinator has written.
 #[derive(Default)]
 struct Written {
-    at_ns: u64,
+    at: Time,
     groups: BTreeSet<Str>,
     producers: BTreeSet<(i64, i16)>,
 }
@@ -59,9 +60,9 @@ pub struct Witness {
     pub lost: Lost,
     pub(crate) disks: ParsedDisks,
     /// When a replica of a partition forgot a producer.
-    pub forgotten: BTreeMap<(TopicPartition, i64), Vec<u64>>,
+    pub forgotten: BTreeMap<(TopicPartition, i64), Vec<Time>>,
     /// When an offset of each group, and each transactional id, last expired.
-    pub expired: BTreeMap<Str, u64>,
+    pub expired: BTreeMap<Str, Time>,
     successions: BTreeMap<TopicPartition, Succession>,
     /// Each group with the partition of its records, and its expiries.
     groups: BTreeMap<Str, (TopicPartition, GroupFacts)>,
@@ -69,7 +70,7 @@ pub struct Witness {
     /// By producer and epoch: each batch in which a coordinator gave it out.
     epochs: BTreeMap<(i64, i16), Vec<(TopicPartition, BatchId)>>,
     /// By group: when a member was removed that had not given up partitions in time, and its host.
-    missed_revocations: BTreeMap<Str, Vec<(u64, Arc<str>)>>,
+    missed_revocations: BTreeMap<Str, Vec<(Time, Arc<str>)>>,
     /// The groups and transactional ids of each partition.
     homes: BTreeSet<(TopicPartition, Str)>,
     begun: Begun,
@@ -89,14 +90,14 @@ impl Witness {
                 if let Observation::GroupState { group, state, .. } = &event.what
                     && let Some(believer) = succession.believers.get_mut(&event.host)
                 {
-                    believer.coordinator.group_entered(group, state, event.at_ns);
+                    believer.coordinator.group_entered(group, state, event.at());
                 }
             }
             Some(partition) if !self.setup.is_transacted(partition) => return,
             None if matches!(event.what, Observation::ProcessEnded { .. }) => {
                 for succession in self.successions.values_mut() {
                     succession.believers.remove(&event.host);
-                    succession.changed(event.at_ns);
+                    succession.changed(event.at());
                 }
             }
             _ => {}
@@ -108,7 +109,7 @@ impl Witness {
         match &fact.what {
             Fact::Coordinator { partition, now, step } => self.step(fact, partition, *now, step),
             Fact::ProducerExpired { partition, id, .. } => {
-                self.forgotten.entry((partition.clone(), *id)).or_default().push(fact.at_ns);
+                self.forgotten.entry((partition.clone(), *id)).or_default().push(fact.at());
             }
             _ => self.requests.observe(fact, &self.begun),
         }
@@ -120,10 +121,10 @@ impl Witness {
             let configured = self.setup.kept.get(&*partition.topic).and_then(|kept| kept.ms).unwrap_or(0);
             let lifetime = Duration::from_millis(configured).max(*lifetime);
             let coordinator = Coordinator::new(partition.clone(), lifetime, *interval, now.mono);
-            let believer = Believer { coordinator, epoch: *epoch, clock: (fact.at_ns, now.mono) };
+            let believer = Believer { coordinator, epoch: *epoch, clock: (fact.at(), now.mono) };
             succession.begin(&fact.host, believer);
         }
-        succession.read_clock(&fact.host, fact.at_ns, now.mono);
+        succession.read_clock(&fact.host, fact.at(), now.mono);
         let Some(believer) = succession.believers.get_mut(&fact.host) else { return };
         let coordinator = &mut believer.coordinator;
         let tally = if partition.topic == OFFSETS_TOPIC { &mut self.offsets_expire } else { &mut self.ids_expire };
@@ -154,14 +155,14 @@ impl Witness {
         if matches!(step, CoordinatorStep::Ended) {
             succession.believers.remove(&fact.host);
         }
-        succession.changed(fact.at_ns);
+        succession.changed(fact.at());
         if let Some((id, changes)) = wrote {
-            self.wrote(partition, id, changes, fact.at_ns);
+            self.wrote(partition, id, changes, fact.at());
         }
     }
 
-    fn wrote(&mut self, partition: &TopicPartition, id: BatchId, changes: Vec<Change>, at_ns: u64) {
-        let mut written = Written { at_ns, ..Written::default() };
+    fn wrote(&mut self, partition: &TopicPartition, id: BatchId, changes: Vec<Change>, at: Time) {
+        let mut written = Written { at, ..Written::default() };
         for change in changes {
             match change {
                 Change::Transaction(id) => _ = self.homes.insert((partition.clone(), id)),
@@ -171,19 +172,19 @@ impl Witness {
                     written.groups.insert(group);
                 }
                 Change::OffsetRemoved(group, of, offset) => {
-                    self.group(partition, &group).expired.entry(of).or_default().push((at_ns, offset));
+                    self.group(partition, &group).expired.entry(of).or_default().push((at.0, offset));
                 }
-                Change::GroupRemoved(group) => self.group(partition, &group).removed.push(at_ns),
+                Change::GroupRemoved(group) => self.group(partition, &group).removed.push(at.0),
                 Change::MissedRevocation(group, member) => {
                     let host = self.requests.hosts.get(&(group.clone(), member)).cloned();
-                    self.missed_revocations.entry(group).or_default().extend(host.map(|host| (at_ns, host)));
+                    self.missed_revocations.entry(group).or_default().extend(host.map(|host| (at, host)));
                 }
-                Change::Expired(name) => _ = self.expired.insert(name, at_ns),
+                Change::Expired(name) => _ = self.expired.insert(name, at),
                 Change::Epoch(producer) => self.epochs.entry(producer).or_default().push((partition.clone(), id)),
                 Change::Producer(producer, begins) => {
                     written.producers.insert(producer);
                     if begins {
-                        self.begun.add(producer, at_ns);
+                        self.begun.add(producer, at);
                     }
                 }
             }
@@ -196,8 +197,8 @@ impl Witness {
     }
 
     /// When a coordinator last gave out this epoch of a producer.
-    pub fn epoch_given_ns(&self, producer: (i64, i16)) -> Option<u64> {
-        self.epochs.get(&producer)?.last().map(|batch| self.written[batch].at_ns)
+    pub fn epoch_given_at(&self, producer: (i64, i16)) -> Option<Time> {
+        self.epochs.get(&producer)?.last().map(|batch| self.written[batch].at)
     }
 
     /// The lost batches in which a coordinator had given it out.
@@ -211,8 +212,8 @@ impl Witness {
         let history = &end.history;
         let members: BTreeSet<_> = history.groups.iter().map(history::GroupStep::client_id).collect();
         let member = |host: &str| members.iter().copied().find(|member| history.host(*member) == host);
-        let of_members = |events: Option<&Vec<(u64, Arc<str>)>>| {
-            events.into_iter().flatten().filter_map(|(at_ns, host)| Some((*at_ns, member(host)?))).collect()
+        let of_members = |events: Option<&Vec<(Time, Arc<str>)>>| {
+            events.into_iter().flatten().filter_map(|(at, host)| Some((at.0, member(host)?))).collect()
         };
         for (name, (partition, own)) in &self.groups {
             let has_load = history.loads.iter().any(|load| load.group.as_ref().is_some_and(|it| *name == *it.name));
@@ -220,7 +221,8 @@ impl Witness {
             if has_load {
                 facts.clone_from(&self.successions[partition].facts);
                 facts.removed.clone_from(&own.removed);
-                facts.rebalance_timeout = self.requests.rebalance_timeouts.get(name).copied();
+                facts.rebalance_timeout =
+                    self.requests.rebalance_timeouts.get(name).map(|(timeout, since)| (nanos(*timeout), since.0));
                 facts.late_heartbeats = of_members(self.requests.late_heartbeats.get(name));
                 facts.missed_revocations = of_members(self.missed_revocations.get(name));
             }
@@ -237,13 +239,13 @@ impl Witness {
     fn add_rollbacks(&self, run: &mut Run<'_>) {
         for lost in &self.lost.batches {
             let Some(written) = self.written.get(&(lost.partition.clone(), lost.id)) else { continue };
-            let written_ns = if self.lost.was_compacted(lost) { 0 } else { written.at_ns };
+            let Time(written_ns) = if self.lost.was_compacted(lost) { Time::ZERO } else { written.at };
             for group in &written.groups {
                 let rollbacks = &mut run.group_facts.entry(group.to_string()).or_default().rollbacks;
-                if let Some(same) = rollbacks.last_mut().filter(|last| last.lost_ns == lost.lost_ns) {
+                if let Some(same) = rollbacks.last_mut().filter(|last| last.lost_ns == lost.lost_at.0) {
                     same.written_ns = same.written_ns.min(written_ns);
                 } else {
-                    let mut rollback = Rollback::new(lost.lost_ns, lost.elected_ns, lost.elected_ns);
+                    let mut rollback = Rollback::new(lost.lost_at.0, lost.elected_at.0, lost.elected_at.0);
                     rollback.written_ns = written_ns;
                     rollbacks.push(rollback);
                 }
@@ -254,8 +256,8 @@ impl Witness {
     /// The committed markers that logs have lost, each with its offset and its transaction.
     pub fn lost_markers(&self) -> impl Iterator<Item = (&TopicPartition, (Offset, Upset))> {
         self.lost.batches.iter().filter_map(|lost| {
-            let (id, at_ns) = self.lost.marker(&lost.partition, lost.id)?;
-            Some((&lost.partition, (lost.id.0, self.begun.upset(id, at_ns, UpsetBy::Loss)?)))
+            let (id, at) = self.lost.marker(&lost.partition, lost.id)?;
+            Some((&lost.partition, (lost.id.0, self.begun.upset(id, at, UpsetBy::Loss)?)))
         })
     }
 
@@ -264,11 +266,11 @@ impl Witness {
         let mut upsets: BTreeSet<Upset> = self.requests.upsets.iter().copied().collect();
         for lost in &self.lost.batches {
             let appended = self.lost.appended(&lost.partition, lost.id);
-            upsets.extend(appended.and_then(|(id, at_ns)| self.begun.upset(id, at_ns, UpsetBy::Loss)));
+            upsets.extend(appended.and_then(|(id, at)| self.begun.upset(id, at, UpsetBy::Loss)));
             let Some(written) = self.written.get(&(lost.partition.clone(), lost.id)) else { continue };
             for producer in &written.producers {
-                upsets.insert(Upset::new(*producer, written.at_ns, UpsetBy::Loss));
-                upsets.extend(self.begun.upset(producer.0, written.at_ns, UpsetBy::Loss));
+                upsets.insert(Upset::new(*producer, written.at.0, UpsetBy::Loss));
+                upsets.extend(self.begun.upset(producer.0, written.at, UpsetBy::Loss));
             }
         }
         upsets.into_iter().collect()

@@ -19,6 +19,7 @@ use std::collections::BTreeMap;
 use check::{Excused, Judgement, Tally, Violation};
 use history::Seconds;
 use history::hosts::HostOf;
+use protocol::run_time::Time;
 use protocol::{BrokerEpoch, LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicPartition};
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
@@ -40,7 +41,7 @@ struct BrokerView {
     /// From the last [`Observation::Isr`] in this leader epoch.
     maximal: Vec<NodeId>,
     /// The replicas that were joining then, and since when.
-    joining: Vec<(NodeId, u64)>,
+    joining: Vec<(NodeId, Time)>,
 }
 
 /// What the controller committed last.
@@ -59,7 +60,7 @@ struct Join {
     /// The epoch of the state that the request changes.
     partition_epoch: PartitionEpoch,
     node: NodeId,
-    since_ns: u64,
+    since: Time,
 }
 
 /// A state that a broker applied.
@@ -84,8 +85,8 @@ pub struct IsrSound {
     joins: BTreeMap<TopicPartition, Vec<Join>>,
     applied: BTreeMap<TopicPartition, Vec<Applied>>,
     /// When the process of each node, and of each registration, began.
-    started: BTreeMap<NodeId, u64>,
-    registered: BTreeMap<(NodeId, BrokerEpoch), u64>,
+    started: BTreeMap<NodeId, Time>,
+    registered: BTreeMap<(NodeId, BrokerEpoch), Time>,
     /// The registration that the marker of a clean shutdown named: for the process of each node, and of each
     /// registration.
     markers: BTreeMap<NodeId, Option<i64>>,
@@ -163,18 +164,14 @@ impl IsrSound {
             return;
         };
         let before = std::mem::take(&mut said.joining);
-        let since = |node: NodeId| before.iter().find(|(known, _)| *known == node).map_or(event.at_ns, |(_, at)| *at);
+        let since = |node: NodeId| before.iter().find(|(known, _)| *known == node).map_or(event.at(), |(_, at)| *at);
         said.maximal = maximal.to_vec();
         said.joining =
             maximal.iter().filter(|node| !committed.contains(node)).map(|node| (*node, since(*node))).collect();
         let leader_epoch = said.leader_epoch;
         let partition_epoch = said.partition_epoch;
-        let joins = said.joining.iter().map(|(node, since_ns)| Join {
-            leader_epoch,
-            partition_epoch,
-            node: *node,
-            since_ns: *since_ns,
-        });
+        let joins =
+            said.joining.iter().map(|(node, since)| Join { leader_epoch, partition_epoch, node: *node, since: *since });
         let joins: Vec<Join> = joins.collect();
         if !joins.is_empty() {
             self.joins.entry(partition.clone()).or_default().extend(joins);
@@ -257,10 +254,10 @@ impl Checker for IsrSound {
             Observation::QuorumHighWatermark { offset } => {
                 self.high_watermark = self.high_watermark.max(Offset0(*offset));
             }
-            Observation::ProcessStarted => drop(self.started.insert(event.node, event.at_ns)),
+            Observation::ProcessStarted => drop(self.started.insert(event.node, event.at())),
             Observation::ProcessEnded { .. } => drop(self.said.remove(&event.node)),
             Observation::BrokerRunning { epoch } => {
-                let started = self.started.get(&event.node).copied().unwrap_or(0);
+                let started = self.started.get(&event.node).copied().unwrap_or(Time::ZERO);
                 self.registered.entry((event.node, *epoch)).or_insert(started);
                 if let Some(marker) = self.markers.get(&event.node) {
                     self.proofs.entry((event.node.0, epoch.0)).or_insert(*marker);
@@ -391,25 +388,25 @@ impl IsrSound {
                     continue;
                 }
                 for (member, epoch) in after.isr.iter().filter(|(id, _)| before.isr.iter().all(|(old, _)| old != id)) {
-                    let asked_ns = self.join(partition, before, *member).map(|join| join.since_ns);
+                    let asked_at = self.join(partition, before, *member).map(|join| join.since);
                     let since = self.registered.get(&(NodeId(*member), BrokerEpoch(*epoch)));
-                    let (Some(asked_ns), Some(since)) = (asked_ns, since) else { continue };
+                    let (Some(asked_at), Some(since)) = (asked_at, since) else { continue };
                     self.tally.judged += 1;
-                    if asked_ns < *since {
+                    if asked_at < *since {
                         self.tally.breach(|| {
                             let mut violation = Violation::new("a broker joined an ISR because of its former process")
                                 .with("partition", format!("{partition}, leader epoch {}", after.leader_epoch))
-                                .with("asked for", format!("at {}", Seconds(asked_ns)))
+                                .with("asked for", format!("at {}", Seconds(asked_at.0)))
                                 .with(
                                     "member",
                                     format!(
                                         "{}, broker epoch {epoch}, whose process began at {}",
                                         HostOf(*member),
-                                        Seconds(*since)
+                                        Seconds(since.0)
                                     ),
                                 );
                             violation.partition = Some(partition.clone());
-                            violation.at_ns = Some(asked_ns);
+                            violation.at_ns = Some(asked_at.0);
                             violation
                         });
                     }

@@ -4,6 +4,7 @@
 use check::Violation;
 use history::Seconds;
 use protocol::NodeId;
+use protocol::run_time::Time;
 use runtime::observation::{Observation, QuorumRole};
 
 use crate::event::Stamped;
@@ -33,12 +34,12 @@ struct Voter {
     /// Whether it leads, or has fetched from its leader. Then it refuses every pre-vote.
     is_attached: bool,
     /// When `is_attached` changed last.
-    since_ns: u64,
+    since: Time,
 }
 
 impl PreVotes {
     pub fn new(voters: &[NodeId]) -> Self {
-        let voter = |id: &NodeId| Voter { id: *id, role: None, is_attached: false, since_ns: 0 };
+        let voter = |id: &NodeId| Voter { id: *id, role: None, is_attached: false, since: Time::ZERO };
         Self { voters: voters.iter().map(voter).collect(), naming: Naming::NotOrdered }
     }
 
@@ -62,11 +63,11 @@ impl PreVotes {
         };
         if voter.is_attached != is_attached {
             voter.is_attached = is_attached;
-            voter.since_ns = event.at_ns;
+            voter.since = event.at();
         }
         // A process that starts may continue the candidacy of the one before.
         let before = std::mem::replace(&mut voter.role, role);
-        let lost_ns = voter.since_ns;
+        let lost_at = voter.since;
         if role != Some(QuorumRole::Candidate) || before.is_none() {
             return None;
         }
@@ -75,10 +76,10 @@ impl PreVotes {
             self.naming = Naming::Begun(event.node);
         }
         let attached: Vec<NodeId> =
-            self.voters.iter().filter(|it| it.is_attached && it.since_ns < lost_ns).map(|it| it.id).collect();
+            self.voters.iter().filter(|it| it.is_attached && it.since < lost_at).map(|it| it.id).collect();
         (2 * attached.len() >= self.voters.len()).then(|| {
             let violation = Violation::new("a voter began a new epoch although no majority had lost the leader")
-                .with("voter", format!("{} lost it at {}", event.host, Seconds(lost_ns)))
+                .with("voter", format!("{} lost it at {}", event.host, Seconds(lost_at.0)))
                 .with("others", format!("nodes {attached:?} have had it all the time"))
                 .at(event);
             (violation, names.then_some("the leader was ordered to name the voters in the log"))

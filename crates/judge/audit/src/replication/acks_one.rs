@@ -7,6 +7,7 @@ use check::Violation;
 use check::fate::{Fate, Fates};
 use history::hosts::HostOf;
 use history::{Run, Seconds, Send, SendOutcome};
+use protocol::run_time::Time;
 use protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use crate::event::Stamped;
@@ -30,7 +31,7 @@ impl Memory {
     ) {
         self.acks_one.judged += 1;
         let known = self.partition(partition);
-        known.acks_one.entry(base).or_default().push(Acked { last, epoch, node: event.node, at_ns: event.at_ns });
+        known.acks_one.entry(base).or_default().push(Acked { last, epoch, node: event.node, at: event.at() });
         // The response may leave after the leader was deposed and its log was cut, but not before the batch was
         // appended.
         let appended = known.first_seen.get(&(base, epoch)).is_some_and(|seen| seen.last == last);
@@ -66,11 +67,11 @@ impl Memory {
                     .with("record", format!("{} offset {}", send.partition, offset.0))
                     .with(
                         "acknowledged",
-                        format!("by {} in epoch {} at {}", HostOf(acked.node.0), acked.epoch, Seconds(acked.at_ns)),
+                        format!("by {} in epoch {} at {}", HostOf(acked.node.0), acked.epoch, Seconds(acked.at.0)),
                     )
                     .with("but", why);
                 violation.partition = Some(send.partition.clone());
-                violation.at_ns = Some(acked.at_ns);
+                violation.at_ns = Some(acked.at.0);
                 violation
             });
         }
@@ -81,7 +82,7 @@ impl Memory {
         let unseen = Absence::Excused("no leader was seen to acknowledge it");
         let Some(known) = self.partitions.get(&send.partition) else { return unseen };
         let batches = known.acks_one.range(..=offset).rev().flat_map(|(_, batches)| batches.iter().rev());
-        let mut timely = batches.filter(|acked| (send.sent_ns..=send.done_ns).contains(&acked.at_ns));
+        let mut timely = batches.filter(|acked| (Time(send.sent_ns)..=Time(send.done_ns)).contains(&acked.at));
         let Some(&acked) = timely.find(|acked| acked.last >= offset) else { return unseen };
         if known.led.get(&acked.epoch).is_some_and(|(_, high_watermark)| *high_watermark > offset) {
             return Absence::Wrong(acked, "its leader's high watermark had passed it");

@@ -9,6 +9,7 @@ use check::lost::reason;
 use history::topics::{name_of, named};
 use history::{Keep, LogStart, LossyElection};
 use protocol::messages::ElectLeadersRequest;
+use protocol::run_time::Time;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{LeaderEpoch, Offset, TopicPartition};
 
@@ -59,8 +60,8 @@ impl Memory {
             let newest = known.lineage.epoch_at(owed.plus(-1)).and_then(|epoch| {
                 known.first_seen.range(..(owed, LeaderEpoch::NONE)).rfind(|((_, of), _)| *of == epoch)
             });
-            let since_ns = newest.map_or(0, |(_, seen)| seen.at_ns);
-            let crashes = self.crashes.last.iter().filter(|(_, at_ns)| *at_ns >= since_ns);
+            let since = newest.map_or(Time::ZERO, |(_, seen)| seen.at);
+            let crashes = self.crashes.last.iter().filter(|(_, at_ns)| Time(*at_ns) >= since);
             let crashed = crashes.filter(|(node, _)| known.isrs.iter().any(|(_, isr)| isr.contains(node)));
             self.setup.may_vanish(partition, crashed.count())
         };

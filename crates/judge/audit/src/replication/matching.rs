@@ -13,7 +13,7 @@ impl Memory {
     /// Checks that equal offset and epoch mean equal bytes, on whichever replica and at any time.
     pub(super) fn first_seen(&mut self, event: &Stamped, partition: &TopicPartition, base: Offset, mark: HeldBatch) {
         let known = self.partition(partition);
-        let seen = FirstAppend { node: event.node, last: mark.last, crc: mark.crc, at_ns: event.at_ns };
+        let seen = FirstAppend { node: event.node, last: mark.last, crc: mark.crc, at: event.at() };
         if base < known.cleaned.0 {
             known.first_seen.insert((base, mark.epoch), seen);
             return;

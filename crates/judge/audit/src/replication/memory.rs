@@ -6,6 +6,7 @@ use std::ops::{Range, RangeBounds};
 use check::{Tally, shown};
 use history::hosts::{node_id, original_of};
 use history::{LossyElection, PartitionFacts, Setup};
+use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset, Str, TopicPartition};
 use runtime::Observation;
 use runtime::observation::{ProcessEnd, ReplicaRole};
@@ -26,7 +27,7 @@ pub(super) struct FirstAppend {
     pub(super) node: NodeId,
     pub(super) last: Offset,
     pub(super) crc: u32,
-    pub(super) at_ns: u64,
+    pub(super) at: Time,
 }
 
 /// An ISR that the controller has committed.
@@ -49,13 +50,13 @@ pub(super) struct Acked {
     pub(super) last: Offset,
     pub(super) epoch: LeaderEpoch,
     pub(super) node: NodeId,
-    pub(super) at_ns: u64,
+    pub(super) at: Time,
 }
 
 /// A replica let a producer expire.
 pub(super) struct Expiry {
     pub(super) node: NodeId,
-    pub(super) at_ns: u64,
+    pub(super) at: Time,
     /// The last batch with records that it had of the producer.
     pub(super) last: (Offset, HeldBatch),
 }
@@ -83,7 +84,7 @@ pub(super) struct PartitionMemory {
     /// report.
     pub(super) heard_epoch: i32,
     /// All ISRs that the controller committed, with their times.
-    pub(super) isrs: Vec<(u64, Vec<NodeId>)>,
+    pub(super) isrs: Vec<(Time, Vec<NodeId>)>,
     /// The leader of each epoch, and the highest high watermark that it reported.
     pub(super) led: BTreeMap<LeaderEpoch, (NodeId, Offset)>,
     /// Batches acknowledged with acks=1, by base offset.
@@ -120,11 +121,11 @@ impl PartitionMemory {
     }
 
     /// A leader of this epoch commits these offsets. Returns up to where its successors have kept its log.
-    fn surviving(&mut self, epoch: LeaderEpoch, offsets: Range<Offset>, at_ns: u64) -> Offset {
+    fn surviving(&mut self, epoch: LeaderEpoch, offsets: Range<Offset>, at: Time) -> Offset {
         let end = offsets.end;
         let mut kept = end;
         for election in self.facts.elections.iter_mut().filter(|it| it.leader_epoch > epoch && it.offsets.start < end) {
-            election.add_late_commit(offsets.clone(), at_ns);
+            election.add_late_commit(offsets.clone(), at.0);
             kept = kept.min(election.offsets.start);
         }
         kept
@@ -161,7 +162,7 @@ pub(super) struct Memory {
     pub(super) clocks: Clocks,
     takeovers: Takeovers,
     /// The time of the last event.
-    pub(super) now_ns: u64,
+    pub(super) now: Time,
     /// The partition and the offsets that the last event has deleted, until they are read.
     pub(super) deleting: Option<(TopicPartition, Range<Offset>)>,
     /// The records of the batch that is about to be refused.
@@ -188,7 +189,7 @@ impl Memory {
             crashes: Crashes::default(),
             clocks: Clocks::default(),
             takeovers: Takeovers::default(),
-            now_ns: 0,
+            now: Time::ZERO,
             deleting: None,
             refused_records: None,
             safe: Tally::default(),
@@ -207,8 +208,8 @@ impl Memory {
     }
 
     pub(super) fn observe(&mut self, event: &Stamped) {
-        self.now_ns = event.at_ns;
-        self.start_went_back(event.at_ns);
+        self.now = event.at();
+        self.start_went_back(event.at());
         match &event.what {
             Observation::HighWatermark { partition, role: ReplicaRole::Leader, leader_epoch, from, to, .. } => {
                 self.leader_never_back(event, partition, *leader_epoch, *from, *to);
@@ -227,9 +228,9 @@ impl Memory {
             {
                 self.joiners_have_all(event, partition, *leader_epoch, maximal, committed);
             }
-            Observation::DiskReplaced => self.starts.forget(event.node, event.at_ns, |_| true),
+            Observation::DiskReplaced => self.starts.forget(event.node, event.at(), |_| true),
             Observation::TopicDeleted { topic, .. } => drop(self.deleted.insert(topic.clone())),
-            Observation::LogRemoved { partition } => self.starts.forget(event.node, event.at_ns, |it| it == partition),
+            Observation::LogRemoved { partition } => self.starts.forget(event.node, event.at(), |it| it == partition),
             Observation::ProcessEnded { how, .. } => self.starts.ended(event.node, *how == ProcessEnd::Exited),
             _ => {}
         }
@@ -248,7 +249,7 @@ impl Memory {
             &event.what
             && let Some(known) = self.partitions.get_mut(partition)
         {
-            known.surviving(*leader_epoch, *from..*to, event.at_ns);
+            known.surviving(*leader_epoch, *from..*to, event.at());
             known.readable_end = known.readable_end.max(Offset0(*to));
         }
         if let Observation::Appended { partition, last, leader_epoch, .. } = &event.what
@@ -294,7 +295,7 @@ impl Memory {
             Observation::Acknowledged { partition, base, last, acks, leader_epoch } => match acks {
                 -1 => {
                     let known = self.partition(partition);
-                    let end = known.surviving(*leader_epoch, *base..last.plus(1), event.at_ns);
+                    let end = known.surviving(*leader_epoch, *base..last.plus(1), event.at());
                     known.acknowledged_end = known.acknowledged_end.max(Offset0(end));
                     known.shown.note(*leader_epoch, event.at_ns, last.plus(1));
                 }
@@ -339,7 +340,7 @@ impl Memory {
                     }
                     known.electable.insert(*leader_epoch, [&isr[..], elr].concat());
                     if known.isrs.last().is_none_or(|(_, last)| last != isr) {
-                        known.isrs.push((event.at_ns, isr.clone()));
+                        known.isrs.push((event.at(), isr.clone()));
                     }
                     let before = known.controller_isr.replace(CommittedIsr {
                         leader_epoch: *leader_epoch,
@@ -368,7 +369,7 @@ impl Memory {
         let to = offsets.end;
         let known = self.partitions.of(partition);
         let Some(replica) = self.shadow.replica(partition, event.node) else { return };
-        let end = known.surviving(epoch, offsets, event.at_ns);
+        let end = known.surviving(epoch, offsets, event.at());
         for (base, mark) in replica.batches(known.committed_end.0, end) {
             known.lineage.add(base, mark);
             if base >= known.cleaned.0 {

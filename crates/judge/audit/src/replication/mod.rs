@@ -24,6 +24,7 @@ use std::sync::{Arc, Mutex};
 
 use check::{Excused, Judgement, Tally, Violation};
 use history::{LogFacts, Setup};
+use protocol::run_time::Time;
 use protocol::{ApiKey, TopicPartition};
 use runtime::{Fact, lock};
 
@@ -154,7 +155,7 @@ impl Checker for PromiseChecker {
             Fact::ProducerExpired { partition, id, next, .. } => self.memory().expired(fact, partition, *id, *next),
             Fact::RefusedBatch { records } => self.memory().refused_records = Some(*records),
             Fact::ClockSet { before_ns, after_ns, .. } => {
-                self.memory().clocks.set(&fact.host, fact.at_ns, *before_ns, *after_ns)
+                self.memory().clocks.set(&fact.host, fact.at(), *before_ns, *after_ns)
             }
             _ => {}
         }
@@ -185,7 +186,7 @@ impl Checker for PromiseChecker {
                 memory.acks_one.verdict("nothing was acknowledged with acks=1")
             }
             Promise::LogStart => {
-                memory.start_went_back(u64::MAX);
+                memory.start_went_back(Time::NEVER);
                 memory.judge_deletions(run);
                 memory.log_start.verdict("no log was opened")
             }

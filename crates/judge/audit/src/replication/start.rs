@@ -15,6 +15,7 @@ use std::ops::RangeInclusive;
 use check::Violation;
 use history::hosts::host_of;
 use history::{ClientId, Deletion, PartitionIndex, Seconds};
+use protocol::run_time::Time;
 use protocol::{NodeId, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
 
@@ -30,17 +31,17 @@ const UNCLEAN_STOP: &str = "the replica had forgotten its log start in an unclea
 /// A deletion that was confirmed.
 struct Confirmed<'a> {
     deletion: &'a Deletion,
-    answered_ns: u64,
+    answered_at: Time,
     /// The last leader that raised its start for it before, and when.
     leader: Option<NodeId>,
-    raised_ns: u64,
+    raised_at: Time,
 }
 
 impl Confirmed<'_> {
     fn about(&self, mut violation: Violation) -> Violation {
         let Deletion { partition, below, .. } = self.deletion;
         violation.partition = Some(partition.clone());
-        violation.with("deleted", format!("{partition} below {}, answered at {}", below.0, Seconds(self.answered_ns)))
+        violation.with("deleted", format!("{partition} below {}, answered at {}", below.0, Seconds(self.answered_at.0)))
     }
 }
 
@@ -50,7 +51,7 @@ impl Memory {
         for damage in &disk.damage {
             self.shadow.damaged(disk.node, &damage.path);
         }
-        self.starts.forget(disk.node, self.now_ns, |partition| {
+        self.starts.forget(disk.node, self.now, |partition| {
             let dir = format!("{}-{}/", partition.topic, partition.partition);
             !disk.files.keys().any(|path| path.starts_with(&dir) || path.contains(&format!("/{dir}")))
         });
@@ -62,7 +63,7 @@ impl Memory {
         let before = self.starts.known.entry(event.node).or_default().insert(partition.clone(), start);
         if let Some(before) = before.filter(|before| start < *before) {
             let is_damaged = self.shadow.replica(partition, event.node).is_some_and(Replica::is_damaged);
-            self.starts.fell(event.node, partition, Fall { at_ns: event.at_ns, to: start, is_forgotten: !is_damaged });
+            self.starts.fell(event.node, partition, Fall { at: event.at(), to: start, is_forgotten: !is_damaged });
             // A process that exits may have had no space for the marker of a clean shutdown or for the log starts.
             let is_clean = clean && self.starts.clean.contains(&event.node);
             self.log_start.breach_unless(is_damaged.then_some(DAMAGED).or((!is_clean).then_some(UNCLEAN_STOP)), || {
@@ -80,7 +81,7 @@ impl Memory {
         let moves = known::of(&mut self.starts.moves, partition);
         moves.highest = moves.highest.max(Offset0(to));
         if replica.is_some_and(|replica| replica.role == ReplicaRole::Leader) {
-            moves.raises.push(Raise { at_ns: event.at_ns, node: event.node, to });
+            moves.raises.push(Raise { at: event.at(), node: event.node, to });
         }
         let high_watermark = replica.map_or(Offset::NONE, |replica| replica.high_watermark);
         if to > high_watermark {
@@ -94,8 +95,7 @@ impl Memory {
         let known = self.starts.known.entry(event.node).or_default().insert(partition.clone(), to);
         let before = known.map_or(from, |known| known.max(from));
         let anew = self.starts.anew.as_ref();
-        let anew =
-            anew.is_some_and(|it| it.node == event.node && it.partition == *partition && it.at_ns == event.at_ns);
+        let anew = anew.is_some_and(|it| it.node == event.node && it.partition == *partition && it.at == event.at());
         if to < before && !anew {
             self.starts.back = Some((before, event.clone()));
         }
@@ -105,50 +105,50 @@ impl Memory {
     pub(super) fn judge_deletions(&mut self, run: &RunEnd) {
         let mut deletions: BTreeMap<&TopicPartition, Vec<Confirmed<'_>>> = BTreeMap::new();
         for deletion in &run.history.deletions {
-            let Some(answered_ns) = deletion.answered_ns else { continue };
+            let Some(answered_at) = deletion.answered_ns.map(Time) else { continue };
             let mut raises = self.starts.moves.get(&deletion.partition).into_iter().flat_map(|moves| &moves.raises);
-            let raise = raises.rfind(|raise| raise.at_ns <= answered_ns && raise.to == deletion.below);
-            let raised_ns = raise.map_or(0, |raise| raise.at_ns);
-            let confirmed = Confirmed { deletion, answered_ns, leader: raise.map(|raise| raise.node), raised_ns };
+            let raise = raises.rfind(|raise| raise.at <= answered_at && raise.to == deletion.below);
+            let raised_at = raise.map_or(Time::ZERO, |raise| raise.at);
+            let confirmed = Confirmed { deletion, answered_at, leader: raise.map(|raise| raise.node), raised_at };
             self.leader_remembers(&confirmed);
             deletions.entry(&deletion.partition).or_default().push(confirmed);
         }
         let mut tally = std::mem::take(&mut self.log_start);
-        let mut look = |partition: &TopicPartition, offset: Offset, asked_ns: u64, at_ns: u64, what: &str| {
+        let mut look = |partition: &TopicPartition, offset: Offset, asked_at: Time, at: Time, what: &str| {
             let Some(deletions) = deletions.get(partition) else { return };
             tally.judged += 1;
-            let broken = deletions.iter().filter(|it| it.answered_ns < asked_ns && offset < it.deletion.below);
+            let broken = deletions.iter().filter(|it| it.answered_at < asked_at && offset < it.deletion.below);
             let excused = broken.map(|it| {
-                let sources = |from_ns| self.sources(partition, offset, from_ns..=at_ns, at_ns == run.ended_ns);
+                let sources = |from| self.sources(partition, offset, from..=at, at == Time(run.ended_ns));
                 let mut raises = self.starts.moves.get(partition).into_iter().flat_map(|moves| &moves.raises);
                 // Retention may have deleted more already.
-                let was_deleted = raises.any(|raise| raise.at_ns <= it.answered_ns && raise.to >= it.deletion.below);
-                let is_buffered = was_deleted && sources(it.answered_ns).next().is_none();
+                let was_deleted = raises.any(|raise| raise.at <= it.answered_at && raise.to >= it.deletion.below);
+                let is_buffered = was_deleted && sources(it.answered_at).next().is_none();
                 let buffered = is_buffered.then_some("the consumer had fetched the record before it was deleted");
-                (sources(0).find_map(|node| self.unaware(node, it, at_ns)).or(buffered), it)
+                (sources(Time::ZERO).find_map(|node| self.unaware(node, it, at)).or(buffered), it)
             });
             if let Some((excuse, confirmed)) = excused.min_by_key(|(excuse, _)| *excuse) {
                 tally.breach_unless(excuse, || Violation {
-                    at_ns: Some(at_ns),
+                    at_ns: Some(at.0),
                     ..confirmed
                         .about(Violation::new("records that were deleted are there again"))
-                        .with("then", format!("{what} {} at {}", offset.0, Seconds(at_ns)))
+                        .with("then", format!("{what} {} at {}", offset.0, Seconds(at.0)))
                 });
             }
         };
         // A consumer that takes no time asks for more once it has handled what it got. So it asked between the last
         // time it got something and now.
-        let mut given: BTreeMap<(ClientId, PartitionIndex), (u64, u64)> = BTreeMap::new();
+        let mut given: BTreeMap<(ClientId, PartitionIndex), (Time, Time)> = BTreeMap::new();
         for read in &run.history.reads {
             let (before, last) = given.entry(read.reader()).or_default();
-            if *last < read.at_ns {
+            if *last < Time(read.at_ns) {
                 *before = *last;
-                *last = read.at_ns;
+                *last = Time(read.at_ns);
             }
-            look(run.history.partition_of(read), read.offset, *before, read.at_ns, "a consumer was given offset");
+            look(run.history.partition_of(read), read.offset, *before, Time(read.at_ns), "a consumer was given offset");
         }
         for (partition, read) in &run.read_back.partitions {
-            look(partition, read.start, run.ended_ns, run.ended_ns, "the log begins at");
+            look(partition, read.start, Time(run.ended_ns), Time(run.ended_ns), "the log begins at");
         }
         self.log_start = tally;
     }
@@ -159,11 +159,11 @@ impl Memory {
         &self,
         partition: &TopicPartition,
         offset: Offset,
-        within: RangeInclusive<u64>,
+        within: RangeInclusive<Time>,
         is_end: bool,
     ) -> impl Iterator<Item = NodeId> {
         let served = self.starts.moves.get(partition).into_iter().flat_map(|moves| &moves.served);
-        let served = served.filter(move |it| within.contains(&it.at_ns) && it.offsets.contains(&offset));
+        let served = served.filter(move |it| within.contains(&it.at) && it.offsets.contains(&offset));
         let leader = match self.partitions.get(partition) {
             Some(known) if is_end => known.led.last_key_value(),
             _ => None,
@@ -174,9 +174,9 @@ impl Memory {
     /// Whether a node was outside the ISR at some moment of a deletion, which then does not wait for it.
     fn was_outside(&self, node: NodeId, confirmed: &Confirmed<'_>) -> bool {
         let Some(known) = self.partitions.get(&confirmed.deletion.partition) else { return false };
-        let from_ns = if confirmed.leader.is_some() { confirmed.raised_ns } else { confirmed.answered_ns };
-        let count = |until_ns| known.isrs.partition_point(|(at_ns, _)| *at_ns <= until_ns);
-        known.isrs[count(from_ns).saturating_sub(1)..count(confirmed.answered_ns)]
+        let from = if confirmed.leader.is_some() { confirmed.raised_at } else { confirmed.answered_at };
+        let count = |until| known.isrs.partition_point(|(at, _)| *at <= until);
+        known.isrs[count(from).saturating_sub(1)..count(confirmed.answered_at)]
             .iter()
             .any(|(_, isr)| !isr.contains(&node))
     }
@@ -184,35 +184,35 @@ impl Memory {
     /// The first time that the start of a node's log went back behind a deletion.
     fn fall(&self, node: NodeId, confirmed: &Confirmed<'_>) -> Option<&Fall> {
         let mut falls = self.starts.moves.get(&confirmed.deletion.partition)?.falls.get(&node)?.iter();
-        falls.find(|fall| fall.at_ns >= confirmed.raised_ns && fall.to < confirmed.deletion.below)
+        falls.find(|fall| fall.at >= confirmed.raised_at && fall.to < confirmed.deletion.below)
     }
 
     /// Why a node need not know of a deletion at this time.
-    fn unaware(&self, node: NodeId, confirmed: &Confirmed<'_>, at_ns: u64) -> Option<&'static str> {
+    fn unaware(&self, node: NodeId, confirmed: &Confirmed<'_>, at: Time) -> Option<&'static str> {
         if self.was_outside(node, confirmed) {
             return Some("the replica was not in sync when the records were deleted");
         }
-        let fall = self.fall(node, confirmed).filter(|fall| fall.at_ns <= at_ns)?;
+        let fall = self.fall(node, confirmed).filter(|fall| fall.at <= at)?;
         Some(if fall.is_forgotten { UNCLEAN_STOP } else { "the replica's log was damaged, replaced or cut since" })
     }
 
     /// Checks that the leader which confirmed a deletion has not forgotten it in a crash.
     fn leader_remembers(&mut self, confirmed: &Confirmed<'_>) {
         let Some(leader) = confirmed.leader.filter(|leader| !self.was_outside(*leader, confirmed)) else { return };
-        let fall = self.fall(leader, confirmed).filter(|fall| fall.is_forgotten && fall.at_ns > confirmed.answered_ns);
-        if let Some(&Fall { at_ns, to, .. }) = fall {
+        let fall = self.fall(leader, confirmed).filter(|fall| fall.is_forgotten && fall.at > confirmed.answered_at);
+        if let Some(&Fall { at, to, .. }) = fall {
             self.log_start.breach(|| Violation {
-                at_ns: Some(at_ns),
+                at_ns: Some(at.0),
                 ..confirmed
                     .about(Violation::new("a leader forgot a deletion that it had confirmed"))
-                    .with("then", format!("{} opens the log from {} at {}", host_of(leader), to.0, Seconds(at_ns)))
+                    .with("then", format!("{} opens the log from {} at {}", host_of(leader), to.0, Seconds(at.0)))
             });
         }
     }
 
-    /// The time is now `now_ns`: a start that went back earlier did not belong to a log that begins anew.
-    pub(super) fn start_went_back(&mut self, now_ns: u64) {
-        if let Some((before, event)) = self.starts.back.take_if(|(_, event)| event.at_ns < now_ns) {
+    /// The time is now `now`: a start that went back earlier did not belong to a log that begins anew.
+    pub(super) fn start_went_back(&mut self, now: Time) {
+        if let Some((before, event)) = self.starts.back.take_if(|(_, event)| event.at() < now) {
             self.log_start.breach(|| {
                 Violation::new("a log start went back").with("start", format!("it was {}", before.0)).at(&event)
             });

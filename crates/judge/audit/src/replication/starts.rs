@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use protocol::run_time::Time;
 use protocol::{NodeId, Offset, TopicPartition};
 
 use crate::event::{self, Stamped};
@@ -11,7 +12,7 @@ use crate::known::{self, Offset0};
 /// A leader raised its log start.
 #[derive(Debug)]
 pub(super) struct Raise {
-    pub(super) at_ns: u64,
+    pub(super) at: Time,
     pub(super) node: NodeId,
     pub(super) to: Offset,
 }
@@ -19,7 +20,7 @@ pub(super) struct Raise {
 /// A replica served offsets below the highest log start.
 #[derive(Debug)]
 pub(super) struct Served {
-    pub(super) at_ns: u64,
+    pub(super) at: Time,
     pub(super) node: NodeId,
     pub(super) offsets: Range<Offset>,
 }
@@ -29,13 +30,13 @@ pub(super) struct Served {
 pub(super) struct Reset {
     pub(super) node: NodeId,
     pub(super) partition: TopicPartition,
-    pub(super) at_ns: u64,
+    pub(super) at: Time,
 }
 
 /// A replica's log begins lower than it did.
 #[derive(Debug)]
 pub(super) struct Fall {
-    pub(super) at_ns: u64,
+    pub(super) at: Time,
     pub(super) to: Offset,
     /// Whether nothing but an unclean stop explains it. Otherwise the log was damaged, replaced, or cut.
     pub(super) is_forgotten: bool,
@@ -80,19 +81,19 @@ impl Starts {
     }
 
     /// The node no longer has its logs of the partitions that are `gone`.
-    pub(super) fn forget(&mut self, node: NodeId, at_ns: u64, gone: impl Fn(&TopicPartition) -> bool) {
+    pub(super) fn forget(&mut self, node: NodeId, at: Time, gone: impl Fn(&TopicPartition) -> bool) {
         let starts = self.known.entry(node).or_default();
         let (gone, kept): (BTreeMap<_, _>, _) = std::mem::take(starts).into_iter().partition(|(it, _)| gone(it));
         *starts = kept;
         for it in gone.keys() {
-            self.fell(node, it, Fall { at_ns, to: Offset::ZERO, is_forgotten: false });
+            self.fell(node, it, Fall { at, to: Offset::ZERO, is_forgotten: false });
         }
     }
 
     /// A consumer got the batches with these offsets.
     pub(super) fn served(&mut self, event: &Stamped, partition: &TopicPartition, offsets: Range<Offset>) {
         if let Some(moves) = self.moves.get_mut(partition).filter(|moves| offsets.start < moves.highest.0) {
-            moves.served.push(Served { at_ns: event.at_ns, node: event.node, offsets });
+            moves.served.push(Served { at: event.at(), node: event.node, offsets });
         }
     }
 
@@ -108,8 +109,8 @@ impl Starts {
             if before.is_some() {
                 self.back = None;
             }
-            self.anew = Some(Reset { node: event.node, partition: partition.clone(), at_ns: event.at_ns });
-            self.fell(event.node, partition, Fall { at_ns: event.at_ns, to, is_forgotten: false });
+            self.anew = Some(Reset { node: event.node, partition: partition.clone(), at: event.at() });
+            self.fell(event.node, partition, Fall { at: event.at(), to, is_forgotten: false });
         }
     }
 }

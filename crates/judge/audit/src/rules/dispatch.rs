@@ -1,16 +1,18 @@
 //! Gives each event and each fact to the model, and then to the rules that it concerns.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use check::Event;
 use protocol::batch::Batch;
 use protocol::messages::{FetchRequest, FetchSnapshotRequest};
+use protocol::run_time::Time;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ApiKey, LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
 use runtime::{CoordinatorStep, Fact, Observation, WireMessage};
 
-use crate::event::{Stamped, StampedFact};
+use crate::event::{MessageTimes, Stamped, StampedFact};
 use crate::rules::access::Access;
 use crate::rules::connections::Connections;
 use crate::rules::exchange::Exchange;
@@ -19,7 +21,7 @@ use crate::rules::groups::offsets as group_offsets;
 use crate::rules::groups::state::{Group, Groups};
 use crate::rules::judge::{Judge, Overdue, Promise, Tallies};
 use crate::rules::model::cluster::Cluster;
-use crate::rules::model::limits::SECOND;
+
 use crate::rules::model::log::{self, Written};
 use crate::rules::partitions::isr::{self, Leaders};
 use crate::rules::partitions::roles::Roles;
@@ -34,7 +36,7 @@ use crate::rules::unanswered;
 use crate::rules::write::Write;
 
 /// How often the rules look for what is overdue.
-const TICK: u64 = SECOND / 4;
+const TICK: Duration = Duration::from_millis(250);
 
 #[derive(Default)]
 pub struct Dispatcher {
@@ -43,7 +45,7 @@ pub struct Dispatcher {
     pub access: Access,
     rules: Rules,
     connections: Connections,
-    next_tick_ns: u64,
+    next_tick_at: Time,
 }
 
 /// What the rules remember.
@@ -62,9 +64,9 @@ struct Rules {
 }
 
 /// The judge of a node's step; `None` for a client, and for a twin that is not the node.
-fn judge<'a>(of: (&'a Cluster, &'a Tallies), node: NodeId, at_ns: u64, step: &'a dyn Event) -> Option<Judge<'a>> {
+fn judge<'a>(of: (&'a Cluster, &'a Tallies), node: NodeId, at: Time, step: &'a dyn Event) -> Option<Judge<'a>> {
     let (cluster, tallies) = of;
-    Some(Judge::new(cluster, cluster.nodes.get(&node)?, at_ns, tallies, step))
+    Some(Judge::new(cluster, cluster.nodes.get(&node)?, at, tallies, step))
 }
 
 impl Dispatcher {
@@ -73,20 +75,20 @@ impl Dispatcher {
             return;
         }
         self.cluster.observe(event);
-        if let Some(judge) = judge((&self.cluster, &self.tallies), event.node, event.at_ns, event) {
+        if let Some(judge) = judge((&self.cluster, &self.tallies), event.node, event.at(), event) {
             self.rules.observe(&judge, event);
         }
-        self.tick(event.id, event.at_ns);
+        self.tick(event.id, event.at());
     }
 
-    fn tick(&mut self, after: u64, at_ns: u64) {
-        if at_ns < self.next_tick_ns {
+    fn tick(&mut self, after: u64, at: Time) {
+        if at < self.next_tick_at {
             return;
         }
-        self.next_tick_ns = at_ns + TICK;
+        self.next_tick_at = at + TICK;
         for node in self.cluster.nodes.values() {
-            let step = Overdue { after, at_ns, host: &node.host };
-            self.rules.tick(&Judge::new(&self.cluster, node, at_ns, &self.tallies, &step));
+            let step = Overdue { after, at, host: &node.host };
+            self.rules.tick(&Judge::new(&self.cluster, node, at, &self.tallies, &step));
         }
     }
 
@@ -96,14 +98,14 @@ impl Dispatcher {
         }
         match &fact.what {
             Fact::MessageWritten(message) if message.frame.is_answer => drop(self.answered(fact, message)),
-            Fact::MessageRead(message) if message.frame.is_answer => self.connections.read(message, fact.at_ns),
+            Fact::MessageRead(message) if message.frame.is_answer => self.connections.read(message, fact.at()),
             Fact::MessageRead(request) => {
                 self.cluster.nodes.entry(fact.node).and_modify(|node| node.waiting.read(request));
             }
             Fact::RequestAbandoned(request) => {
-                let judge = judge((&self.cluster, &self.tallies), fact.node, fact.at_ns, fact);
-                if let Some((judge, free_ns)) = judge.zip(self.connections.free_since(request)) {
-                    unanswered::judge(&judge.answering(request), request, free_ns, self.access.muted(&judge, request));
+                let judge = judge((&self.cluster, &self.tallies), fact.node, fact.at(), fact);
+                if let Some((judge, free_at)) = judge.zip(self.connections.free_since(request)) {
+                    unanswered::judge(&judge.answering(request), request, free_at, self.access.muted(&judge, request));
                 }
             }
             Fact::BatchWritten { partition, base, leader_epoch, batch } => {
@@ -111,7 +113,7 @@ impl Dispatcher {
             }
             _ => self.cluster.observe_fact(fact),
         }
-        if let Some(judge) = judge((&self.cluster, &self.tallies), fact.node, fact.at_ns, fact) {
+        if let Some(judge) = judge((&self.cluster, &self.tallies), fact.node, fact.at(), fact) {
             self.rules.observe_fact(&judge, &fact.what);
             self.access.judge_fact(&judge, &fact.what);
         }
@@ -125,20 +127,20 @@ impl Dispatcher {
                 self.connections.written(message);
                 self.tallies.get_mut()[Promise::Valid as usize].excuse(1, "a fault forced the response");
             }
-            Fact::MessageRead(message) if message.frame.is_answer => self.connections.read(message, fact.at_ns),
+            Fact::MessageRead(message) if message.frame.is_answer => self.connections.read(message, fact.at()),
             _ => {}
         }
     }
 
     fn answered(&mut self, fact: &StampedFact, response: &Arc<WireMessage>) -> Option<()> {
-        let free_ns = self.connections.written(response);
+        let free_at = self.connections.written(response);
         let request = response.request.as_ref()?;
         self.cluster.nodes.get_mut(&fact.node)?.waiting.answered(request);
-        let judge = judge((&self.cluster, &self.tallies), fact.node, fact.at_ns, fact)?.answering(request);
+        let judge = judge((&self.cluster, &self.tallies), fact.node, fact.at(), fact)?.answering(request);
         // A twin may have read the request before it became the node.
-        let read_ns = request.read_ns.get().copied().filter(|read_ns| *read_ns >= judge.node.started_ns)?;
+        let read_at = request.read_at().filter(|read_at| *read_at >= judge.node.started_at)?;
         let muted = self.access.muted(&judge, request);
-        let exchange = Exchange { judge, request, response, read_ns, free_ns: free_ns.max(read_ns), muted };
+        let exchange = Exchange { judge, request, response, read_at, free_at: free_at.max(read_at), muted };
         self.access.answered(&exchange);
         self.rules.answered(&exchange)
     }
@@ -152,11 +154,11 @@ impl Dispatcher {
     ) -> Option<()> {
         let header = &batch.header;
         let next = base.plus(i64::from(header.last_offset_delta) + 1);
-        let stamp = self.cluster.logs.of(partition).lineage.submit(epoch, base, next, fact.at_ns);
+        let stamp = self.cluster.logs.of(partition).lineage.submit(epoch, base, next, fact.at());
         let log = self.cluster.logs.get(partition)?;
         let view = log.lineage.view(epoch)?;
         let is_sound = self.cluster.replica(fact.node, partition).is_some_and(|replica| !replica.is_damaged);
-        let judge = match judge((&self.cluster, &self.tallies), fact.node, fact.at_ns, fact) {
+        let judge = match judge((&self.cluster, &self.tallies), fact.node, fact.at(), fact) {
             Some(judge) if is_sound => Some(judge.on(partition)),
             _ => None,
         };
@@ -260,7 +262,7 @@ impl Rules {
                 let fetch: &FetchRequest = request.decode()?;
                 let replica = Reader::of(fetch, request.version).replica;
                 if raft::is_of_quorum(fetch) {
-                    self.contacts.fetched(judge.node.id, replica, judge.now_ns);
+                    self.contacts.fetched(judge.node.id, replica, judge.now);
                 } else {
                     self.sessions.read(judge.node.id, fetch);
                     self.leaders.fetch_read(judge, Some(replica).filter(|replica| !replica.is_none())?, fetch);
@@ -268,7 +270,7 @@ impl Rules {
             }
             ApiKey::FetchSnapshot => {
                 let replica = NodeId(request.decode::<FetchSnapshotRequest>()?.replica_id);
-                self.contacts.fetched(judge.node.id, replica, judge.now_ns);
+                self.contacts.fetched(judge.node.id, replica, judge.now);
             }
             ApiKey::BrokerHeartbeat => self.brokers.read(judge, request.decode()?)?,
             ApiKey::ConsumerGroupHeartbeat => drop(self.groups.heard(judge, request.decode()?)),

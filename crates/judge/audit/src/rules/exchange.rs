@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Deref;
 
+use protocol::run_time::Time;
 use protocol::{ErrorCode, Offset, Request, TopicPartition};
 use runtime::WireMessage;
 
@@ -20,15 +21,15 @@ pub struct Paired<'a, A, B> {
     pub result: &'a B,
 }
 
-/// A node has just written a response. The *window* of the exchange begins at `read_ns` and ends now.
+/// A node has just written a response. The *window* of the exchange begins at `read_at` and ends now.
 #[derive(Clone, Copy)]
 pub struct Exchange<'a> {
     pub judge: Judge<'a>,
     pub request: &'a WireMessage,
     pub response: &'a WireMessage,
-    pub read_ns: u64,
+    pub read_at: Time,
     /// From when on no earlier response of the connection can have held this one up.
-    pub free_ns: u64,
+    pub free_at: Time,
     pub muted: Muted,
 }
 
@@ -128,13 +129,13 @@ impl<'a> Exchange<'a> {
 
     /// The log of a replica in the last epoch that it led within the window.
     pub fn led(&self, replica: &'a Replica) -> Option<Led<'a>> {
-        let role = replica.role.during(self.read_ns).find(|role| role.leads())?;
+        let role = replica.role.during(self.read_at).find(|role| role.leads())?;
         let is_sound = !replica.is_damaged && role.topic == replica.partition.topic;
         if !is_sound {
             return None;
         }
         let log = self.cluster.logs.get(&replica.partition)?;
-        let from = replica.high_watermark.at(self.read_ns).copied().unwrap_or(Offset::ZERO);
+        let from = replica.high_watermark.at(self.read_at).copied().unwrap_or(Offset::ZERO);
         Some(Led { replica, log, view: log.lineage.view(role.epoch)?, from: from.min(*replica.high_watermark.now()) })
     }
 
@@ -144,7 +145,7 @@ impl<'a> Exchange<'a> {
         if is_accepted {
             self.require(
                 Promise::Fence,
-                replica.is_some_and(|replica| replica.role.ever(self.read_ns, Role::leads)),
+                replica.is_some_and(|replica| replica.role.ever(self.read_at, Role::leads)),
                 "a broker that is not the coordinator accepted a request",
                 format_args!("it does not lead {home}"),
             );

@@ -3,17 +3,19 @@
 use std::cell::RefCell;
 use std::fmt::Arguments;
 use std::sync::Arc;
+use std::time::Duration;
 
 use check::{Event, StoryLine, Tally, Violation};
 use history::Seconds;
 use protocol::TopicPartition;
+use protocol::run_time::Time;
 use runtime::{Fact, WireMessage};
 
-use crate::event::{StampedFact, nodes};
+use crate::event::{MessageTimes, StampedFact, nodes};
 use crate::rules::model::cluster::{Cluster, Node};
 use crate::rules::model::delays::Delays;
-use crate::rules::model::limits::MILLISECOND;
 pub use crate::rules::model::limits::SLACK;
+use crate::rules::model::limits::TIMER_STEP;
 
 /// The checks of this folder.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -38,7 +40,7 @@ pub type Tallies = RefCell<[Tally; 10]>;
 pub struct Judge<'a> {
     pub cluster: &'a Cluster,
     pub node: &'a Node,
-    pub now_ns: u64,
+    pub now: Time,
     tallies: &'a Tallies,
     step: &'a dyn Event,
     /// The request, if the step is a response.
@@ -48,8 +50,8 @@ pub struct Judge<'a> {
 }
 
 impl<'a> Judge<'a> {
-    pub fn new(cluster: &'a Cluster, node: &'a Node, now_ns: u64, tallies: &'a Tallies, step: &'a dyn Event) -> Self {
-        Self { cluster, node, now_ns, tallies, step, request: None, partition: None, names: [None; 2] }
+    pub fn new(cluster: &'a Cluster, node: &'a Node, now: Time, tallies: &'a Tallies, step: &'a dyn Event) -> Self {
+        Self { cluster, node, now, tallies, step, request: None, partition: None, names: [None; 2] }
     }
 
     pub const fn answering(self, request: &'a WireMessage) -> Self {
@@ -71,8 +73,8 @@ impl<'a> Judge<'a> {
     }
 
     /// What the node's monotonic clock showed at a time.
-    pub fn shown(&self, at_ns: u64) -> u64 {
-        self.delays().timers.shown(at_ns)
+    pub fn shown(&self, at: Time) -> Time {
+        self.delays().timers.shown(at)
     }
 
     /// Counts something that is not judged, because of an observed event.
@@ -103,62 +105,62 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// Judges that no more than `bound_ns` have passed since a time. The bound grows by what the node's clock has
+    /// Judges that no more than `bound` have passed since a time. The bound grows by what the node's clock has
     /// lost, and does not end while the node is hindered.
     #[track_caller]
-    pub fn within(&self, since_ns: u64, bound_ns: u64, claim: &str, detail: Arguments<'_>) {
-        self.within_unless(since_ns, bound_ns, None, claim, detail);
+    pub fn within(&self, since: Time, bound: Duration, claim: &str, detail: Arguments<'_>) {
+        self.within_unless(since, bound, None, claim, detail);
     }
 
     /// Like [`Self::within`]. `later` is a time until which an observed event excuses the node, and that event.
     #[track_caller]
     pub fn within_unless(
         &self,
-        since_ns: u64,
-        bound_ns: u64,
-        later: Option<(u64, &'static str)>,
+        since: Time,
+        bound: Duration,
+        later: Option<(Time, &'static str)>,
         claim: &str,
         detail: Arguments<'_>,
     ) {
-        let due_ns = since_ns + bound_ns;
-        let is_by = |at_ns: u64| self.now_ns <= at_ns + SLACK;
-        let excuse = if is_by(due_ns) {
+        let due_at = since + bound;
+        let is_by = |at: Time| self.now <= at + SLACK;
+        let excuse = if is_by(due_at) {
             None
-        } else if let Some((_, why)) = later.filter(|(until_ns, _)| is_by(*until_ns)) {
+        } else if let Some((_, why)) = later.filter(|(until, _)| is_by(*until)) {
             Some(why)
         } else if is_by(self.delays().slow_until()) {
             Some(SLOW)
         } else {
-            let end_ns = later.map_or(due_ns, |(until_ns, _)| until_ns.max(due_ns));
-            let lost_ns = self.delays().timers.lost(end_ns - bound_ns, self.now_ns);
-            (bound_ns > 0 && is_by(end_ns + lost_ns)).then_some(DRIFT)
+            let ends_at = later.map_or(due_at, |(until, _)| until.max(due_at));
+            let lost = self.delays().timers.lost(ends_at - bound, self.now);
+            (!bound.is_zero() && is_by(ends_at + lost)).then_some(DRIFT)
         };
-        let detail = format_args!("{detail}; due at {}", Seconds(due_ns));
-        self.require_unless(Promise::Prompt, is_by(due_ns), excuse, claim, detail);
+        let detail = format_args!("{detail}; due at {}", Seconds(due_at.0));
+        self.require_unless(Promise::Prompt, is_by(due_at), excuse, claim, detail);
     }
 
     /// Until when the quorum wrote its state, and so did nothing else. Writes that began when a response was late
     /// already explain nothing.
-    pub fn quorum_held(&self, due_ns: u64) -> Option<(u64, &'static str)> {
-        let (first_ns, last_ns) = self.node.voter.writes_ns?;
-        let late_ns = due_ns.max(self.delays().slow_until()) + SLACK;
-        (first_ns <= late_ns).then_some((last_ns, "the node was writing its quorum state"))
+    pub fn quorum_held(&self, due_at: Time) -> Option<(Time, &'static str)> {
+        let (first_at, last_at) = self.node.voter.writes?;
+        let late_at = due_at.max(self.delays().slow_until()) + SLACK;
+        (first_at <= late_at).then_some((last_at, "the node was writing its quorum state"))
     }
 
     /// Why a timer that was set at this time or later may have ended: the node's clock has gained the rest.
-    pub fn why_early(&self, since_ns: u64, timeout_ns: u64) -> Option<&'static str> {
-        self.why_early_at(self.now_ns, since_ns, timeout_ns)
+    pub fn why_early(&self, since: Time, timeout: Duration) -> Option<&'static str> {
+        self.why_early_at(self.now, since, timeout)
     }
 
-    /// Like [`Self::why_early`], for a timer that had ended at `ended_ns`.
-    pub fn why_early_at(&self, ended_ns: u64, since_ns: u64, timeout_ns: u64) -> Option<&'static str> {
-        let gained_ns = self.delays().timers.gained(since_ns, ended_ns);
-        (gained_ns > 0 && ended_ns + gained_ns + MILLISECOND >= since_ns + timeout_ns).then_some(DRIFT)
+    /// Like [`Self::why_early`], for a timer that had ended at `ended_at`.
+    pub fn why_early_at(&self, ended_at: Time, since: Time, timeout: Duration) -> Option<&'static str> {
+        let gained = self.delays().timers.gained(since, ended_at);
+        (!gained.is_zero() && ended_at + gained + TIMER_STEP >= since + timeout).then_some(DRIFT)
     }
 
     /// Why the node may have handled late what reached it shortly before this time, or afterwards.
-    pub fn why_slow(&self, since_ns: u64) -> Option<&'static str> {
-        (self.delays().slow_until() > since_ns.saturating_sub(SLACK)).then_some(SLOW)
+    pub fn why_slow(&self, since: Time) -> Option<&'static str> {
+        (self.delays().slow_until() > since - SLACK).then_some(SLOW)
     }
 
     /// Describes a breach. Only a later step may prove it: see [`Self::breach`].
@@ -169,16 +171,17 @@ impl<'a> Judge<'a> {
         violation.evidence.extend(self.partition.map(|partition| ("partition", partition.to_string())));
         violation.evidence.extend(self.names.iter().flatten().map(|(label, name)| (*label, (*name).to_owned())));
         if let Some(request) = self.request
-            && let Some(&at_ns) = request.read_ns.get().filter(|at_ns| **at_ns < self.now_ns)
+            && let Some(read_at) = request.read_at()
+            && read_at < self.now
         {
             let text = format!("reads {}", described(request, "from", &request.route.from));
-            violation.story.push(StoryLine { id: 0, at_ns, host: Arc::clone(&self.node.host), text });
+            violation.story.push(StoryLine { id: 0, at_ns: read_at.0, host: Arc::clone(&self.node.host), text });
         }
         let mut violation = violation.with("wrong", detail.to_string()).at(&self.step);
         if let Some(line) = violation.story.last_mut() {
             line.text = format!("{}: {detail}", line.text);
         }
-        violation.with("when", format!("{} on {}", Seconds(self.now_ns), self.node.host))
+        violation.with("when", format!("{} on {}", Seconds(self.now.0), self.node.host))
     }
 
     pub fn breach(&self, promise: Promise, violation: Violation) {
@@ -190,12 +193,12 @@ impl<'a> Judge<'a> {
 
 /// When the last wait of a connection for a quota ends.
 #[derive(Clone, Copy)]
-pub struct Muted(pub Option<u64>);
+pub struct Muted(pub Option<Time>);
 
 impl Muted {
     /// For [`Judge::within_unless`]: a bound begins when the wait is over.
-    pub fn excuse(self, bound_ns: u64) -> Option<(u64, &'static str)> {
-        Some((self.0?.saturating_add(bound_ns), "a quota had muted the connection"))
+    pub fn excuse(self, bound: Duration) -> Option<(Time, &'static str)> {
+        Some((self.0? + bound, "a quota had muted the connection"))
     }
 }
 
@@ -235,13 +238,13 @@ impl Event for StampedFact {
 pub struct Overdue<'a> {
     /// The number of the last event.
     pub after: u64,
-    pub at_ns: u64,
+    pub at: Time,
     pub host: &'a Arc<str>,
 }
 
 impl Event for Overdue<'_> {
     fn story_line(&self) -> StoryLine {
-        StoryLine { id: self.after, at_ns: self.at_ns, host: Arc::clone(self.host), text: "has not acted".to_owned() }
+        StoryLine { id: self.after, at_ns: self.at.0, host: Arc::clone(self.host), text: "has not acted".to_owned() }
     }
 
     fn partition(&self) -> Option<TopicPartition> {

@@ -12,6 +12,7 @@ use check::transactions::{Check, Facts, Tallies};
 use history::Value;
 use history::topics::named;
 use protocol::messages::TransactionLogValue;
+use protocol::run_time::Time;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{Bytes, Offset, TopicPartition};
 
@@ -79,10 +80,10 @@ impl Replica<'_> {
     /// A leader forgets the epochs of a producer when that expires.
     fn expired(&self, producer: i64, before: Option<DiskBatch>, batch: &DiskBatch) -> Option<&'static str> {
         let partition = &self.log.partition;
-        let appended_ns = |batch: &DiskBatch| Some(self.witness.lost.appended(partition, (batch.base, batch.epoch))?.1);
-        let between = appended_ns(&before?).unwrap_or(0)..=appended_ns(batch).unwrap_or(u64::MAX);
+        let appended_at = |batch: &DiskBatch| Some(self.witness.lost.appended(partition, (batch.base, batch.epoch))?.1);
+        let between = appended_at(&before?).unwrap_or(Time::ZERO)..=appended_at(batch).unwrap_or(Time::NEVER);
         let mut expiries = self.witness.forgotten.get(&(partition.clone(), producer))?.iter();
-        expiries.any(|at_ns| between.contains(at_ns)).then_some("the producer had expired between the two batches")
+        expiries.any(|at| between.contains(at)).then_some("the producer had expired between the two batches")
     }
 
     fn markers(&self, disks: &[HostDisk], tallies: &mut Tallies) {

@@ -8,9 +8,11 @@ use history::Seconds;
 use protocol::messages::{
     SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
 };
+use protocol::run_time::{Time, nanos};
 use protocol::{ApiKey, ErrorCode, Str};
 use runtime::WireMessage;
 
+use crate::event::MessageTimes;
 use crate::rules::access::client::Client;
 use crate::rules::access::needs;
 use crate::rules::exchange::Exchange;
@@ -20,7 +22,7 @@ use crate::rules::judge::{Promise, SLACK};
 #[derive(Default)]
 pub struct Login {
     /// The user, and when it has last logged in.
-    pub session: Option<(Str, u64)>,
+    pub session: Option<(Str, Time)>,
     /// During an exchange: the number of SCRAM's mechanism, or 0 for PLAIN.
     mechanism: Option<i8>,
     /// The user of an exchange of SCRAM that has got its challenge.
@@ -65,7 +67,7 @@ impl Login {
             return Some(user);
         }
         if is_last {
-            self.session = Some((user, response.written_ns));
+            self.session = Some((user, response.written_at()));
         } else {
             self.mechanism = Some(mechanism);
             self.challenged = Some(user);
@@ -96,11 +98,11 @@ impl Login {
                     format_args!("it has no user"),
                 );
             }
-            (_, Some((user, since_ns))) => x.about("user", user).require(
+            (_, Some((user, since))) => x.about("user", user).require(
                 Promise::Login,
-                client.limits.login == 0 || x.shown(x.read_ns) <= x.shown(*since_ns) + client.limits.login + SLACK,
+                client.limits.login.is_zero() || x.shown(x.read_at) <= x.shown(*since) + client.limits.login + SLACK,
                 "a node served a connection after the end of its session",
-                format_args!("its last login was at {}, for {}", Seconds(*since_ns), Seconds(client.limits.login)),
+                format_args!("its last login was at {}, for {}", Seconds(since.0), Seconds(nanos(client.limits.login))),
             ),
         }
         Some(())

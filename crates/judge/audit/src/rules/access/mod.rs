@@ -10,15 +10,17 @@ mod rights;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
+use std::time::Duration;
 
 use history::Seconds;
 use history::topics::name_of;
 use protocol::messages::{BrokerRegistrationResponse, ProduceRequest};
+use protocol::run_time::Time;
 use protocol::{ApiKey, Offset, Str};
 use runtime::{Fact, WireMessage};
 
 use crate::checker::Hindered;
-use crate::event::StampedFact;
+use crate::event::{MessageTimes, StampedFact};
 use crate::known;
 use crate::rules::exchange::Exchange;
 use crate::rules::judge::{Judge, Muted, Promise};
@@ -56,7 +58,7 @@ pub struct Access {
     /// By connection.
     logins: BTreeMap<u64, Login>,
     /// By connection: when its last wait ends, at the earliest and at the latest, by the node's clock.
-    muted: BTreeMap<u64, RangeInclusive<u64>>,
+    muted: BTreeMap<u64, RangeInclusive<Time>>,
 }
 
 #[derive(Default)]
@@ -66,15 +68,15 @@ struct Process {
     /// The offset of its first registration.
     registered: Option<Offset>,
     /// When it has last answered a request that was forwarded to it.
-    enveloped_ns: u64,
+    enveloped_at: Time,
     /// By the CRCs of their batches: the requests with acks=0 that lacked their right when they were read.
     denied: BTreeMap<u32, Arc<WireMessage>>,
 }
 
 impl Process {
     /// The version that it had when a window began.
-    fn version_at(&self, at_ns: u64) -> Version {
-        self.version.at(at_ns).copied().unwrap_or(0)
+    fn version_at(&self, at: Time) -> Version {
+        self.version.at(at).copied().unwrap_or(0)
     }
 }
 
@@ -105,23 +107,23 @@ impl Access {
             Fact::MetadataApplied { last, .. } if last.is_none() => {
                 self.usage.remove(&fact.host);
                 let process = known::of(&mut self.processes, &fact.host);
-                process.version.set(fact.at_ns, 0);
+                process.version.set(fact.at(), 0);
                 process.applied = None;
                 process.registered = None;
             }
             Fact::MetadataApplied { last, records } => {
                 let process = known::of(&mut self.processes, &fact.host);
-                process.version.set(fact.at_ns, self.committed.apply(*last, records));
+                process.version.set(fact.at(), self.committed.apply(*last, records));
                 process.applied = Some(*last);
-                self.newest.set(fact.at_ns, self.committed.newest());
+                self.newest.set(fact.at(), self.committed.newest());
             }
             Fact::Muted { principal, api, wait } => {
                 let hindered = self.users.entry(principal.strip_prefix("User:")?.into()).or_default();
-                hindered.muted(*api, fact.at_ns, wait.as_nanos() as u64);
+                hindered.muted(*api, fact.at(), *wait);
             }
             Fact::ProduceTaken { principal, client_id, bytes } => {
                 let user = principal.strip_prefix("User:")?.into();
-                self.usage.get_mut(&fact.host)?.produce_taken(&user, client_id, *bytes, timers().shown(fact.at_ns));
+                self.usage.get_mut(&fact.host)?.produce_taken(&user, client_id, *bytes, timers().shown(fact.at()));
             }
             Fact::MessageRead(response) if response.frame.is_answer => {
                 let registration = Some(response).filter(|it| it.frame.api == ApiKey::BrokerRegistration)?;
@@ -130,7 +132,7 @@ impl Access {
             }
             Fact::MessageRead(request) if self.committed.has_had_quotas() => {
                 let user = self.user(request);
-                known::of(&mut self.usage, &fact.host).take(&user, request, timers().shown(fact.at_ns));
+                known::of(&mut self.usage, &fact.host).take(&user, request, timers().shown(fact.at()));
             }
             Fact::MessageWritten(response) => self.responded(&fact.host, cluster, response)?,
             _ => {}
@@ -146,15 +148,15 @@ impl Access {
                 let refused = self.logins.entry(connection).or_default().written(request, response)?;
                 self.users.entry(refused).or_default().failed_logins += 1;
             }
-            ApiKey::Envelope => self.processes.get_mut(host)?.enveloped_ns = response.written_ns,
+            ApiKey::Envelope => self.processes.get_mut(host)?.enveloped_at = response.written_at(),
             _ if self.committed.has_had_quotas() => {
                 let user = self.user(request);
                 let timers = &cluster.delays(host).timers;
-                let [read_ns, now_ns] = [*request.read_ns.get()?, response.written_ns].map(|at_ns| timers.shown(at_ns));
-                known::of(&mut self.usage, host).take(&user, response, now_ns);
-                let wait_ns = wait_in(response).filter(|wait_ns| *wait_ns > 0)?;
-                let latest = self.muted.get(&connection).map_or(0, |end| *end.end()).max(now_ns + wait_ns);
-                self.muted.insert(connection, read_ns + wait_ns..=latest);
+                let [read_at, now] = [request.read_at()?, response.written_at()].map(|at| timers.shown(at));
+                known::of(&mut self.usage, host).take(&user, response, now);
+                let wait = wait_in(response).filter(|wait| !wait.is_zero())?;
+                let latest = self.muted.get(&connection).map_or(Time::ZERO, |end| *end.end()).max(now + wait);
+                self.muted.insert(connection, read_at + wait..=latest);
             }
             _ => {}
         }
@@ -164,20 +166,20 @@ impl Access {
     /// The versions by which a request may have been judged. Those of a controller count for a forwarded one.
     fn versions(&self, judge: &Judge<'_>, request: &WireMessage) -> Option<RangeInclusive<Version>> {
         let own = self.processes.get(&judge.node.host)?;
-        let read_ns = *request.read_ns.get()?;
+        let read_at = request.read_at()?;
         if !request.frame.api.is_forwardable() {
-            return Some(own.version_at(read_ns)..=*own.version.now());
+            return Some(own.version_at(read_at)..=*own.version.now());
         }
-        let deciding = self.processes.values().filter(|it| it.enveloped_ns >= read_ns).chain([own]);
-        Some(deciding.map(|it| it.version_at(read_ns)).min()?..=self.committed.newest())
+        let deciding = self.processes.values().filter(|it| it.enveloped_at >= read_at).chain([own]);
+        Some(deciding.map(|it| it.version_at(read_at)).min()?..=self.committed.newest())
     }
 
     pub fn answered(&mut self, x: &Exchange<'_>) -> Option<()> {
         let request = x.request;
         let api = x.request.frame.api;
         let may_wait = matches!(api, ApiKey::Produce | ApiKey::Fetch) || self.committed.has_had_quotas();
-        let wait_ns = if may_wait { wait_in(x.response).unwrap_or(0) } else { 0 };
-        let counts = wait_ns > 0 || self.committed.has_had_quotas();
+        let wait = if may_wait { wait_in(x.response).unwrap_or_default() } else { Duration::ZERO };
+        let counts = !wait.is_zero() || self.committed.has_had_quotas();
         if !counts && self.policy.user_on.is_none() {
             return None;
         }
@@ -192,18 +194,18 @@ impl Access {
             }
         }
         if counts {
-            known::of(&mut self.usage, &x.node.host).judge(x, &client, wait_ns);
+            known::of(&mut self.usage, &x.node.host).judge(x, &client, wait);
         }
-        if let Some(end_ns) = self.muted.get(&request.route.connection).map(|end| *end.start()) {
+        if let Some(ends_at) = self.muted.get(&request.route.connection).map(|end| *end.start()) {
             x.require(
                 Promise::Quota,
-                x.shown(x.now_ns) >= end_ns,
+                x.shown(x.now) >= ends_at,
                 "a throttled connection was served before its wait was over",
-                format_args!("it ends at {}", Seconds(x.delays().timers.true_time(end_ns))),
+                format_args!("it ends at {}", Seconds(x.delays().timers.true_time(ends_at).0)),
             );
         }
         if self.is_restricted(&client.user) {
-            let in_force = self.newest.at(x.read_ns).copied().unwrap_or(0);
+            let in_force = self.newest.at(x.read_at).copied().unwrap_or(0);
             let Process { applied, registered, .. } = self.processes.get(&x.node.host)?;
             let mut is_denied = false;
             needs::parts(x, &mut |rights, code| {

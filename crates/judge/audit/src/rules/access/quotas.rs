@@ -4,8 +4,10 @@
 //! and what it may have. All times are those of the node's own clock.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use history::Seconds;
+use protocol::run_time::{SECOND, Time, nanos};
 use protocol::{ApiKey, Request, Str, messages as m};
 use runtime::WireMessage;
 
@@ -13,7 +15,7 @@ use crate::rules::access::client::Client;
 use crate::rules::access::committed::Account;
 use crate::rules::exchange::Exchange;
 use crate::rules::judge::Promise;
-use crate::rules::model::limits::{MILLISECOND, SECOND, nanos};
+use crate::rules::model::limits::{TIMER_STEP, millis};
 use crate::rules::partitions::sessions::{Reader, size};
 use crate::rules::parts::Partitioned;
 
@@ -22,10 +24,10 @@ const FETCH: &str = "consumer_byte_rate";
 /// What a node may count for a response to Fetch beside the records: once, and for each partition.
 const OVERHEAD: usize = 64;
 /// Times are rounded to this, to the side that raises no alarm.
-const STEP: u64 = SECOND / 10;
+const STEP: Duration = Duration::from_millis(100);
 
 /// The wait in a response, in ns.
-pub fn wait_in(response: &WireMessage) -> Option<u64> {
+pub fn wait_in(response: &WireMessage) -> Option<Duration> {
     macro_rules! of {
         ($($request:ident)*) => {
             match response.frame.api {
@@ -34,7 +36,7 @@ pub fn wait_in(response: &WireMessage) -> Option<u64> {
             }
         };
     }
-    Some(nanos(of!(
+    Some(millis(of!(
         ProduceRequest FetchRequest ListOffsetsRequest OffsetForLeaderEpochRequest MetadataRequest
         FindCoordinatorRequest JoinGroupRequest SyncGroupRequest HeartbeatRequest ConsumerGroupHeartbeatRequest
         OffsetCommitRequest OffsetFetchRequest InitProducerIdRequest AddPartitionsToTxnRequest AddOffsetsToTxnRequest
@@ -47,13 +49,13 @@ pub fn wait_in(response: &WireMessage) -> Option<u64> {
 struct Sums(BTreeMap<u64, usize>);
 
 impl Sums {
-    fn add(&mut self, at_ns: u64, bytes: usize) {
-        *self.0.entry(at_ns / STEP).or_default() += bytes;
+    fn add(&mut self, at: Time, bytes: usize) {
+        *self.0.entry(at.0 / nanos(STEP)).or_default() += bytes;
     }
 
     /// It may have some bytes of the step before the time.
-    fn since(&self, from_ns: u64) -> usize {
-        self.0.range(from_ns / STEP..).map(|(_, bytes)| bytes).sum()
+    fn since(&self, from: Time) -> usize {
+        self.0.range(from.0 / nanos(STEP)..).map(|(_, bytes)| bytes).sum()
     }
 }
 
@@ -83,26 +85,26 @@ impl QuotaUsage {
         }
     }
 
-    pub fn produce_taken(&mut self, user: &Str, id: &Str, bytes: usize, now_ns: u64) {
+    pub fn produce_taken(&mut self, user: &Str, id: &Str, bytes: usize, now: Time) {
         self.each(PRODUCE, user, id, |it| {
             let bytes = bytes.min(it.waiting);
             it.waiting -= bytes;
-            it.taken.add(now_ns, bytes);
+            it.taken.add(now, bytes);
         });
     }
 
     /// Takes a Produce request that was read, or a response to Produce or Fetch that was written.
-    pub fn take(&mut self, user: &Str, message: &WireMessage, now_ns: u64) -> Option<()> {
+    pub fn take(&mut self, user: &Str, message: &WireMessage, now: Time) -> Option<()> {
         let id = &message.request.as_deref().unwrap_or(message).client_id.clone().unwrap_or_default();
         match (&message.request, message.frame.api) {
             (None, ApiKey::Produce) => self.each(PRODUCE, user, id, |it| it.waiting += message.frame.bytes),
             (Some(request), ApiKey::Produce) => {
-                self.each(PRODUCE, user, id, |it| it.answered.add(now_ns, request.frame.bytes))
+                self.each(PRODUCE, user, id, |it| it.answered.add(now, request.frame.bytes))
             }
             (Some(_), ApiKey::Fetch) => {
                 let parts = message.decode::<m::FetchResponse>()?.parts();
                 let bytes = OVERHEAD + parts.map(|(_, data)| OVERHEAD + size(data)).sum::<usize>();
-                self.each(FETCH, user, id, |it| it.answered.add(now_ns, bytes));
+                self.each(FETCH, user, id, |it| it.answered.add(now, bytes));
             }
             _ => {}
         }
@@ -110,7 +112,7 @@ impl QuotaUsage {
     }
 
     /// Judges a response with this wait, before it is taken.
-    pub fn judge(&mut self, x: &Exchange<'_>, client: &Client<'_>, wait_ns: u64) -> Option<()> {
+    pub fn judge(&mut self, x: &Exchange<'_>, client: &Client<'_>, wait: Duration) -> Option<()> {
         let (key, bytes) = match x.request.frame.api {
             ApiKey::Produce => (PRODUCE, x.request.body.len()),
             ApiKey::Fetch => {
@@ -121,7 +123,7 @@ impl QuotaUsage {
             // Only their time counts.
             _ => ("", 0),
         };
-        if bytes == 0 && wait_ns == 0 {
+        if bytes == 0 && wait.is_zero() {
             return None;
         }
         let x = &x.about("user", &client.user);
@@ -130,27 +132,31 @@ impl QuotaUsage {
         let span = client.limits.quota_span;
         let window = client.limits.quota_window;
         let least = (window - span).max(span);
-        let time = |bytes: usize, quota: f64| (bytes as f64 / quota * SECOND as f64) as u64;
-        let read_ns = x.shown(x.read_ns);
-        let now_ns = x.shown(x.now_ns);
-        let oldest_ns = read_ns.saturating_sub(window + span);
+        let time = |bytes: usize, quota: f64| Duration::from_nanos((bytes as f64 / quota * SECOND as f64) as u64);
+        let read_at = x.shown(x.read_at);
+        let now = x.shown(x.now);
+        let oldest = read_at - (window + span);
 
-        if wait_ns > 0 {
+        if !wait.is_zero() {
             let waits = quotas(key).flatten().map(|(quota, account)| {
                 let used = self.0.entry((key, account)).or_default();
                 if key == FETCH {
                     // The records that it did not get count as well, and may be worth `least`.
-                    time(used.answered.since(oldest_ns) + bytes, quota)
+                    time(used.answered.since(oldest) + bytes, quota)
                 } else {
-                    time(used.taken.since(oldest_ns).max(x.request.frame.bytes), quota).saturating_sub(least)
+                    time(used.taken.since(oldest).max(x.request.frame.bytes), quota).saturating_sub(least)
                 }
             });
             let most = waits.chain(quotas("request_percentage").flatten().map(|_| span)).max();
             x.require(
                 Promise::Quota,
-                most.is_some_and(|most| wait_ns <= most.saturating_add(MILLISECOND)),
+                most.is_some_and(|most| wait <= most.saturating_add(TIMER_STEP)),
                 "a client was throttled for more than it had used",
-                format_args!("it waits {}, and owes at most {}", Seconds(wait_ns), Seconds(most.unwrap_or(0))),
+                format_args!(
+                    "it waits {}, and owes at most {}",
+                    Seconds(nanos(wait)),
+                    Seconds(nanos(most.unwrap_or_default()))
+                ),
             );
         }
 
@@ -161,22 +167,22 @@ impl QuotaUsage {
         }
         let used = self.0.entry((key, account)).or_default();
         // What was answered after this request was read may have been counted after it.
-        let before = used.certainly.since(now_ns.saturating_sub(window) + STEP);
-        let before = before.saturating_sub(used.answered.since(read_ns));
+        let before = used.certainly.since(now - window + STEP);
+        let before = before.saturating_sub(used.answered.since(read_at));
         // A batch that is worth more than `least` passes, or it never would.
-        let own = time(bytes, quota).min(if key == FETCH { least } else { u64::MAX });
-        used.certainly.add(read_ns, bytes);
+        let own = time(bytes, quota).min(if key == FETCH { least } else { Duration::MAX });
+        used.certainly.add(read_at, bytes);
         // `ThrottleTimeMs` has 31 bits.
-        let owed_ns = time(before, quota).saturating_add(own).saturating_sub(window + span).min(nanos(i32::MAX));
+        let owed = time(before, quota).saturating_add(own).saturating_sub(window + span).min(millis(i32::MAX));
         x.require(
             Promise::Quota,
-            wait_ns >= owed_ns,
+            wait >= owed,
             "a client above its quota was not throttled enough",
             format_args!(
                 "{} bytes in {} at a {key} of {quota}, and it waits {}",
                 before + bytes,
-                Seconds(window),
-                Seconds(wait_ns)
+                Seconds(nanos(window)),
+                Seconds(nanos(wait))
             ),
         );
         Some(())

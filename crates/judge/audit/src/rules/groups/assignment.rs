@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use protocol::messages::{GroupMetadataValue, SyncGroupRequest};
+use protocol::run_time::Time;
 
 use crate::rules::judge::{Judge, Promise, SLACK};
 use crate::rules::model::replica::Replica;
@@ -11,19 +12,19 @@ const LATE: &str = "the SyncGroup had timed out while the log was beginning an e
 
 /// The requests that have timed out while their records waited for the log, with the times of their responses.
 #[derive(Default)]
-pub struct Assignments(Vec<(u64, SyncGroupRequest)>);
+pub struct Assignments(Vec<(Time, SyncGroupRequest)>);
 
 impl Assignments {
     pub fn timed_out(&mut self, judge: &Judge<'_>, replica: &Replica, request: &SyncGroupRequest) {
         if judge.cluster.outdated_since(judge.node, replica).is_some() {
-            self.0.push((judge.now_ns, request.clone()));
+            self.0.push((judge.now, request.clone()));
         }
     }
 
     pub fn written(&mut self, judge: &Judge<'_>, replica: &Replica, group: &str, new: &GroupMetadataValue) {
         // What has waited is written as soon as the replica has its next role.
-        let has_just_begun = judge.now_ns <= replica.role.since() + SLACK;
-        self.0.retain(|(at_ns, _)| has_just_begun && replica.role.during(*at_ns).count() == 2);
+        let has_just_begun = judge.now <= replica.role.since() + SLACK;
+        self.0.retain(|(at, _)| has_just_begun && replica.role.during(*at).count() == 2);
         judge.require_unless(
             Promise::State,
             judge.node.waiting.about(group).any(|request| is_record_of(request, new)),

@@ -7,6 +7,7 @@ use protocol::messages::{
     ConsumerGroupHeartbeatRequest, GroupMetadataValue, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest,
     OffsetCommitRequest, SyncGroupRequest,
 };
+use protocol::run_time::Time;
 use protocol::{ApiKey, ErrorCode, NodeId, Str, TopicPartition};
 use runtime::WireMessage;
 
@@ -14,7 +15,7 @@ use crate::rules::exchange::{Exchange, Led};
 use crate::rules::groups::generation::{Announced, Generation, Phase};
 use crate::rules::groups::state::{AtCoordinator, Group, Groups};
 use crate::rules::judge::{Judge, Promise};
-use crate::rules::model::limits::nanos;
+use crate::rules::model::limits::millis;
 use crate::rules::model::lineage::View;
 
 /// A request that claims to come from a member of a generation, and its result.
@@ -34,25 +35,25 @@ impl Classic {
     /// The group at a node that is its coordinator.
     fn at(&mut self, judge: &Judge<'_>, name: &Str, group: &Group) -> Option<&mut Generation> {
         let replica = judge.node.replicas.get(&group.home)?;
-        let since_ns = replica.leads_since()?;
+        let since = replica.leads_since()?;
         let (_, view) = judge.cluster.log_of(replica)?;
         let key = (judge.node.id, name.clone());
-        if self.0.get(&key).is_none_or(|known| known.leads_since_ns != since_ns) {
+        if self.0.get(&key).is_none_or(|known| known.leads_since != since) {
             // Whatever this coordinator has written came after its own changes, which were not followed.
-            let record = group.classic.newest(view).filter(|it| it.is_none_or(|(stamp, _)| stamp.at_ns < since_ns));
+            let record = group.classic.newest(view).filter(|it| it.is_none_or(|(stamp, _)| stamp.at < since));
             let gone = record.flatten().and_then(|_| group.classic.why_gone(view, |_| true));
             if let Some(why) = gone {
                 judge.excuse(Promise::Step, why);
             }
             let record = if gone.is_none() { record } else { None };
-            let loaded = Generation::loaded(since_ns, record.map(|record| record.map(|(_, record)| record)));
+            let loaded = Generation::loaded(since, record.map(|record| record.map(|(_, record)| record)));
             self.0.insert((judge.node.id, name.detached()), loaded);
         }
         let known = self.0.get_mut(&key)?;
         // A coordinator whose append has failed begins again with what the log has.
-        let may_have_failed = judge.delays().failing_until() > std::mem::replace(&mut known.used_ns, judge.now_ns);
+        let may_have_failed = judge.delays().failing_until() > std::mem::replace(&mut known.used_at, judge.now);
         if may_have_failed || !matches!(group.epoch.newest(view), Some(None)) {
-            known.forget(judge.now_ns);
+            known.forget(judge.now);
         }
         Some(known)
     }
@@ -64,7 +65,7 @@ impl Classic {
             let is_here = *node == judge.node.id && groups.0.get(name).is_some_and(|group| group.home == *home);
             if is_here && known.phase.now().is_some() {
                 judge.excuse(Promise::Step, "the log had refused records of the coordinator");
-                known.forget(judge.now_ns);
+                known.forget(judge.now);
             }
         }
     }
@@ -86,7 +87,7 @@ impl Classic {
             (Some(Phase::Completing), "Stable") => Phase::Stable,
             (Some(Phase::Preparing), "Empty") => Phase::Empty,
             _ => {
-                known.forget(judge.now_ns);
+                known.forget(judge.now);
                 return None;
             }
         };
@@ -96,7 +97,7 @@ impl Classic {
             let claim = "a generation did not rise by one at the end of a join phase, or changed at another time";
             // A consumer that replaces the only member makes a stable consumer group. Its records follow this event.
             let mut heartbeats = judge.node.waiting.about::<ConsumerGroupHeartbeatRequest>(name);
-            let joined = || known.members.values().filter(|it| it.renewed_ns >= known.began_ns);
+            let joined = || known.members.values().filter(|it| it.renewed_at >= known.began_at);
             let is_held = |id: &Option<Str>| id.is_some() && joined().any(|it| it.instance == *id);
             let is_upgraded = (phase, generation, size) == (Phase::Stable, old + 1, 1)
                 && heartbeats.any(|it| it.member_epoch == 0 && is_held(&it.instance_id));
@@ -113,28 +114,28 @@ impl Classic {
             let is_asked = waiting.about::<JoinGroupRequest>(name).next().is_some()
                 || waiting.about::<LeaveGroupRequest>(name).next().is_some();
             // Static members that do not join again may make a group too large. The next coordinator rebalances it.
-            let is_too_large = known.began_ns == known.leads_since_ns
+            let is_too_large = known.began_at == known.leads_since
                 && judge.node.limits.is_some_and(|limits| known.members.len() > limits.group_size);
             judge.require_unless(
                 Promise::Valid,
-                is_asked || is_too_large || known.members.values().any(|member| member.may_be_removed(judge.now_ns)),
+                is_asked || is_too_large || known.members.values().any(|member| member.may_be_removed(judge.now)),
                 known.members.values().find_map(|member| member.why_early(&judge)),
                 "a group rebalances although no member has joined, left or timed out",
                 format_args!("its members are {:?}", known.members.keys()),
             );
         }
-        known.phase.set(judge.now_ns, Some((phase, generation)));
+        known.phase.set(judge.now, Some((phase, generation)));
         match phase {
             Phase::Completing => {
-                known.began_ns = judge.now_ns;
+                known.began_at = judge.now;
                 known.joins.end(&judge, name, known.members.keys());
             }
             Phase::Preparing => {
-                known.joins.changed_ns = judge.now_ns;
+                known.joins.changed_at = judge.now;
                 known.joins.follows_stable = before.is_some_and(|(phase, _)| phase == Phase::Stable);
                 let members = known.members.values_mut().filter(|it| it.why_not_awaited(&judge).is_none());
-                for member in members.filter(|it| it.awaited_until_ns.is_none_or(|end_ns| end_ns > judge.now_ns)) {
-                    member.awaited_until_ns = Some(judge.now_ns + member.rebalance_ns);
+                for member in members.filter(|it| it.awaited_until.is_none_or(|ends_at| ends_at > judge.now)) {
+                    member.awaited_until = Some(judge.now + member.rebalance_timeout);
                 }
             }
             Phase::Empty => known.heard.clear(),
@@ -154,7 +155,7 @@ impl Classic {
     ) -> Option<()> {
         let known = self.at(judge, name, group)?;
         let Some(new) = new else {
-            known.forget(judge.now_ns);
+            known.forget(judge.now);
             return None;
         };
         if *known.phase.now() == Some((Phase::Stable, new.generation)) {
@@ -192,7 +193,7 @@ impl Classic {
             _ => {
                 let leave: &LeaveGroupRequest = request.decode()?;
                 let known = self.at(judge, &leave.group_id, groups.0.get(&leave.group_id)?)?;
-                known.joins.changed_ns = judge.now_ns;
+                known.joins.changed_at = judge.now;
                 for (id, member) in &mut known.members {
                     let is_static = |instance: &Option<Str>| instance.is_some() && *instance == member.instance;
                     let is_named =
@@ -205,14 +206,14 @@ impl Classic {
         let Generation { heard, joins, .. } = self.at(judge, name, groups.0.get(name)?)?;
         // A JoinGroup request may wait on its connection for the response to another one.
         if api == ApiKey::JoinGroup || api != ApiKey::Heartbeat && joins.joined.contains(member) {
-            joins.changed_ns = judge.now_ns;
+            joins.changed_at = judge.now;
         }
         if api == ApiKey::JoinGroup {
             joins.joined.insert(member.detached());
         }
         match heard.get_mut(member) {
-            Some(at_ns) => *at_ns = judge.now_ns,
-            None => drop(heard.insert(member.detached(), judge.now_ns)),
+            Some(at) => *at = judge.now,
+            None => drop(heard.insert(member.detached(), judge.now)),
         }
         Some(())
     }
@@ -227,27 +228,27 @@ impl Classic {
         renews: bool,
     ) -> Option<&mut Generation> {
         let Claim { member: id, generation, error, .. } = *claim;
-        let known = self.at(x, claim.group, group).filter(|known| known.leads_since_ns < x.read_ns)?;
-        let is_stable = known.always(x.read_ns, |phase, _| phase == Phase::Stable);
+        let known = self.at(x, claim.group, group).filter(|known| known.leads_since < x.read_at)?;
+        let is_stable = known.always(x.read_at, |phase, _| phase == Phase::Stable);
         let state = *known.phase.now();
         let detail = format_args!("{error} for generation {generation}, while the group is {state:?}");
         match error {
             ErrorCode::None | ErrorCode::RebalanceInProgress => {
-                let is_other = known.always(x.read_ns, |_, present| present != generation);
+                let is_other = known.always(x.read_at, |_, present| present != generation);
                 x.require(Promise::Fence, !is_other, "a coordinator accepted a request of another generation", detail);
                 let is_listed = |record: &GroupMetadataValue| record.members.iter().any(|it| it.member_id == *id);
-                let is_stranger = known.left.get(id).is_some_and(|at_ns| *at_ns < x.read_ns)
+                let is_stranger = known.left.get(id).is_some_and(|at| *at < x.read_at)
                     || is_stable && led.states(&group.classic).is_some_and(|records| !records.ever(is_listed));
                 x.require(Promise::Fence, !is_stranger, "a coordinator accepted a request of no member", detail);
                 let claim = "a coordinator told a member of a stable group to join again";
                 x.require(Promise::Valid, error.is_ok() || !is_stable, claim, detail);
                 if renews && let Some(member) = known.members.get_mut(id) {
-                    member.renewed_ns = member.renewed_ns.max(x.read_ns);
+                    member.renewed_at = member.renewed_at.max(x.read_at);
                 }
             }
             ErrorCode::IllegalGeneration => {
                 let is_present =
-                    known.always(x.read_ns, |phase, present| phase != Phase::Empty && present == generation);
+                    known.always(x.read_at, |phase, present| phase != Phase::Empty && present == generation);
                 x.require(Promise::Valid, !is_present, "a coordinator refused the present generation", detail);
             }
             // A SyncGroup request also gets this when its member has sent a later one.
@@ -257,10 +258,10 @@ impl Classic {
                 // The member may have been admitted after this request had been handled.
                 x.require_unless(
                     Promise::Valid,
-                    member.may_be_removed(x.now_ns) || known.began_ns >= x.read_ns,
+                    member.may_be_removed(x.now) || known.began_at >= x.read_at,
                     member.why_early(x),
                     "a coordinator removed a member of a classic group before its timeout",
-                    format_args!("{detail}; its session was renewed at {}", Seconds(member.renewed_ns)),
+                    format_args!("{detail}; its session was renewed at {}", Seconds(member.renewed_at.0)),
                 );
             }
             _ => {}
@@ -273,16 +274,16 @@ impl Classic {
         let error = x.coordinator_error(response.error_code);
         // A broker that loads its groups answers every heartbeat without an error.
         let AtCoordinator { x, group, led } = groups.find(x, (&request.group_id, &request.member_id), false)?;
-        led.replica.loaded_ns.filter(|loaded_ns| *loaded_ns < x.read_ns)?;
+        led.replica.loaded_at.filter(|loaded_at| *loaded_at < x.read_at)?;
         let instance = request.group_instance_id.as_ref();
         let generation = request.generation_id;
         let claim = Claim { group: &request.group_id, member: &request.member_id, instance, generation, error };
         let known = self.judge_claim(&x, (group, &led), &claim, true)?;
         x.require(
             Promise::State,
-            !error.is_ok() || !known.always(x.read_ns, |phase, _| phase == Phase::Preparing),
+            !error.is_ok() || !known.always(x.read_at, |phase, _| phase == Phase::Preparing),
             "a heartbeat did not tell a member that its group rebalances",
-            format_args!("the group has waited for its members since {}", Seconds(known.phase.since())),
+            format_args!("the group has waited for its members since {}", Seconds(known.phase.since().0)),
         );
         Some(())
     }
@@ -310,7 +311,7 @@ impl Classic {
         let claim = Claim { group: &request.group_id, member: id, instance, generation, error };
         let known = self.judge_claim(&x, (group, &led), &claim, false)?;
         if error.is_ok() && *known.phase.now() == Some((Phase::Stable, generation)) {
-            known.members.get_mut(id)?.awaited_until_ns = None;
+            known.members.get_mut(id)?.awaited_until = None;
         }
         Some(())
     }
@@ -321,7 +322,7 @@ impl Classic {
         if let Some(Generation { joins, .. }) = known {
             joins.joined.remove(&request.member_id);
             if response.error_code == ErrorCode::MemberIdRequired.code() {
-                joins.offer(&response.member_id, x.now_ns, nanos(request.session_timeout_ms));
+                joins.offer(&response.member_id, x.now, millis(request.session_timeout_ms));
             }
         }
         // As in Kafka, a static member that has the id of a dynamic one gets UNKNOWN_SERVER_ERROR.
@@ -345,7 +346,7 @@ impl Classic {
         let has_list = response.members.iter().any(|member| member.member_id == *id);
         x.require(
             Promise::State,
-            !known.always(x.read_ns, |_, present| present != generation)
+            !known.always(x.read_at, |_, present| present != generation)
                 && others.is_none_or(|others| others == announced)
                 && is_offered
                 && has_list == (response.leader == *id),
@@ -353,9 +354,9 @@ impl Classic {
             detail,
         );
         if request.member_id.is_empty() {
-            let is_late = known.always(x.read_ns, |phase, _| phase == Phase::Completing);
+            let is_late = known.always(x.read_at, |phase, _| phase == Phase::Completing);
             x.require(Promise::State, !is_late, "a member entered a generation whose leader does not know it", detail);
-            if known.always(x.read_ns, |phase, _| phase == Phase::Stable) {
+            if known.always(x.read_at, |phase, _| phase == Phase::Stable) {
                 let has_it = |record: &GroupMetadataValue| record.members.iter().any(|it| it.member_id == *id);
                 let claim = "a static member got its new id before that was committed";
                 x.require(Promise::Early, led.states(&group.classic)?.committed(has_it), claim, detail);
@@ -379,10 +380,10 @@ impl Classic {
             let known = self.at(&x, &request.group_id, group).filter(|known| known.phase.now().is_some())?;
             known.joins.left(id);
             if known.members.contains_key(id) {
-                let stays = known.always(x.read_ns, |phase, _| phase == Phase::Stable);
+                let stays = known.always(x.read_at, |phase, _| phase == Phase::Stable);
                 let detail = format_args!("it is {:?}", known.phase.now());
                 x.require(Promise::State, !stays, "a group did not rebalance when a member left", detail);
-                known.left.insert(id.detached(), x.now_ns);
+                known.left.insert(id.detached(), x.now);
             }
         }
         Some(())
@@ -391,17 +392,18 @@ impl Classic {
     /// Judges that the node removes the members of a stable group whose sessions have ended.
     pub fn tick(&mut self, judge: &Judge<'_>, name: &Str, group: &Group) -> Option<()> {
         let replica = judge.node.replicas.get(&group.home)?;
-        let loaded_ns = replica.loaded_ns?;
+        let loaded_at = replica.loaded_at?;
         let (stamp, record) = group.classic.newest(judge.cluster.log_of(replica)?.1)??;
         let known =
             self.at(judge, name, group).filter(|it| *it.phase.now() == Some((Phase::Stable, record.generation)))?;
         for member in &record.members {
-            let heard_ns = known.heard.get(&member.member_id).copied().unwrap_or(0).max(loaded_ns).max(stamp.at_ns);
+            let heard_at =
+                known.heard.get(&member.member_id).copied().unwrap_or(Time::ZERO).max(loaded_at).max(stamp.at);
             judge.about("member", &member.member_id).within(
-                heard_ns,
-                nanos(member.session_timeout),
+                heard_at,
+                millis(member.session_timeout),
                 "a coordinator keeps a member of a classic group whose session has ended",
-                format_args!("it was last heard at {}", Seconds(heard_ns)),
+                format_args!("it was last heard at {}", Seconds(heard_at.0)),
             );
         }
         Some(())

@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 
 use history::Seconds;
 use protocol::messages::ConsumerGroupHeartbeatRequest;
+use protocol::run_time::Time;
 use protocol::{ErrorCode, Str};
 
 use crate::rules::exchange::Exchange;
 use crate::rules::groups::state::{Assignment, AtCoordinator, Contact, Group, Groups, Partition};
 use crate::rules::judge::{Judge, Promise};
-use crate::rules::model::limits::nanos;
+use crate::rules::model::limits::millis;
 
 /// The errors after which a member gives up its partitions.
 const FATAL: &[ErrorCode] = &[ErrorCode::FencedMemberEpoch, ErrorCode::UnknownMemberId, ErrorCode::GroupIdNotFound];
@@ -25,7 +26,7 @@ impl Groups {
     pub fn heard(&mut self, judge: &Judge<'_>, request: &ConsumerGroupHeartbeatRequest) -> Option<&mut Contact> {
         let member = self.0.get_mut(&request.group_id)?.members.get_mut(&request.member_id)?;
         let contact = member.contacts.entry(judge.node.id).or_default();
-        contact.heard_ns = judge.now_ns;
+        contact.heard_at = judge.now;
         Some(contact)
     }
 
@@ -37,7 +38,7 @@ impl Groups {
             && error.is_ok()
             && epoch >= 0
         {
-            contact.renewed_ns = contact.renewed_ns.max(x.read_ns);
+            contact.renewed_at = contact.renewed_at.max(x.read_at);
         }
         let id = match &response.member_id {
             Some(id) if error.is_ok() => id,
@@ -97,30 +98,30 @@ impl Group {
         if !replica.role.now().leads() {
             return None;
         }
-        let loaded_ns = replica.loaded_ns?.max(judge.delays().failing_until());
+        let loaded_at = replica.loaded_at?.max(judge.delays().failing_until());
         let (_, view) = judge.cluster.log_of(replica)?;
         for (id, member) in &self.members {
             let Some(Some((stamp, assignment))) = member.assignment.newest(view) else { continue };
             let subscription = member.subscription.value(view);
             let Some(subscription) = subscription.filter(|it| it.classic_member_metadata.is_none()) else { continue };
             let judge = judge.about("member", id);
-            let written_ns = loaded_ns.max(stamp.at_ns);
-            let heard_ns = member.contacts.get(&judge.node.id).map_or(0, |it| it.heard_ns).max(written_ns);
+            let written_at = loaded_at.max(stamp.at);
+            let heard_at = member.contacts.get(&judge.node.id).map_or(Time::ZERO, |it| it.heard_at).max(written_at);
             let claim = "a coordinator keeps a member of a consumer group whose session has ended";
             let session = judge.node.limits?.consumer_session;
-            let gone = self.why_unknown(&judge, view, member).map(|why| (judge.now_ns, why));
+            let gone = self.why_unknown(&judge, view, member).map(|why| (judge.now, why));
             judge.within_unless(
-                heard_ns,
+                heard_at,
                 session,
                 gone,
                 claim,
-                format_args!("it was last heard at {}", Seconds(heard_ns)),
+                format_args!("it was last heard at {}", Seconds(heard_at.0)),
             );
             if !assignment.revoking.is_empty() {
                 let claim = "a coordinator keeps a member that does not give up its partitions in time";
-                let timeout = nanos(subscription.rebalance_timeout_ms);
-                let gone = self.why_unassigned(&judge, member).map(|why| (judge.now_ns, why));
-                judge.within_unless(written_ns, timeout, gone, claim, format_args!("{assignment:?}"));
+                let timeout = millis(subscription.rebalance_timeout_ms);
+                let gone = self.why_unassigned(&judge, member).map(|why| (judge.now, why));
+                judge.within_unless(written_at, timeout, gone, claim, format_args!("{assignment:?}"));
             }
         }
         Some(())

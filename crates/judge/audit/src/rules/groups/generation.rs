@@ -2,15 +2,18 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::time::Duration;
 
 use protocol::Str;
 use protocol::messages::{GroupMetadataValue, JoinGroupRequest};
+use protocol::run_time::Time;
 
+use crate::event::MessageTimes;
 use crate::rules::exchange::Exchange;
 use crate::rules::groups::assignment::Assignments;
 use crate::rules::groups::join_phase::JoinPhase;
 use crate::rules::judge::Judge;
-use crate::rules::model::limits::{MILLISECOND, nanos};
+use crate::rules::model::limits::{TIMER_STEP, millis};
 use crate::rules::model::track::Track;
 
 /// What all JoinGroup responses of a generation agree on.
@@ -38,43 +41,43 @@ pub enum Phase {
 /// A member, with the earliest times at which its coordinator may remove it.
 pub struct Member {
     pub instance: Option<Str>,
-    pub session_ns: u64,
-    pub rebalance_ns: u64,
+    pub session_timeout: Duration,
+    pub rebalance_timeout: Duration,
     /// Its session was renewed at this time, or later.
-    pub renewed_ns: u64,
+    pub renewed_at: Time,
     /// When the rebalance has stopped waiting for its JoinGroup or SyncGroup.
-    pub awaited_until_ns: Option<u64>,
+    pub awaited_until: Option<Time>,
     /// Whether a request has asked to remove or to replace it.
     pub is_leaving: bool,
 }
 
 impl Member {
     /// A member of a generation that began at this time. The timeouts are in ms.
-    pub fn new(instance: Option<&Str>, session: i32, rebalance: i32, began_ns: u64) -> Self {
-        let rebalance_ns = nanos(if rebalance < 0 { session } else { rebalance });
+    pub fn new(instance: Option<&Str>, session: i32, rebalance: i32, began_at: Time) -> Self {
+        let rebalance_timeout = millis(if rebalance < 0 { session } else { rebalance });
         Self {
             instance: instance.map(Str::detached),
-            session_ns: nanos(session),
-            rebalance_ns,
-            renewed_ns: began_ns,
-            awaited_until_ns: Some(began_ns + rebalance_ns),
+            session_timeout: millis(session),
+            rebalance_timeout,
+            renewed_at: began_at,
+            awaited_until: Some(began_at + rebalance_timeout),
             is_leaving: false,
         }
     }
 
-    pub fn may_be_removed(&self, now_ns: u64) -> bool {
-        let end_ns = (self.renewed_ns + self.session_ns).min(self.awaited_until_ns.unwrap_or(u64::MAX));
-        self.is_leaving || now_ns + MILLISECOND >= end_ns
+    pub fn may_be_removed(&self, now: Time) -> bool {
+        let ends_at = (self.renewed_at + self.session_timeout).min(self.awaited_until.unwrap_or(Time::NEVER));
+        self.is_leaving || now + TIMER_STEP >= ends_at
     }
 
     /// Why it may be removed before that.
     pub fn why_early(&self, judge: &Judge<'_>) -> Option<&'static str> {
-        judge.why_early(self.renewed_ns, self.session_ns).or(self.why_not_awaited(judge))
+        judge.why_early(self.renewed_at, self.session_timeout).or(self.why_not_awaited(judge))
     }
 
     /// Why its rebalance timeout may have ended early.
     pub fn why_not_awaited(&self, judge: &Judge<'_>) -> Option<&'static str> {
-        judge.why_early(self.awaited_until_ns?.saturating_sub(self.rebalance_ns), self.rebalance_ns)
+        judge.why_early(self.awaited_until? - self.rebalance_timeout, self.rebalance_timeout)
     }
 }
 
@@ -82,18 +85,18 @@ impl Member {
 #[derive(Default)]
 pub struct Generation {
     /// Since when the node leads the group's partition.
-    pub leads_since_ns: u64,
+    pub leads_since: Time,
     /// When the model was last looked at.
-    pub used_ns: u64,
+    pub used_at: Time,
     /// The phase and the generation; `None` while they are not known.
     pub phase: Track<Option<(Phase, i32)>>,
     /// When the generation began, or was loaded.
-    pub began_ns: u64,
+    pub began_at: Time,
     pub members: BTreeMap<Str, Member>,
     /// When each member id was last in a request or a response.
-    pub heard: BTreeMap<Str, u64>,
+    pub heard: BTreeMap<Str, Time>,
     /// When members were confirmed to have left.
-    pub left: BTreeMap<Str, u64>,
+    pub left: BTreeMap<Str, Time>,
     /// The generation, protocol and leader in the last JoinGroup response.
     pub announced: Option<Announced>,
     pub joins: JoinPhase,
@@ -102,18 +105,18 @@ pub struct Generation {
 
 impl Generation {
     /// The group as a new coordinator loads it. `record` is `None` if it is not known what the log has.
-    pub fn loaded(leads_since_ns: u64, record: Option<Option<&GroupMetadataValue>>) -> Self {
+    pub fn loaded(leads_since: Time, record: Option<Option<&GroupMetadataValue>>) -> Self {
         let phase = record.map(|record| match record {
             Some(record) if !record.members.is_empty() => (Phase::Stable, record.generation),
             _ => (Phase::Empty, record.map_or(0, |record| record.generation)),
         });
-        let mut loaded = Self { leads_since_ns, began_ns: leads_since_ns, phase: Track::new(phase), ..Self::default() };
-        loaded.used_ns = leads_since_ns;
+        let mut loaded = Self { leads_since, began_at: leads_since, phase: Track::new(phase), ..Self::default() };
+        loaded.used_at = leads_since;
         if let Some(record) = record.flatten() {
             loaded.take_members(record);
         }
         for member in loaded.members.values_mut() {
-            member.awaited_until_ns = None;
+            member.awaited_until = None;
         }
         loaded
     }
@@ -123,7 +126,7 @@ impl Generation {
         let mut before = std::mem::take(&mut self.members);
         for it in &record.members {
             let instance = it.group_instance_id.as_ref();
-            let new = || Member::new(instance, it.session_timeout, it.rebalance_timeout, self.began_ns);
+            let new = || Member::new(instance, it.session_timeout, it.rebalance_timeout, self.began_at);
             self.members.insert(it.member_id.clone(), before.remove(&it.member_id).unwrap_or_else(new));
         }
     }
@@ -131,27 +134,28 @@ impl Generation {
     /// A member learns of the generation that waits for its assignment. As in Kafka, a JoinGroup that it repeats after
     /// the join phase does not change its timeouts: those of the request with which it joined stay.
     pub fn admit(&mut self, x: &Exchange<'_>, id: &Str, request: &JoinGroupRequest) {
-        let is_repeated = x.read_ns > self.began_ns;
+        let is_repeated = x.read_at > self.began_at;
         // It was read in the join phase, or has begun that.
-        let has_joined = |read_ns: u64| read_ns <= self.began_ns && self.phase.during(read_ns).count() <= 3;
-        let unanswered = x.node.waiting.messages::<JoinGroupRequest>(&request.group_id).filter(|(message, it)| {
-            is_repeated && it.member_id == *id && message.read_ns.get().copied().is_some_and(has_joined)
-        });
+        let has_joined = |read_at: Time| read_at <= self.began_at && self.phase.during(read_at).count() <= 3;
+        let unanswered =
+            x.node.waiting.messages::<JoinGroupRequest>(&request.group_id).filter(|(message, it)| {
+                is_repeated && it.member_id == *id && message.read_at().is_some_and(has_joined)
+            });
         let before = self.members.get(id);
         let joined = match unanswered.last() {
             Some((_, first)) => first,
-            None if is_repeated && before.is_some_and(|it| it.renewed_ns >= self.began_ns) => return,
+            None if is_repeated && before.is_some_and(|it| it.renewed_at >= self.began_at) => return,
             None => request,
         };
         let instance = request.group_instance_id.as_ref();
-        let mut member = Member::new(instance, joined.session_timeout_ms, joined.rebalance_timeout_ms, self.began_ns);
+        let mut member = Member::new(instance, joined.session_timeout_ms, joined.rebalance_timeout_ms, self.began_at);
         member.is_leaving = before.is_some_and(|before| before.is_leaving);
         self.members.insert(id.detached(), member);
     }
 
     /// The coordinator may have changed the group in a way that no event shows.
-    pub fn forget(&mut self, now_ns: u64) {
-        self.phase.set(now_ns, None);
+    pub fn forget(&mut self, now: Time) {
+        self.phase.set(now, None);
         self.members.clear();
         self.left.clear();
         self.joins.follows_stable = false;
@@ -160,7 +164,7 @@ impl Generation {
     }
 
     /// Whether the phase and the generation were known from this time on, and the condition has held for them.
-    pub fn always(&self, from_ns: u64, holds: impl Fn(Phase, i32) -> bool) -> bool {
-        self.phase.always(from_ns, |state| state.is_some_and(|(phase, generation)| holds(phase, generation)))
+    pub fn always(&self, from: Time, holds: impl Fn(Phase, i32) -> bool) -> bool {
+        self.phase.always(from, |state| state.is_some_and(|(phase, generation)| holds(phase, generation)))
     }
 }

@@ -127,7 +127,7 @@ fn judge_member_epoch(
         let gone = group.why_unassigned(x, group.members.get(claim.member)?);
         let is_former = |key: &Key, id: &Uuid| x.cluster.deleted.contains(id) && is_of(key, id);
         let is_deleted = |key: &Key| {
-            x.cluster.has_lacked(x.node, &key.name, x.read_ns)
+            x.cluster.has_lacked(x.node, &key.name, x.read_at)
                 || states.ever(|state| state.owned().any(|((id, _), _)| is_former(key, id)))
         };
         x.require_unless(
@@ -269,7 +269,7 @@ impl Possible {
         if error.is_ok() {
             // The offsets of a former topic are not those of the present one.
             let is_other_topic = self.topics.iter().chain([&id]).any(|id| x.cluster.deleted.contains(id))
-                || x.cluster.has_lacked(x.node, &partition.topic, x.read_ns);
+                || x.cluster.has_lacked(x.node, &partition.topic, x.read_at);
             let excuse = (offset == -1 && is_other_topic).then_some(DELETED);
             let claim = "OffsetFetch returned an offset that is not the committed one";
             let why_gone = if self.older.contains(&offset) { self.why_gone } else { None };

@@ -1,6 +1,7 @@
 //! Takes the records of groups, and judges what a coordinator may write for a consumer group (KIP-848).
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use bytes::Buf;
 use history::Seconds;
@@ -10,6 +11,7 @@ use protocol::messages::{
     ConsumerGroupTargetAssignmentMemberValue, ConsumerGroupTargetAssignmentMetadataValue, GroupMetadataValue,
     JoinGroupRequest, LeaveGroupRequest, OffsetCommitValue,
 };
+use protocol::run_time::Time;
 use protocol::{Str, TopicPartition};
 
 use crate::rules::groups::classic::Classic;
@@ -17,7 +19,7 @@ use crate::rules::groups::consumer::reported;
 use crate::rules::groups::state::{Assignment, Commit, Group, Groups, Member, Partition};
 use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::cluster::client_topic;
-use crate::rules::model::limits::{MILLISECOND, nanos};
+use crate::rules::model::limits::{TIMER_STEP, millis};
 use crate::rules::model::lineage::View;
 use crate::rules::write::{RecordKey, Write, text};
 
@@ -222,22 +224,22 @@ impl Group {
         if has_asked || is_replaced || waiting.about::<LeaveGroupRequest>(name).next().is_some() {
             return None;
         }
-        let renewed_ns = contacts.get(&judge.node.id).map_or(0, |contact| contact.renewed_ns);
-        let renewed_ns = renewed_ns.max(judge.node.replicas.get(&self.home)?.leads_since()?);
-        let has_passed = |since_ns: u64, timeout_ns: u64| judge.now_ns + MILLISECOND >= since_ns + timeout_ns;
-        let is_too_slow = !old.revoking.is_empty() && has_passed(stamp.at_ns, nanos(subscription.rebalance_timeout_ms));
-        let session_ns = judge.node.limits?.consumer_session;
+        let renewed_at = contacts.get(&judge.node.id).map_or(Time::ZERO, |contact| contact.renewed_at);
+        let renewed_at = renewed_at.max(judge.node.replicas.get(&self.home)?.leads_since()?);
+        let has_passed = |since: Time, timeout: Duration| judge.now + TIMER_STEP >= since + timeout;
+        let is_too_slow = !old.revoking.is_empty() && has_passed(stamp.at, millis(subscription.rebalance_timeout_ms));
+        let session_timeout = judge.node.limits?.consumer_session;
         let revocation = if old.revoking.is_empty() {
             None
         } else {
-            judge.why_early(stamp.at_ns, nanos(subscription.rebalance_timeout_ms))
+            judge.why_early(stamp.at, millis(subscription.rebalance_timeout_ms))
         };
         judge.require_unless(
             Promise::Valid,
-            is_too_slow || has_passed(renewed_ns, session_ns),
-            revocation.or(judge.why_early(renewed_ns, session_ns)).or(gone),
+            is_too_slow || has_passed(renewed_at, session_timeout),
+            revocation.or(judge.why_early(renewed_at, session_timeout)).or(gone),
             "a coordinator removed a member of a consumer group before its timeout",
-            format_args!("its session was renewed at {}", Seconds(renewed_ns)),
+            format_args!("its session was renewed at {}", Seconds(renewed_at.0)),
         );
         Some(())
     }

@@ -6,6 +6,7 @@ use protocol::messages::consumer_group_current_member_assignment_value::TopicPar
 use protocol::messages::{
     ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue, GroupMetadataValue,
 };
+use protocol::run_time::Time;
 use protocol::{NodeId, Str, TopicPartition, Uuid};
 
 use crate::rules::exchange::{Exchange, Led};
@@ -65,9 +66,9 @@ impl Assignment {
 #[derive(Clone, Copy, Default)]
 pub struct Contact {
     /// Its session was renewed at this time, or later.
-    pub renewed_ns: u64,
+    pub renewed_at: Time,
     /// Its session was not renewed after this time.
-    pub heard_ns: u64,
+    pub heard_at: Time,
 }
 
 /// A member of a consumer group.
@@ -117,8 +118,8 @@ impl Group {
     pub fn why_unassigned(&self, judge: &Judge<'_>, member: &Member) -> Option<&'static str> {
         let replica = judge.node.replicas.get(&self.home)?;
         let why = member.assignment.why_gone(judge.cluster.log_of(replica)?.1, |_| true)?;
-        let since_ns = replica.leads_since()?;
-        member.contacts.get(&judge.node.id).is_none_or(|it| it.renewed_ns < since_ns).then_some(why)
+        let since = replica.leads_since()?;
+        member.contacts.get(&judge.node.id).is_none_or(|it| it.renewed_at < since).then_some(why)
     }
 
     /// Why this coordinator may not have loaded a member at all. Either of two records makes one.

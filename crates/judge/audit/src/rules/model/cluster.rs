@@ -6,11 +6,12 @@ use std::sync::Arc;
 
 use history::hosts::partition_of_file;
 use history::topics::name_of;
+use protocol::run_time::Time;
 use protocol::{NodeId, Offset, Str, TopicPartition, Uuid};
 use runtime::{CoordinatorStep, Fact, Observation, WireMessage};
 
 use crate::by_partition::ByPartition;
-use crate::event::{Stamped, StampedFact, partition_of};
+use crate::event::{MessageTimes, Stamped, StampedFact, partition_of};
 use crate::known;
 use crate::rules::model::delays::Delays;
 use crate::rules::model::limits::Limits;
@@ -25,8 +26,8 @@ pub struct Node {
     pub id: NodeId,
     /// The host of the process that is the node.
     pub host: Arc<str>,
-    /// When that process became the node; `u64::MAX` after its end.
-    pub started_ns: u64,
+    /// When that process became the node; `Time::NEVER` after its end.
+    pub started_at: Time,
     pub limits: Option<Limits>,
     /// By the names that clients use.
     pub replicas: ByPartition<Replica>,
@@ -80,9 +81,9 @@ pub struct Cluster {
     delays: BTreeMap<Arc<str>, Delays>,
     no_delays: Delays,
     /// When a request last got the memory that it had waited for: by node, client id and correlation id.
-    got_memory_ns: BTreeMap<RequestKey, u64>,
+    got_memory_at: BTreeMap<RequestKey, Time>,
     /// When a Fetch was woken without its session.
-    lost_session_ns: BTreeMap<RequestKey, u64>,
+    lost_session_at: BTreeMap<RequestKey, Time>,
 }
 
 /// The name that clients use for a topic.
@@ -115,29 +116,29 @@ impl Cluster {
     }
 
     /// Whether a topic of this name was deleted, and the node has lacked its successor at some moment from a time on.
-    pub fn has_lacked(&self, node: &Node, topic: &str, from_ns: u64) -> bool {
-        self.replaced.get(topic).is_some_and(|at| node.image.ever(from_ns, |image| image < at))
+    pub fn has_lacked(&self, node: &Node, topic: &str, from: Time) -> bool {
+        self.replaced.get(topic).is_some_and(|at| node.image.ever(from, |image| image < at))
     }
 
     /// Since when the metadata of a node have had a later leader epoch than its replica.
-    pub fn outdated_since(&self, node: &Node, replica: &Replica) -> Option<u64> {
+    pub fn outdated_since(&self, node: &Node, replica: &Replica) -> Option<Time> {
         let later = (Excluded(replica.role.now().epoch), Unbounded);
         let (_, begins) = self.logs.get(&replica.partition)?.leader_epochs.range(later).next()?;
-        node.image.holds_since(0, |image| image >= begins)
+        node.image.holds_since(Time::ZERO, |image| image >= begins)
     }
 
     /// Since when the metadata of a node have had a later registration of a broker than that with this epoch.
-    pub fn superseded_since(&self, node: &Node, broker: NodeId, epoch: i64) -> Option<u64> {
+    pub fn superseded_since(&self, node: &Node, broker: NodeId, epoch: i64) -> Option<Time> {
         let (_, later) =
             self.registrations.range((Excluded((broker, epoch)), Unbounded)).next().filter(|it| it.0 == broker)?;
-        node.image.holds_since(0, |image| image.0 > *later)
+        node.image.holds_since(Time::ZERO, |image| image.0 > *later)
     }
 
     /// Since when the metadata of a node have shown a broker as unfenced, as an ISR needs it (KIP-841, KIP-903).
     /// `epoch` is that of the broker's Fetch, which is negative in old versions.
-    pub fn eligible_since(&self, node: &Node, broker: NodeId, epoch: i64) -> Option<u64> {
+    pub fn eligible_since(&self, node: &Node, broker: NodeId, epoch: i64) -> Option<Time> {
         let last = self.brokers.get(&broker).filter(|last| last.unfences && (epoch < 0 || epoch == last.epoch))?;
-        node.image.holds_since(0, |image| *image >= last.offset)
+        node.image.holds_since(Time::ZERO, |image| *image >= last.offset)
     }
 
     pub fn why_ineligible(&self, broker: NodeId) -> Option<&'static str> {
@@ -186,7 +187,7 @@ impl Cluster {
         let node = self.nodes.entry(event.node).or_insert_with(|| Node {
             id: event.node,
             host: Arc::clone(&event.host),
-            started_ns: 0,
+            started_at: Time::ZERO,
             limits: self.limits.get(&event.node).copied(),
             replicas: ByPartition::default(),
             voter: Voter::default(),
@@ -213,14 +214,14 @@ impl Cluster {
                     }
                 }
                 node.host = Arc::clone(&event.host);
-                node.started_ns = event.at_ns;
+                node.started_at = event.at();
             }
-            Observation::ImageApplied { offset, .. } => node.image.set(event.at_ns, *offset),
+            Observation::ImageApplied { offset, .. } => node.image.set(event.at(), *offset),
             Observation::ProcessEnded { .. } => {
-                node.started_ns = u64::MAX;
-                node.image.set(event.at_ns, Offset::ZERO);
+                node.started_at = Time::NEVER;
+                node.image.set(event.at(), Offset::ZERO);
                 for replica in node.replicas.values_mut() {
-                    replica.go_offline(event.at_ns);
+                    replica.go_offline(event.at());
                 }
                 node.voter = Voter::default();
                 node.waiting = Waiting::default();
@@ -231,7 +232,7 @@ impl Cluster {
                 }
             }
             Observation::DiskFault { error: true, .. } => {
-                known::of(&mut self.delays, &event.host).disk_failed(event.at_ns);
+                known::of(&mut self.delays, &event.host).disk_failed(event.at());
             }
             Observation::DiskFault { path, .. } => match partition_of_file(path) {
                 Some(partition) => {
@@ -250,55 +251,55 @@ impl Cluster {
     }
 
     /// Until when a request has waited for the memory of a node, and the excuse that this gives.
-    pub fn wait_for_memory(&self, node: NodeId, request: &WireMessage) -> Option<(u64, &'static str)> {
-        let until_ns = self.got_memory_ns.get(&key_of(node, request))?;
-        Some((*until_ns, "the request had waited for memory"))
+    pub fn wait_for_memory(&self, node: NodeId, request: &WireMessage) -> Option<(Time, &'static str)> {
+        let until = self.got_memory_at.get(&key_of(node, request))?;
+        Some((*until, "the request had waited for memory"))
     }
 
     /// Whether a change has woken this Fetch when its session was gone.
     pub fn has_lost_session(&self, node: NodeId, request: &WireMessage) -> bool {
-        let at_ns = self.lost_session_ns.get(&key_of(node, request));
-        at_ns.is_some_and(|at_ns| Some(at_ns) >= request.read_ns.get())
+        let lost_at = self.lost_session_at.get(&key_of(node, request));
+        lost_at.is_some_and(|at| Some(*at) >= request.read_at())
     }
 
     pub fn observe_fact(&mut self, fact: &StampedFact) {
         match &fact.what {
-            Fact::Hindered { by, begins } => known::of(&mut self.delays, &fact.host).hindered(*by, *begins, fact.at_ns),
-            Fact::TimersSet { drift_ppm } => known::of(&mut self.delays, &fact.host).timers.set(fact.at_ns, *drift_ppm),
+            Fact::Hindered { by, begins } => known::of(&mut self.delays, &fact.host).hindered(*by, *begins, fact.at()),
+            Fact::TimersSet { drift_ppm } => known::of(&mut self.delays, &fact.host).timers.set(fact.at(), *drift_ppm),
             Fact::ClockSet { before_ns, after_ns, .. } if before_ns < after_ns => {
-                known::of(&mut self.delays, &fact.host).stepped_ns = Some(fact.at_ns);
+                known::of(&mut self.delays, &fact.host).stepped_at = Some(fact.at());
             }
             Fact::FileDamaged { path, next } => {
                 if let Some(replica) = partition_of_file(path).and_then(|it| self.replica_mut(fact.node, &it)) {
                     replica.damaged.add(path, next.as_deref());
                 }
             }
-            Fact::Busy { until_ns } => known::of(&mut self.delays, &fact.host).busy(*until_ns),
+            Fact::Busy { until_ns } => known::of(&mut self.delays, &fact.host).busy(Time(*until_ns)),
             Fact::RequestGotMemory { client_id, correlation_id } => {
                 let client_id = client_id.as_ref().map(Str::detached).unwrap_or_default();
-                self.got_memory_ns.insert((fact.node, client_id, *correlation_id), fact.at_ns);
+                self.got_memory_at.insert((fact.node, client_id, *correlation_id), fact.at());
             }
             Fact::FetchLostSession { client_id, correlation_id, image } => {
                 if let Some(node) = self.nodes.get_mut(&fact.node).filter(|node| node.host == fact.host) {
-                    node.image.set(fact.at_ns, *image);
+                    node.image.set(fact.at(), *image);
                 }
-                self.lost_session_ns.insert((fact.node, client_id.detached(), *correlation_id), fact.at_ns);
+                self.lost_session_at.insert((fact.node, client_id.detached(), *correlation_id), fact.at());
             }
             Fact::ProducerExpired { partition, id, .. } => {
-                self.logs.of(partition).expired.insert(*id, fact.at_ns);
+                self.logs.of(partition).expired.insert(*id, fact.at());
             }
             Fact::Coordinator {
                 partition, step: step @ (CoordinatorStep::Serves | CoordinatorStep::Ended), ..
             } => {
                 if let Some(replica) = self.replica_mut(fact.node, partition) {
-                    replica.loaded_ns = matches!(step, CoordinatorStep::Serves).then_some(fact.at_ns);
+                    replica.loaded_at = matches!(step, CoordinatorStep::Serves).then_some(fact.at());
                 }
             }
             Fact::FollowerThrottled { partition, follower } => {
                 if let Some(leader) =
                     self.replica_mut(fact.node, partition).filter(|it| !it.isr.now().contains(follower))
                 {
-                    leader.throttled_ns.insert(*follower, fact.at_ns);
+                    leader.throttled_at.insert(*follower, fact.at());
                 }
             }
             _ => {}

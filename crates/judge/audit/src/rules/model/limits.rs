@@ -1,28 +1,30 @@
 //! The properties of a node that rules depend on.
 
-pub const MILLISECOND: u64 = 1_000_000;
-pub const SECOND: u64 = 1_000 * MILLISECOND;
+use std::time::Duration;
+
+/// The resolution of timeouts: by so much one may end early.
+pub const TIMER_STEP: Duration = Duration::from_millis(1);
 
 /// How long a process that nothing hinders may take to act: a few operations of its disk, and turns of its tasks.
-pub const SLACK: u64 = 50 * MILLISECOND;
+pub const SLACK: Duration = Duration::from_millis(50);
 
-/// What a node's properties promise. Times are in ns.
+/// What a node's properties promise.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    pub(crate) broker_session: u64,
-    pub(crate) replica_lag: u64,
-    pub(crate) quorum_fetch: u64,
-    pub(crate) quorum_linger: u64,
-    pub(crate) consumer_session: u64,
-    pub(crate) transaction_check: u64,
+    pub(crate) broker_session: Duration,
+    pub(crate) replica_lag: Duration,
+    pub(crate) quorum_fetch: Duration,
+    pub(crate) quorum_linger: Duration,
+    pub(crate) consumer_session: Duration,
+    pub(crate) transaction_check: Duration,
     pub(crate) verifies_transactions: bool,
     /// The most members of a classic group.
     pub(crate) group_size: usize,
     /// The life of a login; 0 is for ever.
-    pub(crate) login: u64,
+    pub(crate) login: Duration,
     /// The length of a sample of a quota, and that of all samples.
-    pub(crate) quota_span: u64,
-    pub(crate) quota_window: u64,
+    pub(crate) quota_span: Duration,
+    pub(crate) quota_window: Duration,
     /// `allow.everyone.if.no.acl.found`.
     pub allows_unlisted: bool,
 }
@@ -31,25 +33,25 @@ impl Limits {
     /// `number` gives the value of a property. `verifies_transactions` is `transaction.partition.verification.enable`.
     pub fn new(number: impl Fn(&str) -> i64, verifies_transactions: bool) -> Self {
         let or = |name, default| Some(number(name).unsigned_abs()).filter(|it| *it > 0).unwrap_or(default);
-        let quota_span = or("quota.window.size.seconds", 1) * SECOND;
+        let span_seconds = or("quota.window.size.seconds", 1);
         Self {
-            login: nanos(number("connections.max.reauth.ms")),
-            quota_span,
-            quota_window: quota_span * or("quota.window.num", 11),
+            login: millis(number("connections.max.reauth.ms")),
+            quota_span: Duration::from_secs(span_seconds),
+            quota_window: Duration::from_secs(span_seconds * or("quota.window.num", 11)),
             allows_unlisted: false,
-            broker_session: nanos(number("broker.session.timeout.ms")),
-            replica_lag: nanos(number("replica.lag.time.max.ms")),
-            quorum_fetch: nanos(number("controller.quorum.fetch.timeout.ms")),
-            quorum_linger: nanos(number("controller.quorum.append.linger.ms")),
-            consumer_session: nanos(number("group.consumer.session.timeout.ms")),
-            transaction_check: nanos(number("transaction.abort.timed.out.transaction.cleanup.interval.ms")),
+            broker_session: millis(number("broker.session.timeout.ms")),
+            replica_lag: millis(number("replica.lag.time.max.ms")),
+            quorum_fetch: millis(number("controller.quorum.fetch.timeout.ms")),
+            quorum_linger: millis(number("controller.quorum.append.linger.ms")),
+            consumer_session: millis(number("group.consumer.session.timeout.ms")),
+            transaction_check: millis(number("transaction.abort.timed.out.transaction.cleanup.interval.ms")),
             verifies_transactions,
             group_size: usize::try_from(number("group.max.size")).unwrap_or(usize::MAX),
         }
     }
 }
 
-/// A timeout in ns. It is at most 24 days, so that sums do not overflow.
-pub fn nanos(ms: impl Into<i64>) -> u64 {
-    ms.into().clamp(0, i32::MAX.into()).unsigned_abs() * MILLISECOND
+/// A timeout that is given in milliseconds. It is at most 24 days, so that sums do not overflow.
+pub fn millis(ms: impl Into<i64>) -> Duration {
+    Duration::from_millis(ms.into().clamp(0, i32::MAX.into()).unsigned_abs())
 }

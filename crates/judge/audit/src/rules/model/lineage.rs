@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset};
 
 /// Offsets at which the log of a node may lack records.
@@ -20,7 +21,7 @@ struct NodeGaps {
 pub struct Stamp {
     pub offset: Offset,
     pub epoch: LeaderEpoch,
-    pub at_ns: u64,
+    pub at: Time,
     /// The number of its batch among all of the partition.
     serial: u64,
 }
@@ -83,12 +84,12 @@ impl Lineage {
     }
 
     /// A leader writes the offsets `base..next`.
-    pub fn submit(&mut self, epoch: LeaderEpoch, base: Offset, next: Offset, at_ns: u64) -> Stamp {
+    pub fn submit(&mut self, epoch: LeaderEpoch, base: Offset, next: Offset, at: Time) -> Stamp {
         self.serial += 1;
         if self.epochs.get_mut(&epoch).is_some_and(|known| base < std::mem::replace(&mut known.next, next)) {
             self.rewritten.insert((epoch, base), self.serial);
         }
-        Stamp { offset: base, epoch, at_ns, serial: self.serial }
+        Stamp { offset: base, epoch, at, serial: self.serial }
     }
 
     /// A replica whose log ends in this epoch has compacted it below `end`.

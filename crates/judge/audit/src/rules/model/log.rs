@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use protocol::batch::Batch;
+use protocol::run_time::Time;
 use protocol::{Bytes, LeaderEpoch, Offset};
 
 use crate::groups::log::{LogRecord, batch_records};
@@ -84,7 +85,7 @@ pub struct Log {
     /// Below this offset some replica has compacted or deleted batches.
     pub removed_below: Option<Offset>,
     /// When a replica last forgot each producer for its age.
-    pub expired: BTreeMap<i64, u64>,
+    pub expired: BTreeMap<i64, Time>,
 }
 
 impl Log {
@@ -123,7 +124,7 @@ impl Log {
 
     /// Why a leader may not know this batch of a producer any more.
     pub fn why_forgotten(&self, producer: i64, stamp: Stamp) -> Option<&'static str> {
-        if self.expired.get(&producer).is_some_and(|at_ns| *at_ns >= stamp.at_ns) {
+        if self.expired.get(&producer).is_some_and(|at| *at >= stamp.at) {
             return Some("the producer had expired");
         }
         self.is_removed(stamp.offset).then_some("the producer's last batch was compacted or deleted")

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset, Str, TopicPartition};
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
@@ -51,15 +52,15 @@ pub struct Replica {
     pub peaks: Peaks,
     /// The epoch in which its log ends, if that is known.
     pub last_epoch: Option<LeaderEpoch>,
-    /// When its last truncation ended; `u64::MAX` during one.
-    pub cut_ns: u64,
+    /// When its last truncation ended; `Time::NEVER` during one.
+    pub cut_at: Time,
     /// Whether a fault has changed bytes of its files.
     pub is_damaged: bool,
     pub damaged: DamagedOffsets,
     /// When its coordinator of groups or transactions had loaded the log, while it has one.
-    pub loaded_ns: Option<u64>,
+    pub loaded_at: Option<Time>,
     /// When it last throttled each follower that was outside the ISR.
-    pub throttled_ns: BTreeMap<NodeId, u64>,
+    pub throttled_at: BTreeMap<NodeId, Time>,
     /// The epoch of its last role.
     role_epoch: LeaderEpoch,
     /// The first and the last epoch in which its last append may have been fetched. An append may outlast a role.
@@ -78,24 +79,24 @@ impl Replica {
             min_isr: None,
             peaks: Peaks::default(),
             last_epoch: None,
-            cut_ns: 0,
+            cut_at: Time::ZERO,
             is_damaged: false,
             damaged: DamagedOffsets::default(),
-            loaded_ns: None,
-            throttled_ns: BTreeMap::new(),
+            loaded_at: None,
+            throttled_at: BTreeMap::new(),
             role_epoch: LeaderEpoch::NONE,
             fetched: (LeaderEpoch::NONE, LeaderEpoch::NONE),
         }
     }
 
     /// Since when it has led without a break, in whichever epochs.
-    pub fn leads_since(&self) -> Option<u64> {
-        self.role.holds_since(0, Role::leads)
+    pub fn leads_since(&self) -> Option<Time> {
+        self.role.holds_since(Time::ZERO, Role::leads)
     }
 
-    pub fn go_offline(&mut self, at_ns: u64) {
-        self.role.set(at_ns, Role::OFFLINE);
-        self.loaded_ns = None;
+    pub fn go_offline(&mut self, at: Time) {
+        self.role.set(at, Role::OFFLINE);
+        self.loaded_at = None;
     }
 
     /// It has another log from now on.
@@ -108,7 +109,7 @@ impl Replica {
 
     /// Takes an event about this replica. `log` is that of its partition.
     pub fn observe(&mut self, event: &Stamped, log: &mut Log) {
-        let at_ns = event.at_ns;
+        let at = event.at();
         match event.what {
             Observation::LogOpened { start, end, .. } => {
                 // Appends that were never reported may be of any epoch up to that of the last role.
@@ -116,18 +117,18 @@ impl Replica {
                     self.last_epoch = None;
                 }
                 log.lineage.add_gaps(event.node, *self.end.now()..end, Gaps::Copied(None));
-                self.cut(at_ns, end, log);
+                self.cut(at, end, log);
                 self.durable(end);
-                self.begins(at_ns, start);
+                self.begins(at, start);
             }
             Observation::LogRemoved { .. } => {
-                self.go_offline(at_ns);
+                self.go_offline(at);
                 self.lose_log();
             }
             Observation::ReplicaRole { role, leader_epoch, high_watermark, epoch_start, .. } => {
-                self.role.set(at_ns, Role { kind: role, epoch: leader_epoch, topic: self.partition.topic.clone() });
+                self.role.set(at, Role { kind: role, epoch: leader_epoch, topic: self.partition.topic.clone() });
                 self.role_epoch = leader_epoch;
-                self.commits(at_ns, high_watermark);
+                self.commits(at, high_watermark);
                 if role == ReplicaRole::Leader {
                     let parent = if self.is_damaged { None } else { self.last_epoch };
                     self.last_epoch = Some(leader_epoch);
@@ -137,17 +138,17 @@ impl Replica {
             }
             Observation::Appended { last, leader_epoch, .. } => {
                 // The batches of one append are reported at one time.
-                let first = if self.end.since() < at_ns { self.fetched.1 } else { self.fetched.0 };
+                let first = if self.end.since() < at { self.fetched.1 } else { self.fetched.0 };
                 self.fetched = (first, self.role_epoch);
                 let from = (self.role.now().kind == ReplicaRole::Follower).then_some(self.fetched);
                 if from.is_some() || leader_epoch != self.role_epoch {
                     log.lineage.add_gaps(event.node, *self.end.now()..last.plus(1), Gaps::Copied(from));
                 }
-                self.end.set(at_ns, last.plus(1));
+                self.end.set(at, last.plus(1));
                 self.last_epoch = Some(leader_epoch);
             }
             Observation::HighWatermark { role, leader_epoch, to, min_isr, .. } => {
-                self.commits(at_ns, to);
+                self.commits(at, to);
                 self.min_isr = Some(min_isr);
                 if role == ReplicaRole::Leader {
                     log.lineage.commit(leader_epoch, to);
@@ -155,13 +156,13 @@ impl Replica {
                 }
             }
             Observation::Truncating { to, .. } => {
-                self.cut(at_ns, to, log);
-                self.cut_ns = u64::MAX;
+                self.cut(at, to, log);
+                self.cut_at = Time::NEVER;
             }
-            Observation::Truncated { to, .. } => self.cut(at_ns, to, log),
+            Observation::Truncated { to, .. } => self.cut(at, to, log),
             Observation::LogFlushed { end, .. } => self.durable(end),
             Observation::LogStart { to, .. } => {
-                self.begins(at_ns, to);
+                self.begins(at, to);
                 log.removed_below = log.removed_below.max(Some(to));
             }
             Observation::LogCleaned { end, .. } => {
@@ -170,29 +171,29 @@ impl Replica {
                 log.removed_below = log.removed_below.max(Some(end));
                 self.last_epoch.inspect(|last| log.lineage.compacted(*last, end));
             }
-            Observation::Isr { ref committed, .. } => self.isr.set(at_ns, committed.clone()),
+            Observation::Isr { ref committed, .. } => self.isr.set(at, committed.clone()),
             _ => {}
         }
     }
 
-    fn cut(&mut self, at_ns: u64, to: Offset, log: &Log) {
+    fn cut(&mut self, at: Time, to: Offset, log: &Log) {
         if !self.role.now().leads() {
             self.last_epoch = self.last_epoch.and_then(|last| log.lineage.view(last)?.epoch_at(to.plus(-1)));
         }
-        self.end.set(at_ns, to);
-        self.cut_ns = at_ns;
+        self.end.set(at, to);
+        self.cut_at = at;
         self.fetched = (self.role_epoch, self.role_epoch);
         self.damaged.cut(to);
     }
 
-    fn commits(&mut self, at_ns: u64, high_watermark: Offset) {
-        self.high_watermark.set(at_ns, high_watermark);
+    fn commits(&mut self, at: Time, high_watermark: Offset) {
+        self.high_watermark.set(at, high_watermark);
         self.peaks.high_watermark = self.peaks.high_watermark.max(high_watermark.0);
     }
 
-    fn begins(&mut self, at_ns: u64, start: Offset) {
-        self.start.set(at_ns, start);
-        self.end.set(at_ns, start.max(*self.end.now()));
+    fn begins(&mut self, at: Time, start: Offset) {
+        self.start.set(at, start);
+        self.end.set(at, start.max(*self.end.now()));
         self.peaks.start = self.peaks.start.max(start.0);
         self.durable(start);
     }

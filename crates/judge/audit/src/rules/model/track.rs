@@ -5,6 +5,8 @@
 
 use std::collections::VecDeque;
 
+use protocol::run_time::Time;
+
 /// The most changes that are kept. Before them everything is taken to be possible.
 const KEPT: usize = 4_096;
 
@@ -14,7 +16,7 @@ const RECENT: usize = 8;
 pub struct Track<T> {
     /// Each value with the time at which it began. Invariant: not empty; the first time is 0 unless changes were
     /// dropped.
-    values: VecDeque<(u64, T)>,
+    values: VecDeque<(Time, T)>,
 }
 
 impl<T: Default> Default for Track<T> {
@@ -25,10 +27,10 @@ impl<T: Default> Default for Track<T> {
 
 impl<T> Track<T> {
     pub fn new(value: T) -> Self {
-        Self { values: VecDeque::from([(0, value)]) }
+        Self { values: VecDeque::from([(Time::ZERO, value)]) }
     }
 
-    pub fn set(&mut self, at_ns: u64, value: T)
+    pub fn set(&mut self, at: Time, value: T)
     where
         T: PartialEq,
     {
@@ -36,7 +38,7 @@ impl<T> Track<T> {
             if self.values.len() == KEPT {
                 self.values.pop_front();
             }
-            self.values.push_back((at_ns, value));
+            self.values.push_back((at, value));
         }
     }
 
@@ -45,43 +47,43 @@ impl<T> Track<T> {
     }
 
     /// When the present value began.
-    pub fn since(&self) -> u64 {
+    pub fn since(&self) -> Time {
         self.values[self.values.len() - 1].0
     }
 
     /// The place of the value with which the instant began, if it is still known.
-    fn place(&self, at_ns: u64) -> Option<usize> {
-        if let Some(back) = self.values.iter().rev().take(RECENT).position(|(since, _)| *since < at_ns) {
+    fn place(&self, at: Time) -> Option<usize> {
+        if let Some(back) = self.values.iter().rev().take(RECENT).position(|(since, _)| *since < at) {
             return Some(self.values.len() - 1 - back);
         }
-        self.values.partition_point(|(since, _)| *since < at_ns.max(1)).checked_sub(1)
+        self.values.partition_point(|(since, _)| *since < at.max(Time(1))).checked_sub(1)
     }
 
     /// The value with which this instant began.
-    pub fn at(&self, at_ns: u64) -> Option<&T> {
-        Some(&self.values[self.place(at_ns)?].1)
+    pub fn at(&self, at: Time) -> Option<&T> {
+        Some(&self.values[self.place(at)?].1)
     }
 
     /// The known values from this time on, the newest first.
-    pub fn during(&self, from_ns: u64) -> impl Iterator<Item = &T> {
-        self.values.range(self.place(from_ns).unwrap_or(0)..).rev().map(|(_, value)| value)
+    pub fn during(&self, from: Time) -> impl Iterator<Item = &T> {
+        self.values.range(self.place(from).unwrap_or(0)..).rev().map(|(_, value)| value)
     }
 
     /// Whether the condition may have held at some moment from this time on.
-    pub fn ever(&self, from_ns: u64, holds: impl Fn(&T) -> bool) -> bool {
-        self.during(from_ns).any(holds) || self.values[0].0 >= from_ns.max(1)
+    pub fn ever(&self, from: Time, holds: impl Fn(&T) -> bool) -> bool {
+        self.during(from).any(holds) || self.values[0].0 >= from.max(Time(1))
     }
 
     /// Whether the condition has certainly held from this time on.
-    pub fn always(&self, from_ns: u64, holds: impl Fn(&T) -> bool) -> bool {
-        !self.ever(from_ns, |value| !holds(value))
+    pub fn always(&self, from: Time, holds: impl Fn(&T) -> bool) -> bool {
+        !self.ever(from, |value| !holds(value))
     }
 
-    /// Since when the condition has held without a break; `None` if it does not hold now. The search ends at `from_ns`,
+    /// Since when the condition has held without a break; `None` if it does not hold now. The search ends at `from`,
     /// which is the earliest result.
-    pub fn holds_since(&self, from_ns: u64, holds: impl Fn(&T) -> bool) -> Option<u64> {
-        let recent = self.values.range(self.place(from_ns).unwrap_or(0)..).rev();
-        recent.take_while(|(_, value)| holds(value)).last().map(|(since, _)| from_ns.max(*since))
+    pub fn holds_since(&self, from: Time, holds: impl Fn(&T) -> bool) -> Option<Time> {
+        let recent = self.values.range(self.place(from).unwrap_or(0)..).rev();
+        recent.take_while(|(_, value)| holds(value)).last().map(|(since, _)| from.max(*since))
     }
 }
 
@@ -92,22 +94,22 @@ mod tests {
     #[test]
     fn a_value_counts_until_the_instant_in_which_it_ends() {
         let mut track = Track::new(1);
-        track.set(10, 2);
-        track.set(20, 3);
-        assert!(track.ever(10, |value| *value == 1));
-        assert!(!track.ever(11, |value| *value == 1));
-        assert_eq!(track.holds_since(0, |value| *value > 1), Some(10));
-        assert_eq!(track.holds_since(15, |value| *value > 1), Some(15));
+        track.set(Time(10), 2);
+        track.set(Time(20), 3);
+        assert!(track.ever(Time(10), |value| *value == 1));
+        assert!(!track.ever(Time(11), |value| *value == 1));
+        assert_eq!(track.holds_since(Time(0), |value| *value > 1), Some(Time(10)));
+        assert_eq!(track.holds_since(Time(15), |value| *value > 1), Some(Time(15)));
     }
 
     #[test]
     fn a_forgotten_past_contradicts_nothing() {
         let mut track = Track::new(0);
         for at in 1..=2 * KEPT as u64 {
-            track.set(at, at);
+            track.set(Time(at), at);
         }
-        assert!(track.ever(5, |_| false));
-        assert!(!track.always(5, |_| true));
-        assert!(track.always(2 * KEPT as u64, |_| true));
+        assert!(track.ever(Time(5), |_| false));
+        assert!(!track.always(Time(5), |_| true));
+        assert!(track.always(Time(2 * KEPT as u64), |_| true));
     }
 }

@@ -1,5 +1,6 @@
 //! What the present process of a node is and has in the metadata quorum.
 
+use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset};
 use runtime::Observation;
 use runtime::observation::QuorumRole;
@@ -21,7 +22,7 @@ pub struct Voter {
     /// What is durable; `None` until the process has read it.
     pub election: Track<Option<Election>>,
     /// When the first and the last of the latest writes of `quorum-state` ended that followed each other directly.
-    pub writes_ns: Option<(u64, u64)>,
+    pub writes: Option<(Time, Time)>,
     pub end: Track<Offset>,
     /// The epoch of the last batch and the end, once this process has appended to its log.
     pub last: Track<Option<(LeaderEpoch, Offset)>>,
@@ -34,7 +35,7 @@ impl Default for Voter {
         Self {
             leads: Track::default(),
             election: Track::default(),
-            writes_ns: None,
+            writes: None,
             end: Track::new(Offset::ZERO),
             last: Track::default(),
             durable: Track::new(Offset::ZERO),
@@ -45,32 +46,32 @@ impl Default for Voter {
 
 impl Voter {
     pub fn observe(&mut self, event: &Stamped) {
-        let at_ns = event.at_ns;
+        let at = event.at();
         match event.what {
             Observation::QuorumState { role, epoch, voted, .. } => {
-                self.leads.set(at_ns, (role == QuorumRole::Leader).then_some(epoch));
+                self.leads.set(at, (role == QuorumRole::Leader).then_some(epoch));
                 if self.election.now().is_none() {
-                    self.election.set(at_ns, Some(Election { epoch, voted }));
+                    self.election.set(at, Some(Election { epoch, voted }));
                 }
             }
             Observation::QuorumPersisted { epoch, voted, .. } => {
-                let before = self.writes_ns.filter(|&(_, last_ns)| at_ns <= last_ns + SLACK);
-                self.writes_ns = Some((before.map_or(at_ns, |(first_ns, _)| first_ns), at_ns));
-                self.election.set(at_ns, Some(Election { epoch, voted }));
+                let before = self.writes.filter(|&(_, last_at)| at <= last_at + SLACK);
+                self.writes = Some((before.map_or(at, |(first_at, _)| first_at), at));
+                self.election.set(at, Some(Election { epoch, voted }));
             }
             Observation::QuorumOpened { end, .. }
             | Observation::QuorumReset { start: end }
             | Observation::QuorumTruncated { end } => {
-                self.end.set(at_ns, end);
-                self.last.set(at_ns, None);
-                self.durable.set(at_ns, end);
+                self.end.set(at, end);
+                self.last.set(at, None);
+                self.durable.set(at, end);
             }
             Observation::QuorumAppended { last, epoch, .. } => {
-                self.end.set(at_ns, last.plus(1));
-                self.last.set(at_ns, Some((epoch, last.plus(1))));
+                self.end.set(at, last.plus(1));
+                self.last.set(at, Some((epoch, last.plus(1))));
             }
-            Observation::QuorumFlushed { end } => self.durable.set(at_ns, end),
-            Observation::QuorumHighWatermark { offset } => self.high_watermark.set(at_ns, offset),
+            Observation::QuorumFlushed { end } => self.durable.set(at, end),
+            Observation::QuorumHighWatermark { offset } => self.high_watermark.set(at, offset),
             _ => {}
         }
     }

@@ -1,29 +1,32 @@
 //! Fetch: a response says what the replica had, and leaves when there is something to read or the time is over.
 
+use std::time::Duration;
+
 use history::Seconds;
 use history::hosts::HostOf;
 use protocol::batch::Batches;
 use protocol::messages::FetchRequest;
 use protocol::messages::fetch_response::PartitionData;
+use protocol::run_time::{Time, nanos};
 use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset};
 
 use crate::rules::exchange::Exchange;
 use crate::rules::judge::Promise;
-use crate::rules::model::limits::{MILLISECOND, nanos};
+use crate::rules::model::limits::{TIMER_STEP, millis};
 use crate::rules::model::replica::Replica;
 use crate::rules::partitions::offsets::{diverges, epoch_end, judge_epoch_end, judge_last_stable};
 use crate::rules::partitions::roles::Roles;
 use crate::rules::partitions::sessions::{Answered, Asked, Fetched, Reader, is_plain, size};
 
 /// A broker that is short of memory lets no Fetch wait longer.
-const SCARCE_WAIT: u64 = 100 * MILLISECOND;
+const SCARCE_WAIT: Duration = Duration::from_millis(100);
 
 pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetched: &Fetched<'_>) {
     let reader = Reader::of(request, x.request.version);
     let mut room = usize::try_from(request.max_bytes).unwrap_or(0);
     let mut is_first = true;
-    let held = replicas(x, fetched).flatten().filter_map(|replica| readied_ns(x, replica)).max();
-    let held = held.map(|until_ns| (until_ns, NOT_READY));
+    let held = replicas(x, fetched).flatten().filter_map(|replica| readied_at(x, replica)).max();
+    let held = held.map(|until| (until, NOT_READY));
     for Answered { key, asked, data } in &fetched.answered {
         // As in Kafka, a negative size gets UNKNOWN_SERVER_ERROR.
         if asked.max_bytes < 0 || request.max_bytes < 0 {
@@ -37,28 +40,28 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetche
             part.judge_offsets();
             part.judge_divergence();
             part.judge_records(room, is_first, fetched);
-            part.judge_wait(request, held.max(x.muted.excuse(0)));
+            part.judge_wait(request, held.max(x.muted.excuse(Duration::ZERO)));
         }
         room = room.saturating_sub(size(data));
         is_first &= size(data) == 0;
     }
-    let max_wait = nanos(request.max_wait_ms);
+    let max_wait = millis(request.max_wait_ms);
     let claim = "a Fetch waited longer than it allows";
     x.within_unless(
-        x.free_ns,
+        x.free_at,
         max_wait,
         held.max(x.muted.excuse(max_wait)),
         claim,
-        format_args!("{}", Seconds(max_wait)),
+        format_args!("{}", Seconds(nanos(max_wait))),
     );
     // A Fetch waits for no more bytes than it may get.
     if request.min_bytes.min(request.max_bytes) > 0 && is_idle(x, fetched) {
         x.require_unless(
             Promise::Prompt,
-            x.now_ns + MILLISECOND >= x.read_ns + max_wait.min(SCARCE_WAIT),
-            x.why_early(x.read_ns, max_wait.min(SCARCE_WAIT)).or_else(|| why_woken(x, fetched)),
+            x.now + TIMER_STEP >= x.read_at + max_wait.min(SCARCE_WAIT),
+            x.why_early(x.read_at, max_wait.min(SCARCE_WAIT)).or_else(|| why_woken(x, fetched)),
             "a Fetch was answered with nothing before its wait was over",
-            format_args!("it allows {}", Seconds(max_wait)),
+            format_args!("it allows {}", Seconds(nanos(max_wait))),
         );
     }
 }
@@ -70,18 +73,18 @@ fn replicas<'a>(x: &'a Exchange<'_>, fetched: &'a Fetched<'_>) -> impl Iterator<
 }
 
 /// When a replica had opened its log or begun its leader epoch, if that was within the window. Requests wait for both.
-fn readied_ns(x: &Exchange<'_>, replica: &Replica) -> Option<u64> {
+fn readied_at(x: &Exchange<'_>, replica: &Replica) -> Option<Time> {
     let role = replica.role.now();
-    let since_ns = replica.role.since();
-    let is_opened = || !role.topic.is_empty() && replica.role.at(x.read_ns).is_some_and(|it| it.topic != role.topic);
-    (since_ns > x.read_ns && (role.leads() || is_opened())).then_some(since_ns)
+    let since = replica.role.since();
+    let is_opened = || !role.topic.is_empty() && replica.role.at(x.read_at).is_some_and(|it| it.topic != role.topic);
+    (since > x.read_at && (role.leads() || is_opened())).then_some(since)
 }
 
 /// Whether the response has no reason to leave but the time.
 fn is_idle(x: &Exchange<'_>, fetched: &Fetched<'_>) -> bool {
     let has_stood_still = |replica: &Replica| {
-        let changes = [replica.role.since(), replica.start.since(), replica.end.since(), replica.cut_ns];
-        changes.into_iter().chain([replica.high_watermark.since()]).all(|at_ns| at_ns < x.read_ns)
+        let changes = [replica.role.since(), replica.start.since(), replica.end.since(), replica.cut_at];
+        changes.into_iter().chain([replica.high_watermark.since()]).all(|at| at < x.read_at)
     };
     fetched.is_complete
         && fetched.answered.iter().all(|it| is_plain(it.data) && size(it.data) == 0)
@@ -114,12 +117,12 @@ impl Part<'_> {
         let above_start = |start: &Offset| *start <= offset;
         let below_end = |end: &Offset| offset <= *end;
         if is_plain(self.data) {
-            let is_inside = replica.start.ever(x.read_ns, above_start) && replica.end.ever(x.read_ns, below_end);
+            let is_inside = replica.start.ever(x.read_at, above_start) && replica.end.ever(x.read_at, below_end);
             x.require(Promise::State, is_inside, "a replica served an offset outside its log", detail);
         } else if error == ErrorCode::OffsetOutOfRange {
             let knows_epoch = asked.last_epoch < 0
-                || replica.role.always(x.read_ns, |role| role.leads() && asked.last_epoch <= role.epoch.0);
-            let is_inside = replica.start.always(x.read_ns, above_start) && replica.end.always(x.read_ns, below_end);
+                || replica.role.always(x.read_at, |role| role.leads() && asked.last_epoch <= role.epoch.0);
+            let is_inside = replica.start.always(x.read_at, above_start) && replica.end.always(x.read_at, below_end);
             x.require(Promise::Valid, !is_inside || !knows_epoch, "an offset inside the log was out of range", detail);
         }
     }
@@ -128,13 +131,13 @@ impl Part<'_> {
         let Self { x, replica, data, .. } = self;
         x.require(
             Promise::State,
-            replica.high_watermark.ever(x.read_ns, |it| it.0 == data.high_watermark),
+            replica.high_watermark.ever(x.read_at, |it| it.0 == data.high_watermark),
             "a Fetch response has a high watermark that the replica did not have",
             format_args!("{} instead of {}", data.high_watermark, replica.high_watermark.now()),
         );
         x.require(
             Promise::State,
-            x.request.version < 5 || replica.start.ever(x.read_ns, |it| it.0 == data.log_start_offset),
+            x.request.version < 5 || replica.start.ever(x.read_at, |it| it.0 == data.log_start_offset),
             "a Fetch response has a log start that the replica did not have",
             format_args!("{} instead of {}", data.log_start_offset, replica.start.now()),
         );
@@ -143,7 +146,7 @@ impl Part<'_> {
         if data.preferred_read_replica >= 0 {
             x.require(
                 Promise::State,
-                replica.isr.ever(x.read_ns, |isr| isr.contains(&NodeId(data.preferred_read_replica))),
+                replica.isr.ever(x.read_at, |isr| isr.contains(&NodeId(data.preferred_read_replica))),
                 "a consumer was sent to a replica outside the ISR",
                 format_args!("to {}; the ISR is {:?}", HostOf(data.preferred_read_replica), replica.isr.now()),
             );
@@ -164,7 +167,7 @@ impl Part<'_> {
         if said.epoch < 0 {
             return x.require(Promise::State, !diverges, "a leader served a fetcher whose log diverges", detail);
         }
-        let may_diverge = diverges || end.is_none() && replica.end.ever(x.read_ns, |end| *end < asked.offset);
+        let may_diverge = diverges || end.is_none() && replica.end.ever(x.read_at, |end| *end < asked.offset);
         x.require(Promise::State, may_diverge, "a leader said that a matching log diverges", detail);
         judge_epoch_end(x, replica, last_epoch, (LeaderEpoch(said.epoch), Offset(said.end_offset)));
     }
@@ -176,12 +179,12 @@ impl Part<'_> {
         let Some(records) = data.records.as_ref().filter(|records| !records.is_empty()) else {
             let end = if reader.reads_committed { data.last_stable_offset } else { data.high_watermark };
             let has_records =
-                end > offset.0 || !reader.replica.is_none() && replica.end.always(x.read_ns, |it| *it > offset);
+                end > offset.0 || !reader.replica.is_none() && replica.end.always(x.read_at, |it| *it > offset);
             let is_crowded_out = || fetched.answered.iter().any(|other| size(other.data) > 0);
             return x.require_unless(
                 Promise::State,
                 !has_records || !is_plain(data) || is_crowded_out(),
-                replica.damaged.excuse(offset).or(reader.throttled(replica, x.read_ns)),
+                replica.damaged.excuse(offset).or(reader.throttled(replica, x.read_at)),
                 "a Fetch got no batch although there were records to read",
                 format_args!("at offset {offset}, with high watermark {}", data.high_watermark),
             );
@@ -218,18 +221,18 @@ impl Part<'_> {
     }
 
     /// `held` is until when a replica or a quota has held the response up, and why.
-    fn judge_wait(&self, request: &FetchRequest, held: Option<(u64, &'static str)>) {
+    fn judge_wait(&self, request: &FetchRequest, held: Option<(Time, &'static str)>) {
         let Self { x, reader, replica, asked, data } = self;
         // As in Kafka, a Fetch does not wait for a topic that the broker has only learnt of later.
         if request.min_bytes <= 1
-            && replica.role.always(x.read_ns, |role| role.topic == replica.partition.topic)
+            && replica.role.always(x.read_at, |role| role.topic == replica.partition.topic)
             && size(data) > 0
-            && let Some(since_ns) = reader.has_records_since(replica, x.free_ns, asked.offset, data.last_stable_offset)
+            && let Some(since) = reader.has_records_since(replica, x.free_at, asked.offset, data.last_stable_offset)
         {
             let claim = "a waiting Fetch was not answered when its records came";
-            let throttled = reader.throttled(replica, x.read_ns);
-            let held = held.max(throttled.map(|why| (x.free_ns + nanos(request.max_wait_ms), why)));
-            x.within_unless(since_ns, 0, held, claim, format_args!("at offset {}", asked.offset));
+            let throttled = reader.throttled(replica, x.read_at);
+            let held = held.max(throttled.map(|why| (x.free_at + millis(request.max_wait_ms), why)));
+            x.within_unless(since, Duration::ZERO, held, claim, format_args!("at offset {}", asked.offset));
         }
     }
 }

@@ -1,10 +1,12 @@
 //! What followers say of their logs, and when their leader adds them to the ISR or removes them.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use history::Seconds;
 use history::hosts::HostOf;
 use protocol::messages::{AlterPartitionRequest, AlterPartitionResponse, FetchRequest};
+use protocol::run_time::{Time, nanos};
 use protocol::{ErrorCode, NodeId, Offset, PartitionEpoch, TopicPartition};
 use runtime::Observation;
 
@@ -21,7 +23,7 @@ const REFUSED: &str = "the leader had waited for another change of the ISR, whic
 /// A follower's Fetch that got a response.
 #[derive(Clone, Copy)]
 struct Served {
-    read_ns: u64,
+    read_at: Time,
     offset: Offset,
     /// The end of the leader's log at the response.
     end: Offset,
@@ -35,9 +37,9 @@ struct Follower {
     /// Of the last Fetch that was served: when it was read, its offset, and the leader's end at the response.
     served: Option<Served>,
     /// The leader has seen it caught up at this time, or later.
-    caught_up_ns: Option<u64>,
+    caught_up_at: Option<Time>,
     /// Since when each of its Fetch requests has obliged the leader to add it to the ISR.
-    joinable_ns: Option<u64>,
+    joinable_since: Option<Time>,
 }
 
 /// A leader in one epoch.
@@ -53,9 +55,9 @@ struct Leader {
     /// Whether the controller has said that a change was not made.
     was_refused: bool,
     /// When it last gave up a change that was refused. Until then it could not ask for another one.
-    gave_up_ns: u64,
+    gave_up_at: Time,
     /// When it reported `state`.
-    reported_ns: u64,
+    reported_at: Time,
 }
 
 impl Leader {
@@ -70,20 +72,20 @@ impl Leader {
         let is_joinable = is_eligible
             && !replica.isr.now().contains(&from)
             && self.is_idle(replica)
-            && self.reported_ns < x.read_ns
+            && self.reported_at < x.read_at
             && needed(x, replica).is_some_and(|needed| asked.offset >= needed);
-        let joinable_ns = &mut self.followers.entry(from).or_default().joinable_ns;
-        let since_ns = joinable_ns.filter(|since_ns| *since_ns > self.reported_ns).unwrap_or(x.read_ns);
+        let joinable_since = &mut self.followers.entry(from).or_default().joinable_since;
+        let since = joinable_since.filter(|since| *since > self.reported_at).unwrap_or(x.read_at);
         let excuse =
             if is_joinable { why_uncompared(x, replica, asked).or(x.cluster.why_ineligible(from)) } else { None };
-        *joinable_ns = (is_joinable && excuse.is_none()).then_some(since_ns);
+        *joinable_since = (is_joinable && excuse.is_none()).then_some(since);
         if is_joinable {
             x.on(&replica.partition).require_unless(
                 Promise::Prompt,
-                x.now_ns <= since_ns + SLACK,
-                excuse.or(x.why_slow(x.read_ns)),
+                x.now <= since + SLACK,
+                excuse.or(x.why_slow(x.read_at)),
                 "a leader does not add a follower to the ISR that has caught up",
-                format_args!("{} has had all that it needs since {}", HostOf(from.0), Seconds(since_ns)),
+                format_args!("{} has had all that it needs since {}", HostOf(from.0), Seconds(since.0)),
             );
         }
     }
@@ -97,7 +99,7 @@ fn needed(judge: &Judge<'_>, replica: &Replica) -> Option<Offset> {
 /// Why the leader cannot tell whether the follower's records are its own.
 fn why_uncompared(x: &Exchange<'_>, replica: &Replica, asked: &Asked) -> Option<&'static str> {
     let first = x.cluster.log_of(replica)?.1.epoch_at(asked.offset)?;
-    let has_only_deleted = asked.start < asked.offset && replica.start.ever(x.read_ns, |start| *start == asked.offset);
+    let has_only_deleted = asked.start < asked.offset && replica.start.ever(x.read_at, |start| *start == asked.offset);
     (has_only_deleted && (0..first.0).contains(&asked.last_epoch))
         .then_some("the follower's records were all below the leader's log start and first epoch")
 }
@@ -119,10 +121,10 @@ impl Leaders {
             Observation::Isr { partition, leader_epoch, partition_epoch, committed, maximal, .. } => {
                 let leader = self.0.entry((event.node, client_name(partition))).or_default();
                 leader.epoch = leader_epoch.0;
-                leader.reported_ns = event.at_ns;
+                leader.reported_at = event.at();
                 let Some((epoch, before)) = leader.state.replace((*partition_epoch, maximal.clone())) else {
                     for member in committed {
-                        leader.followers.entry(*member).or_default().caught_up_ns = Some(event.at_ns);
+                        leader.followers.entry(*member).or_default().caught_up_at = Some(event.at());
                     }
                     return;
                 };
@@ -140,7 +142,7 @@ impl Leaders {
                 // that was made gains nothing here: with another ISR the whole lag begins again.
                 let has_waited = std::mem::take(&mut leader.has_proposed) || !keeps_all;
                 if std::mem::take(&mut leader.was_refused) || (has_waited && *partition_epoch > epoch) {
-                    leader.gave_up_ns = event.at_ns;
+                    leader.gave_up_at = event.at();
                 }
             }
             _ => {}
@@ -175,23 +177,22 @@ impl Leaders {
     }
 
     pub fn fetch_answered(&mut self, x: &Exchange<'_>, from: NodeId, broker_epoch: i64, fetched: &Fetched<'_>) {
-        let is_eligible =
-            x.cluster.eligible_since(x.node, from, broker_epoch).is_some_and(|at_ns| at_ns + SLACK < x.read_ns);
+        let is_eligible = x.cluster.eligible_since(x.node, from, broker_epoch).is_some_and(|at| at + SLACK < x.read_at);
         let plain = fetched.answered.iter().filter(|it| is_plain(it.data)).map(|it| (&it.key, &it.asked));
         for (key, asked) in plain.chain(fetched.omitted.iter().map(|(key, asked)| (key, asked))) {
             let Some(name) = key.resolve(x.cluster) else { continue };
-            let replica = x.node.replicas.get(&name).filter(|replica| replica.role.since() < x.read_ns);
+            let replica = x.node.replicas.get(&name).filter(|replica| replica.role.since() < x.read_at);
             let Some((replica, leader)) = replica.zip(self.of(x.node.id, name)) else { continue };
             let follower = leader.followers.entry(from).or_default();
             let before =
-                follower.served.replace(Served { read_ns: x.read_ns, offset: asked.offset, end: *replica.end.now() });
-            let behind_ns = replica.end.holds_since(x.read_ns, |end| *end > asked.offset);
-            let caught_up_ns = if behind_ns.is_none_or(|at_ns| at_ns > x.free_ns + SLACK) {
-                Some(x.read_ns)
+                follower.served.replace(Served { read_at: x.read_at, offset: asked.offset, end: *replica.end.now() });
+            let behind_since = replica.end.holds_since(x.read_at, |end| *end > asked.offset);
+            let caught_up_at = if behind_since.is_none_or(|at| at > x.free_at + SLACK) {
+                Some(x.read_at)
             } else {
-                before.filter(|before| asked.offset >= before.end).map(|before| before.read_ns)
+                before.filter(|before| asked.offset >= before.end).map(|before| before.read_at)
             };
-            follower.caught_up_ns = follower.caught_up_ns.max(caught_up_ns);
+            follower.caught_up_at = follower.caught_up_at.max(caught_up_at);
             leader.judge_joining(x, replica, from, asked, is_eligible);
         }
     }
@@ -218,19 +219,19 @@ impl Leaders {
             let Some(follower) = leader.followers.get(id) else { continue };
             let has_all = follower.served.is_some_and(|served| served.offset == end)
                 && follower.asked.is_some_and(|(offset, _)| offset == end);
-            let caught_up_ns = follower.caught_up_ns.unwrap_or(0);
-            let was_recent = follower.caught_up_ns.is_some() && judge.now_ns + SLACK < caught_up_ns + lag;
-            let early = judge.why_early(caught_up_ns, lag.saturating_sub(SLACK));
+            let caught_up_at = follower.caught_up_at.unwrap_or(Time::ZERO);
+            let was_recent = follower.caught_up_at.is_some() && judge.now + SLACK < caught_up_at + lag;
+            let early = judge.why_early(caught_up_at, lag.saturating_sub(SLACK));
             judge.on(partition).require_unless(
                 Promise::Valid,
                 !has_all && !was_recent,
-                if has_all { None } else { early.or(judge.why_slow(caught_up_ns)) },
+                if has_all { None } else { early.or(judge.why_slow(caught_up_at)) },
                 "a leader removes a follower from the ISR that is caught up",
                 format_args!(
                     "{} was caught up at {}; the lag may be {}",
                     HostOf(id.0),
-                    Seconds(caught_up_ns),
-                    Seconds(lag)
+                    Seconds(caught_up_at.0),
+                    Seconds(nanos(lag))
                 ),
             );
         }
@@ -242,16 +243,16 @@ impl Leaders {
         let lag = judge.node.limits?.replica_lag;
         for (name, replica) in judge.node.replicas.iter().filter(|(_, replica)| replica.role.now().leads()) {
             let Some(leader) = self.0.get(&(judge.node.id, name.clone())) else { continue };
-            let from_ns = replica.role.since().max(replica.isr.since());
+            let from = replica.role.since().max(replica.isr.since());
             for id in replica.isr.now().iter().filter(|id| **id != judge.node.id && leader.is_idle(replica)) {
                 let asked = leader.followers.get(id).and_then(|follower| follower.asked);
-                let has = asked.map(|(_, highest)| highest).or(replica.end.at(from_ns + 1).copied());
-                if let Some(behind_ns) = has.and_then(|has| replica.end.holds_since(from_ns, |end| *end > has)) {
+                let has = asked.map(|(_, highest)| highest).or(replica.end.at(from + Duration::from_nanos(1)).copied());
+                if let Some(behind_since) = has.and_then(|has| replica.end.holds_since(from, |end| *end > has)) {
                     let claim = "a leader keeps a follower in the ISR that lags";
-                    let detail = format_args!("{} has been behind since {}", HostOf(id.0), Seconds(behind_ns));
+                    let detail = format_args!("{} has been behind since {}", HostOf(id.0), Seconds(behind_since.0));
                     // It looks for such followers twice within the lag.
-                    let next_look = Some((leader.gave_up_ns + lag / 2, REFUSED));
-                    judge.on(&replica.partition).within_unless(behind_ns, lag * 3 / 2, next_look, claim, detail);
+                    let next_look = Some((leader.gave_up_at + lag / 2, REFUSED));
+                    judge.on(&replica.partition).within_unless(behind_since, lag * 3 / 2, next_look, claim, detail);
                 }
             }
         }
@@ -284,13 +285,13 @@ pub fn judge_broker_epoch(x: &Exchange<'_>, request: &FetchRequest, fetched: &Fe
     let is_listed = |key: &Key| request.parts().any(|(listed, _)| listed == *key);
     let served = fetched.answered.iter().find(|it| is_plain(it.data));
     if epoch >= 0 && served.is_some_and(|it| is_listed(&it.key)) {
-        let since_ns = x.cluster.superseded_since(x.node, replica, epoch).unwrap_or(x.read_ns);
+        let since = x.cluster.superseded_since(x.node, replica, epoch).unwrap_or(x.read_at);
         x.require_unless(
             Promise::Fence,
-            x.read_ns <= since_ns + SLACK,
-            x.why_slow(since_ns),
+            x.read_at <= since + SLACK,
+            x.why_slow(since),
             "a leader served a follower with an old broker epoch",
-            format_args!("epoch {epoch} of {}; a later one is known since {}", HostOf(replica.0), Seconds(since_ns)),
+            format_args!("epoch {epoch} of {}; a later one is known since {}", HostOf(replica.0), Seconds(since.0)),
         );
     }
 }

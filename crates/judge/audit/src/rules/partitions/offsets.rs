@@ -23,7 +23,7 @@ const REMOVED: &str = "the transaction's first batch was compacted or deleted";
 
 /// The log of a replica that has kept its role and its records since the request was read.
 fn steady_log<'a>(x: &Exchange<'a>, replica: &Replica) -> Option<(&'a Log, View<'a>)> {
-    let is_steady = replica.cut_ns < x.read_ns && replica.role.since() < x.read_ns;
+    let is_steady = replica.cut_at < x.read_at && replica.role.since() < x.read_at;
     if is_steady { x.cluster.log_of(replica) } else { None }
 }
 
@@ -58,7 +58,7 @@ pub fn judge_last_stable(x: &Exchange<'_>, replica: &Replica, said: Offset, high
 /// replica has not led one epoch throughout, or need not know that epoch any more.
 pub fn epoch_end(x: &Exchange<'_>, replica: &Replica, asked: LeaderEpoch) -> Option<(LeaderEpoch, Option<Offset>)> {
     let role = replica.role.now();
-    if !role.leads() || replica.role.since() >= x.read_ns || asked.0 < 0 || asked > role.epoch {
+    if !role.leads() || replica.role.since() >= x.read_at || asked.0 < 0 || asked > role.epoch {
         return None;
     }
     x.led(replica)?.view.end_of(asked).filter(|(_, end)| end.is_none_or(|end| end > *replica.start.now()))
@@ -75,7 +75,7 @@ pub fn judge_epoch_end(x: &Exchange<'_>, replica: &Replica, asked: LeaderEpoch, 
     let Some((epoch, end)) = epoch_end(x, replica, asked) else { return };
     x.require(
         Promise::State,
-        said.0 == epoch && end.map_or(replica.end.ever(x.read_ns, |end| *end == said.1), |end| end == said.1),
+        said.0 == epoch && end.map_or(replica.end.ever(x.read_at, |end| *end == said.1), |end| end == said.1),
         "a leader named a wrong end of an epoch",
         format_args!("asked for {asked}: {said:?} instead of ({epoch}, {})", end.unwrap_or(*replica.end.now())),
     );
@@ -114,7 +114,7 @@ pub fn list_offsets(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
             LATEST if request.replica_id != CONSUMER => &replica.end,
             LATEST if request.isolation_level != 1 => &replica.high_watermark,
             LATEST => {
-                let first = replica.high_watermark.at(x.read_ns).copied().unwrap_or(Offset::ZERO);
+                let first = replica.high_watermark.at(x.read_at).copied().unwrap_or(Offset::ZERO);
                 judge_last_stable(&x, replica, said, first..=*replica.high_watermark.now());
                 continue;
             }
@@ -126,7 +126,7 @@ pub fn list_offsets(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
         };
         x.require(
             Promise::State,
-            track.ever(x.read_ns, |offset| *offset == said),
+            track.ever(x.read_at, |offset| *offset == said),
             "ListOffsets returned a start or an end that the replica did not have",
             format_args!("{said} instead of {} for timestamp {}", track.now(), asked.timestamp),
         );
@@ -153,7 +153,7 @@ fn judge_lookup(x: &Exchange<'_>, replica: &Replica, found: Offset, reads_commit
 
 /// KIP-207: a leader names the end of its partition if, and only if, it has committed what former leaders may have.
 fn judge_certainty(x: &Exchange<'_>, replica: &Replica, error: ErrorCode) {
-    if replica.role.since() >= x.read_ns {
+    if replica.role.since() >= x.read_at {
         return;
     }
     let Some(led) = x.led(replica) else { return };
@@ -176,13 +176,13 @@ pub fn delete_records(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
         if error == ErrorCode::OffsetOutOfRange {
             judge.require(
                 Promise::Valid,
-                asked.offset < 0 || replica.high_watermark.ever(x.read_ns, |end| end.0 < asked.offset),
+                asked.offset < 0 || replica.high_watermark.ever(x.read_at, |end| end.0 < asked.offset),
                 "DeleteRecords refused an offset that is committed",
                 format_args!("{} with high watermark {}", asked.offset, replica.high_watermark.now()),
             );
         } else if error.is_ok() {
             let start = result.low_watermark.max(asked.offset);
-            let mut members = replica.isr.now().iter().filter(|id| replica.isr.always(x.read_ns, |it| it.contains(id)));
+            let mut members = replica.isr.now().iter().filter(|id| replica.isr.always(x.read_at, |it| it.contains(id)));
             let behind =
                 members.find(|id| x.cluster.replica(**id, &replica.partition).is_some_and(|it| it.peaks.start < start));
             judge.require(
@@ -206,7 +206,7 @@ pub fn metadata(x: &Exchange<'_>) -> Option<()> {
             let epoch = LeaderEpoch(said.leader_epoch);
             let detail = format_args!("leader {} in epoch {epoch}", said.leader_id);
             if let Some(replica) = x.cluster.replica(x.node.id, &partition) {
-                let is_behind = replica.role.always(x.read_ns, |role| role.topic == *name && role.epoch > epoch);
+                let is_behind = replica.role.always(x.read_at, |role| role.topic == *name && role.epoch > epoch);
                 let claim = "Metadata has an older leader epoch than the broker's own replica";
                 judge.require(Promise::Step, !is_behind, claim, detail);
             }

@@ -1,16 +1,19 @@
 //! Produce: which batches a leader appends, which it refuses, and when it responds.
 
+use std::time::Duration;
+
 use history::Seconds;
 use protocol::batch::{BatchHeader, HEADER_SIZE};
 use protocol::messages::ProduceRequest;
 use protocol::messages::produce_request::PartitionProduceData;
+use protocol::run_time::nanos;
 use protocol::topics::OFFSETS_TOPIC;
 use protocol::{ErrorCode, Offset, TopicPartition};
 use runtime::observation::ProducerBatch;
 
 use crate::rules::exchange::{Exchange, Paired};
 use crate::rules::judge::{Judge, Promise};
-use crate::rules::model::limits::{MILLISECOND, nanos};
+use crate::rules::model::limits::{TIMER_STEP, millis};
 use crate::rules::model::lineage::View;
 use crate::rules::model::log::{Kind, Log, Written};
 use crate::rules::model::replica::Replica;
@@ -21,12 +24,12 @@ const ALL: i16 = -1;
 pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
     let (request, response) = x.decode::<ProduceRequest>()?;
     // When the last partition had its outcome, if that is known of all.
-    let mut due_ns = Some(x.free_ns);
+    let mut due_at = Some(x.free_at);
     let mut last = None;
     for Paired { key, asked, result } in x.paired(request, response) {
         let error = x.partition_error(result.error_code);
         let (Some(replica), Some(batch)) = (roles.judge(x, &key, error, Demand::LEADER), header(asked)) else {
-            due_ns = None;
+            due_at = None;
             continue;
         };
         let x = x.on(&replica.partition);
@@ -37,29 +40,29 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
             ErrorCode::InvalidProducerEpoch if !batch.is_transactional() => judge_fencing(&x, replica, &batch),
             ErrorCode::RequestTimedOut if is_appended => x.require_unless(
                 Promise::Valid,
-                x.now_ns + MILLISECOND >= x.read_ns + nanos(request.timeout_ms),
-                x.why_early(x.read_ns, nanos(request.timeout_ms)),
+                x.now + TIMER_STEP >= x.read_at + millis(request.timeout_ms),
+                x.why_early(x.read_at, millis(request.timeout_ms)),
                 "a Produce request timed out before its timeout",
-                format_args!("it allows {}", Seconds(nanos(request.timeout_ms))),
+                format_args!("it allows {}", Seconds(nanos(millis(request.timeout_ms)))),
             ),
             _ => {}
         }
         let awaited = if request.acks == ALL { &replica.high_watermark } else { &replica.end };
-        let decided_ns = match replica.role.holds_since(x.free_ns, |role| !role.leads()) {
-            Some(deposed_ns) => Some(deposed_ns),
-            None => awaited.holds_since(x.free_ns, |reached| *reached >= end),
+        let decided_at = match replica.role.holds_since(x.free_at, |role| !role.leads()) {
+            Some(deposed_at) => Some(deposed_at),
+            None => awaited.holds_since(x.free_at, |reached| *reached >= end),
         };
         // A repeated batch of a transaction may first have waited for its coordinator.
-        let is_known = is_appended && (!batch.is_transactional() || decided_ns > Some(x.free_ns));
-        due_ns = match (due_ns, decided_ns) {
+        let is_known = is_appended && (!batch.is_transactional() || decided_at > Some(x.free_at));
+        due_at = match (due_at, decided_at) {
             (Some(others), Some(own)) if is_known => Some(others.max(own)),
             _ => None,
         };
         last = Some(x);
     }
     let claim = "a waiting Produce request was not answered when its outcome was decided";
-    let later = x.cluster.wait_for_memory(x.node.id, x.request).max(x.muted.excuse(0));
-    last?.within_unless(due_ns?, 0, later, claim, format_args!("acks {}", request.acks));
+    let later = x.cluster.wait_for_memory(x.node.id, x.request).max(x.muted.excuse(Duration::ZERO));
+    last?.within_unless(due_at?, Duration::ZERO, later, claim, format_args!("acks {}", request.acks));
     Some(())
 }
 
@@ -73,7 +76,7 @@ fn judge_acknowledgement(x: &Exchange<'_>, replica: &Replica, acks: i16, end: Of
     if acks != ALL {
         x.require(
             Promise::Early,
-            replica.end.ever(x.read_ns, |written| *written >= end),
+            replica.end.ever(x.read_at, |written| *written >= end),
             "a batch was acknowledged before the leader had written it",
             format_args!("it ends at {end}, and the log at {}", replica.end.now()),
         );
@@ -93,7 +96,7 @@ fn judge_fencing(x: &Exchange<'_>, replica: &Replica, batch: &BatchHeader) {
         x.require_unless(
             Promise::Valid,
             states.ever(|written| written.epoch > batch.producer_epoch),
-            (x.delays().failing_until() > x.read_ns).then_some("an append had failed"),
+            (x.delays().failing_until() > x.read_at).then_some("an append had failed"),
             "a leader fenced a producer although it has no later epoch of it",
             format_args!("producer {} epoch {}", batch.producer_id, batch.producer_epoch),
         );

@@ -1,9 +1,11 @@
 //! Which replica may serve a request: the one of the right topic, with the right role, in the right leader epoch.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use check::Violation;
 use history::Seconds;
+use protocol::run_time::Time;
 use protocol::{ApiKey, ErrorCode, NodeId, TopicPartition};
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
@@ -11,7 +13,7 @@ use runtime::observation::ReplicaRole;
 use crate::event::Stamped;
 use crate::rules::exchange::Exchange;
 use crate::rules::judge::{Judge, Promise, SLACK};
-use crate::rules::model::limits::SECOND;
+
 use crate::rules::model::replica::{Replica, Role};
 use crate::rules::parts::Key;
 
@@ -49,7 +51,7 @@ const ELSEWHERE: &[ErrorCode] = &[
 /// The first refusal of each leader that seems to have no reason. A broker learns of a new epoch before it reports its
 /// role there, so only a later commit in the same epoch proves the refusal wrong.
 #[derive(Default)]
-pub struct Roles(BTreeMap<(NodeId, TopicPartition), (u64, Violation)>);
+pub struct Roles(BTreeMap<(NodeId, TopicPartition), (Time, Violation)>);
 
 impl Roles {
     /// Judges the error code of a partition, and returns the replica.
@@ -59,7 +61,7 @@ impl Roles {
         let judge = x.judge.on(replica.map_or(&partition, |replica| &replica.partition));
         let topic = if key.id.is_zero() { None } else { x.cluster.topics.get(&key.id) };
         let is_of_topic = |role: &Role| topic.is_none_or(|topic| *topic == role.topic);
-        let ever = |holds: &dyn Fn(&Role) -> bool| replica.is_some_and(|replica| replica.role.ever(x.read_ns, holds));
+        let ever = |holds: &dyn Fn(&Role) -> bool| replica.is_some_and(|replica| replica.role.ever(x.read_at, holds));
         let role = replica.map(|replica| replica.role.now());
         let detail = format_args!("{error} for epoch {}, while it is {role:?}", demand.epoch);
         if !error.is_ok() {
@@ -67,7 +69,7 @@ impl Roles {
             if let Some(replica) = replica
                 && ELSEWHERE.contains(&error)
                 && !demand.may_refuse
-                && replica.role.since() < x.read_ns
+                && replica.role.since() < x.read_at
                 && is_right(replica.role.now())
             {
                 let claim = "a leader sent a request of its own epoch elsewhere";
@@ -81,7 +83,7 @@ impl Roles {
                     );
                 } else {
                     let violation = judge.violation(claim, detail);
-                    self.0.entry((x.node.id, replica.partition.clone())).or_insert((x.now_ns, violation));
+                    self.0.entry((x.node.id, replica.partition.clone())).or_insert((x.now, violation));
                 }
             }
         } else if !ever(&|role| demand.allows_role(role)) {
@@ -96,13 +98,13 @@ impl Roles {
                 detail,
             );
             let leader = replica.filter(|replica| replica.role.now().leads());
-            if let Some(since_ns) = leader.and_then(|leader| x.cluster.outdated_since(x.node, leader)) {
+            if let Some(since) = leader.and_then(|leader| x.cluster.outdated_since(x.node, leader)) {
                 judge.require_unless(
                     Promise::Fence,
-                    x.read_ns <= since_ns + SLACK,
-                    x.why_slow(since_ns),
+                    x.read_at <= since + SLACK,
+                    x.why_slow(since),
                     "a leader served in an epoch that its broker knows to be over",
-                    format_args!("{detail}; its metadata have had a later one since {}", Seconds(since_ns)),
+                    format_args!("{detail}; its metadata have had a later one since {}", Seconds(since.0)),
                 );
             }
         }
@@ -116,7 +118,8 @@ impl Roles {
             Observation::HighWatermark { partition, role: ReplicaRole::Leader, leader_epoch, .. } => {
                 let key = (event.node, partition.clone());
                 let replica = judge.cluster.replica(event.node, partition);
-                let is_proof = |(at_ns, _): &(u64, _)| event.at_ns > judge.delays().slow_until().max(*at_ns) + SECOND;
+                let is_proof =
+                    |(at, _): &(Time, _)| event.at() > judge.delays().slow_until().max(*at) + Duration::from_secs(1);
                 if replica.is_some_and(|replica| replica.role.now().epoch == *leader_epoch)
                     && self.0.get(&key).is_some_and(is_proof)
                     && let Some((_, violation)) = self.0.remove(&key)
@@ -132,5 +135,5 @@ impl Roles {
 /// Whether the disk has failed in the window of a request whose version does not know KAFKA_STORAGE_ERROR.
 fn hides_storage_error(x: &Exchange<'_>) -> bool {
     matches!((x.request.frame.api, x.request.version), (ApiKey::Fetch, ..=5) | (ApiKey::Produce, ..=3))
-        && x.delays().failing_until() > x.read_ns
+        && x.delays().failing_until() > x.read_at
 }

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
+use std::time::Duration;
 
 use check::Violation;
 use protocol::messages::fetch_request::FetchPartition;
 use protocol::messages::fetch_response::PartitionData;
 use protocol::messages::{FetchRequest, FetchResponse};
+use protocol::run_time::Time;
 use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset};
 
 use crate::rules::exchange::Exchange;
@@ -49,20 +51,20 @@ impl Reader {
     }
 
     /// The excuse, if the replica has withheld records from it since this time.
-    pub fn throttled(self, replica: &Replica, from_ns: u64) -> Option<&'static str> {
-        let is_throttled = replica.throttled_ns.get(&self.replica).is_some_and(|at_ns| *at_ns >= from_ns);
+    pub fn throttled(self, replica: &Replica, from: Time) -> Option<&'static str> {
+        let is_throttled = replica.throttled_at.get(&self.replica).is_some_and(|at| *at >= from);
         is_throttled.then_some(THROTTLED)
     }
 
     /// Since when, within a window, there have certainly been records for it at an offset. `last_stable` is the last
     /// stable offset of the response, if it has one.
-    pub fn has_records_since(self, replica: &Replica, from_ns: u64, offset: Offset, last_stable: i64) -> Option<u64> {
+    pub fn has_records_since(self, replica: &Replica, from: Time, offset: Offset, last_stable: i64) -> Option<Time> {
         if !self.replica.is_none() {
-            replica.end.holds_since(from_ns, |end| *end > offset)
+            replica.end.holds_since(from, |end| *end > offset)
         } else if self.reads_committed {
-            (last_stable > offset.0).then(|| replica.high_watermark.since().max(from_ns))
+            (last_stable > offset.0).then(|| replica.high_watermark.since().max(from))
         } else {
-            replica.high_watermark.holds_since(from_ns, |end| *end > offset)
+            replica.high_watermark.holds_since(from, |end| *end > offset)
         }
     }
 }
@@ -274,8 +276,9 @@ impl Session {
             let Some(replica) = key.resolve(x.cluster).and_then(|name| x.node.replicas.get(&name)) else { continue };
             let judge = x.judge.on(&replica.partition);
             let offset = entry.asked.offset;
-            let waits = reader.has_records_since(replica, x.read_ns - 1, offset, -1) == Some(x.read_ns - 1);
-            let throttled = if waits { reader.throttled(replica, x.read_ns) } else { None };
+            let just_before = x.read_at - Duration::from_nanos(1);
+            let waits = reader.has_records_since(replica, just_before, offset, -1) == Some(just_before);
+            let throttled = if waits { reader.throttled(replica, x.read_at) } else { None };
             if waits && has_records {
                 entry.passed_over += 1;
                 entry.throttled += usize::from(throttled.is_some());
@@ -296,10 +299,10 @@ impl Session {
             }
             fetched.omitted.push((key.clone(), entry.asked));
             let is_known = entry.known.is_some_and(|(high_watermark, start)| {
-                replica.high_watermark.ever(x.read_ns, |it| *it == high_watermark)
-                    && replica.start.ever(x.read_ns, |it| *it == start)
+                replica.high_watermark.ever(x.read_at, |it| *it == high_watermark)
+                    && replica.start.ever(x.read_at, |it| *it == start)
             });
-            let is_served = replica.role.ever(x.read_ns, |role| reader.demand(&entry.asked).is_met_by(role));
+            let is_served = replica.role.ever(x.read_at, |role| reader.demand(&entry.asked).is_met_by(role));
             let diverges = diverges(x, replica, LeaderEpoch(entry.asked.last_epoch), offset);
             let has_other_news = !is_known || !is_served || diverges;
             if has_other_news || waits && !has_records {

@@ -27,7 +27,7 @@ impl<T> Records<T> {
 
     /// The state that the controller of an exchange has certainly known, unless it knows a later one.
     pub fn known(&self, x: &Exchange<'_>) -> Option<&T> {
-        self.below(*x.node.voter.high_watermark.at(x.read_ns)?)
+        self.below(*x.node.voter.high_watermark.at(x.read_at)?)
     }
 }
 
@@ -79,7 +79,7 @@ impl Controller {
 
     /// Judges that the request of a broker was rightly accepted.
     pub fn accepted(&self, x: &Exchange<'_>, broker: i32, epoch: i64) {
-        let is_active = x.node.voter.leads.ever(x.read_ns, Option::is_some);
+        let is_active = x.node.voter.leads.ever(x.read_at, Option::is_some);
         let claim = "a node that does not lead the quorum acted as the controller";
         x.require(Promise::Fence, is_active, claim, format_args!("for broker {broker}"));
         self.judge_epoch(x, broker, epoch);
@@ -116,7 +116,7 @@ impl Controller {
             format_args!("{start}..{end} after {before:?}"),
         );
         self.blocks.insert(start, end);
-        judge_committed(x, *x.node.voter.end.at(x.read_ns)?);
+        judge_committed(x, *x.node.voter.end.at(x.read_at)?);
         Some(())
     }
 
@@ -151,7 +151,7 @@ impl Controller {
                 self.judge_epoch(&x, member.broker_id, member.broker_epoch);
             }
             if steps > 0 {
-                judge_committed(&x, *x.node.voter.end.at(x.read_ns)?);
+                judge_committed(&x, *x.node.voter.end.at(x.read_at)?);
             }
         }
         Some(())

@@ -1,18 +1,20 @@
 //! The messages of KRaft: old epochs are refused, and nothing is promised before it is durable.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use history::Seconds;
 use protocol::messages::{
     BeginQuorumEpochRequest, EndQuorumEpochRequest, FetchRequest, FetchSnapshotRequest, VoteRequest,
 };
+use protocol::run_time::Time;
 use protocol::topics::METADATA_TOPIC;
 use protocol::{ApiKey, ErrorCode, LeaderEpoch, NodeId, Offset, Uuid};
 use runtime::WireMessage;
 
 use crate::rules::exchange::Exchange;
 use crate::rules::judge::{Judge, Promise};
-use crate::rules::model::limits::nanos;
+use crate::rules::model::limits::millis;
 use crate::rules::model::voter::Election;
 
 /// The first partition of a message, which is the only one in the quorum.
@@ -54,10 +56,10 @@ fn judge_epoch(x: &Exchange<'_>, epoch: i32, code: i16) {
     let detail = format_args!("{error} for epoch {epoch}, while it has {:?}", election.now());
     if error.is_ok() {
         let claim = "a voter accepted a request of an old quorum epoch";
-        x.require(Promise::Fence, !election.always(x.read_ns, is_old), claim, detail);
+        x.require(Promise::Fence, !election.always(x.read_at, is_old), claim, detail);
     } else if error == ErrorCode::FencedLeaderEpoch {
         let claim = "a voter fenced a quorum epoch without a later one that is durable";
-        x.require(Promise::Valid, election.ever(x.read_ns, is_old), claim, detail);
+        x.require(Promise::Valid, election.ever(x.read_at, is_old), claim, detail);
     }
 }
 
@@ -65,7 +67,7 @@ fn judge_leader(x: &Exchange<'_>, epoch: i32, code: i16) {
     judge_epoch(x, epoch, code);
     x.require(
         Promise::Fence,
-        code != 0 || x.node.voter.leads.ever(x.read_ns, |leads| *leads == Some(LeaderEpoch(epoch))),
+        code != 0 || x.node.voter.leads.ever(x.read_at, |leads| *leads == Some(LeaderEpoch(epoch))),
         "a node served the metadata log in an epoch that it does not lead",
         format_args!("epoch {epoch}, while it leads {:?}", x.node.voter.leads.now()),
     );
@@ -82,16 +84,16 @@ fn vote(x: &Exchange<'_>) -> Option<()> {
     let voter = &x.node.voter;
     let candidate = (LeaderEpoch(asked.last_offset_epoch), Offset(asked.last_offset));
     let vote = Some(Election { epoch: LeaderEpoch(asked.replica_epoch), voted: NodeId(asked.replica_id) });
-    let is_repeated = !asked.pre_vote && voter.election.at(x.read_ns) == Some(&vote);
+    let is_repeated = !asked.pre_vote && voter.election.at(x.read_at) == Some(&vote);
     x.require(
         Promise::Fence,
-        is_repeated || voter.last.ever(x.read_ns, |own| own.is_none_or(|own| own <= candidate)),
+        is_repeated || voter.last.ever(x.read_at, |own| own.is_none_or(|own| own <= candidate)),
         "a voter granted its vote to an older log",
         format_args!("last epoch and end are {candidate:?}; its own are {:?}", voter.last.now()),
     );
     x.require(
         Promise::Early,
-        asked.pre_vote || voter.election.ever(x.read_ns, |election| *election == vote),
+        asked.pre_vote || voter.election.ever(x.read_at, |election| *election == vote),
         "a voter granted its vote before that was durable",
         format_args!("{vote:?}, while its disk has {:?}", voter.election.now()),
     );
@@ -110,11 +112,11 @@ fn fetch(x: &Exchange<'_>) -> Option<()> {
         "the quorum's leader named a high watermark that it has not reached",
         format_args!("{} instead of {}", data.high_watermark, voter.high_watermark.now()),
     );
-    let has_records_ns = voter.end.holds_since(x.free_ns, |end| end.0 > asked.fetch_offset);
-    let (since_ns, bound_ns) = has_records_ns.map_or((x.free_ns, nanos(request.max_wait_ms)), |at_ns| (at_ns, 0));
+    let has_records_since = voter.end.holds_since(x.free_at, |end| end.0 > asked.fetch_offset);
+    let (since, bound) = has_records_since.map_or((x.free_at, millis(request.max_wait_ms)), |at| (at, Duration::ZERO));
     let claim = "a Fetch of the metadata log waited beyond its records or its time";
-    let held = x.quorum_held(since_ns + bound_ns);
-    x.within_unless(since_ns, bound_ns, held, claim, format_args!("at offset {}", asked.fetch_offset));
+    let held = x.quorum_held(since + bound);
+    x.within_unless(since, bound, held, claim, format_args!("at offset {}", asked.fetch_offset));
     Some(())
 }
 
@@ -150,11 +152,11 @@ pub fn written(judge: &Judge<'_>, request: &WireMessage) -> Option<()> {
 
 /// When each node last read a fetch of each other one.
 #[derive(Default)]
-pub struct Contacts(BTreeMap<(NodeId, NodeId), u64>);
+pub struct Contacts(BTreeMap<(NodeId, NodeId), Time>);
 
 impl Contacts {
-    pub fn fetched(&mut self, at: NodeId, by: NodeId, now_ns: u64) {
-        self.0.insert((at, by), now_ns);
+    pub fn fetched(&mut self, at: NodeId, by: NodeId, now: Time) {
+        self.0.insert((at, by), now);
     }
 
     /// Judges that a leader resigns when no majority fetches. Its timer of one and a half fetch timeouts begins anew
@@ -163,17 +165,18 @@ impl Contacts {
         let leads = &judge.node.voter.leads;
         let epoch = (*leads.now())?;
         let others = judge.cluster.voters.iter().filter(|voter| **voter != judge.node.id);
-        let last = |voter: &NodeId| self.0.get(&(judge.node.id, *voter)).copied().unwrap_or(0).max(leads.since());
-        let mut fetches: Vec<u64> = others.map(last).collect();
+        let last =
+            |voter: &NodeId| self.0.get(&(judge.node.id, *voter)).copied().unwrap_or(Time::ZERO).max(leads.since());
+        let mut fetches: Vec<Time> = others.map(last).collect();
         fetches.sort_unstable();
         let needed = judge.cluster.voters.len() / 2;
-        let since_ns = *fetches.get(fetches.len() - needed)?;
+        let since = *fetches.get(fetches.len() - needed)?;
         let timeout = judge.node.limits?.quorum_fetch * 3 / 2;
         judge.within(
-            since_ns,
+            since,
             if needed > 1 { 2 * timeout } else { timeout },
             "the quorum's leader stays although no majority fetches",
-            format_args!("in epoch {epoch} none has since {}", Seconds(since_ns)),
+            format_args!("in epoch {epoch} none has since {}", Seconds(since.0)),
         );
         Some(())
     }

@@ -1,32 +1,34 @@
 //! The sessions of brokers: when the controller fences one, and when it lets one shut down.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use history::Seconds;
 use history::hosts::HostOf;
 use protocol::messages::BrokerHeartbeatRequest;
+use protocol::run_time::Time;
 use protocol::{NodeId, Offset};
 
 use crate::rules::exchange::Exchange;
 use crate::rules::judge::{Judge, Promise, SLACK};
-use crate::rules::model::limits::SECOND;
+
 use crate::rules::model::track::Track;
 use crate::rules::quorum::controller::{Broker, Controller};
 
 /// What one controller has heard from one registration of a broker.
 #[derive(Default)]
 struct Session {
-    read_ns: u64,
+    read_at: Time,
     /// When the last heartbeat was read that got a response.
-    renewed: Track<u64>,
+    renewed: Track<Time>,
     /// The metadata offset in the last heartbeat.
     offset: Track<Option<i64>>,
     /// When the last heartbeat was read that asked for fencing or for a shutdown.
-    resigned_ns: Option<u64>,
+    resigned_at: Option<Time>,
     /// The end of the metadata log when it first asked for a shutdown. Its partitions move behind that.
     moves_from: Option<Offset>,
     /// When it was first told to wait with its shutdown, and the high watermark then. Its partitions moved below that.
-    moved_below: Option<(u64, Offset)>,
+    moved_below: Option<(Time, Offset)>,
 }
 
 const OWN_FORMER: &str = "the only voter had started again, and the broker was its own former process";
@@ -35,18 +37,18 @@ const UNANSWERED: &str = "no heartbeat with that offset had got a response";
 impl Session {
     /// Whether a heartbeat got a response that was read by this time, and since the offsets are such. Others may not
     /// have reached the controller: a connection whose login has expired drops what it reads.
-    fn has_shown(&self, by_ns: u64, is_such: impl Fn(&Option<i64>) -> bool) -> bool {
-        let answered_ns = self.renewed.during(0).copied().find(|read_ns| *read_ns <= by_ns);
-        answered_ns >= self.offset.holds_since(0, is_such)
+    fn has_shown(&self, by: Time, is_such: impl Fn(&Option<i64>) -> bool) -> bool {
+        let answered_at = self.renewed.during(Time::ZERO).copied().find(|read_at| *read_at <= by);
+        answered_at >= self.offset.holds_since(Time::ZERO, is_such)
     }
 }
 
 /// One node in one epoch that it leads.
 #[derive(Default)]
 struct Term {
-    since_ns: u64,
+    since: Time,
     /// When it first answered a heartbeat, which shows that the sessions have begun.
-    active_ns: Option<u64>,
+    active_since: Option<Time>,
     /// By broker and broker epoch.
     sessions: BTreeMap<(NodeId, i64), Session>,
 }
@@ -59,18 +61,18 @@ impl BrokerSessions {
         let leads = &judge.node.voter.leads;
         leads.now().as_ref()?;
         let term = self.0.entry(judge.node.id).or_default();
-        if term.since_ns != leads.since() {
-            *term = Term { since_ns: leads.since(), ..Term::default() };
+        if term.since != leads.since() {
+            *term = Term { since: leads.since(), ..Term::default() };
         }
         Some(term)
     }
 
     pub fn read(&mut self, judge: &Judge<'_>, request: &BrokerHeartbeatRequest) -> Option<()> {
         let session = self.term(judge)?.sessions.entry((NodeId(request.broker_id), request.broker_epoch)).or_default();
-        session.read_ns = judge.now_ns;
-        session.offset.set(judge.now_ns, Some(request.current_metadata_offset));
+        session.read_at = judge.now;
+        session.offset.set(judge.now, Some(request.current_metadata_offset));
         if request.want_fence || request.want_shut_down {
-            session.resigned_ns = Some(judge.now_ns);
+            session.resigned_at = Some(judge.now);
         }
         if request.want_shut_down {
             session.moves_from.get_or_insert(*judge.node.voter.end.now());
@@ -81,16 +83,16 @@ impl BrokerSessions {
     pub fn answered(&mut self, x: &Exchange<'_>, controller: &Controller) -> Option<()> {
         let (request, response) = x.decode::<BrokerHeartbeatRequest>().filter(|(_, it)| it.error_code == 0)?;
         controller.accepted(x, request.broker_id, request.broker_epoch);
-        let term = self.term(x).filter(|term| term.since_ns < x.read_ns)?;
-        term.active_ns.get_or_insert(x.now_ns);
+        let term = self.term(x).filter(|term| term.since < x.read_at)?;
+        term.active_since.get_or_insert(x.now);
         let key = (NodeId(request.broker_id), request.broker_epoch);
         if request.want_shut_down {
             term.judge_shutdown(x, controller, key, response.should_shut_down);
         }
         let session = term.sessions.get_mut(&key)?;
-        session.renewed.set(x.now_ns, x.read_ns.max(*session.renewed.now()));
+        session.renewed.set(x.now, x.read_at.max(*session.renewed.now()));
         if request.want_shut_down && !response.should_shut_down {
-            session.moved_below.get_or_insert((x.now_ns, *x.node.voter.high_watermark.now()));
+            session.moved_below.get_or_insert((x.now, *x.node.voter.high_watermark.now()));
         }
         Some(())
     }
@@ -106,24 +108,27 @@ impl BrokerSessions {
         controller.brokers.get(&broker.0)?.below(at).filter(|before| !before.is_fenced && before.epoch == broker.1)?;
         let limits = judge.node.limits?;
         let term = self.term(judge)?;
-        let written_ns = judge.node.voter.end.holds_since(term.since_ns, |end| *end > at)?;
-        let decided_ns = written_ns.checked_sub(limits.quorum_linger + SLACK).filter(|at| *at > term.since_ns)?;
+        let written_at = judge.node.voter.end.holds_since(term.since, |end| *end > at)?;
+        let decided_at = written_at - (limits.quorum_linger + SLACK);
+        if decided_at <= term.since {
+            return None;
+        }
         let session = term.sessions.get(&broker);
-        let renewed = session.and_then(|it| it.renewed.during(0).find(|read_ns| **read_ns < decided_ns));
-        let renewed_ns = term.since_ns.max(renewed.copied().unwrap_or(0));
-        let has_asked = session.and_then(|it| it.resigned_ns).is_some_and(|at_ns| at_ns >= renewed_ns);
-        let early = judge.why_early_at(written_ns, renewed_ns, limits.broker_session);
+        let renewed = session.and_then(|it| it.renewed.during(Time::ZERO).find(|read_at| **read_at < decided_at));
+        let renewed_at = term.since.max(renewed.copied().unwrap_or(Time::ZERO));
+        let has_asked = session.and_then(|it| it.resigned_at).is_some_and(|at| at >= renewed_at);
+        let early = judge.why_early_at(written_at, renewed_at, limits.broker_session);
         let voter = &judge.node.voter;
         let is_own_former = judge.cluster.voters == [broker.0]
             && session.is_none()
-            && voter.last.at(term.since_ns) == Some(&None)
-            && voter.end.at(term.since_ns).is_some_and(|end| broker.1 < end.0);
+            && voter.last.at(term.since) == Some(&None)
+            && voter.end.at(term.since).is_some_and(|end| broker.1 < end.0);
         judge.require_unless(
             Promise::Valid,
-            has_asked || written_ns >= renewed_ns + limits.broker_session,
-            early.or(judge.why_slow(renewed_ns)).or(is_own_former.then_some(OWN_FORMER)),
+            has_asked || written_at >= renewed_at + limits.broker_session,
+            early.or(judge.why_slow(renewed_at)).or(is_own_former.then_some(OWN_FORMER)),
             "the controller fenced a broker before its session had ended",
-            format_args!("renewed at {}, fenced at {}", Seconds(renewed_ns), Seconds(written_ns)),
+            format_args!("renewed at {}, fenced at {}", Seconds(renewed_at.0), Seconds(written_at.0)),
         );
         Some(())
     }
@@ -134,19 +139,20 @@ impl BrokerSessions {
         let term = self.term(judge)?;
         let voter = &judge.node.voter;
         // Kafka looks at the sessions eight times in each.
-        let bound_ns = limits.broker_session * 9 / 8 + limits.quorum_linger;
-        let committed = *voter.high_watermark.at(judge.now_ns.saturating_sub(SECOND / 2))?;
+        let bound = limits.broker_session * 9 / 8 + limits.quorum_linger;
+        let committed = *voter.high_watermark.at(judge.now - Duration::from_millis(500))?;
         for (id, broker) in unfenced(controller, *voter.high_watermark.now()) {
-            let heard_ns = term.sessions.get(&(id, broker.epoch)).map_or(0, |it| it.read_ns).max(term.active_ns?);
+            let heard_at =
+                term.sessions.get(&(id, broker.epoch)).map_or(Time::ZERO, |it| it.read_at).max(term.active_since?);
             // A record that is written when the session has ended would be committed by now.
-            let ended_ns = heard_ns.max(judge.delays().slow_until()) + bound_ns + SLACK;
-            if voter.end.at(ended_ns).is_some_and(|end| *end < committed) {
+            let ended_at = heard_at.max(judge.delays().slow_until()) + bound + SLACK;
+            if voter.end.at(ended_at).is_some_and(|end| *end < committed) {
                 let claim = "the controller does not fence a broker whose session has ended";
                 judge.within(
-                    heard_ns,
-                    bound_ns,
+                    heard_at,
+                    bound,
                     claim,
-                    format_args!("{} was last heard at {}", HostOf(id.0), Seconds(heard_ns)),
+                    format_args!("{} was last heard at {}", HostOf(id.0), Seconds(heard_at.0)),
                 );
             }
         }
@@ -159,13 +165,13 @@ impl Term {
     fn judge_shutdown(&self, x: &Exchange<'_>, controller: &Controller, key: (NodeId, i64), may: bool) -> Option<()> {
         let (leaving, _) = key;
         let own = self.sessions.get(&key)?;
-        let (_, moved_below) = own.moved_below.filter(|(at_ns, _)| *at_ns < x.read_ns)?;
+        let (_, moved_below) = own.moved_below.filter(|(at, _)| *at < x.read_at)?;
         let timeout = x.node.limits?.broker_session;
-        let others = unfenced(controller, *x.node.voter.high_watermark.at(x.read_ns)?)
+        let others = unfenced(controller, *x.node.voter.high_watermark.at(x.read_at)?)
             .filter(|(id, _)| *id != leaving)
             .map(|(id, broker)| (id, self.sessions.get(&(id, broker.epoch))));
         if may {
-            let is_alive = |session: &Session| x.now_ns < session.renewed.now() + timeout;
+            let is_alive = |session: &Session| x.now < *session.renewed.now() + timeout;
             // A fenced broker may go at once.
             controller.brokers.get(&leaving)?.known(x).filter(|broker| !broker.is_fenced)?;
             let from = own.moves_from?;
@@ -174,11 +180,11 @@ impl Term {
             }
             let is_unaware = |session: &Session| {
                 is_alive(session)
-                    && session.resigned_ns.is_none_or(|at_ns| at_ns + timeout < x.read_ns)
-                    && session.offset.always(x.read_ns, |offset| *offset < Some(from.0))
+                    && session.resigned_at.is_none_or(|at| at + timeout < x.read_at)
+                    && session.offset.always(x.read_at, |offset| *offset < Some(from.0))
             };
             let unaware = Vec::from_iter(others.filter(|(_, session)| session.is_some_and(is_unaware)));
-            let has_shown = |session: &Session| session.has_shown(x.read_ns, |offset| *offset < Some(from.0));
+            let has_shown = |session: &Session| session.has_shown(x.read_at, |offset| *offset < Some(from.0));
             let why_ended = |session: &Session| x.why_early(*session.renewed.now(), timeout);
             let why_ignored = |session: &Session| why_ended(session).or((!has_shown(session)).then_some(UNANSWERED));
             let certain = unaware.iter().find(|(_, session)| session.and_then(why_ignored).is_none());
@@ -194,12 +200,12 @@ impl Term {
         } else {
             let is_enough = |offset: &Option<i64>| *offset >= Some(moved_below.0 - 1);
             // A broker may have been unfenced by a record that is not committed yet.
-            let heard = self.sessions.iter().filter(|(of, it)| **of != key && x.read_ns < it.read_ns + timeout);
+            let heard = self.sessions.iter().filter(|(of, it)| **of != key && x.read_at < it.read_at + timeout);
             let all = Vec::from_iter(others.map(|(_, it)| it).chain(heard.map(|(_, it)| Some(it))));
             x.require_unless(
                 Promise::Prompt,
-                !all.iter().all(|session| session.is_some_and(|it| it.offset.always(x.read_ns, is_enough))),
-                all.iter().flatten().any(|it| !it.has_shown(x.read_ns, is_enough)).then_some(UNANSWERED),
+                !all.iter().all(|session| session.is_some_and(|it| it.offset.always(x.read_at, is_enough))),
+                all.iter().flatten().any(|it| !it.has_shown(x.read_at, is_enough)).then_some(UNANSWERED),
                 "a broker must wait with its shutdown although all others know that its partitions have moved",
                 format_args!("{} had given them up below offset {moved_below}", HostOf(leaving.0)),
             );

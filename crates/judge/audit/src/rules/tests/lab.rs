@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use protocol::batch::{Batch, BatchBuilder, Codec, ControlRecord};
+use protocol::run_time::MILLISECOND;
 use protocol::{
     Bytes, LeaderEpoch, Message, NodeId, Offset, PartitionEpoch, Request, Timestamp, TopicPartition, Uuid, versioned,
 };
@@ -11,7 +12,7 @@ use runtime::{CoordinatorStep, Fact, Frame, Observation, Outgoing, Route, WireMe
 
 use crate::event::{Stamped, StampedFact};
 use crate::rules::dispatch::Dispatcher;
-use crate::rules::model::limits::{Limits, MILLISECOND};
+use crate::rules::model::limits::Limits;
 
 pub const ORDERS: &str = "orders";
 pub const ORDERS_ID: Uuid = Uuid::from_halves(7, 7);

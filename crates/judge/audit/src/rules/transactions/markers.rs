@@ -8,6 +8,7 @@ use protocol::messages::write_txn_markers_response::WritableTxnMarkerResult;
 use protocol::messages::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
 };
+use protocol::run_time::Time;
 use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicPartition, Uuid};
 use runtime::WireMessage;
 
@@ -25,9 +26,9 @@ use crate::rules::transactions::state::{Phase, Transaction, Transactions};
 #[derive(Default)]
 pub struct Markers {
     /// When a coordinator last learnt that a marker need not be sent again.
-    done: BTreeMap<(NodeId, i64, TopicPartition), u64>,
+    done: BTreeMap<(NodeId, i64, TopicPartition), Time>,
     /// When a leader last learnt that the partition has joined a transaction, by the producer's epoch.
-    joined: BTreeMap<(NodeId, i64, TopicPartition), BTreeMap<i16, u64>>,
+    joined: BTreeMap<(NodeId, i64, TopicPartition), BTreeMap<i16, Time>>,
 }
 
 fn results(marker: &WritableTxnMarkerResult) -> impl Iterator<Item = (Key, i16)> {
@@ -43,7 +44,7 @@ impl Markers {
             for (key, code) in results(marker) {
                 if matches!(ErrorCode::from_code(code), ErrorCode::None | ErrorCode::InvalidProducerEpoch) {
                     let partition = TopicPartition::new(key.name.detached(), key.partition);
-                    self.done.insert((judge.node.id, marker.producer_id, partition), judge.now_ns);
+                    self.done.insert((judge.node.id, marker.producer_id, partition), judge.now);
                 }
             }
         }
@@ -57,8 +58,8 @@ impl Markers {
             for (partition, _) in added(&result.topic_results).filter(|(_, code)| *code == 0) {
                 let partition = TopicPartition::new(partition.topic.detached(), partition.partition);
                 let epochs = self.joined.entry((judge.node.id, asked.producer_id, partition)).or_default();
-                epochs.retain(|_, at_ns| *at_ns + SLACK >= judge.now_ns);
-                epochs.insert(asked.producer_epoch, judge.now_ns);
+                epochs.retain(|_, at| *at + SLACK >= judge.now);
+                epochs.insert(asked.producer_epoch, judge.now);
             }
         }
         Some(())
@@ -79,10 +80,10 @@ impl Markers {
             return;
         }
         let epochs = self.joined.get(&(judge.node.id, producer.0, client_name(partition)));
-        let ended_ns = last.map_or(0, |(stamp, _)| stamp.at_ns);
+        let ended_at = last.map_or(Time::ZERO, |(stamp, _)| stamp.at);
         judge.require(
             Promise::Early,
-            epochs.and_then(|epochs| epochs.get(&producer.1)).is_some_and(|at_ns| at_ns + SLACK >= ended_ns),
+            epochs.and_then(|epochs| epochs.get(&producer.1)).is_some_and(|at| *at + SLACK >= ended_at),
             "a leader began a transaction in its log before the coordinator had confirmed it",
             format_args!("producer and epoch {producer:?}"),
         );
@@ -91,11 +92,11 @@ impl Markers {
     /// A coordinator writes that a transaction is complete, whose outcome it had written at `prepared`.
     pub fn judge_completion(&self, judge: &Judge<'_>, transaction: &Transaction, prepared: Stamp) {
         for partition in &transaction.partitions {
-            let done_ns = self.done.get(&(judge.node.id, transaction.producer, partition.clone()));
+            let done_at = self.done.get(&(judge.node.id, transaction.producer, partition.clone()));
             judge.on(partition).require_unless(
                 Promise::Early,
-                done_ns.is_some_and(|at_ns| *at_ns >= prepared.at_ns),
-                judge.cluster.has_lacked(judge.node, &partition.topic, transaction.began.0).then_some(DELETED),
+                done_at.is_some_and(|at| *at >= prepared.at),
+                judge.cluster.has_lacked(judge.node, &partition.topic, transaction.began.at).then_some(DELETED),
                 "a transaction is complete although a partition has not confirmed its marker",
                 format_args!("{transaction:?}"),
             );

@@ -7,16 +7,18 @@ use protocol::messages::{EndTxnRequest, InitProducerIdRequest};
 use protocol::{Offset, Str};
 
 use crate::rules::judge::{Judge, Promise, SLACK};
-use crate::rules::model::limits::MILLISECOND;
+use crate::rules::model::limits::TIMER_STEP;
 use crate::rules::model::versions::Versions;
 use crate::rules::transactions::markers::Markers;
-use crate::rules::transactions::state::{LAST_EPOCH, Phase, Transaction, TransactionalId, Transactions};
+use crate::rules::transactions::state::{Began, LAST_EPOCH, Phase, Transaction, TransactionalId, Transactions};
 use crate::rules::write::Write;
 
 impl Transactions {
     pub fn write(&mut self, write: &Write<'_>, markers: &Markers) -> Option<()> {
         let name = write.key()?.name;
-        let mut new = write.value().map(|value| Transaction::of(&value, (write.stamp.at_ns, Arc::clone(write.host))));
+        let mut new = write
+            .value()
+            .map(|value| Transaction::of(&value, Began { at: write.stamp.at, host: Arc::clone(write.host) }));
         let id = self.ids.entry(name.clone());
         let id = id.or_insert_with(|| TransactionalId { home: write.home.clone(), states: Versions::default() });
         if let Some(new) = &mut new {
@@ -96,7 +98,7 @@ fn judge_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transa
     let is_asked = waiting
         .about::<EndTxnRequest>(name)
         .any(|request| request.committed == commits && old.is_of((request.producer_id, request.producer_epoch)));
-    let detail = format_args!("{new:?} after {old:?}, which began at {}", Seconds(old.began.0));
+    let detail = format_args!("{new:?} after {old:?}, which began at {}", Seconds(old.began.at.0));
     judge.require(
         Promise::Fence,
         is_asked || !commits && new.epoch != old.epoch,
@@ -107,13 +109,12 @@ fn judge_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transa
         return;
     }
     // An error that one clock had all the time is in both timestamps.
-    let may_differ =
-        old.began.1 != judge.node.host || judge.delays().stepped_ns >= Some(old.began.0.saturating_sub(SLACK));
-    let by_stamps = if may_differ && new.stamped_age_ns >= old.timeout_ns { why_wrong_age(judge, old) } else { None };
+    let may_differ = old.began.host != judge.node.host || judge.delays().stepped_at >= Some(old.began.at - SLACK);
+    let by_stamps = if may_differ && new.stamped_age >= old.timeout { why_wrong_age(judge, old) } else { None };
     judge.require_unless(
         Promise::Valid,
-        judge.now_ns + 2 * MILLISECOND >= old.began.0 + old.timeout_ns,
-        by_stamps.or(judge.why_early(old.began.0, old.timeout_ns.saturating_sub(MILLISECOND))),
+        judge.now + 2 * TIMER_STEP >= old.began.at + old.timeout,
+        by_stamps.or(judge.why_early(old.began.at, old.timeout.saturating_sub(TIMER_STEP))),
         "a coordinator aborted a transaction before its timeout",
         detail,
     );
@@ -121,9 +122,9 @@ fn judge_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transa
 
 /// Why the coordinator may be wrong about the age of a transaction.
 fn why_wrong_age(judge: &Judge<'_>, open: &Transaction) -> Option<&'static str> {
-    let (began_ns, host) = &open.began;
+    let Began { at: began_at, host } = &open.began;
     let is_wrong =
-        [judge.delays(), judge.cluster.delays(host)].iter().any(|it| it.wall_clock_wrong_until() > *began_ns);
+        [judge.delays(), judge.cluster.delays(host)].iter().any(|it| it.wall_clock_wrong_until() > *began_at);
     is_wrong.then_some("a coordinator's wall clock was wrong")
 }
 
@@ -132,11 +133,11 @@ fn judge_timeout(judge: &Judge<'_>, id: &TransactionalId) -> Option<()> {
     if !replica.role.now().leads() {
         return None;
     }
-    let loaded_ns = replica.loaded_ns?;
+    let loaded_at = replica.loaded_at?;
     let (_, view) = judge.cluster.log_of(replica)?;
     let (stamp, open) = id.states.newest(view)?.filter(|(_, state)| state.phase == Phase::Ongoing)?;
-    let overdue_ns = (open.began.0 + open.timeout_ns).max(loaded_ns).max(replica.role.since()).max(replica.isr.since());
-    let settled_ns = replica.high_watermark.holds_since(overdue_ns, |end: &Offset| *end > stamp.offset)?;
+    let overdue_at = (open.began.at + open.timeout).max(loaded_at).max(replica.role.since()).max(replica.isr.since());
+    let settled_at = replica.high_watermark.holds_since(overdue_at, |end: &Offset| *end > stamp.offset)?;
     // It can write only while enough replicas are in sync, and may have to wait for a new producer id.
     let is_whole = replica.min_isr.is_some_and(|least| replica.isr.now().len() >= least as usize);
     if !is_whole || open.epoch >= LAST_EPOCH {
@@ -144,8 +145,8 @@ fn judge_timeout(judge: &Judge<'_>, id: &TransactionalId) -> Option<()> {
     }
     let check = judge.node.limits?.transaction_check;
     // With a wrong wall clock the timeout counts from the first check that finds the transaction.
-    let bound_ns = if why_wrong_age(judge, open).is_some() { open.timeout_ns + 2 * check } else { check };
+    let bound = if why_wrong_age(judge, open).is_some() { open.timeout + 2 * check } else { check };
     let claim = "a coordinator does not abort a transaction whose timeout is over";
-    judge.within(settled_ns, bound_ns, claim, format_args!("{open:?} began at {}", Seconds(open.began.0)));
+    judge.within(settled_at, bound, claim, format_args!("{open:?} began at {}", Seconds(open.began.at.0)));
     Some(())
 }

@@ -3,15 +3,24 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use protocol::messages::TransactionLogValue;
+use protocol::run_time::Time;
 use protocol::{Str, TopicPartition};
 
-use crate::rules::model::limits::nanos;
+use crate::rules::model::limits::millis;
 use crate::rules::model::versions::Versions;
 
 /// From this epoch on a producer gets a new id instead of the next epoch.
 pub const LAST_EPOCH: i16 = i16::MAX - 1;
+
+/// When and by which host the first record of a transaction was written.
+#[derive(Clone)]
+pub struct Began {
+    pub at: Time,
+    pub host: Arc<str>,
+}
 
 /// The outcome is `true` for a commit.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -41,15 +50,15 @@ pub struct Transaction {
     pub previous_producer: i64,
     pub phase: Phase,
     pub partitions: BTreeSet<TopicPartition>,
-    pub timeout_ns: u64,
+    pub timeout: Duration,
     /// Whether each transaction has an epoch of its own (KIP-890).
     pub has_own_epoch: bool,
     /// When and on which host its last transaction began.
-    pub began: (u64, Arc<str>),
+    pub began: Began,
     /// The timestamp of that in its record.
     pub began_ms: i64,
     /// How long it has been open by the timestamps of its record.
-    pub stamped_age_ns: u64,
+    pub stamped_age: Duration,
 }
 
 impl fmt::Debug for Transaction {
@@ -61,7 +70,7 @@ impl fmt::Debug for Transaction {
 
 impl Transaction {
     /// `written` is when and on which host the record was written.
-    pub fn of(value: &TransactionLogValue, written: (u64, Arc<str>)) -> Self {
+    pub fn of(value: &TransactionLogValue, written: Began) -> Self {
         let phase = match value.transaction_status {
             0 => Phase::Empty,
             1 => Phase::Ongoing,
@@ -77,11 +86,11 @@ impl Transaction {
             previous_producer: value.previous_producer_id,
             phase,
             partitions: partitions.collect(),
-            timeout_ns: nanos(value.transaction_timeout_ms),
+            timeout: millis(value.transaction_timeout_ms),
             has_own_epoch: value.client_transaction_version >= 2,
             began: written,
             began_ms: value.transaction_start_timestamp_ms,
-            stamped_age_ns: nanos(
+            stamped_age: millis(
                 value.transaction_last_update_timestamp_ms.saturating_sub(value.transaction_start_timestamp_ms),
             ),
         }
