@@ -14,12 +14,25 @@ use crate::run_end::RunEnd;
 
 /// What a leader keeps of a batch even if it stamps or compresses it anew: the number of its partition, its producer,
 /// its first sequence, its number of records, and the first value.
-type Mark = (i32, i64, i32, i32, u32);
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Mark {
+    partition: i32,
+    producer: i64,
+    base_sequence: i32,
+    count: i32,
+    first_value_crc: u32,
+}
 
 fn mark(partition: i32, batch: &Batch) -> Mark {
     let value = batch.records().ok().and_then(|mut records| records.next()?.ok()?.value);
     let header = &batch.header;
-    (partition, header.producer_id, header.base_sequence, header.count, crc32c::crc32c(&value.unwrap_or_default()))
+    Mark {
+        partition,
+        producer: header.producer_id,
+        base_sequence: header.base_sequence,
+        count: header.count,
+        first_value_crc: crc32c::crc32c(&value.unwrap_or_default()),
+    }
 }
 
 /// What programs have done to logs.

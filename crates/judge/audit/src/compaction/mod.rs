@@ -54,8 +54,8 @@ struct KeepsLast(Arc<Mutex<Memory>>);
 
 struct Tombstones(Arc<Mutex<Memory>>);
 
-/// When replicas got offsets: from, to, time.
-type Got = BTreeMap<TopicPartition, Vec<Append>>;
+/// When replicas got offsets.
+type Appends = BTreeMap<TopicPartition, Vec<Append>>;
 
 /// Offsets that a replica appended.
 struct Append {
@@ -73,7 +73,7 @@ struct Memory {
     /// The highest log start of any replica. No cleaning need read the keys below it.
     starts: BTreeMap<TopicPartition, Offset0>,
     ends: BTreeMap<(NodeId, TopicPartition), Offset>,
-    got: Got,
+    got: Appends,
     /// Nodes whose process does not run. Their disks may hold anything that a start would repair.
     down: BTreeSet<NodeId>,
     keeps_last: Tally,
@@ -193,7 +193,7 @@ impl Memory {
 }
 
 /// Whether a replica may have got no tombstone at this offset, because its time was over.
-fn may_have_missed(got: &Got, run: &Run<'_>, tombstone: &Send, offset: Offset) -> bool {
+fn may_have_missed(got: &Appends, run: &Run<'_>, tombstone: &Send, offset: Offset) -> bool {
     let kept_ms = run.setup.compacted(&tombstone.partition).unwrap_or(0);
     let is_over = |at: Time| is_due(run, None, tombstone.sent_ns..=at.0, at.0, kept_ms).is_some();
     let mut got = got.get(&tombstone.partition).into_iter().flatten();

@@ -2,25 +2,24 @@
 
 use history::{PartitionRead, SendOutcome, Value};
 use protocol::LeaderEpoch;
+use protocol::run_time::SECOND;
 use runtime::observation::ReplicaRole;
 
 use super::*;
 use crate::tests::{StreamFixture, orders};
 
-const S: u64 = 1_000_000_000;
-
 /// A run of 60 s in a topic that keeps tombstones for 10 s. The sends are (key, offset, whether it is a tombstone, time
 /// in seconds), and `left` are the offsets that the final read-back finds.
 fn run(sends: &[(u64, i64, bool, u64)], left: &[i64]) -> StreamFixture {
     let mut fixture = StreamFixture::compacted(10_000);
-    fixture.run.ended_ns = 60 * S;
+    fixture.run.ended_ns = 60 * SECOND;
     fixture.run.history.loads[0].idempotent = true;
     for (id, (key, offset, is_tombstone, at)) in (0..).zip(sends) {
         fixture.acknowledged(id, *offset);
         let send = fixture.run.history.sends.last_mut().expect("it was added");
         send.key = Some(*key);
         send.is_tombstone = *is_tombstone;
-        send.sent_ns = at * S;
+        send.sent_ns = at * SECOND;
     }
     let send_at = |offset: &i64| sends.iter().position(|(_, at, ..)| at == offset).expect("a send") as u64;
     let records = left.iter().map(|offset| (Offset(*offset), Value::Of(send_at(offset)))).collect();
@@ -72,7 +71,7 @@ fn tombstones_stay_for_their_time() {
 fn a_replica_may_miss_a_tombstone_that_is_gone() {
     let story = |at: u64| {
         let mut fixture = run(&[(1, 0, false, 1), (1, 1, true, 20), (2, 2, false, 3)], &[0, 2]);
-        fixture.next = at * S;
+        fixture.next = at * SECOND;
         let base = Offset(1);
         let last = Offset(2);
         let leader_epoch = LeaderEpoch(1);

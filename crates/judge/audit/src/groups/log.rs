@@ -36,7 +36,7 @@ pub struct LogRecord {
     pub value: Option<Bytes>,
 }
 
-/// The records of a log. `Err` says what cannot be read.
+/// The records of a log.
 pub fn records(files: &BTreeMap<String, Chunks>, log: &ReplicaLog) -> Result<Vec<LogRecord>, UnreadableBatch> {
     let mut records = Vec::new();
     for (batch, bytes) in log.contents(files) {

@@ -42,7 +42,7 @@ pub struct Requests {
     pub late_heartbeats: BTreeMap<Str, Vec<(Time, Arc<str>)>>,
     /// By group and member id (KIP-848): the host that sends its heartbeats.
     pub hosts: BTreeMap<(Str, Str), Arc<str>>,
-    /// By group: the shortest rebalance timeout in ns, and when it was first read.
+    /// By group: the shortest rebalance timeout, and when it was first read.
     pub rebalance_timeouts: BTreeMap<Str, (Duration, Time)>,
     /// By the host of a client: when it wrote the latest EndTxn of version 1 that has arrived, and for which producer.
     ends: BTreeMap<Arc<str>, (Time, i64)>,

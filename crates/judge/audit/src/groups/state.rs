@@ -144,7 +144,7 @@ fn listed<'a>(topics: impl Iterator<Item = (Uuid, &'a Vec<i32>)>) -> Partitions 
 }
 
 pub struct CoordinatorState {
-    /// By group: the partition of its records, the time of its last report, and its members then.
+    /// By group.
     reported: BTreeMap<String, Reported>,
     /// When the deletion of each topic was first reported.
     deleted_at: BTreeMap<Uuid, Time>,

@@ -23,7 +23,7 @@ struct PartitionState {
 }
 
 /// A host that believes that it is the coordinator.
-pub struct Believer {
+pub struct CoordinatorInstance {
     pub coordinator: Coordinator,
     pub epoch: LeaderEpoch,
     /// The time of its last step, and what its monotonic clock showed then.
@@ -32,13 +32,13 @@ pub struct Believer {
 
 #[derive(Default)]
 pub struct Succession {
-    pub believers: BTreeMap<Arc<str>, Believer>,
+    pub instances: BTreeMap<Arc<str>, CoordinatorInstance>,
     /// By host.
     pub high_watermarks: BTreeMap<Arc<str>, Offset>,
     newest: Option<LeaderEpoch>,
     /// What holds for all groups of the partition.
     pub facts: GroupFacts,
-    /// The last state that the controller committed: its epoch, the leader, the ISR and the replicas.
+    /// The last state that the controller committed.
     state: Option<PartitionState>,
     min_isr: usize,
 }
@@ -53,24 +53,24 @@ fn set(times: &mut Vec<Range<u64>>, lasts: bool, Time(at_ns): Time) {
 }
 
 impl Succession {
-    pub fn begin(&mut self, host: &Arc<str>, believer: Believer) {
-        let (began_at, _) = believer.clock;
+    pub fn begin(&mut self, host: &Arc<str>, instance: CoordinatorInstance) {
+        let (began_at, _) = instance.clock;
         self.facts.new_coordinators.push(began_at.0);
-        self.newest = self.newest.max(Some(believer.epoch));
-        self.believers.insert(Arc::clone(host), believer);
+        self.newest = self.newest.max(Some(instance.epoch));
+        self.instances.insert(Arc::clone(host), instance);
     }
 
-    /// The believers may have changed.
+    /// The instances may have changed.
     pub fn changed(&mut self, at: Time) {
-        let is_present = |it: &Believer| it.coordinator.serves && Some(it.epoch) == self.newest;
-        let is_sole = self.believers.len() == 1 && self.believers.values().all(is_present);
+        let is_present = |it: &CoordinatorInstance| it.coordinator.serves && Some(it.epoch) == self.newest;
+        let is_sole = self.instances.len() == 1 && self.instances.values().all(is_present);
         set(&mut self.facts.sole_coordinator, is_sole, at);
-        set(&mut self.facts.two_coordinators, self.believers.len() > 1, at);
+        set(&mut self.facts.two_coordinators, self.instances.len() > 1, at);
     }
 
     pub fn read_clock(&mut self, host: &str, at: Time, mono: Monotonic) {
-        let Some(believer) = self.believers.get_mut(host) else { return };
-        let (before_at, before) = std::mem::replace(&mut believer.clock, (at, mono));
+        let Some(instance) = self.instances.get_mut(host) else { return };
+        let (before_at, before) = std::mem::replace(&mut instance.clock, (at, mono));
         let gained_ns = mono.0.saturating_sub(before.0).saturating_sub(nanos(at - before_at));
         self.facts.fast_clocks.extend((gained_ns > 0).then_some((before_at.0..at.0, gained_ns)));
     }
@@ -100,9 +100,9 @@ impl Succession {
 
     /// Whether the newest coordinator is still loading in the end, and a fault has changed a segment of its log.
     pub fn is_unreadable(&self, partition: &TopicPartition, end: &RunEnd) -> bool {
-        let loads = |it: &Believer| !it.coordinator.serves && Some(it.epoch) == self.newest;
+        let loads = |it: &CoordinatorInstance| !it.coordinator.serves && Some(it.epoch) == self.newest;
         let is_segment = |path: &str| path.strip_suffix(".log").and_then(partition_of_file).as_ref() == Some(partition);
-        let disks = end.disks.iter().filter(|disk| self.believers.get(&disk.host).is_some_and(loads));
+        let disks = end.disks.iter().filter(|disk| self.instances.get(&disk.host).is_some_and(loads));
         disks.flat_map(|disk| &disk.damage).any(|damage| damage.word != "fsync_error" && is_segment(&damage.path))
     }
 

@@ -89,7 +89,7 @@ pub struct Table {
     entries: BTreeMap<Key, Entry>,
     /// What open transactions will commit, with their producers.
     undecided: BTreeMap<(Key, i64), Entry>,
-    /// For each change: the offset of its record, the key with its producer, and what was there before.
+    /// One for each change, in the order of the records.
     undo: Vec<Undo>,
 }
 

@@ -14,6 +14,7 @@ use protocol::messages::{
     DeleteGroupsRequest, EndTxnRequest, GroupMetadataValue, OffsetCommitValue, TransactionLogValue,
     WriteTxnMarkersRequest,
 };
+use protocol::run_time::MILLISECOND;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{
     Bytes, Encoder, LeaderEpoch, Message, Monotonic, NodeId, Now, Offset, Request, Timestamp, TopicPartition, Uuid,
@@ -25,8 +26,6 @@ use runtime::{CoordinatorStep, Damage, Fact, Frame, Observation, Outgoing, Route
 use crate::checker::Checker;
 use crate::event::{Stamped, StampedFact};
 use crate::run_end::{HostDisk, RunEnd};
-
-const MS: u64 = 1_000_000;
 
 #[derive(PartialEq, Eq, Debug)]
 enum Verdict {
@@ -55,7 +54,7 @@ struct Scene {
 
 impl Scene {
     fn new(topic: &str) -> Self {
-        let checkers = crate::all(&Setup { rebalance_ns: 100 * MS, ..Setup::default() });
+        let checkers = crate::all(&Setup { rebalance_ns: 100 * MILLISECOND, ..Setup::default() });
         let end = RunEnd { history: sample::group(Vec::new()), ..RunEnd::default() };
         let mut scene = Self { checkers, partition: TopicPartition::new(topic, 0), next: Offset(0), ahead_ms: 0, end };
         let lifetime = Duration::from_millis(100);
@@ -66,21 +65,21 @@ impl Scene {
 
     fn event(&mut self, at_ms: u64, node: i32, what: Observation) {
         let host = format!("b{node}").into();
-        let event = Stamped { id: at_ms, at_ns: at_ms * MS, host, node: NodeId(node), cause: 0, what };
+        let event = Stamped { id: at_ms, at_ns: at_ms * MILLISECOND, host, node: NodeId(node), cause: 0, what };
         for it in self.checkers.iter_mut().filter(|it| it.id().starts_with("C-GRP-")) {
             it.observe(&event);
         }
     }
 
     fn fact(&mut self, at_ms: u64, what: Fact) {
-        let fact = StampedFact::new(0, at_ms * MS, "b1".into(), NodeId(1), what);
+        let fact = StampedFact::new(0, at_ms * MILLISECOND, "b1".into(), NodeId(1), what);
         for it in self.checkers.iter_mut().filter(|it| it.id().starts_with("C-GRP-")) {
             it.observe_fact(&fact);
         }
     }
 
     fn step(&mut self, at_ms: u64, step: CoordinatorStep) {
-        let now = Now { mono: Monotonic(at_ms * MS), wall: Timestamp(at_ms.cast_signed() + self.ahead_ms) };
+        let now = Now { mono: Monotonic(at_ms * MILLISECOND), wall: Timestamp(at_ms.cast_signed() + self.ahead_ms) };
         self.fact(at_ms, Fact::Coordinator { partition: self.partition.clone(), now, step });
     }
 
@@ -131,7 +130,7 @@ impl Scene {
         let mut route = Route::default();
         route.from = self.end.history.client(0, 0).into();
         route.to = "b1".into();
-        self.fact(read_ms, Fact::MessageRead(Arc::new(WireMessage::new(&outgoing, route, written_ms * MS))));
+        self.fact(read_ms, Fact::MessageRead(Arc::new(WireMessage::new(&outgoing, route, written_ms * MILLISECOND))));
     }
 
     /// The number of excused items, or the claim of a breach.
@@ -252,7 +251,7 @@ fn a_request_is_late_only_if_the_producer_has_gone_on() {
         crate::gather_facts(&mut scene.checkers, &mut scene.end);
         scene.history().log_facts.upsets.clone()
     };
-    let late = |at_ms| [Upset::new((7, 0), at_ms * MS, UpsetBy::LateRequest)];
+    let late = |at_ms| [Upset::new((7, 0), at_ms * MILLISECOND, UpsetBy::LateRequest)];
     let markers = vec![WritableTxnMarker { producer_id: 7, ..Default::default() }];
     let markers = WriteTxnMarkersRequest { markers, ..Default::default() };
     assert_eq!(upsets(&|it| it.arrives(&markers, 1, 29, 40)), late(30));
@@ -310,7 +309,10 @@ fn only_a_committed_batch_that_the_new_leader_lacks_is_lost() {
         };
         scene.event(20, 2, leads);
         Vec::from_iter(
-            scene.history().group_facts["billing"].rollbacks.iter().map(|it| (it.written_ns / MS, it.lost_ns / MS)),
+            scene.history().group_facts["billing"]
+                .rollbacks
+                .iter()
+                .map(|it| (it.written_ns / MILLISECOND, it.lost_ns / MILLISECOND)),
         )
     };
     assert_eq!((rollbacks(2, 0), rollbacks(2, 1)), (vec![(10, 20)], vec![(11, 20)]));
@@ -344,7 +346,7 @@ fn a_response_is_compared_with_the_log_but_for_what_was_removed_after_it() {
         let offsets =
             Some((!has_member).then(|| (sample::orders(), (Offset(7), LeaderEpoch(0)))).into_iter().collect());
         let answer = GroupAnswer::Classic(group);
-        scene.end.groups.push(GroupEnd { name: "billing".to_owned(), asked_ns: 200 * MS, offsets, answer });
+        scene.end.groups.push(GroupEnd { name: "billing".to_owned(), asked_ns: 200 * MILLISECOND, offsets, answer });
         scene.commit(0);
         after(&mut scene);
         scene.judge("C-GRP-FOLD").excused()
@@ -376,7 +378,7 @@ fn a_revocation_is_missed_only_after_the_rebalance_timeout() {
         scene.write(removed_ms, ASSIGNMENT, None);
         scene.history().group_facts["billing"].missed_revocations.clone()
     };
-    assert_eq!(missed(1, 70), [(70 * MS, history::ClientId::new(0, 0))]);
+    assert_eq!(missed(1, 70), [(70 * MILLISECOND, history::ClientId::new(0, 0))]);
     assert_eq!((missed(1, 68), missed(0, 70)), (vec![], vec![]));
 }
 

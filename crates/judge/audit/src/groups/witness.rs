@@ -17,7 +17,7 @@ use crate::event::{Stamped, StampedFact, partition_of};
 use crate::groups::coordinator::{Change, Coordinator, Step};
 use crate::groups::lost::{BatchId, Lost, LostBatch};
 use crate::groups::requests::{Begun, Requests};
-use crate::groups::succession::{Believer, Succession};
+use crate::groups::succession::{CoordinatorInstance, Succession};
 use crate::known;
 use crate::run_end::RunEnd;
 
@@ -88,15 +88,15 @@ impl Witness {
                 let succession = known::of(&mut self.successions, partition);
                 succession.observe(event);
                 if let Observation::GroupState { group, state, .. } = &event.what
-                    && let Some(believer) = succession.believers.get_mut(&event.host)
+                    && let Some(instance) = succession.instances.get_mut(&event.host)
                 {
-                    believer.coordinator.group_entered(group, state, event.at());
+                    instance.coordinator.group_entered(group, state, event.at());
                 }
             }
             Some(partition) if !self.setup.is_transacted(partition) => return,
             None if matches!(event.what, Observation::ProcessEnded { .. }) => {
                 for succession in self.successions.values_mut() {
-                    succession.believers.remove(&event.host);
+                    succession.instances.remove(&event.host);
                     succession.changed(event.at());
                 }
             }
@@ -121,12 +121,12 @@ impl Witness {
             let configured = self.setup.kept.get(&*partition.topic).and_then(|kept| kept.ms).unwrap_or(0);
             let lifetime = Duration::from_millis(configured).max(*lifetime);
             let coordinator = Coordinator::new(partition.clone(), lifetime, *interval, now.mono);
-            let believer = Believer { coordinator, epoch: *epoch, clock: (fact.at(), now.mono) };
-            succession.begin(&fact.host, believer);
+            let instance = CoordinatorInstance { coordinator, epoch: *epoch, clock: (fact.at(), now.mono) };
+            succession.begin(&fact.host, instance);
         }
         succession.read_clock(&fact.host, fact.at(), now.mono);
-        let Some(believer) = succession.believers.get_mut(&fact.host) else { return };
-        let coordinator = &mut believer.coordinator;
+        let Some(instance) = succession.instances.get_mut(&fact.host) else { return };
+        let coordinator = &mut instance.coordinator;
         let tally = if partition.topic == OFFSETS_TOPIC { &mut self.offsets_expire } else { &mut self.ids_expire };
         let high_watermark = succession.high_watermarks.get(&fact.host).copied().unwrap_or(Offset::ZERO);
         let circumstances = Step { fact, now, high_watermark, requests: &self.requests };
@@ -153,7 +153,7 @@ impl Witness {
             coordinator.look(&circumstances, tally);
         }
         if matches!(step, CoordinatorStep::Ended) {
-            succession.believers.remove(&fact.host);
+            succession.instances.remove(&fact.host);
         }
         succession.changed(fact.at());
         if let Some((id, changes)) = wrote {

@@ -11,7 +11,7 @@ use crate::run_end::{HostDisk, RunEnd};
 
 pub(super) const BEYOND: &str = "no disk has the committed metadata log that far";
 
-/// The committed batches of the metadata log, and whether these are all. `Err` says why they cannot be read.
+/// The committed batches of the metadata log, and whether these are all.
 pub(super) type CommittedLog = Result<(Vec<Batch>, bool), UnreadableLog>;
 
 /// The metadata log on a host's disk cannot be read.

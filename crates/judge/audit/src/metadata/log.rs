@@ -84,7 +84,7 @@ struct SnapshotFile<'a> {
 }
 
 /// The batches from the log's first one up to the first that is not whole or has an unexpected offset. Batches that
-/// end below `from` are left out. `Err` names the record that cannot be read.
+/// end below `from` are left out.
 pub fn read(disk: &HostDisk, from: Offset) -> Result<Vec<Batch>, ReadError> {
     let segment =
         |File { name, content, .. }: File<'_>| Some((name.parse::<i64>().ok()?, content.clone().into_contiguous()));

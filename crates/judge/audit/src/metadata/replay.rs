@@ -118,7 +118,7 @@ pub struct MetadataState {
     pub touched: BTreeSet<(Uuid, i32)>,
     /// Whether the last batch changed a broker.
     pub brokers_changed: bool,
-    /// Brokers that the last batch registered again: id, old epoch, new epoch.
+    /// Brokers that the last batch registered again.
     pub returned: Vec<Returned>,
 }
 
@@ -155,7 +155,7 @@ impl MetadataState {
         self.brokers_changed = false;
     }
 
-    /// Applies one record. `Err` says what is wrong with it.
+    /// Applies one record.
     pub fn apply(&mut self, record: &Record) -> Result<(), ApplyError> {
         match record {
             Record::BeginTransaction(_) if self.transaction.is_some() => Err(ApplyError::NestedTransaction),

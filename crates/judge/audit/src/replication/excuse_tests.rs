@@ -7,6 +7,7 @@ use check::lost::{FROM_DISK, UNCLEAN};
 use history::{Keep, Setup};
 use protocol::messages::ElectLeadersRequest;
 use protocol::messages::elect_leaders_request::TopicPartitions;
+use protocol::run_time::SECOND;
 use protocol::{LeaderEpoch, NodeId, Offset};
 use runtime::observation::{ProcessEnd, ProducerBatch, ReplicaRole};
 use runtime::{Fact, Observation};
@@ -14,8 +15,6 @@ use runtime::{Fact, Observation};
 use crate::event::{Stamped, StampedFact};
 use crate::replication::memory::{Memory, OTHER_DISK};
 use crate::tests::{StreamFixture, committed, orders, with_a_commit};
-
-const S: u64 = 1_000_000_000;
 
 /// The reasons of the items that a check has excused. `None` if its promise is broken.
 fn excuses(mut fixture: StreamFixture, id: &str) -> Option<Vec<&'static str>> {
@@ -315,10 +314,10 @@ fn a_repeat_is_stored_only_after_a_due_expiry_on_the_leader() {
         excuses(fixture, "C-DUP")
     };
     let expired = Some(vec!["the producer had expired on the leader"]);
-    assert_eq!(repeat(1, 3 * S, 0), expired);
-    assert_eq!(repeat(1, 2 * S, 1_000_000_000), expired, "its clock was ahead");
-    assert_eq!(repeat(1, 2 * S, 0), None, "it was not due");
-    assert_eq!(repeat(2, 3 * S, 0), None, "a follower forgot it");
+    assert_eq!(repeat(1, 3 * SECOND, 0), expired);
+    assert_eq!(repeat(1, 2 * SECOND, 1_000_000_000), expired, "its clock was ahead");
+    assert_eq!(repeat(1, 2 * SECOND, 0), None, "it was not due");
+    assert_eq!(repeat(2, 3 * SECOND, 0), None, "a follower forgot it");
 }
 
 #[test]
@@ -368,7 +367,7 @@ fn an_election_takes_what_a_superseded_leader_was_seen_to_commit_in_an_earlier_e
             committed_isr: Vec::new(),
             min_isr: 1,
         };
-        let event = Stamped { id: 99, at_ns: S, host: "b1".into(), node: NodeId::NONE, cause: 0, what };
+        let event = Stamped { id: 99, at_ns: SECOND, host: "b1".into(), node: NodeId::NONE, cause: 0, what };
         for checker in &mut fixture.checkers {
             checker.observe_superseded(&event);
         }
@@ -378,10 +377,14 @@ fn an_election_takes_what_a_superseded_leader_was_seen_to_commit_in_an_earlier_e
         fixture.read_back(&[0]);
         excuses(fixture, "C-ACK")
     };
-    let committed_up_to = |to, epoch, role| sent_at((S, S), 3, to, epoch, role);
-    assert_eq!(sent_at((S - 2, S - 1), 3, 4, 1, ReplicaRole::Leader), None, "the new leader had acknowledged it");
-    assert_eq!(sent_at((S, S), 1, 4, 1, ReplicaRole::Leader), None, "that commit was of other offsets");
-    assert_eq!(sent_at((S + 1, S + 2), 3, 4, 1, ReplicaRole::Leader), None, "it was sent after that commit");
+    let committed_up_to = |to, epoch, role| sent_at((SECOND, SECOND), 3, to, epoch, role);
+    assert_eq!(
+        sent_at((SECOND - 2, SECOND - 1), 3, 4, 1, ReplicaRole::Leader),
+        None,
+        "the new leader had acknowledged it"
+    );
+    assert_eq!(sent_at((SECOND, SECOND), 1, 4, 1, ReplicaRole::Leader), None, "that commit was of other offsets");
+    assert_eq!(sent_at((SECOND + 1, SECOND + 2), 3, 4, 1, ReplicaRole::Leader), None, "it was sent after that commit");
     assert_eq!(committed_up_to(4, 1, ReplicaRole::Leader), Some(vec![UNCLEAN]));
     assert_eq!(committed_up_to(3, 1, ReplicaRole::Leader), None);
     assert_eq!(committed_up_to(4, 3, ReplicaRole::Leader), None);

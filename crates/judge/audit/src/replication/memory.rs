@@ -76,9 +76,9 @@ pub(super) struct PartitionMemory {
     pub(super) readable_end: Offset0,
     /// For a node and an epoch: the end of the last batch that its process appended after another had taken over.
     pub(super) superseded_ends: BTreeMap<(NodeId, LeaderEpoch), Offset>,
-    /// For a base offset and epoch: the first node with the batch, the batch's last offset and CRC, and the time.
+    /// By base offset and epoch.
     pub(super) first_seen: BTreeMap<(Offset, LeaderEpoch), FirstAppend>,
-    /// The last ISR that the controller committed, with the leader epoch and the partition epoch.
+    /// The last ISR that the controller committed.
     pub(super) controller_isr: Option<CommittedIsr>,
     /// The highest partition epoch that a leader has heard of. A controller may be stopped between a commit and its
     /// report.

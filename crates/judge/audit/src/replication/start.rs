@@ -210,7 +210,7 @@ impl Memory {
         }
     }
 
-    /// The time is now `now`: a start that went back earlier did not belong to a log that begins anew.
+    /// A start that went back before `now` did not belong to a log that begins anew.
     pub(super) fn start_went_back(&mut self, now: Time) {
         if let Some((before, event)) = self.starts.back.take_if(|(_, event)| event.at() < now) {
             self.log_start.breach(|| {

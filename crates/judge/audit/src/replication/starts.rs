@@ -47,10 +47,10 @@ pub(super) struct Fall {
 pub(super) struct Moves {
     /// The highest start of any replica.
     pub(super) highest: Offset0,
-    /// When leaders raised their starts: time, node and offset.
+    /// When leaders raised their starts.
     pub(super) raises: Vec<Raise>,
     pub(super) falls: BTreeMap<NodeId, Vec<Fall>>,
-    /// What consumers got from below the highest start: time, node and offsets.
+    /// What consumers got from below the highest start.
     pub(super) served: Vec<Served>,
 }
 
@@ -62,7 +62,7 @@ pub(super) struct Starts {
     /// A start that went back at this instant, and the old start. This is legal if the log is cut below it at the
     /// same instant.
     pub(super) back: Option<(Offset, Stamped)>,
-    /// The last log that was cut to nothing, or below its start: node, partition and time.
+    /// The last log that was cut to nothing, or below its start.
     pub(super) anew: Option<Reset>,
     pub(super) moves: BTreeMap<TopicPartition, Moves>,
 }

@@ -16,7 +16,7 @@ use crate::event::{MessageTimes, Stamped, StampedFact};
 use crate::rules::access::Access;
 use crate::rules::connections::Connections;
 use crate::rules::exchange::Exchange;
-use crate::rules::groups::classic::Classic;
+use crate::rules::groups::classic::{Classic, Entered};
 use crate::rules::groups::offsets as group_offsets;
 use crate::rules::groups::state::{Group, Groups};
 use crate::rules::judge::{Judge, Overdue, Promise, Tallies};
@@ -209,7 +209,8 @@ impl Rules {
             }
             Observation::GroupState { partition, group: name, state, generation, members } => {
                 let group = self.groups.0.entry(name.clone()).or_insert_with(|| Group::new(partition.clone()));
-                self.classic.entered(judge, name, group, (state, *generation, *members));
+                let entered = Entered { state, generation: *generation, size: *members };
+                self.classic.entered(judge, name, group, entered);
             }
             _ => {}
         }

@@ -105,7 +105,7 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// Judges that no more than `bound` have passed since a time. The bound grows by what the node's clock has
+    /// Judges that no more than `bound` has passed since a time. The bound grows by what the node's clock has
     /// lost, and does not end while the node is hindered.
     #[track_caller]
     pub fn within(&self, since: Time, bound: Duration, claim: &str, detail: Arguments<'_>) {

@@ -10,7 +10,7 @@ use runtime::observation::{ProducerBatch, ReplicaRole};
 use runtime::surprise::Excuse;
 use runtime::{CoordinatorStep, Fact, Observation};
 
-use super::{MS, Scene, partition};
+use super::{MILLISECOND, Scene, partition};
 
 const BEHIND: Excuse = Excuse::EpochBehind { partition: Some(0), producer: (7, 4) };
 const REUSED: Excuse = Excuse::EpochReused { partition: Some(0), producer: (7, 5) };
@@ -48,7 +48,7 @@ impl Scene {
     }
 
     fn coordinates(self, ms: u64, step: CoordinatorStep) -> Self {
-        let now = Now { mono: Monotonic(ms * MS), wall: Timestamp(0) };
+        let now = Now { mono: Monotonic(ms * MILLISECOND), wall: Timestamp(0) };
         self.fact(ms, Fact::Coordinator { partition: log(), now, step })
     }
 

@@ -5,6 +5,7 @@ mod lost_epochs;
 use std::sync::Arc;
 
 use protocol::messages::{JoinGroupRequest, JoinGroupResponse};
+use protocol::run_time::MILLISECOND;
 use protocol::{ApiKey, Chunks, ErrorCode, LeaderEpoch, Message, NodeId, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
 use runtime::surprise::{Breach, Exchange, Excuse, Subject, Surprise};
@@ -14,8 +15,6 @@ use super::ApiConduct;
 use crate::checker::Checker;
 use crate::event::{Stamped, StampedFact};
 use crate::groups::witness::Shared;
-
-const MS: u64 = 1_000_000;
 
 fn partition() -> TopicPartition {
     TopicPartition::new("own", 0)
@@ -31,14 +30,14 @@ impl Scene {
     }
 
     fn event(mut self, ms: u64, node: i32, what: Observation) -> Self {
-        let event = Stamped { id: 1, at_ns: ms * MS, host: "b".into(), node: NodeId(node), cause: 0, what };
+        let event = Stamped { id: 1, at_ns: ms * MILLISECOND, host: "b".into(), node: NodeId(node), cause: 0, what };
         self.1.lock().observe(&event);
         self.0.observe(&event);
         self
     }
 
     fn fact(mut self, ms: u64, what: Fact) -> Self {
-        let fact = StampedFact::new(1, ms * MS, "odd-1".into(), NodeId::NONE, what);
+        let fact = StampedFact::new(1, ms * MILLISECOND, "odd-1".into(), NodeId::NONE, what);
         self.1.lock().observe_fact(&fact);
         self.0.observe_fact(&fact);
         self
@@ -74,19 +73,19 @@ impl Scene {
         route.from = "odd-1".into();
         let body = Chunks::new();
         let outgoing = Outgoing::new(Frame { api, is_answer: false, bytes: 0 }, 0, 0, &body);
-        self.fact(ms, Fact::MessageRead(Arc::new(WireMessage::new(&outgoing, route, written_ms * MS))))
+        self.fact(ms, Fact::MessageRead(Arc::new(WireMessage::new(&outgoing, route, written_ms * MILLISECOND))))
     }
 
     /// Whether a response of this node at 2 s is excused, whose expectation rests on the time since 1 s.
     fn excuses(self, excuse: Excuse, node: i32) -> bool {
         let mut breach = Breach::new("it is wrong", String::new());
         breach.excuses = vec![excuse];
-        breach.since_ns = 1_000 * MS;
+        breach.since_ns = 1_000 * MILLISECOND;
         let mut subject = Subject::default();
         subject.partitions = vec![partition()];
         subject.producer_id = Some(7);
         subject.group = Some("g".into());
-        let exchange = Exchange::new(NodeId(node), 1_990 * MS, 2_000 * MS, true);
+        let exchange = Exchange::new(NodeId(node), 1_990 * MILLISECOND, 2_000 * MILLISECOND, true);
         let surprise = Surprise::new(breach, subject, vec![exchange], Default::default());
         let scene = self.fact(2_000, Fact::ResponseJudged(Some(Arc::new(surprise))));
         assert_eq!(scene.0.breach().is_none(), !scene.0.excused().is_empty());
@@ -132,12 +131,12 @@ fn only_the_leader_that_responded_counts_as_former_or_new() {
         assert!(scene(10).excuses(excuse, 1));
         assert!(!scene(10).excuses(excuse, 2));
     }
-    for excuse in [Excuse::NewLeader, Excuse::NewLeaderEarlier { sent_ns: 1_990 * MS }] {
+    for excuse in [Excuse::NewLeader, Excuse::NewLeaderEarlier { sent_ns: 1_990 * MILLISECOND }] {
         assert!(scene(9).excuses(excuse, 2));
         assert!(!scene(9).excuses(excuse, 1));
         assert!(!scene(10).excuses(excuse, 2));
     }
-    assert!(!scene(9).excuses(Excuse::NewLeaderEarlier { sent_ns: 1_900 * MS }, 2));
+    assert!(!scene(9).excuses(Excuse::NewLeaderEarlier { sent_ns: 1_900 * MILLISECOND }, 2));
 }
 
 #[test]
@@ -149,7 +148,11 @@ fn a_further_epoch_of_one_leader_is_no_failover() {
 
 #[test]
 fn a_failover_renews_only_a_session_that_is_not_over() {
-    let until = |ms: u64| Excuse::SessionRenewed { from_ns: 100 * MS, hold_ns: 700 * MS, until_ns: ms * MS };
+    let until = |ms: u64| Excuse::SessionRenewed {
+        from_ns: 100 * MILLISECOND,
+        hold_ns: 700 * MILLISECOND,
+        until_ns: ms * MILLISECOND,
+    };
     let moved = |ms: u64| Scene::new().leads(ms, 2, 1, (10, 10));
     assert!(moved(800).excuses(until(1_500), 2));
     assert!(!moved(800).excuses(until(1_501), 2));
@@ -173,7 +176,7 @@ fn a_request_is_late_only_behind_a_later_one() {
 #[test]
 fn only_a_failover_after_a_leave_undoes_it() {
     for (ms, is_undone) in [(499, false), (500, true)] {
-        let undone = Excuse::LeaveUndone { from_ns: 500 * MS };
+        let undone = Excuse::LeaveUndone { from_ns: 500 * MILLISECOND };
         assert_eq!(Scene::new().leads(ms, 2, 1, (10, 10)).excuses(undone, 2), is_undone);
     }
 }
@@ -182,8 +185,11 @@ fn only_a_failover_after_a_leave_undoes_it() {
 fn a_wall_clock_excuses_by_what_that_of_the_leader_has_moved_meanwhile() {
     let excuses = |mut scene: Scene, (host, at_ms, ahead_ms, drift_ppm): (&str, u64, i64, i64), by_ms: i64| {
         let set = Fact::ClockSet { before_ns: 0, after_ns: ahead_ms * 1_000_000, drift_ppm };
-        scene.0.observe_fact(&StampedFact::new(1, at_ms * MS, host.into(), NodeId::NONE, set));
-        scene.excuses(Excuse::ClockMoved { from_ns: 1_000 * MS, seen_ns: 2_000 * MS, by_ns: by_ms * 1_000_000 }, 1)
+        scene.0.observe_fact(&StampedFact::new(1, at_ms * MILLISECOND, host.into(), NodeId::NONE, set));
+        scene.excuses(
+            Excuse::ClockMoved { from_ns: 1_000 * MILLISECOND, seen_ns: 2_000 * MILLISECOND, by_ns: by_ms * 1_000_000 },
+            1,
+        )
     };
     // A jump, a drift that began earlier, and a freeze.
     for (at_ms, ahead_ms, ppm, by_ms) in [(1_500, 70, 0, 70), (0, 0, 50_000, 50), (1_600, 0, -1_000_000, -400)] {
@@ -207,10 +213,10 @@ fn a_wall_clock_excuses_by_what_that_of_the_leader_has_moved_meanwhile() {
 
 #[test]
 fn drift_excuses_a_timer_by_what_the_clock_of_a_leader_has_gained_or_lost() {
-    let from_ns = 1_000 * MS;
-    let seen_ns = 2_000 * MS;
-    let early = |ms: u64| Excuse::FastTimer { from_ns, due_ns: seen_ns + ms * MS, seen_ns };
-    let late = |ms: u64| Excuse::SlowTimer { from_ns, due_ns: seen_ns - ms * MS, seen_ns };
+    let from_ns = 1_000 * MILLISECOND;
+    let seen_ns = 2_000 * MILLISECOND;
+    let early = |ms: u64| Excuse::FastTimer { from_ns, due_ns: seen_ns + ms * MILLISECOND, seen_ns };
+    let late = |ms: u64| Excuse::SlowTimer { from_ns, due_ns: seen_ns - ms * MILLISECOND, seen_ns };
     let excuses = |host: &str, drift_ppm, excuse| {
         let mut scene = Scene::new().leads(1_500, 3, 1, (10, 10));
         scene.0.observe_fact(&StampedFact::new(1, 0, host.into(), NodeId::NONE, Fact::TimersSet { drift_ppm }));
@@ -244,13 +250,14 @@ fn a_full_group_removes_only_the_member_that_it_refuses() {
             let mut route = Route::default();
             route.to = client.into();
             let frame = Frame { api: ApiKey::JoinGroup, is_answer, bytes: 0 };
-            WireMessage::new(&Outgoing::new(frame, 9, 0, &body), route, ms * MS)
+            WireMessage::new(&Outgoing::new(frame, 9, 0, &body), route, ms * MILLISECOND)
         };
         let request = JoinGroupRequest { member_id: member.into(), ..Default::default() };
         let response = JoinGroupResponse { error_code: error.code(), ..Default::default() };
         let mut written = message(true, response.to_chunks(9).unwrap());
         written.request = Some(Arc::new(message(false, request.to_chunks(9).unwrap())));
-        let mut fact = StampedFact::new(1, ms * MS, "b1".into(), NodeId(1), Fact::MessageWritten(Arc::new(written)));
+        let mut fact =
+            StampedFact::new(1, ms * MILLISECOND, "b1".into(), NodeId(1), Fact::MessageWritten(Arc::new(written)));
         fact.is_forced = is_forced;
         let mut scene = Scene::new();
         scene.0.observe_fact(&fact);

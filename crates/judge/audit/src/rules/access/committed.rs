@@ -15,6 +15,14 @@ pub type Account = (Option<Str>, Option<Str>);
 /// A part of a quota's entity: it is missing, the default, or a name.
 type Part = Option<Option<Str>>;
 
+/// A kind of quota, and the entity that has it.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct QuotaKey {
+    name: Str,
+    user: Part,
+    client_id: Part,
+}
+
 /// The numbers are those of Kafka's records.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Operation {
@@ -59,7 +67,7 @@ pub struct Committed {
     named: BTreeMap<Str, Values<Vec<Uuid>>>,
     acls: BTreeMap<Uuid, Acl>,
     /// By key, user and client id.
-    quotas: BTreeMap<(Str, Part, Part), Values<f64>>,
+    quotas: BTreeMap<QuotaKey, Values<f64>>,
     /// By user and mechanism.
     salts: BTreeMap<(Str, i8), Values<Bytes>>,
     /// The name of each topic, and the versions that have it.
@@ -92,7 +100,8 @@ impl Committed {
             }
             Record::ClientQuota(it) => {
                 let part = |kind| it.entity.iter().find(|it| it.entity_type == kind).map(|it| it.entity_name.clone());
-                let values = self.quotas.entry((it.key.clone(), part("user"), part("client-id"))).or_default();
+                let key = QuotaKey { name: it.key.clone(), user: part("user"), client_id: part("client-id") };
+                let values = self.quotas.entry(key).or_default();
                 values.insert(version, (!it.remove).then_some(it.value));
             }
             Record::UserScramCredential(it) => {
@@ -137,9 +146,9 @@ impl Committed {
         let parts = |name: &Str| [Some(Some(name.clone())), Some(None), None];
         let mut entities = parts(user).into_iter().flat_map(|of_user| parts(id).map(|of_id| (of_user.clone(), of_id)));
         entities.find_map(|(of_user, of_id)| {
-            let entity = (Str::from_static(key), of_user, of_id);
+            let entity = QuotaKey { name: Str::from_static(key), user: of_user, client_id: of_id };
             let quota = at(self.quotas.get(&entity), version)?;
-            Some((*quota, (entity.1.map(|_| user.clone()), entity.2.map(|_| id.clone()))))
+            Some((*quota, (entity.user.map(|_| user.clone()), entity.client_id.map(|_| id.clone()))))
         })
     }
 

@@ -26,7 +26,7 @@ const OVERHEAD: usize = 64;
 /// Times are rounded to this, to the side that raises no alarm.
 const STEP: Duration = Duration::from_millis(100);
 
-/// The wait in a response, in ns.
+/// The wait in a response.
 pub fn wait_in(response: &WireMessage) -> Option<Duration> {
     macro_rules! of {
         ($($request:ident)*) => {

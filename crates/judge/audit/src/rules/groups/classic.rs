@@ -18,6 +18,15 @@ use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::limits::millis;
 use crate::rules::model::lineage::View;
 
+/// The state that a coordinator reports of a group.
+#[derive(Clone, Copy)]
+pub struct Entered<'a> {
+    pub state: &'a str,
+    pub generation: i32,
+    /// The number of its members.
+    pub size: u32,
+}
+
 /// A request that claims to come from a member of a generation, and its result.
 pub struct Claim<'a> {
     pub group: &'a Str,
@@ -76,7 +85,7 @@ impl Classic {
         judge: &Judge<'_>,
         name: &Str,
         group: &Group,
-        (state, generation, size): (&str, i32, u32),
+        Entered { state, generation, size }: Entered<'_>,
     ) -> Option<()> {
         let known = self.at(judge, name, group)?;
         let before = *known.phase.now();

@@ -42,10 +42,19 @@ pub struct Node {
 }
 
 /// The node that has read a request, its client id and its correlation id.
-type RequestKey = (NodeId, Str, i32);
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct RequestKey {
+    node: NodeId,
+    client_id: Str,
+    correlation_id: i32,
+}
 
 fn key_of(node: NodeId, request: &WireMessage) -> RequestKey {
-    (node, request.client_id.clone().unwrap_or_default(), request.correlation_id)
+    RequestKey {
+        node,
+        client_id: request.client_id.clone().unwrap_or_default(),
+        correlation_id: request.correlation_id,
+    }
 }
 
 /// The last metadata record about a broker.
@@ -277,13 +286,16 @@ impl Cluster {
             Fact::Busy { until_ns } => known::of(&mut self.delays, &fact.host).busy(Time(*until_ns)),
             Fact::RequestGotMemory { client_id, correlation_id } => {
                 let client_id = client_id.as_ref().map(Str::detached).unwrap_or_default();
-                self.got_memory_at.insert((fact.node, client_id, *correlation_id), fact.at());
+                let key = RequestKey { node: fact.node, client_id, correlation_id: *correlation_id };
+                self.got_memory_at.insert(key, fact.at());
             }
             Fact::FetchLostSession { client_id, correlation_id, image } => {
                 if let Some(node) = self.nodes.get_mut(&fact.node).filter(|node| node.host == fact.host) {
                     node.image.set(fact.at(), *image);
                 }
-                self.lost_session_at.insert((fact.node, client_id.detached(), *correlation_id), fact.at());
+                let key =
+                    RequestKey { node: fact.node, client_id: client_id.detached(), correlation_id: *correlation_id };
+                self.lost_session_at.insert(key, fact.at());
             }
             Fact::ProducerExpired { partition, id, .. } => {
                 self.logs.of(partition).expired.insert(*id, fact.at());

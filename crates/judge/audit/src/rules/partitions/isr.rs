@@ -34,7 +34,7 @@ struct Served {
 struct Follower {
     /// The offset of its last Fetch that was read, and the highest one.
     asked: Option<(Offset, Offset)>,
-    /// Of the last Fetch that was served: when it was read, its offset, and the leader's end at the response.
+    /// The last Fetch that was served.
     served: Option<Served>,
     /// The leader has seen it caught up at this time, or later.
     caught_up_at: Option<Time>,

@@ -22,13 +22,21 @@ use crate::rules::parts::Key;
 use crate::rules::transactions::requests::added;
 use crate::rules::transactions::state::{Phase, Transaction, Transactions};
 
+/// A producer in a partition, as one node knows it.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ProducerKey {
+    node: NodeId,
+    producer: i64,
+    partition: TopicPartition,
+}
+
 /// The keys have the node that read the response, the producer id, and the partition as clients name it.
 #[derive(Default)]
 pub struct Markers {
     /// When a coordinator last learnt that a marker need not be sent again.
-    done: BTreeMap<(NodeId, i64, TopicPartition), Time>,
+    done: BTreeMap<ProducerKey, Time>,
     /// When a leader last learnt that the partition has joined a transaction, by the producer's epoch.
-    joined: BTreeMap<(NodeId, i64, TopicPartition), BTreeMap<i16, Time>>,
+    joined: BTreeMap<ProducerKey, BTreeMap<i16, Time>>,
 }
 
 fn results(marker: &WritableTxnMarkerResult) -> impl Iterator<Item = (Key, i16)> {
@@ -44,7 +52,8 @@ impl Markers {
             for (key, code) in results(marker) {
                 if matches!(ErrorCode::from_code(code), ErrorCode::None | ErrorCode::InvalidProducerEpoch) {
                     let partition = TopicPartition::new(key.name.detached(), key.partition);
-                    self.done.insert((judge.node.id, marker.producer_id, partition), judge.now);
+                    let key = ProducerKey { node: judge.node.id, producer: marker.producer_id, partition };
+                    self.done.insert(key, judge.now);
                 }
             }
         }
@@ -57,7 +66,8 @@ impl Markers {
         for (asked, result) in asked.iter().zip(results) {
             for (partition, _) in added(&result.topic_results).filter(|(_, code)| *code == 0) {
                 let partition = TopicPartition::new(partition.topic.detached(), partition.partition);
-                let epochs = self.joined.entry((judge.node.id, asked.producer_id, partition)).or_default();
+                let key = ProducerKey { node: judge.node.id, producer: asked.producer_id, partition };
+                let epochs = self.joined.entry(key).or_default();
                 epochs.retain(|_, at| *at + SLACK >= judge.now);
                 epochs.insert(asked.producer_epoch, judge.now);
             }
@@ -79,7 +89,8 @@ impl Markers {
         if is_open || !judge.node.limits.is_some_and(|limits| limits.verifies_transactions) {
             return;
         }
-        let epochs = self.joined.get(&(judge.node.id, producer.0, client_name(partition)));
+        let key = ProducerKey { node: judge.node.id, producer: producer.0, partition: client_name(partition) };
+        let epochs = self.joined.get(&key);
         let ended_at = last.map_or(Time::ZERO, |(stamp, _)| stamp.at);
         judge.require(
             Promise::Early,
@@ -92,7 +103,8 @@ impl Markers {
     /// A coordinator writes that a transaction is complete, whose outcome it had written at `prepared`.
     pub fn judge_completion(&self, judge: &Judge<'_>, transaction: &Transaction, prepared: Stamp) {
         for partition in &transaction.partitions {
-            let done_at = self.done.get(&(judge.node.id, transaction.producer, partition.clone()));
+            let key = ProducerKey { node: judge.node.id, producer: transaction.producer, partition: partition.clone() };
+            let done_at = self.done.get(&key);
             judge.on(partition).require_unless(
                 Promise::Early,
                 done_at.is_some_and(|at| *at >= prepared.at),
