@@ -2,21 +2,27 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use protocol::run_time::MILLISECOND;
 use report::{Activity, GroupUsed, TopicRead, TopicWritten};
 
-use crate::case::Case;
-use crate::words::MILLISECOND;
+use crate::view::ProgramView;
 
-pub(crate) fn of(case: Case<'_>) -> Activity {
-    let program = case.program();
+pub(crate) fn of(view: ProgramView<'_>) -> Activity {
+    let program = view.program();
     let mut activity = Activity::default();
-    (activity.requests, activity.first_request_ns) = (program.requests, program.first_request_ns);
-    (activity.writes, activity.reads, activity.groups) = (writes(case), reads(case), groups(case));
-    let ids = case.sends.transactional_ids.iter().filter(|(of, _)| *of == case.index);
-    activity.transactional_ids = ids.map(|(_, id)| id.to_string()).collect();
+    activity.requests = program.requests;
+    activity.first_request_ns = program.first_request_ns;
+    activity.writes = writes(view);
+    activity.reads = reads(view);
+    activity.groups = groups(view);
+    for (index, id) in &view.sends.transactional_ids {
+        if *index == view.index {
+            activity.transactional_ids.push(id.to_string());
+        }
+    }
     activity.created = program.created.iter().cloned().collect();
     activity.missing =
-        program.unknown_topics.iter().filter(|it| !case.logs.has_topic(it)).map(ToString::to_string).collect();
+        program.unknown_topics.iter().filter(|it| !view.logs.has_topic(it)).map(ToString::to_string).collect();
     activity.exits.clone_from(&program.exits);
     activity
 }
@@ -27,14 +33,15 @@ fn add(partitions: &mut Vec<i32>, partition: i32) {
     }
 }
 
-fn writes(case: Case<'_>) -> Vec<TopicWritten> {
+fn writes(view: ProgramView<'_>) -> Vec<TopicWritten> {
     let mut rows = BTreeMap::new();
-    for send in case.own_sends() {
-        let log = &case.traffic.logs[send.log];
+    for send in view.own_sends() {
+        let log = &view.traffic.logs[send.log];
         let way = (send.acks, send.is_idempotent, send.transaction.is_some());
         let row = rows.entry((log.topic(), way)).or_insert_with(|| {
             let mut row = TopicWritten::default();
-            (row.topic, (row.acks, row.is_idempotent, row.is_transactional)) = (log.topic().to_owned(), way);
+            row.topic = log.topic().to_owned();
+            (row.acks, row.is_idempotent, row.is_transactional) = way;
             row
         });
         add(&mut row.partitions, log.partition.partition);
@@ -43,13 +50,14 @@ fn writes(case: Case<'_>) -> Vec<TopicWritten> {
     rows.into_values().collect()
 }
 
-fn reads(case: Case<'_>) -> Vec<TopicRead> {
+fn reads(view: ProgramView<'_>) -> Vec<TopicRead> {
     let mut rows = BTreeMap::new();
-    for (log, fetched) in case.fetches.of(case.index) {
-        let log = &case.traffic.logs[log];
+    for (log, fetched) in view.fetches.of(view.index) {
+        let log = &view.traffic.logs[log];
         let row = rows.entry(log.topic()).or_insert_with(|| {
             let mut row = TopicRead::default();
-            (row.topic, row.is_read_committed) = (log.topic().to_owned(), true);
+            row.topic = log.topic().to_owned();
+            row.is_read_committed = true;
             row
         });
         add(&mut row.partitions, log.partition.partition);
@@ -59,14 +67,18 @@ fn reads(case: Case<'_>) -> Vec<TopicRead> {
     rows.into_values().collect()
 }
 
-fn groups(case: Case<'_>) -> Vec<GroupUsed> {
-    let rows = case.groups.of(case.index).map(|(name, group)| {
-        let topics: BTreeSet<&str> = group.shares.keys().map(|log| case.traffic.logs[*log].topic()).collect();
+fn groups(view: ProgramView<'_>) -> Vec<GroupUsed> {
+    let mut rows = Vec::new();
+    for (name, group) in view.groups.of(view.index) {
+        let topics: BTreeSet<&str> = group.shares.keys().map(|log| view.traffic.logs[*log].topic()).collect();
         let mut row = GroupUsed::default();
-        (row.name, row.protocol, row.is_static) = (name.to_string(), group.protocol, group.is_static);
-        (row.session_ms, row.commits) = (case.session_ns(group) / MILLISECOND, group.commits);
+        row.name = name.to_string();
+        row.protocol = group.protocol;
+        row.is_static = group.is_static;
+        row.session_ms = view.session_ns(group) / MILLISECOND;
+        row.commits = group.commits;
         row.topics = topics.into_iter().map(str::to_owned).collect();
-        row
-    });
-    rows.collect()
+        rows.push(row);
+    }
+    rows
 }

@@ -4,14 +4,14 @@ use check::{Finding, Judgement};
 use report::ProgramRow;
 use scenario::{Life, PROGRAM_CHECKS, ProgramCheck, Promise};
 
-use crate::case::{Case, Ending};
 use crate::checks::copies::Copies;
 use crate::checks::{acked, commits, exits, inputs, outputs, reading, retries, said};
+use crate::findings::Findings;
 use crate::model::log::Log;
 use crate::model::traffic::Traffic;
 use crate::progress::Standing;
-use crate::sheet::Sheet;
 use crate::subject::Subject;
+use crate::view::{Ending, ProgramView};
 use crate::{activity, warnings};
 
 /// What the judge says of the programs of a run.
@@ -28,87 +28,104 @@ pub struct Verdict {
 /// `standing`: how far the programs had come when the wait for them ended. `breach`: what the cluster has done wrong.
 /// Any harm may follow from that, so then no program is judged.
 pub fn judge(traffic: &Traffic, ending: Ending<'_>, standing: Option<&Standing>, breach: Option<&str>) -> Verdict {
-    let fates: Vec<_> = traffic.logs.all.iter().map(Log::fates).collect();
-    let cases = (0..traffic.instances.programs.len()).map(|index| Case { traffic, ending, fates: &fates, index });
-    let mut sheets: Vec<Sheet> = cases.map(|case| sheet(case, standing, breach.is_none())).collect();
+    let outcomes: Vec<_> = traffic.logs.all.iter().map(Log::outcomes).collect();
+    let mut by_program = Vec::new();
+    for index in 0..traffic.instances.programs.len() {
+        let view = ProgramView { traffic, ending, outcomes: &outcomes, index };
+        by_program.push(judge_program(view, standing, breach.is_none()));
+    }
     let excuse = breach.map(|breach| format!("the cluster is at fault ({breach}), so no program is judged"));
-    let findings: Vec<_> = PROGRAM_CHECKS.iter().map(|check| finding(check, &mut sheets, excuse.as_deref())).collect();
+    let by_check: Vec<_> =
+        PROGRAM_CHECKS.iter().map(|check| finding(check, &mut by_program, excuse.as_deref())).collect();
     let mut obstacles = Vec::from_iter(excuse);
     obstacles.extend(unconnected(traffic));
     if obstacles.is_empty() {
-        obstacles.extend(sheets.iter().flat_map(|sheet| sheet.obstacles.clone()));
+        for findings in &by_program {
+            obstacles.extend_from_slice(&findings.obstacles);
+        }
     }
-    if obstacles.is_empty() && findings.iter().all(|it| matches!(it.judgement, Judgement::NothingToJudge { .. })) {
+    if obstacles.is_empty() && by_check.iter().all(|it| matches!(it.judgement, Judgement::NothingToJudge { .. })) {
         obstacles.push("no program has written a record or read in a group, so none was judged".to_owned());
     }
     if let (Some(last), Some(busy)) = (obstacles.last_mut(), warnings::busy_machine(&traffic.instances)) {
         last.push_str(&format!("; {busy}"));
     }
-    Verdict { findings, programs: sheets.into_iter().map(|sheet| sheet.row).collect(), obstacles }
+    Verdict { findings: by_check, programs: by_program.into_iter().map(|findings| findings.row).collect(), obstacles }
 }
 
 /// A check at the end may look elsewhere, and a test suite may use only clients that it has added.
-fn unconnected(traffic: &Traffic) -> impl Iterator<Item = String> {
+fn unconnected(traffic: &Traffic) -> Vec<String> {
     let programs = &traffic.instances.programs;
     let has_guests = programs.iter().any(|program| program.subject.is_guest && program.requests > 0);
-    let must_connect =
-        move |it: &Subject| !it.is_guest && (it.life == Life::Service || it.life == Life::Once && !has_guests);
-    let silent = programs.iter().filter(move |program| program.requests == 0 && must_connect(&program.subject));
-    silent.map(|it| format!("{} never sent a request: it must connect to $KAFKA_BOOTSTRAP_SERVERS", it.subject.name))
-}
-
-fn sheet(case: Case<'_>, standing: Option<&Standing>, is_judged: bool) -> Sheet {
-    let mut sheet = Sheet::default();
-    sheet.row.name = case.name().to_owned();
-    sheet.row.hosts = case.instances.of(case.index).map(|instance| instance.host.to_string()).collect();
-    sheet.row.activity = activity::of(case);
-    if is_judged {
-        acked::judge(case, &mut sheet);
-    }
-    if is_judged && !sheet.blames_cluster {
-        checks(case, &mut sheet, standing);
-    }
-    warnings::add(case, &mut sheet);
-    sheet
-}
-
-fn checks(case: Case<'_>, sheet: &mut Sheet, standing: Option<&Standing>) {
-    retries::judge(case, sheet);
-    commits::foreign(case, sheet);
-    let readings = reading::readings(case, sheet);
-    commits::skipped(case, sheet, &readings);
-    let copies = Copies::of(case, sheet);
-    if let Some(copies) = &copies {
-        outputs::unfounded(copies, sheet);
-        outputs::twice(copies, sheet);
-        if copies.pipeline.promises.contains(&Promise::Order) {
-            outputs::order(copies, sheet);
+    let mut obstacles = Vec::new();
+    for program in programs {
+        let Subject { name, life, is_guest, .. } = &program.subject;
+        let must_connect = !is_guest && (*life == Life::Service || *life == Life::Once && !has_guests);
+        if must_connect && program.requests == 0 {
+            obstacles.push(format!("{name} never sent a request: it must connect to $KAFKA_BOOTSTRAP_SERVERS"));
         }
     }
-    if case.ending.is_cut_short {
-        return sheet.unjudged("stalled", "the run ended early, so what was left undone is not judged");
+    obstacles
+}
+
+fn judge_program(view: ProgramView<'_>, standing: Option<&Standing>, is_judged: bool) -> Findings {
+    let mut findings = Findings::default();
+    findings.row.name = view.name().to_owned();
+    findings.row.hosts = view.instances.of(view.index).map(|instance| instance.host.to_string()).collect();
+    findings.row.activity = activity::of(view);
+    if is_judged {
+        acked::judge(view, &mut findings);
     }
-    copies.iter().for_each(|copies| inputs::judge(copies, sheet, &readings));
-    said::accepted(case, sheet);
-    said::done(case, sheet, &readings);
-    exits::judge(case, sheet);
+    if is_judged && !findings.blames_cluster {
+        checks(view, &mut findings, standing);
+    }
+    warnings::add(view, &mut findings);
+    findings
+}
+
+fn checks(view: ProgramView<'_>, findings: &mut Findings, standing: Option<&Standing>) {
+    retries::judge(view, findings);
+    commits::foreign(view, findings);
+    let readings = reading::readings(view, findings);
+    commits::skipped(view, findings, &readings);
+    let copies = Copies::of(view, findings);
+    if let Some(copies) = &copies {
+        outputs::unfounded(copies, findings);
+        outputs::twice(copies, findings);
+        if copies.pipeline.promises.contains(&Promise::Order) {
+            outputs::order(copies, findings);
+        }
+    }
+    if view.ending.is_cut_short {
+        return findings.unjudged("stalled", "the run ended early, so what was left undone is not judged");
+    }
+    if let Some(copies) = &copies {
+        inputs::judge(copies, findings, &readings);
+    }
+    said::accepted(view, findings);
+    said::done(view, findings, &readings);
+    exits::judge(view, findings);
     match standing {
-        Some(standing) => standing.judge(case, sheet),
-        None if case.subject().life == Life::Service => sheet.unjudged("stalled", "the cluster was not whole in time"),
+        Some(standing) => standing.judge(view, findings),
+        None if view.subject().life == Life::Service => {
+            findings.unjudged("stalled", "the cluster was not whole in time")
+        }
         None => {}
     }
 }
 
 /// Also writes each program's share of the finding into its row.
-fn finding(check: &ProgramCheck, sheets: &mut [Sheet], excuse: Option<&str>) -> Finding {
+fn finding(check: &ProgramCheck, by_program: &mut [Findings], excuse: Option<&str>) -> Finding {
     let ProgramCheck { id, slug, unit, .. } = *check;
-    let (mut judged, mut violations, mut why) = (0, Vec::new(), excuse.map(str::to_owned));
-    for sheet in sheets {
-        let Some(entry) = sheet.entries.remove(slug) else { continue };
-        if entry.violation.is_some() && !sheet.blames_cluster {
-            sheet.row.broken.push(slug.to_owned());
+    let mut judged = 0;
+    let mut violations = Vec::new();
+    let mut why = excuse.map(str::to_owned);
+    for findings in by_program {
+        let Some(entry) = findings.entries.remove(slug) else { continue };
+        if entry.violation.is_some() && !findings.blames_cluster {
+            findings.row.broken.push(slug.to_owned());
         } else if entry.violation.is_none() && entry.judged > 0 {
-            sheet.row.held.push((slug.to_owned(), entry.judged));
+            findings.row.held.push((slug.to_owned(), entry.judged));
         }
         judged += entry.judged;
         violations.extend(entry.violation);

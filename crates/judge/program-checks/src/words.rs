@@ -4,16 +4,15 @@ use check::{StoryLine, Violation};
 use history::{counted, grouped};
 use protocol::ErrorCode;
 
-pub(crate) const MILLISECOND: u64 = 1_000_000;
-pub(crate) const SECOND: u64 = 1_000 * MILLISECOND;
-
 /// The most characters of a program's text in a sentence.
 const SHOWN: usize = 160;
 
 /// A program's text, short and without characters that a terminal would obey.
 pub(crate) fn shown(text: &str) -> String {
     let mut out: String = text.chars().take(SHOWN).map(|it| if it.is_control() { '\u{fffd}' } else { it }).collect();
-    out.extend(text.chars().nth(SHOWN).map(|_| '…'));
+    if text.chars().nth(SHOWN).is_some() {
+        out.push('…');
+    }
     out
 }
 
@@ -43,8 +42,8 @@ pub(crate) fn line(at_ns: u64, host: &str, text: impl Into<String>) -> StoryLine
     StoryLine { id: 0, at_ns, host: host.into(), text: text.into() }
 }
 
-/// What a check says against a program.
-pub(crate) struct Accusation {
+/// What a check has found against a program. With a cure it is a [`Violation`].
+pub(crate) struct Evidence {
     pub claim: String,
     pub count: usize,
     /// When the first harm was done.
@@ -52,7 +51,7 @@ pub(crate) struct Accusation {
     pub story: Vec<StoryLine>,
 }
 
-impl Accusation {
+impl Evidence {
     /// Sweeps group failures by the caller, so each cure has a call of its own.
     #[track_caller]
     pub fn cure(self, cure: &str) -> Violation {

@@ -5,89 +5,119 @@ use std::collections::BTreeMap;
 use check::StoryLine;
 use history::{Keep, counted};
 
-use crate::case::Case;
-use crate::model::log::{Fate, Write};
+use crate::findings::Findings;
+use crate::model::log::{BatchOutcome, Write};
 use crate::model::sends::Send;
-use crate::sheet::Sheet;
-use crate::words::{Accusation, line, offsets, share};
+use crate::view::ProgramView;
+use crate::words::{Evidence, line, offsets, share};
 
 const SLUG: &str = "acked-lost";
 
 /// An acknowledged send whose batch is gone.
 type Gone<'a> = (&'a Send, &'a Write);
 
-pub(crate) fn judge(case: Case<'_>, sheet: &mut Sheet) {
-    let (mut acked, mut alone, mut unexplained) = (0, Vec::new(), Vec::new());
+pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
+    let mut acked = 0;
+    let mut alone = Vec::new();
+    let mut unexplained = Vec::new();
     let mut allowed: BTreeMap<(&str, &str), usize> = BTreeMap::new();
-    for send in case.own_sends().filter(|send| send.acked_ns().is_some()) {
-        let Some((write, fate)) = case.write_of(send) else { continue };
-        let log = &case.traffic.logs[send.log];
-        let setting = log.why_unsafe().or((case.ending.keep == Keep::Nothing).then_some("keep = \"nothing\""));
-        match (fate, setting) {
-            (Fate::Truncated, _) if send.acks == 1 => alone.push((send, write)),
-            (Fate::Truncated | Fate::Lost, Some(setting)) => {
+    for send in view.own_sends().filter(|send| send.acked_ns().is_some()) {
+        let Some((write, outcome)) = view.write_of(send) else { continue };
+        let log = &view.traffic.logs[send.log];
+        let setting = match log.why_unsafe() {
+            None if view.ending.keep == Keep::Nothing => Some("keep = \"nothing\""),
+            setting => setting,
+        };
+        match (outcome, setting) {
+            (BatchOutcome::Truncated, _) if send.acks == 1 => alone.push((send, write)),
+            (BatchOutcome::Truncated | BatchOutcome::Lost, Some(setting)) => {
                 *allowed.entry((log.topic(), setting)).or_default() += send.records.len();
                 continue;
             }
-            (Fate::Truncated | Fate::Lost, None) => unexplained.push((send, write)),
+            (BatchOutcome::Truncated | BatchOutcome::Lost, None) => unexplained.push((send, write)),
             _ => {}
         }
         acked += send.records.len();
     }
-    sheet.judged(SLUG, acked);
+    findings.judged(SLUG, acked);
     for ((topic, setting), lost) in allowed {
-        sheet
+        findings
             .warn(format!("the cluster lost {} of {topic}, as {setting} allows", counted(lost, "acknowledged record")));
     }
     if let Some(first) = unexplained.first() {
         let lost = unexplained.iter().map(|(send, _)| send.records.len()).sum();
-        let claim = format!("the cluster lost {} of {}", counted(lost, "committed record"), case.name());
+        let claim = format!("the cluster lost {} of {}", counted(lost, "committed record"), view.name());
         let cure = "This is no mistake of the program. If the faults destroy every copy, say keep = \"nothing\".";
-        sheet.blames_cluster = true;
-        return sheet.accuse(SLUG, accusation(case, claim, lost, *first, "").cure(cure));
+        findings.blames_cluster = true;
+        return findings.report(SLUG, evidence(view, claim, lost, *first, "").cure(cure));
     }
-    let lost = not_written_again(case, &alone);
-    sheet.count("lost and written again", alone.iter().map(|(send, _)| send.records.len()).sum::<usize>() - lost.len());
+    let lost = not_written_again(view, &alone);
+    findings
+        .count("lost and written again", alone.iter().map(|(send, _)| send.records.len()).sum::<usize>() - lost.len());
     if let Some(first) = lost.first() {
-        let claim = format!("{} lost {}", case.name(), share(lost.len(), acked, "acknowledged record"));
-        let accusation = accusation(case, claim, lost.len(), *first, " alone, since the request has acks=1");
-        sheet.accuse(
+        let claim = format!("{} lost {}", view.name(), share(lost.len(), acked, "acknowledged record"));
+        let evidence = evidence(view, claim, lost.len(), *first, " alone, since the request has acks=1");
+        findings.report(
             SLUG,
-            accusation.cure("Use acks=all: the leader then answers only when its followers have the records."),
+            evidence.cure("Use acks=all: the leader then answers only when its followers have the records."),
         );
     }
 }
 
 /// The send of each record that the program has not made up for. Content that the topic has several times is no
 /// substitute for anything.
-fn not_written_again<'a>(case: Case<'a>, gone: &[Gone<'a>]) -> Vec<Gone<'a>> {
-    let records = || gone.iter().flat_map(|gone| gone.0.records.clone().map(move |id| (*gone, id)));
-    let key = |send: &Send, id: usize| (case.traffic.logs[send.log].topic(), case.records[id].content);
-    let mut copies: BTreeMap<_, (u32, u64)> = records().map(|((send, _), id)| (key(send, id), (0, 0))).collect();
-    for send in case.own_sends().filter(|send| case.write_of(send).is_some_and(|(_, fate)| fate.is_visible())) {
+fn not_written_again<'a>(view: ProgramView<'a>, gone: &[Gone<'a>]) -> Vec<Gone<'a>> {
+    /// The visible records with one content.
+    #[derive(Default)]
+    struct Stored {
+        count: u32,
+        last_sent_ns: u64,
+    }
+    let key = |send: &Send, id: usize| (view.traffic.logs[send.log].topic(), view.records[id].content);
+    let mut copies = BTreeMap::new();
+    for (send, _) in gone {
         for id in send.records.clone() {
-            copies.entry(key(send, id)).and_modify(|found| *found = (found.0 + 1, send.at_ns));
+            copies.insert(key(send, id), Stored::default());
         }
     }
-    let is_lost = |(send, id): (&Send, usize)| !matches!(copies[&key(send, id)], (1, at_ns) if at_ns > send.at_ns);
-    records().filter(|((send, _), id)| is_lost((send, *id))).map(|(gone, _)| gone).collect()
+    for send in view.own_sends() {
+        let Some((_, BatchOutcome::Visible(_))) = view.write_of(send) else { continue };
+        for id in send.records.clone() {
+            if let Some(stored) = copies.get_mut(&key(send, id)) {
+                stored.count += 1;
+                stored.last_sent_ns = send.at_ns;
+            }
+        }
+    }
+    let mut lost = Vec::new();
+    for &(send, write) in gone {
+        for id in send.records.clone() {
+            let stored = &copies[&key(send, id)];
+            let is_written_again = stored.count == 1 && stored.last_sent_ns > send.at_ns;
+            if !is_written_again {
+                lost.push((send, write));
+            }
+        }
+    }
+    lost
 }
 
-fn accusation(case: Case<'_>, claim: String, count: usize, (send, write): Gone<'_>, how: &str) -> Accusation {
-    let log = &case.logs[send.log];
-    let (first, at_ns) = (write.offsets.start, send.acked_ns().unwrap_or(write.at_ns));
+fn evidence(view: ProgramView<'_>, claim: String, count: usize, (send, write): Gone<'_>, how: &str) -> Evidence {
+    let log = &view.logs[send.log];
+    let first = write.offsets.start;
+    let at_ns = send.acked_ns().unwrap_or(write.at_ns);
     let claim =
-        format!("{claim}, the first is {} offset {first}{}", log.name(), case.records[send.records.start].key_words());
+        format!("{claim}, the first is {} offset {first}{}", log.name(), view.records[send.records.start].key_words());
     let acknowledges =
-        format!("acknowledges {} to {}{how}", offsets(first, write.offsets.end - 1), case.instances.host(send.by));
+        format!("acknowledges {} to {}{how}", offsets(first, write.offsets.end - 1), view.instances.host(send.by));
     let mut story = vec![line(at_ns, &log.epochs[&write.epoch].leader, acknowledges)];
-    story.extend(successor(case, send, write));
-    Accusation { claim, count, at_ns, story: case.with_incidents(story) }
+    story.extend(successor(view, send, write));
+    Evidence { claim, count, at_ns, story: view.with_incidents(story) }
 }
 
 /// The election of the first leader that did not have a batch.
-pub(crate) fn successor(case: Case<'_>, send: &Send, write: &Write) -> Option<StoryLine> {
-    let log = &case.logs[send.log];
+pub(crate) fn successor(view: ProgramView<'_>, send: &Send, write: &Write) -> Option<StoryLine> {
+    let log = &view.logs[send.log];
     let (_, next) = log.epochs.range(write.epoch..).skip(1).find(|(_, epoch)| epoch.start <= write.offsets.start)?;
     Some(line(next.at_ns, &next.leader, format!("leads {} with a log that ends at {}", log.name(), next.start)))
 }

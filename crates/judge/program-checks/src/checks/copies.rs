@@ -2,11 +2,11 @@
 
 use history::counted;
 
-use crate::case::{Case, Stored};
+use crate::findings::Findings;
 use crate::model::records::RecordId;
 use crate::model::sends::Send;
-use crate::sheet::Sheet;
 use crate::subject::Pipeline;
+use crate::view::{ProgramView, Stored};
 
 /// A record with its identity.
 pub(crate) type Known<'a> = (u64, Stored<'a>);
@@ -15,10 +15,15 @@ pub(crate) type Known<'a> = (u64, Stored<'a>);
 pub(crate) struct Side<'a>(Vec<Known<'a>>);
 
 impl<'a> Side<'a> {
-    fn of(case: Case<'a>, pipeline: &Pipeline, topic: &str) -> Self {
-        let all = case.traffic.logs.of_topic(topic).flat_map(|log| case.written(log));
-        let mut all: Vec<_> =
-            all.filter_map(|it| Some((case.records.identity(topic, &pipeline.by, it.id)?, it))).collect();
+    fn of(view: ProgramView<'a>, pipeline: &Pipeline, topic: &str) -> Self {
+        let mut all = Vec::new();
+        for log in view.traffic.logs.of_topic(topic) {
+            for record in view.written(log) {
+                if let Some(identity) = view.records.identity(topic, &pipeline.by, record.id) {
+                    all.push((identity, record));
+                }
+            }
+        }
         all.sort_by_key(|(identity, record)| (*identity, record.write.at_ns));
         Self(all)
     }
@@ -36,11 +41,11 @@ impl<'a> Side<'a> {
 
 /// The records that readers get.
 pub(crate) fn visible<'a, 'b>(family: &'b [Known<'a>]) -> impl Iterator<Item = &'b Stored<'a>> {
-    family.iter().map(|(_, record)| record).filter(|record| record.fate.is_visible())
+    family.iter().map(|(_, record)| record).filter(|record| record.outcome.is_visible())
 }
 
 pub(crate) struct Copies<'a> {
-    pub case: Case<'a>,
+    pub view: ProgramView<'a>,
     pub pipeline: &'a Pipeline,
     pub inputs: Side<'a>,
     /// Of whoever has written them.
@@ -48,55 +53,60 @@ pub(crate) struct Copies<'a> {
 }
 
 impl<'a> Copies<'a> {
-    /// `None` if the copies cannot be judged; the sheet says why.
-    pub fn of(case: Case<'a>, sheet: &mut Sheet) -> Option<Self> {
-        let Some(pipeline) = &case.subject().pipeline else {
-            if case.own_sends().next().is_some() && case.fetches.of(case.index).next().is_some() {
-                sheet.unjudged("input-lost", "whether each input has its output; `copies` tells which belong together");
+    /// `None` if the copies cannot be judged; the findings say why.
+    pub fn of(view: ProgramView<'a>, findings: &mut Findings) -> Option<Self> {
+        let Some(pipeline) = &view.subject().pipeline else {
+            if view.own_sends().next().is_some() && view.is_reader() {
+                findings
+                    .unjudged("input-lost", "whether each input has its output; `copies` tells which belong together");
             }
             return None;
         };
         let Pipeline { from, to, by, .. } = pipeline;
-        if let Some(loser) = case.loser(&[from, to]) {
-            sheet.unjudged(
+        if let Some(lossy_partition) = view.lossy_partition(&[from, to]) {
+            findings.unjudged(
                 "input-lost",
-                format!("{loser} has lost committed records, so copies may be missing or repeated"),
+                format!("{lossy_partition} has lost committed records, so copies may be missing or repeated"),
             );
             return None;
         }
-        if case.sends.crossed.contains(&case.index) {
-            sheet.unjudged(
+        if view.sends.crossed.contains(&view.index) {
+            findings.unjudged(
                 "input-lost",
                 "a late request got into the next transaction, as transaction.version 1 allows",
             );
             return None;
         }
         let copies =
-            Self { case, pipeline, inputs: Side::of(case, pipeline, from), outputs: Side::of(case, pipeline, to) };
-        let sent = case.own_sends().filter(|send| case.logs[send.log].topic() == to);
-        let sent: Vec<RecordId> = sent.flat_map(|send| send.records.clone()).collect();
+            Self { view, pipeline, inputs: Side::of(view, pipeline, from), outputs: Side::of(view, pipeline, to) };
+        let mut sent: Vec<RecordId> = Vec::new();
+        for send in view.own_sends() {
+            if view.logs[send.log].topic() == to {
+                sent.extend(send.records.clone());
+            }
+        }
         let is_copy =
             |id: &RecordId| copies.of_output(*id).is_some_and(|identity| !copies.inputs.with(identity).is_empty());
         if !sent.is_empty() && !sent.iter().any(is_copy) {
             let outputs = counted(sent.len(), "record");
             let why =
                 format!("of {outputs} for {to}, none has the {by} of a record of {from}: see `match` in `copies`");
-            sheet.inconclusive("input-lost", why);
+            findings.inconclusive("input-lost", why);
             return None;
         }
         Some(copies)
     }
 
     pub fn of_input(&self, id: RecordId) -> Option<u64> {
-        self.case.records.identity(&self.pipeline.from, &self.pipeline.by, id)
+        self.view.records.identity(&self.pipeline.from, &self.pipeline.by, id)
     }
 
     pub fn of_output(&self, id: RecordId) -> Option<u64> {
-        self.case.records.identity(&self.pipeline.to, &self.pipeline.by, id)
+        self.view.records.identity(&self.pipeline.to, &self.pipeline.by, id)
     }
 
     /// The visible outputs that the program has written, with their sends.
     pub fn own<'b>(&'b self, family: &'b [Known<'a>]) -> impl Iterator<Item = (&'b Stored<'a>, &'a Send)> {
-        visible(family).filter_map(|record| Some((record, self.case.own_send(record.write)?)))
+        visible(family).filter_map(|record| Some((record, self.view.own_send(record.write)?)))
     }
 }

@@ -1,4 +1,4 @@
-//! The checks of records and offsets. Each writes what it finds on the program's sheet.
+//! The checks of records and offsets. Each writes what it finds into the program's findings.
 
 pub(crate) mod acked;
 pub(crate) mod commits;

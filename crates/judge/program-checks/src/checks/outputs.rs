@@ -5,47 +5,90 @@ use std::collections::{BTreeMap, BTreeSet};
 use history::counted;
 use scenario::Promise;
 
-use crate::case::Stored;
 use crate::checks::copies::{Copies, visible};
-use crate::model::log::Fate;
+use crate::findings::Findings;
+use crate::model::fetches::Stretch;
+use crate::model::log::BatchOutcome;
 use crate::model::logs::LogId;
 use crate::model::sends::Send;
-use crate::sheet::Sheet;
-use crate::words::{Accusation, line, share};
+use crate::view::{ProgramView, Stored};
+use crate::words::{Evidence, line, share};
 
 /// A visible record that the program has written.
-type Output<'a> = (Stored<'a>, &'a Send);
+#[derive(Clone, Copy)]
+struct Output<'a> {
+    record: Stored<'a>,
+    send: &'a Send,
+}
 
-pub(crate) fn unfounded(copies: &Copies<'_>, sheet: &mut Sheet) {
-    let (case, mut judged, mut unfounded) = (copies.case, 0, Vec::new());
+/// An output without a committed input.
+struct Unfounded<'a> {
+    output: Output<'a>,
+    aborted_input: Option<Stored<'a>>,
+}
+
+/// An input and its first output.
+struct Pair<'a> {
+    input: Stored<'a>,
+    output: Output<'a>,
+}
+
+/// Pairs with the same lane must keep their order.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Lane {
+    from: LogId,
+    key: Option<u64>,
+    to: LogId,
+}
+
+impl Pair<'_> {
+    fn lane(&self, view: ProgramView<'_>) -> Lane {
+        Lane { from: self.input.log, key: view.records[self.input.id].key, to: self.output.record.log }
+    }
+}
+
+pub(crate) fn unfounded(copies: &Copies<'_>, findings: &mut Findings) {
+    let view = copies.view;
+    let mut judged = 0;
+    let mut unfounded = Vec::new();
     for family in copies.outputs.families() {
         let inputs = copies.inputs.with(family[0].0);
-        let is_founded = inputs.iter().any(|(_, input)| !matches!(input.fate, Fate::Aborted(_)));
+        let is_founded = inputs.iter().any(|(_, input)| !matches!(input.outcome, BatchOutcome::Aborted(_)));
         for (output, send) in copies.own(family) {
             judged += 1;
-            unfounded.extend((!is_founded).then_some((output, send, inputs.first())));
+            if !is_founded {
+                let aborted_input = inputs.first().map(|(_, input)| *input);
+                unfounded.push(Unfounded { output: Output { record: *output, send }, aborted_input });
+            }
         }
     }
-    sheet.judged("output-unfounded", judged);
-    let Some((output, send, aborted)) = unfounded.iter().min_by_key(|(output, ..)| output.id) else { return };
+    findings.judged("output-unfounded", judged);
+    let Some(Unfounded { output, aborted_input }) = unfounded.iter().min_by_key(|it| it.output.record.id) else {
+        return;
+    };
+    let send = output.send;
     let claim = format!(
         "{} wrote {} without a committed input, the first is {}",
-        case.name(),
+        view.name(),
         share(unfounded.len(), judged, "output"),
-        case.place(output)
+        view.place(&output.record)
     );
-    let mut story = vec![case.by(send.at_ns, send.by, "sends the output")];
-    if let Some((_, input @ Stored { fate: Fate::Aborted(at_ns), .. })) = aborted {
-        story.push(line(*at_ns, "", format!("the transaction of its input, {}, is aborted", case.place(input))));
+    let mut story = vec![view.by(send.at_ns, send.by, "sends the output")];
+    if let Some(input) = aborted_input
+        && let BatchOutcome::Aborted(at_ns) = input.outcome
+    {
+        story.push(line(at_ns, "", format!("the transaction of its input, {}, is aborted", view.place(input))));
     }
-    let accusation = Accusation { claim, count: unfounded.len(), at_ns: send.at_ns, story: case.with_incidents(story) };
-    let (from, by) = (&copies.pipeline.from, &copies.pipeline.by);
-    let violation = match aborted {
-        Some(_) => accusation.cure("Read with isolation.level=read_committed."),
-        None => accusation
-            .cure(&format!("No record of {from} has its {by}. Keep that unchanged, or `match` something else.")),
+    let evidence = Evidence { claim, count: unfounded.len(), at_ns: send.at_ns, story: view.with_incidents(story) };
+    let from = &copies.pipeline.from;
+    let by = &copies.pipeline.by;
+    let violation = match aborted_input {
+        Some(_) => evidence.cure("Read with isolation.level=read_committed."),
+        None => {
+            evidence.cure(&format!("No record of {from} has its {by}. Keep that unchanged, or `match` something else."))
+        }
     };
-    sheet.accuse("output-unfounded", violation);
+    findings.report("output-unfounded", violation);
 }
 
 /// An identity that has more outputs than inputs.
@@ -61,26 +104,26 @@ struct Surplus<'a> {
 
 impl<'a> Surplus<'a> {
     fn of(copies: &Copies<'a>, inputs: &[Stored<'a>], outputs: &[Output<'a>]) -> Self {
-        let case = copies.case;
+        assert!(!inputs.is_empty() && inputs.len() < outputs.len(), "a surplus has inputs, and more outputs");
+        let view = copies.view;
         // One batch, or one transaction, may have several outputs for an input.
         let is_together = |one: &Send, other: &Send| {
             std::ptr::eq(one, other) || one.transaction.is_some() && one.transaction == other.transaction
         };
-        let is_fetched_between = |one: &Send, next: &Send| {
-            inputs.iter().any(|input| {
-                let fetched = case.fetches.all.get(&(case.index, input.log));
-                fetched.is_some_and(|it| it.between(one.at_ns, next.at_ns).any(|it| it.offsets.contains(&input.offset)))
-            })
-        };
         let mut rounds = vec![outputs[0]];
-        for pair in outputs.windows(2).filter(|pair| !is_together(pair[0].1, pair[1].1)) {
-            rounds
-                .extend((pair[0].1.by != pair[1].1.by || is_fetched_between(pair[0].1, pair[1].1)).then_some(pair[1]));
+        for pair in outputs.windows(2) {
+            let one = pair[0].send;
+            let next = pair[1].send;
+            if !is_together(one, next)
+                && (one.by != next.by || inputs.iter().any(|input| last_fetch(view, input, one, next).is_some()))
+            {
+                rounds.push(pair[1]);
+            }
         }
-        let content = |(output, _): &Output<'_>| case.records[output.id].content;
+        let content = |output: &Output<'_>| view.records[output.record.id].content;
         let mut equal = outputs.to_vec();
         equal.sort_by_key(content);
-        equal.dedup_by(|next, one| content(one) == content(next) && is_together(one.1, next.1));
+        equal.dedup_by(|next, one| content(one) == content(next) && is_together(one.send, next.send));
         let equal = equal.chunk_by(|one, next| content(one) == content(next)).max_by_key(|it| it.len());
         Self {
             inputs: inputs.len(),
@@ -92,137 +135,162 @@ impl<'a> Surplus<'a> {
     }
 }
 
-pub(crate) fn twice(copies: &Copies<'_>, sheet: &mut Sheet) {
-    let (case, mut judged, mut surplus) = (copies.case, 0, Vec::new());
+/// The last time between two sends at which the program began to fetch offsets that include an input.
+fn last_fetch<'a>(view: ProgramView<'a>, input: &Stored<'_>, one: &Send, next: &Send) -> Option<&'a Stretch> {
+    view.fetched(input.log)?.between(one.at_ns, next.at_ns).rfind(|stretch| stretch.offsets.contains(&input.offset))
+}
+
+pub(crate) fn twice(copies: &Copies<'_>, findings: &mut Findings) {
+    let view = copies.view;
+    let mut judged = 0;
+    let mut surplus = Vec::new();
     for family in copies.outputs.families() {
         let inputs = || visible(copies.inputs.with(family[0].0));
-        let (given, made) = (inputs().count(), copies.own(family).count());
+        let given = inputs().count();
+        let made = copies.own(family).count();
         judged += given.min(made);
         if made > given && given > 0 {
-            let mut outputs: Vec<Output<'_>> = copies.own(family).map(|(output, send)| (*output, send)).collect();
-            outputs.sort_by_key(|(output, _)| output.id);
+            let mut outputs: Vec<Output<'_>> =
+                copies.own(family).map(|(record, send)| Output { record: *record, send }).collect();
+            outputs.sort_by_key(|output| output.record.id);
             surplus.push(Surplus::of(copies, &inputs().copied().collect::<Vec<_>>(), &outputs));
         }
     }
     // If a program makes several outputs of an input that it handles once, only equal outputs are duplicates.
     let fans_out = surplus.iter().any(|it| it.rounds.len() <= it.inputs && it.equal.len() <= it.inputs);
-    let repeated =
-        surplus.iter().map(|it| (it, if fans_out || it.equal.len() > it.inputs { &it.equal } else { &it.rounds }));
-    let repeated: Vec<_> = repeated.filter(|(it, outputs)| outputs.len() > it.inputs).collect();
+    let mut repeated = Vec::new();
+    for it in &surplus {
+        let outputs = if fans_out || it.equal.len() > it.inputs { &it.equal } else { &it.rounds };
+        if outputs.len() > it.inputs {
+            repeated.push((it, outputs));
+        }
+    }
     if fans_out {
-        sheet.count("further outputs of an input", surplus.iter().map(|it| it.outputs - it.inputs).sum());
+        findings.count("further outputs of an input", surplus.iter().map(|it| it.outputs - it.inputs).sum());
     }
     if !copies.pipeline.promises.contains(&Promise::ExactlyOnce) {
-        return sheet.count("duplicates", repeated.iter().map(|(it, outputs)| outputs.len() - it.inputs).sum());
+        return findings.count("duplicates", repeated.iter().map(|(it, outputs)| outputs.len() - it.inputs).sum());
     }
-    sheet.judged("output-twice", judged);
-    let Some((first, outputs)) = repeated.iter().min_by_key(|(it, outputs)| outputs[it.inputs].0.id) else { return };
-    let (one, again) = (outputs[first.inputs - 1], outputs[first.inputs]);
+    findings.judged("output-twice", judged);
+    let Some((first, outputs)) = repeated.iter().min_by_key(|(it, outputs)| outputs[it.inputs].record.id) else {
+        return;
+    };
+    let one = outputs[first.inputs - 1];
+    let again = outputs[first.inputs];
     let claim = format!(
         "{} wrote two outputs for {}, the first is {}",
-        case.name(),
+        view.name(),
         share(repeated.len(), judged, "input"),
-        case.place(&first.input)
+        view.place(&first.input)
     );
-    let writes = |(output, send): Output<'_>| {
-        case.by(send.at_ns, send.by, format!("writes {} offset {}", case.logs[output.log].name(), output.offset))
+    let writes = |Output { record: output, send }: Output<'_>| {
+        view.by(send.at_ns, send.by, format!("writes {} offset {}", view.logs[output.log].name(), output.offset))
     };
     let mut story = vec![writes(one), writes(again)];
-    let fetched = case.fetches.all.get(&(case.index, first.input.log)).into_iter();
-    let fetched = fetched
-        .flat_map(|it| it.between(one.1.at_ns, again.1.at_ns))
-        .rfind(|it| it.offsets.contains(&first.input.offset));
-    story.extend(
-        fetched.map(|it| case.by(it.at_ns, it.by, format!("reads the input again, from offset {}", it.offsets.start))),
-    );
-    let accusation =
-        Accusation { claim, count: repeated.len(), at_ns: again.1.at_ns, story: case.with_incidents(story) };
-    let commits =
-        || case.groups.of(case.index).flat_map(|(_, it)| it.shares.get(&first.input.log)).flat_map(|it| &it.commits);
-    let committers = || commits().filter_map(|commit| commit.committer.as_ref());
-    let violation = if one.1.transaction.is_none() {
-        accusation.cure("Write the outputs and commit the offsets in one transaction, or promise at-least-once.")
-    } else if !committers().any(|it| it.is_transactional) {
-        accusation.cure("Commit the offsets in the transaction of their outputs (sendOffsetsToTransaction).")
-    } else if one.1.by.instance != again.1.by.instance && committers().any(|it| it.member.is_none()) {
-        accusation
+    if let Some(stretch) = last_fetch(view, &first.input, one.send, again.send) {
+        let text = format!("reads the input again, from offset {}", stretch.offsets.start);
+        story.push(view.by(stretch.at_ns, stretch.by, text));
+    }
+    let evidence =
+        Evidence { claim, count: repeated.len(), at_ns: again.send.at_ns, story: view.with_incidents(story) };
+    let mut commits_in_transactions = false;
+    let mut commits_without_member = false;
+    for (_, group) in view.groups.of(view.index) {
+        let Some(share) = group.shares.get(&first.input.log) else { continue };
+        for commit in &share.commits {
+            let Some(committer) = &commit.committer else { continue };
+            commits_in_transactions |= committer.is_transactional;
+            commits_without_member |= committer.member.is_none();
+        }
+    }
+    let violation = if one.send.transaction.is_none() {
+        evidence.cure("Write the outputs and commit the offsets in one transaction, or promise at-least-once.")
+    } else if !commits_in_transactions {
+        evidence.cure("Commit the offsets in the transaction of their outputs (sendOffsetsToTransaction).")
+    } else if one.send.by.instance != again.send.by.instance && commits_without_member {
+        evidence
             .cure("Give the consumer's group metadata to sendOffsetsToTransaction, so that a former owner is fenced.")
     } else {
-        accusation.cure(
+        evidence.cure(
             "Commit the offset behind the last input in each transaction, read with isolation.level=read_committed, and \
              after an error or a rebalance go on at the committed offset.",
         )
     };
-    sheet.accuse("output-twice", violation);
+    findings.report("output-twice", violation);
 }
 
 /// The inputs of one key and partition have an order, and so have the outputs of one partition.
-pub(crate) fn order(copies: &Copies<'_>, sheet: &mut Sheet) {
-    let case = copies.case;
+pub(crate) fn order(copies: &Copies<'_>, findings: &mut Findings) {
+    let view = copies.view;
     let mut pairs = pairs(copies);
-    let lane = |(input, (output, _)): &(Stored<'_>, Output<'_>)| -> (LogId, Option<u64>, LogId) {
-        (input.log, case.records[input.id].key, output.log)
-    };
-    pairs.retain(|pair| lane(pair).1.is_some());
-    pairs.sort_by_key(|pair| (lane(pair), pair.0.offset));
-    let neighbours: Vec<_> = pairs.windows(2).filter(|two| lane(&two[0]) == lane(&two[1])).collect();
-    let swapped: Vec<_> = neighbours.iter().filter(|two| two[0].1.0.offset > two[1].1.0.offset).collect();
-    sheet.judged("reordered", neighbours.len());
-    if neighbours.is_empty() {
+    pairs.retain(|pair| pair.lane(view).key.is_some());
+    pairs.sort_by_key(|pair| (pair.lane(view), pair.input.offset));
+    let mut neighbours = 0;
+    let mut swapped = Vec::new();
+    for (early, late) in pairs.iter().zip(pairs.iter().skip(1)) {
+        if early.lane(view) != late.lane(view) {
+            continue;
+        }
+        neighbours += 1;
+        if early.output.record.offset > late.output.record.offset {
+            swapped.push((early, late));
+        }
+    }
+    findings.judged("reordered", neighbours);
+    if neighbours == 0 {
         let by = &copies.pipeline.by;
-        sheet.unjudged(
+        findings.unjudged(
             "reordered",
             format!("the promise `order` needs inputs with one key, each with a {by} of its own"),
         );
     }
-    let Some([(early, (behind, late_send)), (late, (ahead, early_send))]) =
-        swapped.iter().min_by_key(|two| two[0].1.0.id).map(|two| &two[..])
-    else {
-        return;
-    };
+    let Some(&(early, late)) = swapped.iter().min_by_key(|(early, _)| early.output.record.id) else { return };
     let claim = format!(
         "{} wrote {} behind that of a later input of the same key, the first is for {}",
-        case.name(),
+        view.name(),
         counted(swapped.len(), "output"),
-        case.place(early)
+        view.place(&early.input)
     );
-    let writes = |send: &Send, input: &Stored<'_>, output: &Stored<'_>| {
+    let writes = |Pair { input, output: Output { record: output, send } }: &Pair<'_>| {
         let text = format!(
             "sends the output for offset {}; it is {} offset {}",
             input.offset,
-            case.logs[output.log].name(),
+            view.logs[output.log].name(),
             output.offset
         );
-        case.by(send.at_ns, send.by, text)
+        view.by(send.at_ns, send.by, text)
     };
-    let story = case.with_incidents(vec![writes(early_send, late, ahead), writes(late_send, early, behind)]);
-    let accusation = Accusation { claim, count: swapped.len(), at_ns: late_send.at_ns, story };
+    let story = view.with_incidents(vec![writes(late), writes(early)]);
+    let late_send = early.output.send;
+    let evidence = Evidence { claim, count: swapped.len(), at_ns: late_send.at_ns, story };
     let violation = if late_send.is_idempotent {
-        accusation.cure("Handle the inputs of a key one after the other, and do not go on after a send has failed.")
+        evidence.cure("Handle the inputs of a key one after the other, and do not go on after a send has failed.")
     } else {
-        accusation.cure("Enable idempotence, and handle the inputs of a key one after the other.")
+        evidence.cure("Enable idempotence, and handle the inputs of a key one after the other.")
     };
-    sheet.accuse("reordered", violation);
+    findings.report("reordered", violation);
 }
 
 /// Each input that can be told from all others, with its first output. If the program leaves values as they are,
 /// these tell inputs of one identity apart.
-fn pairs<'a>(copies: &Copies<'a>) -> Vec<(Stored<'a>, Output<'a>)> {
-    let value = |record: &Stored<'_>| copies.case.records[record.id].value;
+fn pairs<'a>(copies: &Copies<'a>) -> Vec<Pair<'a>> {
+    let value = |record: &Stored<'_>| copies.view.records[record.id].value;
     let keeps_values = copies.outputs.families().all(|family| {
         let values: BTreeSet<_> = copies.inputs.with(family[0].0).iter().map(|(_, input)| value(input)).collect();
         copies.own(family).all(|(output, _)| values.contains(&value(output)))
     });
-    let mark = |record: &Stored<'_>| value(record).filter(|_| keeps_values);
+    let mark = |record: &Stored<'_>| if keeps_values { value(record) } else { None };
     let mut pairs = Vec::new();
     for family in copies.outputs.families() {
         // An aborted input may have been read, too.
         let mut inputs: BTreeMap<Option<u64>, Option<Stored<'a>>> = BTreeMap::new();
-        for (_, input) in copies.inputs.with(family[0].0).iter().filter(|(_, input)| !input.fate.is_gone()) {
+        for (_, input) in copies.inputs.with(family[0].0).iter().filter(|(_, input)| !input.outcome.is_gone()) {
             inputs.entry(mark(input)).and_modify(|known| *known = None).or_insert(Some(*input));
         }
         for (output, send) in copies.own(family) {
-            pairs.extend(inputs.remove(&mark(output)).flatten().map(|input| (input, (*output, send))));
+            if let Some(Some(input)) = inputs.remove(&mark(output)) {
+                pairs.push(Pair { input, output: Output { record: *output, send } });
+            }
         }
     }
     pairs

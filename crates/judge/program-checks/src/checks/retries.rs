@@ -7,13 +7,15 @@ use std::collections::BTreeMap;
 
 use check::StoryLine;
 use history::counted;
+use protocol::run_time::MILLISECOND;
 use scenario::Promise;
 
-use crate::case::{Case, Stored};
+use crate::findings::Findings;
+use crate::model::log::BatchOutcome;
 use crate::model::records::RecordId;
 use crate::model::sends::Send;
-use crate::sheet::Sheet;
-use crate::words::{Accusation, MILLISECOND, error, share};
+use crate::view::{ProgramView, Stored};
+use crate::words::{Evidence, error, share};
 
 /// No client gives a request up sooner while its connection stands.
 const TIMEOUT_MIN: u64 = 500 * MILLISECOND;
@@ -27,7 +29,26 @@ const DIFFERENT_MIN: usize = 10;
 const CURE: &str = "Enable idempotence (enable.idempotence=true, with acks=all): the broker then knows a retry.";
 
 /// A record in one send.
-type Attempt<'a> = (RecordId, &'a Send);
+#[derive(Clone, Copy)]
+struct Attempt<'a> {
+    id: RecordId,
+    send: &'a Send,
+}
+
+/// The record that a connection has first sent last, among those that are stored up to some offset.
+#[derive(Clone, Copy)]
+struct Latest<'a> {
+    origin: Attempt<'a>,
+    offset: i64,
+}
+
+/// A record that a retry has stored behind a later one.
+struct Overtaken<'a> {
+    record: Stored<'a>,
+    first: &'a Send,
+    again: &'a Send,
+    later: Latest<'a>,
+}
 
 /// The attempts of one process with equal records, in order of time.
 struct Chain<'a> {
@@ -45,19 +66,21 @@ struct Repeats<'a> {
     singles: usize,
 }
 
-pub(crate) fn judge(case: Case<'_>, sheet: &mut Sheet) {
+pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
     let mut by_topic: BTreeMap<&str, Vec<&Send>> = BTreeMap::new();
-    case.own_sends().for_each(|send| by_topic.entry(case.traffic.logs[send.log].topic()).or_default().push(send));
+    for send in view.own_sends() {
+        by_topic.entry(view.traffic.logs[send.log].topic()).or_default().push(send);
+    }
     for (topic, sends) in by_topic {
         // Some clients give a retry new timestamps.
-        let untimed = Repeats::of(case, &sends, false);
+        let untimed = Repeats::of(view, &sends, false);
         let is_clear = untimed.usual == 1 && untimed.singles >= DIFFERENT_MIN;
-        let repeats = if is_clear { untimed } else { Repeats::of(case, &sends, true) };
-        if !case.subject().copies_without(Promise::ExactlyOnce, topic) {
-            duplicates(case, sheet, topic, &sends, &repeats);
+        let repeats = if is_clear { untimed } else { Repeats::of(view, &sends, true) };
+        if !view.subject().copies_without(Promise::ExactlyOnce, topic) {
+            duplicates(view, findings, topic, &sends, &repeats);
         }
-        if !case.subject().copies_without(Promise::Order, topic) {
-            order(case, sheet, topic, &repeats);
+        if !view.subject().copies_without(Promise::Order, topic) {
+            order(view, findings, topic, &repeats);
         }
     }
 }
@@ -76,11 +99,16 @@ fn is_retry(first: &Send, next: &Send) -> bool {
 }
 
 impl<'a> Repeats<'a> {
-    fn of(case: Case<'a>, sends: &[&'a Send], with_timestamps: bool) -> Self {
-        let key = |(id, send): &Attempt<'_>| {
-            (send.by, case.records[*id].content, with_timestamps.then_some(case.records[*id].timestamp))
+    fn of(view: ProgramView<'a>, sends: &[&'a Send], with_timestamps: bool) -> Self {
+        let key = |Attempt { id, send }: &Attempt<'_>| {
+            (send.by, view.records[*id].content, with_timestamps.then_some(view.records[*id].timestamp))
         };
-        let mut all: Vec<Attempt<'a>> = sends.iter().flat_map(|it| it.records.clone().map(|id| (id, *it))).collect();
+        let mut all = Vec::new();
+        for &send in sends {
+            for id in send.records.clone() {
+                all.push(Attempt { id, send });
+            }
+        }
         all.sort_by_key(key);
         let mut repeats = Self { chains: Vec::new(), usual: 1, singles: 0 };
         for attempts in all.chunk_by(|one, next| key(one) == key(next)) {
@@ -88,17 +116,21 @@ impl<'a> Repeats<'a> {
                 repeats.singles += 1;
                 continue;
             }
-            let (mut open, mut originals) = (Vec::<&Send>::new(), 0);
-            for sent in attempts.chunk_by(|one, next| std::ptr::eq(one.1, next.1)) {
-                let send = sent[0].1;
+            let mut open = Vec::<&Send>::new();
+            let mut originals = 0;
+            for sent in attempts.chunk_by(|one, next| std::ptr::eq(one.send, next.send)) {
+                let send = sent[0].send;
                 let is_late = |earlier: &Send, acked_ns: u64| {
                     acked_ns - earlier.at_ns >= TIMEOUT_MIN && send.at_ns < acked_ns + BACKOFF_MAX
                 };
                 open.retain(|earlier| earlier.acked_ns().is_none_or(|it| it > send.at_ns || is_late(earlier, it)));
                 let retried = open.extract_if(.., |earlier| is_retry(earlier, send)).take(sent.len()).count();
                 originals += sent.len() - retried;
-                open.extend(sent.iter().map(|_| send).filter(|send| send.acks != 0));
+                if send.acks != 0 {
+                    open.extend(std::iter::repeat_n(send, sent.len()));
+                }
             }
+            assert!((1..=attempts.len()).contains(&originals), "the first attempt is no retry");
             if originals == attempts.len() {
                 repeats.usual = repeats.usual.max(originals);
             }
@@ -109,59 +141,68 @@ impl<'a> Repeats<'a> {
 }
 
 /// The offset at which a reader gets the record of an attempt.
-fn offset_of(case: Case<'_>, (id, send): Attempt<'_>) -> Option<i64> {
-    let (write, _) = case.write_of(send).filter(|(_, fate)| fate.is_visible())?;
+fn offset_of(view: ProgramView<'_>, Attempt { id, send }: Attempt<'_>) -> Option<i64> {
+    let (write, BatchOutcome::Visible(_)) = view.write_of(send)? else { return None };
     Some(write.offsets.start + (id - send.records.start) as i64)
 }
 
-fn duplicates(case: Case<'_>, sheet: &mut Sheet, topic: &str, sends: &[&Send], repeats: &Repeats<'_>) {
-    let stored: usize =
-        sends.iter().filter(|it| offset_of(case, (it.records.start, it)).is_some()).map(|it| it.records.len()).sum();
-    let (mut twice, mut despite) = (Vec::new(), 0);
+fn duplicates(view: ProgramView<'_>, findings: &mut Findings, topic: &str, sends: &[&Send], repeats: &Repeats<'_>) {
+    let mut stored = 0;
+    for send in sends {
+        if let Some((_, BatchOutcome::Visible(_))) = view.write_of(send) {
+            stored += send.records.len();
+        }
+    }
+    let mut twice = Vec::new();
+    let mut despite = 0;
     for chain in repeats.chains.iter().filter(|chain| chain.originals <= repeats.usual) {
         let copies: Vec<Attempt<'_>> =
-            chain.attempts.iter().copied().filter(|it| offset_of(case, *it).is_some()).collect();
+            chain.attempts.iter().copied().filter(|it| offset_of(view, *it).is_some()).collect();
         match copies[..] {
             _ if copies.len() <= repeats.usual => {}
-            [.., (_, last)] if last.is_idempotent => despite += 1,
+            [.., last] if last.send.is_idempotent => despite += 1,
             [first, .., last] => twice.push((first, last)),
             _ => {}
         }
     }
-    if case.logs.compacted.contains(topic) {
-        return sheet.count("stored twice in compacted topics", twice.len() + despite);
+    if view.logs.compacted.contains(topic) {
+        return findings.count("stored twice in compacted topics", twice.len() + despite);
     }
-    sheet.judged("retry-duplicate", stored);
+    findings.judged("retry-duplicate", stored);
     if despite > 0 {
-        sheet.warn(format!(
+        findings.warn(format!(
             "{topic} has {} twice despite idempotence: a send was given up, and repeated as a new one. Only a \
              transaction, or a longer delivery timeout, prevents that",
             counted(despite, "record")
         ));
     }
-    let Some((first, again)) = twice.iter().min_by_key(|((id, _), _)| id) else { return };
-    let [one, other] = [first, again].map(|attempt| offset_of(case, *attempt).unwrap_or_default());
+    let Some((first, again)) = twice.iter().min_by_key(|(first, _)| first.id) else { return };
+    let [one, other] = [first, again].map(|attempt| offset_of(view, *attempt).unwrap_or_default());
     let claim = format!(
         "{} stored {} twice, the first is {} offset {one}{}",
-        case.name(),
+        view.name(),
         share(twice.len(), stored - twice.len(), "record"),
-        case.logs[first.1.log].name(),
-        case.records[first.0].key_words()
+        view.logs[first.send.log].name(),
+        view.records[first.id].key_words()
     );
     let story = vec![
-        case.by(first.1.at_ns, first.1.by, format!("sends it; it is stored at offset {one}, but {}", outcome(first.1))),
-        case.by(
-            again.1.at_ns,
-            again.1.by,
-            format!("sends it again; it is stored at {} offset {other}", case.logs[again.1.log].name()),
+        view.by(
+            first.send.at_ns,
+            first.send.by,
+            format!("sends it; it is stored at offset {one}, but {}", why_failed(first.send)),
+        ),
+        view.by(
+            again.send.at_ns,
+            again.send.by,
+            format!("sends it again; it is stored at {} offset {other}", view.logs[again.send.log].name()),
         ),
     ];
-    let accusation = Accusation { claim, count: twice.len(), at_ns: again.1.at_ns, story: case.with_incidents(story) };
-    sheet.accuse("retry-duplicate", accusation.cure(CURE));
+    let evidence = Evidence { claim, count: twice.len(), at_ns: again.send.at_ns, story: view.with_incidents(story) };
+    findings.report("retry-duplicate", evidence.cure(CURE));
 }
 
 /// Why a client took a send for failed.
-pub(crate) fn outcome(send: &Send) -> String {
+pub(crate) fn why_failed(send: &Send) -> String {
     match send.response {
         None if send.acks == 0 => "with acks=0 it asks for no response".to_owned(),
         None => "no response arrives".to_owned(),
@@ -171,64 +212,77 @@ pub(crate) fn outcome(send: &Send) -> String {
 }
 
 /// Only what one connection has carried has an order: a process may have several producers.
-fn order(case: Case<'_>, sheet: &mut Sheet, topic: &str, repeats: &Repeats<'_>) {
+fn order(view: ProgramView<'_>, findings: &mut Findings, topic: &str, repeats: &Repeats<'_>) {
     // The first attempt of each record that is the first copy of a chain; `None` for the other copies.
     let mut origins: BTreeMap<RecordId, Option<Attempt<'_>>> = BTreeMap::new();
     for Chain { attempts, originals } in &repeats.chains {
-        origins.extend(attempts.iter().map(|(id, _)| (*id, None)));
-        let is_clear = *originals == 1 && repeats.usual == 1 && attempts.iter().all(|it| it.1.log == attempts[0].1.log);
-        let first_copy =
-            attempts.iter().filter_map(|it| Some((offset_of(case, *it)?, it.0))).min().filter(|_| is_clear);
-        origins.extend(first_copy.map(|(_, id)| (id, Some(attempts[0]))));
+        for attempt in attempts {
+            origins.insert(attempt.id, None);
+        }
+        let first = attempts[0];
+        let is_clear = *originals == 1 && repeats.usual == 1 && attempts.iter().all(|it| it.send.log == first.send.log);
+        if is_clear && let Some((_, id)) = attempts.iter().filter_map(|it| Some((offset_of(view, *it)?, it.id))).min() {
+            origins.insert(id, Some(first));
+        }
     }
-    let (mut judged, mut late, mut despite) = (0, Vec::new(), 0);
-    for log in case.logs.of_topic(topic) {
-        let mut latest: BTreeMap<u64, (Attempt<'_>, i64)> = BTreeMap::new();
-        for record in case.visible(log) {
-            let Some(send) = case.own_send(record.write) else { continue };
-            let Some(origin) = origins.get(&record.id).copied().unwrap_or(Some((record.id, send))) else { continue };
+    let mut judged = 0;
+    let mut late = Vec::new();
+    let mut despite = 0;
+    for log in view.logs.of_topic(topic) {
+        let mut latest: BTreeMap<u64, Latest<'_>> = BTreeMap::new();
+        for record in view.visible(log) {
+            let Some(send) = view.own_send(record.write) else { continue };
+            let origin = match origins.get(&record.id) {
+                None => Attempt { id: record.id, send },
+                Some(Some(origin)) => *origin,
+                Some(None) => continue,
+            };
             judged += 1;
-            let connections = [origin.1.connection, send.connection];
-            let later = connections.iter().filter_map(|it| latest.get(it)).find(|((id, _), _)| *id > origin.0);
-            match later.filter(|_| origin.0 != record.id) {
-                Some(_) if send.is_idempotent => despite += 1,
-                Some(later) => late.push((record, origin.1, send, *later)),
-                None => {}
+            let connections = [origin.send.connection, send.connection];
+            let is_retried = origin.id != record.id;
+            if is_retried
+                && let Some(later) =
+                    connections.iter().filter_map(|it| latest.get(it)).find(|it| it.origin.id > origin.id)
+            {
+                if send.is_idempotent {
+                    despite += 1;
+                } else {
+                    late.push(Overtaken { record, first: origin.send, again: send, later: *later });
+                }
             }
+            let this = Latest { origin, offset: record.offset };
             for connection in connections {
-                let known = latest.entry(connection).or_insert((origin, record.offset));
-                *known = if known.0.0 < origin.0 { (origin, record.offset) } else { *known };
+                let known = latest.entry(connection).or_insert(this);
+                if known.origin.id < origin.id {
+                    *known = this;
+                }
             }
         }
     }
-    sheet.judged("reordered", judged);
+    findings.judged("reordered", judged);
     if despite > 0 {
         let records = counted(despite, "record");
-        sheet.warn(format!(
+        findings.warn(format!(
             "{topic} has {records} behind later ones despite idempotence: failed sends were repeated as new ones"
         ));
     }
-    let Some((record, first, again, later)) = late.iter().min_by_key(|(record, ..)| record.id) else { return };
+    let Some(first) = late.iter().min_by_key(|it| it.record.id) else { return };
     let claim = format!(
         "{} stored {} behind later ones, the first is {}",
-        case.name(),
+        view.name(),
         share(late.len(), judged, "record"),
-        case.place(record)
+        view.place(&first.record)
     );
-    let story = case.with_incidents(overtaken(case, record, [first, again], *later));
-    sheet.accuse("reordered", Accusation { claim, count: late.len(), at_ns: again.at_ns, story }.cure(CURE));
+    let story = view.with_incidents(overtaken(view, first));
+    findings.report("reordered", Evidence { claim, count: late.len(), at_ns: first.again.at_ns, story }.cure(CURE));
 }
 
-fn overtaken(
-    case: Case<'_>,
-    record: &Stored<'_>,
-    [first, again]: [&Send; 2],
-    ((id, later), offset): (Attempt<'_>, i64),
-) -> Vec<StoryLine> {
-    let key = case.records[id].key_words();
+fn overtaken(view: ProgramView<'_>, Overtaken { record, first, again, later }: &Overtaken<'_>) -> Vec<StoryLine> {
+    let Latest { origin: Attempt { id, send: later }, offset } = *later;
+    let key = view.records[id].key_words();
     vec![
-        case.by(first.at_ns, first.by, format!("sends it, but {}", outcome(first))),
-        case.by(later.at_ns, later.by, format!("sends a later record{key}, which is stored at offset {offset}")),
-        case.by(again.at_ns, again.by, format!("sends the first again; it is stored at offset {}", record.offset)),
+        view.by(first.at_ns, first.by, format!("sends it, but {}", why_failed(first))),
+        view.by(later.at_ns, later.by, format!("sends a later record{key}, which is stored at offset {offset}")),
+        view.by(again.at_ns, again.by, format!("sends the first again; it is stored at offset {}", record.offset)),
     ]
 }

@@ -5,17 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use history::counted;
 use scenario::Pattern;
 
-use crate::case::{Case, Stored};
 use crate::checks::acked::successor;
 use crate::checks::reading::Reading;
-use crate::checks::retries::outcome;
+use crate::checks::retries::why_failed;
+use crate::findings::Findings;
 use crate::model::instances::Said;
-use crate::model::log::Fate;
+use crate::model::log::BatchOutcome;
 use crate::model::logs::LogId;
 use crate::model::records::{RecordId, digest};
 use crate::model::sends::Send;
-use crate::sheet::Sheet;
-use crate::words::{Accusation, share, shown};
+use crate::view::{ProgramView, Stored};
+use crate::words::{Evidence, share, shown};
 
 const SLUG: &str = "said-lost";
 
@@ -31,185 +31,237 @@ enum Name<'a> {
     },
 }
 
-/// The lines that a pattern matches, each with the record that it names.
-fn claims<'a>(case: Case<'a>, pattern: &Pattern) -> Vec<(Name<'a>, &'a Said)> {
-    let name = |said: &'a Said| {
-        let groups = pattern.regex().captures(&said.text)?;
-        let named = |name| groups.name(name).map(|found| found.as_str());
-        let Some(offset) = named("offset").filter(|_| named("key").is_none()) else {
-            let text = named("key").or_else(|| Some(groups.iter().skip(1).flatten().next()?.as_str()))?;
-            return Some(Name::Text(digest(text.as_bytes())));
-        };
-        let offset = offset.parse().ok().filter(|offset| *offset >= 0)?;
-        Some(Name::Place {
-            offset,
-            partition: named("partition").and_then(|it| it.parse().ok()),
-            topic: named("topic"),
-        })
+/// What has become of the records with one name.
+#[derive(Clone, Copy)]
+enum Found<'a> {
+    NeverSent,
+    /// None is stored. This is the last send with one.
+    NotStored(&'a Send),
+    /// One has been stored since this time.
+    Stored(u64),
+}
+
+/// A record that a group has committed.
+struct Committed<'a> {
+    reading: &'a Reading<'a>,
+    record: &'a Stored<'a>,
+    /// Whether a line has called it done.
+    is_done: bool,
+}
+
+/// The record that a line names, if the pattern matches it.
+fn name_in<'a>(text: &'a str, pattern: &Pattern) -> Option<Name<'a>> {
+    let groups = pattern.regex().captures(text)?;
+    let named = |name| groups.name(name).map(|found| found.as_str());
+    if let Some(key) = named("key") {
+        return Some(Name::Text(digest(key.as_bytes())));
+    }
+    let Some(offset) = named("offset") else {
+        let first = groups.iter().skip(1).flatten().next()?;
+        return Some(Name::Text(digest(first.as_str().as_bytes())));
     };
-    case.program().said.iter().filter_map(|said| Some((name(said)?, said))).collect()
+    let Ok(offset @ 0..) = offset.parse::<i64>() else { return None };
+    let partition = named("partition").and_then(|it| it.parse().ok());
+    Some(Name::Place { offset, partition, topic: named("topic") })
+}
+
+/// The lines that a pattern matches, each with the record that it names.
+fn claims<'a>(view: ProgramView<'a>, pattern: &Pattern) -> Vec<(Name<'a>, &'a Said)> {
+    let mut claims = Vec::new();
+    for said in &view.program().said {
+        if let Some(name) = name_in(&said.text, pattern) {
+            claims.push((name, said));
+        }
+    }
+    claims
 }
 
 /// All that a line may call a record.
-fn names(case: Case<'_>, log: LogId, id: RecordId, offset: Option<i64>) -> impl Iterator<Item = Name<'_>> {
-    let (log, record) = (&case.traffic.logs[log], &case.traffic.records[id]);
-    let matched = case.subject().pipeline.as_ref().and_then(|it| case.records.identity(log.topic(), &it.by, id));
-    let (partition, topic) = (Some(log.partition.partition), Some(log.topic()));
+fn names(view: ProgramView<'_>, log: LogId, id: RecordId, offset: Option<i64>) -> impl Iterator<Item = Name<'_>> {
+    let log = &view.traffic.logs[log];
+    let record = &view.traffic.records[id];
+    let matched = view.subject().pipeline.as_ref().and_then(|it| view.records.identity(log.topic(), &it.by, id));
+    let partition = Some(log.partition.partition);
+    let topic = Some(log.topic());
     let places = [(partition, topic), (partition, None), (None, topic), (None, None)].into_iter();
     let places = places.filter_map(move |(partition, topic)| Some(Name::Place { offset: offset?, partition, topic }));
     [record.key, record.value, matched].into_iter().flatten().map(Name::Text).chain(places)
 }
 
-pub(crate) fn accepted(case: Case<'_>, sheet: &mut Sheet) {
-    let Some(pattern) = &case.subject().says.accepted else {
-        if case.own_sends().next().is_some() && case.fetches.of(case.index).next().is_none() {
-            sheet.unjudged(SLUG, "records that died in its buffer; `says.accepted` tells which it took for stored");
+pub(crate) fn accepted(view: ProgramView<'_>, findings: &mut Findings) {
+    let Some(pattern) = &view.subject().says.accepted else {
+        if view.own_sends().next().is_some() && !view.is_reader() {
+            findings.unjudged(SLUG, "records that died in its buffer; `says.accepted` tells which it took for stored");
         }
         return;
     };
-    let claims = claims(case, pattern);
-    // For each name: since when such a record is stored, or else the last send with it.
-    let mut found: BTreeMap<Name<'_>, Option<Result<u64, &Send>>> = claims.iter().map(|it| (it.0, None)).collect();
-    let mut losers = BTreeMap::new();
-    for send in case.own_sends() {
-        let written = case.write_of(send);
-        let topic = case.traffic.logs[send.log].topic();
+    let claims = claims(view, pattern);
+    let mut found: BTreeMap<Name<'_>, Found<'_>> = claims.iter().map(|(name, _)| (*name, Found::NeverSent)).collect();
+    let mut has_losses = BTreeMap::new();
+    for send in view.own_sends() {
+        let written = view.write_of(send);
+        let topic = view.traffic.logs[send.log].topic();
         let stored_ns = match written {
-            Some((_, Fate::Truncated)) => None,
-            Some((_, Fate::Aborted(_))) if !*losers.entry(topic).or_insert_with(|| case.loser(&[topic]).is_some()) => {
+            Some((_, BatchOutcome::Truncated)) => None,
+            Some((_, BatchOutcome::Aborted(_)))
+                if !*has_losses.entry(topic).or_insert_with(|| view.lossy_partition(&[topic]).is_some()) =>
+            {
                 None
             }
             Some((write, _)) => Some(write.at_ns),
+            None if send.transaction.is_some() => None,
             // It repeats a batch that was written before.
-            None => send.acked_ns().filter(|_| send.transaction.is_none()),
+            None => send.acked_ns(),
         };
         for (id, at) in send.records.clone().zip(0..) {
-            for name in names(case, send.log, id, written.map(|(write, _)| write.offsets.start + at)) {
-                let known = found.get_mut(&name).filter(|known| !matches!(known, Some(Ok(_))));
-                known.into_iter().for_each(|known| *known = Some(stored_ns.ok_or(send)));
+            for name in names(view, send.log, id, written.map(|(write, _)| write.offsets.start + at)) {
+                if let Some(known) = found.get_mut(&name)
+                    && !matches!(known, Found::Stored(_))
+                {
+                    *known = stored_ns.map_or(Found::NotStored(send), Found::Stored);
+                }
             }
         }
     }
-    if found.values().all(Option::is_none) {
-        return sheet.inconclusive(SLUG, unmatched(case, "accepted", &claims, "sent"));
+    if found.values().all(|it| matches!(it, Found::NeverSent)) {
+        return findings.inconclusive(SLUG, unmatched(view, "accepted", &claims, "sent"));
     }
-    sheet.judged(SLUG, claims.len());
-    let lost: Vec<_> = claims.iter().filter(|(name, _)| !matches!(found[name], Some(Ok(_)))).collect();
-    let Some((name, said)) = lost.first() else {
-        let early = claims.iter().filter(|(name, said)| matches!(found[name], Some(Ok(at_ns)) if said.at_ns < at_ns));
-        if let Some((last, (_, said))) = early.enumerate().last() {
-            let (records, host) = (counted(last + 1, "record"), case.instances.host(said.by));
-            sheet.warn(format!(
+    findings.judged(SLUG, claims.len());
+    let mut lost = Vec::new();
+    let mut early = Vec::new();
+    for (name, said) in &claims {
+        match found[name] {
+            Found::Stored(at_ns) if said.at_ns < at_ns => early.push(said),
+            Found::Stored(_) => {}
+            Found::NotStored(send) => lost.push((said, Some(send))),
+            Found::NeverSent => lost.push((said, None)),
+        }
+    }
+    let Some(&(said, sent)) = lost.first() else {
+        if let Some(said) = early.last() {
+            let records = counted(early.len(), "record");
+            let host = view.instances.host(said.by);
+            findings.warn(format!(
                 "it called {records} accepted before they were stored. To prove the danger: {{ kill = \"{host}\" }}"
             ));
         }
         return;
     };
-    let claim = format!("{} lost {} that it called accepted", case.name(), share(lost.len(), claims.len(), "record"));
-    let sent = found[name].and_then(Result::err);
-    let written = sent.and_then(|send| case.write_of(send));
+    let claim = format!("{} lost {} that it called accepted", view.name(), share(lost.len(), claims.len(), "record"));
+    let written = sent.and_then(|send| view.write_of(send));
     let never = if sent.is_none() { "; the record is never sent" } else { "" };
-    let mut story = vec![case.by(said.at_ns, said.by, format!("prints `{}`{never}", shown(&said.text)))];
+    let mut story = vec![view.by(said.at_ns, said.by, format!("prints `{}`{never}", shown(&said.text)))];
     match (sent, written) {
-        (Some(send), Some((_, Fate::Aborted(at_ns)))) => {
-            story.push(case.by(at_ns, send.by, "its transaction is aborted"))
+        (Some(send), Some((_, BatchOutcome::Aborted(at_ns)))) => {
+            story.push(view.by(at_ns, send.by, "its transaction is aborted"))
         }
-        (Some(send), Some((write, _))) => story.extend(successor(case, send, write)),
+        (Some(send), Some((write, _))) => story.extend(successor(view, send, write)),
         (Some(send), None) => {
-            story.push(case.by(send.at_ns, send.by, format!("sends the record, but {}", outcome(send))))
+            story.push(view.by(send.at_ns, send.by, format!("sends the record, but {}", why_failed(send))))
         }
-        (None, _) => story.extend(case.instances.end_of(said.by)),
+        (None, _) => story.extend(view.instances.end_of(said.by)),
     }
-    let accusation = Accusation { claim, count: lost.len(), at_ns: said.at_ns, story: case.with_incidents(story) };
+    let evidence = Evidence { claim, count: lost.len(), at_ns: said.at_ns, story: view.with_incidents(story) };
     let violation = match (sent, written) {
-        (_, Some((_, Fate::Aborted(_)))) => {
-            accusation.cure("Call a record accepted only after its transaction is committed.")
+        (_, Some((_, BatchOutcome::Aborted(_)))) => {
+            evidence.cure("Call a record accepted only after its transaction is committed.")
         }
-        (Some(send), _) if send.done_ns().is_some() => {
-            accusation.cure("Use acks=all, and wait for the delivery report.")
-        }
-        (Some(_), _) => accusation.cure("Call a record accepted only if its delivery report has no error."),
+        (Some(send), _) if send.done_ns().is_some() => evidence.cure("Use acks=all, and wait for the delivery report."),
+        (Some(_), _) => evidence.cure("Call a record accepted only if its delivery report has no error."),
         (None, _) => {
-            accusation.cure("Wait for the delivery report: until then a record may be only in the client's buffer.")
+            evidence.cure("Wait for the delivery report: until then a record may be only in the client's buffer.")
         }
     };
-    sheet.accuse(SLUG, violation);
+    findings.report(SLUG, violation);
 }
 
-fn unmatched(case: Case<'_>, key: &str, claims: &[(Name<'_>, &Said)], verb: &str) -> String {
+fn unmatched(view: ProgramView<'_>, key: &str, claims: &[(Name<'_>, &Said)], verb: &str) -> String {
     match claims.first() {
-        None => format!("{} has printed no line that `says.{key}` matches; it must flush each line", case.name()),
+        None => format!("{} has printed no line that `says.{key}` matches; it must flush each line", view.name()),
         Some((_, said)) => {
             format!(
                 "no line like `{}` names a record that {} has {verb}: see `says.{key}`",
                 shown(&said.text),
-                case.name()
+                view.name()
             )
         }
     }
 }
 
-pub(crate) fn done(case: Case<'_>, sheet: &mut Sheet, readings: &[Reading<'_>]) {
-    let subject = case.subject();
+pub(crate) fn done(view: ProgramView<'_>, findings: &mut Findings, readings: &[Reading<'_>]) {
+    let subject = view.subject();
     let Some(pattern) = &subject.says.done else {
-        if subject.pipeline.is_none() && case.fetches.of(case.index).next().is_some() {
-            sheet.unjudged(SLUG, "whether it handled what it committed, since clients fetch ahead; `says.done` tells");
+        if subject.pipeline.is_none() && view.is_reader() {
+            findings
+                .unjudged(SLUG, "whether it handled what it committed, since clients fetch ahead; `says.done` tells");
         }
         return;
     };
-    let claims = claims(case, pattern);
+    let claims = claims(view, pattern);
     let said: BTreeSet<Name<'_>> = claims.iter().map(|(name, _)| *name).collect();
-    // The records of each group and topic, each with whether it was called done.
-    let mut read: BTreeMap<(&str, &str), Vec<_>> = BTreeMap::new();
-    for reading in readings.iter().filter(|reading| reading.group.programs.len() == 1) {
-        let topic = case.traffic.logs[reading.log].topic();
-        if subject.must_handle(topic) && subject.group.as_ref().is_none_or(|group| group == reading.name) {
-            let is_done =
-                |it: &Stored<'_>| names(case, it.log, it.id, Some(it.offset)).any(|name| said.contains(&name));
-            read.entry((reading.name, topic))
-                .or_default()
-                .extend(reading.records.iter().map(|it| (reading, it, is_done(it))));
+    // By group and topic.
+    let mut read: BTreeMap<(&str, &str), Vec<Committed<'_>>> = BTreeMap::new();
+    for reading in readings {
+        let topic = view.traffic.logs[reading.log].topic();
+        if subject.must_handle(topic) && reading.is_exclusive_to(subject) {
+            let records = read.entry((reading.name, topic)).or_default();
+            for record in &reading.records {
+                let is_done = names(view, record.log, record.id, Some(record.offset)).any(|name| said.contains(&name));
+                records.push(Committed { reading, record, is_done });
+            }
         }
     }
     // The lines may be about only one of several topics, and those may share some keys.
     let is_only = read.len() == 1;
     read.retain(|_, records| {
-        let done = records.iter().filter(|(.., is_done)| *is_done).count();
+        let done = records.iter().filter(|it| it.is_done).count();
         done > 0 && (is_only || 2 * done > records.len())
     });
     if read.is_empty() {
-        let why = unmatched(case, "done", &claims, "committed");
-        return if case.loser(&[]).is_some() || sheet.entries.get("skipped").is_some_and(|it| it.why_idle.is_some()) {
-            sheet.unjudged(SLUG, why)
+        let why = unmatched(view, "done", &claims, "committed");
+        return if view.lossy_partition(&[]).is_some()
+            || findings.entries.get("skipped").is_some_and(|it| it.why_idle.is_some())
+        {
+            findings.unjudged(SLUG, why)
         } else {
-            sheet.inconclusive(SLUG, why)
+            findings.inconclusive(SLUG, why)
         };
     }
     let all = || read.values().flatten();
     // If lines name keys, a record without a key cannot be named.
-    let by_keys = all().any(|(_, it, _)| case.records[it.id].key.is_some_and(|key| said.contains(&Name::Text(key))));
+    let by_keys = all().any(|it| view.records[it.record.id].key.is_some_and(|key| said.contains(&Name::Text(key))));
     let can_be_named = |record: &Stored<'_>| match said.first() {
-        Some(Name::Text(_)) if by_keys => case.records[record.id].key.is_some(),
-        Some(Name::Text(_)) => case.records[record.id].value.is_some(),
+        Some(Name::Text(_)) if by_keys => view.records[record.id].key.is_some(),
+        Some(Name::Text(_)) => view.records[record.id].value.is_some(),
         _ => true,
     };
-    let judged = all().filter(|(_, record, is_done)| *is_done || can_be_named(record)).count();
-    let lost: Vec<_> = all().filter(|(_, record, is_done)| !is_done && can_be_named(record)).collect();
-    sheet.judged(SLUG, judged);
-    let Some((reading, record, _)) = lost.iter().min_by_key(|(reading, it, _)| reading.passing(it.offset).0) else {
+    let mut judged = 0;
+    let mut lost = Vec::new();
+    for committed in all() {
+        if committed.is_done {
+            judged += 1;
+        } else if can_be_named(committed.record) {
+            judged += 1;
+            lost.push(committed);
+        }
+    }
+    findings.judged(SLUG, judged);
+    let Some(Committed { reading, record, .. }) =
+        lost.iter().min_by_key(|it| it.reading.passing(it.record.offset).at_ns)
+    else {
         return;
     };
     let commit = reading.passing(record.offset);
     let claim = format!(
         "{} committed {} that it never called done, the first is {}",
-        case.name(),
+        view.name(),
         share(lost.len(), judged, "record"),
-        case.place(record)
+        view.place(record)
     );
-    let mut story = vec![case.commit_line(commit, record.log, &format!("; no line names offset {}", record.offset))];
-    story.extend(reading.sequel(case, commit, record.offset));
-    let accusation = Accusation { claim, count: lost.len(), at_ns: commit.0, story: case.with_incidents(story) };
+    let mut story = vec![view.commit_line(commit, record.log, &format!("; no line names offset {}", record.offset))];
+    story.extend(reading.what_followed(view, commit, record.offset));
+    let evidence = Evidence { claim, count: lost.len(), at_ns: commit.at_ns, story: view.with_incidents(story) };
     let cure =
         "Commit an offset only after its record is done; automatic commits do not wait for that. Flush each line.";
-    sheet.accuse(SLUG, accusation.cure(cure));
+    findings.report(SLUG, evidence.cure(cure));
 }

@@ -72,19 +72,24 @@ impl Fetches {
         let response: &FetchResponse = message.decode()?;
         let offsets = self.sessions.entry((Arc::clone(&message.route.from), response.session_id)).or_default();
         offsets.extend(named(message.request.as_ref()?.decode()?, logs));
-        for (topic, data) in response.responses.iter().flat_map(|it| it.partitions.iter().map(move |of| (it, of))) {
-            let Some(log) = logs.find((&topic.topic, topic.topic_id), data.partition_index) else { continue };
-            let fetched = self.all.entry((by.program, log)).or_default();
-            let mut span: Option<Range<i64>> = None;
-            for batch in data.records.clone().into_iter().flat_map(Batches::new).map_while(Result::ok) {
-                let header = batch.header;
-                span = Some(span.map_or(header.base_offset.0, |span| span.start)..header.next_offset().0);
-                fetched.records += if header.is_control() { 0 } else { header.count.unsigned_abs().into() };
-            }
-            // The first batch may begin below the fetch offset, or above it if compaction has left a gap.
-            if let Some(span) = span {
-                let from = offsets.get(&log).copied().filter(|from| *from < span.end).unwrap_or(span.start);
-                fetched.add(Stretch { by, at_ns, offsets: from..span.end });
+        for topic in &response.responses {
+            for data in &topic.partitions {
+                let Some(log) = logs.find((&topic.topic, topic.topic_id), data.partition_index) else { continue };
+                let fetched = self.all.entry((by.program, log)).or_default();
+                let mut span: Option<Range<i64>> = None;
+                for batch in data.records.clone().into_iter().flat_map(Batches::new).map_while(Result::ok) {
+                    let header = batch.header;
+                    span = Some(span.map_or(header.base_offset.0, |span| span.start)..header.next_offset().0);
+                    fetched.records += if header.is_control() { 0 } else { header.count.unsigned_abs().into() };
+                }
+                // The first batch may begin below the fetch offset, or above it if compaction has left a gap.
+                if let Some(span) = span {
+                    let from = match offsets.get(&log) {
+                        Some(&asked) if asked < span.end => asked,
+                        _ => span.start,
+                    };
+                    fetched.add(Stretch { by, at_ns, offsets: from..span.end });
+                }
             }
         }
         Some(())

@@ -11,6 +11,7 @@ use protocol::messages::{
     ConsumerProtocolSubscription, JoinGroupRequest, LeaveGroupRequest, OffsetCommitRequest, OffsetCommitResponse,
     OffsetFetchRequest, OffsetFetchResponse, SyncGroupRequest, SyncGroupResponse, TxnOffsetCommitRequest,
 };
+use protocol::run_time::MILLISECOND;
 use protocol::{ApiKey, Decoder, Str, Uuid, versioned};
 use report::{Commits, GroupProtocol};
 use runtime::WireMessage;
@@ -18,7 +19,6 @@ use runtime::WireMessage;
 use crate::model::instances::Process;
 use crate::model::logs::{LogId, Logs};
 use crate::model::records::digest;
-use crate::words::MILLISECOND;
 
 /// The member that was given a partition last.
 #[derive(Clone)]
@@ -111,8 +111,11 @@ impl Groups {
             self.0.insert(name.detached(), Group::default());
         }
         let group = self.0.get_mut(name).expect("it was just made");
-        group.programs.extend(exchange.client.map(|process| process.program));
-        group.has_others |= exchange.client.is_none();
+        if let Some(process) = exchange.client {
+            group.programs.insert(process.program);
+        } else {
+            group.has_others = true;
+        }
         group.last_request = (exchange.at_ns, leaves);
         group
     }
@@ -129,7 +132,10 @@ impl Groups {
                 group.joiner = exchange.client;
                 group.is_static |= request.group_instance_id.is_some();
                 group.session_ns = group.session_ns.max(u64::try_from(request.session_timeout_ms).ok()? * MILLISECOND);
-                let metadata = &request.protocols.first().filter(|_| is_consumer)?.metadata;
+                if !is_consumer {
+                    return None;
+                }
+                let metadata = &request.protocols.first()?.metadata;
                 let subscription: ConsumerProtocolSubscription = versioned::read_known(metadata).ok()?;
                 group.subscription = Some(subscription.topics.iter().map(Str::detached).collect());
             }
@@ -176,26 +182,32 @@ impl Groups {
         let Exchange { request: message, logs, .. } = *exchange;
         match message.frame.api {
             ApiKey::SyncGroup => {
-                let (request, response): (&SyncGroupRequest, &SyncGroupResponse) =
-                    (message.decode()?, response.decode()?);
+                let request: &SyncGroupRequest = message.decode()?;
+                let response: &SyncGroupResponse = response.decode()?;
                 let group = self.0.get_mut(&request.group_id)?;
                 if response.error_code == 0 && group.protocol != GroupProtocol::Other {
-                    let given: ConsumerProtocolAssignment =
+                    let assignment: ConsumerProtocolAssignment =
                         versioned::read_known(&response.assignment).unwrap_or_default();
-                    let given = given.assigned_partitions.iter().flat_map(|topic| {
-                        topic.partitions.iter().filter_map(|it| logs.find((&topic.topic, Uuid::ZERO), *it))
-                    });
-                    group.assign(exchange, &request.member_id, Some(request.generation_id), &given.collect());
+                    let mut given = BTreeSet::new();
+                    for topic in &assignment.assigned_partitions {
+                        for partition in &topic.partitions {
+                            given.extend(logs.find((&topic.topic, Uuid::ZERO), *partition));
+                        }
+                    }
+                    group.assign(exchange, &request.member_id, Some(request.generation_id), &given);
                 }
             }
             ApiKey::ConsumerGroupHeartbeat => {
                 let request: &ConsumerGroupHeartbeatRequest = message.decode()?;
                 let response: &ConsumerGroupHeartbeatResponse = response.decode()?;
-                let given = response.assignment.as_ref()?.topic_partitions.iter().flat_map(|topic| {
-                    topic.partitions.iter().filter_map(|it| logs.find((&Str::EMPTY, topic.topic_id), *it))
-                });
+                let mut given = BTreeSet::new();
+                for topic in &response.assignment.as_ref()?.topic_partitions {
+                    for partition in &topic.partitions {
+                        given.extend(logs.find((&Str::EMPTY, topic.topic_id), *partition));
+                    }
+                }
                 let member = response.member_id.as_ref().unwrap_or(&request.member_id);
-                self.0.get_mut(&request.group_id)?.assign(exchange, member, None, &given.collect());
+                self.0.get_mut(&request.group_id)?.assign(exchange, member, None, &given);
             }
             ApiKey::OffsetCommit => {
                 let group = self.0.get_mut(&message.decode::<OffsetCommitRequest>()?.group_id)?;
@@ -215,27 +227,33 @@ impl Groups {
 
     fn told_offsets(&mut self, exchange: &Exchange<'_>, response: &OffsetFetchResponse) -> Option<()> {
         let mut tell = |group: &Str, topic, partition, offset: i64, error_code: i16| {
-            let log = exchange.logs.find(topic, partition).filter(|_| offset < 0 && error_code == 0);
-            if let Some((group, log)) = self.0.get_mut(group).zip(log) {
+            if offset < 0
+                && error_code == 0
+                && let Some(log) = exchange.logs.find(topic, partition)
+                && let Some(group) = self.0.get_mut(group)
+            {
                 group.shares.entry(log).or_default().unset_ns.push(exchange.at_ns);
             }
         };
         let only = &exchange.request.decode::<OffsetFetchRequest>()?.group_id;
-        for topic in response.topics.iter().filter(|_| response.error_code == 0) {
-            for it in &topic.partitions {
-                tell(only, (&topic.name, Uuid::ZERO), it.partition_index, it.committed_offset, it.error_code);
+        if response.error_code == 0 {
+            for topic in &response.topics {
+                for it in &topic.partitions {
+                    tell(only, (&topic.name, Uuid::ZERO), it.partition_index, it.committed_offset, it.error_code);
+                }
             }
         }
         for group in response.groups.iter().filter(|group| group.error_code == 0) {
-            for (topic, it) in group.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it)))
-            {
-                tell(
-                    &group.group_id,
-                    (&topic.name, topic.topic_id),
-                    it.partition_index,
-                    it.committed_offset,
-                    it.error_code,
-                );
+            for topic in &group.topics {
+                for it in &topic.partitions {
+                    tell(
+                        &group.group_id,
+                        (&topic.name, topic.topic_id),
+                        it.partition_index,
+                        it.committed_offset,
+                        it.error_code,
+                    );
+                }
             }
         }
         Some(())
@@ -257,10 +275,18 @@ impl Groups {
         logs: &Logs,
     ) -> Option<()> {
         let mut key = key?;
-        key.i16().ok().filter(|kind| matches!(kind, 0 | 1))?;
+        if !matches!(key.i16(), Ok(0 | 1)) {
+            return None;
+        }
         let group = self.0.get_mut(&key.string(false).ok()?).filter(|group| !group.programs.is_empty())?;
         let log = logs.find((&key.string(false).ok()?, Uuid::ZERO), key.i32().ok()?)?;
-        let offset = value.map_or(Ok(-1), |mut value| value.i16().and_then(|_| value.i64())).ok()?;
+        let offset = match value {
+            Some(mut value) => {
+                let _version = value.i16().ok()?;
+                value.i64().ok()?
+            }
+            None => -1,
+        };
         let share = group.shares.entry(log).or_default();
         let committer = share.arrived.iter().rposition(|it| it.offset == offset).map(|at| share.arrived.remove(at));
         share.commits.push(Commit { offset, write, committer });
@@ -271,14 +297,17 @@ impl Groups {
 impl Group {
     fn assign(&mut self, exchange: &Exchange<'_>, member: &Str, generation: Option<i32>, given: &BTreeSet<LogId>) {
         let member = digest(member);
-        for (_, share) in self.shares.iter_mut().filter(|(log, _)| !given.contains(log)) {
-            share.owner.take_if(|owner| owner.member == member);
+        for (log, share) in &mut self.shares {
+            if !given.contains(log) {
+                share.owner.take_if(|owner| owner.member == member);
+            }
         }
         for log in given {
             let share = self.shares.entry(*log).or_default();
             let before = share.owner.as_ref().filter(|owner| owner.generation == generation);
             if before.is_none_or(|owner| owner.member != member) {
-                let (host, is_shared) = (Arc::clone(&exchange.request.route.from), before.and(generation).is_some());
+                let host = Arc::clone(&exchange.request.route.from);
+                let is_shared = before.is_some() && generation.is_some();
                 share.owner = Some(Owner {
                     member,
                     host,
@@ -300,19 +329,25 @@ impl Group {
         log: Option<LogId>,
         offset: i64,
     ) {
-        let Some((by, log)) = exchange.client.zip(log) else { return };
+        let Some(by) = exchange.client else { return };
+        let Some(log) = log else { return };
         self.commits = self.commits.max(how);
         let share = self.shares.entry(log).or_default();
-        let member = (generation >= 0 && !id.is_empty()).then(|| digest(id));
-        let is_other = |owner: &&Owner| {
-            let is_present = owner.generation.is_none_or(|own| own == generation);
-            is_present && !owner.is_shared && member.is_some_and(|member| member != owner.member)
-        };
+        let member = if generation >= 0 && !id.is_empty() { Some(digest(id)) } else { None };
+        let mut other_owner = None;
+        if let Some(member) = member
+            && let Some(owner) = &share.owner
+            && owner.member != member
+            && !owner.is_shared
+            && owner.generation.is_none_or(|own| own == generation)
+        {
+            other_owner = Some(Box::new(owner.clone()));
+        }
         share.arrived.push(Committer {
             by,
             member,
             is_transactional: how == Commits::InTransactions,
-            other_owner: share.owner.as_ref().filter(is_other).cloned().map(Box::new),
+            other_owner,
             offset,
             request: (exchange.request.route.connection, exchange.request.correlation_id),
         });
@@ -321,6 +356,8 @@ impl Group {
     /// A request to commit has its response, so nothing more is written for it.
     fn forget(&mut self, request: &WireMessage) {
         let request = (request.route.connection, request.correlation_id);
-        self.shares.values_mut().for_each(|share| share.arrived.retain(|it| it.request != request));
+        for share in self.shares.values_mut() {
+            share.arrived.retain(|it| it.request != request);
+        }
     }
 }

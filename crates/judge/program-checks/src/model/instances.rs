@@ -32,8 +32,17 @@ pub(crate) struct Said {
 pub(crate) struct Instance {
     pub host: Arc<str>,
     pub process: Process,
-    /// When and how its last process ended, whether it had been asked to, and its last lines.
-    pub exit: Option<(u64, Exit, bool, String)>,
+    /// `None` while a process runs.
+    pub exit: Option<LastExit>,
+}
+
+/// How the last process of an instance ended.
+pub(crate) struct LastExit {
+    pub at_ns: u64,
+    pub exit: Exit,
+    /// Whether it had been asked to end.
+    pub was_asked: bool,
+    pub last_lines: String,
 }
 
 /// What is known of a program beside its records and its groups.
@@ -111,12 +120,16 @@ impl Instances {
     }
 
     /// The process of this host ends by the last incident about it.
-    pub fn strike(&mut self, host: &str) {
-        self.ends.extend(self.on(host).zip(self.incidents.iter().rposition(|incident| is_about(incident, host))));
+    pub fn note_cause_of_end(&mut self, host: &str) {
+        if let Some(process) = self.on(host)
+            && let Some(index) = self.incidents.iter().rposition(|incident| is_about(incident, host))
+        {
+            self.ends.insert(process, index);
+        }
     }
 
     /// A process of this host has started or ended.
-    pub fn turn(&mut self, host: &str) {
+    pub fn advance_process(&mut self, host: &str) {
         if let Some(instance) = self.by_host.get(host) {
             self.all[*instance].process.start += 1;
         }
@@ -141,21 +154,25 @@ impl Instances {
         match what {
             Happening::Started => {
                 self.all[by.instance].exit = None;
-                self.turn(host);
+                self.advance_process(host);
             }
             Happening::Said(text) => program.said.push(Said { at_ns, by, text: text.clone() }),
             Happening::SentNoRequest(why) => drop(program.no_requests.insert(shown(why))),
             Happening::Exited { exit, was_asked, last_lines } => {
                 if !was_asked {
                     let mut row = ProcessExit::default();
-                    (row.at_ns, row.host, row.how) = (at_ns, host.to_owned(), exit.to_string());
-                    (row.is_success, row.last_lines) = (*exit == Exit::Code(0), last_lines.clone());
+                    row.at_ns = at_ns;
+                    row.host = host.to_owned();
+                    row.how = exit.to_string();
+                    row.is_success = *exit == Exit::Code(0);
+                    row.last_lines = last_lines.clone();
                     program.exits.push(row);
                     self.incidents.push(line(at_ns, host, shown(&exit.to_string())));
-                    self.strike(host);
+                    self.note_cause_of_end(host);
                 }
-                self.all[by.instance].exit = Some((at_ns, exit.clone(), *was_asked, last_lines.clone()));
-                self.turn(host);
+                self.all[by.instance].exit =
+                    Some(LastExit { at_ns, exit: exit.clone(), was_asked: *was_asked, last_lines: last_lines.clone() });
+                self.advance_process(host);
             }
             _ => {}
         }

@@ -32,7 +32,7 @@ pub(crate) enum Kind {
 
 /// What has become of a batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Fate {
+pub(crate) enum BatchOutcome {
     /// Readers of committed records have got it since this time.
     Visible(u64),
     /// Its transaction was aborted at this time.
@@ -45,7 +45,7 @@ pub(crate) enum Fate {
     Lost,
 }
 
-impl Fate {
+impl BatchOutcome {
     pub const fn is_visible(self) -> bool {
         matches!(self, Self::Visible(_))
     }
@@ -116,6 +116,7 @@ impl Log {
     pub fn elected(&mut self, epoch: LeaderEpoch, (host, node): (&Arc<str>, NodeId), start: i64, at_ns: u64) {
         let own = self.last_epochs.get(&node).copied().filter(|last| *last < epoch);
         let parent = own.or_else(|| Some(*self.epochs.range(..epoch).next_back()?.0));
+        assert!(parent < Some(epoch), "the log of an epoch continues that of an earlier one");
         let new = || Epoch { leader: Arc::clone(host), start, at_ns, parent, high_watermark: 0, writes: Vec::new() };
         self.epochs.entry(epoch).or_insert_with(new);
     }
@@ -150,17 +151,22 @@ impl Log {
     }
 
     /// The batches of the present log that end above `from`, in order and without markers.
-    pub fn tail(&self, from: i64) -> Vec<(usize, Fate)> {
-        let mut outcomes = BTreeMap::new();
+    pub fn tail(&self, from: i64) -> Vec<(usize, BatchOutcome)> {
+        let mut markers = BTreeMap::new();
         let mut tail = Vec::new();
         for index in self.backwards(self.epochs.keys().next_back().copied(), i64::MAX) {
             let Write { offsets, at_ns, kind, .. } = &self.writes[index];
             match *kind {
                 _ if offsets.end <= from => break,
-                Kind::Plain => tail.push((index, Fate::Visible(*at_ns))),
-                Kind::Transactional { producer } => tail.push((index, *outcomes.get(&producer).unwrap_or(&Fate::Open))),
+                Kind::Plain => tail.push((index, BatchOutcome::Visible(*at_ns))),
+                Kind::Transactional { producer } => {
+                    tail.push((index, *markers.get(&producer).unwrap_or(&BatchOutcome::Open)))
+                }
                 Kind::Marker { producer, commits } => {
-                    outcomes.insert(producer, if commits { Fate::Visible(*at_ns) } else { Fate::Aborted(*at_ns) });
+                    markers.insert(
+                        producer,
+                        if commits { BatchOutcome::Visible(*at_ns) } else { BatchOutcome::Aborted(*at_ns) },
+                    );
                 }
             }
         }
@@ -168,20 +174,24 @@ impl Log {
         tail
     }
 
-    /// The fate of every batch, by its index. A marker that is there is [`Fate::Open`].
-    pub fn fates(&self) -> Vec<Fate> {
-        let mut fates = vec![Fate::Truncated; self.writes.len()];
+    /// The outcome of every batch, by its index. A marker that is there is [`BatchOutcome::Open`].
+    pub fn outcomes(&self) -> Vec<BatchOutcome> {
+        let mut outcomes = vec![BatchOutcome::Truncated; self.writes.len()];
         for (number, epoch) in &self.epochs {
             // What lies before a committed batch was marked with it.
             for index in self.backwards(Some(*number), epoch.high_watermark) {
-                if std::mem::replace(&mut fates[index], Fate::Lost) == Fate::Lost {
+                if std::mem::replace(&mut outcomes[index], BatchOutcome::Lost) == BatchOutcome::Lost {
                     break;
                 }
             }
         }
-        self.backwards(self.epochs.keys().next_back().copied(), i64::MAX).for_each(|index| fates[index] = Fate::Open);
-        self.tail(0).into_iter().for_each(|(index, fate)| fates[index] = fate);
-        fates
+        for index in self.backwards(self.epochs.keys().next_back().copied(), i64::MAX) {
+            outcomes[index] = BatchOutcome::Open;
+        }
+        for (index, outcome) in self.tail(0) {
+            outcomes[index] = outcome;
+        }
+        outcomes
     }
 
     /// Where the log began at this time.

@@ -53,11 +53,13 @@ impl Logs {
 
     /// The log that an event or a fact means.
     pub fn id(&mut self, partition: &TopicPartition) -> LogId {
-        self.ids.get(partition).copied().unwrap_or_else(|| {
-            self.ids.insert(partition.clone(), self.all.len());
-            self.all.push(Log::new(partition.clone()));
-            self.all.len() - 1
-        })
+        if let Some(id) = self.ids.get(partition) {
+            return *id;
+        }
+        let id = self.all.len();
+        self.ids.insert(partition.clone(), id);
+        self.all.push(Log::new(partition.clone()));
+        id
     }
 
     fn log(&mut self, partition: &TopicPartition) -> &mut Log {
@@ -90,7 +92,11 @@ impl Logs {
                 }
             }
             Observation::TopicDeleted { topic, .. } => {
-                self.all.iter_mut().filter(|log| log.partition.topic == *topic).for_each(|log| log.is_deleted = true);
+                for log in &mut self.all {
+                    if log.partition.topic == *topic {
+                        log.is_deleted = true;
+                    }
+                }
             }
             Observation::ReplicaRole { partition, role: ReplicaRole::Leader, leader_epoch, epoch_start, .. } => {
                 self.log(partition).elected(*leader_epoch, (host, node), epoch_start.0, at_ns);

@@ -89,7 +89,8 @@ impl Records {
             let value = record.value.as_deref().map(digest);
             let headers = record.headers.iter().fold(0, |all, it| digest(&(all, &it.key, &it.value)));
             let mut key_start = [0; KEY_SHOWN];
-            key_start.iter_mut().zip(key_bytes).for_each(|(to, from)| *to = *from);
+            let kept = key_bytes.len().min(KEY_SHOWN);
+            key_start[..kept].copy_from_slice(&key_bytes[..kept]);
             self.all.push(Digest {
                 key,
                 value,
@@ -104,6 +105,7 @@ impl Records {
 
     /// Takes back the records from this one on.
     pub fn truncate(&mut self, first: RecordId) {
+        assert!(first <= self.all.len(), "only records that were added are taken back");
         self.all.truncate(first);
         for field in &mut self.fields {
             field.digests.truncate(field.digests.partition_point(|(id, _)| *id < first));

@@ -35,8 +35,9 @@ pub(crate) struct Send {
 
 impl Send {
     pub fn acked_ns(&self) -> Option<u64> {
-        let is_ok = |code| code == 0 || code == ErrorCode::DuplicateSequenceNumber.code();
-        self.response.filter(|(_, code)| is_ok(*code)).map(|(at_ns, _)| at_ns)
+        let (at_ns, code) = self.response?;
+        let is_ok = code == 0 || code == ErrorCode::DuplicateSequenceNumber.code();
+        is_ok.then_some(at_ns)
     }
 
     /// When the program could go on: at the acknowledgement, or at once if it has asked for none.
@@ -58,7 +59,7 @@ pub(crate) struct Sends {
     /// In order of time.
     pub all: Vec<Send>,
     /// The sends of each request whose last step is still to come.
-    open: BTreeMap<(u64, i32, u64), Range<usize>>,
+    open: BTreeMap<RequestKey, Range<usize>>,
     /// The sends that a broker has read and has neither written nor answered.
     arrived: BTreeMap<(Arc<str>, LogId), Vec<usize>>,
     producers: BTreeMap<i64, Producer>,
@@ -67,8 +68,20 @@ pub(crate) struct Sends {
     pub crossed: BTreeSet<usize>,
 }
 
-const fn key(request: &WireMessage) -> (u64, i32, u64) {
-    (request.route.connection, request.correlation_id, request.written_ns)
+/// Tells a request from all others, even if a client repeats a correlation id.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct RequestKey {
+    connection: u64,
+    correlation_id: i32,
+    written_ns: u64,
+}
+
+const fn key(request: &WireMessage) -> RequestKey {
+    RequestKey {
+        connection: request.route.connection,
+        correlation_id: request.correlation_id,
+        written_ns: request.written_ns,
+    }
 }
 
 impl Sends {
@@ -83,27 +96,32 @@ impl Sends {
             self.transactional_ids.insert((by.program, id.detached()));
         }
         let first = self.all.len();
-        for (topic, data) in request.topic_data.iter().flat_map(|it| it.partition_data.iter().map(move |to| (it, to))) {
-            let Some(log) = logs.find((&topic.name, topic.topic_id), data.index) else { continue };
-            let Some(Ok(batch)) = data.records.clone().and_then(|bytes| Batches::new(bytes).next()) else { continue };
-            let header = &batch.header;
-            let transaction = header.is_transactional().then(|| {
-                let producer = self.producers.entry(header.producer_id).or_default();
-                producer.sent.push((message.written_ns, header.producer_epoch));
-                (header.producer_id, producer.ends)
-            });
-            self.all.push(Send {
-                by,
-                log,
-                records: records.add(logs[log].topic(), &batch),
-                connection: message.route.connection,
-                at_ns: message.written_ns,
-                acks: request.acks,
-                is_idempotent: header.has_producer(),
-                transaction,
-                write: None,
-                response: None,
-            });
+        for topic in &request.topic_data {
+            for data in &topic.partition_data {
+                let Some(log) = logs.find((&topic.name, topic.topic_id), data.index) else { continue };
+                let Some(Ok(batch)) = data.records.clone().and_then(|bytes| Batches::new(bytes).next()) else {
+                    continue;
+                };
+                let header = &batch.header;
+                let mut transaction = None;
+                if header.is_transactional() {
+                    let producer = self.producers.entry(header.producer_id).or_default();
+                    producer.sent.push((message.written_ns, header.producer_epoch));
+                    transaction = Some((header.producer_id, producer.ends));
+                }
+                self.all.push(Send {
+                    by,
+                    log,
+                    records: records.add(logs[log].topic(), &batch),
+                    connection: message.route.connection,
+                    at_ns: message.written_ns,
+                    acks: request.acks,
+                    is_idempotent: header.has_producer(),
+                    transaction,
+                    write: None,
+                    response: None,
+                });
+            }
         }
         self.open.insert(key(message), first..self.all.len());
         Some(())
@@ -124,7 +142,9 @@ impl Sends {
     pub fn answered(&mut self, request: &WireMessage) {
         for id in self.open.get(&key(request)).cloned().unwrap_or_default() {
             let waiting = self.arrived.get_mut(&(Arc::clone(&request.route.to), self.all[id].log));
-            waiting.into_iter().for_each(|waiting| waiting.retain(|it| *it != id));
+            if let Some(waiting) = waiting {
+                waiting.retain(|it| *it != id);
+            }
         }
     }
 
@@ -145,8 +165,11 @@ impl Sends {
         // The earlier requests of the connection were refused.
         waiting.retain(|other| *other > id || self.all[*other].connection != self.all[id].connection);
         let send = &mut self.all[id];
+        assert_eq!(send.log, log, "a send waits for the log that it names");
         send.write = Some(write);
-        if send.transaction.is_some_and(|(producer, ends)| self.producers[&producer].ends != ends) {
+        if let Some((producer, ends)) = send.transaction
+            && self.producers[&producer].ends != ends
+        {
             self.crossed.insert(send.by.program);
         }
         Some(id)
@@ -158,8 +181,9 @@ impl Sends {
         for topic in &message.decode::<ProduceResponse>()?.responses {
             for result in &topic.partition_responses {
                 let log = logs.find((&topic.name, topic.topic_id), result.index);
-                let send = sends.iter_mut().find(|send| Some(send.log) == log);
-                send.into_iter().for_each(|send| send.response = Some((at_ns, result.error_code)));
+                if let Some(send) = sends.iter_mut().find(|send| Some(send.log) == log) {
+                    send.response = Some((at_ns, result.error_code));
+                }
             }
         }
         Some(())

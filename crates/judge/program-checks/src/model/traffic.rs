@@ -5,8 +5,9 @@ use std::sync::Arc;
 use program_host::Happening;
 use protocol::batch::{Batch, ControlRecord, ControlType};
 use protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, MetadataResponse};
+use protocol::run_time::MILLISECOND;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-use protocol::{ApiKey, ErrorCode, LeaderEpoch, NodeId, Str};
+use protocol::{ApiKey, ErrorCode, LeaderEpoch, NodeId};
 use runtime::{Fact, Observation, WireMessage};
 
 use crate::model::fetches::Fetches;
@@ -17,7 +18,7 @@ use crate::model::logs::{LogId, Logs};
 use crate::model::records::Records;
 use crate::model::sends::Sends;
 use crate::subject::Subject;
-use crate::words::{MILLISECOND, line};
+use crate::words::line;
 
 /// A connection that ends so soon after a broker has read a request may have been closed because of it.
 const AT_ONCE: u64 = 20 * MILLISECOND;
@@ -37,7 +38,7 @@ impl Traffic {
     /// Follows a host from now on, as an instance of this program.
     pub fn follow(&mut self, subject: Subject, host: &str) {
         let is_new = self.instances.programs.iter().all(|known| known.subject.name != subject.name);
-        for pipeline in subject.pipeline.iter().filter(|_| is_new) {
+        if is_new && let Some(pipeline) = &subject.pipeline {
             self.records.keep(&pipeline.from, &pipeline.by);
             self.records.keep(&pipeline.to, &pipeline.by);
         }
@@ -56,10 +57,10 @@ impl Traffic {
 
     pub fn event(&mut self, at_ns: u64, host: &Arc<str>, node: NodeId, what: &Observation) {
         match what {
-            Observation::ProcessStarted => self.instances.turn(host),
+            Observation::ProcessStarted => self.instances.advance_process(host),
             Observation::ProcessEnded { .. } => {
-                self.instances.strike(host);
-                self.instances.turn(host);
+                self.instances.note_cause_of_end(host);
+                self.instances.advance_process(host);
                 self.sends.forget(host);
             }
             Observation::FaultBegan { what, .. } => self.instances.incidents.push(line(at_ns, "fault", what)),
@@ -118,18 +119,32 @@ impl Traffic {
             ApiKey::Produce => self.sends.answered(request),
             ApiKey::EndTxn => self.sends.ended(index, request, response)?,
             ApiKey::CreateTopics => {
-                for topic in &request.decode::<CreateTopicsRequest>().filter(|it| !it.validate_only)?.topics {
-                    let policy = topic.configs.iter().find(|config| config.name == "cleanup.policy");
-                    let compacts = policy.and_then(|it| it.value.as_ref()).is_some_and(|it| it.contains("compact"));
-                    self.logs.compacted.extend(compacts.then(|| topic.name.to_string()));
+                let request: &CreateTopicsRequest = request.decode()?;
+                if request.validate_only {
+                    return None;
                 }
-                let created = response.decode::<CreateTopicsResponse>()?.topics.iter().filter(|it| it.error_code == 0);
-                program.created.extend(created.map(|topic| topic.name.to_string()));
+                for topic in &request.topics {
+                    if let Some(policy) = topic.configs.iter().find(|config| config.name == "cleanup.policy")
+                        && let Some(value) = &policy.value
+                        && value.contains("compact")
+                    {
+                        self.logs.compacted.insert(topic.name.to_string());
+                    }
+                }
+                for topic in &response.decode::<CreateTopicsResponse>()?.topics {
+                    if topic.error_code == 0 {
+                        program.created.insert(topic.name.to_string());
+                    }
+                }
             }
             ApiKey::Metadata => {
-                let topics = response.decode::<MetadataResponse>()?.topics.iter();
-                let unknown = topics.filter(|topic| topic.error_code == ErrorCode::UnknownTopicOrPartition.code());
-                program.unknown_topics.extend(unknown.filter_map(|topic| topic.name.as_ref().map(Str::detached)));
+                for topic in &response.decode::<MetadataResponse>()?.topics {
+                    if topic.error_code == ErrorCode::UnknownTopicOrPartition.code()
+                        && let Some(name) = &topic.name
+                    {
+                        program.unknown_topics.insert(name.detached());
+                    }
+                }
             }
             _ => {}
         }
@@ -164,7 +179,8 @@ impl Traffic {
         (epoch, base): (LeaderEpoch, i64),
         batch: &Batch,
     ) -> Option<()> {
-        let (header, log) = (&batch.header, &self.logs[id]);
+        let header = &batch.header;
+        let log = &self.logs[id];
         let producer = header.producer_id;
         let kind = if header.is_control() {
             let commits = ControlRecord::kind_of(&batch.records().ok()?.next()?.ok()?)? == ControlType::Commit;

@@ -1,6 +1,6 @@
 //! `stalled`: whether the writers and groups of programs get on after the faults. It also says how long to wait.
 //!
-//! Silence alone proves nothing, since a program may have finished. An accusation needs work that is left undone.
+//! Silence alone proves nothing, since a program may have finished. A violation needs work that is left undone.
 
 mod group;
 pub(crate) mod watched;
@@ -10,10 +10,10 @@ use protocol::topics::OFFSETS_TOPIC;
 use report::duration;
 use scenario::Life;
 
-use crate::case::{Case, Ending};
+use crate::findings::Findings;
 use crate::model::traffic::Traffic;
 use crate::progress::watched::{State, Wait, Watched};
-use crate::sheet::Sheet;
+use crate::view::{Ending, ProgramView};
 
 const SLUG: &str = "stalled";
 
@@ -22,19 +22,25 @@ pub struct Standing(Vec<(Wait, Vec<State>)>);
 
 impl Standing {
     pub fn of(traffic: &Traffic, ending: Ending<'_>, wait: Wait) -> Self {
-        let fates =
-            traffic.logs.all.iter().map(|log| if log.topic() == OFFSETS_TOPIC { log.fates() } else { Vec::new() });
-        let fates: Vec<_> = fates.collect();
-        let of = |index| {
-            let case = Case { traffic, ending, fates: &fates, index };
+        let outcomes =
+            traffic.logs.all.iter().map(|log| if log.topic() == OFFSETS_TOPIC { log.outcomes() } else { Vec::new() });
+        let outcomes: Vec<_> = outcomes.collect();
+        let mut programs = Vec::new();
+        for index in 0..traffic.instances.programs.len() {
+            let view = ProgramView { traffic, ending, outcomes: &outcomes, index };
             let is_due =
-                wait.now_ns - wait.since_ns >= case.subject().patience.saturating_add(case.longest_session_ns());
-            let watched = Watched { case, wait, is_due };
-            let groups = traffic.groups.of(index).filter_map(|(name, group)| group::state(watched, name, group));
-            let is_service = case.subject().life == Life::Service;
-            (wait, if is_service { groups.chain(writer::state(watched)).collect() } else { Vec::new() })
-        };
-        Self((0..traffic.instances.programs.len()).map(of).collect())
+                wait.now_ns - wait.since_ns >= view.subject().patience.saturating_add(view.longest_session_ns());
+            let watched = Watched { view, wait, is_due };
+            let mut states = Vec::new();
+            if view.subject().life == Life::Service {
+                for (name, group) in traffic.groups.of(index) {
+                    states.extend(group::state(watched, name, group));
+                }
+                states.extend(writer::state(watched));
+            }
+            programs.push((wait, states));
+        }
+        Self(programs)
     }
 
     /// Whether more time would change nothing.
@@ -42,36 +48,45 @@ impl Standing {
         !self.0.iter().flat_map(|(_, states)| states).any(|state| matches!(state, State::Waiting))
     }
 
-    pub(crate) fn judge(&self, case: Case<'_>, sheet: &mut Sheet) {
-        let Some((wait, states)) = self.0.get(case.index) else { return };
-        let behind_ns = case.instances.behind_ns(wait.since_ns, wait.now_ns);
+    pub(crate) fn judge(&self, view: ProgramView<'_>, findings: &mut Findings) {
+        let Some((wait, states)) = self.0.get(view.index) else { return };
+        let behind_ns = view.instances.behind_ns(wait.since_ns, wait.now_ns);
         for state in states {
             match state {
                 State::Waiting => {}
                 State::CaughtUp(warning) => {
-                    sheet.judged(SLUG, 1);
-                    warning.iter().for_each(|text| sheet.warn(text.clone()));
+                    findings.judged(SLUG, 1);
+                    if let Some(text) = warning {
+                        findings.warn(text.clone());
+                    }
                 }
-                State::Unclear(why) => sheet.unjudged(SLUG, why),
-                State::Unproved(why) => sheet.inconclusive(SLUG, why.clone()),
-                State::Stalled(violation) if !has_kept_pace(case, *wait, violation.at_ns.unwrap_or(0)) => {
+                State::Unclear(why) => findings.unjudged(SLUG, why),
+                State::Unproved(why) => findings.inconclusive(SLUG, why.clone()),
+                State::Stalled(violation) if !has_kept_pace(view, *wait, violation.at_ns.unwrap_or(0)) => {
                     let behind = duration(behind_ns);
-                    sheet.inconclusive(
+                    findings.inconclusive(
                         SLUG,
                         format!("{}, but the machine was busy: the cluster fell {behind} behind", violation.claim),
                     );
                 }
-                State::Stalled(violation) => sheet.accuse(SLUG, (**violation).clone()),
+                State::Stalled(violation) => findings.report(SLUG, (**violation).clone()),
             }
         }
     }
 }
 
 /// Whether the world kept pace with the wall clock for a third of the wait at a stretch, after a stall had begun.
-fn has_kept_pace(case: Case<'_>, Wait { since_ns, now_ns }: Wait, stalled_ns: u64) -> bool {
+fn has_kept_pace(view: ProgramView<'_>, Wait { since_ns, now_ns }: Wait, stalled_ns: u64) -> bool {
     let from_ns = since_ns.max(stalled_ns.min((since_ns + now_ns) / 2));
-    let behind =
-        case.instances.behind.iter().map(|(at_ns, _)| *at_ns).filter(|at_ns| (from_ns..now_ns).contains(at_ns));
-    let marks: Vec<u64> = [from_ns].into_iter().chain(behind).chain([now_ns]).collect();
-    marks.windows(2).any(|two| 3 * (two[1] - two[0]) >= now_ns - since_ns)
+    let is_long = |from_ns: u64, to_ns: u64| 3 * (to_ns - from_ns) >= now_ns - since_ns;
+    let mut last_ns = from_ns;
+    for &(at_ns, _) in &view.instances.behind {
+        if (from_ns..now_ns).contains(&at_ns) {
+            if is_long(last_ns, at_ns) {
+                return true;
+            }
+            last_ns = at_ns;
+        }
+    }
+    is_long(last_ns, now_ns)
 }

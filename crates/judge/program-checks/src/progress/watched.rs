@@ -2,8 +2,8 @@
 
 use check::{StoryLine, Violation};
 
-use crate::case::Case;
-use crate::words::{Accusation, last_words, line, shown};
+use crate::view::ProgramView;
+use crate::words::{Evidence, last_words, line, shown};
 
 /// The time since all faults have ended and the cluster is whole.
 #[derive(Clone, Copy)]
@@ -25,7 +25,7 @@ pub(super) enum State {
 
 #[derive(Clone, Copy)]
 pub(super) struct Watched<'a> {
-    pub case: Case<'a>,
+    pub view: ProgramView<'a>,
     pub wait: Wait,
     /// Whether its time is up.
     pub is_due: bool,
@@ -34,23 +34,26 @@ pub(super) struct Watched<'a> {
 impl Watched<'_> {
     /// The last exit of a program that has failed again and again during the wait.
     pub fn crash_loop(self) -> Option<StoryLine> {
-        let exits = || self.case.program().exits.iter().filter(|it| !it.is_success && it.at_ns >= self.wait.since_ns);
-        let last = exits().next_back().filter(|_| exits().count() > 1)?;
+        let exits = || self.view.program().exits.iter().filter(|it| !it.is_success && it.at_ns >= self.wait.since_ns);
+        if exits().count() < 2 {
+            return None;
+        }
+        let last = exits().next_back()?;
         Some(line(last.at_ns, &last.host, format!("{}{}", shown(&last.how), last_words(&last.last_lines))))
     }
 
     pub fn crashing(self, claim: String, story: Vec<StoryLine>, crash: StoryLine) -> Violation {
-        let mut accusation = self.accusation(claim, story);
-        accusation.story.push(crash);
-        accusation.cure("It fails again after each start. Its last lines say why.")
+        let mut evidence = self.evidence(claim, story);
+        evidence.story.push(crash);
+        evidence.cure("It fails again after each start. Its last lines say why.")
     }
 
-    pub fn accusation(self, claim: String, story: Vec<StoryLine>) -> Accusation {
+    pub fn evidence(self, claim: String, story: Vec<StoryLine>) -> Evidence {
         let at_ns = story.iter().map(|line| line.at_ns).max().unwrap_or(self.wait.since_ns);
-        let next = self.case.instances.incidents.iter().find(|it| it.at_ns > at_ns && it.at_ns < self.wait.since_ns);
-        let mut story = self.case.with_incidents(story);
+        let next = self.view.instances.incidents.iter().find(|it| it.at_ns > at_ns && it.at_ns < self.wait.since_ns);
+        let mut story = self.view.with_incidents(story);
         story.extend(next.cloned());
         story.push(line(self.wait.since_ns, "", "all faults have ended, and the cluster is whole"));
-        Accusation { claim, count: 1, at_ns, story }
+        Evidence { claim, count: 1, at_ns, story }
     }
 }

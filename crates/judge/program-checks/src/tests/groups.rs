@@ -32,7 +32,8 @@ fn handed_over(hand_over: fn(&mut Lab)) -> Lab {
 
 fn assign_by_heartbeat(lab: &mut Lab) {
     lab.host = "app-2";
-    let (group_id, member_id) = ("billing".into(), "app-2".into());
+    let group_id = "billing".into();
+    let member_id = "app-2".into();
     let request =
         lab.request("orders", 1, &ConsumerGroupHeartbeatRequest { group_id, member_id, ..Default::default() });
     let topic_partitions =

@@ -12,6 +12,7 @@ use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, Of
 use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use protocol::messages::*;
+use protocol::run_time::{MILLISECOND, SECOND};
 use protocol::topics::OFFSETS_TOPIC;
 use protocol::{
     Bytes, ErrorCode, LeaderEpoch, NodeId, Offset, PartitionEpoch, Timestamp, TopicPartition, Uuid, versioned,
@@ -21,7 +22,6 @@ use report::measure::FaultSpan;
 use runtime::observation::ReplicaRole;
 use runtime::{Fact, Frame, Observation, Outgoing, Route, WireMessage};
 
-use crate::words::{MILLISECOND, SECOND};
 use crate::{Ending, Standing, Traffic, Verdict, Wait, judge};
 
 const TOPICS: [&str; 4] = ["orders", "invoices", "stage", OFFSETS_TOPIC];
@@ -78,8 +78,12 @@ impl Lab {
             batches: Vec::new(),
         };
         let program = &scenario.programs()[0];
-        program.hosts().for_each(|host| lab.traffic.follow(program.into(), &host));
-        TOPICS.into_iter().for_each(|topic| lab.elect(topic, 0, true));
+        for host in program.hosts() {
+            lab.traffic.follow(program.into(), &host);
+        }
+        for topic in TOPICS {
+            lab.elect(topic, 0, true);
+        }
         lab
     }
 
@@ -111,7 +115,9 @@ impl Lab {
     pub fn elect(&mut self, topic: &'static str, end: i64, is_clean: bool) {
         let epoch = self.ends[topic].0 + 1;
         self.ends.insert(topic, (epoch, end));
-        let (partition, leader_epoch, end) = (TopicPartition::new(topic, 0), LeaderEpoch(epoch), Offset(end));
+        let partition = TopicPartition::new(topic, 0);
+        let leader_epoch = LeaderEpoch(epoch);
+        let end = Offset(end);
         let replicas = vec![NodeId(1), NodeId(2), NodeId(3)];
         for (step, isr) in [(0, if is_clean { replicas.clone() } else { Vec::new() }), (1, replicas.clone())] {
             let committed = Observation::PartitionCommitted {
@@ -159,13 +165,17 @@ impl Lab {
 
     fn append(&mut self, topic: &'static str, batch: Batch, is_committed: bool) {
         let (epoch, base) = self.ends[topic];
-        let (partition, leader_epoch, to) =
-            (TopicPartition::new(topic, 0), LeaderEpoch(epoch), base + i64::from(batch.header.count));
+        let partition = TopicPartition::new(topic, 0);
+        let leader_epoch = LeaderEpoch(epoch);
+        let to = base + i64::from(batch.header.count);
         self.ends.insert(topic, (epoch, to));
         self.batches.push((topic, batch.assign(Offset(base), leader_epoch)));
         self.fact(topic, &Fact::BatchWritten { partition: partition.clone(), leader_epoch, base: Offset(base), batch });
-        let (from, to) = (Offset(base), Offset(if is_committed { to } else { 0 }));
-        let (role, maximal_isr, committed_isr) = (ReplicaRole::Leader, Vec::new(), Vec::new());
+        let from = Offset(base);
+        let to = Offset(if is_committed { to } else { 0 });
+        let role = ReplicaRole::Leader;
+        let maximal_isr = Vec::new();
+        let committed_isr = Vec::new();
         self.event(
             topic,
             &Observation::HighWatermark {
@@ -183,7 +193,9 @@ impl Lab {
 
     /// Somebody else writes a batch for each word to `orders`.
     pub fn load(&mut self, words: &str) {
-        words.split(' ').for_each(|word| self.append("orders", self.batch(word), true));
+        for word in words.split(' ') {
+            self.append("orders", self.batch(word), true);
+        }
     }
 
     /// Ends the transaction of the present producer in all logs.
@@ -198,7 +210,9 @@ impl Lab {
 
     fn message(&self, frame: Frame, version: i16, body: &impl Message, [from, to]: [Arc<str>; 2]) -> WireMessage {
         let mut route = Route::default();
-        (route.from, route.to, route.connection) = (from, to, self.connection);
+        route.from = from;
+        route.to = to;
+        route.connection = self.connection;
         let body = body.to_chunks(version).expect("it fits");
         WireMessage::new(&Outgoing::new(frame, version, (self.now / MILLISECOND) as i32, &body), route, self.now)
     }
@@ -265,7 +279,8 @@ impl Lab {
     }
 
     pub fn join(&mut self) {
-        let (group_id, protocol_type) = ("billing".into(), "consumer".into());
+        let group_id = "billing".into();
+        let protocol_type = "consumer".into();
         self.request(
             "orders",
             5,
@@ -276,9 +291,11 @@ impl Lab {
     /// In a new generation of the classic group `billing`, this host owns `orders/0` and `stage/0`, and acts from now
     /// on.
     pub fn assign(&mut self, host: &'static str) {
-        (self.host, self.generation) = (host, self.generation + 1);
+        self.host = host;
+        self.generation = self.generation + 1;
         self.join();
-        let (group_id, member_id) = ("billing".into(), host.into());
+        let group_id = "billing".into();
+        let member_id = host.into();
         let request = self.request(
             "orders",
             3,
@@ -336,8 +353,11 @@ impl Lab {
 
     /// A fault `f` begins, and lasts two seconds.
     pub fn fault(&mut self) {
-        let (label, kind, what) = ("f".to_owned(), "kill".to_owned(), "kill b1".to_owned());
-        let (start_ns, end_ns) = (self.now, self.now + 2 * SECOND);
+        let label = "f".to_owned();
+        let kind = "kill".to_owned();
+        let what = "kill b1".to_owned();
+        let start_ns = self.now;
+        let end_ns = self.now + 2 * SECOND;
         self.faults.push(FaultSpan { label, kind, what, start_ns, end_ns, hosts: Vec::new(), partitions: 0, hits: 1 });
     }
 

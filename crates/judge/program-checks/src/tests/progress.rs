@@ -2,13 +2,13 @@
 
 use program_host::Happening;
 use protocol::messages::LeaveGroupRequest;
+use protocol::run_time::{MILLISECOND, SECOND};
 
-use crate::case::Case;
 use crate::model::log::Log;
-use crate::recovery::after;
+use crate::recovery::{RecoveryError, after};
 use crate::tests::lab::Lab;
 use crate::tests::lab::Then::{Acked, Refused};
-use crate::words::{MILLISECOND, SECOND};
+use crate::view::ProgramView;
 
 /// A writer when a fault begins.
 fn writer() -> Lab {
@@ -70,7 +70,9 @@ fn a_writer_that_has_gone_on_after_a_failure_may_finish_with_one() {
 fn a_writer_that_one_partition_keeps_refusing_has_not_caught_up() {
     let mut lab = writer();
     lab.wait(|lab| {
-        (0..10).for_each(|_| lab.send("invoices", "a", Refused));
+        for _ in 0..10 {
+            lab.send("invoices", "a", Refused);
+        }
         lab.write_steadily(1);
     });
     lab.assert_clean("invoices/0 has refused its last 10 sends");
@@ -109,7 +111,9 @@ fn a_group_that_reads_a_record_again_and_again_has_stalled_although_it_writes() 
     let mut lab = reader();
     lab.load("a");
     lab.wait(|lab| {
-        (0..3).for_each(|_| lab.fetch(5..6, true));
+        for _ in 0..3 {
+            lab.fetch(5..6, true);
+        }
         lab.send("invoices", "a", Acked);
     });
     lab.assert_broken("stalled", "1 record behind", "again and again");
@@ -169,10 +173,10 @@ fn a_reader_may_leave_its_group_while_all_is_calm() {
 }
 
 /// In ms.
-fn recovery(lab: &Lab, limit_ns: u64) -> Result<u64, String> {
-    let fates: Vec<_> = lab.traffic.logs.all.iter().map(Log::fates).collect();
-    let case = Case { traffic: &lab.traffic, ending: lab.ending(), fates: &fates, index: 0 };
-    after(case, "f", limit_ns).map(|nanos| nanos / MILLISECOND)
+fn recovery(lab: &Lab, limit_ns: u64) -> Result<u64, RecoveryError> {
+    let outcomes: Vec<_> = lab.traffic.logs.all.iter().map(Log::outcomes).collect();
+    let view = ProgramView { traffic: &lab.traffic, ending: lab.ending(), outcomes: &outcomes, index: 0 };
+    after(view, "f", limit_ns).map(|nanos| nanos / MILLISECOND)
 }
 
 #[test]
@@ -183,7 +187,7 @@ fn a_writer_has_recovered_when_its_pause_ends() {
     lab.note(&Happening::Behind(SECOND));
     lab.write_steadily(5);
     assert_eq!(recovery(&lab, 5 * SECOND), Ok(3_106));
-    assert!(recovery(&lab, 4 * SECOND).is_err_and(|why| why.contains("busy")));
+    assert!(matches!(recovery(&lab, 4 * SECOND), Err(RecoveryError::BusyMachine { .. })));
     let mut lab = writer();
     lab.write_steadily(30);
     assert_eq!(recovery(&lab, SECOND), Ok(0));

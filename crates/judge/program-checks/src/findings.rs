@@ -16,7 +16,7 @@ pub(crate) struct Entry {
 }
 
 #[derive(Default)]
-pub(crate) struct Sheet {
+pub(crate) struct Findings {
     pub row: ProgramRow,
     /// By slug.
     pub entries: BTreeMap<&'static str, Entry>,
@@ -26,12 +26,12 @@ pub(crate) struct Sheet {
     pub blames_cluster: bool,
 }
 
-impl Sheet {
+impl Findings {
     pub fn judged(&mut self, slug: &'static str, items: usize) {
         self.entries.entry(slug).or_default().judged += items as u64;
     }
 
-    pub fn accuse(&mut self, slug: &'static str, violation: Violation) {
+    pub fn report(&mut self, slug: &'static str, violation: Violation) {
         match &mut self.entries.entry(slug).or_default().violation {
             Some(first) => first.count += violation.count,
             none => *none = Some(violation),

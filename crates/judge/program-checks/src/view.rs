@@ -1,22 +1,24 @@
-//! What the checks of one program read: the model with the fate of every batch, and how the run has ended.
+//! What the checks of one program read: the model with the outcome of every batch, and how the run has ended.
 
 use std::collections::BTreeMap;
 
 use check::StoryLine;
 use history::Keep;
+use protocol::run_time::SECOND;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use report::GroupProtocol;
 use report::measure::FaultSpan;
 
-use crate::model::groups::{Commit, Group, Share};
+use crate::model::fetches::Fetched;
+use crate::model::groups::{Committer, Group, Share};
 use crate::model::instances::{Process, Program, is_about};
-use crate::model::log::{Fate, Write};
+use crate::model::log::{BatchOutcome, Write};
 use crate::model::logs::LogId;
 use crate::model::records::RecordId;
 use crate::model::sends::Send;
 use crate::model::traffic::Traffic;
 use crate::subject::Subject;
-use crate::words::{SECOND, line};
+use crate::words::line;
 
 /// What the judge must know of a run beside its traffic.
 #[derive(Clone, Copy, Default)]
@@ -37,23 +39,30 @@ pub(crate) struct Stored<'a> {
     pub offset: i64,
     pub id: RecordId,
     pub write: &'a Write,
-    pub fate: Fate,
+    pub outcome: BatchOutcome,
 }
 
-/// A commit that holds, with the time since when.
-pub(crate) type Effective<'a> = (u64, &'a Commit);
+/// A commit that is in the log and not aborted.
+#[derive(Clone, Copy)]
+pub(crate) struct Effective<'a> {
+    /// Since when it holds.
+    pub at_ns: u64,
+    /// Negative if the offset was deleted.
+    pub offset: i64,
+    pub committer: Option<&'a Committer>,
+}
 
 #[derive(Clone, Copy)]
-pub(crate) struct Case<'a> {
+pub(crate) struct ProgramView<'a> {
     pub traffic: &'a Traffic,
     pub ending: Ending<'a>,
     /// By log and batch.
-    pub fates: &'a [Vec<Fate>],
+    pub outcomes: &'a [Vec<BatchOutcome>],
     /// The index of the program.
     pub index: usize,
 }
 
-impl std::ops::Deref for Case<'_> {
+impl std::ops::Deref for ProgramView<'_> {
     type Target = Traffic;
 
     fn deref(&self) -> &Traffic {
@@ -61,7 +70,7 @@ impl std::ops::Deref for Case<'_> {
     }
 }
 
-impl<'a> Case<'a> {
+impl<'a> ProgramView<'a> {
     pub fn program(self) -> &'a Program {
         &self.traffic.instances.programs[self.index]
     }
@@ -78,37 +87,48 @@ impl<'a> Case<'a> {
         self.traffic.sends.of(self.index)
     }
 
+    /// Whether the program has sent a Fetch request for any partition.
+    pub fn is_reader(self) -> bool {
+        self.fetches.of(self.index).next().is_some()
+    }
+
+    /// What the program has fetched of a partition.
+    pub fn fetched(self, log: LogId) -> Option<&'a Fetched> {
+        self.traffic.fetches.all.get(&(self.index, log))
+    }
+
     /// The program's send that brought a batch.
     pub fn own_send(self, write: &Write) -> Option<&'a Send> {
         Some(&self.traffic.sends.all[write.send?]).filter(|send| send.by.program == self.index)
     }
 
-    /// The batch that a leader made of a send, and its fate.
-    pub fn write_of(self, send: &Send) -> Option<(&'a Write, Fate)> {
-        Some((&self.traffic.logs[send.log].writes[send.write?], self.fates[send.log][send.write?]))
+    /// The batch that a leader made of a send, and its outcome.
+    pub fn write_of(self, send: &Send) -> Option<(&'a Write, BatchOutcome)> {
+        Some((&self.traffic.logs[send.log].writes[send.write?], self.outcomes[send.log][send.write?]))
     }
 
     /// All records that were ever written to a log. Those that it has are in order of their offsets.
     pub fn written(self, log: LogId) -> impl Iterator<Item = Stored<'a>> {
-        let mut writes: Vec<_> = self.traffic.logs[log].writes.iter().zip(&self.fates[log]).collect();
+        assert_eq!(self.traffic.logs[log].writes.len(), self.outcomes[log].len(), "each batch has an outcome");
+        let mut writes: Vec<_> = self.traffic.logs[log].writes.iter().zip(&self.outcomes[log]).collect();
         writes.sort_by_key(|(write, _)| write.offsets.start);
-        writes.into_iter().flat_map(move |(write, fate)| {
+        writes.into_iter().flat_map(move |(write, outcome)| {
             let records = write.offsets.clone().zip(write.records.clone());
-            records.map(move |(offset, id)| Stored { log, offset, id, write, fate: *fate })
+            records.map(move |(offset, id)| Stored { log, offset, id, write, outcome: *outcome })
         })
     }
 
     /// The records that a reader of committed records gets, or would get without retention and compaction.
     pub fn visible(self, log: LogId) -> impl Iterator<Item = Stored<'a>> {
-        self.written(log).filter(|record| record.fate.is_visible())
+        self.written(log).filter(|record| record.outcome.is_visible())
     }
 
     pub fn has_lost(self, log: LogId) -> bool {
-        self.fates[log].contains(&Fate::Lost)
+        self.outcomes[log].contains(&BatchOutcome::Lost)
     }
 
     /// A partition of these topics or of the coordinators that has lost committed records.
-    pub fn loser(self, topics: &[&str]) -> Option<String> {
+    pub fn lossy_partition(self, topics: &[&str]) -> Option<String> {
         let topics = topics.iter().chain(&[OFFSETS_TOPIC, TRANSACTIONS_TOPIC]);
         let log = topics.flat_map(|topic| self.traffic.logs.of_topic(topic)).find(|log| self.has_lost(*log))?;
         Some(self.logs[log].name())
@@ -116,11 +136,14 @@ impl<'a> Case<'a> {
 
     /// The commits of a share that are in the log and not aborted, in order.
     pub fn effective(self, share: &'a Share) -> Vec<Effective<'a>> {
-        let holds = |commit: &'a Commit| match self.fates[commit.write.0][commit.write.1] {
-            Fate::Visible(at_ns) => Some((at_ns, commit)),
-            _ => None,
-        };
-        share.commits.iter().filter_map(holds).collect()
+        let mut effective = Vec::new();
+        for commit in &share.commits {
+            let (log, batch) = commit.write;
+            if let BatchOutcome::Visible(at_ns) = self.outcomes[log][batch] {
+                effective.push(Effective { at_ns, offset: commit.offset, committer: commit.committer.as_ref() });
+            }
+        }
+        effective
     }
 
     pub fn session_ns(self, group: &Group) -> u64 {
@@ -143,9 +166,9 @@ impl<'a> Case<'a> {
     }
 
     /// A line of a story about a commit.
-    pub fn commit_line(self, (at_ns, commit): Effective<'_>, log: LogId, more: &str) -> StoryLine {
-        let host = commit.committer.as_ref().map_or(self.name(), |it| self.traffic.instances.host(it.by));
-        line(at_ns, host, format!("commits {} for {}{more}", commit.offset, self.logs[log].name()))
+    pub fn commit_line(self, commit: Effective<'_>, log: LogId, more: &str) -> StoryLine {
+        let host = commit.committer.map_or(self.name(), |it| self.traffic.instances.host(it.by));
+        line(commit.at_ns, host, format!("commits {} for {}{more}", commit.offset, self.logs[log].name()))
     }
 
     /// Adds to a story the faults and exits that came last before its end, first those that name one of its hosts.
@@ -153,7 +176,8 @@ impl<'a> Case<'a> {
         const MOST: usize = 3;
         const REACH: u64 = 5 * SECOND;
         let times = || story.iter().map(|line| line.at_ns);
-        let (first_ns, last_ns) = (times().min().unwrap_or(0), times().max().unwrap_or(0));
+        let first_ns = times().min().unwrap_or(0);
+        let last_ns = times().max().unwrap_or(0);
         let all = &self.traffic.instances.incidents;
         let mut near = BTreeMap::new();
         for incident in all.iter().filter(|it| it.at_ns + REACH >= first_ns && it.at_ns <= last_ns) {
@@ -161,7 +185,9 @@ impl<'a> Case<'a> {
             let rank = (!story.iter().any(names), incident.at_ns < first_ns, incident.at_ns.abs_diff(first_ns));
             // A fault may strike many messages alike.
             let best = near.entry((&incident.host, &incident.text)).or_insert((rank, incident));
-            *best = if rank < best.0 { (rank, incident) } else { *best };
+            if rank < best.0 {
+                *best = (rank, incident);
+            }
         }
         let mut near: Vec<_> = near.into_values().collect();
         near.sort_by_key(|(rank, _)| *rank);
