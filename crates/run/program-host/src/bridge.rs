@@ -77,8 +77,16 @@ pub(crate) struct Guest {
     pub has_sent_request: bool,
     /// How many of its processes have ended by themselves.
     pub exits: u32,
-    /// Each broker's host, with the state that the outside knows.
-    pub ports: Vec<(String, HostId, Option<PortState>)>,
+    pub ports: Vec<Port>,
+}
+
+/// The port of a broker, as one instance finds it.
+pub(crate) struct Port {
+    /// The name of the broker's host.
+    pub server: String,
+    pub id: HostId,
+    /// The state that the outside knows.
+    pub known: Option<PortState>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
@@ -206,7 +214,9 @@ impl Bridge {
                 state.follow_ports(world, outside);
             }
         }
-        state.outputs.drain(..).for_each(|output| outside.put(output));
+        for output in state.outputs.drain(..) {
+            outside.put(output);
+        }
         // An output may have woken a process that is a part of the world.
         if world.has_ready_tasks() {
             return true;
@@ -265,7 +275,7 @@ impl State {
     fn follow_ports(&mut self, world: &World, outside: &mut dyn Outside) {
         self.ports_seen = self.now;
         for (host, guest) in &mut self.guests {
-            for (server, id, known) in &mut guest.ports {
+            for Port { server, id, known } in &mut guest.ports {
                 let state = world.port_state(guest.id, *id, self.port);
                 if known.replace(state) != Some(state) {
                     outside.put(Output::Port { host: host.clone(), server: server.clone(), state });

@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 use tokio::sync::mpsc::unbounded_channel;
 use world::{HostId, World};
 
-use crate::bridge::{Bridge, Guest, Happening, Process};
+use crate::bridge::{Bridge, Guest, Happening, Port, Process};
 use crate::relay;
 use crate::seam::{Exit, Output, Signal};
 
@@ -56,7 +56,7 @@ impl Instance {
             ended: None,
             has_sent_request: false,
             exits: 0,
-            ports: servers.iter().map(|server| (world.name(*server).to_string(), *server, None)).collect(),
+            ports: servers.iter().map(|&id| Port { server: world.name(id).to_string(), id, known: None }).collect(),
         };
         bridge.state().guests.insert(host.clone(), guest);
         Self { bridge: bridge.clone(), world: world.clone(), host, restarts }
@@ -80,8 +80,10 @@ impl Instance {
         let (sender, accepted) = unbounded_channel();
         let changed = Arc::default();
         self.with(|guest| {
-            (guest.accepted, guest.changed) = (Some(sender), Arc::clone(&changed));
-            (guest.is_to_stop, guest.ended) = (false, None);
+            guest.accepted = Some(sender);
+            guest.changed = Arc::clone(&changed);
+            guest.is_to_stop = false;
+            guest.ended = None;
         });
         let relay = relay::Relay::new(&self.bridge, &self.world, &self.host, accepted);
         env.spawn_detached("accept", relay.accept(env.clone()));

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use world::Time;
@@ -12,8 +13,8 @@ use world::Time;
 use crate::seam::{Exit, Input, Output, Outside};
 
 const MAGIC: &[u8] = b"wavetank journal 1\n";
-/// What was written is flushed after so many ns.
-const FLUSH_EVERY: u64 = 1_000_000_000;
+/// What was written is flushed after this time.
+const FLUSH_EVERY: Duration = Duration::from_secs(1);
 
 #[derive(Serialize, Deserialize)]
 enum Entry {
@@ -70,7 +71,7 @@ impl<W: Write> Outside for Recording<'_, W> {
     }
 
     fn wait(&mut self, now: Time, next: Option<Time>) -> Option<(Time, Input)> {
-        if now.0 >= self.flushed.0 + FLUSH_EVERY {
+        if now >= self.flushed + FLUSH_EVERY {
             self.flushed = now;
             self.with_file(W::flush);
         }
@@ -87,7 +88,23 @@ impl<W: Write> Outside for Recording<'_, W> {
     }
 }
 
-/// Reads the entries of a journal. An error is a sentence about "it".
+/// Why a journal cannot be used, as a sentence about "it".
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum JournalError {
+    #[error("it is no journal, or one of another version of simctl")]
+    UnknownFormat,
+    #[error("it is damaged at its beginning")]
+    NoHead,
+    #[error("it cannot be read: {0}")]
+    Unreadable(io::Error),
+    #[error("it ends early, after {bytes} bytes: it was cut, or its run did not end")]
+    EndsEarly { bytes: u64 },
+    #[error("it is damaged at byte {at}")]
+    Damaged { at: u64 },
+}
+
+/// Reads the entries of a journal.
 struct Entries<R> {
     file: R,
     /// The number of bytes that were read.
@@ -96,47 +113,50 @@ struct Entries<R> {
 
 impl<R: Read> Entries<R> {
     /// Also returns the name of the run.
-    fn open(file: R) -> Result<(Self, String), String> {
+    fn open(file: R) -> Result<(Self, String), JournalError> {
         let mut entries = Self { file, at: 0 };
         if entries.take(MAGIC.len())? != MAGIC {
-            return Err("it is no journal, or one of another version of simctl".to_owned());
+            return Err(JournalError::UnknownFormat);
         }
         match entries.entry()? {
             Entry::Head(run) => Ok((entries, run)),
-            _ => Err("it is damaged at its beginning".to_owned()),
+            _ => Err(JournalError::NoHead),
         }
     }
 
-    fn take(&mut self, length: usize) -> Result<Vec<u8>, String> {
+    fn take(&mut self, length: usize) -> Result<Vec<u8>, JournalError> {
         let mut bytes = Vec::new();
         let read = (&mut self.file).take(length as u64).read_to_end(&mut bytes);
-        self.at += read.map_err(|error| format!("it cannot be read: {error}"))? as u64;
+        self.at += read.map_err(JournalError::Unreadable)? as u64;
         if bytes.len() < length {
-            return Err(format!("it ends early, after {} bytes: it was cut, or its run did not end", self.at));
+            return Err(JournalError::EndsEarly { bytes: self.at });
         }
         Ok(bytes)
     }
 
-    fn number(&mut self) -> Result<u32, String> {
+    fn number(&mut self) -> Result<u32, JournalError> {
         Ok(u32::from_le_bytes(self.take(4)?.try_into().expect("four bytes")))
     }
 
-    fn entry(&mut self) -> Result<Entry, String> {
+    fn entry(&mut self) -> Result<Entry, JournalError> {
         /// No input is nearly as long.
         const LENGTH_MAX: u32 = 16 << 20;
         let at = self.at;
-        let damaged = || format!("it is damaged at byte {at}");
-        let (length, checksum) = (self.number()?, self.number()?);
+        let length = self.number()?;
+        let checksum = self.number()?;
         if length > LENGTH_MAX {
-            return Err(damaged());
+            return Err(JournalError::Damaged { at });
         }
         let bytes = self.take(length as usize)?;
-        postcard::from_bytes(&bytes).ok().filter(|_| crc32c::crc32c(&bytes) == checksum).ok_or_else(damaged)
+        if crc32c::crc32c(&bytes) != checksum {
+            return Err(JournalError::Damaged { at });
+        }
+        postcard::from_bytes(&bytes).map_err(|_| JournalError::Damaged { at })
     }
 }
 
-/// Reads a whole journal, and returns the name of its run. `Err` says what is wrong with it.
-pub fn check_journal(file: impl Read) -> Result<String, String> {
+/// Reads a whole journal, and returns the name of its run.
+pub fn check_journal(file: impl Read) -> Result<String, JournalError> {
     let (mut entries, run) = Entries::open(file)?;
     while !matches!(entries.entry()?, Entry::End(_)) {}
     Ok(run)
@@ -153,7 +173,7 @@ pub struct Replay<R> {
 
 impl<R: Read> Replay<R> {
     /// A journal that [`check_journal`] would refuse ends its run where it is damaged.
-    pub fn new(file: R) -> Result<Self, String> {
+    pub fn new(file: R) -> Result<Self, JournalError> {
         let (mut entries, _) = Entries::open(file)?;
         Ok(Self { next: entries.entry()?, entries, running: BTreeSet::new(), is_interrupted: false })
     }
@@ -187,7 +207,8 @@ impl<R: Read> Outside for Replay<R> {
                 Entry::Input(at, input) => (now.max(Time(at)), input),
                 _ => unreachable!("it is an input"),
             },
-            _ => (now, is_sooner(0).then(|| self.give_up())??),
+            _ if is_sooner(0) => (now, self.give_up()?),
+            _ => return None,
         };
         if let Input::Exited { host, start, .. } = &input {
             self.running.remove(&(host.clone(), *start));
@@ -224,18 +245,27 @@ mod tests {
         fn put(&mut self, _: Output) {}
     }
 
-    /// The date, and each input with the number of events before it.
-    type Course = (i64, Vec<(usize, Time, Input)>);
+    #[derive(PartialEq, Debug)]
+    struct Arrival {
+        events_before: usize,
+        at: Time,
+        input: Input,
+    }
+
+    /// The date, and the inputs.
+    type Course = (i64, Vec<Arrival>);
 
     /// What a world with events at these times gets.
     fn course(outside: &mut dyn Outside, events: &[u64]) -> Course {
-        let (date_ms, mut now, mut inputs) = (outside.date_ms(), Time(0), Vec::new());
+        let date_ms = outside.date_ms();
+        let mut now = Time(0);
+        let mut inputs = Vec::new();
         outside.put(Output::Start { host: "app-1".to_owned(), start: 1 });
         for (before, event) in events.iter().enumerate() {
             while let Some((at, input)) = outside.wait(now, Some(Time(*event))) {
                 assert!(now <= at && at.0 < *event);
                 now = at;
-                inputs.push((before, at, input));
+                inputs.push(Arrival { events_before: before, at, input });
             }
             now = Time(*event);
         }
@@ -245,7 +275,8 @@ mod tests {
     const EVENTS: &[u64] = &[10, 10, 20, 30];
 
     fn journal() -> (Vec<u8>, Course) {
-        let (mut file, mut script) = (Vec::new(), Script(vec![29, 10, 10, 9, 0]));
+        let mut file = Vec::new();
+        let mut script = Script(vec![29, 10, 10, 9, 0]);
         let mut recording = Recording::new(&mut script, &mut file, "run");
         let seen = course(&mut recording, EVENTS);
         recording.finish().unwrap();
@@ -255,7 +286,7 @@ mod tests {
     #[test]
     fn a_replay_puts_each_input_between_the_same_events() {
         let (file, seen) = journal();
-        assert_eq!(seen.1.iter().map(|(before, ..)| *before).collect::<Vec<_>>(), [0, 0, 2, 2, 3]);
+        assert_eq!(seen.1.iter().map(|it| it.events_before).collect::<Vec<_>>(), [0, 0, 2, 2, 3]);
         assert_eq!(check_journal(&file[..]).unwrap(), "run");
         assert_eq!(course(&mut Replay::new(&file[..]).unwrap(), EVENTS), seen);
     }
@@ -264,14 +295,16 @@ mod tests {
     fn a_run_that_outlasts_its_journal_is_interrupted_and_its_processes_end() {
         let (file, seen) = journal();
         let (_, inputs) = course(&mut Replay::new(&file[..]).unwrap(), &[EVENTS, &[31]].concat());
-        assert!(matches!(inputs[seen.1.len()..], [(4, _, Input::Interrupted { .. }), (4, _, Input::Exited { .. })]));
+        let [first, second] = &inputs[seen.1.len()..] else { panic!("two more inputs: {inputs:?}") };
+        assert!(matches!(first, Arrival { events_before: 4, input: Input::Interrupted { .. }, .. }));
+        assert!(matches!(second, Arrival { events_before: 4, input: Input::Exited { .. }, .. }));
     }
 
     #[test]
     fn every_cut_and_every_flipped_bit_is_found() {
         let (file, _) = journal();
         for at in 0..file.len() {
-            assert!(check_journal(&file[..at]).unwrap_err().contains("ends early"));
+            assert!(matches!(check_journal(&file[..at]), Err(JournalError::EndsEarly { .. })));
             for bit in 0..8 {
                 let mut damaged = file.clone();
                 damaged[at] ^= 1 << bit;
@@ -301,7 +334,8 @@ mod tests {
 
     #[test]
     fn a_full_disk_does_not_end_the_run_and_is_reported() {
-        let (mut room, mut script) = ([0; 40], Script(vec![29, 10, 10, 9, 0]));
+        let mut room = [0; 40];
+        let mut script = Script(vec![29, 10, 10, 9, 0]);
         let mut recording = Recording::new(&mut script, &mut room[..], "run");
         assert_eq!(course(&mut recording, EVENTS), journal().1);
         assert!(recording.finish().is_err());

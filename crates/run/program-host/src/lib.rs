@@ -20,7 +20,7 @@ mod seam;
 pub use bridge::{Bridge, Happening, Note};
 pub use environment::{fill, number};
 pub use instance::{Instance, Status};
-pub use journal::{Recording, Replay, check_journal};
+pub use journal::{JournalError, Recording, Replay, check_journal};
 pub use response::Response;
 pub use seam::{Exit, Input, Output, Outside, Signal};
 pub use world::{PortState, Time};

@@ -13,7 +13,7 @@ use runtime::{Address, Connection, Env, Frame, Outgoing, ReadHalf, WriteHalf, lo
 use tokio::sync::mpsc::UnboundedReceiver;
 use transport::client::{Credentials, Peer};
 use transport::frame::SIZE_LEN;
-use transport::{FRAME_BYTES_MAX, FrameDecoder, RequestHeader};
+use transport::{FRAME_BYTES_MAX, FrameDecoder, FrameError, HeaderError, RequestHeader};
 use world::World;
 
 use crate::bridge::{Accepted, Bridge, Happening};
@@ -62,6 +62,20 @@ impl Drop for Relay {
     }
 }
 
+/// Why the bytes of a program are no request.
+#[derive(Debug, thiserror::Error)]
+enum RequestError {
+    /// They begin like a well-known protocol that is not Kafka's.
+    #[error("{description}")]
+    OtherProtocol { description: &'static str },
+    #[error(transparent)]
+    Frame(FrameError),
+    #[error(transparent)]
+    Header(HeaderError),
+    #[error("{} has the versions {} to {}, and not {version}", .api.name(), .api.min_version(), .api.max_version())]
+    UnsupportedVersion { api: ApiKey, version: i16 },
+}
+
 /// One connection. Dropping it closes the real one.
 struct Link {
     bridge: Bridge,
@@ -90,21 +104,25 @@ impl Link {
             Err(why) => {
                 let mut state = self.bridge.state();
                 state.now = self.world.now();
-                state.note(&self.host, Happening::SentNoRequest(why));
+                state.note(&self.host, Happening::SentNoRequest(why.to_string()));
             }
         }
     }
 
-    /// Sends requests until either side has ended the connection. `Err` says why bytes are no request.
-    async fn requests(&self, mut bytes: UnboundedReceiver<Bytes>, mut writer: WriteHalf) -> Result<(), String> {
+    /// Sends requests until either side has ended the connection.
+    async fn requests(&self, mut bytes: UnboundedReceiver<Bytes>, mut writer: WriteHalf) -> Result<(), RequestError> {
         let mut frames = FrameDecoder::new(FRAME_BYTES_MAX);
         while let Some(piece) = bytes.recv().await {
             self.put(Output::Taken { connection: self.connection, bytes: piece.len() });
-            let stranger = transport::server::other_protocol(&piece).filter(|_| !frames.inside_frame());
-            let why = |error: &dyn ToString| stranger.map_or_else(|| error.to_string(), str::to_owned);
+            let other_protocol = if frames.inside_frame() { None } else { transport::server::other_protocol(&piece) };
+            let why = |error| match other_protocol {
+                Some(description) => RequestError::OtherProtocol { description },
+                None => error,
+            };
             frames.push(piece);
-            while let Some(frame) = frames.next_frame().map_err(|error| why(&error))? {
-                let (header, header_len) = RequestHeader::parse(&frame).map_err(|error| why(&error))?;
+            while let Some(frame) = frames.next_frame().map_err(|error| why(RequestError::Frame(error)))? {
+                let (header, header_len) =
+                    RequestHeader::parse(&frame).map_err(|error| why(RequestError::Header(error)))?;
                 check_version(&header)?;
                 self.announce(&mut writer, &header, &frame.slice(header_len, frame.len()), SIZE_LEN + frame.len());
                 let mut whole = Chunks::from((frame.len() as u32).to_be_bytes().to_vec());
@@ -123,7 +141,9 @@ impl Link {
         let mut outgoing = Outgoing::new(Frame { api, is_answer: false, bytes }, version, correlation_id, body);
         outgoing.expects_response = api != ApiKey::Produce || !produce().is_ok_and(|request| request.acks == 0);
         outgoing.client_id = header.client_id.as_ref();
-        lock(&self.asked).extend(outgoing.expects_response.then_some((api, version)));
+        if outgoing.expects_response {
+            lock(&self.asked).push_back((api, version));
+        }
         writer.0.announce_message(&outgoing);
         self.bridge.note_request(&self.host);
     }
@@ -135,7 +155,11 @@ impl Link {
         loop {
             match reader.read(&mut pieces, usize::MAX).await {
                 Ok(0) => return true,
-                Ok(_) => pieces.drain(..).for_each(|piece| frames.push(piece)),
+                Ok(_) => {
+                    for piece in pieces.drain(..) {
+                        frames.push(piece);
+                    }
+                }
                 Err(_) => return false,
             }
             while let Some(frame) = frames.next_frame().expect("a broker sends frames") {
@@ -169,9 +193,11 @@ async fn connect(env: &Env, to: Address) -> std::io::Result<Connection> {
 }
 
 /// A broker closes the connection at a version that it lacks, and tells nobody why. Only ApiVersions gets a response.
-fn check_version(&RequestHeader { api_key: api, api_version: version, .. }: &RequestHeader) -> Result<(), String> {
+fn check_version(
+    &RequestHeader { api_key: api, api_version: version, .. }: &RequestHeader,
+) -> Result<(), RequestError> {
     if api == ApiKey::ApiVersions || api.versions().contains(&version) {
         return Ok(());
     }
-    Err(format!("{} has the versions {} to {}, and not {version}", api.name(), api.min_version(), api.max_version()))
+    Err(RequestError::UnsupportedVersion { api, version })
 }

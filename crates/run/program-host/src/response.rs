@@ -24,7 +24,8 @@ impl Response {
         let mut replace = |host: &mut Str, port: &mut i32| {
             // A response with an error has no host.
             if let Some(address) = Some(&**host).filter(|host| !host.is_empty()).and_then(&mut *address_of) {
-                (*host, *port) = (Str::from(address.host.to_string()), address.port.into());
+                *host = Str::from(address.host.to_string());
+                *port = address.port.into();
             }
         };
         self.readdress(&mut replace);
@@ -38,7 +39,9 @@ impl Response {
         /// Replaces the address of each item of a list, and is whether there is any.
         macro_rules! each {
             ($list:expr) => {{
-                $list.iter_mut().for_each(|it| replace(&mut it.host, &mut it.port));
+                for it in $list.iter_mut() {
+                    replace(&mut it.host, &mut it.port);
+                }
                 !$list.is_empty()
             }};
         }
