@@ -111,8 +111,12 @@ mod tests {
         let is_early = |intended_ns: u64| {
             let mut fixture = Fixture::new(Keep::Committed);
             fixture.run.setup.kept.insert("orders".to_owned(), Retention { ms: None, bytes: Some(500) });
-            (0..4).for_each(|id| fixture.acknowledged(id, id.cast_signed()));
-            fixture.run.history.to_mut().sends[1..].iter_mut().for_each(|send| send.intended_ns = intended_ns);
+            for id in 0..4 {
+                fixture.acknowledged(id, id.cast_signed());
+            }
+            for send in &mut fixture.run.history.to_mut().sends[1..] {
+                send.intended_ns = intended_ns;
+            }
             let facts = fixture.run.log_facts.to_mut().partitions.entry(orders()).or_default();
             facts.starts.push(LogStart::new(NodeId(1), Offset(1), 1 << 40));
             let records = (1..4).map(|id| (Offset(id), Value::Of(id.cast_unsigned()))).collect();
@@ -133,7 +137,9 @@ mod tests {
                 below: Offset(below),
                 answered_ns: None,
             });
-            (0..3).for_each(|id| fixture.acknowledged(id, id.cast_signed()));
+            for id in 0..3 {
+                fixture.acknowledged(id, id.cast_signed());
+            }
             let records = vec![(Offset(2), Value::Of(2))];
             let read = PartitionRead { records, ..PartitionRead::new(Offset(2), Offset(3)) };
             fixture.run.read_back.to_mut().partitions.insert(orders(), read);

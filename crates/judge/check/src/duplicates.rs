@@ -37,7 +37,10 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         let is_gone = |offset: &Offset| read.and_then(|read| read.at(*offset)) != Some(Value::Of(send.id));
         let lost =
             [first, second].into_iter().filter(is_gone).find_map(|at| taken(run, partition, at..=at, send.sent_ns));
-        lost.or_else(|| forgotten.between(send, partition, first, second).filter(|_| send.acks != 0))
+        if lost.is_some() || send.acks == 0 {
+            return lost;
+        }
+        forgotten.between(send, partition, first, second)
     };
     // By send: where it was first seen. Few are seen in another partition, too.
     let mut places: Vec<Option<(&TopicPartition, Offset)>> = vec![None; run.history.sends.len()];
@@ -61,7 +64,9 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         }
     };
     for (partition, records) in run.logs() {
-        records.iter().for_each(|(offset, value)| see(partition, *offset, *value));
+        for (offset, value) in records {
+            see(partition, *offset, *value);
+        }
     }
     for read in &run.history.reads {
         let partition = run.history.partition_of(read);

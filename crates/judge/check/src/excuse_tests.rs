@@ -28,7 +28,9 @@ impl Fixture {
         fixture.run.log_facts.to_mut().are_complete = true;
         fixture.run.history.to_mut().loads[0].idempotent = true;
         fixture.run.ended_ns = 60 * S;
-        (0..acknowledged).for_each(|id| fixture.acknowledged(id, id.cast_signed()));
+        for id in 0..acknowledged {
+            fixture.acknowledged(id, id.cast_signed());
+        }
         fixture
     }
 
@@ -94,9 +96,13 @@ fn the_loss_of_a_copy_excuses_only_where_elections_are_unknown() {
 fn a_lost_offset_has_one_record_afterwards() {
     let seen = |ids: &[u64]| {
         let mut fixture = Fixture::watched(Keep::Committed, 3);
-        fixture.run.history.to_mut().sends[1..].iter_mut().for_each(|send| send.sent_ns = 7);
+        for send in &mut fixture.run.history.to_mut().sends[1..] {
+            send.sent_ns = 7;
+        }
         fixture.elect(0, 1, 5, true);
-        ids.iter().for_each(|id| fixture.read(0, *id));
+        for id in ids {
+            fixture.read(0, *id);
+        }
         (fixture.outcome("C-OFF"), fixture.outcome("C-CONT").is_some())
     };
     assert_eq!(seen(&[0, 1]), (excused(4, UNCLEAN), true));
@@ -165,8 +171,16 @@ fn a_record_may_be_given_up_only_with_a_repeat_that_was_refused_after_an_expiry(
     assert_eq!(given_up(|sends, _| sends[1].client = 1), None, "of another producer");
     assert_eq!(given_up(|sends, _| sends[1].partition = protocol::TopicPartition::new("orders", 9)), None);
     assert_eq!(given_up(|sends, _| sends[1].intended_ns = 0), None, "it was late already");
-    assert_eq!(given_up(|sends, facts| (sends[1].done_ns, facts[1].at_ns) = (999, 9)), None, "it ended alone");
-    assert_eq!(given_up(|sends, facts| (sends[1].sent_ns, facts[1].at_ns) = (10, 9)), None, "it was sent later");
+    let alone = given_up(|sends, facts| {
+        sends[1].done_ns = 999;
+        facts[1].at_ns = 9;
+    });
+    assert_eq!(alone, None, "it ended alone");
+    let later = given_up(|sends, facts| {
+        sends[1].sent_ns = 10;
+        facts[1].at_ns = 9;
+    });
+    assert_eq!(later, None, "it was sent later");
     assert_eq!(given_up(|_, facts| facts[0].at_ns = 0), None, "the leader knew the producer again");
     assert_eq!(given_up(|_, facts| facts[1].at_ns = 1_001), None, "the refusal came later");
     assert_eq!(given_up(|_, facts| facts[0].below = Offset(0)), None, "nothing was stored since the expiry");
@@ -224,7 +238,9 @@ fn a_wrong_clock_excuses_no_more_than_its_error() {
 fn compacted(is_tombstone: bool, at_ns: u64, end: i64, left: &[(i64, u64)]) -> Fixture {
     let mut fixture = Fixture::watched(Keep::Committed, 2);
     fixture.run.setup.compacted.insert("orders".to_owned(), 10_000);
-    fixture.run.history.to_mut().sends.iter_mut().for_each(|send| send.key = Some(1));
+    for send in &mut fixture.run.history.to_mut().sends {
+        send.key = Some(1);
+    }
     fixture.run.history.to_mut().sends[1].is_tombstone = is_tombstone;
     fixture.facts().cleanings.push((at_ns, Offset(end)));
     fixture.left(0, 2, left);
@@ -311,7 +327,9 @@ fn an_overload_excuses_only_partitions_that_it_reached_and_that_got_records() {
         let facts = fixture.run.log_facts.to_mut();
         facts.are_complete = are_complete;
         facts.overloaded.insert(protocol::TopicPartition::new("orders", reached));
-        (0..sends).for_each(|id| fixture.sent(id, -1, SendOutcome::Unresolved));
+        for id in 0..sends {
+            fixture.sent(id, -1, SendOutcome::Unresolved);
+        }
         fixture.outcome("C-LIVE")
     };
     let overloaded = excused(0, "it depends on a link or machine that was full before any fault");
@@ -326,7 +344,9 @@ fn only_the_offsets_of_a_program_may_hold_its_records() {
         let mut fixture = Fixture::watched(Keep::Committed, 1);
         fixture.sent(1, -1, SendOutcome::Failed(2));
         fixture.left(0, 2, &[(0, 0)]);
-        fixture.run.read_back.to_mut().partitions.values_mut().for_each(|read| read.records.push((Offset(1), value)));
+        for read in fixture.run.read_back.to_mut().partitions.values_mut() {
+            read.records.push((Offset(1), value));
+        }
         fixture.facts().of_programs.push(Offset(of_program)..Offset(of_program + 1));
         fixture.outcome("C-PHANTOM")
     };

@@ -64,7 +64,7 @@ impl<'a> Forgotten<'a> {
     /// Why a record at `offset` may lie behind one that its producer sent later.
     pub(crate) fn before(&self, send: &Send, partition: &TopicPartition, offset: Offset) -> Option<&'static str> {
         let seen = self.seen(send, partition, offset).next().map(|it| it.cause);
-        let is_lost = copies(self.run, partition, 0).any(|(lost, ..)| lost.start <= offset);
+        let is_lost = copies(self.run, partition, 0).any(|lost| lost.offsets.start <= offset);
         let is_new = !is_first_of_its_name(&partition.topic);
         let other = is_lost.then_some(Forgetting::Loss).or(is_new.then_some(Forgetting::NewTopic));
         seen.or_else(|| self.possible(send, partition, offset, other)).map(reason)
@@ -115,13 +115,19 @@ impl<'a> Forgotten<'a> {
             }
             for list in given.values_mut() {
                 list.sort_unstable();
-                (1..list.len()).rev().for_each(|index| list[index - 1].1 = list[index - 1].1.min(list[index].1));
+                for index in (1..list.len()).rev() {
+                    list[index - 1].1 = list[index - 1].1.min(list[index].1);
+                }
             }
             given
         });
         // After a loss the offset may have been given before, for another record.
-        let list = given.get(partition).filter(|_| taken(self.run, partition, offset..=offset, 0).is_none());
-        let first = list.and_then(|list| list.get(list.partition_point(|(at, _)| *at < offset)));
-        first.map_or(self.run.ended_ns, |(_, at_ns)| *at_ns)
+        if let Some(list) = given.get(partition)
+            && taken(self.run, partition, offset..=offset, 0).is_none()
+            && let Some((_, at_ns)) = list.get(list.partition_point(|(at, _)| *at < offset))
+        {
+            return *at_ns;
+        }
+        self.run.ended_ns
     }
 }

@@ -13,7 +13,7 @@ use protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use crate::judgement::{Judgement, Violation};
 use crate::lost::{copies, elections, reason};
-use crate::shown::Shown;
+use crate::shown::{Shown, ShownEnd};
 use crate::tally::Tally;
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
@@ -35,18 +35,18 @@ pub fn judge_with<'a>(
         let above = |since: LeaderEpoch| {
             let shown = [Some(&*returned), also(partition)].into_iter().flatten();
             let highest = shown.filter_map(|it| it.highest(since.min(now)..=now, response.asked_ns));
-            highest.max_by_key(|(.., end)| *end).filter(|(.., end)| response.offset < *end)
+            highest.max_by_key(|it| it.end).filter(|it| response.offset < it.end)
         };
         let higher = above(LeaderEpoch(i32::MIN));
-        let excuse = higher.and_then(|(_, at_ns, end)| {
+        let excuse = higher.and_then(|ShownEnd { at_ns, end, .. }| {
             // The last election that took the offset of the response excuses the ends of the epochs before it.
             let took = |lost: &Range<Offset>| lost.start <= response.offset && response.offset < lost.end.min(end);
             let election = elections(run, partition).filter(|it| it.leader_epoch <= now && took(&it.offsets)).last();
-            let copy = || copies(run, partition, 0).find(|(lost, lost_ns, _)| lost.start < end && at_ns <= *lost_ns);
-            election.filter(|it| above(it.leader_epoch).is_none()).map(reason).or_else(|| Some(copy()?.2))
+            let copy = || copies(run, partition, 0).find(|lost| lost.offsets.start < end && at_ns <= lost.at_ns);
+            election.filter(|it| above(it.leader_epoch).is_none()).map(reason).or_else(|| Some(copy()?.why))
         });
         returned.note(now, response.at_ns, response.offset);
-        let Some((epoch, at_ns, end)) = higher else { continue };
+        let Some(ShownEnd { epoch, at_ns, end }) = higher else { continue };
         tally.breach_unless(excuse, || {
             let mut violation = Violation::new("the end of a partition went back for clients")
                 .with("shown", format!("{} at {} in epoch {epoch}", end.0, Seconds(at_ns)))

@@ -40,7 +40,7 @@ pub(crate) fn taken_acknowledged(run: &Run<'_>, send: &Send, offset: Offset) -> 
 
 /// Whether this offset may have had two records, of which one was sent at `sent_ns`.
 pub fn legally_lost(run: &Run<'_>, partition: &TopicPartition, offset: Offset, sent_ns: u64) -> bool {
-    losses(run, partition, sent_ns).any(|(lost, ..)| lost.contains(&offset))
+    losses(run, partition, sent_ns).any(|lost| lost.offsets.contains(&offset))
 }
 
 /// The elections that may lose records in this run.
@@ -48,35 +48,39 @@ pub(crate) fn elections<'a>(run: &'a Run<'_>, partition: &TopicPartition) -> imp
     run.log_facts.of(partition).elections.iter().filter(|it| it.is_unclean || run.setup.keep == Keep::Nothing)
 }
 
+/// Offsets that a log was allowed to lose.
+pub(crate) struct LegalLoss {
+    pub offsets: Range<Offset>,
+    pub at_ns: u64,
+    pub why: &'static str,
+}
+
 /// The losses of copies that stand for elections, for a record that was sent at `sent_ns`.
 pub(crate) fn copies<'a>(
     run: &'a Run<'_>,
     partition: &'a TopicPartition,
     sent_ns: u64,
-) -> impl Iterator<Item = (Range<Offset>, u64, &'static str)> {
+) -> impl Iterator<Item = LegalLoss> {
     let counts =
         move |loss: &&Loss| loss.partition == *partition && run.setup.may_vanish(partition, run.crashed_since(sent_ns));
-    let losses = run.losses.iter().filter(|_| !run.log_facts.are_complete && run.setup.keep == Keep::Nothing);
-    losses.filter(counts).map(|loss| (loss.from..loss.to, loss.at_ns, COPY))
+    let stand_for_elections = !run.log_facts.are_complete && run.setup.keep == Keep::Nothing;
+    let losses = if stand_for_elections { &run.losses[..] } else { &[] };
+    losses.iter().filter(counts).map(|loss| LegalLoss { offsets: loss.from..loss.to, at_ns: loss.at_ns, why: COPY })
 }
 
-/// The offsets, the time and the reason of each loss.
-fn losses<'a>(
-    run: &'a Run<'_>,
-    partition: &'a TopicPartition,
-    sent_ns: u64,
-) -> impl Iterator<Item = (Range<Offset>, u64, &'static str)> {
+/// The losses by elections, and then those of copies.
+fn losses<'a>(run: &'a Run<'_>, partition: &'a TopicPartition, sent_ns: u64) -> impl Iterator<Item = LegalLoss> {
     elections(run, partition)
-        .map(|it| (it.offsets.clone(), it.at_ns, reason(it)))
+        .map(|it| LegalLoss { offsets: it.offsets.clone(), at_ns: it.at_ns, why: reason(it) })
         .chain(copies(run, partition, sent_ns))
 }
 
 fn first(
-    mut losses: impl Iterator<Item = (Range<Offset>, u64, &'static str)>,
+    mut losses: impl Iterator<Item = LegalLoss>,
     offsets: &RangeInclusive<Offset>,
     sent_ns: u64,
 ) -> Option<&'static str> {
-    losses.find(|(lost, at_ns, _)| sent_ns <= *at_ns && meets(lost, offsets)).map(|(.., why)| why)
+    losses.find(|lost| sent_ns <= lost.at_ns && meets(&lost.offsets, offsets)).map(|lost| lost.why)
 }
 
 fn meets(lost: &Range<Offset>, offsets: &RangeInclusive<Offset>) -> bool {

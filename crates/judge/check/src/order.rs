@@ -68,7 +68,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             {
                 // With one request in flight, acknowledged records are in order whatever the leader knows.
                 let is_pipelined = load_of(send).is_some_and(|load| load.in_flight > 1);
-                let excuse = forgotten.before(first, &send.partition, before).filter(|_| is_pipelined);
+                let excuse = if is_pipelined { forgotten.before(first, &send.partition, before) } else { None };
                 tally.breach_unless(excuse, || out_of_order(run, (first, before), (send, offset)));
             }
         }
@@ -84,7 +84,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             if let Some(first) = last.insert((send.client_id(), send.connection), (send, *offset))
                 && first.0.id > send.id
             {
-                let excuse = forgotten.before(send, partition, *offset).filter(|_| send.connection.is_none());
+                let excuse = if send.connection.is_none() { forgotten.before(send, partition, *offset) } else { None };
                 tally.breach_unless(excuse, || out_of_order(run, (send, *offset), first));
             }
         }
@@ -192,7 +192,9 @@ mod tests {
                 fixture.run.history.to_mut().loads[0].in_flight = in_flight;
                 fixture.run.history.to_mut().loads[0].idempotent = true;
                 let again = TopicPartition::new("orders~2", 0);
-                fixture.run.history.to_mut().sends.iter_mut().for_each(|send| send.partition = again.clone());
+                for send in &mut fixture.run.history.to_mut().sends {
+                    send.partition = again.clone();
+                }
             })
         };
         assert_eq!(judge(5), None);

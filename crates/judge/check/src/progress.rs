@@ -26,14 +26,19 @@ pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicParti
         return Judgement::NothingToJudge { why: "no time for the recovery was stated".to_owned() };
     };
     // The time that requests wait has no bound where records have piled up.
-    let loaded: BTreeSet<_> = run.history.sends.iter().filter(|_| run.overloaded).map(|send| &send.partition).collect();
+    let mut loaded = BTreeSet::new();
+    if run.overloaded {
+        loaded.extend(run.history.sends.iter().map(|send| &send.partition));
+    }
     let overload = |partition: &TopicPartition| {
         let is_reached = run.may_be_overloaded_anywhere() || run.log_facts.overloaded.contains(partition);
         (is_reached && loaded.contains(partition)).then_some(OVERLOAD)
     };
     let class = |partition: &TopicPartition| run.stuck.iter().find(|it| it.partition.as_ref() == Some(partition));
     service(run, tally, recovery.service_bound_ns, &overload);
-    run.core.iter().for_each(|core| judge_core(core, tally, &overload));
+    if let Some(core) = &run.core {
+        judge_core(core, tally, &overload);
+    }
     let due = recovery.healed_ns + recovery.bound_ns;
     if run.ended_ns < due && tally.first().is_none() {
         return Judgement::NothingToJudge {
@@ -113,7 +118,7 @@ fn service(run: &Run<'_>, tally: &mut Tally, bound_ns: u64, overload: Overload<'
         if matches!(send.outcome, SendOutcome::Ok(_)) && send.done_ns <= due(send) {
             continue;
         }
-        let expired = || forgotten::given_up(run, send).filter(|_| send.done_ns <= due(send));
+        let expired = || if send.done_ns <= due(send) { forgotten::given_up(run, send) } else { None };
         tally.breach_unless(overload(&send.partition).or_else(expired), || {
             let became = match send.outcome {
                 SendOutcome::Ok(_) => format!("acknowledged at {}", Seconds(send.done_ns)),

@@ -9,6 +9,14 @@ use protocol::{LeaderEpoch, Offset};
 #[derive(Default, Debug)]
 pub struct Shown(BTreeMap<LeaderEpoch, Vec<(u64, Offset)>>);
 
+/// An end that a leader has returned.
+#[derive(Clone, Copy)]
+pub(crate) struct ShownEnd {
+    pub epoch: LeaderEpoch,
+    pub at_ns: u64,
+    pub end: Offset,
+}
+
 impl Shown {
     /// A client is told that everything below `end` is committed.
     pub fn note(&mut self, epoch: LeaderEpoch, at_ns: u64, end: Offset) {
@@ -19,11 +27,11 @@ impl Shown {
     }
 
     /// The highest end that leaders of these epochs had returned by `at_ns`.
-    pub fn highest(&self, epochs: impl RangeBounds<LeaderEpoch>, at_ns: u64) -> Option<(LeaderEpoch, u64, Offset)> {
+    pub(crate) fn highest(&self, epochs: impl RangeBounds<LeaderEpoch>, at_ns: u64) -> Option<ShownEnd> {
         let shown = self.0.range(epochs).filter_map(|(epoch, ends)| {
             let count = ends.partition_point(|(at, _)| *at <= at_ns);
-            ends[..count].last().map(|(at, end)| (*epoch, *at, *end))
+            ends[..count].last().map(|(at, end)| ShownEnd { epoch: *epoch, at_ns: *at, end: *end })
         });
-        shown.max_by_key(|(_, _, end)| *end)
+        shown.max_by_key(|it| it.end)
     }
 }

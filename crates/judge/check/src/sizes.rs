@@ -44,8 +44,12 @@ impl<'a> Sizes<'a> {
             *count += 1;
             *sum += bytes;
         }
-        sizes.placed.values_mut().for_each(|list| sum_up(list));
-        sizes.intended.values_mut().for_each(|list| sum_up(list));
+        for list in sizes.placed.values_mut() {
+            sum_up(list);
+        }
+        for list in sizes.intended.values_mut() {
+            sum_up(list);
+        }
         sizes
     }
 

@@ -91,7 +91,9 @@ fn acknowledged_records_that_were_not_read_back_do_not_pass() {
 #[test]
 fn a_consumer_may_skip_only_at_a_seek() {
     let mut fixture = Fixture::new(Keep::Committed);
-    [0, 5, i64::MAX / 2].into_iter().for_each(|offset| fixture.read(offset, 0));
+    for offset in [0, 5, i64::MAX / 2] {
+        fixture.read(offset, 0);
+    }
     fixture.run.seeks.insert(1);
     assert!(violated(&fixture.judge("C-CONT")));
     fixture.run.seeks.insert(2);
@@ -191,7 +193,7 @@ proptest::proptest! {
             let at = values[place % values.len()];
             (at, format!("{}{}", others[*other], &parts[at][parts[at].len() - 1..]))
         }).collect();
-        texts.iter().for_each(|(at, text)| parts[*at] = text);
+        for (at, text) in &texts { parts[*at] = text; }
         for keep in ["nothing", "committed"] {
             match history::file::read(parts.concat().replace("nothing", keep).as_bytes()) {
                 Ok(run) => assert_eq!(judge(&run).checks.len(), 25),
@@ -218,13 +220,19 @@ fn a_read_back_lacks_no_record_at_its_beginning_or_its_end() {
         assert!(claim(change).contains("gap"));
     }
     assert!(claim(|read| read.records.retain(|(offset, _)| offset.0 > 0)).contains("gap"));
-    assert_eq!(claim(|read| (read.end, read.incomplete) = (Offset(4), Some("timeout".to_owned()))), "");
+    let incomplete = claim(|read| {
+        read.end = Offset(4);
+        read.incomplete = Some("timeout".to_owned());
+    });
+    assert_eq!(incomplete, "");
 }
 
 #[test]
 fn lost_records_with_acks_one_are_counted_as_excused() {
     let mut fixture = Fixture::new(Keep::Committed);
-    (0..3).for_each(|id| fixture.sent(id, 1, SendOutcome::Ok(Offset(id.cast_signed()))));
+    for id in 0..3 {
+        fixture.sent(id, 1, SendOutcome::Ok(Offset(id.cast_signed())));
+    }
     fixture.read_back(&[0]);
     let findings = judge(&fixture.run);
     assert!(findings.passed() && matches!(findings.excused[..], [("acked-durable", 2, _)]), "{findings:?}");

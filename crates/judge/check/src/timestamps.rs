@@ -47,7 +47,8 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                 });
             }
         }
-        for lookup in read.lookups.iter().filter(|_| read.incomplete.is_none()) {
+        let lookups = if read.incomplete.is_none() { &read.lookups[..] } else { &[] };
+        for lookup in lookups {
             tally.judged += 1;
             let right = right_lookup(read, lookup.asked);
             if (lookup.offset, lookup.timestamp) != right {
@@ -206,7 +207,9 @@ mod tests {
     fn a_newest_record_is_missing_only_while_uncommitted() {
         let judge = |outcome: SendOutcome| {
             let mut fixture = Fixture::new(Keep::Committed);
-            (0..2).for_each(|id| fixture.acknowledged(id, id.cast_signed()));
+            for id in 0..2 {
+                fixture.acknowledged(id, id.cast_signed());
+            }
             fixture.run.history.to_mut().sends[1].outcome = outcome;
             fixture.read_back(&[0]);
             let read = fixture.run.read_back.to_mut().partitions.get_mut(&orders()).expect("read back");
@@ -227,8 +230,12 @@ mod tests {
                 fixture.sent(id, 0, SendOutcome::Ok(Offset::NONE));
                 fixture.run.history.to_mut().sends[id as usize].timestamp = Timestamp([5, 9, 9][id as usize]);
             }
-            (0..got).for_each(|id| fixture.read(id.cast_signed(), id));
-            fixture.run.history.to_mut().reads.iter_mut().for_each(|it| it.at_ns = 50);
+            for id in 0..got {
+                fixture.read(id.cast_signed(), id);
+            }
+            for it in &mut fixture.run.history.to_mut().reads {
+                it.at_ns = 50;
+            }
             fixture.read_back(&[0]);
             fixture.run.read_back.to_mut().began_ns = Some(began_ns);
             let read = fixture.run.read_back.to_mut().partitions.get_mut(&orders()).expect("read back");

@@ -282,7 +282,9 @@ impl History {
     pub fn transaction_of_sends(&self) -> Vec<Option<usize>> {
         let mut of = vec![None; self.sends.len()];
         for (index, transaction) in self.transactions.iter().enumerate() {
-            transaction.sends.iter().for_each(|id| of[*id as usize] = Some(index));
+            for id in &transaction.sends {
+                of[*id as usize] = Some(index);
+            }
         }
         of
     }
@@ -310,7 +312,9 @@ impl History {
     /// name after each other.
     pub fn name(&mut self) {
         let partitions = self.partitions.iter_mut().chain(self.sends.iter_mut().map(|send| &mut send.partition));
-        partitions.filter(|it| name_of(&it.topic) != &*it.topic).for_each(|it| *it = named(it));
+        for it in partitions.filter(|it| name_of(&it.topic) != &*it.topic) {
+            *it = named(it);
+        }
     }
 
     /// The name of a load's client in reports: that of its host. Clients that began anew have further numbers.

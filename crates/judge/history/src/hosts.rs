@@ -18,8 +18,11 @@ pub const DEVICE: &str = "data";
 /// The node id of a host of the cluster: b2 is 2, c1 is 101. Clients have none.
 pub fn node_id(host: &str) -> NodeId {
     let number = |digits: &[u8]| {
+        if digits.is_empty() {
+            return None;
+        }
         let add = |sum: i32, digit: &u8| sum.checked_mul(10)?.checked_add(char::from(*digit).to_digit(10)? as i32);
-        digits.iter().try_fold(0, add).filter(|_| !digits.is_empty())
+        digits.iter().try_fold(0, add)
     };
     match host.as_bytes() {
         [b'b', digits @ ..] => number(digits).map_or(NodeId::NONE, NodeId),

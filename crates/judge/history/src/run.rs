@@ -174,11 +174,6 @@ impl Run<'_> {
     pub fn may_be_overloaded_anywhere(&self) -> bool {
         self.overloaded && !self.log_facts.are_complete
     }
-
-    /// Whether the cluster had not recovered in the end, so that its groups need not have either.
-    pub fn is_stuck(&self) -> bool {
-        self.overloaded || self.stuck.iter().any(|stuck| !stuck.in_core)
-    }
 }
 
 /// The number of nodes in a list like [`Run::crashes`] that have crashed since this time.

@@ -179,7 +179,8 @@ impl Content {
     }
 
     fn text_without(&self, only: &[TopicPartition], without: &[&str]) -> String {
-        let (mut texts, mut partitions) = (Vec::new(), 0);
+        let mut texts = Vec::new();
+        let mut partitions = 0;
         for (part, text) in self.parts_of(only).filter_map(|part| Some((part, part.text(only, without)?))) {
             partitions += usize::from(part.partition.is_some());
             if part.partition.is_none() || partitions <= PARTITIONS_MAX {

@@ -153,7 +153,8 @@ pub struct Cleaning {
 impl Cleaning {
     /// One line, which says what became of these offsets.
     pub fn text(&self, offsets: &[i64]) -> String {
-        let (kept, removed) = (self.kept.len(), self.removed.len());
+        let kept = self.kept.len();
+        let removed = self.removed.len();
         let mut text =
             format!("compacts {} below {}, {kept} of {} records stay", self.partition, self.end, kept + removed);
         for (verb, all) in [("removes", &self.removed), ("keeps", &self.kept)] {

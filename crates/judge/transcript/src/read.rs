@@ -109,7 +109,8 @@ impl<'a> Reader<'a> {
 
     fn message(&mut self, layout: &Layout, version: i16, input: Decoder) -> Option<()> {
         let outer = (std::mem::replace(&mut self.input, input), self.version, self.is_flexible);
-        (self.version, self.is_flexible) = (version, layout.flexible.has(version));
+        self.version = version;
+        self.is_flexible = layout.flexible.has(version);
         let read = self.fields(layout.fields);
         (self.input, self.version, self.is_flexible) = outer;
         read
@@ -160,7 +161,9 @@ impl<'a> Reader<'a> {
 
     /// A struct, at whose end its topic and its partition end.
     fn inner(&mut self, fields: &[Field]) -> Option<()> {
-        let (topic, partition, partitions) = (self.topic.clone(), self.partition.clone(), self.partitions);
+        let topic = self.topic.clone();
+        let partition = self.partition.clone();
+        let partitions = self.partitions;
         self.is_behind_error = false;
         self.fields(fields)?;
         let own = std::mem::replace(&mut self.topic, topic);
@@ -187,7 +190,9 @@ impl<'a> Reader<'a> {
                 let count =
                     if flexible { i64::from(self.input.uvarint().ok()?) - 1 } else { self.input.i32().ok()?.into() };
                 let count = usize::try_from(count).unwrap_or(0);
-                (count <= self.input.remaining()).then_some(())?;
+                if count > self.input.remaining() {
+                    return None;
+                }
                 (0..count).try_for_each(|_| self.value(field, element))
             }
         }
@@ -217,7 +222,10 @@ impl<'a> Reader<'a> {
                     Value::Partitions(partition.into_iter().collect())
                 } else {
                     self.partition.clone_from(&partition);
-                    let error = self.parts.last_mut().filter(|_| is_behind_error).and_then(|part| part.fields.pop());
+                    let error = match self.parts.last_mut() {
+                        Some(part) if is_behind_error => part.fields.pop(),
+                        _ => None,
+                    };
                     return self.parts.push(Part { partition, fields: error.into_iter().collect() });
                 }
             }

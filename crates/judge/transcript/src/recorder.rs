@@ -97,7 +97,8 @@ impl Recorder {
             }
             Observation::LogCleaned { partition, end } if at.at_ns <= state.until_ns => {
                 let (kept, removed) = cleaning::difference(&files(partition), end.0);
-                let (partition, end) = (partition.clone(), end.0);
+                let partition = partition.clone();
+                let end = end.0;
                 state.transcript.cleanings.push(Cleaning { at, host, partition, end, kept, removed });
             }
             Observation::ProcessEnded { how, .. } => {
@@ -150,7 +151,9 @@ impl State {
                 exchange.response = Some(message(&self.topics));
             }
         } else if at.at_ns <= self.until_ns {
-            let (api, from, to) = (wire.frame.api, Arc::clone(&wire.route.from), Arc::clone(&wire.route.to));
+            let api = wire.frame.api;
+            let from = Arc::clone(&wire.route.from);
+            let to = Arc::clone(&wire.route.to);
             self.exchanges
                 .insert(at.serial, Exchange { api, from, to, request: message(&self.topics), response: None });
             self.open.insert(key, at.serial);
@@ -168,8 +171,10 @@ impl State {
         let key = (wire.route.connection, wire.correlation_id);
         let serial = if wire.frame.is_answer { self.open.remove(&key) } else { self.open.get(&key).copied() };
         if let Some(exchange) = serial.and_then(|serial| self.exchanges.get_mut(&serial)) {
-            let response = exchange.response.as_mut().filter(|_| wire.frame.is_answer);
-            response.unwrap_or(&mut exchange.request).read = Some(at);
+            match &mut exchange.response {
+                Some(response) if wire.frame.is_answer => response.read = Some(at),
+                _ => exchange.request.read = Some(at),
+            }
         }
     }
 
@@ -208,7 +213,8 @@ impl State {
             return;
         }
         self.epochs.insert(partition.clone(), epoch);
-        let (log, written) = (self.logs.entry(partition.clone()).or_default(), &mut self.transcript.written);
+        let log = self.logs.entry(partition.clone()).or_default();
+        let written = &mut self.transcript.written;
         while let Some(index) = log.pop_if(|index| written[*index].offset >= end.0) {
             written[index].lost = Some(at);
         }

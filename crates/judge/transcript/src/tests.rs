@@ -81,7 +81,11 @@ fn secrets_are_not_shown() {
 fn no_api_shows_bytes_values_or_messages() {
     fn check(field: &Field, ty: &Type) {
         match ty {
-            Type::Struct(fields) => fields.iter().for_each(|field| check(field, &field.ty)),
+            Type::Struct(fields) => {
+                for field in *fields {
+                    check(field, &field.ty);
+                }
+            }
             Type::Array(element) => check(field, element),
             Type::Bytes => assert!(field.role != Role::Plain, "{}", field.label),
             Type::String if field.role != Role::Hidden => {
@@ -94,7 +98,9 @@ fn no_api_shows_bytes_values_or_messages() {
             _ => {}
         }
     }
-    APIS.iter().flat_map(|layout| layout.fields).for_each(|field| check(field, &field.ty));
+    for field in APIS.iter().flat_map(|layout| layout.fields) {
+        check(field, &field.ty);
+    }
 }
 
 #[test]

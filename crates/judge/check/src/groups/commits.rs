@@ -149,8 +149,9 @@ fn judge(run: &Run<'_>, group: &str, partition: &TopicPartition, register: Regis
         };
         // The commit that it contradicts is in doubt, or the one that it returns.
         let doubt = last.and_then(|last| last.doubt).or_else(|| doubts.get(&response.offset?).copied());
-        let doubt = doubt.filter(|(from_ns, _)| *from_ns <= response.at_ns);
-        let doubt = doubt.filter(|_| doubted.explain(response) || is_expired(doubted.last(response)));
+        let doubt = doubt.filter(|(from_ns, _)| {
+            *from_ns <= response.at_ns && (doubted.explain(response) || is_expired(doubted.last(response)))
+        });
         // After an unclean election the former coordinator may go on with what it has.
         let mut rollbacks = facts_of(run, group).rollbacks.iter();
         let is_former = rollbacks.any(|it| it.elected_ns <= response.at_ns && response.asked_ns <= it.lost_ns);

@@ -61,7 +61,9 @@ pub(crate) fn zombie_commit_rejected(run: &Run<'_>, tally: &mut Tally) -> Judgem
                     let mut later = generations.assigned.iter().rev().take_while(|(_, highest)| *highest > step.epoch);
                     if let Some((newer, _)) = later.find(|(newer, _)| commit.is_fenced_by(history, newer)) {
                         tally.count_breach(None, || commit.violation(history, group, newer));
-                    } else if let Some((_, why)) = generations.began.filter(|_| generations.former > Some(step.epoch)) {
+                    } else if let Some((_, why)) = generations.began
+                        && generations.former > Some(step.epoch)
+                    {
                         tally.excuse(1, why);
                     } else {
                         tally.judged += 1;

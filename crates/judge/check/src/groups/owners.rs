@@ -8,7 +8,7 @@ use history::{
     ClientId, CommitOutcome, GroupAct, GroupFacts, GroupStep, History, Rollback, Run, Seconds, UpsetBy, counted,
 };
 
-use crate::groups::ownership::{Membership, Ownership, Ownerships};
+use crate::groups::ownership::{Membership, Overlap, Ownership, Ownerships};
 use crate::groups::steps::{NO_GROUP, ROLLED_BACK, by_group, facts_of, nothing_in_the_end, obstacle_of, transacts};
 use crate::judgement::{Judgement, Violation};
 use crate::tally::Tally;
@@ -96,12 +96,12 @@ pub(crate) fn one_owner(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         };
         let certain = overlaps(facts);
         // By the assignment that made the second owner.
-        let second = |(_, _, two): &(u32, Ownership, Ownership)| (two.owner, two.from_ns);
+        let second = |overlap: &Overlap| (overlap.second.owner, overlap.second.from_ns);
         let former = "a former or a loading coordinator may have answered the heartbeats";
         let mut excused: BTreeMap<_, _> =
             overlaps(&GroupFacts::default()).iter().map(|it| (second(it), former)).collect();
         for overlap in &certain {
-            let (partition, one, two) = overlap;
+            let Overlap { partition, first: one, second: two } = overlap;
             if let Some(why) = excuse(facts, &steps, session_ns, one, two) {
                 excused.insert(second(overlap), why);
                 continue;
@@ -120,7 +120,9 @@ pub(crate) fn one_owner(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         }
         let assignments = steps.iter().filter(|step| matches!(step.what, GroupAct::Assigned { .. })).count();
         tally.judged += (assignments - excused.len()) as u64;
-        excused.values().for_each(|why| tally.excuse(1, why));
+        for why in excused.values() {
+            tally.excuse(1, why);
+        }
         reads_have_owners(&run.history, group, &steps, tally);
     }
     tally.verdict(NO_GROUP)
@@ -156,9 +158,15 @@ fn reads_have_owners(history: &History, group: &str, steps: &[&GroupStep], tally
                     }
                 }
                 GroupAct::Revoked(list) | GroupAct::Lost(list) => {
-                    list.iter().for_each(|partition| give_up(&mut owners[*partition as usize]));
+                    for partition in list {
+                        give_up(&mut owners[*partition as usize]);
+                    }
                 }
-                GroupAct::Started => owners.iter_mut().for_each(give_up),
+                GroupAct::Started => {
+                    for owner in &mut owners {
+                        give_up(owner);
+                    }
+                }
                 _ => {}
             }
         }

@@ -111,7 +111,9 @@ impl Ownerships {
                     }
                 }
                 GroupAct::Revoked(list) | GroupAct::Lost(list) => {
-                    list.iter().for_each(|partition| ownerships.end(*partition, owner, end));
+                    for partition in list {
+                        ownerships.end(*partition, owner, end);
+                    }
                 }
                 GroupAct::Committed { .. } | GroupAct::Heard | GroupAct::Failed(_) => {}
             }
@@ -130,7 +132,7 @@ impl Ownerships {
     }
 
     /// Two members that owned a partition at the same time.
-    pub fn overlaps(mut self) -> Vec<(u32, Ownership, Ownership)> {
+    pub fn overlaps(mut self) -> Vec<Overlap> {
         for ((partition, _), ownership) in std::mem::take(&mut self.present) {
             self.ended.entry(partition).or_default().push(ownership);
         }
@@ -141,9 +143,12 @@ impl Ownerships {
             list.sort_by_key(|ownership| ownership.from_ns);
             let mut longest: Option<Ownership> = None;
             for ownership in list {
-                let before =
-                    longest.filter(|before| before.owner != ownership.owner && ownership.from_ns < before.until_ns);
-                found.extend(before.map(|before| (partition, before, ownership)));
+                if let Some(before) = longest
+                    && before.owner != ownership.owner
+                    && ownership.from_ns < before.until_ns
+                {
+                    found.push(Overlap { partition, first: before, second: ownership });
+                }
                 if longest.is_none_or(|longest| ownership.until_ns >= longest.until_ns) {
                     longest = Some(ownership);
                 }
@@ -151,4 +156,11 @@ impl Ownerships {
         }
         found
     }
+}
+
+/// Two members owned a partition at the same time.
+pub(super) struct Overlap {
+    pub partition: u32,
+    pub first: Ownership,
+    pub second: Ownership,
 }

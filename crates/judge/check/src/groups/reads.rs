@@ -16,13 +16,28 @@ use crate::tally::Tally;
 /// The reason for a record that has taken the place of a lost one.
 pub(crate) const REPLACED: &str = "the log had lost the records at this offset";
 
-/// The commits that succeeded, for each partition: when it was sent, the partition, and the offset.
-fn commits<'a>(steps: &'a [&GroupStep]) -> impl Iterator<Item = (u64, u32, Offset)> + 'a {
+/// An offset that a member has committed or read.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Position {
+    /// When the commit was sent, or the record returned.
+    at_ns: u64,
+    partition: u32,
+    offset: Offset,
+}
+
+/// The commits that succeeded, for each partition.
+fn commits<'a>(steps: &'a [&GroupStep]) -> impl Iterator<Item = Position> + 'a {
     let done = steps.iter().filter_map(|step| match &step.what {
         GroupAct::Committed { offsets, sent_ns, outcome: CommitOutcome::Done } => Some((*sent_ns, offsets)),
         _ => None,
     });
-    done.flat_map(|(sent_ns, offsets)| offsets.iter().map(move |(partition, offset)| (sent_ns, *partition, *offset)))
+    done.flat_map(|(sent_ns, offsets)| {
+        offsets.iter().map(move |(partition, offset)| Position {
+            at_ns: sent_ns,
+            partition: *partition,
+            offset: *offset,
+        })
+    })
 }
 
 /// What a group has done in a partition.
@@ -35,14 +50,16 @@ struct Progress {
 
 fn progress(run: &Run<'_>, steps: &[&GroupStep], is_of_group: impl Fn(u16) -> bool) -> BTreeMap<u32, Progress> {
     let mut all: BTreeMap<u32, Progress> = BTreeMap::new();
-    let committed = commits(steps).map(|(_, partition, end)| (partition, None, end));
+    let committed = commits(steps).map(|it| (it.partition, None, it.offset));
     let read = run.history.reads.iter().filter(|it| is_of_group(it.load));
     for (partition, offset, end) in committed.chain(read.map(|it| (it.partition, Some(it.offset), it.offset.plus(1)))) {
         let progress = all.entry(partition).or_insert(Progress { read: Vec::new(), end });
         progress.read.extend(offset);
         progress.end = progress.end.max(end);
     }
-    all.values_mut().for_each(|progress| progress.read.sort_unstable());
+    for progress in all.values_mut() {
+        progress.read.sort_unstable();
+    }
     all
 }
 
@@ -68,18 +85,21 @@ pub(crate) fn deleted_first(run: &Run<'_>, group: &str, partition: u32) -> impl 
     let advances = LazyCell::new(move || {
         let is_of_group = |load: u16| history.group_of(load).is_some_and(|info| info.name == group);
         let steps = Vec::from_iter(history.groups.iter().filter(|step| is_of_group(step.load)));
-        let reads =
-            history.reads.iter().filter(|it| is_of_group(it.load)).map(|it| (it.at_ns, it.partition, it.offset));
-        let mut places = Vec::from_iter(commits(&steps).chain(reads).filter(|(_, index, _)| *index == partition));
+        let reads = history.reads.iter().filter(|it| is_of_group(it.load)).map(|it| Position {
+            at_ns: it.at_ns,
+            partition: it.partition,
+            offset: it.offset,
+        });
+        let mut places = Vec::from_iter(commits(&steps).chain(reads).filter(|it| it.partition == partition));
         places.sort_unstable();
-        places.dedup_by(|(.., later), (.., before)| later <= before);
+        places.dedup_by(|later, before| later.offset <= before.offset);
         places
     });
     move |offset| {
         let start = facts.deletion_of(offset)?;
-        let passed = advances.get(advances.partition_point(|(.., place)| *place <= offset));
+        let passed = advances.get(advances.partition_point(|it| it.offset <= offset));
         passed
-            .is_none_or(|(at_ns, ..)| *at_ns >= start.at_ns)
+            .is_none_or(|it| it.at_ns >= start.at_ns)
             .then_some("the log's start had passed the record before the group did")
     }
 }
@@ -111,8 +131,11 @@ pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                     tally.judged += 1;
                     continue;
                 }
-                let upset =
-                    history.index_of(*value).and_then(|send| upsets[of_sends[send]?]).filter(|_| reads_committed);
+                let upset = if reads_committed {
+                    history.index_of(*value).and_then(|send| upsets[of_sends[send]?])
+                } else {
+                    None
+                };
                 let excuse = (*offset < inherited)
                     .then_some("the group went on at its offset in a former topic of this name")
                     .or_else(|| keyed.may_be_gone_elsewhere(*value, *offset).then_some(COMPACTED))
@@ -137,10 +160,12 @@ pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
 /// A group with an offset beyond the end of a log would pass over the next records.
 fn within_logs(run: &Run<'_>, group: &str, steps: &[&GroupStep], tally: &mut Tally) {
     let read_back_ns = run.read_back.began_ns.unwrap_or(u64::MAX);
-    for (sent_ns, index, offset) in commits(steps).filter(|(sent_ns, ..)| *sent_ns <= read_back_ns) {
+    for Position { at_ns: sent_ns, partition: index, offset } in commits(steps).filter(|it| it.at_ns <= read_back_ns) {
         let partition = &run.history.partitions[index as usize];
-        let back = run.read_back.partitions.get(partition).filter(|_| !run.history.gone[index as usize]);
-        let Some(back) = back.filter(|back| back.incomplete.is_none() && back.end < offset) else { continue };
+        let Some(back) = run.read_back.partitions.get(partition) else { continue };
+        if run.history.gone[index as usize] || back.incomplete.is_some() || offset <= back.end {
+            continue;
+        }
         tally.count_breach(legally_lost(run, partition, offset.plus(-1), 0).then_some(REPLACED), || {
             let violation = Violation::new("a group committed an offset beyond the end of the log")
                 .with_place("committed", (partition, offset))

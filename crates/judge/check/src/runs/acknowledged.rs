@@ -6,7 +6,7 @@ use history::{Send, SendOutcome};
 use protocol::TopicPartition;
 
 use super::count::Count;
-use super::fate::{Fate, fates};
+use super::fate::{RunOutcome, fates};
 use super::model::{Log, Run, Seen};
 use crate::fate::{self, Fates};
 use crate::judge::{Findings, UNPROTECTED};
@@ -52,10 +52,10 @@ pub fn judge_acks_one(
         let parts = own.iter().filter_map(|send| {
             let SendOutcome::Ok(offset) = send.outcome else { return None };
             let fate = match fates.of(send, offset) {
-                fate::Fate::There => Fate::There,
-                fate::Fate::Excused(why) => Fate::Excused(why),
-                fate::Fate::DeletedEarly(_) => Fate::DeletedEarly,
-                fate::Fate::Gone(_) => Fate::Missing,
+                fate::Fate::There => RunOutcome::There,
+                fate::Fate::Excused(why) => RunOutcome::Excused(why),
+                fate::Fate::DeletedEarly(_) => RunOutcome::DeletedEarly,
+                fate::Fate::Gone(_) => RunOutcome::Missing,
             };
             Some((Run::new(offset.0 as u64, 1, 0, send.id), fate))
         });
@@ -72,7 +72,7 @@ pub fn judge_acks_one(
 /// the record, and no earlier record of this producer is in that epoch or a later one.
 fn of_writer(
     count: &mut Count,
-    parts: impl Iterator<Item = (Run, Fate)>,
+    parts: impl Iterator<Item = (Run, RunOutcome)>,
     log: &Log,
     epochs: &[u64],
     name: &str,
@@ -83,17 +83,17 @@ fn of_writer(
     for (run, fate) in parts {
         let kept_end = kept.iter().rfind(|kept| kept.sequence < run.sequence).map_or(0, Run::end);
         match fate {
-            Fate::There => {
+            RunOutcome::There => {
                 count.tally.judged += run.count;
                 kept.push(run);
             }
-            Fate::Excused(why) => count.tally.excuse(run.count as usize, why),
-            Fate::DeletedEarly => {
+            RunOutcome::Excused(why) => count.tally.excuse(run.count as usize, why),
+            RunOutcome::DeletedEarly => {
                 lost += run.count;
                 let claim = "an acknowledged record was deleted within the retention of its topic";
                 count.breach(run.count, claim, (log, run.offset), who);
             }
-            Fate::Replaced | Fate::Missing => {
+            RunOutcome::Replaced | RunOutcome::Missing => {
                 lost += run.count;
                 let began = epochs.iter().copied().filter(|start| *start >= kept_end).min();
                 let excused = began.map_or(0, |start| run.end().saturating_sub(start).min(run.count));

@@ -5,7 +5,7 @@ use super::model::{Log, Mark, Run};
 const EXPIRED: &str = "it was old enough, or had enough bytes behind it, when the log start had passed it";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Fate {
+pub(super) enum RunOutcome {
     There,
     /// It need not be there, for this reason.
     Excused(&'static str),
@@ -17,27 +17,27 @@ pub(super) enum Fate {
 }
 
 /// The parts of a run in order, each with its fate. What lies behind the read part of an incomplete log has none.
-pub(super) fn fates(run: &Run, log: &Log) -> Vec<(Run, Fate)> {
+pub(super) fn fates(run: &Run, log: &Log) -> Vec<(Run, RunOutcome)> {
     let end = if log.is_complete { run.end() } else { log.read.end.clamp(run.offset, run.end()) };
     let mut parts = Vec::new();
     let mut at = run.offset;
-    let mut up_to = |offset: u64, fate: Fate| {
+    let mut up_to = |offset: u64, fate: RunOutcome| {
         let to = offset.clamp(at, end);
         parts.extend((at < to).then(|| (run.part(at..to), fate)));
         at = to;
     };
     let early = &log.deleted_early[log.deleted_early.partition_point(|early| early.end <= run.offset)..];
     for early in early.iter().take_while(|early| early.start < end) {
-        up_to(early.start.min(log.read.start), Fate::Excused(EXPIRED));
-        up_to(early.end.min(log.read.start), Fate::DeletedEarly);
+        up_to(early.start.min(log.read.start), RunOutcome::Excused(EXPIRED));
+        up_to(early.end.min(log.read.start), RunOutcome::DeletedEarly);
     }
-    up_to(log.seen_start.min(log.read.start), Fate::Excused(EXPIRED));
+    up_to(log.seen_start.min(log.read.start), RunOutcome::Excused(EXPIRED));
     let later = &log.runs[log.runs.partition_point(|there| there.end() <= run.offset)..];
     for there in later.iter().take_while(|there| there.offset < end) {
-        up_to(there.offset, Fate::Missing);
-        up_to(there.end(), if there.agrees_with(run) { Fate::There } else { Fate::Replaced });
+        up_to(there.offset, RunOutcome::Missing);
+        up_to(there.end(), if there.agrees_with(run) { RunOutcome::There } else { RunOutcome::Replaced });
     }
-    up_to(end, Fate::Missing);
+    up_to(end, RunOutcome::Missing);
     parts
 }
 

@@ -10,7 +10,7 @@ mod tests;
 
 use crate::judge::Findings;
 use count::Count;
-use fate::{Fate, fates};
+use fate::{RunOutcome, fates};
 use numbers::Numbers;
 
 pub use acknowledged::judge_acks_one;
@@ -44,19 +44,20 @@ pub fn judge(seen: &Seen) -> (Findings, u64) {
 
 /// C-OFF and C-READ-HW.
 fn reads(seen: &Seen) -> (Count, Count) {
-    let (mut one_value, mut committed) = (Count::default(), Count::default());
+    let mut one_value = Count::default();
+    let mut committed = Count::default();
     for reading in &seen.readings {
         let log = &seen.logs[reading.log];
         let who = ("read by", reading.name.as_str());
         for (Run { offset, count, .. }, fate) in reading.runs.iter().flat_map(|run| fates(run, log)) {
             committed.tally.judged += count;
             match fate {
-                Fate::There => one_value.tally.judged += count,
-                Fate::Excused(why) => one_value.tally.excuse(count as usize, why),
-                Fate::Replaced => {
+                RunOutcome::There => one_value.tally.judged += count,
+                RunOutcome::Excused(why) => one_value.tally.excuse(count as usize, why),
+                RunOutcome::Replaced => {
                     one_value.breach(count, "an offset has had two different records", (log, offset), who)
                 }
-                Fate::Missing | Fate::DeletedEarly => {
+                RunOutcome::Missing | RunOutcome::DeletedEarly => {
                     committed.breach(count, "a record that a consumer has read is gone", (log, offset), who);
                 }
             }
@@ -109,7 +110,8 @@ fn no_phantom(seen: &Seen) -> Count {
             count.tally.judged += run.count;
             let writer = seen.writers.get(run.writer as usize).filter(|writer| writer.log == log);
             let sent = writer.map_or(0, |writer| writer.sent.saturating_sub(run.sequence).min(run.count));
-            let (log, who) = (&seen.logs[log], ("read by", name));
+            let log = &seen.logs[log];
+            let who = ("read by", name);
             count.breach(
                 run.count - sent,
                 "a record was read that nobody has sent there",
@@ -128,7 +130,8 @@ fn no_phantom(seen: &Seen) -> Count {
 /// C-DUP and C-ORD.
 fn copies_and_order(seen: &Seen) -> (Count, Count) {
     const DISORDER: &str = "a record lies behind one that its producer sent later";
-    let (mut once, mut in_order) = (Count::default(), Count::default());
+    let mut once = Count::default();
+    let mut in_order = Count::default();
     let mut found = vec![Numbers::default(); seen.writers.len()];
     let repeated: Vec<Numbers> = seen.writers.iter().map(|writer| Numbers::of(&writer.repeated)).collect();
     for (log, run) in seen.logs.iter().flat_map(|log| log.runs.iter().map(move |run| (log, run))) {
@@ -140,8 +143,10 @@ fn copies_and_order(seen: &Seen) -> (Count, Count) {
         for again in found[index].parts(run.sequences()) {
             let records = again.end - again.start;
             let offset = run.offset + (again.start - run.sequence);
-            let excused =
-                repeated[index].among(again).filter(|_| !writer.is_idempotent).map_or(0, |(records, _)| records);
+            let excused = match repeated[index].among(again) {
+                Some((records, _)) if !writer.is_idempotent => records,
+                _ => 0,
+            };
             copies += records;
             once.tally.judged -= excused;
             once.tally.excuse(excused as usize, REPEATED);
@@ -158,13 +163,15 @@ fn copies_and_order(seen: &Seen) -> (Count, Count) {
     for (writer, repeated) in seen.writers.iter().zip(&repeated).filter(|(writer, _)| !writer.is_idempotent) {
         let log = &seen.logs[writer.log];
         let parts = writer.acked.iter().flat_map(|run| fates(run, log));
-        let mut there: Vec<Run> = parts.filter_map(|(run, fate)| (fate == Fate::There).then_some(run)).collect();
+        let mut there: Vec<Run> = parts.filter_map(|(run, fate)| (fate == RunOutcome::There).then_some(run)).collect();
         there.sort_by_key(|run| run.offset);
         let mut newest = 0;
         for run in there {
             let late = if run.sequence < newest { run.count } else { 0 };
-            let again = repeated.among(run.sequences()).filter(|_| late > 0 && !writer.is_one_by_one);
-            let excused = again.map_or(0, |(records, _)| records);
+            let excused = match repeated.among(run.sequences()) {
+                Some((records, _)) if late > 0 && !writer.is_one_by_one => records,
+                _ => 0,
+            };
             in_order.tally.judged += run.count - excused;
             in_order.tally.excuse(excused as usize, REPEATED);
             in_order.breach(late - excused, DISORDER, (log, run.offset), ("sent by", &writer.name));

@@ -154,7 +154,9 @@ impl Reading {
         let end = self.runs.last().map_or(0, Run::end);
         let from = high_watermark.max(self.above_high_watermark.last().map_or(0, |(last, _)| last.end));
         self.above_high_watermark.extend((from < end).then_some((from..end, sent)));
-        runs.iter().for_each(|run| run.append_to(&mut self.runs));
+        for run in runs {
+            run.append_to(&mut self.runs);
+        }
     }
 }
 

@@ -10,7 +10,9 @@ pub(super) struct Numbers(BTreeMap<u64, u64>);
 impl Numbers {
     pub(super) fn of(ranges: &[Range<u64>]) -> Self {
         let mut numbers = Self::default();
-        ranges.iter().for_each(|range| numbers.insert(range.clone()));
+        for range in ranges {
+            numbers.insert(range.clone());
+        }
         numbers
     }
 

@@ -69,7 +69,7 @@ fn only_a_later_epoch_excuses_a_loss_and_only_with_acks_one() {
 
 #[test]
 fn retention_excuses_only_what_was_due_when_the_start_had_passed_it() {
-    const SECOND: u64 = 1_000_000_000;
+    use protocol::run_time::SECOND;
     // Ten records of 100 bytes a second. After 10 s the first 30 are gone.
     let deleted = |ms, bytes, start| {
         found(|seen| {
@@ -77,7 +77,9 @@ fn retention_excuses_only_what_was_due_when_the_start_had_passed_it() {
             seen.readings.clear();
             let log = &mut seen.logs[0];
             log.retention = Retention { ms, bytes };
-            (0..10).for_each(|second| log.note_batch(10 * second, second * SECOND, 1_000 * second));
+            for second in 0..10 {
+                log.note_batch(10 * second, second * SECOND, 1_000 * second);
+            }
             log.note_start(start, 10 * SECOND, 10_000);
             log.note_start(start, 99 * SECOND, 99_000);
         })
@@ -169,7 +171,9 @@ fn a_reader_sees_each_offset_once_with_its_one_value() {
 fn a_history_with_epochs_has_its_losses_with_acks_one_judged() {
     let judged = |starts: Option<Vec<u64>>| {
         let mut fixture = crate::tests::Fixture::new(history::Keep::Committed);
-        (0..3).for_each(|id| fixture.sent(id, 1, history::SendOutcome::Ok(protocol::Offset(id as i64))));
+        for id in 0..3 {
+            fixture.sent(id, 1, history::SendOutcome::Ok(protocol::Offset(id as i64)));
+        }
         fixture.read_back(&[0, 1]);
         let mut findings = crate::judge(&fixture.run);
         let starts = starts.map(|starts| (history::sample::orders(), starts)).into_iter().collect();

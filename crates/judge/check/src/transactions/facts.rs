@@ -54,7 +54,7 @@ pub type Place<'a> = (&'a TopicPartition, Offset);
 
 /// What `read_committed` has shown of a transaction.
 #[derive(Clone, Copy, Default)]
-pub struct Seen<'a> {
+pub struct Visibility<'a> {
     /// A record that a consumer got, and when. It has no time if only the final read-back got it.
     pub shown: Option<(Place<'a>, Option<u64>)>,
     /// An acknowledged record that the final read-back passed over, although neither retention nor compaction took it.
@@ -65,7 +65,7 @@ pub struct Facts<'a> {
     pub run: &'a Run<'a>,
     pub keyed: Keyed<'a>,
     /// By transaction.
-    pub seen: Vec<Seen<'a>>,
+    pub seen: Vec<Visibility<'a>>,
     /// The records of topics with transactions that were acknowledged with acks=all.
     pub acknowledged: BTreeMap<&'a TopicPartition, BTreeMap<Offset, &'a Send>>,
     /// By transaction.
@@ -76,7 +76,7 @@ pub struct Facts<'a> {
 impl<'a> Facts<'a> {
     pub fn new(run: &'a Run<'a>) -> Self {
         let history = &run.history;
-        let seen = vec![Seen::default(); history.transactions.len()];
+        let seen = vec![Visibility::default(); history.transactions.len()];
         let of_sends = history.transaction_of_sends();
         let upsets = run.upset_transactions();
         let mut facts = Self { run, keyed: Keyed::new(run), seen, acknowledged: BTreeMap::new(), upsets, of_sends };
@@ -140,9 +140,9 @@ impl<'a> Facts<'a> {
         };
         let obstacle = obstacle(run, |it| it == partition || is_home(it));
         let mut transactions = self.run.history.transactions.iter().zip(&self.upsets);
-        match transactions.position(|(it, upset)| upset.is_some() && may_be(it)).filter(|_| obstacle.is_none()) {
-            Some(by) => self.breach(tallies, Check::Stable, by, violation),
-            None => tallies.of(Check::Stable).count_breach(obstacle, || violation),
+        match transactions.position(|(it, upset)| upset.is_some() && may_be(it)) {
+            Some(by) if obstacle.is_none() => self.breach(tallies, Check::Stable, by, violation),
+            _ => tallies.of(Check::Stable).count_breach(obstacle, || violation),
         }
     }
 

@@ -29,14 +29,14 @@ pub fn is_of_transactions(id: &str) -> bool {
     id.starts_with("C-TXN-") || Check::ALL.iter().any(|(_, known)| *known == id)
 }
 
-/// The result of all checks of transactions, which are judged together. `Err` says why there was nothing to judge.
-pub struct Judged(Result<Tallies, &'static str>);
+/// The result of all checks of transactions, which are judged together. `None` if no transaction began.
+pub struct Judged(Option<Tallies>);
 
 impl Judged {
     /// Judges a run. `more` may add what else is known.
     pub fn new(run: &Run<'_>, more: impl FnOnce(&Facts<'_>, &mut Tallies)) -> Self {
         if run.history.transactions.is_empty() {
-            return Self(Err("no transaction began"));
+            return Self(None);
         }
         let facts = Facts::new(run);
         let mut tallies = Tallies::default();
@@ -44,17 +44,17 @@ impl Judged {
             judge(&facts, &mut tallies);
         }
         more(&facts, &mut tallies);
-        Self(Ok(tallies))
+        Self(Some(tallies))
     }
 
     /// Takes the judgement of a row of [`Check::ALL`], and what it has excused.
     pub fn take(&mut self, (check, id): (Check, &str)) -> (Judgement, Excused) {
         match &mut self.0 {
-            Ok(tallies) => {
+            Some(tallies) => {
                 let unit = table::Check::of(id).expect("a row of the table").unit;
                 (tallies.of(check).verdict(&format!("there were no {unit}")), tallies.of(check).excused.clone())
             }
-            Err(why) => (Judgement::NothingToJudge { why: (*why).to_owned() }, Excused::new()),
+            None => (Judgement::NothingToJudge { why: "no transaction began".to_owned() }, Excused::new()),
         }
     }
 }

@@ -7,7 +7,7 @@ use history::topics::named;
 use history::{Seconds, SendOutcome, Takeover, Transaction, UpsetBy};
 use protocol::Offset;
 
-use super::facts::{Check, Facts, Seen, Tallies};
+use super::facts::{Check, Facts, Tallies, Visibility};
 use crate::groups::steps::{ROLLED_BACK, facts_of};
 use crate::judgement::Violation;
 
@@ -64,7 +64,7 @@ pub(crate) fn judge_stable(facts: &Facts<'_>, tallies: &mut Tallies) {
     }
 }
 
-fn records(transaction: &Transaction, seen: Seen<'_>) -> Option<Violation> {
+fn records(transaction: &Transaction, seen: Visibility<'_>) -> Option<Violation> {
     // The wrong step is the read: a transaction may abort.
     let (shown, shown_ns) = seen.shown.unzip();
     let when_shown = |violation: Violation| Some(Violation { at_ns: shown_ns.flatten(), ..violation });

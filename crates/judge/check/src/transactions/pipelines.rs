@@ -36,7 +36,9 @@ fn named_until(run: &Run<'_>) -> Vec<u64> {
     let mut until = vec![0; run.history.partitions.len()];
     for step in &run.history.groups {
         if let GroupAct::Committed { offsets, sent_ns, outcome: CommitOutcome::Done } = &step.what {
-            offsets.iter().for_each(|(partition, _)| until[*partition as usize] = *sent_ns);
+            for (partition, _) in offsets {
+                until[*partition as usize] = *sent_ns;
+            }
         }
     }
     until
@@ -111,16 +113,11 @@ impl Pipeline<'_> {
         let facts = self.facts;
         let run = facts.run;
         let partition = &run.history.partitions[index];
-        let is_only = !run.history.gone[index] && is_first_of_its_name(&partition.topic);
-        let Some(offsets) = run
-            .groups
-            .iter()
-            .find(|end| end.name == self.group)
-            .and_then(|end| end.offsets.as_ref())
-            .filter(|_| is_only)
-        else {
+        if run.history.gone[index] || !is_first_of_its_name(&partition.topic) {
             return;
-        };
+        }
+        let Some(group) = run.groups.iter().find(|end| end.name == self.group) else { return };
+        let Some(offsets) = &group.offsets else { return };
         let end = offsets.get(partition).map_or(Offset::ZERO, |(offset, _)| *offset);
         let place = format!("{} is at offset {end}", self.group);
         for (offset, by) in copied.range(end..).filter_map(|(offset, by)| Some((*offset, (*by)?))) {

@@ -22,7 +22,7 @@ pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
     let reads = history.reads.iter().enumerate();
     for (index, read) in reads.filter(|(_, read)| facts.run.setup.is_transacted(history.partition_of(read))) {
         let before = positions.insert(read.reader(), (read.offset, read.value));
-        let before = before.filter(|_| !facts.run.seeks.contains(&index));
+        let before = if facts.run.seeks.contains(&index) { None } else { before };
         let wrong = too_early(facts, read).or_else(|| skipped(facts, before?.0, read));
         let Some((blame, violation)) = wrong else {
             tallies.of(Check::Isolation).judged += 1;
@@ -72,8 +72,10 @@ enum Blame {
 }
 
 fn too_early(facts: &Facts<'_>, read: &Read) -> Option<(Blame, Violation)> {
-    let (index, writer) =
-        facts.writer(read.value).filter(|_| facts.run.history.reading_committed.contains(&read.load))?;
+    if !facts.run.history.reading_committed.contains(&read.load) {
+        return None;
+    }
+    let (index, writer) = facts.writer(read.value)?;
     let violation = match writer.asked_ns {
         None => Violation::new("read_committed returned a record of an aborted transaction"),
         Some(asked_ns) if read.at_ns < asked_ns => {
@@ -92,13 +94,16 @@ fn skipped(facts: &Facts<'_>, before: Offset, read: &Read) -> Option<(Blame, Vio
     let reads_committed = history.reading_committed.contains(&read.load);
     let between = facts.acknowledged.get(partition)?.range(before.plus(1).min(read.offset)..read.offset);
     let owed = between.filter_map(|(offset, send)| {
-        let writer = facts.writer(Value::Of(send.id)).map(|(index, _)| index).filter(|_| reads_committed);
+        let writer = if reads_committed { facts.writer(Value::Of(send.id)).map(|(index, _)| index) } else { None };
         let is_owed = writer.is_none_or(|index| facts.is_committed(index) == Some(true));
         is_owed.then(|| {
             let excuse = (facts.keyed.may_be_gone(send, *offset, read.at_ns).then_some(COMPACTED))
                 .or_else(|| facts.keyed.lost(send, *offset))
                 .or_else(|| legally_lost(facts.run, partition, *offset, send.sent_ns).then_some(REPLACED));
-            (*offset, writer.filter(|_| excuse.is_none()).map_or(Blame::Log(excuse), Blame::Transaction))
+            match writer {
+                Some(index) if excuse.is_none() => (*offset, Blame::Transaction(index)),
+                _ => (*offset, Blame::Log(excuse)),
+            }
         })
     });
     let (offset, blame) = owed.min_by_key(|(_, blame)| match blame {

@@ -15,7 +15,9 @@ use crate::tests::Fixture;
 /// Two committed transactions of two records each, of which `read_committed` shows these in the end.
 fn fixture(visible: &[u64]) -> Fixture {
     let mut fixture = Fixture::new(Keep::Committed);
-    (0..4).for_each(|id| fixture.acknowledged(id, id.cast_signed()));
+    for id in 0..4 {
+        fixture.acknowledged(id, id.cast_signed());
+    }
     fixture.read_back(&[0, 1, 2, 3]);
     let run = &mut fixture.run;
     run.setup.transacted.push("orders".to_owned());
@@ -73,7 +75,9 @@ fn a_record_that_was_read_and_is_hidden_in_the_end_is_not_called_torn() {
 fn read_committed_returns_exactly_what_is_committed() {
     let isolation = |read: &[u64], change| {
         let mut fixture = fixture(ALL);
-        read.iter().for_each(|id| fixture.read(id.cast_signed(), *id));
+        for id in read {
+            fixture.read(id.cast_signed(), *id);
+        }
         claim("C-TXN-ISO", fixture, change)
     };
     assert_eq!(isolation(ALL, |_| {}), "");

@@ -53,15 +53,21 @@ impl<const DIGITS: u8> Histogram<DIGITS> {
 
     /// Adds the samples of another one.
     pub fn add(&mut self, other: &Self) {
-        other.filled().for_each(|(micros, count)| self.put(micros, count));
+        for (micros, count) in other.filled() {
+            self.put(micros, count);
+        }
         self.max_us = self.max_us.max(other.max_us);
-        other.censored_us.into_iter().for_each(|ages| self.censor(other.censored, ages));
+        if let Some(ages) = other.censored_us {
+            self.censor(other.censored, ages);
+        }
     }
 
     /// The sum of some histograms.
     pub fn sum<'a>(parts: impl IntoIterator<Item = &'a Self>) -> Self {
         let mut sum = Self::default();
-        parts.into_iter().for_each(|part| sum.add(part));
+        for part in parts {
+            sum.add(part);
+        }
         sum
     }
 
@@ -107,7 +113,9 @@ impl<const DIGITS: u8> From<Histogram<DIGITS>> for Sparse {
 impl<const DIGITS: u8> From<Sparse> for Histogram<DIGITS> {
     fn from(Sparse { buckets, max_us, censored, censored_us }: Sparse) -> Self {
         let mut histogram = Self { buckets: None, max_us, censored, censored_us };
-        buckets.into_iter().for_each(|(micros, count)| histogram.put(micros, count));
+        for (micros, count) in buckets {
+            histogram.put(micros, count);
+        }
         histogram
     }
 }

@@ -10,10 +10,10 @@ use protocol::TopicPartition;
 use serde::{Deserialize, Serialize};
 
 pub use histogram::Histogram;
+pub use protocol::run_time::SECOND as SECOND_NS;
 
 /// The length of a bin.
 pub const BIN_NS: u64 = 250_000_000;
-pub const SECOND_NS: u64 = 1_000_000_000;
 
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -156,7 +156,9 @@ pub fn slot<T: Default>(list: &mut Vec<T>, index: usize) -> &mut T {
 }
 
 fn add_each<T: Default>(own: &mut Vec<T>, others: &[T], add: impl Fn(&mut T, &T)) {
-    others.iter().enumerate().for_each(|(index, other)| add(slot(own, index), other));
+    for (index, other) in others.iter().enumerate() {
+        add(slot(own, index), other);
+    }
 }
 
 impl Counts {
@@ -170,8 +172,12 @@ impl Counts {
         self.lost += other.lost;
         self.cpu_ns += other.cpu_ns;
         add_each(&mut self.busiest, &other.busiest, |own, other| *own = (*own).max(*other));
-        self.loads.iter_mut().zip(&other.loads).for_each(|(own, other)| own.add(other));
-        self.readers.iter_mut().zip(&other.readers).for_each(|(own, other)| own.add(other));
+        for (own, other) in self.loads.iter_mut().zip(&other.loads) {
+            own.add(other);
+        }
+        for (own, other) in self.readers.iter_mut().zip(&other.readers) {
+            own.add(other);
+        }
         self.add_spans(&other.spans);
         for other in &other.gaps {
             match self.gaps.iter_mut().find(|own| own.partition == other.partition && own.topic == other.topic) {
@@ -206,13 +212,16 @@ impl Counts {
         }
         for it in self.gaps.iter_mut().chain(self.readers.iter_mut().flat_map(|reader| &mut reader.stalls)) {
             let renamed = new(&it.name());
-            (it.topic, it.partition) = (renamed.topic.to_string(), renamed.partition);
+            it.topic = renamed.topic.to_string();
+            it.partition = renamed.partition;
         }
     }
 
     /// Renames the readers: groups, and loads without a group.
     pub fn rename_readers(&mut self, new: &dyn Fn(&str) -> String) {
-        self.readers.iter_mut().for_each(|reader| reader.name = new(&reader.name));
+        for reader in &mut self.readers {
+            reader.name = new(&reader.name);
+        }
     }
 }
 

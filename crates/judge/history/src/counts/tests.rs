@@ -6,7 +6,9 @@ use super::*;
 
 fn shard(steps: usize, latencies: &[u64]) -> Counts {
     let mut load = SpanCounts::default();
-    latencies.iter().for_each(|nanos| load.latency.record(*nanos, 1, false));
+    for nanos in latencies {
+        load.latency.record(*nanos, 1, false);
+    }
     let step = Span { phase: "up".into(), rate_per_s: Some(10.0), step: Some(Step::default()), ..Span::default() };
     let mut spans = vec![step; steps];
     spans.push(Span { phase: "hold".into(), loads: vec![load], ..Span::default() });
@@ -16,7 +18,8 @@ fn shard(steps: usize, latencies: &[u64]) -> Counts {
 #[test]
 fn four_shards_that_were_written_and_read_have_the_percentiles_of_all_samples() {
     let mut state = 1;
-    let (mut all, mut sum) = (Vec::new(), Counts::default());
+    let mut all = Vec::new();
+    let mut sum = Counts::default();
     for scale in [10, 300, 2_000, 900_000] {
         let latencies: Vec<u64> =
             (0..10_000).map(|_| (2_000 + splitmix64(&mut state) % (scale * 10)) * 1_000).collect();
@@ -28,7 +31,8 @@ fn four_shards_that_were_written_and_read_have_the_percentiles_of_all_samples() 
     let added = &sum.spans[0].loads[0].latency;
     assert_eq!((added.samples(), added.max_us() * 1_000), (40_000, all[39_999]));
     for rank in [20_000, 36_000, 39_600, 39_960, 39_996] {
-        let (found, exact) = (added.quantile_us(rank as f64 / 40_000.0) * 1_000, all[rank - 1]);
+        let found = added.quantile_us(rank as f64 / 40_000.0) * 1_000;
+        let exact = all[rank - 1];
         assert!(found.abs_diff(exact) * 1_000 <= exact, "rank {rank}: {found} for {exact}");
     }
 }

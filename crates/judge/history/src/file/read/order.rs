@@ -39,7 +39,9 @@ pub fn finish(mut reader: Reader) -> Read<Run<'static>> {
             );
             return Err(ReadError::in_line(view.line, problem));
         }
-        view.item.records.iter_mut().for_each(|(_, value)| renumber(value));
+        for (_, value) in &mut view.item.records {
+            renumber(value);
+        }
         let all = run.read_back.to_mut();
         if is_committed { &mut all.committed } else { &mut all.partitions }.insert(partition, view.item);
     }
@@ -50,14 +52,22 @@ pub fn finish(mut reader: Reader) -> Read<Run<'static>> {
         if !named.is_described {
             return Err(ReadError::in_line(named.line, format!("the transaction {name} has no line `transaction`")));
         }
-        named.item.sends.iter_mut().for_each(|id| *id = numbers[*id as usize]);
-        named.item.inputs.iter_mut().for_each(|input| renumber(&mut input.value));
+        for id in &mut named.item.sends {
+            *id = numbers[*id as usize];
+        }
+        for input in &mut named.item.inputs {
+            renumber(&mut input.value);
+        }
         history.transactions.push(named.item);
     }
 
-    history.reads.iter_mut().for_each(|read| renumber(&mut read.value));
+    for read in &mut history.reads {
+        renumber(&mut read.value);
+    }
     let facts = run.log_facts.to_mut();
-    facts.partitions.values_mut().flat_map(|facts| &mut facts.deleted).for_each(|(_, value)| renumber(value));
+    for (_, value) in facts.partitions.values_mut().flat_map(|facts| &mut facts.deleted) {
+        renumber(value);
+    }
     logs::order(facts);
     history.latest.sort_by_key(|latest| latest.at_ns);
     history.takeovers.sort_by_key(|takeover| takeover.at_ns);
@@ -68,7 +78,9 @@ pub fn finish(mut reader: Reader) -> Read<Run<'static>> {
     }
     for facts in run.group_facts.values_mut() {
         facts.sizes.sort_by_key(|(at_ns, _)| *at_ns);
-        facts.expired.values_mut().for_each(|expiries| expiries.sort_unstable());
+        for expiries in facts.expired.values_mut() {
+            expiries.sort_unstable();
+        }
         facts.removed.sort_unstable();
         facts.new_coordinators.sort_unstable();
         facts.sole_coordinator.sort_by_key(|time| time.start);
