@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use protocol::run_time::MILLISECOND;
 use report::{Activity, GroupUsed, TopicRead, TopicWritten};
 
 use crate::view::ProgramView;
@@ -11,7 +10,7 @@ pub(crate) fn of(view: ProgramView<'_>) -> Activity {
     let program = view.program();
     let mut activity = Activity::default();
     activity.requests = program.requests;
-    activity.first_request_ns = program.first_request_ns;
+    activity.first_request_ns = program.first_request_at.map(|at| at.0);
     activity.writes = writes(view);
     activity.reads = reads(view);
     activity.groups = groups(view);
@@ -75,7 +74,7 @@ fn groups(view: ProgramView<'_>) -> Vec<GroupUsed> {
         row.name = name.to_string();
         row.protocol = group.protocol;
         row.is_static = group.is_static;
-        row.session_ms = view.session_ns(group) / MILLISECOND;
+        row.session_ms = view.session(group).as_millis() as u64;
         row.commits = group.commits;
         row.topics = topics.into_iter().map(str::to_owned).collect();
         rows.push(row);

@@ -1,5 +1,7 @@
 //! A program, as far as the judge must know it.
 
+use std::time::Duration;
+
 use scenario::{Identity, Life, Program, Promise, Says};
 
 /// A program and its promises.
@@ -13,8 +15,8 @@ pub struct Subject {
     pub(crate) group: Option<String>,
     pub(crate) pipeline: Option<Pipeline>,
     pub(crate) says: Says,
-    /// How long it may take to catch up after the faults, beyond a session, in ns.
-    pub(crate) patience: u64,
+    /// How long it may take to catch up after the faults, beyond a session.
+    pub(crate) patience: Duration,
 }
 
 /// The program writes a record to `to` for each record of `from`.
@@ -38,7 +40,7 @@ impl Subject {
             group: None,
             pipeline: None,
             says: Says::default(),
-            patience: patience.unwrap_or(0),
+            patience: Duration::from_nanos(patience.unwrap_or(0)),
         }
     }
 
@@ -69,7 +71,7 @@ impl From<&Program> for Subject {
             group: program.group.clone(),
             pipeline,
             says: program.says.clone(),
-            patience: program.patience,
+            patience: Duration::from_nanos(program.patience),
         }
     }
 }

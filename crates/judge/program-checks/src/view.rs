@@ -1,10 +1,11 @@
 //! What the checks of one program read: the model with the outcome of every batch, and how the run has ended.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use check::StoryLine;
 use history::Keep;
-use protocol::run_time::SECOND;
+use protocol::run_time::Time;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use report::GroupProtocol;
 use report::measure::FaultSpan;
@@ -46,7 +47,7 @@ pub(crate) struct Stored<'a> {
 #[derive(Clone, Copy)]
 pub(crate) struct Effective<'a> {
     /// Since when it holds.
-    pub at_ns: u64,
+    pub at: Time,
     /// Negative if the offset was deleted.
     pub offset: i64,
     pub committer: Option<&'a Committer>,
@@ -139,20 +140,24 @@ impl<'a> ProgramView<'a> {
         let mut effective = Vec::new();
         for commit in &share.commits {
             let (log, batch) = commit.write;
-            if let BatchOutcome::Visible(at_ns) = self.outcomes[log][batch] {
-                effective.push(Effective { at_ns, offset: commit.offset, committer: commit.committer.as_ref() });
+            if let BatchOutcome::Visible(at) = self.outcomes[log][batch] {
+                effective.push(Effective { at, offset: commit.offset, committer: commit.committer.as_ref() });
             }
         }
         effective
     }
 
-    pub fn session_ns(self, group: &Group) -> u64 {
-        if group.protocol == GroupProtocol::Consumer { self.ending.consumer_session_ns } else { group.session_ns }
+    pub fn session(self, group: &Group) -> Duration {
+        if group.protocol == GroupProtocol::Consumer {
+            Duration::from_nanos(self.ending.consumer_session_ns)
+        } else {
+            group.session
+        }
     }
 
     /// 0 without groups.
-    pub fn longest_session_ns(self) -> u64 {
-        self.groups.of(self.index).map(|(_, group)| self.session_ns(group)).max().unwrap_or(0)
+    pub fn longest_session(self) -> Duration {
+        self.groups.of(self.index).map(|(_, group)| self.session(group)).max().unwrap_or_default()
     }
 
     /// `orders/2 offset 418 (key a-17)`.
@@ -161,28 +166,28 @@ impl<'a> ProgramView<'a> {
     }
 
     /// A line of a story about a process.
-    pub fn by(self, at_ns: u64, process: Process, text: impl Into<String>) -> StoryLine {
-        line(at_ns, self.instances.host(process), text)
+    pub fn by(self, at: Time, process: Process, text: impl Into<String>) -> StoryLine {
+        line(at, self.instances.host(process), text)
     }
 
     /// A line of a story about a commit.
     pub fn commit_line(self, commit: Effective<'_>, log: LogId, more: &str) -> StoryLine {
         let host = commit.committer.map_or(self.name(), |it| self.traffic.instances.host(it.by));
-        line(commit.at_ns, host, format!("commits {} for {}{more}", commit.offset, self.logs[log].name()))
+        line(commit.at, host, format!("commits {} for {}{more}", commit.offset, self.logs[log].name()))
     }
 
     /// Adds to a story the faults and exits that came last before its end, first those that name one of its hosts.
     pub fn with_incidents(self, mut story: Vec<StoryLine>) -> Vec<StoryLine> {
         const MOST: usize = 3;
-        const REACH: u64 = 5 * SECOND;
-        let times = || story.iter().map(|line| line.at_ns);
-        let first_ns = times().min().unwrap_or(0);
-        let last_ns = times().max().unwrap_or(0);
+        const REACH: Duration = Duration::from_secs(5);
+        let times = || story.iter().map(|line| Time(line.at_ns));
+        let first_at = times().min().unwrap_or(Time::ZERO);
+        let last_at = times().max().unwrap_or(Time::ZERO);
         let all = &self.traffic.instances.incidents;
         let mut near = BTreeMap::new();
-        for incident in all.iter().filter(|it| it.at_ns + REACH >= first_ns && it.at_ns <= last_ns) {
+        for incident in all.iter().filter(|it| Time(it.at_ns) + REACH >= first_at && Time(it.at_ns) <= last_at) {
             let names = |line: &StoryLine| is_about(incident, &line.host);
-            let rank = (!story.iter().any(names), incident.at_ns < first_ns, incident.at_ns.abs_diff(first_ns));
+            let rank = (!story.iter().any(names), Time(incident.at_ns) < first_at, incident.at_ns.abs_diff(first_at.0));
             // A fault may strike many messages alike.
             let best = near.entry((&incident.host, &incident.text)).or_insert((rank, incident));
             if rank < best.0 {

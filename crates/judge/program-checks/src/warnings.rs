@@ -1,16 +1,17 @@
 //! Dangers that did no harm in a run, with the faults that would prove them, and troubles that are no broken promise.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use history::{Seconds, counted};
-use protocol::run_time::SECOND;
-use report::{TopicWritten, duration};
+use protocol::run_time::Time;
+use report::TopicWritten;
 use scenario::{Life, Promise};
 
 use crate::findings::Findings;
 use crate::model::instances::Instances;
 use crate::view::ProgramView;
-use crate::words::{error, last_words, shown};
+use crate::words::{duration, error, last_words, shown};
 
 /// The findings have the program's activity and the results of all checks.
 pub(crate) fn add(view: ProgramView<'_>, findings: &mut Findings) {
@@ -24,8 +25,11 @@ pub(crate) fn add(view: ProgramView<'_>, findings: &mut Findings) {
 
 /// Says so if programs have waited long for a cluster that could not keep pace with the wall clock.
 pub(crate) fn busy_machine(instances: &Instances) -> Option<String> {
-    let most_ns = instances.behind.iter().map(|(_, ns)| *ns).max().filter(|ns| *ns >= SECOND)?;
-    Some(format!("the machine was busy, and responses came {} late: run fewer at once (--jobs)", duration(most_ns)))
+    let most = instances.behind.iter().map(|(_, delay)| *delay).max()?;
+    if most < Duration::from_secs(1) {
+        return None;
+    }
+    Some(format!("the machine was busy, and responses came {} late: run fewer at once (--jobs)", duration(most)))
 }
 
 fn troubles(view: ProgramView<'_>, findings: &mut Findings) {
@@ -70,7 +74,7 @@ fn never_stored(view: ProgramView<'_>, findings: &mut Findings) {
             && !outcome.is_gone()
         {
             stored.push(send);
-        } else if send.acked_ns().is_none() && send.transaction.is_none() {
+        } else if send.acked_at().is_none() && send.transaction.is_none() {
             for id in send.records.clone() {
                 missing.insert(view.records[id].content, send);
             }
@@ -114,7 +118,10 @@ fn settings(view: ProgramView<'_>, findings: &mut Findings, written: &TopicWritt
         ));
     }
     if is_output && !may_repeat && !written.is_transactional && !findings.is_broken("output-twice") {
-        findings.warn(format!("it promises exactly-once, and writes {topic} without transactions. To prove the danger: {{ kill = \"{host}\" }}"));
+        findings.warn(format!(
+            "it promises exactly-once, and writes {topic} without transactions. To prove the danger: \
+             {{ kill = \"{host}\" }}"
+        ));
     }
     let is_harmless = *acks == 0 || may_repeat || view.logs.compacted.contains(topic);
     if !written.is_idempotent && !is_harmless && !findings.is_broken("retry-duplicate") {
@@ -129,14 +136,14 @@ fn short_pauses(view: ProgramView<'_>, findings: &mut Findings) {
     let is_own = |host: &String| view.instances.on(host).is_some_and(|process| process.program == view.index);
     let pauses = view.ending.faults.iter().filter(|fault| fault.kind == "pause" && fault.hosts.iter().any(is_own));
     let Some(longest) = pauses.max_by_key(|fault| fault.end_ns - fault.start_ns) else { return };
-    let length_ns = longest.end_ns - longest.start_ns;
-    let session_ns = view.longest_session_ns();
-    if length_ns < session_ns {
+    let length = Time(longest.end_ns) - Time(longest.start_ns);
+    let session = view.longest_session();
+    if length < session {
         findings.warn(format!(
             "`{}` lasted {}, and its session lasts {}: only a longer pause makes a member lose its partitions",
             longest.what,
-            duration(length_ns),
-            duration(session_ns)
+            duration(length),
+            duration(session)
         ));
     }
 }

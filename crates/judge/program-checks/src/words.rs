@@ -1,8 +1,11 @@
 //! Pieces of the judge's sentences.
 
+use std::time::Duration;
+
 use check::{StoryLine, Violation};
 use history::{counted, grouped};
 use protocol::ErrorCode;
+use protocol::run_time::{Time, nanos};
 
 /// The most characters of a program's text in a sentence.
 const SHOWN: usize = 160;
@@ -34,12 +37,16 @@ pub(crate) fn offsets(first: i64, last: i64) -> String {
     if first == last { format!("offset {first}") } else { format!("offsets {first} to {last}") }
 }
 
+pub(crate) fn duration(length: Duration) -> String {
+    report::duration(nanos(length))
+}
+
 pub(crate) fn error(code: i16) -> &'static str {
     ErrorCode::from_code(code).name()
 }
 
-pub(crate) fn line(at_ns: u64, host: &str, text: impl Into<String>) -> StoryLine {
-    StoryLine { id: 0, at_ns, host: host.into(), text: text.into() }
+pub(crate) fn line(at: Time, host: &str, text: impl Into<String>) -> StoryLine {
+    StoryLine { id: 0, at_ns: at.0, host: host.into(), text: text.into() }
 }
 
 /// What a check has found against a program. With a cure it is a [`Violation`].
@@ -47,7 +54,7 @@ pub(crate) struct Evidence {
     pub claim: String,
     pub count: usize,
     /// When the first harm was done.
-    pub at_ns: u64,
+    pub at: Time,
     pub story: Vec<StoryLine>,
 }
 
@@ -55,7 +62,7 @@ impl Evidence {
     /// Sweeps group failures by the caller, so each cure has a call of its own.
     #[track_caller]
     pub fn cure(self, cure: &str) -> Violation {
-        let Self { claim, count, at_ns, story } = self;
-        Violation { count: count as u64, at_ns: Some(at_ns), story, ..Violation::new(claim) }.with("cure", cure)
+        let Self { claim, count, at, story } = self;
+        Violation { count: count as u64, at_ns: Some(at.0), story, ..Violation::new(claim) }.with("cure", cure)
     }
 }

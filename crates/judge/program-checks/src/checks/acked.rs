@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use check::StoryLine;
 use history::{Keep, counted};
+use protocol::run_time::Time;
 
 use crate::findings::Findings;
 use crate::model::log::{BatchOutcome, Write};
@@ -21,7 +22,7 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
     let mut alone = Vec::new();
     let mut unexplained = Vec::new();
     let mut allowed: BTreeMap<(&str, &str), usize> = BTreeMap::new();
-    for send in view.own_sends().filter(|send| send.acked_ns().is_some()) {
+    for send in view.own_sends().filter(|send| send.acked_at().is_some()) {
         let Some((write, outcome)) = view.write_of(send) else { continue };
         let log = &view.traffic.logs[send.log];
         let setting = match log.why_unsafe() {
@@ -71,7 +72,7 @@ fn not_written_again<'a>(view: ProgramView<'a>, gone: &[Gone<'a>]) -> Vec<Gone<'
     #[derive(Default)]
     struct Stored {
         count: u32,
-        last_sent_ns: u64,
+        last_sent_at: Time,
     }
     let key = |send: &Send, id: usize| (view.traffic.logs[send.log].topic(), view.records[id].content);
     let mut copies = BTreeMap::new();
@@ -85,7 +86,7 @@ fn not_written_again<'a>(view: ProgramView<'a>, gone: &[Gone<'a>]) -> Vec<Gone<'
         for id in send.records.clone() {
             if let Some(stored) = copies.get_mut(&key(send, id)) {
                 stored.count += 1;
-                stored.last_sent_ns = send.at_ns;
+                stored.last_sent_at = send.at;
             }
         }
     }
@@ -93,7 +94,7 @@ fn not_written_again<'a>(view: ProgramView<'a>, gone: &[Gone<'a>]) -> Vec<Gone<'
     for &(send, write) in gone {
         for id in send.records.clone() {
             let stored = &copies[&key(send, id)];
-            let is_written_again = stored.count == 1 && stored.last_sent_ns > send.at_ns;
+            let is_written_again = stored.count == 1 && stored.last_sent_at > send.at;
             if !is_written_again {
                 lost.push((send, write));
             }
@@ -105,19 +106,19 @@ fn not_written_again<'a>(view: ProgramView<'a>, gone: &[Gone<'a>]) -> Vec<Gone<'
 fn evidence(view: ProgramView<'_>, claim: String, count: usize, (send, write): Gone<'_>, how: &str) -> Evidence {
     let log = &view.logs[send.log];
     let first = write.offsets.start;
-    let at_ns = send.acked_ns().unwrap_or(write.at_ns);
+    let at = send.acked_at().unwrap_or(write.at);
     let claim =
         format!("{claim}, the first is {} offset {first}{}", log.name(), view.records[send.records.start].key_words());
     let acknowledges =
         format!("acknowledges {} to {}{how}", offsets(first, write.offsets.end - 1), view.instances.host(send.by));
-    let mut story = vec![line(at_ns, &log.epochs[&write.epoch].leader, acknowledges)];
+    let mut story = vec![line(at, &log.epochs[&write.epoch].leader, acknowledges)];
     story.extend(successor(view, send, write));
-    Evidence { claim, count, at_ns, story: view.with_incidents(story) }
+    Evidence { claim, count, at, story: view.with_incidents(story) }
 }
 
 /// The election of the first leader that did not have a batch.
 pub(crate) fn successor(view: ProgramView<'_>, send: &Send, write: &Write) -> Option<StoryLine> {
     let log = &view.logs[send.log];
     let (_, next) = log.epochs.range(write.epoch..).skip(1).find(|(_, epoch)| epoch.start <= write.offsets.start)?;
-    Some(line(next.at_ns, &next.leader, format!("leads {} with a log that ends at {}", log.name(), next.start)))
+    Some(line(next.at, &next.leader, format!("leads {} with a log that ends at {}", log.name(), next.start)))
 }

@@ -61,7 +61,7 @@ pub(crate) fn foreign(view: ProgramView<'_>, findings: &mut Findings) {
         }
     }
     findings.judged("foreign-commit", judged);
-    let Some(Overwrite { group: name, log, owner, before, commit }) = harmful.iter().min_by_key(|it| it.commit.at_ns)
+    let Some(Overwrite { group: name, log, owner, before, commit }) = harmful.iter().min_by_key(|it| it.commit.at)
     else {
         if harmless > 0 {
             let commits = counted(harmless, "commit");
@@ -76,11 +76,11 @@ pub(crate) fn foreign(view: ProgramView<'_>, findings: &mut Findings) {
         wrong.host, before.offset, commit.offset, owner.host
     );
     let story = vec![
-        line(owner.since_ns, &owner.host, format!("is assigned {partition} in the group {}", shown(name))),
-        line(before.at_ns, &owner.host, format!("commits {}", before.offset)),
+        line(owner.since, &owner.host, format!("is assigned {partition} in the group {}", shown(name))),
+        line(before.at, &owner.host, format!("commits {}", before.offset)),
         wrong,
     ];
-    let evidence = Evidence { claim, count: harmful.len(), at_ns: commit.at_ns, story: view.with_incidents(story) };
+    let evidence = Evidence { claim, count: harmful.len(), at: commit.at, story: view.with_incidents(story) };
     let cure = "Forget the offsets of a partition when it is revoked or lost, and commit only for assigned partitions.";
     findings.report("foreign-commit", evidence.cure(cure));
 }
@@ -102,7 +102,7 @@ pub(crate) fn skipped(view: ProgramView<'_>, findings: &mut Findings, readings: 
         }
     }
     findings.judged("skipped", judged);
-    let Some(Skip { commit, reading, record, gap }) = skipped.iter().min_by_key(|it| it.commit.at_ns) else { return };
+    let Some(Skip { commit, reading, record, gap }) = skipped.iter().min_by_key(|it| it.commit.at) else { return };
     let claim = format!(
         "the group {} of {} skipped {}, the first is {}",
         shown(reading.name),
@@ -112,8 +112,8 @@ pub(crate) fn skipped(view: ProgramView<'_>, findings: &mut Findings, readings: 
     );
     let never = format!("; nobody has fetched {}", offsets(gap.start, gap.end - 1));
     let mut story = vec![view.commit_line(*commit, reading.log, &never)];
-    story.extend(reading.goes_on(view, record.write.at_ns, record.offset));
-    let evidence = Evidence { claim, count: skipped.len(), at_ns: commit.at_ns, story: view.with_incidents(story) };
+    story.extend(reading.goes_on(view, record.write.at, record.offset));
+    let evidence = Evidence { claim, count: skipped.len(), at: commit.at, story: view.with_incidents(story) };
     if record.offset < reading.reset_to {
         findings.report("skipped", evidence.cure(CURE_OF_RESET));
     } else {

@@ -24,7 +24,7 @@ impl<'a> Side<'a> {
                 }
             }
         }
-        all.sort_by_key(|(identity, record)| (*identity, record.write.at_ns));
+        all.sort_by_key(|(identity, record)| (*identity, record.write.at));
         Self(all)
     }
 

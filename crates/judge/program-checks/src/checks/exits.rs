@@ -18,7 +18,7 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
         return;
     }
     for instance in view.instances.of(view.index) {
-        let Some(LastExit { at_ns, exit, was_asked, last_lines }) = &instance.exit else { continue };
+        let Some(LastExit { at, exit, was_asked, last_lines }) = &instance.exit else { continue };
         let host = &instance.host;
         match (exit, was_asked) {
             (Exit::NotStarted(_), _) => {}
@@ -30,10 +30,8 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
             }
             (_, false) => {
                 let lines: Vec<&str> = last_lines.lines().filter(|text| !text.trim().is_empty()).collect();
-                let story =
-                    lines[lines.len().saturating_sub(LINES)..].iter().map(|text| line(*at_ns, host, shown(text)));
-                let evidence =
-                    Evidence { claim: format!("{host} {exit}"), count: 1, at_ns: *at_ns, story: story.collect() };
+                let story = lines[lines.len().saturating_sub(LINES)..].iter().map(|text| line(*at, host, shown(text)));
+                let evidence = Evidence { claim: format!("{host} {exit}"), count: 1, at: *at, story: story.collect() };
                 findings.report(SLUG, evidence.cure("Its own output says what has failed."));
             }
         }

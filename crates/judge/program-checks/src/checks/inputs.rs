@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use check::Violation;
 use history::counted;
-use report::duration;
+use protocol::run_time::Time;
 
 use crate::checks::acked::successor;
 use crate::checks::commits::{CURE_OF_RESET, CURE_OF_SEEK};
@@ -15,7 +15,7 @@ use crate::findings::Findings;
 use crate::model::log::BatchOutcome;
 use crate::model::logs::LogId;
 use crate::view::Stored;
-use crate::words::{Evidence, offsets, share, shown};
+use crate::words::{Evidence, duration, offsets, share, shown};
 
 const SLUG: &str = "input-lost";
 
@@ -29,7 +29,7 @@ pub(crate) fn judge<'a>(copies: &Copies<'a>, findings: &mut Findings, readings: 
     let mut lost = Vec::new();
     let mut early = Vec::new();
     let inputs = committed_inputs(copies, readings);
-    let (has_stages, under_way_ns) = stages(copies, readings);
+    let (has_stages, under_way_since) = stages(copies, readings);
     let mut under_way = 0;
     let mut times: BTreeMap<u64, usize> = BTreeMap::new();
     for (_, input) in &inputs {
@@ -47,15 +47,15 @@ pub(crate) fn judge<'a>(copies: &Copies<'a>, findings: &mut Findings, readings: 
         // The markers of a transaction reach its partitions one by one.
         match outputs.iter().find(|(_, output)| matches!(output.outcome, BatchOutcome::Visible(_) | BatchOutcome::Open))
         {
-            None if reading.passing(input.offset).at_ns >= under_way_ns => under_way += 1,
+            None if reading.passing(input.offset).at >= under_way_since => under_way += 1,
             None => lost.push((reading, input)),
             Some(_) if times[&identity] > 1 => alike += 1,
             Some(_) if has_stages => {}
             Some(_) => {
-                let committed_ns = reading.passing(input.offset).at_ns;
-                let written_ns = visible(outputs).next().map_or(0, |output| output.write.at_ns);
-                if written_ns > committed_ns {
-                    early.push((written_ns - committed_ns, reading.name));
+                let committed_at = reading.passing(input.offset).at;
+                let written_at = visible(outputs).next().map_or(Time::ZERO, |output| output.write.at);
+                if written_at > committed_at {
+                    early.push((written_at - committed_at, reading.name));
                 }
             }
         }
@@ -84,7 +84,7 @@ pub(crate) fn judge<'a>(copies: &Copies<'a>, findings: &mut Findings, readings: 
     if judged == 0 {
         let why = format!("{} has committed no offset behind a record of {} with a {by}", view.name(), pipeline.from);
         findings.inconclusive(SLUG, why);
-    } else if let Some(first) = lost.iter().min_by_key(|(reading, input)| reading.passing(input.offset).at_ns) {
+    } else if let Some(first) = lost.iter().min_by_key(|(reading, input)| reading.passing(input.offset).at) {
         let claim = format!(
             "{} lost {}, the first is {}",
             view.name(),
@@ -92,14 +92,14 @@ pub(crate) fn judge<'a>(copies: &Copies<'a>, findings: &mut Findings, readings: 
             view.place(first.1)
         );
         findings.report(SLUG, violation(copies, claim, &lost, *first));
-    } else if let Some((longest_ns, group)) = early.iter().max() {
+    } else if let Some((longest, group)) = early.iter().max() {
         let host = view.instances.of(view.index).next().map_or("", |instance| &instance.host);
         findings.warn(format!(
             "it committed {} up to {} before their outputs were stored, so a crash can lose them. To prove it: \
              {{ late_message = \"OffsetCommit answers coordinator({}) -> {host}\", by = \"1ms\", label = \"commit\" }}, \
              {{ on = \"struck(commit) + 1ms\", kill = \"{host}\" }}",
             counted(early.len(), "input"),
-            duration(*longest_ns),
+            duration(*longest),
             shown(group)
         ));
     }
@@ -107,21 +107,21 @@ pub(crate) fn judge<'a>(copies: &Copies<'a>, findings: &mut Findings, readings: 
 
 /// A program may pass inputs through topics of its own, as Kafka Streams does to repartition them. Returns whether it
 /// does, and when the oldest record was written that it has not committed there.
-fn stages(copies: &Copies<'_>, readings: &[Reading<'_>]) -> (bool, u64) {
+fn stages(copies: &Copies<'_>, readings: &[Reading<'_>]) -> (bool, Time) {
     let Copies { view, pipeline, .. } = *copies;
     let shares = view.traffic.groups.of(view.index).flat_map(|(_, group)| group.shares.keys().copied());
     let mut has_stages = false;
-    let mut oldest_ns = u64::MAX;
+    let mut oldest = Time::NEVER;
     for log in shares.filter(|log| ![&*pipeline.from, &*pipeline.to].contains(&view.logs[*log].topic())) {
         let committed = readings.iter().filter(|it| it.log == log).map(|it| it.span.end).min().unwrap_or(0);
         for record in view.written(log).filter(|record| view.own_send(record.write).is_some()) {
             has_stages = true;
             if record.offset >= committed && matches!(record.outcome, BatchOutcome::Visible(_) | BatchOutcome::Open) {
-                oldest_ns = oldest_ns.min(record.write.at_ns);
+                oldest = oldest.min(record.write.at);
             }
         }
     }
-    (has_stages, oldest_ns)
+    (has_stages, oldest)
 }
 
 /// If several groups read a partition and the scenario names none, the inputs are those that all have passed.
@@ -170,17 +170,17 @@ fn violation(copies: &Copies<'_>, claim: String, lost: &[Input<'_, '_>], (readin
     if let Some(send) = sent {
         let what = match written {
             Some((_, BatchOutcome::Aborted(_))) => "its transaction is aborted".to_owned(),
-            Some(_) if send.acked_ns().is_some() => "only the leader has it when it is acknowledged".to_owned(),
+            Some(_) if send.acked_at().is_some() => "only the leader has it when it is acknowledged".to_owned(),
             _ => why_failed(send),
         };
-        story.push(view.by(send.at_ns, send.by, format!("sends the output, but {what}")));
+        story.push(view.by(send.at, send.by, format!("sends the output, but {what}")));
         if let Some((write, outcome)) = written
             && outcome.is_gone()
         {
             story.extend(successor(view, send, write));
         }
     }
-    let evidence = Evidence { claim, count: lost.len(), at_ns: commit.at_ns, story: view.with_incidents(story) };
+    let evidence = Evidence { claim, count: lost.len(), at: commit.at, story: view.with_incidents(story) };
     // A process that commits twice more has not crashed while it handled the input.
     let by = commit.committer.map(|it| it.by);
     let mut later_commits = 0;
@@ -193,7 +193,7 @@ fn violation(copies: &Copies<'_>, claim: String, lost: &[Input<'_, '_>], (readin
         (_, Some((_, BatchOutcome::Aborted(_)))) => evidence.cure(
             "Commit offsets in the transaction of their outputs, and after an abort go back to the committed offset.",
         ),
-        (Some(send), _) if send.done_ns().is_some() => evidence.cure("Write the outputs with acks=all."),
+        (Some(send), _) if send.done_at().is_some() => evidence.cure("Write the outputs with acks=all."),
         (Some(_), _) => evidence
             .cure("Look at the result of each send, and commit an offset only after its output is acknowledged."),
         _ if input.offset < reading.reset_to => evidence.cure(CURE_OF_RESET),

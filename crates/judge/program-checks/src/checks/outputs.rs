@@ -73,13 +73,13 @@ pub(crate) fn unfounded(copies: &Copies<'_>, findings: &mut Findings) {
         share(unfounded.len(), judged, "output"),
         view.place(&output.record)
     );
-    let mut story = vec![view.by(send.at_ns, send.by, "sends the output")];
+    let mut story = vec![view.by(send.at, send.by, "sends the output")];
     if let Some(input) = aborted_input
-        && let BatchOutcome::Aborted(at_ns) = input.outcome
+        && let BatchOutcome::Aborted(at) = input.outcome
     {
-        story.push(line(at_ns, "", format!("the transaction of its input, {}, is aborted", view.place(input))));
+        story.push(line(at, "", format!("the transaction of its input, {}, is aborted", view.place(input))));
     }
-    let evidence = Evidence { claim, count: unfounded.len(), at_ns: send.at_ns, story: view.with_incidents(story) };
+    let evidence = Evidence { claim, count: unfounded.len(), at: send.at, story: view.with_incidents(story) };
     let from = &copies.pipeline.from;
     let by = &copies.pipeline.by;
     let violation = match aborted_input {
@@ -137,7 +137,7 @@ impl<'a> Surplus<'a> {
 
 /// The last time between two sends at which the program began to fetch offsets that include an input.
 fn last_fetch<'a>(view: ProgramView<'a>, input: &Stored<'_>, one: &Send, next: &Send) -> Option<&'a Stretch> {
-    view.fetched(input.log)?.between(one.at_ns, next.at_ns).rfind(|stretch| stretch.offsets.contains(&input.offset))
+    view.fetched(input.log)?.between(one.at, next.at).rfind(|stretch| stretch.offsets.contains(&input.offset))
 }
 
 pub(crate) fn twice(copies: &Copies<'_>, findings: &mut Findings) {
@@ -184,15 +184,14 @@ pub(crate) fn twice(copies: &Copies<'_>, findings: &mut Findings) {
         view.place(&first.input)
     );
     let writes = |Output { record: output, send }: Output<'_>| {
-        view.by(send.at_ns, send.by, format!("writes {} offset {}", view.logs[output.log].name(), output.offset))
+        view.by(send.at, send.by, format!("writes {} offset {}", view.logs[output.log].name(), output.offset))
     };
     let mut story = vec![writes(one), writes(again)];
     if let Some(stretch) = last_fetch(view, &first.input, one.send, again.send) {
         let text = format!("reads the input again, from offset {}", stretch.offsets.start);
-        story.push(view.by(stretch.at_ns, stretch.by, text));
+        story.push(view.by(stretch.at, stretch.by, text));
     }
-    let evidence =
-        Evidence { claim, count: repeated.len(), at_ns: again.send.at_ns, story: view.with_incidents(story) };
+    let evidence = Evidence { claim, count: repeated.len(), at: again.send.at, story: view.with_incidents(story) };
     let mut commits_in_transactions = false;
     let mut commits_without_member = false;
     for (_, group) in view.groups.of(view.index) {
@@ -258,11 +257,11 @@ pub(crate) fn order(copies: &Copies<'_>, findings: &mut Findings) {
             view.logs[output.log].name(),
             output.offset
         );
-        view.by(send.at_ns, send.by, text)
+        view.by(send.at, send.by, text)
     };
     let story = view.with_incidents(vec![writes(late), writes(early)]);
     let late_send = early.output.send;
-    let evidence = Evidence { claim, count: swapped.len(), at_ns: late_send.at_ns, story };
+    let evidence = Evidence { claim, count: swapped.len(), at: late_send.at, story };
     let violation = if late_send.is_idempotent {
         evidence.cure("Handle the inputs of a key one after the other, and do not go on after a send has failed.")
     } else {

@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use check::StoryLine;
 use history::counted;
+use protocol::run_time::Time;
 use report::GroupProtocol;
 
 use crate::findings::Findings;
@@ -56,14 +57,14 @@ impl<'a> Reading<'a> {
         offset: i64,
     ) -> impl Iterator<Item = StoryLine> {
         let end = commit.committer.and_then(|it| view.instances.end_of(it.by));
-        end.into_iter().chain(self.goes_on(view, commit.at_ns, offset))
+        end.into_iter().chain(self.goes_on(view, commit.at, offset))
     }
 
-    /// The first time after `at_ns` at which a process began to read above an offset.
-    pub fn goes_on(&self, view: ProgramView<'_>, at_ns: u64, offset: i64) -> Option<StoryLine> {
-        let mut later = view.fetched(self.log)?.between(at_ns, u64::MAX);
+    /// The first time after `at` at which a process began to read above an offset.
+    pub fn goes_on(&self, view: ProgramView<'_>, at: Time, offset: i64) -> Option<StoryLine> {
+        let mut later = view.fetched(self.log)?.between(at, Time::NEVER);
         let next = later.find(|stretch| stretch.offsets.start > offset)?;
-        Some(view.by(next.at_ns, next.by, format!("goes on at {}", next.offsets.start)))
+        Some(view.by(next.at, next.by, format!("goes on at {}", next.offsets.start)))
     }
 }
 
@@ -110,14 +111,12 @@ fn reading<'a>(
             stretches.extend(&fetched.stretches);
         }
     }
-    stretches.sort_by_key(|stretch| stretch.at_ns);
+    stretches.sort_by_key(|stretch| stretch.at);
     let earliest = *stretches.first()?;
     // A consumer may seek before its first commit, so what it has fetched elsewhere does not count.
-    let leads_to =
-        |it: &&&Stretch| it.at_ns <= first.at_ns && (it.offsets.start..=it.offsets.end).contains(&first.offset);
+    let leads_to = |it: &&&Stretch| it.at <= first.at && (it.offsets.start..=it.offsets.end).contains(&first.offset);
     let reset_to = stretches.iter().filter(leads_to).map(|stretch| stretch.offsets.start).max().unwrap_or(first.offset);
-    let was_reset =
-        commits.len() == all.len() && share.unset_ns.iter().any(|it| (earliest.at_ns..first.at_ns).contains(it));
+    let was_reset = commits.len() == all.len() && share.unset_at.iter().any(|it| (earliest.at..first.at).contains(it));
     let span = if was_reset { earliest.offsets.start.min(reset_to) } else { reset_to }..last.offset;
     let mut peaks: Vec<Effective<'a>> = Vec::new();
     for commit in commits {
@@ -160,7 +159,7 @@ fn required<'a>(view: ProgramView<'a>, findings: &mut Findings, reading: &Readin
         let digest = &view.records[record.id];
         // Once the start of the log has passed a consumer, `auto.offset.reset` says where it goes on.
         if let Some(gap) = reading.gap_with(record.offset)
-            && gap.start < log.start_at(reading.passing(record.offset).at_ns)
+            && gap.start < log.start_at(reading.passing(record.offset).at)
         {
             overtaken += 1;
         } else if record.offset >= log.cleaned || digest.value.is_some() && last_of_key[&digest.key] == record.offset {

@@ -4,10 +4,11 @@
 //! of a topic how often the program repeats itself.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use check::StoryLine;
 use history::counted;
-use protocol::run_time::MILLISECOND;
+use protocol::run_time::Time;
 use scenario::Promise;
 
 use crate::findings::Findings;
@@ -18,11 +19,11 @@ use crate::view::{ProgramView, Stored};
 use crate::words::{Evidence, error, share};
 
 /// No client gives a request up sooner while its connection stands.
-const TIMEOUT_MIN: u64 = 500 * MILLISECOND;
+const TIMEOUT_MIN: Duration = Duration::from_millis(500);
 /// No client sends a record to another partition sooner. Sooner, it is a record for each partition.
-const BACKOFF_MIN: u64 = 50 * MILLISECOND;
+const BACKOFF_MIN: Duration = Duration::from_millis(50);
 /// A client that has given a request up sends its records again within this time.
-const BACKOFF_MAX: u64 = 2_000 * MILLISECOND;
+const BACKOFF_MAX: Duration = Duration::from_secs(2);
 /// So many undisturbed records, all different, show that a program does not repeat itself.
 const DIFFERENT_MIN: usize = 10;
 
@@ -87,15 +88,15 @@ pub(crate) fn judge(view: ProgramView<'_>, findings: &mut Findings) {
 
 /// Whether `next` may repeat `first` because that has failed.
 fn is_retry(first: &Send, next: &Send) -> bool {
-    let waited = next.at_ns - first.at_ns;
-    let has_failed = match (first.acked_ns(), first.response) {
-        (Some(acked_ns), _) if acked_ns > next.at_ns => waited >= TIMEOUT_MIN,
+    let waited = next.at - first.at;
+    let has_failed = match (first.acked_at(), first.response) {
+        (Some(acked_at), _) if acked_at > next.at => waited >= TIMEOUT_MIN,
         // After a pause, a client may give a request up before it reads the response.
-        (Some(acked_ns), _) => acked_ns - first.at_ns >= TIMEOUT_MIN && first.connection != next.connection,
-        (None, Some((refused_ns, _))) if refused_ns <= next.at_ns => true,
+        (Some(acked_at), _) => acked_at - first.at >= TIMEOUT_MIN && first.connection != next.connection,
+        (None, Some((refused_at, _))) if refused_at <= next.at => true,
         (None, _) => first.connection != next.connection || waited >= TIMEOUT_MIN,
     };
-    has_failed && first.acks != 0 && waited > 0 && (first.log == next.log || waited >= BACKOFF_MIN)
+    has_failed && first.acks != 0 && !waited.is_zero() && (first.log == next.log || waited >= BACKOFF_MIN)
 }
 
 impl<'a> Repeats<'a> {
@@ -120,10 +121,10 @@ impl<'a> Repeats<'a> {
             let mut originals = 0;
             for sent in attempts.chunk_by(|one, next| std::ptr::eq(one.send, next.send)) {
                 let send = sent[0].send;
-                let is_late = |earlier: &Send, acked_ns: u64| {
-                    acked_ns - earlier.at_ns >= TIMEOUT_MIN && send.at_ns < acked_ns + BACKOFF_MAX
+                let is_late = |earlier: &Send, acked_at: Time| {
+                    acked_at - earlier.at >= TIMEOUT_MIN && send.at < acked_at + BACKOFF_MAX
                 };
-                open.retain(|earlier| earlier.acked_ns().is_none_or(|it| it > send.at_ns || is_late(earlier, it)));
+                open.retain(|earlier| earlier.acked_at().is_none_or(|it| it > send.at || is_late(earlier, it)));
                 let retried = open.extract_if(.., |earlier| is_retry(earlier, send)).take(sent.len()).count();
                 originals += sent.len() - retried;
                 if send.acks != 0 {
@@ -187,17 +188,17 @@ fn duplicates(view: ProgramView<'_>, findings: &mut Findings, topic: &str, sends
     );
     let story = vec![
         view.by(
-            first.send.at_ns,
+            first.send.at,
             first.send.by,
             format!("sends it; it is stored at offset {one}, but {}", why_failed(first.send)),
         ),
         view.by(
-            again.send.at_ns,
+            again.send.at,
             again.send.by,
             format!("sends it again; it is stored at {} offset {other}", view.logs[again.send.log].name()),
         ),
     ];
-    let evidence = Evidence { claim, count: twice.len(), at_ns: again.send.at_ns, story: view.with_incidents(story) };
+    let evidence = Evidence { claim, count: twice.len(), at: again.send.at, story: view.with_incidents(story) };
     findings.report("retry-duplicate", evidence.cure(CURE));
 }
 
@@ -274,15 +275,15 @@ fn order(view: ProgramView<'_>, findings: &mut Findings, topic: &str, repeats: &
         view.place(&first.record)
     );
     let story = view.with_incidents(overtaken(view, first));
-    findings.report("reordered", Evidence { claim, count: late.len(), at_ns: first.again.at_ns, story }.cure(CURE));
+    findings.report("reordered", Evidence { claim, count: late.len(), at: first.again.at, story }.cure(CURE));
 }
 
 fn overtaken(view: ProgramView<'_>, Overtaken { record, first, again, later }: &Overtaken<'_>) -> Vec<StoryLine> {
     let Latest { origin: Attempt { id, send: later }, offset } = *later;
     let key = view.records[id].key_words();
     vec![
-        view.by(first.at_ns, first.by, format!("sends it, but {}", why_failed(first))),
-        view.by(later.at_ns, later.by, format!("sends a later record{key}, which is stored at offset {offset}")),
-        view.by(again.at_ns, again.by, format!("sends the first again; it is stored at offset {}", record.offset)),
+        view.by(first.at, first.by, format!("sends it, but {}", why_failed(first))),
+        view.by(later.at, later.by, format!("sends a later record{key}, which is stored at offset {offset}")),
+        view.by(again.at, again.by, format!("sends the first again; it is stored at offset {}", record.offset)),
     ]
 }

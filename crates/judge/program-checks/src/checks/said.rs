@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use history::counted;
+use protocol::run_time::Time;
 use scenario::Pattern;
 
 use crate::checks::acked::successor;
@@ -38,7 +39,7 @@ enum Found<'a> {
     /// None is stored. This is the last send with one.
     NotStored(&'a Send),
     /// One has been stored since this time.
-    Stored(u64),
+    Stored(Time),
 }
 
 /// A record that a group has committed.
@@ -101,24 +102,24 @@ pub(crate) fn accepted(view: ProgramView<'_>, findings: &mut Findings) {
     for send in view.own_sends() {
         let written = view.write_of(send);
         let topic = view.traffic.logs[send.log].topic();
-        let stored_ns = match written {
+        let stored_at = match written {
             Some((_, BatchOutcome::Truncated)) => None,
             Some((_, BatchOutcome::Aborted(_)))
                 if !*has_losses.entry(topic).or_insert_with(|| view.lossy_partition(&[topic]).is_some()) =>
             {
                 None
             }
-            Some((write, _)) => Some(write.at_ns),
+            Some((write, _)) => Some(write.at),
             None if send.transaction.is_some() => None,
             // It repeats a batch that was written before.
-            None => send.acked_ns(),
+            None => send.acked_at(),
         };
         for (id, at) in send.records.clone().zip(0..) {
             for name in names(view, send.log, id, written.map(|(write, _)| write.offsets.start + at)) {
                 if let Some(known) = found.get_mut(&name)
                     && !matches!(known, Found::Stored(_))
                 {
-                    *known = stored_ns.map_or(Found::NotStored(send), Found::Stored);
+                    *known = stored_at.map_or(Found::NotStored(send), Found::Stored);
                 }
             }
         }
@@ -131,7 +132,7 @@ pub(crate) fn accepted(view: ProgramView<'_>, findings: &mut Findings) {
     let mut early = Vec::new();
     for (name, said) in &claims {
         match found[name] {
-            Found::Stored(at_ns) if said.at_ns < at_ns => early.push(said),
+            Found::Stored(at) if said.at < at => early.push(said),
             Found::Stored(_) => {}
             Found::NotStored(send) => lost.push((said, Some(send))),
             Found::NeverSent => lost.push((said, None)),
@@ -150,23 +151,23 @@ pub(crate) fn accepted(view: ProgramView<'_>, findings: &mut Findings) {
     let claim = format!("{} lost {} that it called accepted", view.name(), share(lost.len(), claims.len(), "record"));
     let written = sent.and_then(|send| view.write_of(send));
     let never = if sent.is_none() { "; the record is never sent" } else { "" };
-    let mut story = vec![view.by(said.at_ns, said.by, format!("prints `{}`{never}", shown(&said.text)))];
+    let mut story = vec![view.by(said.at, said.by, format!("prints `{}`{never}", shown(&said.text)))];
     match (sent, written) {
-        (Some(send), Some((_, BatchOutcome::Aborted(at_ns)))) => {
-            story.push(view.by(at_ns, send.by, "its transaction is aborted"))
+        (Some(send), Some((_, BatchOutcome::Aborted(at)))) => {
+            story.push(view.by(at, send.by, "its transaction is aborted"))
         }
         (Some(send), Some((write, _))) => story.extend(successor(view, send, write)),
         (Some(send), None) => {
-            story.push(view.by(send.at_ns, send.by, format!("sends the record, but {}", why_failed(send))))
+            story.push(view.by(send.at, send.by, format!("sends the record, but {}", why_failed(send))))
         }
         (None, _) => story.extend(view.instances.end_of(said.by)),
     }
-    let evidence = Evidence { claim, count: lost.len(), at_ns: said.at_ns, story: view.with_incidents(story) };
+    let evidence = Evidence { claim, count: lost.len(), at: said.at, story: view.with_incidents(story) };
     let violation = match (sent, written) {
         (_, Some((_, BatchOutcome::Aborted(_)))) => {
             evidence.cure("Call a record accepted only after its transaction is committed.")
         }
-        (Some(send), _) if send.done_ns().is_some() => evidence.cure("Use acks=all, and wait for the delivery report."),
+        (Some(send), _) if send.done_at().is_some() => evidence.cure("Use acks=all, and wait for the delivery report."),
         (Some(_), _) => evidence.cure("Call a record accepted only if its delivery report has no error."),
         (None, _) => {
             evidence.cure("Wait for the delivery report: until then a record may be only in the client's buffer.")
@@ -246,8 +247,7 @@ pub(crate) fn done(view: ProgramView<'_>, findings: &mut Findings, readings: &[R
         }
     }
     findings.judged(SLUG, judged);
-    let Some(Committed { reading, record, .. }) =
-        lost.iter().min_by_key(|it| it.reading.passing(it.record.offset).at_ns)
+    let Some(Committed { reading, record, .. }) = lost.iter().min_by_key(|it| it.reading.passing(it.record.offset).at)
     else {
         return;
     };
@@ -260,7 +260,7 @@ pub(crate) fn done(view: ProgramView<'_>, findings: &mut Findings, readings: &[R
     );
     let mut story = vec![view.commit_line(commit, record.log, &format!("; no line names offset {}", record.offset))];
     story.extend(reading.what_followed(view, commit, record.offset));
-    let evidence = Evidence { claim, count: lost.len(), at_ns: commit.at_ns, story: view.with_incidents(story) };
+    let evidence = Evidence { claim, count: lost.len(), at: commit.at, story: view.with_incidents(story) };
     let cure =
         "Commit an offset only after its record is done; automatic commits do not wait for that. Flush each line.";
     findings.report(SLUG, evidence.cure(cure));

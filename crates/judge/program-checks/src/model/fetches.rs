@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use protocol::batch::Batches;
 use protocol::messages::{FetchRequest, FetchResponse};
+use protocol::run_time::Time;
 use runtime::WireMessage;
 
 use crate::model::instances::Process;
@@ -18,7 +19,7 @@ const SIDE_BY_SIDE: usize = 8;
 pub(crate) struct Stretch {
     pub by: Process,
     /// When it got the first of them.
-    pub at_ns: u64,
+    pub at: Time,
     pub offsets: Range<i64>,
 }
 
@@ -30,7 +31,7 @@ pub(crate) struct Fetched {
     /// The offset that each process will get next.
     pub positions: BTreeMap<Process, i64>,
     /// When it last got an offset that was higher than all before, and the offset behind that.
-    pub farthest: (u64, i64),
+    pub farthest: (Time, i64),
     pub records: u64,
     pub reads_uncommitted: bool,
 }
@@ -68,7 +69,7 @@ impl Fetches {
     }
 
     /// A program's host has read the response to a Fetch request.
-    pub fn got(&mut self, at_ns: u64, by: Process, message: &WireMessage, logs: &Logs) -> Option<()> {
+    pub fn got(&mut self, at: Time, by: Process, message: &WireMessage, logs: &Logs) -> Option<()> {
         let response: &FetchResponse = message.decode()?;
         let offsets = self.sessions.entry((Arc::clone(&message.route.from), response.session_id)).or_default();
         offsets.extend(named(message.request.as_ref()?.decode()?, logs));
@@ -88,7 +89,7 @@ impl Fetches {
                         Some(&asked) if asked < span.end => asked,
                         _ => span.start,
                     };
-                    fetched.add(Stretch { by, at_ns, offsets: from..span.end });
+                    fetched.add(Stretch { by, at, offsets: from..span.end });
                 }
             }
         }
@@ -100,7 +101,7 @@ impl Fetched {
     fn add(&mut self, new: Stretch) {
         self.positions.insert(new.by, new.offsets.end);
         if new.offsets.end > self.farthest.1 {
-            self.farthest = (new.at_ns, new.offsets.end);
+            self.farthest = (new.at, new.offsets.end);
         }
         let mut last = self.stretches.iter_mut().rev().take(SIDE_BY_SIDE);
         match last.find(|old| old.by == new.by && old.offsets.end == new.offsets.start) {
@@ -110,8 +111,8 @@ impl Fetched {
     }
 
     /// The stretches that began in this time.
-    pub fn between(&self, from_ns: u64, to_ns: u64) -> impl DoubleEndedIterator<Item = &Stretch> {
-        let after = &self.stretches[self.stretches.partition_point(|it| it.at_ns < from_ns)..];
-        after[..after.partition_point(|it| it.at_ns <= to_ns)].iter()
+    pub fn between(&self, from: Time, to: Time) -> impl DoubleEndedIterator<Item = &Stretch> {
+        let after = &self.stretches[self.stretches.partition_point(|it| it.at < from)..];
+        after[..after.partition_point(|it| it.at <= to)].iter()
     }
 }

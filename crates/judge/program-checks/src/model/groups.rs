@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use protocol::batch::Batch;
 use protocol::messages::{
@@ -11,7 +12,7 @@ use protocol::messages::{
     ConsumerProtocolSubscription, JoinGroupRequest, LeaveGroupRequest, OffsetCommitRequest, OffsetCommitResponse,
     OffsetFetchRequest, OffsetFetchResponse, SyncGroupRequest, SyncGroupResponse, TxnOffsetCommitRequest,
 };
-use protocol::run_time::MILLISECOND;
+use protocol::run_time::Time;
 use protocol::{ApiKey, Decoder, Str, Uuid, versioned};
 use report::{Commits, GroupProtocol};
 use runtime::WireMessage;
@@ -28,7 +29,7 @@ pub(crate) struct Owner {
     pub host: Arc<str>,
     /// `None` on a host that is no program's.
     pub process: Option<Process>,
-    pub since_ns: u64,
+    pub since: Time,
     /// `None` under KIP-848, where a partition passes on only when its owner has given it up.
     generation: Option<i32>,
     /// Whether another member got it in the same generation, as a static member does that starts again.
@@ -65,7 +66,7 @@ pub(crate) struct Share {
     pub was_assigned: bool,
     pub commits: Vec<Commit>,
     /// When a program was told that there is no committed offset.
-    pub unset_ns: Vec<u64>,
+    pub unset_at: Vec<Time>,
     arrived: Vec<Committer>,
 }
 
@@ -79,19 +80,19 @@ pub(crate) struct Group {
     /// The process that has asked for a place in it last.
     pub joiner: Option<Process>,
     /// 0 unless a JoinGroup has named it.
-    pub session_ns: u64,
+    pub session: Duration,
     /// `None` if it is a pattern that the coordinator resolves, or if there are no members.
     pub subscription: Option<BTreeSet<Str>>,
     pub commits: Commits,
     pub refused_commits: u64,
     /// When a program last sent a request for it, and whether that was to leave.
-    pub last_request: (u64, bool),
+    pub last_request: (Time, bool),
     pub shares: BTreeMap<LogId, Share>,
 }
 
 /// A request or a response about groups, with the process of the client if that is a program's.
 pub(crate) struct Exchange<'a> {
-    pub at_ns: u64,
+    pub at: Time,
     pub client: Option<Process>,
     pub request: &'a WireMessage,
     pub logs: &'a Logs,
@@ -116,7 +117,7 @@ impl Groups {
         } else {
             group.has_others = true;
         }
-        group.last_request = (exchange.at_ns, leaves);
+        group.last_request = (exchange.at, leaves);
         group
     }
 
@@ -131,7 +132,8 @@ impl Groups {
                 group.protocol = if is_consumer { GroupProtocol::Classic } else { GroupProtocol::Other };
                 group.joiner = exchange.client;
                 group.is_static |= request.group_instance_id.is_some();
-                group.session_ns = group.session_ns.max(u64::try_from(request.session_timeout_ms).ok()? * MILLISECOND);
+                group.session =
+                    group.session.max(Duration::from_millis(u64::try_from(request.session_timeout_ms).ok()?));
                 if !is_consumer {
                     return None;
                 }
@@ -232,7 +234,7 @@ impl Groups {
                 && let Some(log) = exchange.logs.find(topic, partition)
                 && let Some(group) = self.0.get_mut(group)
             {
-                group.shares.entry(log).or_default().unset_ns.push(exchange.at_ns);
+                group.shares.entry(log).or_default().unset_at.push(exchange.at);
             }
         };
         let only = &exchange.request.decode::<OffsetFetchRequest>()?.group_id;
@@ -308,14 +310,8 @@ impl Group {
             if before.is_none_or(|owner| owner.member != member) {
                 let host = Arc::clone(&exchange.request.route.from);
                 let is_shared = before.is_some() && generation.is_some();
-                share.owner = Some(Owner {
-                    member,
-                    host,
-                    process: exchange.client,
-                    since_ns: exchange.at_ns,
-                    generation,
-                    is_shared,
-                });
+                share.owner =
+                    Some(Owner { member, host, process: exchange.client, since: exchange.at, generation, is_shared });
             }
             share.was_assigned = true;
         }

@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use check::StoryLine;
 use program_host::{Exit, Happening};
+use protocol::run_time::Time;
 use protocol::{ApiKey, Str};
 use report::ProcessExit;
 
@@ -24,7 +26,7 @@ pub(crate) struct Process {
 
 /// A line of a program that claims something.
 pub(crate) struct Said {
-    pub at_ns: u64,
+    pub at: Time,
     pub by: Process,
     pub text: String,
 }
@@ -38,7 +40,7 @@ pub(crate) struct Instance {
 
 /// How the last process of an instance ended.
 pub(crate) struct LastExit {
-    pub at_ns: u64,
+    pub at: Time,
     pub exit: Exit,
     /// Whether it had been asked to end.
     pub was_asked: bool,
@@ -49,7 +51,7 @@ pub(crate) struct LastExit {
 pub(crate) struct Program {
     pub subject: Subject,
     pub requests: u64,
-    pub first_request_ns: Option<u64>,
+    pub first_request_at: Option<Time>,
     pub said: Vec<Said>,
     pub exits: Vec<ProcessExit>,
     /// Why bytes that it has sent were no request.
@@ -71,7 +73,7 @@ pub(crate) struct Instances {
     /// The last incident about its host when a process ended.
     ends: BTreeMap<Process, usize>,
     /// When the world was behind the wall clock, and by how much.
-    pub behind: Vec<(u64, u64)>,
+    pub behind: Vec<(Time, Duration)>,
 }
 
 /// Whether an incident happened on a host, or names it.
@@ -87,7 +89,7 @@ impl Instances {
             self.programs.push(Program {
                 subject,
                 requests: 0,
-                first_request_ns: None,
+                first_request_at: None,
                 said: Vec::new(),
                 exits: Vec::new(),
                 no_requests: BTreeSet::new(),
@@ -141,13 +143,13 @@ impl Instances {
     }
 
     /// The sum of what the world was behind the wall clock in this time.
-    pub fn behind_ns(&self, from_ns: u64, to_ns: u64) -> u64 {
-        self.behind.iter().filter(|(at_ns, _)| (from_ns..=to_ns).contains(at_ns)).map(|(_, ns)| ns).sum()
+    pub fn time_behind(&self, from: Time, to: Time) -> Duration {
+        self.behind.iter().filter(|(at, _)| (from..=to).contains(at)).map(|(_, delay)| delay).sum()
     }
 
-    pub fn note(&mut self, at_ns: u64, host: &str, what: &Happening) {
+    pub fn note(&mut self, at: Time, host: &str, what: &Happening) {
         if let Happening::Behind(ns) = what {
-            self.behind.push((at_ns, *ns));
+            self.behind.push((at, Duration::from_nanos(*ns)));
         }
         let Some(by) = self.on(host) else { return };
         let program = &mut self.programs[by.program];
@@ -156,22 +158,22 @@ impl Instances {
                 self.all[by.instance].exit = None;
                 self.advance_process(host);
             }
-            Happening::Said(text) => program.said.push(Said { at_ns, by, text: text.clone() }),
+            Happening::Said(text) => program.said.push(Said { at, by, text: text.clone() }),
             Happening::SentNoRequest(why) => drop(program.no_requests.insert(shown(why))),
             Happening::Exited { exit, was_asked, last_lines } => {
                 if !was_asked {
                     let mut row = ProcessExit::default();
-                    row.at_ns = at_ns;
+                    row.at_ns = at.0;
                     row.host = host.to_owned();
                     row.how = exit.to_string();
                     row.is_success = *exit == Exit::Code(0);
                     row.last_lines = last_lines.clone();
                     program.exits.push(row);
-                    self.incidents.push(line(at_ns, host, shown(&exit.to_string())));
+                    self.incidents.push(line(at, host, shown(&exit.to_string())));
                     self.note_cause_of_end(host);
                 }
                 self.all[by.instance].exit =
-                    Some(LastExit { at_ns, exit: exit.clone(), was_asked: *was_asked, last_lines: last_lines.clone() });
+                    Some(LastExit { at, exit: exit.clone(), was_asked: *was_asked, last_lines: last_lines.clone() });
                 self.advance_process(host);
             }
             _ => {}

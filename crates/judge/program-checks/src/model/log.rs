@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, TopicPartition};
 
 use crate::model::records::RecordId;
@@ -17,7 +18,7 @@ pub(crate) struct Write {
     /// Empty for markers and in internal topics.
     pub records: Range<RecordId>,
     pub epoch: LeaderEpoch,
-    pub at_ns: u64,
+    pub at: Time,
     pub kind: Kind,
     /// The send of a program that brought it.
     pub send: Option<usize>,
@@ -34,9 +35,9 @@ pub(crate) enum Kind {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum BatchOutcome {
     /// Readers of committed records have got it since this time.
-    Visible(u64),
+    Visible(Time),
     /// Its transaction was aborted at this time.
-    Aborted(u64),
+    Aborted(Time),
     /// Its transaction has not ended.
     Open,
     /// It was never committed, and a new leader did not have it.
@@ -58,7 +59,7 @@ impl BatchOutcome {
 pub(crate) struct Epoch {
     pub leader: Arc<str>,
     pub start: i64,
-    pub at_ns: u64,
+    pub at: Time,
     /// The last epoch in its leader's log when it was elected.
     parent: Option<LeaderEpoch>,
     high_watermark: i64,
@@ -74,7 +75,7 @@ pub(crate) struct Log {
     /// The epoch of the last batch that each replica has got.
     pub last_epochs: BTreeMap<NodeId, LeaderEpoch>,
     /// When its start moved, and where to; ascending in both.
-    pub starts: Vec<(u64, i64)>,
+    pub starts: Vec<(Time, i64)>,
     /// Below this offset some replica has compacted it.
     pub cleaned: i64,
     pub is_deleted: bool,
@@ -113,11 +114,11 @@ impl Log {
     }
 
     /// Does nothing if the epoch is known.
-    pub fn elected(&mut self, epoch: LeaderEpoch, (host, node): (&Arc<str>, NodeId), start: i64, at_ns: u64) {
+    pub fn elected(&mut self, epoch: LeaderEpoch, (host, node): (&Arc<str>, NodeId), start: i64, at: Time) {
         let own = self.last_epochs.get(&node).copied().filter(|last| *last < epoch);
         let parent = own.or_else(|| Some(*self.epochs.range(..epoch).next_back()?.0));
         assert!(parent < Some(epoch), "the log of an epoch continues that of an earlier one");
-        let new = || Epoch { leader: Arc::clone(host), start, at_ns, parent, high_watermark: 0, writes: Vec::new() };
+        let new = || Epoch { leader: Arc::clone(host), start, at, parent, high_watermark: 0, writes: Vec::new() };
         self.epochs.entry(epoch).or_insert_with(new);
     }
 
@@ -129,7 +130,7 @@ impl Log {
 
     /// Returns its index.
     pub fn write(&mut self, leader: (&Arc<str>, NodeId), write: Write) -> usize {
-        self.elected(write.epoch, leader, write.offsets.start, write.at_ns);
+        self.elected(write.epoch, leader, write.offsets.start, write.at);
         self.last_epochs.insert(leader.1, write.epoch);
         let epoch = self.epochs.get_mut(&write.epoch).expect("it was just elected");
         // After an append has failed, the leader writes at the same offset again.
@@ -155,17 +156,17 @@ impl Log {
         let mut markers = BTreeMap::new();
         let mut tail = Vec::new();
         for index in self.backwards(self.epochs.keys().next_back().copied(), i64::MAX) {
-            let Write { offsets, at_ns, kind, .. } = &self.writes[index];
+            let Write { offsets, at, kind, .. } = &self.writes[index];
             match *kind {
                 _ if offsets.end <= from => break,
-                Kind::Plain => tail.push((index, BatchOutcome::Visible(*at_ns))),
+                Kind::Plain => tail.push((index, BatchOutcome::Visible(*at))),
                 Kind::Transactional { producer } => {
                     tail.push((index, *markers.get(&producer).unwrap_or(&BatchOutcome::Open)))
                 }
                 Kind::Marker { producer, commits } => {
                     markers.insert(
                         producer,
-                        if commits { BatchOutcome::Visible(*at_ns) } else { BatchOutcome::Aborted(*at_ns) },
+                        if commits { BatchOutcome::Visible(*at) } else { BatchOutcome::Aborted(*at) },
                     );
                 }
             }
@@ -195,8 +196,8 @@ impl Log {
     }
 
     /// Where the log began at this time.
-    pub fn start_at(&self, at_ns: u64) -> i64 {
-        self.starts[..self.starts.partition_point(|(moved_ns, _)| *moved_ns <= at_ns)].last().map_or(0, |it| it.1)
+    pub fn start_at(&self, at: Time) -> i64 {
+        self.starts[..self.starts.partition_point(|(moved_at, _)| *moved_at <= at)].last().map_or(0, |it| it.1)
     }
 
     /// The setting that lets it lose committed records.

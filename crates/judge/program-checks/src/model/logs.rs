@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use history::topics::name_of;
+use protocol::run_time::Time;
 use protocol::{NodeId, Str, TopicPartition, Uuid};
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
@@ -67,7 +68,7 @@ impl Logs {
         &mut self.all[id]
     }
 
-    pub fn observe(&mut self, at_ns: u64, (host, node): (&Arc<str>, NodeId), what: &Observation) {
+    pub fn observe(&mut self, at: Time, (host, node): (&Arc<str>, NodeId), what: &Observation) {
         match what {
             Observation::PartitionCommitted {
                 partition,
@@ -99,7 +100,7 @@ impl Logs {
                 }
             }
             Observation::ReplicaRole { partition, role: ReplicaRole::Leader, leader_epoch, epoch_start, .. } => {
-                self.log(partition).elected(*leader_epoch, (host, node), epoch_start.0, at_ns);
+                self.log(partition).elected(*leader_epoch, (host, node), epoch_start.0, at);
             }
             Observation::Appended { partition, leader_epoch, .. } => {
                 self.log(partition).last_epochs.insert(node, *leader_epoch);
@@ -111,8 +112,8 @@ impl Logs {
             }
             Observation::LogStart { partition, to, .. } => {
                 let log = self.log(partition);
-                if log.start_at(at_ns) < to.0 {
-                    log.starts.push((at_ns, to.0));
+                if log.start_at(at) < to.0 {
+                    log.starts.push((at, to.0));
                 }
             }
             Observation::LogCleaned { partition, end } => {

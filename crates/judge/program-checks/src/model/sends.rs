@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use protocol::batch::Batches;
 use protocol::messages::{EndTxnRequest, EndTxnResponse, ProduceRequest, ProduceResponse};
+use protocol::run_time::Time;
 use protocol::{ErrorCode, Str};
 use runtime::WireMessage;
 
@@ -22,7 +23,7 @@ pub(crate) struct Send {
     pub log: LogId,
     pub records: Range<RecordId>,
     pub connection: u64,
-    pub at_ns: u64,
+    pub at: Time,
     pub acks: i16,
     pub is_idempotent: bool,
     /// The producer's id, and the number of its EndTxn requests before.
@@ -30,19 +31,19 @@ pub(crate) struct Send {
     /// The index of the batch that a leader made of it.
     pub write: Option<usize>,
     /// When the program's host read the response, and its error code.
-    pub response: Option<(u64, i16)>,
+    pub response: Option<(Time, i16)>,
 }
 
 impl Send {
-    pub fn acked_ns(&self) -> Option<u64> {
-        let (at_ns, code) = self.response?;
+    pub fn acked_at(&self) -> Option<Time> {
+        let (at, code) = self.response?;
         let is_ok = code == 0 || code == ErrorCode::DuplicateSequenceNumber.code();
-        is_ok.then_some(at_ns)
+        is_ok.then_some(at)
     }
 
     /// When the program could go on: at the acknowledgement, or at once if it has asked for none.
-    pub fn done_ns(&self) -> Option<u64> {
-        if self.acks == 0 { Some(self.at_ns) } else { self.acked_ns() }
+    pub fn done_at(&self) -> Option<Time> {
+        if self.acks == 0 { Some(self.at) } else { self.acked_at() }
     }
 }
 
@@ -51,7 +52,7 @@ struct Producer {
     /// The number of its EndTxn requests.
     ends: u32,
     /// The times and epochs of its last sends.
-    sent: Vec<(u64, i16)>,
+    sent: Vec<(Time, i16)>,
 }
 
 #[derive(Default)]
@@ -73,14 +74,14 @@ pub(crate) struct Sends {
 struct RequestKey {
     connection: u64,
     correlation_id: i32,
-    written_ns: u64,
+    written_at: Time,
 }
 
 const fn key(request: &WireMessage) -> RequestKey {
     RequestKey {
         connection: request.route.connection,
         correlation_id: request.correlation_id,
-        written_ns: request.written_ns,
+        written_at: Time(request.written_ns),
     }
 }
 
@@ -106,7 +107,7 @@ impl Sends {
                 let mut transaction = None;
                 if header.is_transactional() {
                     let producer = self.producers.entry(header.producer_id).or_default();
-                    producer.sent.push((message.written_ns, header.producer_epoch));
+                    producer.sent.push((Time(message.written_ns), header.producer_epoch));
                     transaction = Some((header.producer_id, producer.ends));
                 }
                 self.all.push(Send {
@@ -114,7 +115,7 @@ impl Sends {
                     log,
                     records: records.add(logs[log].topic(), &batch),
                     connection: message.route.connection,
-                    at_ns: message.written_ns,
+                    at: Time(message.written_ns),
                     acks: request.acks,
                     is_idempotent: header.has_producer(),
                     transaction,
@@ -176,13 +177,13 @@ impl Sends {
     }
 
     /// A program's host has read the response to a Produce request.
-    pub fn responded(&mut self, at_ns: u64, message: &WireMessage, logs: &Logs) -> Option<()> {
+    pub fn responded(&mut self, at: Time, message: &WireMessage, logs: &Logs) -> Option<()> {
         let sends = &mut self.all[self.open.remove(&key(message.request.as_ref()?))?];
         for topic in &message.decode::<ProduceResponse>()?.responses {
             for result in &topic.partition_responses {
                 let log = logs.find((&topic.name, topic.topic_id), result.index);
                 if let Some(send) = sends.iter_mut().find(|send| Some(send.log) == log) {
-                    send.response = Some((at_ns, result.error_code));
+                    send.response = Some((at, result.error_code));
                 }
             }
         }
@@ -199,7 +200,7 @@ impl Sends {
     pub fn ended(&mut self, program: usize, request: &WireMessage, response: &WireMessage) -> Option<()> {
         let asked: &EndTxnRequest = request.decode()?;
         let sent = &self.producers.get(&asked.producer_id)?.sent;
-        let mut later = sent.iter().rev().take_while(|(at_ns, _)| *at_ns > request.written_ns);
+        let mut later = sent.iter().rev().take_while(|(at, _)| *at > Time(request.written_ns));
         let is_late = request.version < END_TXN_V2 && later.any(|(_, epoch)| *epoch == asked.producer_epoch);
         if is_late && response.decode::<EndTxnResponse>()?.error_code == 0 {
             self.crossed.insert(program);

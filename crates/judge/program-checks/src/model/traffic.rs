@@ -1,11 +1,12 @@
 //! Takes the events, facts and notes of a run, and passes each to the part of the model that it is about.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use program_host::Happening;
 use protocol::batch::{Batch, ControlRecord, ControlType};
 use protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, MetadataResponse};
-use protocol::run_time::MILLISECOND;
+use protocol::run_time::Time;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ApiKey, ErrorCode, LeaderEpoch, NodeId};
 use runtime::{Fact, Observation, WireMessage};
@@ -21,7 +22,7 @@ use crate::subject::Subject;
 use crate::words::line;
 
 /// A connection that ends so soon after a broker has read a request may have been closed because of it.
-const AT_ONCE: u64 = 20 * MILLISECOND;
+const AT_ONCE: Duration = Duration::from_millis(20);
 
 /// What the programs of a run have done so far. The second topic of a name must be called `NAME~2` in events and facts.
 #[derive(Default)]
@@ -52,10 +53,11 @@ impl Traffic {
 
     /// Something has happened outside the world.
     pub fn note(&mut self, at_ns: u64, host: &str, what: &Happening) {
-        self.instances.note(at_ns, host, what);
+        self.instances.note(Time(at_ns), host, what);
     }
 
     pub fn event(&mut self, at_ns: u64, host: &Arc<str>, node: NodeId, what: &Observation) {
+        let at = Time(at_ns);
         match what {
             Observation::ProcessStarted => self.instances.advance_process(host),
             Observation::ProcessEnded { .. } => {
@@ -63,25 +65,26 @@ impl Traffic {
                 self.instances.advance_process(host);
                 self.sends.forget(host);
             }
-            Observation::FaultBegan { what, .. } => self.instances.incidents.push(line(at_ns, "fault", what)),
+            Observation::FaultBegan { what, .. } => self.instances.incidents.push(line(at, "fault", what)),
             Observation::FaultStruck { label, what } => {
-                self.instances.incidents.push(line(at_ns, "fault", format!("{label} strikes: {what}")));
+                self.instances.incidents.push(line(at, "fault", format!("{label} strikes: {what}")));
             }
-            _ => self.logs.observe(at_ns, (host, node), what),
+            _ => self.logs.observe(at, (host, node), what),
         }
     }
 
     pub fn fact(&mut self, at_ns: u64, host: &Arc<str>, node: NodeId, what: &Fact) {
+        let at = Time(at_ns);
         match what {
-            Fact::MessageWritten(message) if message.frame.is_answer => self.response_written(at_ns, message),
+            Fact::MessageWritten(message) if message.frame.is_answer => self.response_written(at, message),
             Fact::MessageWritten(message) => self.request_written(message),
-            Fact::MessageRead(message) if message.frame.is_answer => self.response_read(at_ns, message),
-            Fact::MessageRead(message) => self.request_read(at_ns, message),
-            Fact::RequestAbandoned(request) => self.abandoned(at_ns, request),
+            Fact::MessageRead(message) if message.frame.is_answer => self.response_read(at, message),
+            Fact::MessageRead(message) => self.request_read(at, message),
+            Fact::RequestAbandoned(request) => self.abandoned(at, request),
             // A twin of a broker is no node until it takes over.
             Fact::BatchWritten { partition, leader_epoch, base, batch } if !node.is_none() => {
                 let log = self.logs.id(partition);
-                self.written(at_ns, (host, node), log, (*leader_epoch, base.0), batch)
+                self.written(at, (host, node), log, (*leader_epoch, base.0), batch)
             }
             _ => None,
         };
@@ -91,7 +94,7 @@ impl Traffic {
         let by = self.instances.on(&request.route.from)?;
         let program = &mut self.instances.programs[by.program];
         program.requests += 1;
-        program.first_request_ns.get_or_insert(request.written_ns);
+        program.first_request_at.get_or_insert(Time(request.written_ns));
         match request.frame.api {
             ApiKey::Produce => self.sends.sent(by, request, &self.logs, &mut self.records),
             ApiKey::Fetch => self.fetches.asked(by, request, &self.logs),
@@ -100,18 +103,18 @@ impl Traffic {
         }
     }
 
-    fn request_read(&mut self, at_ns: u64, request: &WireMessage) -> Option<()> {
+    fn request_read(&mut self, at: Time, request: &WireMessage) -> Option<()> {
         let client = self.instances.on(&request.route.from);
         if client.is_some() && request.frame.api == ApiKey::Produce {
             self.sends.arrive(request);
         }
-        self.groups.arrive(&Exchange { at_ns, client, request, logs: &self.logs })
+        self.groups.arrive(&Exchange { at, client, request, logs: &self.logs })
     }
 
-    fn response_written(&mut self, at_ns: u64, response: &WireMessage) -> Option<()> {
+    fn response_written(&mut self, at: Time, response: &WireMessage) -> Option<()> {
         let request = response.request.as_deref()?;
         let client = self.instances.on(&response.route.to);
-        self.groups.answered(&Exchange { at_ns, client, request, logs: &self.logs }, response);
+        self.groups.answered(&Exchange { at, client, request, logs: &self.logs }, response);
         let Process { program: index, .. } = client?;
         let program = &mut self.instances.programs[index];
         program.abandoned.insert((request.frame.api, request.version), None);
@@ -151,20 +154,20 @@ impl Traffic {
         Some(())
     }
 
-    fn response_read(&mut self, at_ns: u64, response: &WireMessage) -> Option<()> {
+    fn response_read(&mut self, at: Time, response: &WireMessage) -> Option<()> {
         let by = self.instances.on(&response.route.to)?;
         match response.frame.api {
-            ApiKey::Produce => self.sends.responded(at_ns, response, &self.logs),
-            ApiKey::Fetch => self.fetches.got(at_ns, by, response, &self.logs),
+            ApiKey::Produce => self.sends.responded(at, response, &self.logs),
+            ApiKey::Fetch => self.fetches.got(at, by, response, &self.logs),
             _ => None,
         }
     }
 
-    fn abandoned(&mut self, at_ns: u64, request: &WireMessage) -> Option<()> {
+    fn abandoned(&mut self, at: Time, request: &WireMessage) -> Option<()> {
         let by = self.instances.on(&request.route.from)?;
         // A client that ends does not wait for these responses.
         let is_awaited = request.frame.api != ApiKey::LeaveGroup;
-        if is_awaited && at_ns - request.read_ns.get()? <= AT_ONCE {
+        if is_awaited && at - Time(*request.read_ns.get()?) <= AT_ONCE {
             let abandoned = &mut self.instances.programs[by.program].abandoned;
             *abandoned.entry((request.frame.api, request.version)).or_insert(Some(0)).as_mut()? += 1;
         }
@@ -173,7 +176,7 @@ impl Traffic {
 
     fn written(
         &mut self,
-        at_ns: u64,
+        at: Time,
         leader: (&Arc<str>, NodeId),
         id: LogId,
         (epoch, base): (LeaderEpoch, i64),
@@ -191,7 +194,7 @@ impl Traffic {
             Kind::Plain
         };
         let offsets = base..base + i64::from(header.last_offset_delta) + 1;
-        let mut write = Write { offsets, records: 0..0, epoch, at_ns, kind, send: None };
+        let mut write = Write { offsets, records: 0..0, epoch, at, kind, send: None };
         match log.topic() {
             _ if header.is_control() => {}
             TRANSACTIONS_TOPIC => {}

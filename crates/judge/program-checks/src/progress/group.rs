@@ -1,11 +1,12 @@
 //! Whether the lag of a group falls after the faults.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use check::Violation;
 use history::counted;
-use protocol::run_time::SECOND;
-use report::{Commits, GroupProtocol, duration};
+use protocol::run_time::Time;
+use report::{Commits, GroupProtocol};
 
 use crate::model::groups::Group;
 use crate::model::log::BatchOutcome;
@@ -13,12 +14,12 @@ use crate::model::logs::LogId;
 use crate::model::sends::Send;
 use crate::progress::watched::{State, Watched};
 use crate::view::ProgramView;
-use crate::words::{line, shown};
+use crate::words::{duration, line, shown};
 
 /// So many commits show how a group commits.
 const COMMITS_MIN: usize = 3;
 /// A little more than the interval of automatic commits.
-const FIRST_COMMIT: u64 = 6 * SECOND;
+const FIRST_COMMIT: Duration = Duration::from_secs(6);
 /// A group that reads a record so often during the wait goes in a circle.
 const CIRCLE: usize = 3;
 
@@ -30,11 +31,11 @@ struct Backlog {
     /// The sum over its partitions of what a commit usually adds.
     step: i64,
     /// When commits moved an offset on.
-    commits_ns: BTreeSet<u64>,
+    commit_times: BTreeSet<Time>,
     /// When it last got records that it had never got.
-    fetched_ns: u64,
+    fetched_at: Time,
     /// Until when a transaction from before the wait held it up.
-    blocked_ns: u64,
+    blocked_until: Time,
     /// Each partition with a backlog, and the offset at which that begins.
     firsts: BTreeMap<LogId, i64>,
     jump: Option<Jump>,
@@ -63,14 +64,14 @@ impl Backlog {
                     steps.push(commit.offset - before);
                 }
                 peak = Some(commit.offset);
-                self.commits_ns.insert(commit.at_ns);
+                self.commit_times.insert(commit.at);
             }
         }
         self.step += median(steps);
         let mut reached = peak;
         let mut begun = None;
         if let Some(fetched) = fetched {
-            self.fetched_ns = self.fetched_ns.max(fetched.farthest.0);
+            self.fetched_at = self.fetched_at.max(fetched.farthest.0);
             for (by, offset) in &fetched.positions {
                 if view.instances.is_present(*by) {
                     reached = reached.max(Some(*offset));
@@ -79,25 +80,25 @@ impl Backlog {
             reached = reached.or(Some(fetched.farthest.1));
             begun = fetched.stretches.last().map(|stretch| stretch.offsets.start);
         }
-        let position = reached.unwrap_or(0).max(log.start_at(wait.now_ns));
+        let position = reached.unwrap_or(0).max(log.start_at(wait.now()));
         let is_to_commit = has_promised || group.commits != Commits::Never;
         let done = match peak.or(begun) {
-            Some(offset) if is_to_commit => offset.max(log.start_at(wait.now_ns)),
+            Some(offset) if is_to_commit => offset.max(log.start_at(wait.now())),
             _ => position,
         };
-        let mut block = |written_ns: u64, outcome| match outcome {
-            _ if written_ns >= wait.since_ns => {}
-            BatchOutcome::Open => self.blocked_ns = wait.now_ns,
-            BatchOutcome::Aborted(at_ns) | BatchOutcome::Visible(at_ns) => self.blocked_ns = self.blocked_ns.max(at_ns),
+        let mut block = |written_at: Time, outcome| match outcome {
+            _ if written_at >= wait.since() => {}
+            BatchOutcome::Open => self.blocked_until = wait.now(),
+            BatchOutcome::Aborted(at) | BatchOutcome::Visible(at) => self.blocked_until = self.blocked_until.max(at),
             _ => {}
         };
         for (home, index) in share.iter().flat_map(|share| &share.commits).map(|commit| commit.write) {
-            block(view.logs[home].writes[index].at_ns, view.outcomes[home][index]);
+            block(view.logs[home].writes[index].at, view.outcomes[home][index]);
         }
         for (index, outcome) in log.tail(done) {
             let write = &log.writes[index];
-            block(write.at_ns, outcome);
-            if outcome.is_visible() && write.at_ns < wait.since_ns {
+            block(write.at, outcome);
+            if outcome.is_visible() && write.at < wait.since() {
                 let above = |from: i64| (write.offsets.end - write.offsets.start.max(from)).max(0);
                 self.unfetched += above(position);
                 self.uncommitted += above(done);
@@ -118,8 +119,8 @@ impl Backlog {
     }
 
     /// When it last got on.
-    fn moved_ns(&self) -> u64 {
-        self.commits_ns.last().copied().unwrap_or(0).max(self.fetched_ns)
+    fn moved_at(&self) -> Time {
+        self.commit_times.last().copied().unwrap_or(Time::ZERO).max(self.fetched_at)
     }
 
     fn size(&self) -> String {
@@ -159,7 +160,7 @@ fn partitions_to_read(view: ProgramView<'_>, group: &Group) -> Vec<LogId> {
 /// How often the program has fetched an offset during the wait.
 fn times_fetched(Watched { view, wait, .. }: Watched<'_>, log: LogId, offset: i64) -> usize {
     let Some(fetched) = view.fetched(log) else { return 0 };
-    fetched.between(wait.since_ns, wait.now_ns).filter(|stretch| stretch.offsets.contains(&offset)).count()
+    fetched.between(wait.since(), wait.now()).filter(|stretch| stretch.offsets.contains(&offset)).count()
 }
 
 /// `None` if the group has nothing to read, or is not the program's alone.
@@ -185,29 +186,29 @@ pub(super) fn state<'a>(watched: Watched<'a>, name: &str, group: &'a Group) -> O
     }
     let name = shown(name);
     let left = backlog.size();
-    let (request_ns, has_left) = group.last_request;
-    let was_calm = view.ending.faults.iter().all(|fault| fault.start_ns > request_ns);
+    let (request_at, has_left) = group.last_request;
+    let was_calm = view.ending.faults.iter().all(|fault| Time(fault.start_ns) > request_at);
     if has_left && !has_promised && (was_calm || others().any(|other| !other.last_request.1)) {
         return Some(State::Unclear(format!("it left the group {name} before {left}; it may have finished")));
     }
-    let times = &backlog.commits_ns;
-    let interval_ns = median(times.iter().zip(times.iter().skip(1)).map(|(one, next)| next - one).collect());
-    let quiet_ns = wait.now_ns - backlog.moved_ns().max(backlog.blocked_ns).max(wait.since_ns);
+    let times = &backlog.commit_times;
+    let interval = median(times.iter().zip(times.iter().skip(1)).map(|(one, next)| *next - *one).collect());
+    let quiet = wait.now() - backlog.moved_at().max(backlog.blocked_until).max(wait.since());
     let commits_regularly = times.len() >= COMMITS_MIN;
     let circle = backlog.firsts.iter().find(|(log, offset)| times_fetched(watched, **log, **offset) >= CIRCLE);
     let crash = watched.crash_loop();
     // A program that commits every so many records leaves the last ones.
     let is_little = !commits_regularly || backlog.uncommitted <= 2 * backlog.step;
     if backlog.unfetched == 0 && is_little && (circle.is_none() || group.commits == Commits::Never) && crash.is_none() {
-        let enough_ns = match times.len() {
+        let enough = match times.len() {
             // Without a commit its promise cannot be judged.
-            0 if has_promised => u64::MAX,
+            0 if has_promised => Duration::MAX,
             ..COMMITS_MIN => FIRST_COMMIT,
-            _ => SECOND.max(2 * interval_ns),
+            _ => Duration::from_secs(1).max(2 * interval),
         };
         let undone = format!("the group {name} had not committed its last {left} when it was stopped");
         return Some(match backlog.jump {
-            _ if !is_due && quiet_ns < enough_ns => State::Waiting,
+            _ if !is_due && quiet < enough => State::Waiting,
             Some(Jump { log, committed: from, position: to }) => State::Unproved(format!(
                 "the group {name} has committed {} offset {from}, and goes on at {to}: its next commit skips records \
                  that nobody has fetched. Longer phases would prove it",
@@ -221,15 +222,15 @@ pub(super) fn state<'a>(watched: Watched<'a>, name: &str, group: &'a Group) -> O
     if !is_due {
         return Some(State::Waiting);
     }
-    let half_ns = (wait.now_ns - wait.since_ns) / 2;
-    let sent_ns = view.own_sends().next_back().and_then(Send::done_ns);
-    let works = sent_ns.max(view.program().said.last().map(|said| said.at_ns)) > Some(wait.now_ns - half_ns);
+    let half = wait.length() / 2;
+    let sent_at = view.own_sends().next_back().and_then(Send::done_at);
+    let works = sent_at.max(view.program().said.last().map(|said| said.at)) > Some(wait.now() - half);
     // A member that was killed in a rebalance can hold its group up for two sessions.
     let is_present = |process: Option<_>| process.is_some_and(|process| view.instances.is_present(process));
     let is_owned = |log: &LogId| is_present(group.shares.get(log).and_then(|share| share.owner.as_ref()?.process));
     let awaits_assignment = is_present(group.joiner) && !has_left && !backlog.firsts.keys().any(is_owned);
     let has_excuse = (works || awaits_assignment) && crash.is_none() && circle.is_none();
-    if quiet_ns < half_ns.max(2 * interval_ns) || has_excuse {
+    if quiet < half.max(2 * interval) || has_excuse {
         return Some(State::Unclear(format!("the group {name} was still {left} behind, and at work; see `patience`")));
     }
     Some(State::Stalled(Box::new(violation(watched, (&name, group), &backlog, circle)?)))
@@ -247,17 +248,17 @@ fn violation(
     let claim = format!(
         "the group {name} of {} has not moved for {}, and is {} behind from {} offset {offset} on",
         view.name(),
-        duration(wait.now_ns - backlog.moved_ns().max(wait.since_ns)),
+        duration(wait.now() - backlog.moved_at().max(wait.since())),
         backlog.size(),
         view.logs[*log].name()
     );
-    let (request_ns, has_left) = group.last_request;
+    let (request_at, has_left) = group.last_request;
     let mut story = Vec::new();
-    if let Some(at_ns) = backlog.commits_ns.last() {
-        story.push(line(*at_ns, view.name(), "moves an offset for the last time"));
+    if let Some(at) = backlog.commit_times.last() {
+        story.push(line(*at, view.name(), "moves an offset for the last time"));
     }
     if has_left {
-        story.push(line(request_ns, view.name(), "leaves the group"));
+        story.push(line(request_at, view.name(), "leaves the group"));
     }
     Some(match watched.crash_loop() {
         Some(crash) => watched.crashing(claim, story, crash),

@@ -6,14 +6,15 @@ mod group;
 pub(crate) mod watched;
 mod writer;
 
+use protocol::run_time::Time;
 use protocol::topics::OFFSETS_TOPIC;
-use report::duration;
 use scenario::Life;
 
 use crate::findings::Findings;
 use crate::model::traffic::Traffic;
 use crate::progress::watched::{State, Wait, Watched};
 use crate::view::{Ending, ProgramView};
+use crate::words::duration;
 
 const SLUG: &str = "stalled";
 
@@ -28,8 +29,7 @@ impl Standing {
         let mut programs = Vec::new();
         for index in 0..traffic.instances.programs.len() {
             let view = ProgramView { traffic, ending, outcomes: &outcomes, index };
-            let is_due =
-                wait.now_ns - wait.since_ns >= view.subject().patience.saturating_add(view.longest_session_ns());
+            let is_due = wait.length() >= view.subject().patience.saturating_add(view.longest_session());
             let watched = Watched { view, wait, is_due };
             let mut states = Vec::new();
             if view.subject().life == Life::Service {
@@ -50,7 +50,7 @@ impl Standing {
 
     pub(crate) fn judge(&self, view: ProgramView<'_>, findings: &mut Findings) {
         let Some((wait, states)) = self.0.get(view.index) else { return };
-        let behind_ns = view.instances.behind_ns(wait.since_ns, wait.now_ns);
+        let time_behind = view.instances.time_behind(wait.since(), wait.now());
         for state in states {
             match state {
                 State::Waiting => {}
@@ -62,8 +62,8 @@ impl Standing {
                 }
                 State::Unclear(why) => findings.unjudged(SLUG, why),
                 State::Unproved(why) => findings.inconclusive(SLUG, why.clone()),
-                State::Stalled(violation) if !has_kept_pace(view, *wait, violation.at_ns.unwrap_or(0)) => {
-                    let behind = duration(behind_ns);
+                State::Stalled(violation) if !has_kept_pace(view, *wait, Time(violation.at_ns.unwrap_or(0))) => {
+                    let behind = duration(time_behind);
                     findings.inconclusive(
                         SLUG,
                         format!("{}, but the machine was busy: the cluster fell {behind} behind", violation.claim),
@@ -76,17 +76,17 @@ impl Standing {
 }
 
 /// Whether the world kept pace with the wall clock for a third of the wait at a stretch, after a stall had begun.
-fn has_kept_pace(view: ProgramView<'_>, Wait { since_ns, now_ns }: Wait, stalled_ns: u64) -> bool {
-    let from_ns = since_ns.max(stalled_ns.min((since_ns + now_ns) / 2));
-    let is_long = |from_ns: u64, to_ns: u64| 3 * (to_ns - from_ns) >= now_ns - since_ns;
-    let mut last_ns = from_ns;
-    for &(at_ns, _) in &view.instances.behind {
-        if (from_ns..now_ns).contains(&at_ns) {
-            if is_long(last_ns, at_ns) {
+fn has_kept_pace(view: ProgramView<'_>, wait: Wait, stalled_at: Time) -> bool {
+    let from = stalled_at.clamp(wait.since(), wait.since() + wait.length() / 2);
+    let is_long = |from: Time, to: Time| 3 * (to - from) >= wait.length();
+    let mut last_at = from;
+    for &(at, _) in &view.instances.behind {
+        if (from..wait.now()).contains(&at) {
+            if is_long(last_at, at) {
                 return true;
             }
-            last_ns = at_ns;
+            last_at = at;
         }
     }
-    is_long(last_ns, now_ns)
+    is_long(last_at, wait.now())
 }

@@ -1,6 +1,9 @@
 //! A program while the run waits for it, and the states in which its parts may be.
 
+use std::time::Duration;
+
 use check::{StoryLine, Violation};
+use protocol::run_time::Time;
 
 use crate::view::ProgramView;
 use crate::words::{Evidence, last_words, line, shown};
@@ -10,6 +13,20 @@ use crate::words::{Evidence, last_words, line, shown};
 pub struct Wait {
     pub since_ns: u64,
     pub now_ns: u64,
+}
+
+impl Wait {
+    pub(super) const fn since(self) -> Time {
+        Time(self.since_ns)
+    }
+
+    pub(super) const fn now(self) -> Time {
+        Time(self.now_ns)
+    }
+
+    pub(super) fn length(self) -> Duration {
+        self.now() - self.since()
+    }
 }
 
 /// How far a writer or a group has come.
@@ -34,12 +51,13 @@ pub(super) struct Watched<'a> {
 impl Watched<'_> {
     /// The last exit of a program that has failed again and again during the wait.
     pub fn crash_loop(self) -> Option<StoryLine> {
-        let exits = || self.view.program().exits.iter().filter(|it| !it.is_success && it.at_ns >= self.wait.since_ns);
+        let exits =
+            || self.view.program().exits.iter().filter(|it| !it.is_success && Time(it.at_ns) >= self.wait.since());
         if exits().count() < 2 {
             return None;
         }
         let last = exits().next_back()?;
-        Some(line(last.at_ns, &last.host, format!("{}{}", shown(&last.how), last_words(&last.last_lines))))
+        Some(line(Time(last.at_ns), &last.host, format!("{}{}", shown(&last.how), last_words(&last.last_lines))))
     }
 
     pub fn crashing(self, claim: String, story: Vec<StoryLine>, crash: StoryLine) -> Violation {
@@ -49,11 +67,12 @@ impl Watched<'_> {
     }
 
     pub fn evidence(self, claim: String, story: Vec<StoryLine>) -> Evidence {
-        let at_ns = story.iter().map(|line| line.at_ns).max().unwrap_or(self.wait.since_ns);
-        let next = self.view.instances.incidents.iter().find(|it| it.at_ns > at_ns && it.at_ns < self.wait.since_ns);
+        let at = story.iter().map(|line| Time(line.at_ns)).max().unwrap_or(self.wait.since());
+        let next =
+            self.view.instances.incidents.iter().find(|it| Time(it.at_ns) > at && Time(it.at_ns) < self.wait.since());
         let mut story = self.view.with_incidents(story);
         story.extend(next.cloned());
-        story.push(line(self.wait.since_ns, "", "all faults have ended, and the cluster is whole"));
-        Evidence { claim, count: 1, at_ns, story }
+        story.push(line(self.wait.since(), "", "all faults have ended, and the cluster is whole"));
+        Evidence { claim, count: 1, at, story }
     }
 }

@@ -1,21 +1,21 @@
 //! Whether a program that only writes goes on after the faults.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use protocol::ErrorCode;
-use protocol::run_time::SECOND;
-use report::duration;
+use protocol::run_time::{Time, nanos};
 
 use crate::checks::retries::why_failed;
 use crate::model::sends::Send;
 use crate::progress::watched::{State, Watched};
 use crate::view::ProgramView;
-use crate::words::line;
+use crate::words::{duration, line};
 
 /// So many acknowledged requests make a steady writer.
 const STEADY: usize = 10;
 /// That of most clients.
-const REQUEST_TIMEOUT: u64 = 30 * SECOND;
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// `None` for a program that reads, which has no reason to write when the loads have ended, or has hardly written.
 pub(super) fn state(watched: Watched<'_>) -> Option<State> {
@@ -24,20 +24,21 @@ pub(super) fn state(watched: Watched<'_>) -> Option<State> {
         return None;
     }
     let last = view.own_sends().next_back()?;
-    if view.own_sends().rev().any(|send| send.done_ns() >= Some(wait.since_ns)) {
+    if view.own_sends().rev().any(|send| send.done_at() >= Some(wait.since())) {
         return Some(of_partitions(watched));
     }
     let crash = watched.crash_loop();
-    let done: Vec<u64> = view.own_sends().filter_map(Send::done_ns).collect();
+    let done: Vec<Time> = view.own_sends().filter_map(Send::done_at).collect();
     if done.len() < STEADY && crash.is_none() {
         return None;
     }
-    let first_ns = *done.iter().min()?;
-    let last_ns = *done.iter().max()?;
-    let pace_ns = (last_ns - first_ns) / done.len() as u64;
-    let next_ns = last.at_ns + 2 * pace_ns + SECOND / 10;
-    let fault = view.ending.faults.iter().rfind(|fault| fault.start_ns <= next_ns && fault.end_ns >= last_ns);
-    let had_fault = view.ending.faults.iter().any(|fault| fault.start_ns <= next_ns);
+    let first_at = *done.iter().min()?;
+    let last_at = *done.iter().max()?;
+    let pace = Duration::from_nanos(nanos(last_at - first_at) / done.len() as u64);
+    let next_at = last.at + 2 * pace + Duration::from_millis(100);
+    let fault =
+        view.ending.faults.iter().rfind(|fault| Time(fault.start_ns) <= next_at && Time(fault.end_ns) >= last_at);
+    let had_fault = view.ending.faults.iter().any(|fault| Time(fault.start_ns) <= next_at);
     let failed = if had_fault { stopped_by(view, last) } else { None };
     if crash.is_none() && failed.is_none() && fault.is_none() {
         return Some(State::CaughtUp(None));
@@ -45,14 +46,14 @@ pub(super) fn state(watched: Watched<'_>) -> Option<State> {
     if !is_due {
         return Some(State::Waiting);
     }
-    let silent = duration(wait.now_ns - last_ns);
+    let silent = duration(wait.now() - last_at);
     let claim = format!("{} has written nothing for {silent}", view.name());
-    let mut story = vec![line(last_ns, view.name(), "gets its last acknowledgement")];
+    let mut story = vec![line(last_at, view.name(), "gets its last acknowledgement")];
     let violation = match (crash, failed) {
         (Some(crash), _) => watched.crashing(claim, story, crash),
-        (None, Some(send)) if wait.now_ns - last_ns > 10 * pace_ns => {
+        (None, Some(send)) if wait.now() - last_at > 10 * pace => {
             let text = format!("sends to {}, but {}", view.logs[send.log].name(), why_failed(send));
-            story.push(view.by(send.at_ns, send.by, text));
+            story.push(view.by(send.at, send.by, text));
             watched.evidence(claim, story).cure(
                 "Go on after a failed send; after a fatal error, make a new producer or exit. If its work has an end, \
                  let it exit and say `once = true`.",
@@ -74,13 +75,13 @@ fn of_partitions(Watched { view, wait, is_due }: Watched<'_>) -> State {
     let mut refused = BTreeMap::new();
     for send in view.own_sends().filter(|send| send.response.is_some() && view.instances.is_present(send.by)) {
         let before = refused.remove(&send.log).map_or(0, |(times, _)| times);
-        if send.acked_ns().is_none() {
+        if send.acked_at().is_none() {
             refused.insert(send.log, (before + 1, send));
         }
     }
     match refused.values().find(|(times, _)| *times >= STEADY) {
         None => State::CaughtUp(None),
-        Some((_, send)) if !is_due && send.at_ns < wait.since_ns + SECOND => State::Waiting,
+        Some((_, send)) if !is_due && send.at < wait.since() + Duration::from_secs(1) => State::Waiting,
         Some((times, send)) => State::Unclear(format!(
             "{} has refused its last {times} sends: {}",
             view.logs[send.log].name(),
@@ -95,18 +96,18 @@ fn stopped_by<'a>(view: ProgramView<'a>, last: &Send) -> Option<&'a Send> {
     let mut given_up = BTreeMap::new();
     for send in sends() {
         for content in send.records.clone().map(|id| view.records[id].content) {
-            match send.done_ns() {
+            match send.done_at() {
                 Some(_) => given_up.remove(&content),
                 None => given_up.insert(content, send),
             };
         }
     }
-    let first = given_up.into_values().min_by_key(|send| send.at_ns)?;
+    let first = given_up.into_values().min_by_key(|send| send.at)?;
     // Other partitions get records until the client reports the failure. It may try again for a while first.
     let is_final = first.response.is_some_and(|(_, code)| !ErrorCode::from_code(code).is_retriable());
     let goes_on = |send: &Send| {
-        let reported_after = if is_final || send.log == first.log { SECOND } else { REQUEST_TIMEOUT };
-        send.at_ns > first.at_ns + reported_after && send.done_ns().is_some()
+        let reported_after = if is_final || send.log == first.log { Duration::from_secs(1) } else { REQUEST_TIMEOUT };
+        send.at > first.at + reported_after && send.done_at().is_some()
     };
     (!sends().any(goes_on)).then_some(first)
 }

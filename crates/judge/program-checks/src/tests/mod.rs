@@ -1,4 +1,4 @@
-//! Each check fails once, and holds just outside each thing that is never accused.
+//! Each check fails once, and holds just outside each thing that is never a violation.
 
 mod copies;
 mod groups;

@@ -1,8 +1,10 @@
 //! Programs that stall, finish, or recover.
 
+use std::time::Duration;
+
 use program_host::Happening;
 use protocol::messages::LeaveGroupRequest;
-use protocol::run_time::{MILLISECOND, SECOND};
+use protocol::run_time::SECOND;
 
 use crate::model::log::Log;
 use crate::recovery::{RecoveryError, after};
@@ -173,10 +175,10 @@ fn a_reader_may_leave_its_group_while_all_is_calm() {
 }
 
 /// In ms.
-fn recovery(lab: &Lab, limit_ns: u64) -> Result<u64, RecoveryError> {
+fn recovery(lab: &Lab, limit_ns: u64) -> Result<u128, RecoveryError> {
     let outcomes: Vec<_> = lab.traffic.logs.all.iter().map(Log::outcomes).collect();
     let view = ProgramView { traffic: &lab.traffic, ending: lab.ending(), outcomes: &outcomes, index: 0 };
-    after(view, "f", limit_ns).map(|nanos| nanos / MILLISECOND)
+    after(view, "f", Duration::from_nanos(limit_ns)).map(|took| took.as_millis())
 }
 
 #[test]
