@@ -3,14 +3,36 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use clap::Args;
+use computer::estimate::Estimate;
+use computer::exit::USAGE;
 use scenario::units::show_duration;
 use scenario::{Reading, Rejection, Severity, property_names};
+use server::paths::typed;
 
-use crate::arguments::CheckArguments;
-use crate::estimate::Estimate;
-use crate::exit::USAGE;
-use crate::load::{load, load_any};
-use crate::terminal::Terminal;
+use crate::arguments::cluster::ClusterOptions;
+use crate::arguments::values::set;
+use crate::shared::load::{load, load_any};
+use crate::shared::terminal::Terminal;
+
+/// `simctl check`.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  simctl check scenarios/*.toml       exit code 0 if all are good, 2 if not
+  simctl check --properties           the Kafka properties that `config` may set")]
+pub struct CheckArguments {
+    /// Scenario files, or names of those that `simctl list` shows
+    #[arg(required_unless_present = "properties", value_name = "FILE", value_parser = typed())]
+    pub files: Vec<PathBuf>,
+    #[command(flatten)]
+    pub cluster: ClusterOptions,
+    /// Set a property of all nodes, or a value of the scenario by its path
+    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
+    pub sets: Vec<String>,
+    /// List the Kafka properties that this version supports
+    #[arg(long)]
+    pub properties: bool,
+}
 
 /// Activates the planted bug `name`, if there is one. Returns `false` if this build has no such bug, and reports that.
 pub fn plant(name: Option<&str>, terminal: &mut Terminal) -> bool {

@@ -2,20 +2,57 @@
 //! it.
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use clap::Args;
+use computer::exit::USAGE;
+use computer::{columns, folder};
+use explain::diagnosis::Diagnosis;
+use explain::played::USUAL;
 use report::{command_options, command_places, shell_word, words_of, wrap};
 use scenario::{Plan, Scenario};
+use server::paths::typed;
 
-use crate::arguments::{ExplainArguments, ReplayArguments, SubjectArguments};
+use crate::arguments::cluster::ClusterOptions;
+use crate::arguments::values::{instant, set};
 use crate::check::read_all_with;
-use crate::diagnosis::Diagnosis;
-use crate::exit::USAGE;
-use crate::load::load_any;
-use crate::played::USUAL;
-use crate::subject::{Subject, is_run};
-use crate::terminal::Terminal;
-use crate::{columns, folder, replay, run_report};
+use crate::replay::{self, ReplayArguments};
+use crate::shared::load::load_any;
+use crate::shared::run_report;
+use crate::shared::subject::{Subject, SubjectArguments, is_run};
+use crate::shared::terminal::Terminal;
+
+/// `simctl explain`.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  simctl explain results/runs/swarm/7                        why this run failed, step by step
+  simctl explain results/runs/swarm/7 --around 20s --node b2 also what b2 did at that time
+  simctl explain scenarios/swarm.toml --seed 7               the cluster and its faults
+  simctl explain scenarios/swarm.toml --seed 7 -o plan.toml  the same as a file, to change and run
+  simctl run plan.toml --seed 7                              the same run as of swarm.toml
+  simctl explain scenarios/leader-failover.toml              every value, with the defaults")]
+pub struct ExplainArguments {
+    /// A scenario file, a name that `simctl list` shows, or the folder or token of a run
+    #[arg(value_name = "FILE|RUN", value_parser = typed())]
+    pub file: PathBuf,
+    /// The seed whose plan is printed
+    #[arg(long, value_name = "N")]
+    pub seed: Option<u64>,
+    #[command(flatten)]
+    pub cluster: ClusterOptions,
+    /// Set a property of all nodes, or a value of the scenario by its path
+    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
+    pub sets: Vec<String>,
+    /// Write to this file instead of standard output
+    #[arg(short, long, value_name = "FILE", value_parser = typed())]
+    pub out: Option<PathBuf>,
+    /// Of a run: also show the events of the 250 ms before and after this time
+    #[arg(long, value_name = "TIME", value_parser = instant, conflicts_with = "out")]
+    pub around: Option<u64>,
+    /// Show only the events of these hosts
+    #[arg(long, value_name = "HOSTS", value_delimiter = ',', requires = "around")]
+    pub node: Vec<String>,
+}
 
 /// Runs the command.
 pub fn explain(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Result<u8> {

@@ -2,13 +2,24 @@
 
 use std::fs::OpenOptions;
 use std::io::{self, Write as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use clap::Args;
+use computer::exit::USAGE;
 use report::shell_word;
+use server::paths::typed;
 
-use crate::arguments::InitArguments;
-use crate::exit::USAGE;
-use crate::terminal::Terminal;
+use crate::shared::terminal::Terminal;
+
+/// `simctl init`.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  simctl init first.toml         then: simctl check first.toml, simctl run first.toml --seed 42")]
+pub struct InitArguments {
+    /// The file to write; an existing file is not changed
+    #[arg(value_name = "FILE", value_parser = typed())]
+    pub file: PathBuf,
+}
 
 const FIRST: &str = include_str!("first.toml");
 

@@ -1,14 +1,36 @@
 //! `simctl judge`: the black-box checks on a history from a file.
 
 use std::io::{self, BufReader};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use clap::Args;
 use history::Run;
 use history::file::{ReadError, read};
 use report::{Judged, count};
+use server::paths::typed;
 
-use crate::arguments::JudgeArguments;
-use crate::terminal::Terminal;
+use crate::shared::terminal::Terminal;
+
+/// `simctl judge`.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  simctl judge history.jsonl                            what your own program has recorded
+  zcat history.jsonl.gz | simctl judge - --json         from standard input, for a program
+  simctl run leader-failover --history history.jsonl    write the history of a simulated run
+
+A history has one JSON object in each line; docs/history.md describes them.
+Exit codes: 0 passed, 1 a promise was broken, 2 not a history, 4 inconclusive.")]
+pub struct JudgeArguments {
+    /// The history; `-` is standard input
+    #[arg(value_name = "FILE", value_parser = typed())]
+    pub file: PathBuf,
+    /// Print the result as JSON
+    #[arg(long)]
+    pub json: bool,
+    /// Also say why checks had nothing to judge
+    #[arg(short, long)]
+    pub verbose: bool,
+}
 
 /// Runs the command.
 pub fn judge(arguments: &JudgeArguments, terminal: &mut Terminal) -> io::Result<u8> {

@@ -1,69 +1,50 @@
 //! The command line: reads scenario files, runs them, writes reports, and exits with a code that says how it went.
 //!
-//! `arguments` has the arguments, and each command has a file. If there are several runs, each has a process of its
-//! own (`sweep`). Only this crate uses files, terminals and the real clock, so that the result of a run depends
-//! on scenario and seed alone.
+//! Each command has a file or a folder with its name, which has its arguments. `arguments` has the list of commands and
+//! the options that several of them take, and `shared` has the code that several of them use.
 
 #![doc(hidden)]
 
-mod answers;
 mod arguments;
+mod bench;
 mod calibrate;
 mod check;
-mod child;
-mod columns;
-mod commands;
-mod control;
-mod diagnosis;
-mod divergence;
-mod estimate;
-mod exit;
+mod clean;
+mod compare;
+mod completions;
+mod ctl;
 mod explain;
-mod figures;
-mod focus;
-mod folder;
-mod gateway;
-mod generated;
 mod hunt;
 mod init;
-mod interrupt;
-mod journal;
 mod judge;
-mod judged;
-mod line;
 mod list;
-mod load;
-mod local;
-mod machine;
-mod odds;
-mod page;
-mod played;
-mod plot;
-mod pool;
-mod program;
 mod replay;
+mod report;
 mod run;
-mod run_report;
-mod seeds;
-mod sheet;
-mod shipped;
+mod schema;
+mod serve;
+mod shared;
 mod shrink;
-mod subject;
+mod size;
+mod survive;
 mod sweep;
-mod symptom;
-mod target;
-mod terminal;
 mod test;
-mod times;
-mod token;
+mod whatif;
 mod why;
 
 use std::process::ExitCode;
 
-use arguments::{Cli, Command, ReportCommand, RunArguments, ServeArguments};
-use exit::{BUG, USAGE};
-use program::Program;
-use terminal::Terminal;
+use clap::CommandFactory;
+use computer::estimate;
+use computer::exit::{BUG, USAGE};
+use computer::program::Program;
+
+use arguments::{Cli, Command};
+use report::ReportCommand;
+use run::arguments::RunArguments;
+use serve::ServeArguments;
+use shared::answers;
+use shared::terminal::Terminal;
 
 const SERVE: server::Program =
     server::Program { name: "simctl serve", version: env!("CARGO_PKG_VERSION"), words: &["serve"] };
@@ -98,31 +79,31 @@ pub fn main(
     match &cli.command {
         // These run nothing, or what the command that started them has accepted.
         Command::List(_) | Command::Explain(_) | Command::Run(RunArguments { one_of_many: true, .. }) => {}
-        Command::Run(arguments) if target::is_real(arguments) => {}
-        _ => estimate::limit(cli.limits),
+        Command::Run(arguments) if run::real::is_real(arguments) => {}
+        _ => estimate::limit(cli.limits.options()),
     }
     let mut terminal = Terminal::new();
     let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| match cli.command {
-        Command::Run(arguments) if target::is_real(&arguments) => target::run(&arguments, &mut terminal),
-        Command::Clean(arguments) => target::clean(&arguments, &mut terminal),
+        Command::Run(arguments) if run::real::is_real(&arguments) => run::real::run(&arguments, &mut terminal),
+        Command::Clean(arguments) => clean::clean(&arguments, &mut terminal),
         Command::Run(arguments) => run::run(&arguments, &mut terminal),
-        Command::Sweep(arguments) if answers::has_values(&arguments) => {
-            answers::run(answers::values, &arguments, &mut terminal)
+        Command::Sweep(arguments) if sweep::values::has_values(&arguments) => {
+            answers::run(sweep::values::values, &arguments, &mut terminal)
         }
         Command::Sweep(arguments) => sweep::sweep(&arguments, &mut terminal),
         Command::Test(arguments) => test::test(&arguments, &mut terminal),
-        Command::Compare(arguments) => answers::run(answers::compare, &arguments, &mut terminal),
-        Command::Whatif(arguments) => answers::run(answers::whatif, &arguments, &mut terminal),
-        Command::Survive(arguments) => answers::run(answers::survive, &arguments, &mut terminal),
-        Command::Size(arguments) => answers::run(answers::size, &arguments, &mut terminal),
-        Command::Bench(arguments) => answers::run(answers::bench, &arguments, &mut terminal),
+        Command::Compare(arguments) => answers::run(compare::compare, &arguments, &mut terminal),
+        Command::Whatif(arguments) => answers::run(whatif::whatif, &arguments, &mut terminal),
+        Command::Survive(arguments) => answers::run(survive::survive, &arguments, &mut terminal),
+        Command::Size(arguments) => answers::run(size::size, &arguments, &mut terminal),
+        Command::Bench(arguments) => answers::run(bench::bench, &arguments, &mut terminal),
         Command::Calibrate(arguments) => answers::run(calibrate::calibrate, &arguments, &mut terminal),
 
         Command::Hunt(arguments) => hunt::hunt(&arguments, &mut terminal),
-        Command::Report(ReportCommand::Merge(arguments)) if !target::shard_files(&arguments.folders).is_empty() => {
-            target::merge(&arguments, &mut terminal)
+        Command::Report(ReportCommand::Merge(arguments)) if !run::shards::files(&arguments.folders).is_empty() => {
+            run::shards::merge(&arguments, &mut terminal)
         }
-        Command::Report(ReportCommand::Merge(arguments)) => sweep::merge(&arguments, &mut terminal),
+        Command::Report(ReportCommand::Merge(arguments)) => report::merge(&arguments, &mut terminal),
         Command::Shrink(arguments) => shrink::shrink(&arguments, &mut terminal),
         Command::Replay(arguments) => replay::replay(&arguments, &mut terminal),
         Command::Why(arguments) => why::why(&arguments, &mut terminal),
@@ -131,13 +112,13 @@ pub fn main(
         Command::Explain(arguments) => explain::explain(&arguments, &mut terminal),
         Command::List(arguments) => list::list(&arguments, &mut terminal),
         Command::Init(arguments) => init::init(&arguments, &mut terminal),
-        Command::Schema => generated::schema(&mut terminal),
-        Command::Completions(arguments) => generated::completions(&arguments, &mut terminal),
+        Command::Schema => schema::schema(&mut terminal),
+        Command::Completions(arguments) => completions::completions(&arguments, Cli::command(), &mut terminal),
         Command::Serve(arguments) => {
             let file = arguments.control.as_deref().expect("real brokers are served above");
-            control::serve::serve(&arguments, file, &mut terminal)
+            serve::serve(&arguments, file, &mut terminal)
         }
-        Command::Ctl(arguments) => control::ctl::ctl(&arguments, &mut terminal),
+        Command::Ctl(arguments) => ctl::ctl(&arguments, &mut terminal),
     }));
     let code = match outcome {
         Ok(Ok(code)) => code,

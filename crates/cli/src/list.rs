@@ -4,14 +4,41 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use clap::Args;
+use computer::exit::USAGE;
+use computer::shipped;
 use report::Verdict;
 use scenario::Scenario;
+use server::paths::typed;
 
-use crate::arguments::ListArguments;
-use crate::exit::USAGE;
-use crate::load::load_any;
-use crate::shipped;
-use crate::terminal::Terminal;
+use crate::shared::load::load_any;
+use crate::shared::terminal::Terminal;
+
+/// `simctl list`.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  simctl list                    every scenario in scenarios/, else those in the program
+  simctl list --show power-loss  print one, as a file to begin with
+  simctl list --tag nightly      those with a tag
+  simctl list --plants           historical bugs for `simctl run --plant`
+  simctl list --probes           the branches that a scenario's `reach` can name")]
+pub struct ListArguments {
+    /// List only scenarios with this tag
+    #[arg(long, value_name = "TAG")]
+    pub tag: Option<String>,
+    /// The folder of the scenarios
+    #[arg(default_value = "scenarios", value_name = "DIR", value_parser = typed())]
+    pub folder: PathBuf,
+    /// Print this scenario instead
+    #[arg(long, value_name = "NAME", value_parser = typed())]
+    pub show: Option<PathBuf>,
+    /// List the bugs that can be planted instead
+    #[arg(long)]
+    pub plants: bool,
+    /// List the branches that `reach` can name instead
+    #[arg(long, conflicts_with = "plants")]
+    pub probes: bool,
+}
 
 /// The folder that is listed first.
 const FIRST: &str = "applications";

@@ -6,18 +6,60 @@ use std::io;
 use std::ops::RangeInclusive;
 
 use audit::event::{describe, is_milestone};
+use clap::Args;
+use computer::times::exact_time;
+use explain::diagnosis::Diagnosis;
+use explain::focus::{Focus, GROUP, TRANSACTION, log_of, names, parse_partition};
+use explain::played::{AROUND, Played, USUAL};
 use report::{Verdict, story_time};
 use runtime::Observation;
 use sim::{Detail, TraceOf, check_trace};
 use transcript::Moment;
 
-use crate::arguments::ReplayArguments;
-use crate::diagnosis::Diagnosis;
-use crate::focus::{Focus, GROUP, TRANSACTION, log_of, names, parse_partition};
-use crate::played::{AROUND, Played, USUAL};
-use crate::subject::Subject;
-use crate::terminal::Terminal;
-use crate::times::exact_time;
+use crate::arguments::values::instant;
+use crate::shared::subject::{Subject, SubjectArguments};
+use crate::shared::terminal::Terminal;
+
+/// `simctl replay`.
+#[derive(Args, Debug, Default)]
+#[command(after_help = "Examples:
+  simctl replay results/runs/swarm/7                         the rare events of the whole run
+  simctl replay TOKEN --from 20s --until 20.1s               every event of this time
+  simctl replay swarm --seed 7 --around 20s --trace b2,net   those of b2, and its messages
+  simctl replay TOKEN --trace b2,log                         those of b2, and its log
+  simctl replay TOKEN --partition orders/0 --around 20s      events, messages and log of a partition
+  simctl replay TOKEN --group billing                        the same of a group, in the whole run
+
+A run's token is in its token.txt and report.html. If the build, the scenario, the seed or the
+options are not those of the run, nothing runs, and the message names the part that differs.")]
+pub struct ReplayArguments {
+    #[command(flatten)]
+    pub subject: SubjectArguments,
+    /// Show events from this time on, as reports count it
+    #[arg(long, value_name = "TIME", value_parser = instant)]
+    pub from: Option<u64>,
+    /// Show events up to this time
+    #[arg(long, value_name = "TIME", value_parser = instant)]
+    pub until: Option<u64>,
+    /// Show the 250 ms before and after this time
+    #[arg(long, value_name = "TIME", value_parser = instant, conflicts_with_all = ["from", "until"])]
+    pub around: Option<u64>,
+    /// Show only these hosts; `net` adds their messages, `log` their log
+    #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
+    pub trace: Vec<String>,
+    /// Show only what concerns this partition
+    #[arg(long, value_name = "TOPIC/N")]
+    pub partition: Option<String>,
+    /// Show only what concerns this consumer group
+    #[arg(long, value_name = "NAME")]
+    pub group: Option<String>,
+    /// Show only what concerns this transactional id
+    #[arg(long, value_name = "ID")]
+    pub transaction: Option<String>,
+    /// Run although the build or the scenario differs
+    #[arg(long)]
+    pub force: bool,
+}
 
 /// Stands among the hosts for their requests and responses.
 const NET: &str = "net";

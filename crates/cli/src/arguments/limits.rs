@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use clap::Args;
+use computer::estimate;
 
-use super::values::time;
+use super::values::{size, time};
 
 const HEADING: &str = "Limits of a simulated run";
 
@@ -18,6 +19,8 @@ pub struct Limits {
     pub max_run_cpu: Duration,
 }
 
-pub(super) fn size(text: &str) -> Result<u64, String> {
-    scenario::units::size(text).map_err(|why| format!("{}; a size is like 64GiB", why.title))
+impl Limits {
+    pub const fn options(self) -> estimate::Limits {
+        estimate::Limits { max_run_memory: self.max_run_memory, max_run_cpu: self.max_run_cpu }
+    }
 }

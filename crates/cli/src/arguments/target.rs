@@ -1,15 +1,16 @@
-//! The options that choose a real cluster, and those of `simctl clean`.
+//! The options that choose a real cluster.
 
 use std::fmt;
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use protocol::Timestamp;
+use real_cluster::options::{self, Cluster, Options};
 use runtime::Address;
+use search::seeds::Shard;
 use server::paths::typed;
 
-use super::limits::size;
-use crate::seeds::Shard;
+use super::values::size;
 
 const HEADING: &str = "Real brokers";
 
@@ -76,6 +77,15 @@ impl TargetArguments {
     pub fn foreign(&self) -> Option<&[Address]> {
         if let Some(On::Kafka(list)) = &self.on { Some(list) } else { None }
     }
+
+    pub fn cluster(&self) -> Cluster {
+        Cluster {
+            bootstrap: self.foreign().map(<[Address]>::to_vec),
+            hooks: self.hooks.clone(),
+            command_config: self.command_config.clone(),
+            max_bytes: self.max_bytes,
+        }
+    }
 }
 
 /// Whether the generator makes the loads.
@@ -112,6 +122,23 @@ pub struct RealArguments {
     pub start_at: Option<Timestamp>,
 }
 
+impl RealArguments {
+    pub fn options(&self) -> Options {
+        let generator = match self.generator.unwrap_or_default() {
+            Generator::Auto => options::Generator::Auto,
+            Generator::On => options::Generator::On,
+            Generator::Off => options::Generator::Off,
+        };
+        Options {
+            target: self.target.cluster(),
+            skip_faults: self.skip_faults,
+            generator,
+            shard: self.shard.map(|Shard { number, of }| options::Shard { number, of }),
+            run: self.run.clone(),
+        }
+    }
+}
+
 fn run_id(text: &str) -> Result<String, String> {
     let is_good = (1..=40).contains(&text.len()) && text.chars().all(|it| it.is_ascii_alphanumeric());
     is_good.then(|| text.to_owned()).ok_or("an id has 1 to 40 letters and digits, like night7".to_owned())
@@ -121,22 +148,4 @@ fn date(text: &str) -> Result<Timestamp, String> {
     let seconds = text.parse::<u32>().ok().map(|seconds| i64::from(seconds) * 1_000);
     let ms = seconds.or_else(|| Some(chrono::DateTime::parse_from_rfc3339(text).ok()?.timestamp_millis()));
     ms.map(Timestamp).ok_or("a time is like 2027-01-05T09:30:00Z, or what `date +%s` prints".to_owned())
-}
-
-/// `simctl clean`.
-#[derive(Args, Debug)]
-#[command(after_help = "Examples:
-  simctl clean                   remove what real runs have left, for example after kill -9
-  simctl clean --dry-run         only list it
-  simctl clean --out elsewhere   for runs with this --out
-
-It ends their faults, and deletes their topics, groups and local data.
-Runs that go on are left alone. The exit code is 6 if something is left.")]
-pub struct CleanArguments {
-    /// The folder for reports that the runs had
-    #[arg(long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
-    pub out: PathBuf,
-    /// Print what is left; change nothing
-    #[arg(long)]
-    pub dry_run: bool,
 }

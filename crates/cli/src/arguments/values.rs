@@ -18,8 +18,8 @@ pub fn share(text: &str) -> Result<u32, String> {
 pub fn allowance(text: &str) -> Result<(Option<String>, f64), String> {
     let (key, amount) = text
         .split_once('=')
-        .map_or((None, text), |(key, amount)| (Some(crate::figures::key_of(key.trim()).to_owned()), amount));
-    let known: Vec<String> = crate::figures::kinds().map(|kind| kind.key).collect();
+        .map_or((None, text), |(key, amount)| (Some(search::figures::key_of(key.trim()).to_owned()), amount));
+    let known: Vec<String> = search::figures::kinds().map(|kind| kind.key).collect();
     if let Some(key) = key.as_ref().filter(|key| !known.contains(key)) {
         return Err(format!("there is no figure `{key}`; figures: {}", known.join(", ")));
     }
@@ -89,6 +89,10 @@ pub fn set(text: &str) -> Result<String, String> {
 
 pub fn at_least_one(text: &str) -> Result<usize, String> {
     text.parse::<usize>().ok().filter(|number| *number > 0).ok_or_else(|| "a number from 1 on".to_owned())
+}
+
+pub fn size(text: &str) -> Result<u64, String> {
+    scenario::units::size(text).map_err(|why| format!("{}; a size is like 64GiB", why.title))
 }
 
 #[cfg(test)]

@@ -7,10 +7,9 @@ use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use computer::machine::{self, Stopwatch};
+use computer::pool;
 use protocol::hash::mix64;
-
-use crate::machine::{self, Stopwatch};
-use crate::pool;
 
 const PAGE: usize = 4_096;
 /// A usual batch. It ends within a page, which the next sync writes again.

@@ -167,7 +167,7 @@ mod tests {
             let loads = Loads { kafka: Some(brokers), each_ns: 600_000_000 };
             assert_eq!(loads.bursts().len(), count);
             for text in loads.bursts().into_iter().map(|load| load.text).chain(loads.steady()) {
-                let cluster = crate::load::valid(&text).unwrap_or_else(|| panic!("{text}")).cluster;
+                let cluster = search::plan::valid(&text).unwrap_or_else(|| panic!("{text}")).cluster;
                 assert!(cluster.brokers == brokers && cluster.conduct().is_kafka());
             }
         }

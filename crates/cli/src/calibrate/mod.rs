@@ -5,6 +5,7 @@
 //! [`fit`] finds the prices that explain that time, and the capacities of some [`ramps`]. No latency goes into the
 //! prices. [`tails`] adds the pauses and stalls that were seen, and how far the finished model is from the real runs.
 
+pub mod arguments;
 mod devices;
 mod fit;
 mod loads;
@@ -15,16 +16,18 @@ mod tails;
 
 use std::time::Duration;
 
+use computer::times::nanos;
+use computer::{folder, machine};
+use real_cluster::local::{self, Scratch};
+use real_cluster::measure::brokers;
 use runtime::Work;
 use scenario::hardware::machine_of;
 use scenario::show_price;
 
-use crate::answers::batch::CommandError;
-use crate::arguments::{CalibrateArguments, On, TargetArguments};
-use crate::local::{self, Scratch};
-use crate::terminal::Terminal;
-use crate::times::nanos;
-use crate::{folder, machine, target};
+use crate::arguments::target::{On, TargetArguments};
+use crate::shared::answers::batch::CommandError;
+use crate::shared::terminal::Terminal;
+use arguments::CalibrateArguments;
 use fit::{Broker, Prices};
 use loads::Loads;
 use ramps::Measured;
@@ -45,7 +48,7 @@ const STEADY: f64 = 0.1;
 pub fn calibrate(arguments: &CalibrateArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
     let CalibrateArguments { out, each, on, .. } = arguments;
     let scratch = prepare(arguments)?;
-    let loads = Loads { kafka: target::brokers(on).map_err(CommandError::Unfit)?, each_ns: nanos(*each) };
+    let loads = Loads { kafka: brokers(&on.cluster()).map_err(CommandError::Unfit)?, each_ns: nanos(*each) };
     let broker = if loads.kafka.is_some() { Broker::Kafka } else { Broker::Own };
     let mut warnings = Vec::from_iter(local::slow_build());
     warnings.iter().for_each(|warning| terminal.error(&format!("warning: {warning}")));

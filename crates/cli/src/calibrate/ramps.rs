@@ -3,7 +3,7 @@
 use super::fit::Sample;
 use super::loads::Ramp;
 use super::runs::{Real, Run, median};
-use crate::answers::batch::CommandError;
+use crate::shared::answers::batch::CommandError;
 
 /// A fine ramp begins at this share of what a coarse one has reached,
 const FROM: f64 = 0.7;

@@ -3,15 +3,18 @@
 use std::ops::Range;
 use std::path::Path;
 
+use computer::pool;
+use real_cluster::local;
+use real_cluster::measure::measure;
 use report::WorkRow;
 use report::measure::{Measured, Totals};
 use runtime::Work;
 use scenario::Scenario;
 use sim::Options;
 
-use crate::answers::batch::CommandError;
-use crate::arguments::TargetArguments;
-use crate::{load, local, pool, target};
+use crate::arguments::target::TargetArguments;
+use crate::shared::answers::batch::CommandError;
+use crate::shared::load;
 
 /// The measured phase of a run.
 #[derive(Default)]
@@ -76,7 +79,7 @@ pub struct Real<'a> {
 impl Real<'_> {
     /// A run, which first uses `warm` bytes of memory.
     pub fn run(&self, load: &str, warm: u64) -> Result<Run, CommandError> {
-        let run = target::measure(&self.on, &plan(load, "")?, 1, warm, self.dir).map_err(CommandError::Unfit)?;
+        let run = measure(&self.on.cluster(), &plan(load, "")?, 1, warm, self.dir).map_err(CommandError::Unfit)?;
         let is_measured =
             |at_ns: u64| run.windows.iter().any(|it| it.measured && (it.start_ns..it.end_ns).contains(&at_ns));
         let gaps = run.gaps.iter().filter(|gap| is_measured(gap.start)).map(|gap| gap.end - gap.start).collect();
@@ -105,7 +108,7 @@ fn simulate(plan: &Scenario) -> std::io::Result<Run> {
         sets: Vec::new(),
         seed: 1,
         trace: None,
-        build: crate::program::build(),
+        build: computer::program::build(),
         record: None,
     };
     let result = sim::run(plan, &options, &mut |_| {}).map_err(std::io::Error::other)?.result;

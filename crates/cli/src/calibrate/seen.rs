@@ -1,12 +1,13 @@
 //! All real runs of a calibration, and the samples that they give the fit.
 
+use computer::pool;
+
 use super::fit::Sample;
 use super::loads::{Load, Loads};
 use super::ramps::Measured;
 use super::runs::{self, Real, Run, median};
-use crate::answers::batch::CommandError;
-use crate::pool;
-use crate::terminal::Terminal;
+use crate::shared::answers::batch::CommandError;
+use crate::shared::terminal::Terminal;
 
 /// How often each ramp runs, and half of its capacity.
 const PASSES: [usize; 2] = [3, 2];

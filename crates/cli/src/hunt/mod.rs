@@ -3,6 +3,7 @@
 //! A seed finds a bug if its run fails with the bug and does not fail without it. Seeds count in their order, so the
 //! result does not depend on the number of jobs.
 
+pub mod arguments;
 mod output;
 mod plot;
 mod tally;
@@ -10,15 +11,15 @@ mod tally;
 use std::io;
 use std::sync::OnceLock;
 
+use computer::exit::{INTERRUPTED, USAGE};
+use computer::{folder, interrupt, pool};
 use probe::{PLANTS, Plant};
 use scenario::closest;
+use search::child::{ChildOutcome, ChildRun};
 
-use crate::arguments::HuntArguments;
 use crate::check::read_all;
-use crate::child::{ChildOutcome, ChildRun};
-use crate::exit::{INTERRUPTED, USAGE};
-use crate::terminal::Terminal;
-use crate::{folder, interrupt, pool};
+use crate::shared::terminal::Terminal;
+use arguments::HuntArguments;
 use tally::{Tally, Trial};
 
 /// Runs the command.

@@ -1,12 +1,12 @@
 //! The result of a hunt as a plot: for each bug the median number of seeds to find it, with its interval.
 
+use pages::odds;
 use plotters::element::DashedPathElement;
 use plotters::prelude::*;
 use plotters::style::text_anchor::HPos;
 use report::svg::{self, Area, DIM, DrawResult, GRID, Legend, SERIES};
 
 use super::tally::Tally;
-use crate::odds;
 
 const LEGEND: [(&str, RGBColor); 2] = [("all checks", SERIES[0]), ("black-box checks alone", SERIES[1])];
 /// The end of the logarithmic axis.
@@ -66,7 +66,7 @@ fn draw(area: &Area<'_>, tallies: &[Tally]) -> DrawResult {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::symptom::LOSS;
+    use explain::symptom::LOSS;
 
     #[test]
     fn a_bug_has_a_point_for_each_kind_of_check_that_found_it() {

@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use check::{CHECKS, Input};
+use explain::symptom::{CRASH, OBJECTIVE};
+use pages::odds;
 use probe::Plant;
-
-use crate::odds;
-use crate::symptom::{CRASH, OBJECTIVE};
 
 /// One run with the bug.
 pub struct Trial {

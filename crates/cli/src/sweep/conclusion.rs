@@ -4,39 +4,24 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use computer::exit::{BUG, INTERRUPTED};
+use computer::{folder, interrupt};
+use pages::page;
 use report::{words_of, wrap};
+use search::shrink::Shrunk;
+use search::sweep::canary::Canary;
+use search::sweep::engine::Ending;
+use search::sweep::groups::Group;
+use search::sweep::overview::Overview;
+use search::sweep::part::Part;
+use search::sweep::table;
+use search::sweep::totals::{SweepCost, Totals, WIDTH, verdict_line, verdict_word};
 use serde_json::{Value, json};
 
-use super::canary::Canary;
-use super::groups::Group;
-use super::overview::Overview;
-use super::part::Part;
-use super::table;
-use super::totals::{SweepCost, Totals, WIDTH, verdict_line, verdict_word};
-use crate::arguments::{CommandArguments, ShrinkArguments, SubjectArguments};
-use crate::exit::{BUG, INTERRUPTED};
-use crate::shrink::{self, Shrunk};
-use crate::terminal::Terminal;
-use crate::{folder, interrupt, page};
-
-/// How the runs came to their end.
-#[derive(Default)]
-pub struct Ending {
-    /// Why something is missing, if it is.
-    pub notes: Vec<String>,
-    /// The scenarios of which there is no part at all, in sentences.
-    pub absent: Vec<String>,
-    /// The exit code if every run that was made has passed.
-    pub code: u8,
-    /// `None` if this process has run nothing.
-    pub cost: Option<SweepCost>,
-}
-
-impl Ending {
-    pub fn exit_code(&self, totals: &Totals) -> u8 {
-        if self.code == INTERRUPTED || totals.worst() == 0 { self.code } else { totals.worst() }
-    }
-}
+use crate::arguments::commands::CommandArguments;
+use crate::shared::subject::SubjectArguments;
+use crate::shared::terminal::Terminal;
+use crate::shrink::{self, ShrinkArguments};
 
 /// What to do with the runs.
 pub struct Conclusion<'a> {

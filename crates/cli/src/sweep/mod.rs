@@ -1,54 +1,40 @@
 //! Many runs, each in its own process, and one report of them.
 //!
 //! [`sweep`] is the command, and [`several`] is the short form, `simctl run` with several seeds or files. The
-//! [`engine`] adds a [`record`] of each run to the [`part`] of its scenario. The [`conclusion`] makes every report from
+//! engine adds a record of each run to the part of its scenario. The [`conclusion`] makes every report from
 //! the parts alone, so it is the same for parts that were resumed, or merged from shards.
 
-mod canary;
-mod conclusion;
-mod corpus;
-mod engine;
-mod export;
-mod figures;
-mod groups;
-mod merge;
-mod mutation;
-mod overview;
-mod part;
-mod programs;
-mod record;
-mod table;
-mod totals;
-mod verdict;
+pub mod arguments;
+pub mod conclusion;
+mod knee;
+pub mod programs;
+mod progress;
+pub mod values;
 
 use std::io;
 use std::path::Path;
 
-use scenario::Reading;
+use computer::exit::USAGE;
+use computer::{folder, interrupt, pool};
 use scenario::units::show_share;
+use scenario::{Reading, Scenario};
+use search::child::{ChildRun, Report};
+use search::seeds::Seeds;
+use search::sweep::canary::Canary;
+use search::sweep::corpus::Corpus;
+use search::sweep::engine::Engine;
+use search::sweep::part::{Order, Part};
+use search::sweep::table::Appender;
+use search::sweep::totals::{SweepCost, Totals, verdict_line};
 use serde_json::json;
 
-use crate::arguments::{MessageFormat, RunArguments, SweepArguments};
 use crate::check::{plant, read_all};
-use crate::child::{ChildRun, Report};
-use crate::exit::USAGE;
-use crate::seeds::Seeds;
-use crate::terminal::Terminal;
-use crate::{folder, interrupt, pool};
-use canary::Canary;
+use crate::run::arguments::RunArguments;
+use crate::shared::load::load;
+use crate::shared::terminal::Terminal;
+use arguments::{MessageFormat, SweepArguments};
 use conclusion::Conclusion;
-use corpus::Corpus;
-use engine::Engine;
-pub use export::junit;
-pub use merge::{has_journal, journals, merge};
-use part::Order;
-pub use part::Part;
-pub use programs::of_programs;
-pub use record::{Record, run as run_child, title};
-use table::Appender;
-use totals::{SweepCost, Totals};
-pub use totals::{verdict_line, worse};
-pub use verdict::SweepVerdict;
+use progress::Printer;
 
 /// Runs `simctl sweep`.
 pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<u8> {
@@ -62,8 +48,9 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<
     }
     let Some(seeds) = seeds else { return Ok(terminal.refuse("a sweep needs --seeds, like --seeds 100")) };
     let Some(readings) = read_all(files, sets, terminal) else { return Ok(USAGE) };
-    let corpora =
-        readings.iter().filter_map(|reading| Some(Corpus::open(arguments.corpus.as_ref()?, &reading.scenario)));
+    let corpora = readings
+        .iter()
+        .filter_map(|reading| Some(Corpus::open(arguments.corpus.as_ref()?, &reading.scenario, read_plan)));
     let corpora = &match corpora.collect::<Result<Vec<_>, _>>() {
         Ok(corpora) => corpora,
         Err(why) => return Ok(terminal.refuse(&why)),
@@ -87,11 +74,14 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<
         ..ChildRun::new(&files[file], seed, arguments.timeout)
     };
     let max_fail = arguments.max_fail.0;
-    let engine =
-        Engine { corpora, child: &child, at_once, max_fail, budget, no_cost, show_passing: verbose, commands: true };
-    let ending = engine.run(&mut parts, &mut appenders, terminal)?;
+    let engine = Engine { corpora, child: &child, at_once, max_fail, budget, no_cost };
+    let ending = engine.run(&mut parts, &mut appenders, &mut Printer::new(terminal, verbose).with_commands(true))?;
     drop(appenders);
     Ok(Conclusion { out, shrink, jobs, verbose }.draw(&parts, &ending, terminal))
+}
+
+fn read_plan(file: &Path) -> Option<Scenario> {
+    load(file, &[]).ok().map(|reading| reading.scenario)
 }
 
 /// Reads what is to be resumed, runs the canary, and begins the files. Nothing is replaced unless all can be resumed.
@@ -148,16 +138,14 @@ pub fn several(
     };
     let mut parts = parts(&order, readings, terminal);
     let engine = Engine {
-        child: &|file, seed| ChildRun::of_run(arguments, &arguments.files[file], seed),
+        child: &|file, seed| arguments.child(&arguments.files[file], seed),
         at_once: pool::jobs(None),
         max_fail: None,
         corpora: &[],
         budget: None,
         no_cost: false,
-        show_passing: arguments.verbose,
-        commands: false,
     };
-    let ending = engine.run(&mut parts, &mut [], terminal)?;
+    let ending = engine.run(&mut parts, &mut [], &mut Printer::new(terminal, arguments.verbose))?;
     let totals = Totals::of(&parts);
     let mut lines = totals.verdicts();
     lines.extend(totals.unavailable());

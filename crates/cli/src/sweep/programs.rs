@@ -4,15 +4,16 @@ use std::io;
 
 use report::command_places;
 use scenario::Scenario;
+use search::child::ChildRun;
+use search::seeds::Seeds;
+use search::sweep::engine::Engine;
+use search::sweep::part::{Order, Part};
+use search::sweep::table::Appender;
+use search::sweep::verdict::SweepVerdict;
 
 use super::conclusion::Conclusion;
-use super::engine::Engine;
-use super::part::{Order, Part};
-use super::table::Appender;
-use super::verdict::SweepVerdict;
-use crate::child::ChildRun;
-use crate::seeds::Seeds;
-use crate::terminal::Terminal;
+use super::progress::Printer;
+use crate::shared::terminal::Terminal;
 
 /// Makes runs like `child` with each seed, `repeat` times if that is given.
 pub fn of_programs(
@@ -37,10 +38,9 @@ pub fn of_programs(
         max_fail: None,
         budget: None,
         no_cost: false,
-        show_passing: verbose,
-        commands: repeat.is_none(),
     };
-    let mut ending = engine.run(&mut parts, &mut appenders, terminal)?;
+    let mut printer = Printer::new(terminal, verbose).with_commands(repeat.is_none());
+    let mut ending = engine.run(&mut parts, &mut appenders, &mut printer)?;
     let records = &parts[0].records;
     let failed = records.iter().filter(|record| record.verdict == SweepVerdict::Fail).count();
     ending.notes.insert(0, format!("failed {failed} of {}", records.len()));

@@ -1,5 +1,6 @@
 //! `simctl test`: programs of the user run beside a simulated cluster.
 
+pub mod arguments;
 mod one;
 mod prepare;
 mod tour;
@@ -7,11 +8,13 @@ mod tour;
 use std::io;
 use std::time::Duration;
 
-use crate::arguments::TestArguments;
-use crate::exit::{INTERRUPTED, USAGE};
-use crate::seeds::Seeds;
-use crate::terminal::Terminal;
-use crate::{interrupt, pool, sweep};
+use computer::exit::{INTERRUPTED, USAGE};
+use computer::{interrupt, pool};
+use search::seeds::Seeds;
+
+use crate::shared::terminal::Terminal;
+use crate::sweep::programs::of_programs;
+use arguments::TestArguments;
 pub use one::Test;
 use prepare::{child, prepare};
 
@@ -36,7 +39,7 @@ pub fn test(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8
         return Ok(test.run(terminal)?.print(arguments, terminal));
     }
     let seeds = arguments.seeds.clone().unwrap_or(Seeds::one(seed));
-    sweep::of_programs(&test.scenario, &child(&test), (&seeds, repeat), pool::sleeping_jobs(jobs), verbose, terminal)
+    of_programs(&test.scenario, &child(&test), (&seeds, repeat), pool::sleeping_jobs(jobs), verbose, terminal)
 }
 
 /// Ends this process, and with it its programs, when the `simctl` that has started it is gone.

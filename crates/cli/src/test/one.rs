@@ -6,26 +6,29 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use computer::exit::{BUG, INTERRUPTED};
+use computer::machine::Meter;
+use computer::program::build;
+use computer::{folder, interrupt};
+use explain::diagnosis::Diagnosis;
+use explain::journal::{self, Journal};
+use explain::played::{Played, USUAL};
+use gateway::control::link::Link;
+use gateway::control::port::{Port, VARIABLE};
+use gateway::{Gateway, Launch, Log, Secure};
 use report::{Cost, Verdict, closing, duration, shell_word};
 use scenario::{Program, Scenario};
+use search::line::Line;
+use search::sweep::export::junit;
+use search::sweep::record::{Record, title};
+use search::sweep::verdict::SweepVerdict;
+use search::token::{build_name, digest};
 use sim::{Detail, Extras, Options};
 
-use crate::arguments::TestArguments;
-use crate::commands::Commands;
-use crate::control::link::Link;
-use crate::control::port::{Port, VARIABLE};
-use crate::diagnosis::Diagnosis;
-use crate::exit::{BUG, INTERRUPTED};
-use crate::gateway::{Gateway, Launch, Log, Secure};
-use crate::journal::{self, Journal};
-use crate::line::Line;
-use crate::machine::Meter;
-use crate::played::{Played, USUAL};
-use crate::program::build;
-use crate::sweep::{self, Record, SweepVerdict};
-use crate::terminal::Terminal;
-use crate::token::{build_name, digest};
-use crate::{folder, interrupt, run_report};
+use super::arguments::TestArguments;
+use crate::shared::commands::Commands;
+use crate::shared::run_report;
+use crate::shared::terminal::Terminal;
 
 /// A scenario with the commands of its programs. One without a command only gets ports.
 pub struct Test<'a> {
@@ -77,7 +80,7 @@ impl Test<'_> {
         let mut folder = None;
         if has_folder {
             let mut files = run_report::contents(&played, diagnosis.as_ref(), &cost);
-            files.push(("junit.xml", sweep::junit(&result.scenario, [(sweep::title(record.key()), &record)], &[], "")));
+            files.push(("junit.xml", junit(&result.scenario, [(title(record.key()), &record)], &[], "")));
             folder = folder::write(out, result, turn, &files).map_err(|error| errors.push(error)).ok();
         } else {
             drop(unfinished.map(std::fs::remove_dir_all));

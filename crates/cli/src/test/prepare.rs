@@ -3,16 +3,16 @@
 use std::io;
 use std::path::Path;
 
+use computer::folder;
 use scenario::{Reading, Rejection};
+use search::child::{ChildRun, Report, limit_with_programs};
 
+use super::arguments::TestArguments;
 use super::one::Test;
-use crate::arguments::TestArguments;
 use crate::check::read_all_with;
-use crate::child::{ChildRun, Report, limit_with_programs};
-use crate::commands::{additions, assign};
-use crate::folder;
-use crate::load::load_any;
-use crate::terminal::Terminal;
+use crate::shared::commands::{additions, assign};
+use crate::shared::load::load_any;
+use crate::shared::terminal::Terminal;
 
 /// Reads the scenario, and checks the commands and the folder for reports. `None` after a problem was reported.
 pub fn prepare<'a>(arguments: &'a TestArguments, file: &'a Path, terminal: &mut Terminal) -> Option<Test<'a>> {
@@ -49,7 +49,7 @@ pub fn child(Test { arguments, file, scenario, .. }: &Test<'_>) -> ChildRun {
         sets: arguments.sets.clone(),
         out: arguments.out.clone(),
         report: if arguments.keep { Report::Always } else { Report::UnlessPassed },
-        commands: Some(arguments.commands.clone()),
+        commands: Some(arguments.commands.words()),
         ..ChildRun::new(file, arguments.seed, limit_with_programs(scenario))
     }
 }

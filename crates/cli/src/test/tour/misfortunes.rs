@@ -125,7 +125,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::load::valid;
+    use search::plan::valid;
 
     /// The names of the misfortunes of a program that has done this. Each must be a valid scenario.
     fn names(done: serde_json::Value) -> Vec<&'static str> {

@@ -6,17 +6,20 @@ mod seen;
 use std::io;
 use std::path::PathBuf;
 
+use computer::exit::{INTERRUPTED, USAGE};
+use computer::{folder, interrupt, pool};
+use gateway::ADDRESS_IN_USE;
 use report::{Verdict, command_options, shell_word};
+use search::child::{ChildRun, Report};
+use search::sweep::export::junit;
+use search::sweep::record::{self, Record};
+use search::sweep::totals::{verdict_line, worse};
+use search::sweep::verdict::SweepVerdict;
 
+use super::arguments::TestArguments;
 use super::prepare::{child, prepare};
-use crate::arguments::TestArguments;
-use crate::child::{ChildRun, Report};
-use crate::commands::APP;
-use crate::exit::{INTERRUPTED, USAGE};
-use crate::gateway::ADDRESS_IN_USE;
-use crate::sweep::{self, Record, SweepVerdict};
-use crate::terminal::Terminal;
-use crate::{folder, interrupt, pool};
+use crate::shared::commands::APP;
+use crate::shared::terminal::Terminal;
 use misfortunes::Misfortune;
 use seen::Seen;
 
@@ -110,7 +113,7 @@ fn try_all<'a>(
 ) -> io::Result<Vec<&'a Trial>> {
     let mut again = Vec::new();
     let mut ended = 0;
-    pool::run(trials.len(), at_once, &|index| sweep::run_child(&trials[index].1, false), &mut |result| {
+    pool::run(trials.len(), at_once, &|index| record::run(&trials[index].1, false), &mut |result| {
         if let Some((index, Some(done))) = result {
             let (Misfortune { name, about, instances, .. }, record) = (&trials[index].0, done.record);
             ended += 1;
@@ -149,12 +152,12 @@ fn conclude(
     terminal: &mut Terminal,
 ) -> io::Result<u8> {
     let TestArguments { out, sets, .. } = arguments;
-    let worst = runs.iter().map(|(_, record)| record.verdict.exit_code()).fold(0, sweep::worse);
+    let worst = runs.iter().map(|(_, record)| record.verdict.exit_code()).fold(0, worse);
     let code = if interrupt::is_requested() { INTERRUPTED } else { worst };
     let gaps = Vec::from_iter((code == INTERRUPTED).then(|| "interrupted".to_owned()));
     let again = format!("simctl test{} -- COMMAND", command_options(sets, None));
     let cases = runs.iter().map(|(name, record)| ((*name).to_owned(), record));
-    folder::save(&out.join("junit.xml"), &sweep::junit(APP, cases, &gaps, &again))?;
+    folder::save(&out.join("junit.xml"), &junit(APP, cases, &gaps, &again))?;
     let mut lines = vec![String::new()];
     if let Some((name, record)) = runs.iter().find(|(_, record)| worst > 0 && record.verdict.exit_code() == worst) {
         let diagnosis = record.line.as_ref().and_then(|line| line.diagnosis.as_ref());
@@ -172,7 +175,7 @@ fn conclude(
             .iter()
             .map(|(key, when)| format!("hint   more is judged with this in [program.app], {when}:\n       {key}")),
     );
-    lines.push(sweep::verdict_line(code));
+    lines.push(verdict_line(code));
     terminal.print_result(&lines.join("\n"));
     Ok(code)
 }

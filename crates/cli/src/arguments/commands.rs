@@ -1,0 +1,38 @@
+//! The options that give the programs of a scenario their commands.
+
+use std::ffi::OsString;
+
+use clap::Args;
+
+use super::values::size;
+
+/// The commands of programs. They may hold secrets, so no message and no file has them.
+#[derive(Args, Clone, Debug, Default)]
+pub struct CommandArguments {
+    /// The command of another program, as a line for `sh`
+    #[arg(long = "program", value_name = "NAME=COMMAND")]
+    pub programs: Vec<String>,
+    /// A line for `sh` that must succeed when the programs have ended
+    #[arg(long, value_name = "COMMAND")]
+    pub verify: Option<String>,
+    /// End a run with programs that needs more
+    #[arg(long, value_name = "SIZE", value_parser = size, default_value = "2GiB")]
+    pub memory: u64,
+    /// The program and its arguments
+    #[arg(last = true, value_name = "COMMAND")]
+    pub command: Vec<OsString>,
+}
+
+impl CommandArguments {
+    pub const fn are_given(&self) -> bool {
+        !self.programs.is_empty() || self.verify.is_some() || !self.command.is_empty()
+    }
+
+    /// The last arguments of a process that is to have the same.
+    pub fn words(&self) -> Vec<OsString> {
+        let programs = self.programs.iter().map(|program| format!("--program={program}"));
+        let verify = self.verify.iter().map(|verify| format!("--verify={verify}"));
+        let options = programs.chain(verify).chain([format!("--memory={}B", self.memory), "--".to_owned()]);
+        options.map(OsString::from).chain(self.command.iter().cloned()).collect()
+    }
+}

@@ -1,0 +1,283 @@
+//! `simctl bench`: the figures of a scenario on simulated hardware and on real brokers, side by side.
+
+use std::path::PathBuf;
+
+use check::Findings;
+use clap::{Args, ValueEnum};
+use computer::folder::marked;
+use pages::plot;
+use pages::sheet::{Cell, Sheet, Table};
+use real_cluster::local;
+use real_cluster::measure::{brokers, measure, measure_and_judge};
+use report::measure::RampRow;
+use report::{Judged, Usage, Verdict};
+use runtime::Address;
+use scenario::{Reading, Scenario};
+use search::figures::{self, Figures, Unit};
+use server::paths::typed;
+
+use crate::arguments::cluster::ClusterOptions;
+use crate::arguments::target::{On, TargetArguments};
+use crate::arguments::values::{set, size};
+use crate::shared::answers::batch::{self, BatchArguments, CommandError};
+use crate::shared::load::load;
+use crate::shared::terminal::Terminal;
+
+/// Where a bench runs.
+#[derive(ValueEnum, Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Target {
+    Sim,
+    Local,
+    Both,
+}
+
+/// `simctl bench`.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  simctl bench ramp --profile cloud-ssd                     the capacity on simulated hardware
+  simctl bench ramp --target local                          that of real brokers on this machine
+  simctl bench FILE --target both --profile hardware.toml   how well a profile predicts them
+  simctl bench FILE --on kafka:localhost:9092 --profile kafka.toml   the same for a cluster of Kafka
+
+Real brokers listen on 127.0.0.1. Their data are in a folder below --out while they run.
+The exit code is 6 if they cannot be run.")]
+pub struct BenchArguments {
+    /// A scenario file, or a name that `simctl list` shows
+    #[arg(value_name = "FILE", default_value = "ramp", value_parser = typed())]
+    pub file: PathBuf,
+    /// sim, local (real brokers on this machine), or both
+    #[arg(long, value_name = "WORD", default_value = "sim", hide_possible_values = true)]
+    pub target: Target,
+    /// The number of runs on each target, with seeds from 1 on
+    #[arg(long, value_name = "N", default_value = "3", value_parser = clap::value_parser!(u64).range(1..=1_000))]
+    pub repeat: u64,
+    /// Do not read real runs back, and do not judge them
+    #[arg(long)]
+    pub unchecked: bool,
+    /// Use so much free memory before each local run
+    #[arg(long, value_name = "SIZE", value_parser = size, default_value = "4GiB")]
+    pub warm: u64,
+    #[command(flatten)]
+    pub cluster: ClusterOptions,
+    /// Set a property of all nodes, or a value of the scenario by its path
+    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
+    pub sets: Vec<String>,
+    #[command(flatten)]
+    pub batch: BatchArguments,
+    #[command(flatten)]
+    pub on: TargetArguments,
+}
+
+const FIGURES: &[&str] = &[
+    "offered",
+    "throughput",
+    "capacity",
+    "p50",
+    "p90",
+    "p99",
+    "p99.9",
+    "e2e-p99",
+    "outage",
+    "errors",
+    "cpu",
+    "client-cpu",
+];
+
+/// The targets. `--on` names the real one, which is then compared with the simulation unless `--target` says `local`.
+fn target_of(BenchArguments { target, on, .. }: &BenchArguments) -> Result<Target, CommandError> {
+    match (&on.on, *target) {
+        (None, _) | (Some(On::Sim), Target::Sim) | (Some(On::Local | On::Kafka(_)), Target::Local) => Ok(*target),
+        (Some(On::Sim), _) => Err(CommandError::Usage("--on sim has no real brokers; leave out --target".to_owned())),
+        (Some(_), _) => Ok(Target::Both),
+    }
+}
+
+/// The scenario and its `--set`s. Beside real brokers the simulated ones are as much like them as is known.
+fn read(
+    BenchArguments { file, on, sets, .. }: &BenchArguments,
+    target: Target,
+) -> Result<(Reading, Vec<String>), CommandError> {
+    let is_here = |address: &Address| ["localhost", "127.0.0.1", "::1"].contains(&&*address.host);
+    let shares = target == Target::Both && on.foreign().unwrap_or_default().iter().all(is_here);
+    let mut sets = Vec::from_iter(shares.then(|| local::ONE_MACHINE.to_owned()).into_iter().chain(sets.clone()));
+    let mut reading = load(file, &sets)?;
+    if on.foreign().is_some() && reading.scenario.cluster.named_conduct().is_none() {
+        sets.push("cluster.conduct=kafka".to_owned());
+        reading = load(file, &sets)?;
+    }
+    if target == Target::Both
+        && let Some(real) = brokers(&on.cluster()).map_err(CommandError::Unfit)?
+        && real != reading.scenario.cluster.brokers
+    {
+        let real_ones = history::counted(real, "broker");
+        return Err(CommandError::Usage(format!(
+            "the cluster has {real_ones}, and the scenario {}; --brokers {real} makes them comparable",
+            reading.scenario.cluster.brokers
+        )));
+    }
+    Ok((reading, sets))
+}
+
+pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
+    let BenchArguments { repeat, unchecked, warm, batch, on, .. } = arguments;
+    let target = target_of(arguments)?;
+    let (reading, sets) = read(arguments, target)?;
+    let scenario = batch::warned(reading, terminal);
+    let seeds = |unless: Target| (1..=*repeat).filter(move |_| target != unless);
+    // What a cluster of others can do depends on its hooks, and is refused before its first run.
+    let mut of_local = seeds(Target::Sim).filter(|_| on.foreign().is_none());
+    if let Some(why) = of_local.find_map(|seed| player::local::obstacle(&scenario.derive(seed))) {
+        return Err(CommandError::Usage(why));
+    }
+    let out = batch::folder_of(&batch.out.join(&scenario.name), &marked("bench", &sets, None))?;
+
+    let mut real = Vec::new();
+    let mut ramp = None;
+    let mut judged = Vec::new();
+    let has_ramp = scenario.phases.iter().any(|phase| phase.pacing.ramp().is_some());
+    for seed in seeds(Target::Sim) {
+        terminal.progress(&format!("  real brokers, run {seed} of {repeat}"));
+        let plan = scenario.derive(seed);
+        let run = if has_ramp || *unchecked {
+            measure(&on.cluster(), &plan, seed, *warm, &out).map_err(CommandError::Unfit)?
+        } else {
+            let (run, findings) =
+                measure_and_judge(&on.cluster(), &plan, seed, *warm, &out).map_err(CommandError::Unfit)?;
+            judged.push((seed, Judged::of(wanted(&plan, findings))));
+            run
+        };
+        let acked: u64 = run.measured.phases.iter().filter(|row| row.measured).map(|row| row.acked_within).sum();
+        let cpu = ["cpu", "client-cpu"].into_iter().zip(run.cpu_ns).filter(|(_, nanos)| acked > 0 && *nanos > 0);
+        let mut figures = figures::of(&run.measured, None);
+        figures.extend(cpu.map(|(key, nanos)| (key.to_owned(), nanos as f64 / acked as f64 / 1e3)));
+        real.push(figures);
+        ramp = run.measured.ramps.into_iter().next_back();
+    }
+    let children: Vec<_> =
+        seeds(Target::Local).map(|seed| batch.child(&out.join("scenario.toml"), &scenario, seed)).collect();
+    let runs = batch.run(&children, terminal)?;
+    let simulated: Vec<Figures> = runs.iter().map(|run| run.line.figures.clone()).collect();
+
+    let mut sheet = Sheet {
+        title: format!("bench {}", scenario.name),
+        verdict: "MEASURED".to_owned(),
+        tone: "good",
+        ..Sheet::default()
+    };
+    if let Some(first) = runs.first() {
+        sheet.notes.push(format!("simulated: {}", batch::conditions(&scenario)));
+        sheet.answer.push(format!("The first simulated run, with its whole report: {}", first.keep()?));
+    }
+    if !real.is_empty() {
+        let checks = match (has_ramp, unchecked) {
+            (true, _) => "a ramp is not judged",
+            (_, true) => "the runs are not judged",
+            _ => "the black-box checks judge each run",
+        };
+        let foreign = on.on.as_ref().filter(|_| on.foreign().is_some());
+        let place = foreign.map_or("brokers and clients share this machine".to_owned(), On::to_string);
+        sheet.notes.push(format!("real: {place}; {checks}"));
+        sheet.notes.extend(local::slow_build());
+    }
+    if has_ramp {
+        sheet.notes.push("a capacity at the end of the ramp is a lower bound".to_owned());
+    }
+    let expected = expected(&Usage::of(&scenario), &simulated);
+    add_table(&mut sheet, &[("real", real), ("simulated", simulated)]);
+    sheet.tables.extend(expected);
+    ramp.iter().for_each(|ramp| add_ramp(&mut sheet, ramp));
+    let Some((seed, worst)) = judged.iter().max_by_key(|(_, judged)| judged.verdict) else {
+        return batch::publish(sheet, &runs, &out, terminal);
+    };
+    terminal.print_result(&worst.text(&format!("real brokers, run {seed}"), terminal.style(false)));
+    if worst.verdict != Verdict::Pass {
+        sheet.set_verdict(worst.verdict.word(), "bad");
+        sheet.answer.insert(0, format!("Real brokers, run {seed}: {}", worst.why));
+    }
+    let code = batch::publish(sheet, &runs, &out, terminal)?;
+    Ok(if code == 0 { worst.verdict.exit_code() } else { code })
+}
+
+/// The findings of the checks that a scenario asks for, and does not allow to break.
+fn wanted(plan: &Scenario, mut findings: Findings) -> Findings {
+    findings.checks.retain(|it| report::is_wanted(&plan.expect.safety, it.slug) && !plan.allows(it.slug));
+    findings
+}
+
+fn add_table(sheet: &mut Sheet, sides: &[(&str, Vec<Figures>)]) {
+    let sides: Vec<_> = sides.iter().filter(|(_, runs)| !runs.is_empty()).collect();
+    let mut table = Table {
+        hidden: 1,
+        ..Table::new(
+            "bench",
+            &format!("Runs on each target: {}", sides[0].1.len()),
+            1,
+            &[("figure", "In the measured phases")],
+        )
+    };
+    for (name, _) in &sides {
+        let columns = [("", "The median of the runs"), (" min", "The least"), (" max", "The largest")];
+        table.columns.extend(columns.map(|(what, meaning)| (format!("{name}{what}"), meaning.to_owned())));
+    }
+    let last = [("error", "Of the simulated median against the real one, in percent"), ("unit", "Of the figures")];
+    table
+        .columns
+        .extend(last[2 - sides.len()..].iter().map(|(name, meaning)| ((*name).to_owned(), (*meaning).to_owned())));
+    for kind in figures::some(FIGURES) {
+        let ranges: Vec<Option<[f64; 3]>> = sides.iter().map(|(_, runs)| figures::range(runs, &kind.key)).collect();
+        let mut row = vec![Cell::text(&kind.key)];
+        row.extend(
+            ranges
+                .iter()
+                .flat_map(|range| [1, 0, 2].map(|index| Cell::number(range.map(|range| range[index]), kind.unit))),
+        );
+        if let [real, simulated] = ranges[..] {
+            row.push(
+                real.zip(simulated).map(|(real, simulated)| Cell::change(real[1], simulated[1])).unwrap_or_default(),
+            );
+        }
+        row.push(Cell::text(kind.unit.word()));
+        if ranges.iter().any(Option::is_some) {
+            table.rows.push(row);
+            sheet.explain(&kind);
+        }
+    }
+    sheet.tables.push(table);
+}
+
+/// The ranges that the profile's errors make of the simulated medians. They say nothing of runs with faults.
+fn expected(usage: &Usage, simulated: &[Figures]) -> Option<Table> {
+    let columns = [
+        ("figure", "In the measured phases"),
+        ("from", "The simulated median with the lower error of the profile"),
+        ("to", "The same with the upper error"),
+    ];
+    let mut table = Table::new("expected", "What to expect of real brokers", 1, &columns);
+    let has = |key| figures::range(simulated, key).is_some();
+    for kind in figures::some(if has("capacity") { &["capacity"] } else { &["p50", "p99"] }) {
+        let range = figures::range(simulated, &kind.key).and_then(|it| usage.expected(&kind.key, it[1]));
+        let ends = range.map(|range| range.map(|end| Cell::number(Some(end.round()), kind.unit)));
+        table.rows.extend(ends.map(|[from, to]| vec![Cell::text(&kind.key), from, to]));
+    }
+    (!table.rows.is_empty() && !has("outage")).then_some(table)
+}
+
+fn add_ramp(sheet: &mut Sheet, ramp: &RampRow) {
+    let columns = [
+        ("offered", "The rate of the step"),
+        ("acked", "Records a second that were acknowledged within it"),
+        ("p50", "Of its records; in us in the CSV file"),
+        ("p99", "The same"),
+        ("saturated", "Why the step was too much; two such steps in a row decide"),
+    ];
+    let mut table = Table::new("ramp", "The ramp of the last real run", 0, &columns);
+    for step in &ramp.steps {
+        let [offered, acked] =
+            [step.offered_per_s, step.acked_per_s].map(|rate| Cell::number(Some(rate), Unit::PerSecond));
+        let [p50, p99] =
+            [step.latency.p50_us, step.latency.p99_us].map(|time| Cell::number(Some(time as f64), Unit::Micros));
+        table.rows.push(vec![offered, acked, p50, p99, Cell::text(step.saturated.unwrap_or_default()).toned("bad")]);
+    }
+    sheet.tables.push(table);
+    sheet.plots.extend(["throughput", "latency"].into_iter().zip(plot::of_ramp(ramp)));
+}

@@ -1,0 +1,181 @@
+//! `simctl compare`: two runs or two sweeps, paired by seed. Runs on real targets go to [`unpaired`].
+
+pub mod arguments;
+mod comparing;
+mod side;
+mod unpaired;
+mod welch;
+
+use pages::plot::Axis;
+use pages::sheet::{Cell, Sheet, Table};
+use report::Verdict;
+use search::child::ChildRun;
+use search::divergence;
+use search::figures::{self, Unit};
+
+use crate::shared::answers::batch::{self, CommandError};
+use crate::shared::answers::overview::{self, Compared, Words};
+use crate::shared::answers::pairs::{self, Call, Difference, Pair};
+use crate::shared::terminal::Terminal;
+use arguments::CompareArguments;
+use comparing::{ALLOWED, MAIN, SIDES, allowed, changed_lines};
+use side::{Run, Side};
+
+const WORDS: Words = Words { subject: "scenario", sides: SIDES, when: ["in A", "in B"] };
+
+pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
+    let a = Side::read(&arguments.a).map_err(CommandError::Usage)?;
+    let b = Side::read(&arguments.b).map_err(CommandError::Usage)?;
+    let mut sheet = Sheet {
+        title: format!("compare {} with {}", arguments.a.display(), arguments.b.display()),
+        notes: vec![format!("A: {}", a.about), format!("B: {}", b.about)],
+        ..Sheet::default()
+    };
+    if !(a.is_simulated() && b.is_simulated()) {
+        let code = unpaired::compare([&a, &b], arguments, &mut sheet).map_err(CommandError::Usage)?;
+        batch::publish_sheet(&sheet, &batch::folder_of(&arguments.out, "compare")?, terminal)?;
+        return Ok(if arguments.gate { code } else { 0 });
+    }
+    let pairs = a.pairs(&b);
+    if pairs.is_empty() {
+        let [a, b] = [&a, &b].map(|side| format!("seed {} of {}", side.runs[0].child.seed, side.runs[0].scenario));
+        return Err(CommandError::Usage(format!("the sides have no seed in common: A begins with {a}, B with {b}")));
+    }
+    let out = batch::folder_of(&arguments.out, "compare")?;
+    sheet.notes.push("syncs, requests, bytes, events and cpu are those for an acknowledged record".to_owned());
+    let scenarios = || pairs.chunk_by(|one, other| one[0].scenario == other[0].scenario);
+    let all: Vec<Compared> = scenarios().map(|runs| add_scenario(&mut sheet, runs, arguments)).collect();
+    overview::add(&mut sheet, &all, &WORDS);
+    sheet.answer.extend(scenarios().flat_map(one_sided));
+    let has_begun_to_fail = |[a, b]: &&[&Run; 2]| a.has_passed && !b.has_passed || !a.has_failed && b.has_failed;
+    let failing: Vec<&Run> = pairs.iter().filter(has_begun_to_fail).map(|[_, b]| *b).collect();
+    sheet.answer.extend(failing.first().map(|first| {
+        format!("Runs with a worse verdict in B than in A: {}, first {}", failing.len(), first.child.command())
+    }));
+    let failing_before = pairs.iter().filter(|[a, b]| !a.has_passed && !b.has_passed).count();
+    sheet.answer.extend((failing_before > 0).then(|| format!("Runs that pass on neither side: {failing_before}.")));
+    let gaps = gaps([&a, &b], &pairs, arguments);
+    let is_incomplete = !gaps.is_empty();
+    sheet.answer.extend(gaps);
+
+    sheet.tables.extend(a.plan.as_deref().zip(b.plan.as_deref()).and_then(|(a, b)| changed_lines([a, b])));
+    let differing = pairs.iter().find(|[a, b]| a.trace != b.trace);
+    if let Some(pair) = differing.filter(|_| !arguments.no_event) {
+        terminal.progress("  both runs are repeated, to find the first event that differs");
+        sheet.tables.push(first_event(*pair, arguments)?);
+    }
+    let is_worse = overview::has(&all, Call::Worse) || !failing.is_empty();
+    let (verdict, tone, sentence) = match differing {
+        _ if is_worse => ("WORSE", "bad", None),
+        _ if is_incomplete => ("INCOMPLETE", "warn", None),
+        _ if overview::has(&all, Call::Better) => ("BETTER", "good", None),
+        None => ("EQUAL", "good", Some("Every pair has one trace: the difference is exactly 0.")),
+        Some(_) => {
+            ("SAME", "good", Some("The runs differ, but no figure does by more than is allowed or chance explains."))
+        }
+    };
+    sheet.set_verdict(verdict, tone);
+    sheet.answer.extend(sentence.map(str::to_owned));
+    batch::publish_sheet(&sheet, &out, terminal)?;
+    Ok(match arguments.gate {
+        true if is_worse => Verdict::Slo.exit_code(),
+        true if is_incomplete => Verdict::Inconclusive.exit_code(),
+        _ => 0,
+    })
+}
+
+/// What was not compared, in sentences.
+fn gaps(sides: [&Side; 2], pairs: &[[&Run; 2]], arguments: &CompareArguments) -> Vec<String> {
+    let mut gaps = Vec::new();
+    for (index, side) in sides.iter().enumerate() {
+        let own = SIDES[index];
+        let other = SIDES[1 - index];
+        gaps.extend(side.gaps.iter().map(|gap| format!("In {own}, {gap}.")));
+        let unpaired = side.runs.len() - pairs.len();
+        gaps.extend((unpaired > 0).then(|| format!("Runs of {own} that {other} lacks: {unpaired}.")));
+    }
+    let without = pairs.iter().filter(|pair| pair.iter().any(|run| run.figures.is_empty())).count();
+    gaps.extend((without > 0).then(|| format!("Pairs with a run that has no figures: {without}.")));
+    for runs in pairs.chunk_by(|one, other| one[0].scenario == other[0].scenario) {
+        let is_judged = |key: &String| !is_cost(key) && allowed(arguments, key).is_none_or(f64::is_finite);
+        let gone: Vec<String> = only_in(0, runs).into_iter().filter(is_judged).collect();
+        gaps.extend((!gone.is_empty()).then(|| {
+            format!("In {}, B lacks: {}; --allow FIGURE=any accepts that.", runs[0][0].scenario, gone.join(", "))
+        }));
+    }
+    gaps
+}
+
+/// Whether a figure is the price of some work, which a side lacks if it has not done that work.
+fn is_cost(key: &str) -> bool {
+    key.starts_with("service-") || ["cpu", "client-cpu", "sync-time"].contains(&key)
+}
+
+/// The figures that only this side has.
+fn only_in(side: usize, runs: &[[&Run; 2]]) -> Vec<String> {
+    let has = |side: usize, key: &String| runs.iter().any(|pair| pair[side].figures.contains_key(key));
+    figures::kinds().map(|kind| kind.key).filter(|key| has(side, key) && !has(1 - side, key)).collect()
+}
+
+/// The figures of a scenario that only one side has, in sentences.
+fn one_sided(runs: &[[&Run; 2]]) -> impl Iterator<Item = String> {
+    SIDES.iter().enumerate().filter_map(|(side, word)| {
+        let only = only_in(side, runs);
+        (!only.is_empty()).then(|| format!("In {} only {word} has: {}.", runs[0][0].scenario, only.join(", ")))
+    })
+}
+
+/// Compares one scenario. Adds its table, and the plot of the first.
+fn add_scenario(sheet: &mut Sheet, runs: &[[&Run; 2]], arguments: &CompareArguments) -> Compared {
+    let name = &runs[0][0].scenario;
+    let pairs: Vec<Pair<'_>> = runs.iter().map(|pair| pair.map(|run| &run.figures)).collect();
+    let differences = figures::kinds().filter(|kind| kind.key != "offered").filter_map(|kind| {
+        let allowed = allowed(arguments, &kind.key);
+        // For a single pair a limit of the user's is all there is to go by.
+        let chance = if allowed.is_some() && pairs.len() == 1 { 0.0 } else { pairs::chance(&kind, &pairs) };
+        Difference::of(kind, &pairs, allowed.unwrap_or(ALLOWED), chance)
+    });
+    let differences: Vec<_> = differences
+        .filter(|it| arguments.verbose || it.call != Call::Same || !it.kind.key.starts_with("service-"))
+        .collect();
+
+    let file: String = name.chars().filter(|letter| letter.is_ascii_alphanumeric() || "-_".contains(*letter)).collect();
+    let mut table = pairs::table(&file, &pairs::title(name, runs.len(), runs[0][0].child.seed), SIDES);
+    let mut worst = Vec::new();
+    for difference in &differences {
+        let child = difference.worst.map(|index| &runs[index][1].child);
+        let cell = child.map(|child| Cell::text(child.seed).of_run(&child.command())).unwrap_or_default();
+        worst.push(cell.command.clone());
+        table.rows.push(difference.row(cell));
+        sheet.explain(&difference.kind);
+    }
+    let latencies: Vec<&Difference> = differences.iter().filter(|it| it.kind.key.starts_with('p')).collect();
+    if sheet.plots.is_empty() && !latencies.is_empty() {
+        let axis = Axis { name, values: latencies.iter().map(|it| it.kind.key.clone()).collect(), mark: None };
+        let series = [0, 1].map(|side| (SIDES[side], latencies.iter().map(|it| Some(it.means[side])).collect()));
+        sheet.plots.push(("latency", axis.plot("Latency", Unit::Micros, &series)));
+    }
+    sheet.tables.push(table);
+    let main = figures::kinds().map(|kind| kind.key).filter(|key| arguments.verbose || MAIN.contains(&key.as_str()));
+    Compared { name: name.clone(), differences, main: main.collect(), worst }
+}
+
+fn first_event([a, b]: [&Run; 2], arguments: &CompareArguments) -> Result<Table, CommandError> {
+    let again = [(a, &arguments.program_a), (b, &arguments.program_b)]
+        .map(|(run, program)| ChildRun { program: program.clone(), ..run.child.clone() });
+    let found = divergence::between([(&again[0], &a.trace), (&again[1], &b.trace)]);
+    let below = match found.map_err(|error| {
+        CommandError::Usage(format!("a run cannot be repeated; see --program-a and --program-b: {error}"))
+    })? {
+        Ok(Some(divergence)) => [divergence.short()].into_iter().chain(divergence.story()).collect(),
+        Ok(None) => vec!["the last event differs, in a part that its text does not show".to_owned()],
+        Err(side) => vec![
+            format!("not known: this build does not repeat {}, or its scenario has changed", SIDES[side]),
+            format!("name the simctl that made it with --program-{}", SIDES[side].to_lowercase()),
+        ],
+    };
+    Ok(Table {
+        below,
+        ..Table::new("", &format!("The first event that differs, {} seed {}", a.scenario, a.child.seed), 0, &[])
+    })
+}

@@ -1,0 +1,211 @@
+//! One side of a comparison: a run's folder, a folder of runs, or the journals of a sweep.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use computer::folder;
+use report::Build;
+use search::child::ChildRun;
+use search::figures::{self, Figures};
+use search::sweep::merge::{has_journal, journals};
+use search::sweep::part::Part;
+use search::token;
+use serde_json::Value;
+
+/// The CPU time in which a run must be repeated.
+const LIMIT: Duration = Duration::from_secs(1_800);
+const SIMULATED: &str = "sim";
+/// How many levels below a folder its runs may be: `OUT/SCENARIO/SEED`.
+const DEPTH: usize = 2;
+
+pub struct Run {
+    pub scenario: String,
+    pub trace: String,
+    pub has_passed: bool,
+    /// Whether it broke a promise, or had no verdict of its own.
+    pub has_failed: bool,
+    pub figures: Figures,
+    /// Makes it again.
+    pub child: ChildRun,
+}
+
+pub struct Side {
+    /// Where all its runs took place: `sim`, `local` or `kafka`.
+    target: String,
+    /// The options of the command line that made a single run.
+    options: String,
+    /// Its build, its options and its hardware.
+    pub about: String,
+    /// Invariant: not empty, and sorted by scenario and seed.
+    pub runs: Vec<Run>,
+    /// The resolved scenario of a single run.
+    pub plan: Option<String>,
+    /// What a sweep lacks, in sentences.
+    pub gaps: Vec<String>,
+}
+
+fn about(build: &Build, options: &str, hardware: &str, trust: Option<&str>, whose: Option<&str>) -> String {
+    format!(
+        "build {}{options}, hardware {hardware}{}{}",
+        token::build_name(build),
+        trust.map_or(String::new(), |it| format!("; {it}")),
+        whose.map_or(String::new(), |it| format!("; conduct: {it}"))
+    )
+}
+
+fn is_failure(verdict: &str) -> bool {
+    !["pass", "slo", "inconclusive"].contains(&verdict)
+}
+
+/// Adds the folders of runs. It follows no link, such as `latest`, and skips hidden folders, whose runs are unfinished.
+fn find_runs(folder: &Path, depth: usize, found: &mut Vec<PathBuf>) {
+    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
+    for entry in entries.filter(|it| {
+        it.file_type().is_ok_and(|kind| kind.is_dir()) && !it.file_name().to_string_lossy().starts_with('.')
+    }) {
+        let path = entry.path();
+        if path.join("result.json").is_file() {
+            found.push(path);
+        } else if depth > 1 {
+            find_runs(&path, depth - 1, found);
+        }
+    }
+}
+
+impl Side {
+    pub fn read(path: &Path) -> Result<Self, String> {
+        let folder = path.parent().filter(|_| path.ends_with("result.json")).unwrap_or(path);
+        if folder.join("result.json").is_file() {
+            return Self::of_run(folder);
+        }
+        let mut folders = Vec::new();
+        find_runs(path, DEPTH, &mut folders);
+        if !folders.is_empty() && !has_journal(path) {
+            return Self::of_runs(folders);
+        }
+        let (parts, absent) = journals(path).map_err(|why| {
+            format!("{why}\n  a side is the folder of a run (OUT/SCENARIO/SEED) or of a sweep, or one with runs")
+        })?;
+        let mut runs = Vec::new();
+        for Part { head, records } in &parts {
+            if head.order.options() != parts[0].head.order.options() {
+                return Err(format!(
+                    "{} has sweeps with different options; name one of its sweep*.jsonl",
+                    path.display()
+                ));
+            }
+            let file = Path::new(head.order.files.get(head.index).unwrap_or(&head.scenario));
+            for record in records {
+                let line = record.line.clone().unwrap_or_default();
+                let child = ChildRun {
+                    sets: head.order.sets.clone(),
+                    plant: head.order.plant.clone(),
+                    ..ChildRun::new(file, record.seed, LIMIT)
+                };
+                runs.push(Run {
+                    scenario: head.scenario.clone(),
+                    trace: line.trace,
+                    has_passed: record.verdict.name() == "pass",
+                    has_failed: is_failure(record.verdict.name()),
+                    figures: line.figures,
+                    child,
+                });
+            }
+        }
+        if runs.iter().all(|run| run.figures.is_empty()) {
+            return Err(format!("{} has no runs with figures; sweep again with this release", path.display()));
+        }
+        runs.sort_by(|one, other| one.key().cmp(&other.key()));
+        let head = &parts[0].head;
+        let trust = parts.iter().find_map(|part| Some(part.head.hardware.as_ref()?.1.as_str()));
+        let whose = Part::whose(&parts);
+        let about = about(&head.build, &head.order.options(), head.hardware_name(), trust, whose.as_deref());
+        let gaps = parts.iter().flat_map(|part| part.gaps()).chain(absent).collect();
+        Ok(Self { target: SIMULATED.to_owned(), options: String::new(), about, runs, plan: None, gaps })
+    }
+
+    /// `folders` is not empty.
+    fn of_runs(mut folders: Vec<PathBuf>) -> Result<Self, String> {
+        folders.sort();
+        let mut all = Self::of_run(&folders[0])?;
+        for folder in &folders[1..] {
+            let one = Self::of_run(folder)?;
+            let mixed = if one.target != all.target {
+                format!("targets, {} and {}", all.target, one.target)
+            } else if one.options != all.options {
+                "options".to_owned()
+            } else {
+                all.plan = all.plan.filter(|plan| one.plan.as_ref() == Some(plan));
+                all.runs.extend(one.runs);
+                continue;
+            };
+            let [first, other] = [&folders[0], folder].map(|it| it.display());
+            return Err(format!("{first} and {other} have different {mixed}\n  give each side an --out of its own"));
+        }
+        all.runs.sort_by(|one, other| one.key().cmp(&other.key()));
+        if all.is_simulated() {
+            // A seed that was simulated twice is one run.
+            all.runs.dedup_by(|one, other| one.key() == other.key());
+        }
+        Ok(all)
+    }
+
+    fn of_run(folder: &Path) -> Result<Self, String> {
+        let path = folder.join("result.json");
+        let plan = folder.join("scenario.resolved.toml");
+        let damaged = |error: serde_json::Error| format!("{} is damaged: {error}", path.display());
+        let result: Value =
+            serde_json::from_str(folder::read(&path)?.trim_start_matches('\u{feff}')).map_err(damaged)?;
+        let (build, seed): (Build, u64) =
+            serde_json::from_value(serde_json::json!([result["build"], result["seed"]])).map_err(damaged)?;
+        let text = |key: &str| result[key].as_str().unwrap_or_default().to_owned();
+        let child =
+            ChildRun { plant: result["plant"].as_str().map(str::to_owned), ..ChildRun::new(&plan, seed, LIMIT) };
+        let options = report::command_options(&[], child.plant.as_deref());
+        let usage = &result["usage"];
+        let about =
+            about(&build, &options, &text("hardware"), usage["trust"].as_str(), usage["whose"]["sentence"].as_str());
+        let target = result["target"].as_str().unwrap_or(SIMULATED).to_owned();
+        let sets: Vec<String> = serde_json::from_value(result["sets"].clone()).unwrap_or_default();
+        let options = report::command_options(&sets, child.plant.as_deref());
+        let about = match target.as_str() {
+            SIMULATED => about,
+            _ => format!("target {target}, build {}{options}", token::build_name(&build)),
+        };
+        let has_passed = result["verdict"] == "pass";
+        let figures = figures::of_json(&result);
+        let has_failed = is_failure(&text("verdict"));
+        let run = Run { scenario: text("scenario"), trace: text("trace_hash"), has_passed, has_failed, figures, child };
+        Ok(Self { target, options, about, runs: vec![run], plan: folder::read(&plan).ok(), gaps: Vec::new() })
+    }
+
+    pub fn is_simulated(&self) -> bool {
+        self.target == SIMULATED
+    }
+
+    /// The runs of each scenario that both sides have. If each side has one scenario, their names may differ.
+    pub fn scenarios_with<'a>(&'a self, other: &'a Self) -> Vec<[&'a [Run]; 2]> {
+        let is_only = self.has_one_scenario() && other.has_one_scenario();
+        let scenarios = |side: &'a Self| side.runs.chunk_by(|one, other| one.scenario == other.scenario);
+        let partner = |own: &[Run]| scenarios(other).find(|runs| is_only || runs[0].scenario == own[0].scenario);
+        scenarios(self).filter_map(|own| Some([own, partner(own)?])).collect()
+    }
+
+    fn has_one_scenario(&self) -> bool {
+        self.runs[0].scenario == self.runs[self.runs.len() - 1].scenario
+    }
+
+    /// The runs with a partner of their seed. If each side has one scenario, their names may differ.
+    pub fn pairs<'a>(&'a self, other: &'a Self) -> Vec<[&'a Run; 2]> {
+        let only = (self.has_one_scenario() && other.has_one_scenario()).then_some(other.runs[0].scenario.as_str());
+        let partner =
+            |run: &'a Run| other.runs.binary_search_by_key(&(only.unwrap_or(&run.scenario), run.child.seed), Run::key);
+        self.runs.iter().filter_map(|run| Some([run, &other.runs[partner(run).ok()?]])).collect()
+    }
+}
+
+impl Run {
+    fn key(&self) -> (&str, u64) {
+        (&self.scenario, self.child.seed)
+    }
+}

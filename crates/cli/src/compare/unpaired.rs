@@ -1,0 +1,223 @@
+//! `simctl compare` with a side on a real target. A seed does not decide such a run, so the runs of a scenario are two
+//! independent samples, and none is repeated.
+
+use pages::sheet::{Cell, Sheet, Table};
+use report::Verdict;
+use search::figures::{self, Kind, Unit};
+
+use super::arguments::CompareArguments;
+use super::comparing::{ALLOWED, MAIN, SIDES, allowed, changed_lines};
+use super::side::{Run, Side};
+use super::welch;
+use crate::shared::answers::overview;
+use crate::shared::answers::pairs::{Call, LOSSES};
+
+const INTERVAL: &str = "Of the change of the mean, with 95 % confidence (Welch's t-test)";
+const COLUMNS: [(&str, &str); 11] = [
+    ("scenario", "With its name in A"),
+    ("figure", "What is compared, in the measured phases"),
+    ("A", "The mean of the runs of A"),
+    ("B", "The mean of the runs of B"),
+    ("change", "Of the mean, in percent"),
+    ("interval", INTERVAL),
+    ("runs", "Those of A and of B that have the figure"),
+    (
+        "verdict",
+        "Better or worse if the change is more than is allowed and its interval is without 0, or a loss begins",
+    ),
+    ("interval from", "The lower end of the interval"),
+    ("interval to", "Its upper end"),
+    ("unit", "Of the means and the interval"),
+];
+
+/// One figure of one scenario.
+struct Difference {
+    kind: Kind,
+    means: [f64; 2],
+    runs: [usize; 2],
+    interval: Option<[f64; 2]>,
+    /// `None` if a side has a single run.
+    call: Option<Call>,
+}
+
+impl Difference {
+    fn of(kind: Kind, samples: [&[f64]; 2], allowed: f64) -> Self {
+        let means @ [a, b] = samples.map(welch::mean);
+        let interval = welch::interval(samples);
+        let call = interval.map(|[from, to]| {
+            let begins_to_lose = LOSSES.contains(&kind.key.as_str()) && a == 0.0;
+            if allowed.is_infinite() || (b - a).abs() <= (allowed + 1e-9) * a {
+                Call::Same
+            } else if (from..=to).contains(&0.0) && !begins_to_lose {
+                Call::Inconclusive
+            } else if (b > a) == (kind.unit == Unit::PerSecond) {
+                Call::Better
+            } else {
+                Call::Worse
+            }
+        });
+        Self { kind, means, runs: samples.map(<[f64]>::len), interval, call }
+    }
+
+    fn row(&self, scenario: &str) -> Vec<Cell> {
+        let Self { kind, means: [a, b], runs, interval, call } = self;
+        vec![
+            Cell::text(scenario),
+            Cell::text(&kind.key),
+            Cell::number(Some(*a), kind.unit),
+            Cell::number(Some(*b), kind.unit),
+            Cell::change(*a, *b),
+            overview::interval_cell(*interval, kind.unit),
+            Cell::text(format!("{} and {}", runs[0], runs[1])),
+            call.map(Call::cell).unwrap_or_default(),
+            Cell::number(interval.map(|ends| ends[0]), Unit::Count),
+            Cell::number(interval.map(|ends| ends[1]), Unit::Count),
+            Cell::text(kind.unit.word()),
+        ]
+    }
+}
+
+/// Whether a figure needs the view into all nodes, which only a simulation has.
+fn is_simulated_only(key: &str) -> bool {
+    let of_clients =
+        ["throughput", "capacity", "p50", "p90", "p99", "p99.9", "e2e-p99", "outage", "roll-time", "errors"];
+    !of_clients.contains(&key)
+}
+
+/// What the scenarios have shown so far.
+#[derive(Default)]
+struct Findings {
+    worse: Vec<String>,
+    better: Vec<String>,
+    /// What was not compared, in sentences.
+    gaps: Vec<String>,
+    has_single_runs: bool,
+    is_inconclusive: bool,
+}
+
+impl Findings {
+    /// Compares the runs of one scenario, and returns its figures.
+    fn add(&mut self, runs: [&[Run]; 2], is_a_simulated: bool, arguments: &CompareArguments) -> Vec<Difference> {
+        let name = &runs[0][0].scenario;
+        let mut differences = Vec::new();
+        let mut gone = Vec::new();
+        for kind in figures::kinds().filter(|kind| kind.key != "offered") {
+            let [a, b] =
+                runs.map(|runs| Vec::from_iter(runs.iter().filter_map(|run| run.figures.get(&kind.key).copied())));
+            let allowed = allowed(arguments, &kind.key).unwrap_or(ALLOWED);
+            match (a.is_empty(), b.is_empty()) {
+                (false, false) => differences.push(Difference::of(kind, [&a, &b], allowed)),
+                (false, true) if allowed.is_finite() && !(is_a_simulated && is_simulated_only(&kind.key)) => {
+                    gone.push(kind.key);
+                }
+                _ => {}
+            }
+        }
+        if !gone.is_empty() {
+            self.gaps.push(format!("In {name}, B lacks: {}; --allow FIGURE=any accepts that.", gone.join(", ")));
+        }
+        let without = runs.into_iter().flatten().filter(|run| run.figures.is_empty()).count();
+        self.gaps.extend((without > 0).then(|| format!("Runs of {name} that have no figures: {without}.")));
+
+        let is_single = runs.iter().any(|runs| runs.len() == 1);
+        self.has_single_runs |= is_single || differences.iter().any(|it| it.call.is_none());
+        self.is_inconclusive |= differences.iter().any(|it| it.call == Some(Call::Inconclusive));
+        let [a, b] = runs.map(|runs| (runs.iter().any(|run| run.has_failed), runs.iter().any(|run| !run.has_passed)));
+        let called = |call| differences.iter().filter(move |it| it.call == Some(call)).map(|it| it.kind.key.as_str());
+        let verdict = (b > a && !is_single).then_some("the verdict of a run");
+        let listed = |keys: Vec<&str>| (!keys.is_empty()).then(|| format!("{name} ({})", keys.join(", ")));
+        self.worse.extend(listed(called(Call::Worse).chain(verdict).collect()));
+        self.better.extend(listed(called(Call::Better).collect()));
+        differences
+    }
+
+    /// Gives the sheet its verdict and its sentences. Returns the exit code of `--gate`.
+    fn conclude(self, sheet: &mut Sheet) -> u8 {
+        let (verdict, tone, code) = if !self.worse.is_empty() {
+            ("WORSE", "bad", Verdict::Slo.exit_code())
+        } else if self.has_single_runs || !self.gaps.is_empty() {
+            ("INCOMPLETE", "warn", Verdict::Inconclusive.exit_code())
+        } else if self.better.is_empty() {
+            sheet.answer.push("No figure differs by more than is allowed or chance explains.".to_owned());
+            ("SAME", "good", 0)
+        } else {
+            ("BETTER", "good", 0)
+        };
+        sheet.set_verdict(verdict, tone);
+        for (word, called) in [("Worse", self.worse), ("Better", self.better)] {
+            sheet.answer.extend((!called.is_empty()).then(|| format!("{word}: {}.", called.join("; "))));
+        }
+        let single = "Single runs allow no judgement, since real runs differ by chance. Give each side a folder with \
+                      several runs of each scenario.";
+        let chance = "Chance may explain an inconclusive figure; more runs may decide it.";
+        sheet.answer.extend(self.has_single_runs.then(|| single.to_owned()));
+        sheet.answer.extend(self.is_inconclusive.then(|| chance.to_owned()));
+        sheet.answer.extend(self.gaps);
+        code
+    }
+}
+
+/// Fills the sheet, and returns the exit code of `--gate`.
+pub fn compare(sides: [&Side; 2], arguments: &CompareArguments, sheet: &mut Sheet) -> Result<u8, String> {
+    let [a, b] = sides;
+    let scenarios = a.scenarios_with(b);
+    if scenarios.is_empty() {
+        let [a, b] = sides.map(|side| &side.runs[0].scenario);
+        return Err(format!("the sides have no scenario in common: A begins with {a}, B with {b}"));
+    }
+    let mut findings = Findings::default();
+    let mut table =
+        Table { hidden: 3, is_grouped: true, ..Table::new("all.figures", "Each scenario by figure", 2, &COLUMNS) };
+    for runs in &scenarios {
+        for difference in findings.add(*runs, a.is_simulated(), arguments) {
+            if arguments.verbose || difference.call != Some(Call::Same) || MAIN.contains(&&*difference.kind.key) {
+                table.rows.push(difference.row(&runs[0][0].scenario));
+                sheet.explain(&difference.kind);
+            }
+        }
+    }
+    for (index, (side, own)) in sides.into_iter().zip(SIDES).enumerate() {
+        findings.gaps.extend(side.gaps.iter().map(|gap| format!("In {own}, {gap}.")));
+        let alone = side.runs.len() - scenarios.iter().map(|runs| runs[index].len()).sum::<usize>();
+        findings.gaps.extend((alone > 0).then(|| format!("Runs of scenarios that only {own} has: {alone}.")));
+    }
+    let code = findings.conclude(sheet);
+    for (side, own) in sides.into_iter().zip(SIDES) {
+        let failing = side.runs.iter().filter(|run| !run.has_passed).count();
+        sheet.answer.extend(
+            (failing > 0).then(|| format!("Runs of {own} that do not pass: {failing} of {}.", side.runs.len())),
+        );
+    }
+    sheet.notes.push(format!("interval: o{}", &INTERVAL[1..]));
+    sheet.tables.push(table);
+    sheet.tables.extend(a.plan.as_deref().zip(b.plan.as_deref()).and_then(|(a, b)| changed_lines([a, b])));
+    Ok(code)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn call(key: &str, a: &[f64], b: &[f64], allowed: f64) -> Option<Call> {
+        Difference::of(figures::some(&[key]).remove(0), [a, b], allowed).call
+    }
+
+    #[test]
+    fn a_change_counts_if_it_is_beyond_what_is_allowed_and_its_interval_is_without_zero() {
+        // The margin is 2.776 times the root of 2/3, which is 2.267.
+        let moved =
+            |key, by: f64, allowed| call(key, &[99.0, 100.0, 101.0], &[99.0, 100.0, 101.0].map(|it| it + by), allowed);
+        assert_eq!(moved("p99", 2.3, 0.01), Some(Call::Worse));
+        assert_eq!(moved("p99", 2.2, 0.01), Some(Call::Inconclusive));
+        assert_eq!(moved("p99", 2.3, 0.03), Some(Call::Same));
+        assert_eq!(moved("p99", -2.3, 0.01), Some(Call::Better));
+        assert_eq!(moved("throughput", -2.3, 0.01), Some(Call::Worse));
+    }
+
+    #[test]
+    fn a_loss_that_begins_is_worse_but_a_single_run_decides_nothing() {
+        assert_eq!(call("errors", &[0.0, 0.0], &[0.0, 3.0], 0.01), Some(Call::Worse));
+        assert_eq!(call("errors", &[0.0, 1.0], &[0.0, 3.0], 0.01), Some(Call::Inconclusive));
+        assert_eq!(call("p99", &[1.0], &[900.0, 901.0], 0.01), None);
+    }
+}

@@ -1,0 +1,54 @@
+//! The responses of the control port as text for people.
+
+use computer::columns;
+use serde_json::Value;
+
+/// A value without the marks of JSON, and without anything that a terminal would obey.
+pub fn plain(value: &Value) -> String {
+    match value {
+        Value::Null => "-".to_owned(),
+        Value::String(text) => text.replace(char::is_control, "\u{fffd}"),
+        Value::Array(list) => list.iter().map(plain).collect::<Vec<_>>().join(","),
+        _ => value.to_string(),
+    }
+}
+
+/// A list of objects as a table with these keys; nothing if it is empty.
+fn table<'a>(rows: impl IntoIterator<Item = &'a Value>, title: &str, keys: &[&str]) -> Option<String> {
+    let head = [title].into_iter().chain(keys[1..].iter().copied()).map(|key| key.replace('_', " ")).collect();
+    let mut lines: Vec<Vec<String>> = vec![head];
+    lines.extend(rows.into_iter().map(|row| keys.iter().map(|key| plain(&row[key])).collect()));
+    let widths: Vec<usize> =
+        (0..keys.len()).map(|at| columns::widest(lines.iter().map(|it| it[at].as_str()))).collect();
+    let line = |cells: &Vec<String>| {
+        let padded: Vec<String> = cells.iter().zip(&widths).map(|(cell, width)| columns::pad(cell, *width)).collect();
+        format!("{}\n", padded.join("  ").trim_end())
+    };
+    (lines.len() > 1).then(|| lines.iter().map(line).collect())
+}
+
+/// Internal topics are left out.
+pub fn cluster(status: &Value) -> String {
+    let rows = |key: &str| status[key].as_array().into_iter().flatten();
+    let partitions = rows("partitions").filter(|row| !plain(&row["topic"]).starts_with("__"));
+    let whole = if status["whole"] == true { "whole" } else { "not whole" };
+    let parts = [
+        Some(format!("the cluster is {whole}; controller {}\n", plain(&status["controller"]))),
+        table(rows("hosts"), "host", &["name", "role", "state", "bootstrap"]),
+        table(partitions, "topic", &["topic", "partition", "leader", "replicas", "isr", "high_watermark"]),
+        table(rows("groups"), "group", &["name", "state", "members", "coordinator", "lag"]),
+        table(rows("faults"), "fault", &["label", "state", "hits", "what"]),
+    ];
+    parts.into_iter().flatten().collect::<Vec<_>>().join("\n")
+}
+
+/// The label comes first, for scripts.
+pub fn fault(fault: &Value) -> String {
+    let [label, what, state, hits] = ["label", "what", "state", "hits"].map(|key| plain(&fault[key]));
+    format!("{label}  {state}  hits {hits}  {what}")
+}
+
+pub fn event(event: &Value) -> String {
+    let at = report::seconds(event["at_ns"].as_u64().unwrap_or_default());
+    format!("{}  {at}s  {}  {}", event["number"], plain(&event["host"]), plain(&event["text"]))
+}

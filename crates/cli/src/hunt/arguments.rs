@@ -1,0 +1,57 @@
+//! The arguments of `simctl hunt`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use search::seeds::Seeds;
+use server::paths::typed;
+
+use crate::arguments::cluster::ClusterOptions;
+use crate::arguments::values::{at_least_one, set, time};
+
+/// `simctl hunt`.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  simctl hunt                                   every planted bug, in the scenario swarm
+  simctl hunt no_dedup_window zombie_commit     these two
+  simctl hunt --seeds 300 --finds 1             is each found within 300 seeds?
+  simctl hunt trunc_to_hw --scenario kip-101    in another scenario
+
+A seed finds a bug if it fails with the bug and not without it. The table is also written to
+results/runs/SCENARIO/hunt.csv, and a plot to hunt.svg. The exit code is 0 if every bug was found,
+4 if one was not, and 1 if a seed fails without a planted bug.")]
+pub struct HuntArguments {
+    /// Bugs that `simctl list --plants` names; by default all that break a promise
+    #[arg(value_name = "NAME")]
+    pub names: Vec<String>,
+    /// A scenario file, or a name that `simctl list` shows
+    #[arg(long, value_name = "FILE", default_value = "swarm", value_parser = typed())]
+    pub scenario: PathBuf,
+    /// The largest number of seeds for a bug, or the seeds
+    #[arg(long, value_name = "N|A..B", default_value = "2000", value_parser = Seeds::read_many)]
+    pub seeds: Seeds,
+    /// Go on to the next bug after this many finds
+    #[arg(long, value_name = "N", default_value = "10", value_parser = at_least_one)]
+    pub finds: usize,
+    /// Only finds of black-box checks count for --finds
+    #[arg(long)]
+    pub black_box: bool,
+    /// Do not run a seed that fails again without the bug
+    #[arg(long)]
+    pub no_control: bool,
+    /// How many runs are active at a time; by default one for each core
+    #[arg(long, value_name = "N", value_parser = at_least_one)]
+    pub jobs: Option<usize>,
+    #[command(flatten)]
+    pub cluster: ClusterOptions,
+    /// Set a property of all nodes, or a value of the scenario by its path
+    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
+    pub sets: Vec<String>,
+    /// The folder for the table and the plot
+    #[arg(long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
+    pub out: PathBuf,
+    /// The CPU time limit of each run (wall time: 5x)
+    #[arg(long, value_name = "TIME", value_parser = time, default_value = "5m")]
+    pub timeout: Duration,
+}

@@ -1,0 +1,106 @@
+//! The arguments of `simctl run`.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::Args;
+use search::child::{ChildRun, Report};
+use search::seeds::Seeds;
+use server::paths::typed;
+
+use crate::arguments::cluster::ClusterOptions;
+use crate::arguments::target::RealArguments;
+use crate::arguments::values::{set, time, trace_prefix, window};
+
+/// `simctl run`.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  simctl run scenarios/leader-failover.toml             a random seed, printed first and last
+  simctl run scenarios/leader-failover.toml --seed 42   the same run each time, bit for bit
+  simctl run FILE --seed 1..51                          fifty seeds, each in its own process
+  simctl run FILE --seed 42 --expect trace:9c3f81d2     exit code 5 if the run differs
+  simctl run FILE --seed 42 --twice                     run twice, and compare the traces
+  simctl run FILE --set load.writers.rate=4k/s          change one value
+  simctl run FILE --set min.insync.replicas=2           change a property of all nodes
+  simctl run FILE --config server.properties            on the cluster of this file
+  simctl run FILE --on local                            on real brokers of this machine
+  simctl run FILE --on kafka:HOST:9092 --hooks FILE     on your own cluster
+  simctl run FILE --plant trunc_to_hw                   activate a historical bug
+  simctl run FILE --seed 7 --trace=b2,world             also write the events of these hosts
+
+The report is in results/runs/SCENARIO/SEED/: report.html, summary.txt, JSON, CSV files and plots.
+With --set or --plant, the folder is SEED-MARK.")]
+pub struct RunArguments {
+    /// Scenario files, or names of those that `simctl list` shows
+    #[arg(required = true, value_name = "FILE", value_parser = typed())]
+    pub files: Vec<PathBuf>,
+    /// A seed, a range A..B (without B), or a list; a random seed if not given
+    #[arg(long, value_name = "N|A..B", value_parser = Seeds::read)]
+    pub seed: Option<Seeds>,
+    #[command(flatten)]
+    pub cluster: ClusterOptions,
+    /// Set a property of all nodes, or a value of the scenario by its path
+    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
+    pub sets: Vec<String>,
+    /// The folder for reports
+    #[arg(long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
+    pub out: PathBuf,
+    /// The trace hash that the run must have, or its beginning
+    #[arg(long, value_name = "trace:HASH", value_parser = trace_prefix)]
+    pub expect: Option<String>,
+    /// Activate a historical bug; `simctl list --plants` names them
+    #[arg(long, value_name = "NAME")]
+    pub plant: Option<String>,
+    /// Run each seed twice, and name the first event that differs
+    #[arg(long)]
+    pub twice: bool,
+    /// CPU time limit of each of several runs (wall time: 5x)
+    #[arg(long, value_name = "TIME", value_parser = time, default_value = "5m")]
+    pub timeout: Duration,
+    /// Write trace.jsonl: all events, or those of hosts: --trace=b2,world
+    #[arg(long, value_name = "HOSTS", num_args = 0..=1, require_equals = true, default_missing_value = "", value_delimiter = ',')]
+    pub trace: Option<Vec<String>>,
+    /// Write what the clients sent and read to this file, for `simctl judge`
+    #[arg(long, value_name = "FILE", value_parser = typed())]
+    pub history: Option<PathBuf>,
+    /// Also show each check, service times, every outage and all branches
+    #[arg(short, long, conflicts_with = "quiet")]
+    pub verbose: bool,
+    /// Show only the last lines
+    #[arg(short, long)]
+    pub quiet: bool,
+    #[command(flatten)]
+    pub real: RealArguments,
+    /// For `simctl` itself: this is one of many runs; print the result as one line of JSON
+    #[arg(long, hide = true)]
+    pub one_of_many: bool,
+    /// For `simctl` itself: write the folder of this run even if it passes
+    #[arg(long, hide = true)]
+    pub keep: bool,
+    /// For `simctl` itself: write no folder, even if this run does not pass
+    #[arg(long, hide = true)]
+    pub no_report: bool,
+    /// For `simctl` itself: the text of the scenario is on standard input
+    #[arg(long, hide = true)]
+    pub piped: bool,
+    /// For `simctl` itself: begin with holes in the heap, so that addresses have another order
+    #[arg(long, hide = true)]
+    pub second: bool,
+    /// For `simctl` itself: report all checkpoints, and the events with these numbers
+    #[arg(long, hide = true, value_parser = window)]
+    pub window: Option<std::ops::Range<u64>>,
+}
+
+impl RunArguments {
+    /// One of the runs of several seeds.
+    pub fn child(&self, file: &Path, seed: u64) -> ChildRun {
+        ChildRun {
+            sets: self.sets.clone(),
+            plant: self.plant.clone(),
+            out: self.out.clone(),
+            report: Report::Always,
+            trace: self.trace.clone(),
+            ..ChildRun::new(file, seed, self.timeout)
+        }
+    }
+}

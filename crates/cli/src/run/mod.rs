@@ -1,0 +1,242 @@
+//! `simctl run`: one run in this process, or several runs in processes of their own.
+
+pub mod arguments;
+pub mod real;
+pub mod shards;
+mod shown;
+
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use computer::exit::{BUG, INTERRUPTED, USAGE};
+use computer::machine::{Meter, Uptime, random_seed};
+use computer::program::build;
+use computer::{folder, interrupt, times};
+use explain::diagnosis::Diagnosis;
+use explain::played::{Played, USUAL};
+use report::{Cost, Verdict, closing, shell_word};
+use scenario::{Reading, Scenario, timers};
+use search::child;
+use search::divergence::{self, Divergence};
+use search::line::Line;
+use search::seeds::Seeds;
+use sim::{Detail, Extras, Options, Outcome, TraceOf, check_trace};
+
+use crate::check::{plant, read_all_with};
+use crate::shared::load::{load, load_again};
+use crate::shared::run_report;
+use crate::shared::terminal::Terminal;
+use crate::sweep;
+use arguments::RunArguments;
+
+/// Runs the command.
+pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> io::Result<u8> {
+    if !plant(arguments.plant.as_deref(), terminal) {
+        return Ok(USAGE);
+    }
+    if arguments.piped {
+        let file = &arguments.files[0];
+        let text = io::read_to_string(io::stdin())?;
+        return match scenario::read(&file.display().to_string(), text.as_bytes(), &arguments.sets) {
+            Ok(reading) => {
+                one(arguments, &reading, file, arguments.seed.as_ref().and_then(Seeds::only).unwrap_or(0), terminal)
+            }
+            Err(rejection) => Ok(terminal.refuse(&rejection.problems.render(&rejection.source, false))),
+        };
+    }
+    let load = if arguments.one_of_many { load_again } else { load };
+    let Some(readings) = read_all_with(load, &arguments.files, &arguments.sets, terminal) else { return Ok(USAGE) };
+    if arguments.second {
+        child::fragment_heap();
+    }
+    let seeds = arguments.seed.clone().unwrap_or_else(|| Seeds::one(random_seed()));
+    if seeds.only().is_none() || readings.len() > 1 {
+        interrupt::listen_for_sweep();
+    } else if !arguments.one_of_many {
+        interrupt::listen();
+    }
+    // A folder that cannot be written is reported before the run.
+    let name = seeds.only().map(|seed| folder::marked(&seed.to_string(), &arguments.sets, arguments.plant.as_deref()));
+    for reading in readings.iter().filter(|_| !arguments.no_report) {
+        if let Err(error) = folder::prepare(&arguments.out, &reading.scenario.name, name.as_deref()) {
+            terminal.error(&format!("error: cannot write reports to {}: {error}", arguments.out.display()));
+            return Ok(USAGE);
+        }
+    }
+    match (seeds.only(), readings.as_slice(), arguments.files.as_slice()) {
+        (Some(seed), [reading], [file]) => one(arguments, reading, file, seed, terminal),
+        _ => {
+            let options = [("--expect", arguments.expect.is_some()), ("--history", arguments.history.is_some())];
+            if let Some((option, _)) = options.iter().find(|(_, is_given)| *is_given) {
+                return Ok(terminal.refuse(&format!("`{option}` needs exactly one file and one seed")));
+            }
+            sweep::several(arguments, &readings, &seeds, terminal)
+        }
+    }
+}
+
+#[expect(clippy::disallowed_types, reason = "the command line writes its own files")]
+pub fn create(path: &Path) -> io::Result<impl io::Write> {
+    std::fs::File::create(path).map(io::BufWriter::new).map_err(|error| folder::at(path, &error))
+}
+
+fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, terminal: &mut Terminal) -> io::Result<u8> {
+    let scenario = &reading.scenario;
+    let loud = !arguments.quiet && !arguments.one_of_many;
+    if arguments.seed.is_none() && loud {
+        drop(terminal.print(&format!("seed {seed} (drawn; repeat with --seed {seed})")));
+    }
+    let trace = arguments.trace.as_ref().map(|hosts| {
+        let hosts: Vec<String> = hosts.iter().filter(|host| !host.is_empty()).cloned().collect();
+        if hosts.is_empty() { TraceOf::All } else { TraceOf::Hosts(hosts) }
+    });
+    if let Some(Err(why)) = trace.as_ref().map(|trace| check_trace(&scenario.derive(seed), trace)) {
+        terminal.error(&format!("error: --trace: {why}"));
+        return Ok(USAGE);
+    }
+    let history_file = match arguments.history.as_deref().map(create).transpose() {
+        Ok(file) => file,
+        Err(error) => return Ok(terminal.refuse(&format!("--history: {error}"))),
+    };
+    let options = Options {
+        path: file.display().to_string(),
+        sets: arguments.sets.clone(),
+        seed,
+        trace,
+        build: build(),
+        record: arguments.window.clone(),
+    };
+    let show = loud && terminal.is_live();
+    let total = if show { Duration::from_nanos(longest_ns(&scenario.derive(seed))).as_secs_f64() } else { 0.0 };
+    let meter = Meter::start();
+    let played = {
+        let terminal = &mut *terminal;
+        let mut last = 0;
+        let watch = Uptime::start();
+        let mut progress = move |at_ns: u64| {
+            let second = Duration::from_nanos(at_ns).as_secs();
+            if show && second > last {
+                last = second;
+                let rest = watch.elapsed().map(|spent| spent.mul_f64((total - second as f64).max(0.0) / second as f64));
+                let rest = rest.map_or(String::new(), |rest| format!("  {} left", times::short(rest)));
+                let line = format!("  {}  seed {seed}  {second}s of about {total:.0}s simulated{rest}", scenario.name);
+                terminal.progress(&line);
+            }
+        };
+        let mut extras = Extras::default();
+        extras.detail = if arguments.no_report { Detail::default() } else { USUAL };
+        extras.keeps_history = history_file.is_some();
+        Played::run(scenario, options, extras, &mut progress)
+    };
+    terminal.clear();
+    let cost = meter.cost();
+    let mut played = played.map_err(io::Error::other)?;
+    if arguments.one_of_many {
+        return one_of_many(arguments, played, &cost, terminal);
+    }
+    let mut failed = false;
+    if let Some((run, file)) = played.history.take().zip(history_file)
+        && let Err(error) = history::file::write(&run, file)
+    {
+        terminal.error(&format!("error: failed to write the history: {error}"));
+        failed = true;
+    }
+    let twice = arguments.twice.then(|| run_again(arguments, file, seed, &played.outcome, &cost)).transpose();
+    let twice = twice.unwrap_or_else(|error| {
+        terminal.error(&format!("error: failed to start the second run: {error}"));
+        failed = true;
+        None
+    });
+    let diagnosis = Diagnosis::of(&mut played);
+    let result = &mut played.outcome.result;
+    if let Some(wanted) = &arguments.expect
+        && !result.trace_hash.starts_with(wanted.as_str())
+    {
+        result.verdict = Verdict::Nondeterminism;
+        let have = &result.trace_hash[..wanted.len().min(result.trace_hash.len())];
+        result.why = vec![format!("the trace is {have}…, {wanted}… was expected: another build, or not deterministic")];
+    }
+    if let Some(Some(divergence)) = &twice {
+        result.verdict = Verdict::Nondeterminism;
+        result.why = vec![divergence.short()];
+    }
+    // The result is printed before the report is written, since that may fail.
+    let result = &played.outcome.result;
+    let style = terminal.style(arguments.verbose);
+    if arguments.quiet {
+        let word = result.verdict.word();
+        let why = result.why.join(" ");
+        terminal.print_result(&format!("{word}   {}  seed {seed}  {why}", result.scenario));
+    } else {
+        terminal.print_result(&run_report::summary(result, diagnosis.as_ref(), style, style.verbose));
+    }
+    match &twice {
+        Some(Some(divergence)) => terminal.print_result(&divergence.story().join("\n")),
+        Some(None) => terminal.print_result("twice  the second run, in another process, has the same trace"),
+        None => {}
+    }
+    let report = match run_report::write(arguments, &played, diagnosis.as_ref(), &cost) {
+        Ok(folder) => {
+            if let Some(diagnosis) = &diagnosis {
+                terminal.print_result(&diagnosis.next(&shell_word(&folder.display().to_string())));
+            }
+            terminal.print_result(&format!("page   {}", folder.join("report.html").display()));
+            Some(folder.join("summary.txt").display().to_string())
+        }
+        Err(error) => {
+            terminal.error(&format!("error: failed to write the report of this run: {error}"));
+            failed = true;
+            None
+        }
+    };
+    terminal.print_result(&closing(result, report.as_deref(), Some(&cost), style));
+    Ok(match result.verdict.exit_code() {
+        _ if interrupt::is_requested() => INTERRUPTED,
+        0 if failed => BUG,
+        code => code,
+    })
+}
+
+/// The most simulated time that a run may take, in ns: its phases, and the time that the cluster may need afterwards.
+fn longest_ns(scenario: &Scenario) -> u64 {
+    let phases = scenario.phase_starts().last().copied().unwrap_or(0);
+    let after = timers::progress_bound(scenario, timers::Written::default()).total_ns;
+    if scenario.needs_cluster() { phases.saturating_add(after) } else { phases }
+}
+
+/// Repeats the run in another process. Returns the first difference, if there is one.
+fn run_again(
+    arguments: &RunArguments,
+    file: &Path,
+    seed: u64,
+    outcome: &Outcome,
+    cost: &Cost,
+) -> io::Result<Option<Divergence>> {
+    let child = arguments.child(file, seed);
+    let other = child.again().recording(0..0).run()?;
+    match other.line {
+        Some(other) if other.trace == outcome.result.trace_hash => Ok(None),
+        Some(other) => {
+            let line = Line::of(&outcome.result, cost).with_trace_of(outcome);
+            divergence::find(&child, &line, &other).map(Some)
+        }
+        None => Ok(Some(Divergence::Ended { last_line: other.last_line })),
+    }
+}
+
+/// Prints the result as one line for the process that started this one, and writes the folder if that is wanted.
+fn one_of_many(arguments: &RunArguments, mut played: Played, cost: &Cost, terminal: &mut Terminal) -> io::Result<u8> {
+    let line = Line::of(&played.outcome.result, cost);
+    let mut line = if arguments.window.is_some() { line.with_trace_of(&played.outcome) } else { line };
+    let code = played.outcome.result.verdict.exit_code();
+    let has_folder = arguments.keep || code != 0 && !arguments.no_report;
+    if has_folder {
+        line.diagnosis = Diagnosis::of(&mut played);
+    }
+    terminal.print(&line.to_json())?;
+    if has_folder && let Err(error) = run_report::write(arguments, &played, line.diagnosis.as_ref(), cost) {
+        terminal.error(&format!("error: {error}"));
+    }
+    Ok(code)
+}

@@ -1,0 +1,205 @@
+//! `simctl run --on`: runs on real brokers, one after the other, each with the report of a simulated run.
+
+use std::io;
+use std::path::Path;
+
+use computer::exit::{INTERRUPTED, UNFIT, USAGE};
+use computer::machine::Meter;
+use computer::program::build;
+use computer::{folder, interrupt};
+use explain::played::Played;
+use real_cluster::measure::brokers;
+use real_cluster::order::{Order, abilities, impossible};
+use real_cluster::play::{How, play};
+use report::conclusion::blank;
+use report::{RealTarget, shell_word};
+use scenario::units::show_size;
+use scenario::{Reading, Scenario, code};
+use search::seeds::Seeds;
+
+use super::arguments::RunArguments;
+use super::shards::{self, Head, ShardFile};
+use super::shown::{Shown, on_target};
+use crate::arguments::target::{On, RealArguments};
+use crate::check::read_all_with;
+use crate::shared::answers::batch::CommandError::{self, Rejected, Unfit, Usage};
+use crate::shared::answers::batch::{explain, folder_of};
+use crate::shared::load::load;
+use crate::shared::terminal::Terminal;
+
+/// Whether the arguments have an option for real brokers.
+pub fn is_real(RunArguments { real, .. }: &RunArguments) -> bool {
+    let RealArguments { target, skip_faults, dry_run, generator, run, start_at, .. } = real;
+    let has_option = *skip_faults || *dry_run || generator.is_some() || run.is_some() || start_at.is_some();
+    target.on.as_ref().is_some_and(|on| {
+        *on != On::Sim
+            || has_option
+            || target.hooks.is_some()
+            || target.command_config.is_some()
+            || target.max_bytes.is_some()
+    })
+}
+
+/// Runs the command.
+pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> io::Result<u8> {
+    let simulated = [
+        ("--expect", arguments.expect.is_some()),
+        ("--plant", arguments.plant.is_some()),
+        ("--twice", arguments.twice),
+        ("--trace", arguments.trace.is_some()),
+    ];
+    if arguments.real.target.on == Some(On::Sim) {
+        return Ok(terminal.refuse("`--on sim` takes none of the options for real brokers"));
+    }
+    if let Some((option, _)) = simulated.iter().find(|(_, is_given)| *is_given) {
+        return Ok(terminal.refuse(&format!("`{option}` needs the simulation")));
+    }
+    // A workload names no cluster. One that cannot be reached is reported when the run is planned.
+    let are_workloads = arguments.files.iter().all(|file| scenario::is_workload(&file.to_string_lossy()));
+    let brokers = are_workloads.then(|| brokers(&arguments.real.target.cluster()).ok()?).flatten();
+    let brokers = brokers.filter(|_| arguments.sets.iter().all(|set| !set.starts_with("cluster.brokers")));
+    let sets =
+        Vec::from_iter(brokers.map(|it| format!("cluster.brokers={it}")).into_iter().chain(arguments.sets.clone()));
+    let Some(readings) = read_all_with(load, &arguments.files, &sets, terminal) else { return Ok(USAGE) };
+    interrupt::listen_for_signals();
+    let result = all(arguments, readings, terminal);
+    explain(result, terminal)
+}
+
+fn all(arguments: &RunArguments, readings: Vec<Reading>, terminal: &mut Terminal) -> Result<u8, CommandError> {
+    let seeds = arguments.seed.clone().unwrap_or_else(|| Seeds::one(computer::machine::random_seed()));
+    let is_one = readings.len() == 1 && seeds.only().is_some();
+    if !is_one && (arguments.history.is_some() || arguments.real.start_at.is_some()) {
+        return Err(Usage("--history and --start-at need exactly one file and one seed".to_owned()));
+    }
+    let first = seeds.iter().next().unwrap_or(0);
+    let scenarios = readings.into_iter().map(|reading| possible(reading, first, &arguments.real));
+    let scenarios = scenarios.collect::<Result<Vec<_>, _>>()?;
+    let mut codes = Vec::new();
+    let mut failed = Vec::new();
+    for (scenario, file) in scenarios.iter().zip(&arguments.files) {
+        if !arguments.real.dry_run {
+            folder_of(&arguments.out, &scenario.name)?;
+        }
+        for seed in seeds.iter().take_while(|_| !interrupt::is_requested()) {
+            let code = one(arguments, &scenario.derive(seed), file, seed, terminal)?;
+            failed.extend((code != 0).then(|| format!("  {}  seed {seed}  exit {code}", scenario.name)));
+            codes.push(code);
+        }
+    }
+    if codes.len() > 1 && !arguments.real.dry_run {
+        terminal.print_result(&format!("\n{} runs: {} passed", codes.len(), codes.len() - failed.len()));
+        failed.iter().for_each(|line| terminal.print_result(line));
+    }
+    let order = [INTERRUPTED, 70, 1, UNFIT, 4, 3];
+    Ok(order.into_iter().find(|code| codes.contains(code)).unwrap_or(0))
+}
+
+/// The scenario, unless it has faults that the target cannot do.
+fn possible(mut reading: Reading, seed: u64, arguments: &RealArguments) -> Result<Scenario, CommandError> {
+    let (abilities, _) = abilities(&arguments.options()).map_err(Usage)?;
+    let Reading { scenario, problems, .. } = &mut reading;
+    if scenario.chaos.is_some() && !arguments.skip_faults {
+        return Err(Usage(format!(
+            "[chaos] needs the simulation, whose fault budget decides on each fault; `simctl explain FILE --seed {seed}` \
+             prints the faults, which real brokers take without `within_budget`"
+        )));
+    }
+    problems.list.clear();
+    for (index, why) in
+        impossible(scenario, &abilities, &arguments.options()).into_iter().filter(|_| !arguments.skip_faults)
+    {
+        let fault = &scenario.faults[index];
+        let title = format!("the fault {} is not possible on this target", fault.label);
+        problems.error(code::CANNOT_WORK, fault.span.clone(), title).label(why).note("--skip-faults leaves it out");
+    }
+    let Reading { scenario, problems, source } = reading;
+    if problems.has_errors() { Err(Rejected(Box::new(scenario::Rejection { problems, source }))) } else { Ok(scenario) }
+}
+
+/// The options that choose the target, each after a blank.
+fn options(arguments: &RealArguments) -> String {
+    let target = &arguments.target;
+    let mut words = Vec::from_iter(target.on.as_ref().map(|on| format!(" --on {}", shell_word(&on.to_string()))));
+    for (option, file) in [("hooks", &target.hooks), ("command-config", &target.command_config)] {
+        words.extend(file.as_ref().map(|file| format!(" --{option} {}", shell_word(&file.display().to_string()))));
+    }
+    words.extend(target.max_bytes.map(|most| format!(" --max-bytes {}", show_size(most))));
+    words.extend(arguments.skip_faults.then(|| " --skip-faults".to_owned()));
+    words.extend(arguments.generator.map(|it| format!(" --generator {it:?}").to_lowercase()));
+    words.extend(arguments.shard.map(|it| format!(" --shard {}/{} --run ID --start-at TIME", it.number, it.of)));
+    words.concat()
+}
+
+fn one(
+    arguments: &RunArguments,
+    plan: &Scenario,
+    file: &Path,
+    seed: u64,
+    terminal: &mut Terminal,
+) -> Result<u8, CommandError> {
+    let real = &arguments.real;
+    let meter = Meter::start_for_threads();
+    let history_file = arguments.history.as_deref().filter(|_| !real.dry_run).map(crate::run::create).transpose();
+    let history_file = history_file.map_err(|error| Usage(format!("--history: {error}")))?;
+    let order = runtime::os::run(".", None, async |env| Order::new(&env, &real.options(), plan).await)?;
+    if order.is_generated && history_file.is_some() {
+        return Err(Usage("the generator keeps no history; --history needs --generator off".to_owned()));
+    }
+    if real.dry_run {
+        terminal.print(&order.describe())?;
+    }
+    order.refuse_too_much()?;
+    if real.dry_run {
+        return Ok(0);
+    }
+    let length = report::duration(plan.phase_starts().last().copied().unwrap_or(0));
+    terminal.progress(&format!("  {}  seed {seed}  the phases take up to {length}", plan.name));
+    let how = How { seed, is_judged: true, warm: 0, start_at: real.start_at, out: &arguments.out };
+    let (finished, cleaned) = runtime::os::run(".", None, async |env| play(&env, &order, &how).await);
+    terminal.clear();
+    if let Err(why) = &cleaned {
+        terminal.error(&format!("error: {why}"));
+    }
+    let after = cleaned.as_ref().ok().filter(|done| !done.is_empty()).map(|done| format!("\nclean-up: {done}"));
+    let finished = finished.map_err(|why| Unfit(why + &after.unwrap_or_default()))?;
+
+    let mut result = blank(&order.plan, &file.display().to_string(), &arguments.sets, seed, &build());
+    let mut target = RealTarget::default();
+    target.notes = order.notes.clone();
+    target.notes.push(("clean-up".to_owned(), cleaned.clone().unwrap_or_else(|why| format!("failed: {why}"))));
+    target.options = options(real);
+    let objectives = "shard 1 has the faults, and `simctl report merge` judges the objectives".to_owned();
+    target.notes.extend(real.shard.filter(|shard| shard.of > 1).map(|_| ("shard".to_owned(), objectives)));
+    target.is_shard = real.shard.is_some_and(|shard| shard.of > 1);
+    on_target(&mut result, real.target.on.as_ref().map_or("local", On::word), target);
+    let evidence = finished.conclude(&order.plan, &mut result);
+    let (run, _) = evidence.judged.unwrap_or_default();
+    history_file.map(|file| history::file::write(&run, file)).transpose()?;
+
+    let mut name = folder::marked(&seed.to_string(), &arguments.sets, None);
+    let mut more = Vec::new();
+    if let (Some(shard), Some(share), Some(run), Some(start)) = (real.shard, evidence.share, &real.run, real.start_at) {
+        name.clone_from(&order.name);
+        let head = Head { run: run.clone(), start_ms: start.0, shards: shard.of, plan: order.whole.resolved() };
+        let (path, sets) = (result.path.clone(), result.sets.clone());
+        let file = ShardFile {
+            head,
+            shard: shard.number,
+            path,
+            sets,
+            seed,
+            options: options(real),
+            notes: order.notes,
+            share,
+        };
+        more.push((shards::FILE, serde_json::to_vec(&file).map_err(io::Error::other)?));
+    }
+    let name = format!("{name}-{}", result.target);
+    let evidence =
+        sim::Evidence { milestones: evidence.milestones, history: run.history.into_owned(), ..Default::default() };
+    let played = Played::of_real(order.plan, result, evidence);
+    let shown = Shown { out: &arguments.out, name: &name, is_quiet: arguments.quiet, is_verbose: arguments.verbose };
+    let code = shown.report(played, &meter, more, terminal)?;
+    Ok(if code == 0 && cleaned.is_err() { UNFIT } else { code })
+}

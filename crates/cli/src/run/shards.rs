@@ -1,0 +1,124 @@
+//! The file in which a shard of a run leaves its counts, and `simctl report merge` of such files.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use computer::folder;
+use computer::machine::Meter;
+use computer::program::build;
+use explain::played::Played;
+use player::real::Share;
+use report::RealTarget;
+use report::conclusion::blank;
+use search::plan::valid;
+use serde::{Deserialize, Serialize};
+
+use super::shown::{Shown, on_target};
+use crate::report::MergeArguments;
+use crate::shared::terminal::Terminal;
+
+pub const FILE: &str = "shard.json";
+
+/// How many levels of folders are searched.
+const DEPTH: usize = 5;
+
+/// What all shards of a run have in common.
+#[derive(PartialEq, Eq, Serialize, Deserialize)]
+pub struct Head {
+    pub run: String,
+    pub start_ms: i64,
+    pub shards: u64,
+    /// The whole plan, as a scenario.
+    pub plan: String,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct ShardFile {
+    pub head: Head,
+    pub shard: u64,
+    pub path: String,
+    pub sets: Vec<String>,
+    pub seed: u64,
+    pub options: String,
+    pub notes: Vec<(String, String)>,
+    pub share: Share,
+}
+
+/// The files of shards at these paths or below them.
+pub fn files(paths: &[PathBuf]) -> BTreeSet<PathBuf> {
+    fn search(path: &Path, depth: usize, found: &mut BTreeSet<PathBuf>) {
+        found.extend(path.canonicalize().ok().filter(|path| path.ends_with(FILE)));
+        let entries = std::fs::read_dir(path).into_iter().flatten().flatten().filter(|_| depth > 0);
+        entries.filter(|entry| !entry.path().is_symlink()).for_each(|entry| search(&entry.path(), depth - 1, found));
+    }
+    let mut found = BTreeSet::new();
+    paths.iter().for_each(|path| search(path, DEPTH, &mut found));
+    found
+}
+
+/// The shards of one run, in their order.
+fn read(arguments: &MergeArguments) -> Result<Vec<ShardFile>, String> {
+    let mut shards: Vec<(PathBuf, ShardFile)> = Vec::new();
+    let mut paths = Vec::new();
+    for folder in &arguments.folders {
+        let found = files(std::slice::from_ref(folder));
+        if found.is_empty() {
+            return Err(format!("{} has no {FILE}; name the folders of the shards' --out", folder.display()));
+        }
+        paths.extend(found);
+    }
+    for path in paths {
+        let name = path.display();
+        let shard: ShardFile =
+            serde_json::from_str(&folder::read(&path)?).map_err(|error| format!("{name} is damaged: {error}"))?;
+        if let Some((other, known)) = shards.iter().find(|(_, it)| it.head != shard.head || it.shard == shard.shard) {
+            let why = if known.head == shard.head {
+                "are the same shard"
+            } else {
+                "differ in --run, --start-at, N or the scenario"
+            };
+            return Err(format!("{} and {name} {why}; name the folders of one run", other.display()));
+        }
+        shards.push((path, shard));
+    }
+    shards.sort_by_key(|(_, file)| file.shard);
+    Ok(shards.into_iter().map(|(_, file)| file).collect())
+}
+
+/// Runs the command, for folders that have [`files`].
+pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<u8> {
+    let meter = Meter::start();
+    let mut shards = match read(arguments) {
+        Ok(shards) => shards.into_iter(),
+        Err(why) => return Ok(terminal.refuse(&why)),
+    };
+    let there: Vec<u64> = shards.as_slice().iter().map(|file| file.shard).collect();
+    let Some(ShardFile { head, path, sets, seed, options, notes, mut share, .. }) = shards.next() else {
+        return Ok(terminal.refuse("there is no shard"));
+    };
+    let Some(mut plan) = valid(&head.plan) else {
+        return Ok(terminal.refuse("this build cannot read the shards' scenario"));
+    };
+    shards.for_each(|file| share.add(file.share));
+    let missing: Vec<String> =
+        (1..=head.shards).filter(|it| !there.contains(it)).map(|it| format!("{it}/{}", head.shards)).collect();
+    let mut misses = Vec::new();
+    if !missing.is_empty() {
+        plan.expect.slo.clear();
+        misses.push(format!("no objective was judged, since the shard {} is missing", missing.join(", ")));
+    }
+    let mut result = blank(&plan, &path, &sets, seed, &build());
+    let mut target = RealTarget::default();
+    (target.notes, target.options) = (notes, options.replace("--shard 1/", "--shard K/"));
+    target.notes.push((
+        "shards".to_owned(),
+        format!("{} of {} are added; the notes above are of the first", there.len(), head.shards),
+    ));
+    target.is_shard = !there.contains(&1);
+    on_target(&mut result, "kafka", target);
+    let evidence = sim::Evidence { milestones: share.conclude(&plan, &mut result, misses), ..Default::default() };
+    let name = format!("{}-kafka", head.run);
+    let shown = Shown { out: &arguments.out, name: &name, is_quiet: false, is_verbose: arguments.verbose };
+    shown.report(Played::of_real(plan, result, evidence), &meter, Vec::new(), terminal)
+}

@@ -1,0 +1,66 @@
+//! The report of a run on real brokers, in the terminal and in its folder.
+
+use std::io;
+use std::path::Path;
+
+use computer::exit::INTERRUPTED;
+use computer::machine::Meter;
+use computer::{folder, interrupt};
+use explain::diagnosis::Diagnosis;
+use explain::played::Played;
+use report::{RealTarget, RunResult, Verdict, closing};
+
+use crate::shared::run_report;
+use crate::shared::terminal::Terminal;
+
+/// Makes a result one of real brokers.
+pub(super) fn on_target(result: &mut RunResult, word: &str, target: RealTarget) {
+    word.clone_into(&mut result.target);
+    "real".clone_into(&mut result.hardware);
+    result.usage.real = Some(target);
+}
+
+/// Where and how a run is reported.
+pub(super) struct Shown<'a> {
+    pub out: &'a Path,
+    /// The name of its folder.
+    pub name: &'a str,
+    pub is_quiet: bool,
+    pub is_verbose: bool,
+}
+
+impl Shown<'_> {
+    /// Prints the report and writes its folder, with `more` files. Returns the exit code.
+    pub fn report(
+        &self,
+        mut played: Played,
+        meter: &Meter,
+        more: Vec<(&'static str, Vec<u8>)>,
+        terminal: &mut Terminal,
+    ) -> io::Result<u8> {
+        let cost = meter.cost();
+        let diagnosis = Diagnosis::of(&mut played);
+        let result = &played.outcome.result;
+        let is_interrupted = interrupt::is_requested() && result.verdict != Verdict::Safety;
+        let style = terminal.style(self.is_verbose);
+        terminal.print_result(&if self.is_quiet {
+            format!("{}   {}  seed {}  {}", result.verdict.word(), result.scenario, result.seed, result.why.join(" "))
+        } else if is_interrupted {
+            let code = format!("(exit {})", result.verdict.exit_code());
+            run_report::summary(result, diagnosis.as_ref(), style, false)
+                .replace(&code, &format!("(exit {INTERRUPTED})"))
+        } else {
+            run_report::summary(result, diagnosis.as_ref(), style, false)
+        });
+        let files = [run_report::contents(&played, diagnosis.as_ref(), &cost), more].concat();
+        let folder = folder::write_as(self.out, &result.scenario, self.name, &files)?;
+        terminal.print_result(&format!("page   {}", folder.join("report.html").display()));
+        terminal.print_result(&closing(
+            result,
+            Some(&folder.join("summary.txt").display().to_string()),
+            Some(&cost),
+            style,
+        ));
+        Ok(if is_interrupted { INTERRUPTED } else { result.verdict.exit_code() })
+    }
+}

@@ -1,0 +1,162 @@
+//! `simctl serve --control`: a run with programs that have no commands, and without an end of its own.
+
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use computer::exit::{INTERRUPTED, USAGE};
+use computer::folder;
+use gateway::control::port::Port;
+use report::{RunResult, Style};
+use scenario::{Life, Reading, Rejection, Scenario};
+use serde_json::{Value, json};
+use server::paths::typed;
+use sim::control::{Request, add_open_phase};
+
+use crate::arguments::cluster::ClusterOptions;
+use crate::arguments::commands::CommandArguments;
+use crate::check::read_all_with;
+use crate::shared::commands::APP;
+use crate::shared::load::{load_any, of_text};
+use crate::shared::run_report;
+use crate::shared::terminal::Terminal;
+use crate::test::Test;
+use crate::test::arguments::TestArguments;
+
+/// The name of the scenario that `--control` has by itself.
+pub const DEFAULT_SCENARIO: &str = "default";
+
+const HEADING: &str = "A simulated cluster with a control port";
+
+/// `simctl serve`.
+#[derive(Args, Debug)]
+pub struct ServeArguments {
+    #[command(flatten)]
+    pub node: server::Arguments,
+    #[command(flatten)]
+    pub security: server::SecurityArguments,
+    /// Serve a simulated cluster in memory that takes faults by HTTP; by default three brokers
+    #[arg(long, help_heading = HEADING, value_name = "SCENARIO", value_parser = typed())]
+    #[arg(num_args = 0..=1, default_missing_value = DEFAULT_SCENARIO)]
+    #[arg(conflicts_with_all = ["listen", "data", "log", "log_format", "metrics", "secure", "add_scram"])]
+    pub control: Option<PathBuf>,
+    /// End when standard input does, and so with the parent process
+    #[arg(long, help_heading = HEADING, requires = "control")]
+    pub until_stdin_ends: bool,
+    /// End with a message when the process needs more memory than this
+    #[arg(long, help_heading = HEADING, requires = "control", value_name = "SIZE")]
+    #[arg(value_parser = crate::arguments::values::size, default_value = "2GiB")]
+    pub memory: u64,
+    /// The seed of the cluster
+    #[arg(long, help_heading = HEADING, requires = "control", value_name = "N", default_value_t = 1)]
+    pub seed: u64,
+    /// Write the report and the journal below this folder
+    #[arg(long, help_heading = HEADING, requires = "control", value_name = "DIR", value_parser = typed())]
+    pub out: Option<PathBuf>,
+}
+
+impl ServeArguments {
+    /// What `--config`, `--brokers` and `--set` change in a scenario.
+    pub fn sets(&self) -> Vec<String> {
+        let server::Arguments { config, brokers, sets, .. } = &self.node;
+        let cluster = ClusterOptions { config: config.clone(), brokers: brokers.map(u32::from), profile: None };
+        cluster.sets().into_iter().chain(sets.iter().map(|set| server::secret::hide_setting(set))).collect()
+    }
+}
+
+/// Runs the command.
+pub fn serve(arguments: &ServeArguments, file: &Path, terminal: &mut Terminal) -> io::Result<u8> {
+    let &ServeArguments { until_stdin_ends, memory, seed, ref out, .. } = arguments;
+    let sets = arguments.sets();
+    let Some(scenario) = read(file, &sets, terminal) else { return Ok(USAGE) };
+    if let Some(out) = out
+        && let Err(error) = folder::prepare(out, &scenario.name, None)
+    {
+        return Ok(terminal.refuse(&format!("cannot write reports to {}: {error}", out.display())));
+    }
+    let (port, link) = Port::open()?;
+    announce(&port, scenario.programs()[0].name.value.clone());
+    end_at_ctrl_c(port.clone());
+    if until_stdin_ends {
+        end_with_stdin(out.is_some().then(|| port.clone()))?;
+    }
+    // Standard output has only the line that says where the cluster is.
+    terminal.use_json_lines();
+    let commands = CommandArguments { memory, ..CommandArguments::default() };
+    let (no_report, out) = (out.is_none(), out.clone().unwrap_or_default());
+    let arguments = &TestArguments { seed, sets, out, no_report, commands, ..TestArguments::default() };
+    let test = Test { arguments, file, scenario, commands: Default::default() };
+    let tested = test.run_with(&port, link, terminal)?;
+    let code = tested.print(arguments, terminal);
+    port.conclude(&verdict(&tested.played.outcome.result, code));
+    Ok(code)
+}
+
+/// The scenario with a client host and a last phase without an end. `None` after a problem was reported.
+fn read(file: &Path, sets: &[String], terminal: &mut Terminal) -> Option<Scenario> {
+    let mut scenario = read_all_with(load, &[file.to_owned()], sets, terminal)?.pop()?.scenario;
+    // Nobody starts these programs, so nothing waits for them.
+    scenario.programs.retain(|program| program.life != Life::AtEnd);
+    for program in &mut scenario.programs {
+        program.startup = 0;
+    }
+    if scenario.programs().is_empty() {
+        scenario.add_program(APP, "once = true").map_err(|why| terminal.error(&why.to_string())).ok()?;
+    }
+    add_open_phase(&mut scenario, true);
+    Some(scenario)
+}
+
+fn load(file: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
+    if file != Path::new(DEFAULT_SCENARIO) {
+        return load_any(file, sets);
+    }
+    let brokers = sets.iter().rev().find_map(|set| set.strip_prefix("cluster.brokers=")?.parse().ok()).unwrap_or(3_u32);
+    let replicas = brokers.clamp(1, 3);
+    let text = format!(include_str!("cluster.toml"), replicas = replicas, in_sync = (replicas - 1).max(1));
+    of_text(DEFAULT_SCENARIO, &text, sets)
+}
+
+/// Prints the ports of this client as soon as the cluster answers.
+fn announce(port: &Port, client: String) {
+    let own = port.clone();
+    port.env.spawn_detached("announce", async move {
+        if let Ok(client) = own.asker().ask(&Request::Client(client)).await {
+            drop(writeln!(io::stdout(), "{}", json!({ "bootstrap": client["bootstrap"], "control": own.url() })));
+        }
+    });
+}
+
+/// The first Ctrl-C asks for the verdict, and the second one ends the process.
+fn end_at_ctrl_c(port: Port) {
+    let mut port = Some(port);
+    drop(ctrlc::set_handler(move || match port.take() {
+        Some(port) => ask_for_verdict(&port),
+        None => std::process::exit(INTERRUPTED.into()),
+    }));
+}
+
+/// Without a port to ask for the verdict, the process ends at once.
+fn end_with_stdin(port: Option<Port>) -> io::Result<()> {
+    let watch = move || {
+        drop(io::copy(&mut io::stdin(), &mut io::sink()));
+        port.map_or_else(|| std::process::exit(0), |port| ask_for_verdict(&port));
+    };
+    std::thread::Builder::new().name("stdin".to_owned()).spawn(watch).map(drop)
+}
+
+fn ask_for_verdict(port: &Port) {
+    let asker = port.asker().clone();
+    port.env.spawn_detached("verdict", async move { drop(asker.ask(&Request::Verdict).await) });
+}
+
+fn verdict(result: &RunResult, exit_code: u8) -> Value {
+    let style = Style { colour: false, verbose: false };
+    json!({
+        "verdict": result.verdict.word(),
+        "exit_code": exit_code,
+        "why": result.why.join(" "),
+        "summary": format!("{}\n{}", run_report::summary(result, None, style, false), report::closing(result, None, None, style)),
+        "checks": result.checks,
+    })
+}

@@ -1,0 +1,200 @@
+//! Makes the runs of a command, each in its own process.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::Args;
+use computer::exit::{INTERRUPTED, UNFIT};
+use computer::{folder, interrupt, pool};
+use pages::sheet::Sheet;
+use real_cluster::order::OrderError;
+use report::{Usage, Verdict, shell_word};
+use scenario::{Reading, Rejection, Scenario};
+use search::child::ChildRun;
+use search::line::Line;
+use server::paths::typed;
+
+use crate::arguments::values::{at_least_one, time};
+use crate::shared::terminal::Terminal;
+
+/// How the runs of a command are made.
+#[derive(Args, Debug)]
+pub struct BatchArguments {
+    /// The folder for reports
+    #[arg(long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
+    pub out: PathBuf,
+    /// How many runs are active at a time; by default one for each core
+    #[arg(long, value_name = "N", value_parser = at_least_one)]
+    pub jobs: Option<usize>,
+    /// The CPU time limit of each run (wall time: 5x)
+    #[arg(long, value_name = "TIME", value_parser = time, default_value = "5m")]
+    pub timeout: Duration,
+}
+
+/// The most runs of one command. Their results are kept in memory.
+const RUNS_MAX: usize = 100_000;
+
+/// Why a command has no result.
+#[derive(Debug)]
+pub enum CommandError {
+    Usage(String),
+    Rejected(Box<Rejection>),
+    /// Real brokers cannot be run.
+    Unfit(String),
+    Failed(io::Error),
+}
+
+impl From<io::Error> for CommandError {
+    fn from(error: io::Error) -> Self {
+        Self::Failed(error)
+    }
+}
+
+impl From<OrderError> for CommandError {
+    fn from(error: OrderError) -> Self {
+        match error {
+            OrderError::Usage(why) => Self::Usage(why),
+            OrderError::Unfit(why) => Self::Unfit(why),
+        }
+    }
+}
+
+impl From<Box<Rejection>> for CommandError {
+    fn from(rejection: Box<Rejection>) -> Self {
+        Self::Rejected(rejection)
+    }
+}
+
+/// The exit code of a command. Says why it has no result if it has none.
+pub fn explain(result: Result<u8, CommandError>, terminal: &mut Terminal) -> io::Result<u8> {
+    match result {
+        Err(_) if interrupt::is_requested() => Ok(INTERRUPTED),
+        Ok(code) => Ok(code),
+        Err(CommandError::Usage(why)) => Ok(terminal.refuse(&why)),
+        Err(CommandError::Rejected(it)) => {
+            terminal.error(&it.problems.render(&it.source, terminal.colour_err()));
+            Ok(terminal.refuse("nothing was run"))
+        }
+        Err(CommandError::Unfit(why)) => {
+            terminal.error(&format!("error: {why}"));
+            Ok(UNFIT)
+        }
+        Err(CommandError::Failed(error)) => Err(error),
+    }
+}
+
+/// A run that has ended.
+pub struct FinishedRun {
+    pub line: Line,
+    /// Its exit code.
+    pub code: u8,
+    pub child: ChildRun,
+}
+
+impl FinishedRun {
+    /// Whether a guarantee was broken or a process crashed.
+    pub const fn is_unsafe(&self) -> bool {
+        self.code == Verdict::Safety.exit_code()
+    }
+
+    /// The command that repeats the run. A scenario that was made for it is written to its file.
+    pub fn keep(&self) -> io::Result<String> {
+        self.child.text.iter().try_for_each(|text| folder::save(&self.child.file, text.as_bytes()))?;
+        Ok(self.child.command())
+    }
+}
+
+/// Publishes the sheet of these runs, and returns the exit code. A broken promise replaces its verdict.
+pub fn publish(
+    mut sheet: Sheet,
+    runs: &[FinishedRun],
+    out: &Path,
+    terminal: &mut Terminal,
+) -> Result<u8, CommandError> {
+    let broken: Vec<&FinishedRun> = runs.iter().filter(|run| run.is_unsafe()).collect();
+    if let Some(first) = broken.first() {
+        let count = broken.len();
+        let why = &first.line.why;
+        let command = first.keep()?;
+        sheet.set_verdict("FAIL", "bad");
+        sheet.answer.insert(0, format!("A guarantee was broken in {count} of the runs, first {why}: {command}"));
+    }
+    publish_sheet(&sheet, out, terminal)?;
+    Ok(if broken.is_empty() { 0 } else { Verdict::Safety.exit_code() })
+}
+
+/// Refuses a command with too many runs, before they are planned.
+pub fn limit(runs: usize) -> Result<(), CommandError> {
+    if runs > RUNS_MAX {
+        Err(CommandError::Usage(format!("these are {runs} runs; take fewer seeds, for at most {RUNS_MAX}")))
+    } else {
+        Ok(())
+    }
+}
+
+/// Makes the folder of a report.
+pub fn folder_of(out: &Path, name: &str) -> Result<PathBuf, CommandError> {
+    let refuse = |error| {
+        CommandError::Usage(format!("cannot write reports to {}: {error}", shell_word(&out.display().to_string())))
+    };
+    folder::prepare(out, name, None).map(|()| out.join(name)).map_err(refuse)
+}
+
+/// The scenario of a reading, whose warnings are printed.
+pub fn warned(reading: Reading, terminal: &mut Terminal) -> Scenario {
+    if !reading.problems.list.is_empty() {
+        terminal.error(&reading.problems.render(&reading.source, terminal.colour_err()));
+    }
+    reading.scenario
+}
+
+/// What the figures of a scenario depend on.
+pub fn conditions(scenario: &Scenario) -> String {
+    let timers = scenario.cluster.timers.word();
+    let hardware = scenario.hardware.costs.title();
+    let usage = Usage::of(scenario);
+    let whose = usage.whose.map_or(String::new(), |whose| format!("conduct: {}; ", whose.sentence));
+    format!("{whose}timeouts {timers}, hardware {hardware}; {}", usage.trust)
+}
+
+impl BatchArguments {
+    /// The run of a scenario that is in no file. [`FinishedRun::keep`] writes it to `file`.
+    pub fn child(&self, file: &Path, plan: &Scenario, seed: u64) -> ChildRun {
+        ChildRun { text: Some(plan.resolved()), ..ChildRun::new(file, seed, self.timeout) }
+    }
+
+    /// Makes all runs, and returns them in their order.
+    pub fn run(&self, children: &[ChildRun], terminal: &mut Terminal) -> Result<Vec<FinishedRun>, CommandError> {
+        let mut runs = Vec::new();
+        let mut why = String::new();
+        pool::in_order(
+            children.len(),
+            pool::jobs(self.jobs),
+            &|index| children[index].run(),
+            &mut |index, outcome| {
+                terminal.progress(&format!("  {} of {} runs", index + 1, children.len()));
+                why = if outcome.hung { "it took longer than --timeout".to_owned() } else { outcome.last_line };
+                let mut line = outcome.line;
+                // Figures that break a law are no result.
+                if let Some(broken) = line.take_if(|_| outcome.code == Verdict::Bug.exit_code()) {
+                    why = broken.why;
+                }
+                runs.extend(line.map(|line| FinishedRun { line, code: outcome.code, child: children[index].clone() }));
+                runs.len() > index && !interrupt::is_requested()
+            },
+        )?;
+        let Some(child) = children.get(runs.len()).cloned() else { return Ok(runs) };
+        let command = FinishedRun { line: Line::default(), code: 0, child }.keep()?;
+        Err(io::Error::other(format!("a run has no result: {why}\n  {command}")).into())
+    }
+}
+
+/// Prints a sheet, and writes its files into a folder.
+pub fn publish_sheet(sheet: &Sheet, out: &Path, terminal: &mut Terminal) -> io::Result<()> {
+    terminal.print_result(&sheet.text());
+    terminal.event("report", sheet.json());
+    sheet.write(out)?;
+    terminal.print_result(&format!("page   {}", out.join("report.html").display()));
+    Ok(())
+}

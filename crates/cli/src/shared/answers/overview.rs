@@ -1,0 +1,181 @@
+//! What `whatif` and `compare` show of their cases or scenarios: one table, and the sentences above it.
+
+use pages::sheet::{Cell, Sheet, Table};
+use search::figures::Unit;
+
+use super::pairs::{Call, Difference};
+
+/// A case of `whatif`, or a scenario of `compare`.
+pub struct Compared {
+    pub name: String,
+    pub differences: Vec<Difference>,
+    /// The figures that are shown even if they are the same.
+    pub main: Vec<String>,
+    /// For each difference: the command of its worst seed, if a seed got worse.
+    pub worst: Vec<Option<String>>,
+}
+
+/// How a command names what it compares.
+pub struct Words {
+    /// `case` or `scenario`.
+    pub subject: &'static str,
+    /// The heads of both sides.
+    pub sides: [&'static str; 2],
+    /// Both sides in a sentence.
+    pub when: [&'static str; 2],
+}
+
+impl Compared {
+    fn lost(&self) -> Option<&Difference> {
+        self.differences.iter().find(|it| it.is_loss_of_records())
+    }
+}
+
+/// Whether a figure has this call anywhere.
+pub fn has(all: &[Compared], call: Call) -> bool {
+    all.iter().flat_map(|it| &it.differences).any(|it| it.call == call)
+}
+
+/// Adds the sentences, those about lost records first, and the table.
+pub fn add(sheet: &mut Sheet, all: &[Compared], words: &Words) {
+    let losses: Vec<String> = all.iter().filter_map(|it| Some(loss(&it.name, it.lost()?, words))).collect();
+    let is_counted = |it: &Compared| it.differences.iter().any(|it| it.kind.key == "lost");
+    if losses.is_empty() && all.iter().all(is_counted) {
+        sheet.answer.push("No acknowledged record is lost on either side; compacted topics do not count.".to_owned());
+    }
+    sheet.answer.extend(losses);
+    for (call, word) in [(Call::Worse, "Worse"), (Call::Better, "Better")] {
+        let called = all.iter().filter_map(|it| {
+            let keys: Vec<&str> =
+                it.differences.iter().filter(|it| it.call == call).map(|it| it.kind.key.as_str()).collect();
+            (!keys.is_empty()).then(|| format!("{} ({})", it.name, keys.join(", ")))
+        });
+        let called: Vec<String> = called.collect();
+        sheet.answer.extend((!called.is_empty()).then(|| format!("{word}: {}.", called.join("; "))));
+    }
+    if has(all, Call::Inconclusive) {
+        sheet.answer.push("Chance may explain an inconclusive figure; more seeds may decide it.".to_owned());
+    }
+    let table = table(sheet, all, words);
+    sheet.tables.push(table);
+}
+
+/// A loss of records in words.
+fn loss(name: &str, lost: &Difference, words: &Words) -> String {
+    let [a, b] = [0, 1].map(|side| {
+        let amount = if lost.means[side] == 0.0 { "none".to_owned() } else { Unit::Count.show(lost.means[side]) };
+        format!("{amount} {}", words.when[side])
+    });
+    let whose = if lost.means.contains(&0.0) { "" } else { " on both sides" };
+    let mean = if lost.seeds > 1 { format!(", in the mean of {} seeds", lost.seeds) } else { String::new() };
+    format!("Acknowledged records are lost{whose} in \"{name}\": {a} and {b}{mean}.")
+}
+
+fn table(sheet: &mut Sheet, all: &[Compared], words: &Words) -> Table {
+    let [a, b] = words.sides;
+    let columns = [
+        (words.subject, "Those that lose records come first"),
+        ("figure", "What is compared, in the measured phases"),
+        (a, "The mean of all seeds before the change"),
+        (b, "The mean of all seeds after it"),
+        ("change", "Of the mean, in percent"),
+        ("interval", INTERVAL),
+        ("seeds", "Those in which it got better or worse by more than is allowed, as the mean did, of all"),
+        (
+            "verdict",
+            "Better or worse if all seeds agree, their mean is beyond chance, or a loss begins; a click shows the worst run",
+        ),
+        ("interval from", "The lower end of the interval"),
+        ("interval to", "Its upper end"),
+        ("unit", "Of the means and the interval"),
+        ("command", "Repeats the worst seed after the change"),
+    ];
+    let title = format!("Each {} by figure", words.subject);
+    let mut table = Table { hidden: 4, is_grouped: true, ..Table::new("all.figures", &title, 2, &columns) };
+    let mut all: Vec<&Compared> = all.iter().collect();
+    all.sort_by_key(|it| it.lost().is_none());
+    for compared in all {
+        let mut shown: Vec<_> = compared.differences.iter().zip(&compared.worst).collect();
+        shown
+            .retain(|(it, _)| it.call != Call::Same || it.is_loss_of_records() || compared.main.contains(&it.kind.key));
+        shown.sort_by_key(|(it, _)| !it.is_loss_of_records());
+        let worst = shown.iter().find(|(it, _)| it.call == Call::Worse).and_then(|(_, command)| command.as_ref());
+        table.below.extend(worst.map(|command| format!("worse in {}:  {command}", compared.name)));
+        for (difference, command) in shown {
+            table.rows.push(row(&compared.name, difference, command.clone()));
+            sheet.explain(&difference.kind);
+        }
+    }
+    sheet.notes.push(format!("interval: {}", INTERVAL.to_lowercase()));
+    table
+}
+
+const INTERVAL: &str =
+    "Of the mean difference, with 99.9 % confidence; with two to four seeds, from their least to their largest";
+
+/// The interval of a change, with signs.
+pub fn interval_cell(interval: Option<[f64; 2]>, unit: Unit) -> Cell {
+    let signed = |value: f64| match value {
+        0.0 => "0".to_owned(),
+        _ => format!("{}{}", if value < 0.0 { '-' } else { '+' }, unit.show(value.abs())),
+    };
+    let span = interval
+        .map(|ends| ends.map(signed))
+        .map(|[from, to]| if from == to { from } else { format!("{from} to {to}") });
+    Cell::text(span.unwrap_or_default())
+}
+
+fn row(name: &str, difference: &Difference, command: Option<String>) -> Vec<Cell> {
+    let Difference { kind, means, interval, seeds, .. } = difference;
+    let agreeing = if difference.is_mean_worse() { difference.worse } else { difference.better };
+    vec![
+        Cell::text(name),
+        Cell::text(&kind.key).toned(if difference.is_loss_of_records() { "bad" } else { "" }),
+        Cell::number(Some(means[0]), kind.unit),
+        Cell::number(Some(means[1]), kind.unit),
+        Cell::change(means[0], means[1]),
+        interval_cell(*interval, kind.unit),
+        Cell::text(format!("{agreeing} of {seeds}")),
+        Cell { command: command.clone(), ..difference.verdict() },
+        Cell::number(interval.map(|ends| ends[0]), Unit::Count),
+        Cell::number(interval.map(|ends| ends[1]), Unit::Count),
+        Cell::text(kind.unit.word()),
+        Cell::text(command.unwrap_or_default()),
+    ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use search::figures;
+    use search::figures::Figures;
+
+    fn answer(lost: [f64; 2]) -> Sheet {
+        let case = |name: &str, key: &str, values: [f64; 2]| {
+            let [a, b] = values.map(|value| Figures::from([(key.to_owned(), value)]));
+            let kind = figures::some(&[key]).remove(0);
+            let differences = Vec::from_iter(Difference::of(kind, &[[&a, &b]], 0.05, 0.05));
+            Compared { name: name.to_owned(), differences, main: Vec::new(), worst: vec![None] }
+        };
+        let mut sheet = Sheet::default();
+        let words = Words { subject: "case", sides: ["before", "after"], when: ["before", "after"] };
+        add(&mut sheet, &[case("pause", "outage", [1.0, 2.0]), case("cut", "lost", lost)], &words);
+        sheet
+    }
+
+    #[test]
+    fn a_loss_comes_first_even_if_both_sides_have_it() {
+        let sheet = answer([345.0, 345.0]);
+        assert_eq!(
+            sheet.answer[0],
+            "Acknowledged records are lost on both sides in \"cut\": 345 before and 345 after."
+        );
+        assert_eq!(sheet.tables[0].rows[0][1].text, "lost");
+        assert_eq!(answer([0.0, 7.0]).answer[0], "Acknowledged records are lost in \"cut\": none before and 7 after.");
+    }
+
+    #[test]
+    fn no_loss_is_claimed_only_if_every_case_has_counted_it() {
+        assert_eq!(answer([0.0, 0.0]).answer, ["Worse: pause (outage)."]);
+    }
+}

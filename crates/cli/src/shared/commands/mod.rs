@@ -1,0 +1,87 @@
+//! Gives each program of a scenario its command, and adds the programs that only the command line has.
+
+mod executable;
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+
+use scenario::{Life, Program, Scenario};
+
+use crate::arguments::commands::CommandArguments;
+
+/// The name of the program that is added for `-- COMMAND`, and that of the one for `--verify`.
+pub const APP: &str = "app";
+const VERIFY: &str = "verify";
+
+/// The commands by the names of their programs.
+pub type Commands = BTreeMap<String, Vec<OsString>>;
+
+/// The lines of `--program` by name.
+fn named(arguments: &CommandArguments) -> Result<BTreeMap<&str, &str>, String> {
+    let is_name =
+        |name: &str| !name.is_empty() && name.chars().all(|it| it.is_ascii_alphanumeric() || "-_".contains(it));
+    let mut lines = BTreeMap::new();
+    for text in &arguments.programs {
+        let pair = text.split_once('=').filter(|(name, _)| is_name(name));
+        let (name, line) = pair.ok_or("--program: the form is NAME=COMMAND, like --program 'mailer=node mail.js'")?;
+        if lines.insert(name, line).is_some() {
+            return Err(format!("--program: `{name}` has two commands"));
+        }
+    }
+    Ok(lines)
+}
+
+/// The first program without a `--program` that is, or is not, a check at the end.
+fn first_free<'a>(programs: &'a [Program], named: &BTreeMap<&str, &str>, at_end: bool) -> Option<&'a Program> {
+    programs.iter().find(|it| (it.life == Life::AtEnd) == at_end && !named.contains_key(&*it.name.value))
+}
+
+/// The `--set` that add a program for each command that has none among these.
+pub fn additions(arguments: &CommandArguments, programs: &[Program]) -> Result<Vec<String>, String> {
+    let named = named(arguments)?;
+    let has = |name: &str| programs.iter().any(|program| program.name.value == name);
+    let mut sets = Vec::new();
+    if !arguments.command.is_empty() && first_free(programs, &named, false).is_none() && !has(APP) {
+        sets.push(format!("program.{APP}.instances=1"));
+    }
+    sets.extend(named.keys().filter(|name| !has(name)).map(|name| format!("program.{name}.instances=1")));
+    if arguments.verify.is_some() && first_free(programs, &named, true).is_none() && !has(VERIFY) {
+        sets.push(format!("program.{VERIFY}.at_end=true"));
+    }
+    Ok(sets)
+}
+
+/// The command of each program. `Err` says which one is missing, is left over, or cannot be started.
+pub fn assign(arguments: &CommandArguments, scenario: &Scenario) -> Result<Commands, String> {
+    let programs = scenario.programs();
+    let mut lines = named(arguments)?;
+    let main = first_free(programs, &lines, false).filter(|_| !arguments.command.is_empty());
+    if main.is_none() && !arguments.command.is_empty() {
+        return Err("no program is left for the command after `--`".to_owned());
+    }
+    if let Some(line) = &arguments.verify {
+        let check = first_free(programs, &lines, true).ok_or("no program with `at_end = true` is left for --verify")?;
+        lines.insert(&check.name.value, line);
+    }
+    let mut commands = Commands::new();
+    for program in programs {
+        let (name, path) = (&program.name.value, program.env.get("PATH").map(String::as_str));
+        let command = match lines.remove(&**name) {
+            Some(line) => {
+                executable::check_line(line, path).map_err(|why| format!("the program `{name}`: {why}"))?;
+                ["sh", "-c", line].map(OsString::from).into()
+            }
+            None if Some(program) == main => {
+                executable::check(&arguments.command[0], path)?;
+                arguments.command.clone()
+            }
+            None => {
+                return Err(format!(
+                    "the program `{name}` has no command: add `-- COMMAND` or --program {name}=COMMAND"
+                ));
+            }
+        };
+        commands.insert(name.clone(), command);
+    }
+    lines.keys().next().map_or(Ok(commands), |name| Err(format!("--program: the scenario has no program `{name}`")))
+}

@@ -1,0 +1,8 @@
+//! What several commands use.
+
+pub mod answers;
+pub mod commands;
+pub mod load;
+pub mod run_report;
+pub mod subject;
+pub mod terminal;

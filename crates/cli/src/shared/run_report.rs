@@ -1,0 +1,65 @@
+//! The report of one run: its figures, with the diagnosis, the page and the token.
+
+use std::io;
+use std::path::PathBuf;
+
+use computer::folder;
+use explain::diagnosis::Diagnosis;
+use explain::played::Played;
+use pages::{page, plot};
+use report::{Cost, RunResult, Style, env_json, files, summary_with};
+use search::token::Token;
+
+use crate::run::arguments::RunArguments;
+
+/// The text for a terminal. `never`: whether a verbose one lists the probes that were never reached.
+pub fn summary(result: &RunResult, diagnosis: Option<&Diagnosis>, style: Style, never: bool) -> String {
+    summary_with(result, diagnosis.map(|diagnosis| diagnosis.text(style)).as_deref(), style, never)
+}
+
+/// Writes the folder of a run, and returns it.
+pub fn write(
+    arguments: &RunArguments,
+    played: &Played,
+    diagnosis: Option<&Diagnosis>,
+    cost: &Cost,
+) -> io::Result<PathBuf> {
+    let mut all = contents(played, diagnosis, cost);
+    all.extend(
+        arguments.trace.as_ref().map(|_| ("trace.jsonl", (played.outcome.trace.join("\n") + "\n").into_bytes())),
+    );
+    folder::write(&arguments.out, &played.outcome.result, None, &all)
+}
+
+/// The name and the bytes of each file that every run has.
+pub fn contents(played: &Played, diagnosis: Option<&Diagnosis>, cost: &Cost) -> Vec<(&'static str, Vec<u8>)> {
+    let result = &played.outcome.result;
+    let resolved = played.plan.resolved();
+    let summary = summary(result, diagnosis, Style { colour: false, verbose: true }, false);
+    let token = Token::of(result, &resolved).to_string();
+    let timeline = page::timeline(played, diagnosis);
+    let page = page::of_run(
+        result,
+        diagnosis,
+        &timeline,
+        &page::Texts { resolved: &resolved, token: &token, summary: &summary },
+    );
+    let mut texts = vec![
+        ("summary.txt", summary),
+        ("report.html", page),
+        ("timeline.json", format!("{timeline}\n")),
+        ("token.txt", token + "\n"),
+    ];
+    texts.extend(diagnosis.map(|diagnosis| ("failure.json", format!("{:#}\n", serde_json::json!(diagnosis)))));
+    texts.extend(
+        ["plots/ramp-throughput.svg", "plots/ramp-latency.svg"]
+            .into_iter()
+            .zip(result.measured.ramps.last().into_iter().flat_map(plot::of_ramp)),
+    );
+    texts.retain(|(name, _)| *name != "token.txt" || result.usage.real.is_none());
+    let mut all = files(result, &resolved);
+    all.retain(|(name, _)| texts.iter().all(|(own, _)| own != name));
+    all.extend(texts.into_iter().map(|(name, text)| (name, text.into_bytes())));
+    all.push(("env.json", env_json(result, cost, std::env::consts::OS, std::env::consts::ARCH)));
+    all
+}

@@ -1,0 +1,210 @@
+//! The run that a command is about, named by its folder, by its token, or by a scenario and a seed.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use computer::folder;
+use computer::program::build;
+use explain::journal::{Journal, run_name};
+use explain::played::Played;
+use report::{command_options, shell_word};
+use scenario::Scenario;
+use search::token::{PREFIX, Token, build_name, digest};
+use server::paths::typed;
+use sim::{Detail, Options};
+
+use super::load::load_any;
+use crate::arguments::cluster::ClusterOptions;
+use crate::arguments::values::set;
+
+/// Names one run.
+#[derive(Args, Clone, Debug, Default)]
+pub struct SubjectArguments {
+    /// The folder of a run, its token, or a scenario with --seed
+    #[arg(value_name = "RUN", value_parser = typed())]
+    pub run: PathBuf,
+    /// The seed, if RUN is a scenario
+    #[arg(long, value_name = "N")]
+    pub seed: Option<u64>,
+    #[command(flatten)]
+    pub cluster: ClusterOptions,
+    /// Set a property of all nodes, or a value of the scenario by its path
+    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
+    pub sets: Vec<String>,
+    /// Activate a historical bug; `simctl list --plants` names them
+    #[arg(long, value_name = "NAME")]
+    pub plant: Option<String>,
+}
+
+const NEEDS_FOLDER: &str = "a run with a program is repeated from its journal, so name it by its folder; \
+                            `simctl test` makes a new run";
+
+/// A run that can be made again.
+pub struct Subject {
+    /// The scenario's file or name, as it was given to the run.
+    pub path: String,
+    pub seed: u64,
+    pub sets: Vec<String>,
+    pub plant: Option<String>,
+    /// The plan that the seed made of the scenario and `sets`.
+    pub plan: Scenario,
+    /// The beginning of the trace hash, if the run was made before.
+    pub trace: Option<String>,
+    /// The run's folder, if it was named by that.
+    pub folder: Option<PathBuf>,
+    /// What its journal must call the run, if it has programs.
+    journal_name: String,
+    /// What is not as it was when the run was made, each in a sentence.
+    pub differences: Vec<String>,
+}
+
+/// Whether an argument names a run that was made, and not a scenario.
+pub fn is_run(name: &Path) -> bool {
+    name.to_string_lossy().starts_with(PREFIX) || name.join("result.json").is_file()
+}
+
+fn is_real(folder: &Path) -> bool {
+    let result = folder::read(&folder.join("result.json")).ok().and_then(|text| serde_json::from_str(&text).ok());
+    result.is_some_and(|result: serde_json::Value| result["usage"]["real"].is_object())
+}
+
+fn plan_of(path: &Path, sets: &[String], seed: u64) -> Result<Scenario, String> {
+    let reading = load_any(path, sets)
+        .map_err(|it| format!("the scenario cannot be read\n{}", it.problems.render(&it.source, false)));
+    Ok(reading?.scenario.derive(seed))
+}
+
+impl Subject {
+    /// Finds the run. `Err` says why there is none.
+    pub fn find(arguments: &SubjectArguments) -> Result<Self, String> {
+        let SubjectArguments { run, seed, sets, plant, .. } = arguments.clone();
+        let name = run.display().to_string();
+        if !is_run(&run) {
+            let seed = seed.ok_or_else(|| {
+                format!(
+                    "`{name}` is no run's folder (results/runs/SCENARIO/SEED) and no token; a scenario needs --seed N"
+                )
+            })?;
+            let plan = plan_of(&run, &sets, seed)?;
+            return Ok(Self {
+                path: name,
+                seed,
+                sets,
+                plant,
+                plan,
+                trace: None,
+                folder: None,
+                journal_name: String::new(),
+                differences: Vec::new(),
+            });
+        }
+        let folder = (!name.starts_with(PREFIX)).then_some(run);
+        if folder.as_ref().is_some_and(|folder| is_real(folder)) {
+            return Err(format!(
+                "{name} ran on real brokers, and only a simulated run can be made again; its summary.txt has what is known"
+            ));
+        }
+        let token = match &folder {
+            Some(folder) => Token::read(
+                &folder::read(&folder.join("token.txt"))
+                    .map_err(|error| format!("{error}; name the run by its scenario and --seed N, or run it again"))?,
+            )?,
+            None => Token::read(&name)?,
+        };
+        if let Some(seed) = seed.filter(|seed| *seed != token.seed) {
+            return Err(format!("the seed differs: the run has {}, not {seed}", token.seed));
+        }
+        let options = command_options(&sets, plant.as_deref());
+        if !options.is_empty() && options != token.options() {
+            let own = Some(token.options()).filter(|own| !own.is_empty()).unwrap_or(" none".to_owned());
+            return Err(format!("the options differ: the run has{own}, not{options}"));
+        }
+        Self::of_token(token, folder)
+    }
+
+    fn of_token(token: Token, folder: Option<PathBuf>) -> Result<Self, String> {
+        if token.has_programs && folder.is_none() {
+            return Err(NEEDS_FOLDER.to_owned());
+        }
+        let Token { path, seed, sets, plant, .. } = token;
+        let (file, unapplied) = match &folder {
+            Some(folder) => (folder.join("scenario.resolved.toml"), &[][..]),
+            None => (PathBuf::from(&path), &sets[..]),
+        };
+        let plan = plan_of(&file, unapplied, seed)?;
+        let mut differences = Vec::new();
+        let own = build();
+        let now = digest(&plan.resolved());
+        if build_name(&own) != token.build {
+            differences.push(format!(
+                "the build differs: {} made the run, and this is {}",
+                token.build,
+                build_name(&own)
+            ));
+        }
+        if now != token.plan {
+            let file = file.display();
+            differences
+                .push(format!("the scenario differs: the run had the plan {}, and {file} gives {now}", token.plan));
+        }
+        let journal_name = run_name(&token.build, seed, &token.plan);
+        Ok(Self { path, seed, sets, plant, plan, trace: Some(token.trace), folder, journal_name, differences })
+    }
+
+    /// Finds the run and plants its bug in this process. Unless `force` is set, a run is refused if it would not be the
+    /// same.
+    pub fn to_play(arguments: &SubjectArguments, force: bool) -> Result<Self, String> {
+        let subject = Self::find(arguments)?;
+        if subject.folder.is_none() && !subject.plan.programs().is_empty() {
+            return Err(NEEDS_FOLDER.to_owned());
+        }
+        subject.journal().map_or(Ok(()), |journal| journal.check(&subject.journal_name))?;
+        if !force && !subject.differences.is_empty() {
+            let list = subject.differences.join("\n       ");
+            return Err(format!("{list}\n       nothing was run; --force runs it nevertheless"));
+        }
+        subject.plant.as_deref().map_or(Ok(()), probe::plant)?;
+        Ok(subject)
+    }
+
+    /// The journal that stands for its programs.
+    pub fn journal(&self) -> Option<Journal> {
+        self.folder.as_deref().filter(|_| !self.plan.programs().is_empty()).map(Journal::in_folder)
+    }
+
+    /// Makes the run in this process.
+    pub fn play(&self, detail: Detail) -> io::Result<Played> {
+        Played::again(&self.plan, self.options(), self.journal().as_ref(), detail, false).map_err(io::Error::other)
+    }
+
+    /// The same, with a transcript.
+    pub fn transcribe(&self, detail: Detail) -> io::Result<Played> {
+        Played::again(&self.plan, self.options(), self.journal().as_ref(), detail, true).map_err(io::Error::other)
+    }
+
+    fn options(&self) -> Options {
+        let (path, sets) = (self.path.clone(), self.sets.clone());
+        Options { path, sets, seed: self.seed, trace: None, build: build(), record: None }
+    }
+
+    /// A sentence if this is not the run that was made before.
+    pub fn other_trace(&self, played: &Played) -> Option<String> {
+        let now = &played.outcome.result.trace_hash[..8];
+        let before = self.trace.as_ref().filter(|before| *before != now)?;
+        Some(format!("the trace differs: it is {now}, and the run had {before}; this is another run"))
+    }
+
+    /// The arguments that name the run in a command.
+    pub fn words(&self) -> String {
+        match &self.folder {
+            Some(folder) => shell_word(&folder.display().to_string()),
+            None => self.scenario_words(),
+        }
+    }
+
+    /// The arguments of `simctl run` for the run.
+    pub fn scenario_words(&self) -> String {
+        format!("{} --seed {}{}", shell_word(&self.path), self.seed, command_options(&self.sets, self.plant.as_deref()))
+    }
+}

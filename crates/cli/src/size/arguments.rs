@@ -1,0 +1,60 @@
+//! The arguments of `simctl size`.
+
+use std::path::PathBuf;
+
+use clap::{Args, ValueEnum};
+use search::seeds::Seeds;
+use server::paths::typed;
+
+use crate::arguments::cluster::ClusterOptions;
+use crate::arguments::values::set;
+use crate::shared::answers::batch::BatchArguments;
+
+/// What `simctl size` counts.
+#[derive(ValueEnum, Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Resource {
+    Consumers,
+    Partitions,
+    Brokers,
+}
+
+/// `simctl size`.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  simctl size mine.toml                                the consumers of its only consuming load
+  simctl size mine.toml --load scorers                 those of this group or pipeline
+  simctl size mine.toml --of partitions --topic clicks
+  simctl size mine.toml --of brokers --broker-down     also while any one of them is down
+
+A size is enough if every run meets the objectives in `slo` of [expect].
+Exit codes: 0 a size is enough, 1 a guarantee was broken, 3 none is enough, 4 inconclusive.")]
+pub struct SizeArguments {
+    /// A scenario with objectives, or a name that `simctl list` shows
+    #[arg(value_name = "FILE", value_parser = typed())]
+    pub file: PathBuf,
+    /// What to size: consumers (the default), partitions or brokers
+    #[arg(long, value_name = "WORD", hide_possible_values = true)]
+    pub of: Option<Resource>,
+    /// The load whose consumers are sized, if several consume
+    #[arg(long, value_name = "NAME")]
+    pub load: Option<String>,
+    /// The topic whose partitions are sized, if there are several
+    #[arg(long, value_name = "NAME")]
+    pub topic: Option<String>,
+    /// The objectives must also be met while one broker is down
+    #[arg(long)]
+    pub broker_down: bool,
+    /// The largest number to try; by default 64, or 12 brokers
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    pub max: Option<u32>,
+    /// The seeds of each size; all must pass
+    #[arg(long, value_name = "N|A..B", value_parser = Seeds::read_many, default_value = "3")]
+    pub seeds: Seeds,
+    #[command(flatten)]
+    pub cluster: ClusterOptions,
+    /// Set a property of all nodes, or a value of the scenario by its path
+    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
+    pub sets: Vec<String>,
+    #[command(flatten)]
+    pub batch: BatchArguments,
+}

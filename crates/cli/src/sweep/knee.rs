@@ -1,0 +1,77 @@
+//! The order of a sweep's values from easy to hard, and the value at which latency bends.
+
+use scenario::units;
+use search::figures::Figures;
+
+/// With a lower p99, records that a short phase lacks are only on their way.
+const WAITING_US: f64 = 500_000.0;
+
+/// Infinite if no record was sent.
+fn p99(point: &Figures) -> f64 {
+    point.get("p99").copied().unwrap_or(f64::INFINITY)
+}
+
+fn is_overloaded(point: &Figures) -> bool {
+    let [offered, acked] = ["offered", "throughput"].map(|key| point.get(key).copied().unwrap_or(f64::NAN));
+    p99(point).is_infinite() || acked < 0.97 * offered && (p99(point) > WAITING_US || acked < 0.5 * offered)
+}
+
+/// The size of a number, a rate, a time, an amount of bytes or a percentage.
+fn magnitude(value: &str) -> Option<f64> {
+    let value = value.trim_matches(['"', '\'']);
+    let with_unit = || units::rate(value).or(units::duration(value)).or(units::size(value)).ok();
+    let plain = value.replace('_', "").parse().ok();
+    plain.or_else(|| with_unit().or_else(|| units::percent(value)).map(|it| it as f64))
+}
+
+/// The indexes of the values from easy to hard, whatever order they were given in. Numbers rise, or fall if the least
+/// is clearly harder than the largest. Words have no order but that of their figures.
+pub fn order(values: &[&str], points: &[Figures]) -> Vec<usize> {
+    let mut order: Vec<usize> = (0..values.len()).collect();
+    order.sort_by_key(|index| values[*index]);
+    let Some(magnitudes) = values.iter().map(|value| magnitude(value)).collect::<Option<Vec<f64>>>() else {
+        order.sort_by(|one, other| p99(&points[*one]).total_cmp(&p99(&points[*other])));
+        order.sort_by_key(|index| is_overloaded(&points[*index]));
+        return order;
+    };
+    order.sort_by(|one, other| magnitudes[*one].total_cmp(&magnitudes[*other]));
+    let [least, largest] = [order[0], order[order.len() - 1]].map(|index| &points[index]);
+    if !is_overloaded(largest) && (is_overloaded(least) || p99(least) > 2.0 * p99(largest)) {
+        order.reverse();
+    }
+    order
+}
+
+/// Of points in their [`order`]: the last before the first one at which the cluster does not keep up, or p99 is twice
+/// its lowest so far. `Err` if that is the first point.
+pub fn knee(points: &[Figures]) -> Result<Option<usize>, ()> {
+    let mut lowest = f64::INFINITY;
+    let bend = points.iter().position(|point| {
+        lowest = lowest.min(p99(point));
+        is_overloaded(point) || p99(point) > 2.0 * lowest
+    });
+    bend.map(|index| index.checked_sub(1).ok_or(())).transpose()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_order_of_the_values_has_the_same_knee() {
+        for (sweep, expected) in [
+            ([("900/s", 5.0), ("2k/s", 4.0), ("10k/s", 50.0)], "2k/s"),
+            ([("100", 50.0), ("1000", 6.0), ("10000", 5.0)], "1000"),
+            ([("500us", 5.0), ("2ms", 9.0), ("1s", 900.0)], "2ms"),
+            ([("hdd", 50.0), ("cloud-ssd", 8.0), ("nvme-plp", 5.0)], "cloud-ssd"),
+        ] {
+            for given in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
+                let values = given.map(|index| sweep[index].0);
+                let points = given.map(|index| Figures::from([("p99".to_owned(), sweep[index].1)]));
+                let order = order(&values, &points);
+                let at = knee(&order.iter().map(|index| points[*index].clone()).collect::<Vec<_>>());
+                assert_eq!(at.map(|at| at.map(|at| values[order[at]])), Ok(Some(expected)), "{values:?}");
+            }
+        }
+    }
+}

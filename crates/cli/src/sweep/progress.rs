@@ -1,0 +1,84 @@
+//! Prints the runs of a sweep as they end, and how many are left.
+
+use std::io;
+use std::time::Duration;
+
+use computer::times::clock;
+use search::sweep::engine::{Observer, Progress};
+use search::sweep::record::{self, Done};
+use search::sweep::verdict::SweepVerdict;
+use serde_json::json;
+
+use crate::shared::terminal::Terminal;
+
+pub struct Printer<'a> {
+    terminal: &'a mut Terminal,
+    show_passing: bool,
+    /// Whether to print a command for each run that did not pass.
+    commands: bool,
+    /// When the progress was last written to a log.
+    reported: Duration,
+}
+
+impl<'a> Printer<'a> {
+    pub const fn new(terminal: &'a mut Terminal, show_passing: bool) -> Self {
+        Self { terminal, show_passing, commands: false, reported: Duration::ZERO }
+    }
+
+    pub const fn with_commands(mut self, commands: bool) -> Self {
+        self.commands = commands;
+        self
+    }
+
+    /// Prints one line for a run, and the command that repeats it if it did not pass.
+    fn print_run(&mut self, name: &str, Done { record, divergence, .. }: &Done) -> io::Result<()> {
+        let record::Record { seed, verdict, why, command, .. } = record;
+        let trace = record.line.as_ref().map(|line| &line.trace);
+        let event = json!({ "scenario": name, "seed": seed, "verdict": verdict, "why": why, "trace_hash": trace, "command": command });
+        self.terminal.event("run", event);
+        let has_passed = *verdict == SweepVerdict::Pass;
+        if has_passed && !self.show_passing {
+            return Ok(());
+        }
+        let trace = trace.filter(|_| !self.commands).map_or(String::new(), |trace| format!("  trace:{trace:.8}"));
+        self.terminal.print(
+            format!("  {:<16} {name}  {}{trace}  {why}", verdict.shown(), record::title(record.key())).trim_end(),
+        )?;
+        for line in divergence.iter().flat_map(|divergence| divergence.story()) {
+            self.terminal.print(&format!("  {line}"))?;
+        }
+        if self.commands && !has_passed {
+            self.terminal.print(&format!("    repro  {command}"))?;
+        }
+        Ok(())
+    }
+}
+
+impl Observer for Printer<'_> {
+    fn run_ended(&mut self, scenario: &str, done: &Done) {
+        // The sweep continues if the reader of standard output closes the pipe.
+        drop(self.print_run(scenario, done));
+        if let Some(why) = &done.unwritten {
+            self.terminal.error(&format!("  failed to write the report of seed {}: {why}", done.record.seed));
+        }
+    }
+
+    fn progress(&mut self, progress: Progress) {
+        if self.terminal.is_live() {
+            self.terminal.progress(&line(progress));
+        } else if progress.elapsed - self.reported >= Duration::from_secs(10) {
+            self.reported = progress.elapsed;
+            self.terminal.error(&line(progress));
+        }
+    }
+}
+
+fn line(Progress { ended, not_passed, total, elapsed }: Progress) -> String {
+    if ended == 0 {
+        return format!("  0 of {total}");
+    }
+    let rate = ended as f64 / elapsed.as_secs_f64().max(1e-9);
+    let passed = ended - not_passed;
+    let rest = clock(elapsed.mul_f64((total - ended) as f64 / ended as f64));
+    format!("  {ended} of {total}  {rate:.1}/s  {passed} passed, {not_passed} not  {rest} to go")
+}

@@ -1,0 +1,198 @@
+//! `simctl sweep --set KEY=A,B,C`: figures over the values of one key.
+
+use computer::folder::marked;
+use pages::plot::Axis;
+use pages::sheet::{Cell, Sheet, Table};
+use search::child::{ChildRun, Report};
+use search::figures::{self, Figures, Unit};
+
+use super::arguments::{MessageFormat, SweepArguments};
+use super::knee::{self, knee};
+use crate::shared::answers::batch::{self, BatchArguments, CommandError, FinishedRun};
+use crate::shared::load::load;
+use crate::shared::terminal::Terminal;
+
+const FIGURES: &[&str] = &["offered", "throughput", "capacity", "p50", "p99", "p99.9", "outage", "errors"];
+const VALUES_MAX: usize = 200;
+
+/// Splits a value at the commas outside of brackets and quotation marks.
+fn split(text: &str) -> Vec<&str> {
+    let mut depth = 0;
+    let mut quote = None;
+    let parts = text.split(|letter| {
+        match (quote, letter) {
+            (None, '"' | '\'') => quote = Some(letter),
+            (None, '(' | '[' | '{') => depth += 1,
+            (None, ')' | ']' | '}') => depth -= 1,
+            _ => quote = quote.filter(|quote| *quote != letter),
+        }
+        letter == ',' && depth == 0 && quote.is_none()
+    });
+    parts.map(str::trim).filter(|part| !part.is_empty()).collect()
+}
+
+/// Each `--set` with commas: its index, its key and its values.
+fn lists(sets: &[String]) -> impl Iterator<Item = (usize, &str, Vec<&str>)> {
+    let all = sets
+        .iter()
+        .enumerate()
+        .filter_map(|(index, set)| set.split_once('=').map(|(key, value)| (index, key.trim(), split(value))));
+    all.filter(|(.., values)| values.len() > 1)
+}
+
+/// Whether a sweep is over values. A value that is valid with its commas, like `compact,delete`, is one value.
+pub fn has_values(arguments: &SweepArguments) -> bool {
+    lists(&arguments.sets).next().is_some()
+        && (arguments.seeds.is_none() || load(&arguments.files[0], &arguments.sets).is_err())
+}
+
+pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
+    let SweepArguments {
+        files,
+        sets,
+        plant,
+        shard: None,
+        budget: None,
+        resume: false,
+        shrink: None,
+        corpus: None,
+        double_run: 0,
+        ..
+    } = arguments
+    else {
+        return Err(CommandError::Usage(
+            "a sweep over values takes no --shard, --budget, --resume, --shrink or --double-run".to_owned(),
+        ));
+    };
+    let lists: Vec<_> = lists(sets).collect();
+    let ([file], [(index, key, values)]) = (&files[..], &lists[..]) else {
+        return Err(CommandError::Usage(
+            "a sweep over values takes one scenario and one list; put other commas in quotation marks".to_owned(),
+        ));
+    };
+    if values.len() > VALUES_MAX {
+        return Err(CommandError::Usage(format!("a sweep takes at most {VALUES_MAX} values")));
+    }
+    if arguments.message_format == MessageFormat::JsonLines {
+        terminal.use_json_lines();
+    }
+    plant.as_deref().map_or(Ok(()), probe::plant).map_err(CommandError::Usage)?;
+    let seeds: Vec<u64> = arguments.seeds.as_ref().map_or(vec![1], |seeds| seeds.iter().collect());
+    batch::limit(seeds.len() * values.len())?;
+    let mut children = Vec::new();
+    let mut notes = Vec::new();
+    let mut name = String::new();
+    for value in values {
+        let mut sets = sets.clone();
+        sets[*index] = format!("{key}={value}");
+        let reading = load(file, &sets)?;
+        let scenario = if children.is_empty() { batch::warned(reading, terminal) } else { reading.scenario };
+        notes.push(batch::conditions(&scenario));
+        name = scenario.name;
+        let report = if arguments.keep { Report::Always } else { Report::Never };
+        let child = ChildRun {
+            sets,
+            plant: plant.clone(),
+            report,
+            out: arguments.out.clone(),
+            ..ChildRun::new(file, 0, arguments.timeout)
+        };
+        children.extend(seeds.iter().map(|seed| ChildRun { seed: *seed, ..child.clone() }));
+    }
+    notes.dedup();
+    let out = batch::folder_of(&arguments.out.join(&name), &marked("values", sets, plant.as_deref()))?;
+    let runs = BatchArguments { out: out.clone(), jobs: arguments.jobs, timeout: arguments.timeout }
+        .run(&children, terminal)?;
+
+    let mut sheet = Sheet { title: format!("{name} over {key}"), notes, ..Sheet::default() };
+    fill(&mut sheet, key, values, &runs.chunks(seeds.len()).collect::<Vec<_>>());
+    batch::publish(sheet, &runs, &out, terminal)
+}
+
+/// `runs` has those of each value.
+fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]]) {
+    let median = |runs: &[FinishedRun], key: &str| {
+        Some((key.to_owned(), figures::range(runs.iter().map(|run| &run.line.figures), key)?[1]))
+    };
+    let points: Vec<Figures> =
+        runs.iter().map(|runs| FIGURES.iter().filter_map(|key| median(runs, key)).collect()).collect();
+    let order = knee::order(values, &points);
+    let values: Vec<&str> = order.iter().map(|index| values[*index]).collect();
+    let runs: Vec<&[FinishedRun]> = order.iter().map(|index| runs[*index]).collect();
+    let points: Vec<Figures> = order.iter().map(|index| points[*index].clone()).collect();
+    let (verdict, answer, knee) = match knee(&points) {
+        Ok(Some(at)) => (
+            format!("KNEE AT {}", values[at]),
+            format!("At {} p99 has doubled, or less than 97 % of the load is acknowledged.", values[at + 1]),
+            Some(at),
+        ),
+        Ok(None) => (
+            "NO KNEE".to_owned(),
+            "The cluster keeps up at every value, and p99 does not double on the way.".to_owned(),
+            None,
+        ),
+        Err(()) => {
+            ("NO KNEE".to_owned(), format!("The cluster does not keep up at {}; add an easier value.", values[0]), None)
+        }
+    };
+    sheet.set_verdict(&verdict, "warn");
+    sheet.answer = vec![answer];
+
+    let mut kinds = figures::some(FIGURES);
+    kinds.retain(|kind| points.iter().any(|point| point.contains_key(&kind.key)));
+    let mut columns = vec![("value", "A click shows the command of its first seed")];
+    columns.extend(kinds.iter().map(|kind| (kind.key.as_str(), kind.meaning.as_str())));
+    columns.extend([
+        ("passed", "Seeds that met all expectations"),
+        ("knee", "The last value before the bend"),
+        ("command", "Of the first seed"),
+    ]);
+    let title = if let [only] = runs[0] {
+        format!("Seed {}", only.child.seed)
+    } else {
+        format!("Medians of {} seeds", runs[0].len())
+    };
+    let mut table = Table { hidden: 1, ..Table::new("values", &title, 1, &columns) };
+    for (index, (point, runs)) in points.iter().zip(runs).enumerate() {
+        let command = runs[0].child.command();
+        let passed = runs.iter().filter(|run| run.line.why.is_empty()).count();
+        let mut row = vec![Cell::text(values[index]).of_run(&command)];
+        row.extend(kinds.iter().map(|kind| Cell::number(point.get(&kind.key).copied(), kind.unit)));
+        row.extend([
+            Cell::text(passed),
+            Cell::text(if knee == Some(index) { "<- knee" } else { "" }).toned("bad"),
+            Cell::text(command),
+        ]);
+        table.rows.push(row);
+    }
+    sheet.tables.push(table);
+
+    let axis = Axis {
+        name: key,
+        values: values.iter().map(|value| (*value).to_owned()).collect(),
+        mark: knee.map(|at| (at, "knee")),
+    };
+    let plots: [(_, _, &[&str]); 3] = [
+        ("throughput", "Throughput", &FIGURES[..3]),
+        ("latency", "Latency", &FIGURES[3..6]),
+        ("outage", "Outage", &["outage"]),
+    ];
+    for (file, title, keys) in plots {
+        let shown = kinds.iter().filter(|kind| keys.contains(&kind.key.as_str()));
+        let series: Vec<_> = shown
+            .map(|kind| (kind.key.as_str(), points.iter().map(|point| point.get(&kind.key).copied()).collect()))
+            .collect();
+        let unit = if file == "throughput" { Unit::PerSecond } else { Unit::Micros };
+        sheet.plots.extend((!series.is_empty()).then(|| (file, axis.plot(title, unit, &series))));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn commas_within_a_value_do_not_split_it() {
+        assert_eq!(split(r#"1k/s, zipf(9, 1),"a,'b",[1, 2],"#), ["1k/s", "zipf(9, 1)", r#""a,'b""#, "[1, 2]"]);
+    }
+}

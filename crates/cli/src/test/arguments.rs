@@ -1,0 +1,74 @@
+//! The arguments of `simctl test`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use search::seeds::Seeds;
+use server::paths::typed;
+
+use crate::arguments::cluster::ClusterOptions;
+use crate::arguments::commands::CommandArguments;
+use crate::arguments::values::{at_least_one, set};
+
+/// `simctl test`.
+#[derive(Args, Debug, Default)]
+#[command(after_help = "Examples:
+  simctl test -- python3 app.py                         watch it, then try the faults that fit
+  simctl test programs/writer -- java -jar app.jar      under the faults of one scenario
+  simctl test mine.toml --repeat 20 -- ./app            how often does it fail?
+  simctl test programs/random --seeds 100 -- ./app      random faults, many runs at a time
+  simctl test mine.toml --verify ./check.sh -- ./app    a check of your own at the end
+
+The program gets the brokers in $KAFKA_BOOTSTRAP_SERVERS. The report, the program's output and the
+journal for `simctl replay` are in results/runs/SCENARIO/SEED/. See docs/testing.md.")]
+pub struct TestArguments {
+    /// A scenario, or a name that `simctl list` shows; by default some are made to fit
+    #[arg(value_name = "FILE", value_parser = typed())]
+    pub file: Option<PathBuf>,
+    /// The seed of the faults and of the cluster
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    pub seed: u64,
+    /// The number of seeds, from 1 on; or the seeds: 1..101, or 5,9,12..20
+    #[arg(long, value_name = "N|A..B", value_parser = Seeds::read_many, conflicts_with = "seed", requires = "file")]
+    pub seeds: Option<Seeds>,
+    /// Run each seed so often, and count the failures
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000), requires = "file")]
+    pub repeat: Option<u32>,
+    /// How many runs are active at a time; by default eight for each core
+    #[arg(long, value_name = "N", value_parser = at_least_one)]
+    pub jobs: Option<usize>,
+    #[command(flatten)]
+    pub cluster: ClusterOptions,
+    /// Set a property of all nodes, or a value of the scenario by path
+    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = set)]
+    pub sets: Vec<String>,
+    /// The folder for reports
+    #[arg(long, value_name = "DIR", default_value = "results/runs", value_parser = typed())]
+    pub out: PathBuf,
+    /// Also print what the programs print
+    #[arg(long, conflicts_with_all = ["seeds", "repeat"])]
+    pub show_output: bool,
+    /// Of several runs, also write the folders of those that pass
+    #[arg(long)]
+    pub keep: bool,
+    /// Also show each check, or each run that passes
+    #[arg(short, long)]
+    pub verbose: bool,
+    #[command(flatten)]
+    pub commands: CommandArguments,
+    /// For `simctl` itself: this is one of many runs; print the result as one line of JSON
+    #[arg(long, hide = true)]
+    pub one_of_many: bool,
+    /// For `simctl` itself: end when the process with this id is no longer the parent
+    #[arg(long, hide = true)]
+    pub parent: Option<u32>,
+    /// For `simctl` itself: the number of this run among those of its seed
+    #[arg(long, hide = true)]
+    pub turn: Option<u32>,
+    /// For `simctl` itself: write no folder, even if this run does not pass
+    #[arg(long, hide = true)]
+    pub no_report: bool,
+    /// For `simctl` itself: the text of the scenario is on standard input
+    #[arg(long, hide = true)]
+    pub piped: bool,
+}

@@ -1,0 +1,357 @@
+//! `simctl whatif`: a cluster before and after a change, under ordinary faults.
+
+use clap::Args;
+use computer::folder::marked;
+use pages::plot::Axis;
+use pages::sheet::{Cell, Sheet};
+use scenario::{Scenario, timers};
+use search::figures;
+use search::seeds::Seeds;
+
+use crate::arguments::values::set;
+use crate::shared::answers::batch::{self, BatchArguments, CommandError, FinishedRun};
+use crate::shared::answers::cluster::{ClusterArguments, describe, refuse_staged, staged};
+use crate::shared::answers::overview::{self, Compared, Words};
+use crate::shared::answers::pairs::{self, Call, Difference, Pair};
+use crate::shared::terminal::Terminal;
+
+/// `simctl whatif`.
+#[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  simctl whatif --config server.properties --set broker.session.timeout.ms=3000 --seeds 1..201
+  simctl whatif --config server.properties --set log.flush.interval.messages=1 --profile hdd
+  simctl whatif mine.toml --set topics.orders.replicas=2      a value of a scenario
+  simctl whatif mine.toml --set load.writers.acks=1 --own-faults   under its own timeline
+
+The cases: no fault, a killed leader, a long pause, a slow disk, a stuck follower, a rolling
+restart, a rack that is cut off, the last in-sync replica killed or without power, an outage that
+only an unclean election can shorten, a power cut of all nodes.
+From 40 seeds on, the cases share the seeds. The exit code is 1 if a guarantee was broken.")]
+pub struct WhatifArguments {
+    #[command(flatten)]
+    pub cluster: ClusterArguments,
+    /// The change: a property of all nodes, or a value of the scenario
+    #[arg(long = "set", value_name = "NAME=VALUE", value_parser = set, required = true)]
+    pub sets: Vec<String>,
+    /// One case with the scenario's phases and faults, not the usual ones
+    #[arg(long, requires = "file")]
+    pub own_faults: bool,
+    /// The number of seeds, from 1 on; or the seeds: 1..201
+    #[arg(long, value_name = "N|A..B", value_parser = Seeds::read_many, default_value = "20")]
+    pub seeds: Seeds,
+    #[command(flatten)]
+    pub batch: BatchArguments,
+}
+
+const SIDES: [&str; 2] = ["before", "after"];
+const WORDS: Words = Words { subject: "case", sides: SIDES, when: ["before the change", "after it"] };
+const FIGURES: &[&str] = &[
+    "throughput",
+    "p50",
+    "p99",
+    "e2e-p99",
+    "outage",
+    "no-progress",
+    "rebalance-time",
+    "roll-time",
+    "errors",
+    "lost",
+    "expired",
+    "fencings",
+    "leader-changes",
+    "isr-shrinks",
+    "elections",
+];
+/// What a setting costs shows best without faults.
+const COSTS: &[&str] = &["syncs", "requests", "network-bytes", "cpu"];
+/// An operator does not notice a smaller difference.
+const NOTICED: f64 = 0.05;
+/// Cases share the seeds as far as each keeps this many.
+const SEEDS_ENOUGH: usize = 20;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Case {
+    Calm,
+    Kill,
+    Pause,
+    SlowDisk,
+    StuckFollower,
+    Roll,
+    Rack,
+    /// The only in-sync replica ends by this fault.
+    Alone(&'static str),
+    /// No replica that may lead is left until the leader is back.
+    Unclean,
+    Dark,
+    /// The timeline of the scenario.
+    Own,
+}
+
+/// The name of each case, and that of its files.
+const CASES: [(&str, &str, Case); 11] = [
+    ("no fault", "no-fault", Case::Calm),
+    ("leader killed", "leader-killed", Case::Kill),
+    ("long pause", "long-pause", Case::Pause),
+    ("slow disk", "slow-disk", Case::SlowDisk),
+    ("rolling restart", "rolling-restart", Case::Roll),
+    ("rack cut off", "rack-cut-off", Case::Rack),
+    ("last in-sync replica killed", "lone-kill", Case::Alone("kill")),
+    ("last in-sync replica loses power", "lone-power-cut", Case::Alone("power_off")),
+    ("power cut", "power-cut", Case::Dark),
+    ("stuck follower", "stuck-follower", Case::StuckFollower),
+    ("unclean election possible", "unclean-election", Case::Unclean),
+];
+
+const OWN: [(&str, &str, Case); 1] = [("own faults", "own-faults", Case::Own)];
+
+/// What both sides have in common, so that a seed has the same fault in both.
+struct FaultTimes {
+    /// `orders/0`.
+    partition: String,
+    /// The longer of the two sessions of brokers.
+    session_ms: u64,
+    /// The longer of the two times for which a follower may lag.
+    lag_ms: u64,
+    /// The longer of the two times for a restart of all nodes.
+    roll_ms: u64,
+}
+
+impl FaultTimes {
+    fn plan(&self, case: Case, side: &Scenario, seed: u64) -> Result<Scenario, CommandError> {
+        // Multiples of an irrational number spread evenly, whichever seeds a case has.
+        let spread = |by: u64, below: u64| ((u128::from(seed.wrapping_mul(by)) * u128::from(below)) >> 64) as u64;
+        let at = 1_000 + spread(0x6a09_e667_f3bc_c909, 2_000);
+        let drawn = |below| spread(0x9e37_79b9_7f4a_7c15, below);
+        let leader = format!("leader({})", self.partition);
+        let long = self.session_ms * 5 / 3;
+        let line = |at: u64, fault: &str| format!(r#"{{ at = "hurt + {at}ms", {fault} }}"#);
+        let stuck =
+            |who: &str, ms: u64| format!(r#"lost_message = "Fetch requests {who} -> {leader}", for = "{ms}ms""#);
+        let others = format!("except({leader})");
+        // After this time a follower that cannot fetch has left the ISR.
+        let alone = self.lag_ms * 3 / 2 + 3_000;
+        let mut faults = Vec::new();
+        let (fault, length) = match case {
+            Case::Dark => (format!(r#"power_off = {:?}, restart_after = "2s""#, side.cluster.hosts()), long + 5_000),
+            Case::Alone(end) => {
+                // The wait for a killed leader is longer than that for the ISR, so that it is the outage.
+                let long = if end == "kill" { alone.max(long) } else { long };
+
+                faults.push(line(at + alone, &format!(r#"{end} = "{leader}", restart_after = "{long}ms""#)));
+                (stuck(&others, alone + 1), alone + long)
+            }
+            Case::StuckFollower => (stuck(&format!("follower({})", self.partition), alone), alone),
+            Case::Unclean => {
+                // After a power cut the followers are neither in sync nor eligible, once they have registered again.
+                let back = 2 * self.session_ms + 7_000;
+                let away = 2 * long;
+                faults.push(line(at + 1, &format!(r#"power_off = "{others}", restart_after = "2s""#)));
+                faults.push(line(at + back, &format!(r#"kill = "{leader}", restart_after = "{away}ms""#)));
+                (stuck(&others, back + 1), back + away)
+            }
+            Case::Own => return Ok(side.clone()),
+            Case::Calm => return staged(side, 10_000, &[], &[]),
+            Case::Kill => (format!(r#"kill = "{leader}", restart_after = "{long}ms""#), long),
+            Case::Pause => {
+                let pause = self.session_ms / 9 + drawn(self.session_ms) + 1;
+                (format!(r#"pause = "{leader}", for = "{pause}ms""#), pause)
+            }
+            Case::SlowDisk => {
+                let write = 20 + drawn(180);
+                (
+                    format!(r#"slow_disk = "{leader}", write = "{write}ms", fsync = "{}ms", for = "10s""#, 5 * write),
+                    10_000,
+                )
+            }
+            Case::Roll => (format!(r#"roll = {:?}, pause = "2s""#, side.cluster.hosts()), self.roll_ms),
+            Case::Rack => {
+                let mut racks: Vec<Vec<String>> = side.cluster.racks().into_values().collect();
+                if racks.is_empty() {
+                    racks = side.cluster.broker_hosts().into_iter().map(|host| vec![host]).collect();
+                }
+                let inside = &racks[drawn(racks.len() as u64) as usize];
+                let outside: Vec<String> = side
+                    .cluster
+                    .hosts()
+                    .into_iter()
+                    .chain(side.client_hosts())
+                    .filter(|it| !inside.contains(it))
+                    .collect();
+                // TCP may wait as long again before it notices that the cut is over.
+                (
+                    format!(r#"cut = "{{{}}} | {{{}}}", for = "{long}ms""#, inside.join(", "), outside.join(", ")),
+                    long * 5 / 3,
+                )
+            }
+        };
+        faults.insert(0, line(at, &fault));
+        let keep = if matches!(case, Case::Alone(_) | Case::Unclean | Case::Dark) { "nothing" } else { "committed" };
+        staged(side, at + length + 5_000, &faults, &[format!("expect.keep={keep}")])
+    }
+}
+
+fn session_ms(side: &Scenario) -> u64 {
+    timers::number(side, "broker.session.timeout.ms").unsigned_abs().clamp(1_000, 600_000)
+}
+
+/// Time enough to restart all nodes. With Kafka's conduct each broker waits for the end of its former session.
+fn roll_ms(side: &Scenario) -> u64 {
+    let waiting = if side.cluster.conduct().is_kafka() { side.cluster.brokers } else { 0 };
+    side.cluster.hosts().len() as u64 * 7_000 + u64::from(waiting) * session_ms(side)
+}
+
+pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
+    let WhatifArguments { cluster, sets, own_faults, seeds, batch } = arguments;
+    let cases: &[_] = if *own_faults { &OWN } else { &CASES };
+    if !own_faults {
+        refuse_staged(sets, |_| false)?;
+    }
+    let before = Vec::from_iter(cluster.options.config.iter().map(|_| "cluster.takes_security=true".to_owned()));
+    let sides =
+        [cluster.read(&before)?.scenario, batch::warned(cluster.read(&[&before[..], sets].concat())?, terminal)];
+    if sides[0].resolved() == sides[1].resolved() {
+        return Err(CommandError::Usage(
+            "this changes nothing: the value is set already, or the property has no effect here".to_owned(),
+        ));
+    }
+    let topic = sides[0]
+        .loads
+        .iter()
+        .find_map(|load| load.written())
+        .ok_or_else(|| CommandError::Usage("no load produces".to_owned()))?;
+    let most = |of: fn(&Scenario) -> u64| of(&sides[0]).max(of(&sides[1]));
+    let times = FaultTimes {
+        partition: format!("{}/0", topic.value),
+        session_ms: most(session_ms),
+        lag_ms: most(|side| timers::number(side, "replica.lag.time.max.ms").unsigned_abs()).min(600_000),
+        roll_ms: most(roll_ms),
+    };
+    batch::limit(2 * seeds.iter().count())?;
+    let word = if *own_faults { "whatif-own" } else { "whatif" };
+    let out = batch::folder_of(&batch.out, &marked(word, &sides.each_ref().map(Scenario::resolved), None))?;
+    let turns = (seeds.iter().count() / SEEDS_ENOUGH).clamp(1, cases.len());
+    let seeds_of = |case: usize| seeds.iter().skip(case % turns).step_by(turns);
+    let mut children = Vec::new();
+    for (index, (_, file, case)) in cases.iter().copied().enumerate() {
+        for seed in seeds_of(index) {
+            for (side, word) in sides.iter().zip(SIDES) {
+                let name = format!("{file}-{seed}-{word}");
+                let file = out.join(format!("{name}.toml"));
+                children.push(batch.child(&file, &Scenario { name, ..times.plan(case, side, seed)? }, seed));
+            }
+        }
+    }
+    if !own_faults {
+        refuse_idle(&batch.run(&children[..2], terminal)?)?;
+    }
+    let runs = batch.run(&children, terminal)?;
+
+    let notes = vec![format!("before: {}", describe(&sides[0])), batch::conditions(&sides[0])];
+    let mut sheet = Sheet { title: format!("what if {}", sets.join(", ")), notes, ..Sheet::default() };
+    let mut rest = runs.as_chunks::<2>().0;
+    let mut all = Vec::new();
+    let mut differing = Vec::new();
+    for (index, case) in cases.iter().copied().enumerate() {
+        let own = rest.split_off(..seeds_of(index).count()).expect("each seed has two runs");
+        all.push(add_case(&mut sheet, case, own)?);
+        differing.extend(own.iter().any(|[a, b]| a.line.figures != b.line.figures).then_some(case.0));
+    }
+    overview::add(&mut sheet, &all, &WORDS);
+    conclude(&mut sheet, &all, &differing);
+    add_plots(&mut sheet, &all[usize::from(!own_faults)..]);
+    batch::publish(sheet, &runs, &out, terminal)
+}
+
+/// Refuses a cluster that acknowledges nothing without a fault, before or after. The latencies of refusals are no
+/// result.
+fn refuse_idle(calm: &[FinishedRun]) -> Result<(), CommandError> {
+    let Some((run, side)) = calm.iter().zip(SIDES).find(|(run, _)| run.line.acked == 0) else { return Ok(()) };
+    let why = if run.line.why.is_empty() { String::new() } else { format!(": {}", run.line.why) };
+    Err(CommandError::Usage(format!(
+        "nothing is acknowledged {side} the change, even without a fault{why}\n  this run shows more: {}",
+        run.keep()?
+    )))
+}
+
+/// Compares a case, and adds its table: its main figures, and those that differ.
+fn add_case(
+    sheet: &mut Sheet,
+    (name, file, case): (&str, &str, Case),
+    runs: &[[FinishedRun; 2]],
+) -> Result<Compared, CommandError> {
+    let pairs: Vec<Pair<'_>> = runs.iter().map(|[a, b]| [&a.line.figures, &b.line.figures]).collect();
+    let (main, costs): (&[&str], _) = match case {
+        Case::Calm => (&["p50", "p99"], COSTS),
+        Case::Own => (&["outage", "no-progress", "rebalance-time", "p50", "p99"], COSTS),
+        _ => (&["outage", "leader-changes"], &[][..]),
+    };
+    runs[0].iter().try_for_each(|run| run.keep().map(drop))?;
+    let kinds = figures::some(&[FIGURES, costs].concat()).into_iter();
+    let mut differences: Vec<Difference> =
+        kinds.filter_map(|kind| Difference::of(kind, &pairs, NOTICED, NOTICED)).collect();
+    // What happens on one side only matters even if it is rare, like the fencing of a broker that pauses for long.
+    for difference in differences
+        .iter_mut()
+        .filter(|it| it.call == Call::Inconclusive && it.better.max(it.worse) > 1 && it.means.contains(&0.0))
+    {
+        difference.call = if difference.worse > 0 { Call::Worse } else { Call::Better };
+    }
+    // A record that is refused gets its response quickly, which is no gain.
+    let is_idle = runs.iter().any(|[_, after]| after.line.acked == 0);
+    if is_idle || differences.iter().any(|it| it.kind.key == "errors" && it.call == Call::Worse) {
+        differences.retain(|it| it.call != Call::Better || it.is_loss_of_records());
+    }
+    let mut table = pairs::table(file, &pairs::title(name, runs.len(), runs[0][0].child.seed), SIDES);
+    let mut worst = Vec::new();
+    for difference in &differences {
+        let mut cell = Cell::default();
+        if let Some([before, after]) = difference.worst.map(|index| &runs[index]) {
+            before.keep()?;
+            cell = Cell::text(after.child.seed).of_run(&after.keep()?);
+        }
+        worst.push(cell.command.clone());
+        if difference.call != Call::Same
+            || difference.is_loss_of_records()
+            || main.contains(&difference.kind.key.as_str())
+        {
+            table.rows.push(difference.row(cell));
+            sheet.explain(&difference.kind);
+        }
+    }
+    sheet.tables.push(table);
+    let shown = if case == Case::Own { main } else { &main[..1] };
+    Ok(Compared { name: name.to_owned(), differences, main: shown.iter().map(|&it| it.to_owned()).collect(), worst })
+}
+
+/// Adds the verdict. In all cases but the `differing` ones, both sides have exactly the same figures.
+fn conclude(sheet: &mut Sheet, all: &[Compared], differing: &[&str]) {
+    let [better, worse, open] = [Call::Better, Call::Worse, Call::Inconclusive].map(|call| overview::has(all, call));
+    let (verdict, tone) = match (better, worse) {
+        (true, true) => ("BETTER AND WORSE", "warn"),
+        (true, false) => ("BETTER", "good"),
+        (false, true) => ("WORSE", "bad"),
+        (false, false) => ("NO CLEAR DIFFERENCE", "warn"),
+    };
+    sheet.set_verdict(verdict, tone);
+    let advice = "That does not make it harmless: it may act after hours, or under another load or fault.";
+    if differing.is_empty() {
+        sheet.answer.push(format!("No case made this setting act: every figure is exactly the same. {advice}"));
+    } else if !(better || worse || open) {
+        let noticed = NOTICED * 100.0;
+        sheet.answer.push(format!("No case made this setting move a figure by more than {noticed} %. {advice}"));
+    } else if differing.len() < all.len() {
+        sheet.notes.push(format!("the setting did not act in any case but: {}", differing.join(", ")));
+    }
+}
+
+fn add_plots(sheet: &mut Sheet, with_faults: &[Compared]) {
+    for (key, title) in [("outage", "Mean outage"), ("leader-changes", "Mean changes of leaders")] {
+        let cases: Vec<(&String, &Difference)> = with_faults
+            .iter()
+            .filter_map(|case| Some((&case.name, case.differences.iter().find(|it| it.kind.key == key)?)))
+            .collect();
+        let axis = Axis { name: "", values: cases.iter().map(|(name, _)| (*name).clone()).collect(), mark: None };
+        let series = [0, 1].map(|side| (SIDES[side], cases.iter().map(|(_, it)| Some(it.means[side])).collect()));
+        sheet.plots.extend(cases.first().map(|(_, first)| (key, axis.bars(title, first.kind.unit, &series))));
+    }
+}

@@ -1,0 +1,288 @@
+//! Estimates what a run takes of this machine, and refuses one that is past the limits.
+//!
+//! The prices are those of an optimized build on a core of today. They distinguish a minute from a day, and no more.
+
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use report::count;
+use scenario::units::{show_duration, show_size};
+use scenario::{Load, Pace, PhaseRate, RateSource, RateStep, Reading, Rejection, Scenario, Spanned, Work, code};
+
+use crate::times;
+
+/// The most that a run may be estimated to need.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// In bytes.
+    pub max_run_memory: u64,
+    pub max_run_cpu: Duration,
+}
+
+const GIB: f64 = (1u64 << 30) as f64;
+
+/// Memory in bytes, and CPU time in seconds.
+#[derive(Clone, Copy)]
+struct Price(f64, f64);
+
+const RUN: Price = Price(50e6, 0.02);
+const HOST_SECOND: Price = Price(5e3, 4e-4);
+const REPLICA: Price = Price(18e3, 1e-4);
+const REPLICA_SECOND: Price = Price(0.0, 4e-6);
+const BATCH: Price = Price(1_200.0, 1e-4);
+/// Each batch wakes fetches that name the other partitions of its topic, too.
+const BATCH_PARTITION: Price = Price(0.0, 2e-6);
+const RECORD: Price = Price(350.0, 2e-6);
+const RECORD_READ: Price = Price(100.0, 1.3e-6);
+const BYTE: Price = Price(1.1, 1.5e-9);
+/// A byte of a random value, which disks pack once a run has written much.
+const PACKED_BYTE: Price = Price(0.05, 3e-9);
+const PACKED_FROM: f64 = 400e6;
+
+/// The limits of this process. Without any, every scenario is taken.
+static LIMITS: OnceLock<Limits> = OnceLock::new();
+
+#[derive(Clone, Copy, Default)]
+pub struct Estimate {
+    records: f64,
+    bytes: f64,
+    cpu_s: f64,
+}
+
+type Measure = fn(&Estimate) -> f64;
+
+/// Which way phases are taken to go that end by what happens in the run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Course {
+    /// Ramps saturate at their first step, and no phase waits for its `until`.
+    Shortest,
+    Longest,
+}
+
+/// A time with one rate of the phases, in ns and thousandths of a record a second.
+struct Stretch<'a> {
+    from: u64,
+    until: u64,
+    rate: u64,
+    paused: Vec<&'a str>,
+}
+
+fn seconds(nanos: u64) -> f64 {
+    Duration::from_nanos(nanos).as_secs_f64()
+}
+
+fn stretches(scenario: &Scenario, course: Course) -> Vec<Stretch<'_>> {
+    let mut stretches = Vec::new();
+    let mut paused: Vec<&str> = Vec::new();
+    let mut at = 0u64;
+    let mut rate = 0;
+    let mut capacity = 0;
+    for phase in &scenario.phases {
+        paused.retain(|load| phase.resume.iter().all(|it| it.value != *load));
+        paused.extend(phase.pause.iter().map(|it| it.value.as_str()));
+        let ramp = phase.pacing.ramp();
+        rate = match phase.pacing.rate.as_ref().map(|rate| rate.value) {
+            Some(PhaseRate::Fixed(fixed)) => fixed,
+            Some(PhaseRate::OfCapacity(hundredths)) => (capacity as f64 * hundredths as f64 / 1e4) as u64,
+            _ => ramp.map_or(rate, |ramp| ramp.from),
+        };
+        let may_end_early = phase.until_no_lag || phase.pacing.stops_when_saturated;
+        let end = at.saturating_add(if may_end_early && course == Course::Shortest { 0 } else { phase.length });
+        // The rest of a ramp with very many steps counts with the rate that it has by then.
+        for _ in 0..10_000 {
+            let Some(ramp) = ramp.filter(|ramp| end - at > ramp.every && rate < ramp.to) else { break };
+            stretches.push(Stretch { from: at, until: at + ramp.every, rate, paused: paused.clone() });
+            at += ramp.every;
+            rate = ramp.after(rate);
+        }
+        stretches.push(Stretch { from: at, until: end, rate, paused: paused.clone() });
+        at = end;
+        capacity = if ramp.is_some() { rate } else { capacity };
+    }
+    stretches
+}
+
+/// The records that the loads of a plan offer, and the bytes of their values: at least, and at most.
+pub fn offered(plan: &Scenario) -> [(f64, f64); 2] {
+    [Course::Shortest, Course::Longest].map(|course| {
+        let mut sum = (0.0, 0.0);
+        let sharing = plan.loads.iter().filter(|load| load.habits.shape.rate == RateSource::Phases).count().max(1);
+        for load in &plan.loads {
+            let Work::Produce(produce) = &load.work else { continue };
+            for stretch in stretches(plan, course).iter().filter(|it| !it.paused.contains(&&*load.name.value)) {
+                let step = |rate| vec![RateStep { rate, ..RateStep::default() }];
+                let steps = match &load.habits.shape.rate {
+                    RateSource::Phases => step(stretch.rate / sharing as u64),
+                    RateSource::Steps(steps) => steps.clone(),
+                    _ => step(produce.pace.rate),
+                };
+                let ends = steps.iter().skip(1).map(|step| step.from).chain([u64::MAX]);
+                for (step, end) in steps.iter().zip(ends) {
+                    let time = seconds(end.min(stretch.until).saturating_sub(step.from.max(stretch.from)));
+                    let records = time * step.rate as f64 / 1e3;
+                    sum = (sum.0 + records, sum.1 + records * step.record.unwrap_or(produce.pace.record) as f64);
+                }
+            }
+        }
+        sum
+    })
+}
+
+impl Estimate {
+    /// The most that a run takes. For a scenario that seeds draw, that of seed 1.
+    pub fn of(scenario: &Scenario) -> Self {
+        Self::parts(scenario, Course::Longest).0
+    }
+
+    /// The whole, and its parts with their places: the cluster over time, each topic, and each load.
+    fn parts(scenario: &Scenario, course: Course) -> (Self, Vec<(Spanned<String>, Self)>) {
+        let plan = &scenario.derive(1);
+        let stretches = stretches(plan, course);
+        let length_s = stretches.last().map_or(0.0, |last| seconds(last.until));
+        let part =
+            |what: &str, name: &Spanned<String>| Spanned::new(format!("{what} `{}`", name.value), name.span.clone());
+        let mut parts = Vec::new();
+        let hosts = (plan.cluster.hosts().len() + plan.client_hosts().len()) as f64;
+        if let Some(longest) = plan.phases.iter().max_by_key(|phase| phase.length) {
+            parts.push((
+                part("the phase", &longest.name),
+                Self::default().with(RUN, 1.0).with(HOST_SECOND, hosts * length_s),
+            ));
+        }
+        for topic in &plan.topics {
+            let replicas = f64::from(topic.partitions) * f64::from(topic.replicas.value);
+            let cost = Self::default().with(REPLICA, replicas).with(REPLICA_SECOND, replicas * length_s);
+            parts.push((part("the topic", &topic.name), cost));
+        }
+        for load in &plan.loads {
+            let own = of_load(plan, load, &stretches);
+            let topic = load.written().map(|topic| topic.value.as_str());
+            parts.push((part("the load", &load.name), own.times(1.0 + copies(plan, topic, plan.loads.len().min(8)))));
+        }
+        (parts.iter().fold(Self::default(), |sum, (_, part)| sum.plus(*part)), parts)
+    }
+
+    fn with(self, Price(bytes, cpu_s): Price, times: f64) -> Self {
+        self.plus(Self { records: 0.0, bytes, cpu_s }.times(times))
+    }
+
+    fn plus(self, other: Self) -> Self {
+        Self { records: self.records + other.records, bytes: self.bytes + other.bytes, cpu_s: self.cpu_s + other.cpu_s }
+    }
+
+    fn times(self, factor: f64) -> Self {
+        Self { records: self.records * factor, bytes: self.bytes * factor, cpu_s: self.cpu_s * factor }
+    }
+
+    /// `12 000 records, about 1.20s of CPU time and 0.1 GiB`.
+    pub fn text(&self) -> String {
+        let cpu = match self.cpu_s {
+            ..3_600.0 => times::short(Duration::from_secs_f64(self.cpu_s)),
+            long => format!("{:.0}h", long / 3_600.0),
+        };
+        format!(
+            "{} records, about {cpu} of CPU time and {:.1} GiB",
+            count(self.records.round() as u64),
+            self.bytes / GIB
+        )
+    }
+}
+
+/// The loads that read a topic.
+fn readers<'a>(plan: &'a Scenario, name: Option<&'a str>) -> impl Iterator<Item = &'a Load> {
+    plan.loads
+        .iter()
+        .filter(move |load| matches!(&load.work, Work::Consume { topic, .. } if Some(&*topic.value) == name))
+}
+
+/// How many copies pipelines make of a record of this topic, in so many steps.
+fn copies(plan: &Scenario, topic: Option<&str>, steps: usize) -> f64 {
+    let targets = readers(plan, topic).filter_map(Load::written).filter(|_| steps > 0).take(4);
+    targets.map(|target| 1.0 + copies(plan, Some(&target.value), steps - 1)).sum()
+}
+
+/// What the records of a load cost on their way to its readers.
+fn of_load(plan: &Scenario, load: &Load, stretches: &[Stretch<'_>]) -> Estimate {
+    let (Pace { rate: fixed, record, .. }, produce) = match &load.work {
+        Work::Produce(produce) => (produce.pace, Some(produce)),
+        Work::Echo { pace, .. } => (*pace, None),
+        Work::Consume { .. } | Work::Unusual { .. } => return Estimate::default(),
+    };
+    let shape = &load.habits.shape;
+    let topic = produce.map(|produce| produce.topic.value.as_str());
+    let partitions = topic.and_then(|topic| plan.topic(topic)).map_or(1.0, |topic| f64::from(topic.partitions));
+    let readers = readers(plan, topic).count() as f64;
+    let paced = plan.loads.iter().filter(|load| load.habits.shape.rate == RateSource::Phases).count().max(1);
+    let of_bursts = shape.bursts.map_or(0.0, |(records, every)| records as f64 / seconds(every));
+    let is_packed =
+        matches!(shape.content, scenario::Values::Random) && load.habits.compression == protocol::batch::Codec::None;
+    let mut unpacked = if is_packed { PACKED_FROM } else { f64::INFINITY };
+    let mut cost = |step: RateStep, nanos: u64| {
+        let rate = step.rate as f64 / 1e3 + of_bursts;
+        let records = rate * seconds(nanos);
+        let size = step.record.unwrap_or(record) as f64;
+        let in_a_batch = produce.map_or(1.0, |produce| {
+            let waiting = rate / f64::from(load.clients) / partitions * seconds(produce.linger);
+            (load.habits.burst as f64 + waiting).min(produce.batch as f64 / size).max(1.0)
+        });
+        let batches = records / in_a_batch;
+        let plain = (records * size).min(unpacked);
+        unpacked -= plain;
+        let of_bytes = Estimate::default().with(BYTE, plain).with(PACKED_BYTE, records * size - plain);
+        let of_records = Estimate { records, ..of_bytes }.with(RECORD, records);
+        of_records.with(RECORD_READ, records * readers).with(BATCH, batches).with(BATCH_PARTITION, batches * partitions)
+    };
+    let mut sum = Estimate::default();
+    for stretch in stretches.iter().filter(|stretch| !stretch.paused.contains(&load.name.value.as_str())) {
+        let steady = |rate| [RateStep { rate, ..RateStep::default() }];
+        let steps: &[RateStep] = match &shape.rate {
+            RateSource::Steps(steps) => steps,
+            RateSource::Phases => &steady(stretch.rate / paced as u64),
+            _ => &steady(fixed),
+        };
+        let first = steps.partition_point(|step| step.from <= stretch.from).saturating_sub(1);
+        for (index, step) in steps.iter().enumerate().skip(first).take_while(|(_, step)| step.from < stretch.until) {
+            let until = steps.get(index + 1).map_or(stretch.until, |next| next.from.min(stretch.until));
+            sum = sum.plus(cost(*step, until - step.from.max(stretch.from)));
+        }
+    }
+    sum
+}
+
+/// From now on [`within_limits`] refuses what is past these limits.
+pub fn limit(limits: Limits) {
+    LIMITS.get_or_init(|| limits);
+}
+
+/// Refuses a scenario that is past a limit however it goes, and warns of one that may get there.
+pub fn within_limits(mut reading: Reading) -> Result<Reading, Box<Rejection>> {
+    let Some(limits) = LIMITS.get().filter(|_| !sim::control::is_open(&reading.scenario)) else { return Ok(reading) };
+    let measures: [(&str, f64, Measure); 2] = [
+        ("--max-run-memory", limits.max_run_memory as f64, |it| it.bytes),
+        ("--max-run-cpu", limits.max_run_cpu.as_secs_f64(), |it| it.cpu_s),
+    ];
+    for course in [Course::Shortest, Course::Longest] {
+        let (whole, parts) = Estimate::parts(&reading.scenario, course);
+        let Some((option, _, of)) = measures.into_iter().find(|(_, limit, of)| of(&whole) > *limit) else { continue };
+        let (largest, _) = parts.into_iter().max_by(|a, b| of(&a.1).total_cmp(&of(&b.1))).expect("there is a phase");
+        let problem = match course {
+            Course::Shortest => {
+                let title = format!("this run is too large: {}", whole.text());
+                reading.problems.error(code::OUT_OF_RANGE, largest.span, title)
+            }
+            Course::Longest => {
+                let title = format!("if no phase ends early, this run is too large: {}", whole.text());
+                reading.problems.warning(code::OUT_OF_RANGE, largest.span, title)
+            }
+        };
+        problem.label(format!("{} has the largest part", largest.value));
+        let memory = show_size(limits.max_run_memory);
+        let cpu = show_duration(times::nanos(limits.max_run_cpu));
+        problem.note(format!("make it smaller, or raise {option}; the limits are {memory} and {cpu}"));
+        break;
+    }
+    if reading.problems.has_errors() {
+        return Err(Box::new(Rejection { problems: reading.problems, source: reading.source }));
+    }
+    Ok(reading)
+}

@@ -1,0 +1,139 @@
+//! The real end of a connection of a program, with back pressure in both directions.
+
+use std::io::{self, IoSlice, Read, Write};
+use std::os::fd::{AsFd, BorrowedFd};
+use std::rc::Rc;
+use std::time::Duration;
+
+use program_host::Input;
+use protocol::{Bytes, Chunks};
+use rustix::event::PollFlags;
+use socket2::Socket;
+use tls::Session;
+
+use crate::passwords::Filter;
+
+/// Nothing is read while the relay has not taken so many bytes, or the program has not read so many.
+const WINDOW: usize = 1 << 20;
+const READ_MAX: usize = 64 << 10;
+/// The most pieces for one `writev`.
+const PIECES_MAX: usize = 256;
+
+pub struct Connection {
+    socket: Socket,
+    host: Rc<str>,
+    unsent: Chunks,
+    /// Bytes that were read, and that the relay has not taken.
+    untaken: usize,
+    /// It is closed once everything is sent.
+    is_closing: bool,
+    tls: Option<Session>,
+    passwords: Option<Filter>,
+}
+
+impl Connection {
+    pub fn new(socket: Socket, host: &str) -> Self {
+        Self {
+            socket,
+            host: host.into(),
+            unsent: Chunks::new(),
+            untaken: 0,
+            is_closing: false,
+            tls: None,
+            passwords: None,
+        }
+    }
+
+    pub fn secure(&mut self, tls: Option<Session>) {
+        (self.tls, self.passwords) = (tls, Some(Filter::new()));
+    }
+
+    pub fn host(&self) -> Rc<str> {
+        Rc::clone(&self.host)
+    }
+
+    pub fn wants(&self) -> PollFlags {
+        let mut flags = PollFlags::empty();
+        flags.set(PollFlags::IN, !self.is_closing && self.untaken < WINDOW && self.unsent.len() < WINDOW);
+        flags.set(PollFlags::OUT, !self.unsent.is_empty());
+        flags
+    }
+
+    pub fn send(&mut self, frame: Chunks) {
+        self.unsent.append(match &mut self.tls {
+            Some(tls) => tls.encrypt(&frame.into_contiguous()).into(),
+            None => frame,
+        });
+        self.write();
+    }
+
+    pub const fn taken(&mut self, bytes: usize) {
+        self.untaken -= bytes;
+    }
+
+    /// Returns whether it can be dropped now.
+    pub fn close(&mut self, reset: bool) -> bool {
+        if reset {
+            // If this fails, the program gets FIN instead of RST.
+            drop(self.socket.set_linger(Some(Duration::ZERO)));
+        }
+        self.is_closing = true;
+        reset || self.unsent.is_empty()
+    }
+
+    /// Writes and reads what it can. Returns whether the connection lives. `Err` is a failure of TLS, which ends it.
+    pub fn go_on(&mut self, connection: u64, inputs: &mut Vec<Input>) -> io::Result<bool> {
+        self.write();
+        if !self.wants().contains(PollFlags::IN) {
+            return Ok(!self.is_closing || !self.unsent.is_empty());
+        }
+        let mut buffer = [0; READ_MAX];
+        match self.socket.read(&mut buffer) {
+            Ok(length @ 1..) => {
+                let bytes = self.plain(&buffer[..length]).inspect_err(|_| inputs.push(Input::Closed { connection }))?;
+                self.untaken += bytes.len();
+                inputs.extend((!bytes.is_empty()).then_some(Input::Bytes { connection, bytes }));
+            }
+            Err(error) if is_for_now(&error) => {}
+            Ok(0) | Err(_) => {
+                inputs.push(Input::Closed { connection });
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// What the world gets of these bytes.
+    fn plain(&mut self, received: &[u8]) -> io::Result<Bytes> {
+        let plain = self.tls.as_mut().map_or_else(|| Ok(received.to_vec()), |tls| tls.decrypt(received));
+        // TLS may have to answer.
+        self.send(Chunks::new());
+        let plain = Bytes::from(plain?);
+        Ok(match &mut self.passwords {
+            Some(filter) if !plain.is_empty() => filter.pass(plain),
+            _ => plain,
+        })
+    }
+
+    fn write(&mut self) {
+        while !self.unsent.is_empty() {
+            let pieces: Vec<_> = self.unsent.iter().take(PIECES_MAX).map(|piece| IoSlice::new(piece)).collect();
+            match self.socket.write_vectored(&pieces) {
+                Ok(length) => self.unsent.advance(length),
+                Err(error) if is_for_now(&error) => return,
+                // The next read finds the end.
+                Err(_) => self.unsent = Chunks::new(),
+            }
+        }
+    }
+}
+
+fn is_for_now(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::Interrupted)
+}
+
+impl AsFd for Connection {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.socket.as_fd()
+    }
+}

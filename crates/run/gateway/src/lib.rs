@@ -1,0 +1,320 @@
+//! The real side of a world with programs: ports on loopback, processes, and the wall clock.
+//!
+//! Everything happens on the world's thread, which sleeps in one `poll` until its next event is due. [`control`] is
+//! the port through which others give commands to the world.
+
+#![expect(clippy::disallowed_types, reason = "these are the clock, the sockets and the files outside a world")]
+#![doc(hidden)]
+
+mod connection;
+pub mod control;
+pub mod keeper;
+mod limits;
+mod log;
+mod passwords;
+mod port;
+mod process;
+mod secure;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io;
+use std::os::fd::{AsFd, BorrowedFd};
+use std::time::{Duration, Instant, SystemTime};
+
+use computer::interrupt;
+use program_host::{Exit, Input, Output, Outside, Signal, Time};
+use runtime::Address;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+
+use connection::Connection;
+use control::link::Link;
+pub use limits::ADDRESS_IN_USE;
+use limits::{CONNECTIONS_MAX, Limits};
+pub use log::Log;
+use port::Port;
+pub use process::Launch;
+use process::Process;
+pub use secure::Secure;
+
+/// Ctrl-C is noticed within this time.
+const LONGEST_SLEEP: u64 = 50_000_000;
+/// While the world has events that are due, sockets are looked at so often, in ns.
+const LOOK_EVERY: u64 = 200_000;
+/// A world that is so many ns behind the wall clock is told so.
+const BEHIND: u64 = 100_000_000;
+
+/// What a descriptor in the `poll` belongs to.
+enum Source {
+    /// The index in the order of the map.
+    Port(usize),
+    Connection(u64),
+    /// The index of the process, and that of the descriptor within it.
+    Process(usize, usize),
+    Control,
+}
+
+pub struct Gateway {
+    /// By host. An instance without one only has ports.
+    launches: BTreeMap<String, Launch>,
+    /// By the hosts of the instance and of the broker.
+    ports: BTreeMap<(String, String), Port>,
+    connections: BTreeMap<u64, Connection>,
+    last_connection: u64,
+    processes: Vec<Process>,
+    control: Option<Link>,
+    secure: Option<Secure>,
+    /// What has come and was not taken yet.
+    inputs: VecDeque<(Time, Input)>,
+    /// A moment on both clocks.
+    origin: Option<(Instant, Time)>,
+    looked: Time,
+    /// The most that the world was behind since it last kept pace.
+    behind_ns: u64,
+    limits: Limits,
+    is_interrupted: bool,
+    /// Whether it takes nothing more from the programs but their ends.
+    has_given_up: bool,
+}
+
+impl Gateway {
+    pub fn new(launches: BTreeMap<String, Launch>, secure: Option<Secure>) -> Self {
+        Self {
+            launches,
+            ports: BTreeMap::new(),
+            connections: BTreeMap::new(),
+            last_connection: 0,
+            processes: Vec::new(),
+            control: None,
+            secure,
+            inputs: VecDeque::new(),
+            origin: None,
+            looked: Time(0),
+            behind_ns: 0,
+            limits: Limits::new(u64::MAX),
+            is_interrupted: false,
+            has_given_up: false,
+        }
+    }
+
+    /// Ends the run once this process holds so many bytes, or its inputs have as many.
+    pub fn limit_memory(&mut self, bytes: u64) {
+        self.limits = Limits::new(bytes);
+    }
+
+    /// Passes the commands of a control port to the world.
+    pub fn take_commands(&mut self, link: Link) {
+        self.control = Some(link);
+    }
+
+    /// The addresses of the brokers for an instance, as `bootstrap.servers` takes them.
+    pub fn bootstrap(&self, host: &str) -> String {
+        let own = self.ports.iter().filter(|((of, _), _)| of == host);
+        own.map(|(_, port)| port.address().to_string()).collect::<Vec<_>>().join(",")
+    }
+
+    /// The wall clock, as a time of the world.
+    fn clock(&self) -> Time {
+        self.origin.map_or(Time(0), |(instant, time)| time + instant.elapsed())
+    }
+
+    fn push(&mut self, input: Input) {
+        self.inputs.push_back((self.clock(), input));
+    }
+
+    fn interrupt(&mut self, why: String) {
+        if !std::mem::replace(&mut self.is_interrupted, true) {
+            self.push(Input::Interrupted { why });
+        }
+    }
+
+    /// Ends a run that cannot go on. Its processes get no time to finish.
+    fn give_up(&mut self, why: String) {
+        self.interrupt(why);
+        self.has_given_up = true;
+    }
+
+    /// The port of an instance for a broker, which is opened if need be.
+    fn port(&mut self, host: &str, server: &str) -> io::Result<&mut Port> {
+        use std::collections::btree_map::Entry;
+        Ok(match self.ports.entry((host.to_owned(), server.to_owned())) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(new) => new.insert(Port::open()?),
+        })
+    }
+
+    fn address(&mut self, host: &str, server: &str) -> Option<Address> {
+        let address = self.port(host, server).map(|port| port.address());
+        address.map_err(|error| self.give_up(format!("failed to open a port: {error}"))).ok()
+    }
+
+    /// Sleeps until there is something to read or room to write, at most for `timeout`.
+    fn ready(&self, timeout: Duration) -> io::Result<Vec<Source>> {
+        let mut wanted: Vec<(Source, BorrowedFd<'_>, PollFlags)> = Vec::new();
+        let ports = self.ports.values().enumerate().filter(|(_, port)| port.is_listening());
+        wanted.extend(ports.map(|(index, port)| (Source::Port(index), port.as_fd(), PollFlags::IN)));
+        let connections = self.connections.iter().filter(|(_, it)| !it.wants().is_empty());
+        wanted.extend(connections.map(|(id, it)| (Source::Connection(*id), it.as_fd(), it.wants())));
+        wanted.extend(self.control.iter().map(|link| (Source::Control, link.as_fd(), PollFlags::IN)));
+        if self.has_given_up {
+            wanted.clear();
+        }
+        for (index, process) in self.processes.iter().enumerate() {
+            let descriptors = process.descriptors(!self.has_given_up);
+            wanted.extend(descriptors.map(|(which, it)| (Source::Process(index, which), it, PollFlags::IN)));
+        }
+        let mut descriptors: Vec<_> =
+            wanted.iter().map(|(_, it, flags)| PollFd::from_borrowed_fd(*it, *flags)).collect();
+        match poll(&mut descriptors, Timespec::try_from(timeout).ok().as_ref()) {
+            Ok(_) | Err(rustix::io::Errno::INTR) => {}
+            Err(error) => return Err(error.into()),
+        }
+        let ready = wanted.into_iter().zip(descriptors).filter(|(_, polled)| !polled.revents().is_empty());
+        Ok(ready.map(|((source, ..), _)| source).collect())
+    }
+
+    /// Takes a connection from a port. `Err` says why the run cannot go on.
+    fn accept(&mut self, index: usize) -> Result<Option<Input>, String> {
+        let ((host, server), port) = self.ports.iter().nth(index).expect("a port that was polled");
+        let accepted = port.accept().map_err(|error| format!("failed to accept a connection of {host}: {error}"))?;
+        let Some(socket) = accepted else { return Ok(None) };
+        if self.connections.len() >= CONNECTIONS_MAX {
+            return Err(format!(
+                "{host} opens a connection beyond the limit of {CONNECTIONS_MAX} for all instances: does it close its clients?"
+            ));
+        }
+        self.last_connection += 1;
+        let connection = self.last_connection;
+        let mut new = Connection::new(socket, host);
+        if let Some(secure) = &self.secure {
+            new.secure(secure.accept(server).map_err(|error| format!("failed to begin TLS: {error}"))?);
+        }
+        self.connections.insert(connection, new);
+        Ok(Some(Input::Connected { connection, host: host.clone(), server: server.clone() }))
+    }
+
+    fn serve(&mut self, id: u64, inputs: &mut Vec<Input>) {
+        let Some(connection) = self.connections.get_mut(&id) else { return };
+        let lives = connection.go_on(id, inputs);
+        if let (Err(error), Some(launch)) = (&lives, self.launches.get(&*connection.host())) {
+            launch.log.borrow_mut().add(format!("[simctl] TLS failed: {error}\n").as_bytes());
+        }
+        if !lives.unwrap_or(false) {
+            self.connections.remove(&id);
+        }
+    }
+
+    /// Waits for at most `timeout`, and queues what has come.
+    fn look(&mut self, timeout: Duration) -> io::Result<()> {
+        let mut inputs = Vec::new();
+        for source in self.ready(timeout)? {
+            match source {
+                Source::Port(index) => match self.accept(index) {
+                    Ok(input) => inputs.extend(input),
+                    Err(why) => self.give_up(why),
+                },
+                Source::Connection(id) => self.serve(id, &mut inputs),
+                Source::Control => self.control.iter_mut().for_each(|link| link.read(&mut inputs)),
+                Source::Process(index, which) => self.processes[index].read(which, &mut inputs),
+            }
+        }
+        self.processes.retain(|process| !process.has_ended());
+        self.looked = self.clock();
+        let verdict = self.limits.admit(&inputs, self.looked);
+        self.inputs.extend(inputs.into_iter().map(|input| (self.looked, input)));
+        verdict.unwrap_or_else(|why| self.give_up(why));
+        if interrupt::is_requested() {
+            self.interrupt("interrupted".to_owned());
+        }
+        Ok(())
+    }
+
+    /// Tells the world if it has fallen behind, and again whenever that has doubled.
+    fn note_pace(&mut self, now: Time, behind_ns: u64) {
+        if behind_ns < BEHIND {
+            self.behind_ns = 0;
+        } else if behind_ns >= 2 * self.behind_ns {
+            self.behind_ns = behind_ns;
+            self.inputs.push_front((now, Input::Behind { ns: behind_ns }));
+        }
+    }
+
+    fn close(&mut self, connection: u64, reset: bool) {
+        if self.connections.get_mut(&connection).is_some_and(|it| it.close(reset)) {
+            self.connections.remove(&connection);
+        }
+    }
+
+    fn start(&mut self, host: String, start: u32) {
+        let Some(launch) = self.launches.get(&host) else { return };
+        match Process::start(launch, &host, start, &self.bootstrap(&host)) {
+            Ok(process) => self.processes.push(process),
+            Err(error) => {
+                let exit = Exit::NotStarted(error.to_string());
+                self.push(Input::Exited { host, start, exit, last_lines: String::new() });
+            }
+        }
+    }
+}
+
+impl Outside for Gateway {
+    fn date_ms(&mut self) -> i64 {
+        SystemTime::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_millis() as i64)
+    }
+
+    fn wait(&mut self, now: Time, next: Option<Time>) -> Option<(Time, Input)> {
+        self.origin.get_or_insert_with(|| (Instant::now(), now));
+        let next = next.unwrap_or(Time(u64::MAX));
+        loop {
+            let clock = self.clock();
+            self.note_pace(now, clock.0.saturating_sub(next.0));
+            if let Some((at, _)) = self.inputs.front() {
+                let at = now.max(*at);
+                return (at < next).then(|| self.inputs.pop_front())?.map(|(_, input)| (at, input));
+            }
+            if next <= clock && clock.0 < self.looked.0 + LOOK_EVERY {
+                return None;
+            }
+            if let Err(error) = self.look(Duration::from_nanos(next.0.saturating_sub(clock.0).min(LONGEST_SLEEP))) {
+                self.give_up(format!("failed to serve the ports: {error}"));
+            }
+            if self.inputs.is_empty() && next <= self.looked {
+                return None;
+            }
+        }
+    }
+
+    fn put(&mut self, output: Output) {
+        match output {
+            Output::Port { host, server, state } => {
+                if let Err(error) = self.port(&host, &server).and_then(|port| port.set(state)) {
+                    self.give_up(format!("the port of {host} for {server} failed: {error}"));
+                }
+            }
+            Output::Start { host, start } => self.start(host, start),
+            Output::Signal { host, start, signal } if self.launches.contains_key(&host) => {
+                let signal = if self.has_given_up && signal == Signal::Terminate { Signal::Kill } else { signal };
+                self.processes.iter_mut().filter(|process| process.is(&host, start)).for_each(|it| it.signal(signal));
+            }
+            Output::Signal { host, start, signal: Signal::Terminate | Signal::Kill } => {
+                self.push(Input::Exited { host, start, exit: Exit::Code(0), last_lines: String::new() });
+            }
+            Output::Response { connection, response } => {
+                let Some(host) = self.connections.get(&connection).map(Connection::host) else { return };
+                let frame = response.into_frame(&mut |server| self.address(&host, server));
+                self.connections.entry(connection).and_modify(|it| it.send(frame));
+            }
+            Output::Taken { connection, bytes } => {
+                self.connections.entry(connection).and_modify(|it| it.taken(bytes));
+            }
+            Output::Expired { hosts } => self.secure.iter_mut().for_each(|it| it.expired.clone_from(&hosts)),
+            Output::Close { connection, reset } => self.close(connection, reset),
+            Output::Reply { id, text, .. } => {
+                let bootstraps = self.ports.keys().map(|(host, _)| (host.clone(), self.bootstrap(host))).collect();
+                if let Some(link) = &mut self.control {
+                    link.reply(id, text, bootstraps);
+                }
+            }
+            _ => {}
+        }
+    }
+}

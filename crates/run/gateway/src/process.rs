@@ -1,0 +1,190 @@
+//! One process of an instance, under its [`keeper`], and the lines that it prints.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::{self, Read, Write};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt;
+use std::process::{Child, Command, Stdio};
+use std::rc::Rc;
+
+use program_host::{Input, Signal};
+use scenario::Says;
+
+use crate::keeper;
+use crate::log::Log;
+
+/// The rest of a longer line is dropped. No more is read at a time, so that the world is not held up.
+const LINE_MAX: usize = 16 << 10;
+/// A pipe holds no more than so many reads take.
+const PIPE_READS: usize = 65;
+/// So many lines, each with so many characters, are kept for the message about the end of a process.
+const LAST_LINES: (usize, usize) = (5, 300);
+
+/// How the processes of an instance are started.
+pub struct Launch {
+    pub command: Vec<OsString>,
+    /// Added to the environment of `simctl`. Values may have `{bootstrap}` and `{instance}`.
+    pub env: BTreeMap<String, String>,
+    pub says: Says,
+    /// A text in the environment that must not get from the output into a report.
+    pub secret: String,
+    pub log: Rc<RefCell<Log>>,
+}
+
+/// Standard output or standard error.
+struct Stream {
+    pipe: File,
+    /// The line that has not ended yet.
+    line: Vec<u8>,
+}
+
+pub struct Process {
+    host: String,
+    start: u32,
+    says: Says,
+    secret: String,
+    log: Rc<RefCell<Log>>,
+    keeper: Child,
+    socket: UnixStream,
+    /// `None` after its end.
+    streams: [Option<Stream>; 2],
+    /// The latest first.
+    last_lines: Vec<String>,
+    has_ended: bool,
+}
+
+impl Process {
+    pub fn start(launch: &Launch, host: &str, start: u32, bootstrap: &str) -> io::Result<Self> {
+        let fill = |value: &String| program_host::fill(value, host, bootstrap);
+        let (socket, theirs) = UnixStream::pair()?;
+        let mut keeper = Command::new(std::env::current_exe()?)
+            .arg0(keeper::NAME)
+            .arg(keeper::ARGUMENT)
+            .args(&launch.command)
+            .env("KAFKA_BOOTSTRAP_SERVERS", bootstrap)
+            .env("WAVETANK_INSTANCE", program_host::number(host))
+            // A line that waits in a buffer claims nothing.
+            .env("PYTHONUNBUFFERED", "1")
+            .envs(launch.env.iter().map(|(name, value)| (name, fill(value))))
+            .stdin(OwnedFd::from(theirs))
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            // Ctrl-C is for `simctl`, which then stops the programs.
+            .process_group(0)
+            .spawn()?;
+        let pipes = [keeper.stdout.take().map(OwnedFd::from), keeper.stderr.take().map(OwnedFd::from)];
+        for pipe in pipes.iter().flatten() {
+            rustix::io::ioctl_fionbio(pipe, true)?;
+        }
+        let streams = pipes.map(|pipe| Some(Stream { pipe: pipe?.into(), line: Vec::new() }));
+        let (host, says, log) = (host.to_owned(), launch.says.clone(), Rc::clone(&launch.log));
+        log.borrow_mut().add(format!("[simctl] process {start} starts\n").as_bytes());
+        let secret = launch.secret.clone();
+        Ok(Self { host, start, says, secret, log, keeper, socket, streams, last_lines: Vec::new(), has_ended: false })
+    }
+
+    pub fn is(&self, host: &str, start: u32) -> bool {
+        self.host == host && self.start == start
+    }
+
+    pub const fn has_ended(&self) -> bool {
+        self.has_ended
+    }
+
+    pub fn signal(&mut self, signal: Signal) {
+        use rustix::process::Signal as Posix;
+        let signal = match signal {
+            Signal::Terminate => Posix::TERM,
+            Signal::Pause => Posix::STOP,
+            Signal::Resume => Posix::CONT,
+            _ => Posix::KILL,
+        };
+        // If the keeper has ended, its report is on the way.
+        drop(self.socket.write_all(&[signal.as_raw() as u8]));
+    }
+
+    /// What is to be polled, each with its number for [`Self::read`]: the streams, and then the keeper's socket.
+    pub fn descriptors(&self, with_streams: bool) -> impl Iterator<Item = (usize, BorrowedFd<'_>)> {
+        let streams =
+            self.streams.iter().map(move |stream| Some(stream.as_ref().filter(|_| with_streams)?.pipe.as_fd()));
+        streams.chain([Some(self.socket.as_fd())]).enumerate().filter_map(|(which, it)| Some((which, it?)))
+    }
+
+    pub fn read(&mut self, which: usize, inputs: &mut Vec<Input>) {
+        if which < self.streams.len() {
+            self.read_lines(which, inputs);
+            return;
+        }
+        // The keeper closes its socket right after its report, or resets it if a signal was left unread.
+        let mut report = Vec::new();
+        drop(self.socket.read_to_end(&mut report));
+        drop(self.keeper.wait());
+        for which in 0..self.streams.len() {
+            (0..PIPE_READS).for_each(|_| self.read_lines(which, inputs));
+        }
+        let (host, exit) = (self.host.clone(), keeper::exit_of(&String::from_utf8_lossy(&report)));
+        self.log.borrow_mut().add(format!("[simctl] process {} {exit}\n", self.start).as_bytes());
+        self.last_lines.reverse();
+        let last_lines = self.last_lines.join("\n");
+        inputs.push(Input::Exited { host, start: self.start, exit, last_lines });
+        self.has_ended = true;
+    }
+
+    fn read_lines(&mut self, which: usize, inputs: &mut Vec<Input>) {
+        let Some(mut stream) = self.streams[which].take() else { return };
+        let mut buffer = [0; LINE_MAX];
+        let read = match stream.pipe.read(&mut buffer) {
+            Ok(0) if stream.line.is_empty() => return,
+            // A line without its end may have been cut by a kill, so it claims nothing.
+            Ok(0) => return self.remember(&self.without_secret([&stream.line[..], b"\n"].concat())),
+            Ok(length) => &buffer[..length],
+            Err(_) => &[],
+        };
+        let is_end = |byte: &u8| *byte == b'\n';
+        let first = read.iter().position(is_end).unwrap_or(read.len());
+        stream.line.extend_from_slice(&read[..first.min(LINE_MAX - stream.line.len())]);
+        if let Some(last) = read.iter().rposition(is_end) {
+            let mut lines = std::mem::replace(&mut stream.line, read[last + 1..].to_vec());
+            lines.extend_from_slice(&read[first..=last]);
+            let lines = self.without_secret(lines);
+            self.remember(&lines);
+            if self.says != Says::default() {
+                let lines = String::from_utf8_lossy(&lines);
+                let claim =
+                    |text: &str| Input::Line { host: self.host.clone(), start: self.start, text: text.to_owned() };
+                inputs.extend(lines.lines().filter(|line| self.says.is_claim(line)).map(claim));
+            }
+        }
+        self.streams[which] = Some(stream);
+    }
+
+    fn without_secret(&self, lines: Vec<u8>) -> Vec<u8> {
+        let text = String::from_utf8_lossy(&lines);
+        if text.contains(&self.secret) {
+            text.replace(&self.secret, server::secret::HIDDEN).into_bytes()
+        } else {
+            lines
+        }
+    }
+
+    /// Takes whole lines.
+    fn remember(&mut self, lines: &[u8]) {
+        self.log.borrow_mut().add(lines);
+        let lines = String::from_utf8_lossy(lines);
+        let shown = |line: &str| line.chars().take(LAST_LINES.1).collect::<String>().replace(char::is_control, " ");
+        let latest = lines.lines().rev().filter(|line| !line.trim().is_empty()).take(LAST_LINES.0);
+        self.last_lines.splice(..0, latest.map(shown));
+        self.last_lines.truncate(LAST_LINES.0);
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        self.signal(Signal::Kill);
+        drop(self.keeper.wait());
+    }
+}

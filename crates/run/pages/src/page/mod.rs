@@ -1,0 +1,117 @@
+//! `report.html`: one file that has its data, its styles and its script, and loads nothing.
+//!
+//! The data are JSON that is also in the files beside the page. The script puts texts into text nodes only, so no text
+//! of a user becomes markup.
+
+mod lanes;
+mod timeline;
+
+use explain::diagnosis::Diagnosis;
+use report::markup::escape;
+use report::measure::RampRow;
+use report::{Headline, RunResult, svg};
+use serde_json::{Value, json};
+
+use crate::plot;
+pub use timeline::timeline;
+
+/// The most rows of a table on a page.
+const ROWS: usize = 500;
+
+/// The texts of a run that its page shows.
+pub struct Texts<'a> {
+    /// The plan as a scenario.
+    pub resolved: &'a str,
+    pub token: &'a str,
+    /// For a browser that runs no scripts.
+    pub summary: &'a str,
+}
+
+/// The page of a run.
+pub fn of_run(result: &RunResult, failure: Option<&Diagnosis>, timeline: &Value, texts: &Texts<'_>) -> String {
+    // The lists that grow with the length of a run are in the timeline, in a bounded form.
+    let mut short = result.clone();
+    short.measured.bins.clear();
+    short.measured.groups.clear();
+    short.losses.clear();
+    let mut data = json!({
+        "result": short,
+        "failure": failure,
+        "headline": Headline::of(result),
+        "verdict": result.verdict.word(),
+        "command": result.command(),
+        // A run with programs needs the journal in its folder.
+        "token": if result.usage.command_places.is_some() { "FOLDER" } else { texts.token },
+        "command_places": result.usage.command_places,
+        "resolved": texts.resolved,
+    });
+    data["is_cut"] = cut(&mut data["result"]).into();
+    data["timeline"] = timeline.clone();
+    data["capacities"] = result.measured.ramps.iter().map(RampRow::range).collect();
+    data["plots"] = result.measured.ramps.last().into_iter().flat_map(plot::of_ramp).collect();
+    let title = format!("{} {} seed {}", result.verdict.word(), result.scenario, result.seed);
+    let script = concat!(include_str!("timeline.js"), include_str!("percentiles.js"), include_str!("run.js"));
+    html(&title, data, script, texts.summary)
+}
+
+/// The page of a sweep, from the content of its `report.json`.
+pub fn of_sweep(report: &Value, summary: &str) -> String {
+    let mut data = report.clone();
+    data["is_cut"] = cut(&mut data["groups"]).into();
+    html(&format!("{} sweep", report["verdict"].as_str().unwrap_or_default()), data, include_str!("sweep.js"), summary)
+}
+
+/// The page of a sheet, from the content of its `report.json` and its plots.
+pub fn of_sheet(report: &Value, plots: Vec<&str>, summary: &str) -> String {
+    let mut data = report.clone();
+    data["is_cut"] = cut(&mut data["tables"]).into();
+    data["plots"] = plots.into();
+    html(report["title"].as_str().unwrap_or_default(), data, include_str!("sheet.js"), summary)
+}
+
+/// The page of a control port, which asks that port for its data.
+pub fn live() -> String {
+    let page =
+        html("Wavetank", json!({}), include_str!("live.js"), "This page needs scripts: try `simctl ctl status`.");
+    page.replacen("default-src 'none';", "default-src 'none'; connect-src 'self';", 1)
+}
+
+/// Calls `change` for a value, and then for everything in it.
+fn visit(value: &mut Value, change: &mut dyn FnMut(&mut Value)) {
+    change(value);
+    match value {
+        Value::Array(list) => list.iter_mut().for_each(|value| visit(value, change)),
+        Value::Object(map) => map.values_mut().for_each(|value| visit(value, change)),
+        _ => {}
+    }
+}
+
+/// Cuts every list to [`ROWS`]. Returns whether one was longer.
+fn cut(value: &mut Value) -> bool {
+    let mut is_cut = false;
+    visit(value, &mut |value| {
+        if let Value::Array(list) = value {
+            is_cut |= list.len() > ROWS;
+            list.truncate(ROWS);
+        }
+    });
+    is_cut
+}
+
+fn html(title: &str, mut data: Value, script: &str, summary: &str) -> String {
+    // JavaScript would round a large seed.
+    visit(&mut data, &mut |value| {
+        if value.as_u64().is_some_and(|number| number >= 1 << 53) {
+            *value = value.to_string().into();
+        }
+    });
+    format!(
+        include_str!("page.html"),
+        title = escape(title),
+        style = svg::css_variables() + include_str!("style.css"),
+        summary = escape(summary),
+        data = data.to_string().replace('<', "\\u003c"),
+        common = include_str!("common.js"),
+        script = script,
+    )
+}

@@ -1,0 +1,142 @@
+//! `timeline.json`: what the page of a run draws over time. Its size is bounded, however long the run was.
+
+use std::cmp::Reverse;
+
+use audit::event::describe;
+use explain::diagnosis::Diagnosis;
+use explain::played::{AROUND, Played};
+use report::RunResult;
+use report::measure::{BIN_NS, Bin, GroupRow, Latency};
+use report::svg::SERIES;
+use serde_json::{Value, json};
+
+use super::lanes::lanes;
+
+/// The most points of a curve.
+const POINTS: u64 = 2_000;
+/// The most messages, and the most events, before and after a failure.
+const NEAR: (usize, usize) = (400, 100);
+
+pub fn timeline(played: &Played, failure: Option<&Diagnosis>) -> Value {
+    let result = &played.outcome.result;
+    let failure = failure.map(|diagnosis| &diagnosis.failure);
+    let (lanes, left_out) = lanes(played, failure);
+    json!({
+        "schema_version": 1,
+        "series": series(result),
+        "groups": result.measured.groups.iter().map(group).collect::<Value>(),
+        "lanes": lanes,
+        "lanes_left_out": left_out,
+        "around": failure.and_then(|failure| Some(around(played, failure.at_ns?))),
+    })
+}
+
+/// The curves of all loads together, of each load, and of each reader. Rates are sums; latencies and lags the worst.
+fn series(result: &RunResult) -> Value {
+    let bins = &result.measured.bins;
+    let count = bins.iter().map(|bin| bin.at_ns / BIN_NS + 1).max().unwrap_or(0);
+    let width = count.div_ceil(POINTS).max(1);
+    let grid = Grid { step_ns: BIN_NS * width, points: count.div_ceil(width) as usize };
+    let all = grid.gather(bins.iter().map(|bin| (bin.at_ns, bin)));
+
+    let mut loads: Vec<&[Bin]> = bins.chunk_by(|one, next| one.load == next.load).collect();
+    let all_loads = loads.len();
+    loads.sort_by_cached_key(|bins| Reverse(bins.iter().map(|bin| bin.offered).sum::<u64>()));
+    let loads = loads.iter().take(SERIES.len()).map(|bins| {
+        let own = grid.gather(bins.iter().map(|bin| (bin.at_ns, bin)));
+        json!({
+            "name": bins[0].load,
+            "offered_per_s": grid.rate(&own, |bin| bin.offered),
+            "acked_per_s": grid.rate(&own, |bin| bin.acked),
+            "p99_us": worst(&own, |bin| Some(sampled(&bin.latency)?.p99_us)),
+        })
+    });
+    let delivery = &result.usage.delivery;
+    let readers = delivery.slowest_readers(SERIES.len()).into_iter().map(|row| {
+        let lag = grid.gather(bins.iter().map(|bin| bin.at_ns).zip(&row.lag_by_bin));
+        json!({ "name": row.label(), "lag": worst(&lag, |records| Some(*records)) })
+    });
+    json!({
+        "step_ns": grid.step_ns,
+        "offered_per_s": grid.rate(&all, |bin| bin.offered),
+        "acked_per_s": grid.rate(&all, |bin| bin.acked),
+        "consumed_per_s": grid.rate(&all, |bin| bin.consumed),
+        "errors_per_s": grid.rate(&all, |bin| bin.errors),
+        "bytes_per_s": grid.rate(&all, |bin| bin.bytes),
+        "p50_us": worst(&all, |bin| Some(sampled(&bin.latency)?.p50_us)),
+        "p99_us": worst(&all, |bin| Some(sampled(&bin.latency)?.p99_us)),
+        "max_us": worst(&all, |bin| Some(sampled(&bin.latency)?.max_us)),
+        "e2e_p99_us": worst(&all, |bin| Some(sampled(&bin.e2e)?.p99_us)),
+        "loads": loads.collect::<Value>(),
+        "readers": readers.collect::<Value>(),
+        "curves_left_out": all_loads.saturating_sub(SERIES.len()) + delivery.readers.len().saturating_sub(SERIES.len()),
+    })
+}
+
+/// The times of the points of all curves.
+struct Grid {
+    step_ns: u64,
+    points: usize,
+}
+
+impl Grid {
+    /// For each point the items of its time.
+    fn gather<'a, T>(&self, items: impl Iterator<Item = (u64, &'a T)>) -> Vec<Vec<&'a T>> {
+        let mut points = vec![Vec::new(); self.points];
+        items.for_each(|(at_ns, item)| points[(at_ns / self.step_ns) as usize].push(item));
+        points
+    }
+
+    fn rate(&self, points: &[Vec<&Bin>], of: fn(&Bin) -> u64) -> Value {
+        let per_s = |sum: u64| (sum as f64 * 1e11 / self.step_ns as f64).round() / 100.0;
+        points.iter().map(|bins| per_s(bins.iter().map(|bin| of(bin)).sum())).collect()
+    }
+}
+
+fn worst<T>(points: &[Vec<&T>], of: fn(&T) -> Option<u64>) -> Value {
+    points.iter().map(|items| items.iter().filter_map(|item| of(item)).max()).collect()
+}
+
+fn sampled(latency: &Latency) -> Option<&Latency> {
+    (latency.samples > 0).then_some(latency)
+}
+
+fn group(row: &GroupRow) -> Value {
+    json!({
+        "group": row.group,
+        "lag_max": row.lag.iter().map(|(_, records)| records).max(),
+        "rebalances": row.rebalances.len(),
+        "longest_ns": row.rebalances.iter().map(|it| it.end_ns - it.start_ns).max(),
+        "no_progress_ns": row.stalls.iter().map(|it| it.length_ns).max(),
+    })
+}
+
+/// The items that are nearest to a time.
+fn near<T>(items: &[T], at_ns: u64, time: fn(&T) -> u64) -> &[T] {
+    let middle = items.partition_point(|item| time(item) <= at_ns);
+    &items[middle.saturating_sub(NEAR.0)..items.len().min(middle + NEAR.1)]
+}
+
+/// The events and messages around a time.
+fn around(played: &Played, at_ns: u64) -> Value {
+    let time = at_ns.saturating_sub(AROUND)..at_ns + AROUND;
+    let events: Vec<_> = played.events().into_iter().filter(|event| time.contains(&event.at_ns)).collect();
+    let events = near(&events, at_ns, |event| event.at_ns).iter();
+    let events =
+        events.map(|it| json!({ "at_ns": it.at_ns, "id": it.id, "host": *it.host, "text": describe(&it.what) }));
+    let mut messages: Vec<_> =
+        played.transcript.messages().filter(|it| time.contains(&it.message.sent.at_ns)).collect();
+    messages.sort_by_key(|it| it.message.sent);
+    let messages = near(&messages, at_ns, |it| it.message.sent.at_ns).iter().map(|it| {
+        json!({
+            "at_ns": it.message.sent.at_ns,
+            "from": it.from,
+            "to": it.to,
+            "api": it.exchange.api.name(),
+            "is_answer": it.is_response,
+            "bytes": it.message.bytes,
+            "text": it.message.content.text(&[]),
+        })
+    });
+    json!({ "events": events.collect::<Value>(), "messages": messages.collect::<Value>() })
+}

@@ -1,0 +1,20 @@
+//! Runs on real brokers: processes of this program (`processes`), or a cluster that others run (`foreign`).
+//!
+//! An `order` decides what will be done, `play` does it under a `manifest`, and `clean` undoes what that lists. The
+//! stages of the run itself are those of `player::real`.
+
+#![doc(hidden)]
+
+mod adapt;
+pub mod clean;
+mod foreign;
+mod hooks;
+pub mod local;
+mod login;
+pub mod manifest;
+pub mod measure;
+pub mod options;
+pub mod order;
+pub mod play;
+mod processes;
+mod warm;

@@ -1,0 +1,266 @@
+//! What a run on real brokers is going to do. Everything that can be refused is refused here, before anything starts.
+
+use std::path::{Path, PathBuf};
+
+use computer::estimate;
+use history::counted;
+use player::real::{self, Abilities, Means, Names, Node, Survey, VISIBLE_GOALS};
+use report::{bytes, count};
+use runtime::Env;
+use scenario::units::{show_duration, show_size};
+use scenario::{Action, At, Heal, Scenario, Target, When};
+
+use self::OrderError::{Unfit, Usage};
+use crate::adapt::adapt;
+use crate::clean::PREFIX;
+use crate::hooks::Hooks;
+use crate::login::log_in;
+use crate::options::{Generator, Options};
+use crate::{local, processes};
+
+/// The most that a run writes to a cluster of others unless `--max-bytes` allows more.
+const MAX_BYTES: u64 = 1 << 30;
+
+/// The most records that are kept one by one. They take about 8 GB.
+const RECORDS_MAX: f64 = 2e7;
+
+/// Beyond so many records, or so many a second, the generator makes the loads if it can.
+const RECORDS_USUAL: f64 = 2e6;
+const RATE_USUAL: f64 = 5e4;
+
+/// Why a plan is not played.
+#[derive(Debug, thiserror::Error)]
+pub enum OrderError {
+    /// The plan or the options do not fit the cluster.
+    #[error("{0}")]
+    Usage(String),
+    /// The cluster does not answer as it must.
+    #[error("{0}")]
+    Unfit(String),
+}
+
+pub struct Order {
+    /// The scenario with the cluster's own nodes and settings, and without the faults that are left out.
+    pub whole: Scenario,
+    /// The part of it that this process plays.
+    pub plan: Scenario,
+    /// The name of the run and of its shard.
+    pub name: String,
+    pub names: Names,
+    pub abilities: Abilities,
+    pub hooks: Hooks,
+    /// `None` for a local cluster.
+    pub survey: Option<Survey>,
+    pub command_config: Option<PathBuf>,
+    pub max_bytes: Option<u64>,
+    pub is_generated: bool,
+    /// For the report, each with its name.
+    pub notes: Vec<(String, String)>,
+}
+
+/// What the target of these options can do.
+pub fn abilities(options: &Options) -> Result<(Abilities, Hooks), String> {
+    match (options.target.foreign(), &options.target.hooks) {
+        (None, Some(_)) => Err("--hooks is for --on kafka:HOST:PORT".to_owned()),
+        (None, _) if options.target.command_config.is_some() => {
+            Err("--command-config is for --on kafka:HOST:PORT".to_owned())
+        }
+        (None, None) => Ok((Abilities::new(processes::WORDS.map(str::to_owned).into(), false), Hooks::default())),
+        (Some(_), file) => {
+            let hooks = file.as_ref().map_or(Ok(Hooks::default()), |file| Hooks::read(file, Path::new(".")))?;
+            Ok((Abilities::new(hooks.words(), true), hooks))
+        }
+    }
+}
+
+/// The index of each fault that the target cannot do, with the reason.
+pub fn impossible(plan: &Scenario, abilities: &Abilities, options: &Options) -> Vec<(usize, String)> {
+    let why = |fault| match abilities.means(plan, fault) {
+        Ok(Means::Machines | Means::Player) => None,
+        Ok(_) => options.shard.map(|_| "shards take only the faults of hooks".to_owned()),
+        Err(why) => Some(why),
+    };
+    plan.faults.iter().enumerate().filter_map(|(index, fault)| Some((index, why(fault)?))).collect()
+}
+
+impl Order {
+    pub async fn new(env: &Env, options: &Options, plan: &Scenario) -> Result<Self, OrderError> {
+        let (abilities, hooks) = abilities(options).map_err(Usage)?;
+        real::obstacle(plan).map_or(Ok(()), |why| Err(Usage(why)))?;
+        let mut notes = Vec::new();
+        let mut note = |name: &str, text: String| notes.extend((!text.is_empty()).then(|| (name.to_owned(), text)));
+        let mut whole = plan.clone();
+        let left_out = leave_out(&mut whole, &abilities, options)?;
+
+        let id = options.run.clone().unwrap_or_else(|| format!("{:09}", computer::machine::random_seed()));
+        let (shard, shards) = options.shard.map_or((1, 1), |shard| (shard.number, shard.of));
+        let name = if shards > 1 { format!("{id}-{shard}") } else { id };
+        let command_config = options.target.command_config.as_ref().and_then(|file| std::path::absolute(file).ok());
+        log_in(env, command_config.as_deref()).map_err(Usage)?;
+        let mut survey = None;
+        let mut prefix = String::new();
+        if let Some(bootstrap) = options.target.foreign() {
+            let mut found = real::survey(env, bootstrap).await.map_err(Unfit)?;
+            let (adapted, differences) = adapt(&whole, &found).map_err(Usage)?;
+            whole = adapted;
+            prefix = format!("{PREFIX}{name}-");
+            refuse_taken(env, options, &found, &prefix).await?;
+            let ids: Vec<String> =
+                found.nodes.iter().map(|node| format!("{} is node {}", node.host, node.id)).collect();
+            note(
+                "cluster",
+                format!("{} at {}; {}; names begin with {prefix}", found.cluster_id, bootstrap[0], ids.join(", ")),
+            );
+            note("differs", differences.join("; "));
+            alternate_racks(&mut found);
+            survey = Some(found);
+        } else if shards > 1 {
+            return Err(Usage("shards share one cluster, so they need --on kafka:HOST:PORT".to_owned()));
+        } else {
+            let nodes = counted(plan.cluster.hosts().len(), "node");
+            let slow = local::slow_build().map_or(String::new(), |warning| format!("; {warning}"));
+            note("cluster", format!("{nodes} of Wavetank, on one machine with the clients{slow}"));
+        }
+        note("left out", left_out.join("; "));
+        let unseen = whole.expect.reach.iter().filter(|goal| !VISIBLE_GOALS.contains(&goal.kind));
+        note(
+            "not seen",
+            unseen.map(|goal| format!("{} is not visible to clients", goal.text.value)).collect::<Vec<_>>().join("; "),
+        );
+        if abilities.needs_proxy(&whole) {
+            note("proxy", "connections pass through this process, which adds to their latency".to_owned());
+        }
+
+        let numbers = u16::try_from(shard).ok().zip(u16::try_from(shards).ok());
+        let (shard, shards) = numbers.ok_or(Usage("there are at most 65,535 shards".to_owned()))?;
+        let names = Names::new(prefix, shard, shards);
+        let plan = names.share(&whole).map_err(Usage)?;
+        let max_bytes = options.target.max_bytes.or(survey.is_some().then_some(MAX_BYTES));
+        let is_generated = is_generated(options, &plan).map_err(Usage)?;
+        Ok(Self { whole, plan, name, names, abilities, hooks, survey, command_config, max_bytes, is_generated, notes })
+    }
+
+    /// Refuses loads that certainly write more than they may.
+    pub fn refuse_too_much(&self) -> Result<(), OrderError> {
+        let [(_, least), _] = estimate::offered(&self.plan);
+        if let Some(most) = self.max_bytes.filter(|most| least > *most as f64) {
+            let enough = (least * 1.05 / (1 << 20) as f64).ceil();
+            return Err(Usage(format!(
+                "the loads write {} (without replicas), and the limit is {}; --max-bytes {enough}MiB allows it",
+                bytes(least as u64),
+                show_size(most)
+            )));
+        }
+        Ok(())
+    }
+
+    pub fn nodes(&self) -> Vec<Node> {
+        self.survey.as_ref().map(|survey| survey.nodes.clone()).unwrap_or_default()
+    }
+
+    /// What `--dry-run` prints.
+    pub fn describe(&self) -> String {
+        let plan = &self.plan;
+        let mut lines = self.notes.clone();
+        let mut line = |name: &str, text: String| lines.push((name.to_owned(), text));
+        for topic in &plan.topics {
+            let config = topic.config.iter().map(|(name, value)| format!(", {name}={value}")).collect::<String>();
+            let (partitions, replicas) =
+                (counted(topic.partitions, "partition"), counted(topic.replicas.value, "replica"));
+            line("topic", format!("{}: {partitions}, {replicas}{config}", self.names.real(&topic.name.value)));
+        }
+        plan.groups().for_each(|group| line("group", self.names.real(&group.name)));
+        plan.transacting().for_each(|load| line("transacts", format!("as {}-*", self.names.real(&load.name.value))));
+        let [_, (records, written)] = estimate::offered(plan);
+        let length = report::duration(plan.phase_starts().last().copied().unwrap_or(0));
+        let limit = self.max_bytes.map_or(String::new(), |most| format!("; the limit is {}", show_size(most)));
+        line(
+            "writes",
+            format!(
+                "at most {} records, {} without replicas, in {length}{limit}",
+                count(records as u64),
+                bytes(written as u64)
+            ),
+        );
+        line("clients", if self.is_generated { "the generator" } else { "keep each record" }.to_owned());
+        for fault in &plan.faults {
+            let by = match self.abilities.means(plan, fault) {
+                Ok(Means::Machines) if self.survey.is_some() => "a hook",
+                Ok(Means::Machines) => "signals",
+                Ok(Means::Proxy) => "the proxy",
+                Ok(Means::Administrator) => "a request",
+                _ => "simctl",
+            };
+            let whom = match fault.action.target() {
+                Target::Hosts(terms) => terms.iter().map(|term| format!(" {}", term.value)).collect(),
+                Target::Link(link) => format!(" {}", link.value),
+                Target::Nobody => String::new(),
+            };
+            let at = match &fault.at.value {
+                At::Absolute(at) => show_duration(*at),
+                At::Phase(phase, after) => format!("{phase} + {}", show_duration(*after)),
+            };
+            let lasts =
+                fault.lasts.or(fault.restart_after).map_or(String::new(), |it| format!(" for {}", show_duration(it)));
+            line("fault", format!("{}{whom} at {at}{lasts}, by {by}", fault.action.word()));
+        }
+        lines.iter().map(|(name, text)| format!("{name:<10} {text}\n")).collect::<String>() + "nothing was changed"
+    }
+}
+
+/// Whether the generator makes the loads. `Err` says why neither it nor the usual clients can.
+fn is_generated(options: &Options, plan: &Scenario) -> Result<bool, String> {
+    let [(least, _), (most, _)] = estimate::offered(plan);
+    let seconds = plan.phase_starts().last().map_or(0.0, |ns| *ns as f64 / 1e9);
+    let is_fast = most > RECORDS_USUAL || most > RATE_USUAL * seconds;
+    let wanted = if options.shard.is_some() { Generator::On } else { options.generator };
+    match (wanted, real::obstacle_of_generator(plan)) {
+        (Generator::On, Some(why)) => Err(format!("the generator cannot make these loads: {why}")),
+        (Generator::On, None) => Ok(true),
+        (Generator::Auto, None) if is_fast => Ok(true),
+        (_, why) if least > RECORDS_MAX => Err(format!(
+            "{} records need the generator, which cannot make them: {}",
+            count(least as u64),
+            why.unwrap_or("it is off".to_owned())
+        )),
+        _ => Ok(false),
+    }
+}
+
+/// Takes the faults out of a plan that are not possible, if that is allowed, and the objectives about them.
+fn leave_out(plan: &mut Scenario, abilities: &Abilities, options: &Options) -> Result<Vec<String>, OrderError> {
+    let mut left_out = Vec::new();
+    for (index, why) in impossible(plan, abilities, options).into_iter().rev() {
+        let label = plan.faults.remove(index).label;
+        if !options.skip_faults {
+            return Err(Usage(format!("the fault {label} is not possible on this target: {why}")));
+        }
+        left_out.insert(0, format!("{label} ({why})"));
+        plan.expect.slo.retain(|slo| !matches!(&slo.when, When::After(of) if of.value == label));
+    }
+    if !left_out.is_empty() {
+        let labels: Vec<String> = plan.faults.iter().map(|fault| fault.label.clone()).collect();
+        plan.faults.retain(|it| !matches!(&it.action, Action::Heal(Heal::Label(of)) if !labels.contains(&of.value)));
+        left_out
+            .extend((!std::mem::take(&mut plan.expect.reach).is_empty()).then(|| "the goals of `reach`".to_owned()));
+    }
+    Ok(left_out)
+}
+
+/// Clean-up goes by the prefix, so nothing on the cluster may have it.
+async fn refuse_taken(env: &Env, options: &Options, survey: &Survey, prefix: &str) -> Result<(), OrderError> {
+    let admin = real::admin(env, options.target.foreign().unwrap_or_default());
+    let groups = admin.list_groups().await.map_err(|error| Unfit(format!("failed to list the groups: {error}")))?;
+    let mut names = survey.topics.iter().map(String::as_str).chain(groups.iter().map(|group| group.as_str()));
+    let taken = names.find(|name| name.starts_with(prefix));
+    taken.map_or(Ok(()), |name| {
+        Err(Usage(format!("the cluster has {name} already: take another --run, or `simctl clean`")))
+    })
+}
+
+fn alternate_racks(Survey { nodes, racks, .. }: &mut Survey) {
+    let place = |node: &Node| {
+        racks.iter().filter(|(host, rack)| **host < node.host && racks.get(&node.host) == Some(rack)).count()
+    };
+    nodes.sort_by_key(place);
+}

@@ -1,0 +1,17 @@
+//! Looks for failures in many runs, and for the smallest plan that has one.
+//!
+//! A `child` is a run in a process of its own, and a `line` is its result. A `sweep` makes and groups such runs,
+//! `shrink` reduces a failing plan, and `divergence` finds where two runs of one seed differ.
+
+#![doc(hidden)]
+
+pub mod child;
+pub mod divergence;
+pub mod figures;
+mod judged;
+pub mod line;
+pub mod plan;
+pub mod seeds;
+pub mod shrink;
+pub mod sweep;
+pub mod token;

@@ -1,0 +1,262 @@
+//! The result of one run of many. The run's process prints it to standard output as one line of JSON.
+//!
+//! [`Line::of`] makes it from the result, so that a run that passes needs no folder and no plots.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use explain::diagnosis::Diagnosis;
+use explain::symptom::{CRASH, Symptom, symptoms};
+use report::{CheckOutcome, Cost, RunResult, SloRow, SloVerdict, Verdict};
+use serde::{Deserialize, Serialize};
+use sim::{Outcome, Recorded};
+
+use crate::figures::{self, Figures};
+use crate::judged::JudgedItems;
+
+/// A fault that began.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Struck {
+    pub label: String,
+    /// The word of the fault.
+    pub kind: String,
+    pub at_ns: u64,
+    pub hosts: Vec<String>,
+    /// How often it had an effect.
+    pub hits: u64,
+}
+
+/// An objective with its figure, in the unit of its metric.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Objective {
+    /// As written in the scenario.
+    pub text: String,
+    /// The figure for people.
+    pub shown: String,
+    /// `None` without samples, or for a time that never ended.
+    pub value: Option<f64>,
+    pub limit: Option<f64>,
+    pub is_missed: bool,
+}
+
+impl Objective {
+    fn of(row: &SloRow) -> Self {
+        // With few digits a number reads back from JSON exactly.
+        let short = |value: Option<f64>| {
+            value.filter(|it| it.is_finite()).map(|it| if it < 1e6 { (it * 1e6).round() / 1e6 } else { it.round() })
+        };
+        Self {
+            text: row.expr.clone(),
+            shown: row.value.clone(),
+            value: short(row.value_raw),
+            limit: short(row.limit_raw),
+            is_missed: row.verdict == SloVerdict::Missed,
+        }
+    }
+}
+
+/// The result of one run.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Line {
+    pub seed: u64,
+    /// The trace hash as 32 hexadecimal digits.
+    pub trace: String,
+    /// The command that repeats the run.
+    pub command: String,
+    /// The broken check or the missed objective. Runs that failed in the same way have the same signature.
+    pub signature: String,
+    /// Why the run did not pass, as text for the user.
+    pub why: String,
+    /// What went wrong, the earliest first.
+    pub symptoms: Vec<Symptom>,
+    /// The faults before the first symptom; none if there is no symptom.
+    pub struck: Vec<Struck>,
+    /// The explanation of the failure, if the run wrote a report.
+    pub diagnosis: Option<Diagnosis>,
+    /// When the first phase began.
+    pub origin_ns: u64,
+    /// The simulated time in ns.
+    pub virtual_ns: u64,
+    /// The number of events of the world.
+    pub events: u64,
+    /// The number of acknowledged operations of clients.
+    pub acked: u64,
+    /// Acknowledged operations a second in the measured phases.
+    pub throughput: Option<f64>,
+    /// The median, the 99 % and the 99.9 % percentile of the latency of the worst load and phase, in µs.
+    pub latency_us: Option<[u64; 3]>,
+    /// The longest unavailability after a fault in ns.
+    pub unavailable_ns: Option<u64>,
+    /// The longest recovery in ns. One that was not seen counts with the time for which it certainly lasted.
+    pub recover_ns: Option<u64>,
+    /// The number of effects of each fault that began, by its word.
+    pub faults: BTreeMap<String, u64>,
+    /// The branches that were reached, as indexes into `probe::PROBES`.
+    pub reached: Vec<usize>,
+    /// Why the run was stuck at its end, if it was.
+    pub stuck: Option<String>,
+    #[serde(default)]
+    pub figures: Figures,
+    #[serde(default)]
+    pub checks: JudgedItems,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub objectives: Vec<Objective>,
+    /// The partitions that served no writes when the loads ended.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unserved: Vec<String>,
+    /// CPU seconds of the run itself.
+    pub cpu_s: f64,
+    /// The most memory in use in bytes.
+    pub peak_bytes: u64,
+    /// The trace hash after every thousandth event, if requested.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub checkpoints: Vec<String>,
+    /// The events of the requested window.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub recorded: Vec<Recorded>,
+}
+
+impl Line {
+    /// Makes the line from a result.
+    pub fn of(result: &RunResult, cost: &Cost) -> Self {
+        let symptoms = symptoms(result);
+        let (signature, why) = failure(result, symptoms.first().is_some_and(|first| first.check == CRASH));
+        let until = symptoms.first().map(|first| first.at_ns.unwrap_or(u64::MAX));
+        let struck = result.measured.faults.iter().filter(|row| Some(row.span.start_ns) <= until).map(|row| {
+            let report::measure::FaultSpan { label, kind, start_ns, hosts, hits, .. } = row.span.clone();
+            Struck { label, kind, at_ns: start_ns, hosts, hits }
+        });
+        let measured = &result.measured;
+        let totals = report::measure::Totals::of(measured.phases.iter().filter(|row| row.measured));
+        let latency = &totals.latency;
+        let mut faults = BTreeMap::new();
+        for row in &measured.faults {
+            *faults.entry(row.span.kind.clone()).or_insert(0) += row.span.hits;
+        }
+        Self {
+            seed: result.seed,
+            trace: result.trace_hash.clone(),
+            command: result.command(),
+            signature,
+            why,
+            symptoms,
+            struck: struck.collect(),
+            diagnosis: None,
+            origin_ns: result.windows.first().map_or(0, |setup| setup.end_ns),
+            virtual_ns: result.virtual_ns,
+            events: result.events,
+            acked: measured.phases.iter().map(|row| row.acked).sum(),
+            // With few digits the number reads back from JSON exactly.
+            throughput: totals.throughput().map(|per_s| (per_s * 1e3).round() / 1e3),
+            latency_us: (latency.samples > 0).then_some([latency.p50_us, latency.p99_us, latency.p999_us]),
+            unavailable_ns: measured.faults.iter().map(|row| row.unavailable_ns).max(),
+            recover_ns: measured.faults.iter().filter_map(|row| row.recover_ns.or(row.recover_after_ns)).max(),
+            faults,
+            reached: (0..result.sometimes.len()).filter(|index| result.sometimes[*index].1 > 0).collect(),
+            stuck: result.stuck.first().map(|row| row.class.clone()),
+            figures: figures::of(measured, Some(&result.usage)),
+            checks: JudgedItems::of(result),
+            objectives: result.slo.iter().map(Objective::of).collect(),
+            unserved: measured.unserved.clone(),
+            cpu_s: cost.cpu_s,
+            peak_bytes: cost.peak_bytes,
+            checkpoints: Vec::new(),
+            recorded: Vec::new(),
+        }
+    }
+
+    /// Adds what is needed to find the first difference between two runs.
+    pub fn with_trace_of(mut self, outcome: &Outcome) -> Self {
+        self.checkpoints = outcome.checkpoints.iter().map(ToString::to_string).collect();
+        self.recorded.clone_from(&outcome.recorded);
+        self
+    }
+
+    /// The CPU time of the run itself; 0 if it is not known.
+    pub fn cpu(&self) -> Duration {
+        Duration::try_from_secs_f64(self.cpu_s).unwrap_or_default()
+    }
+
+    /// The line as JSON.
+    pub fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("plain data")
+    }
+
+    /// Finds the last line of this form in the output of a process.
+    pub fn parse(text: &str) -> Option<Self> {
+        text.lines().rev().filter(|line| line.starts_with('{')).find_map(|line| serde_json::from_str(line).ok())
+    }
+}
+
+/// The signature of a failure and its description; both are empty if the run passed.
+fn failure(result: &RunResult, crashed_first: bool) -> (String, String) {
+    if result.verdict == Verdict::Bug {
+        return ("broken law".to_owned(), result.why.join(" "));
+    }
+    if let Some((check, violation)) = result.violation().filter(|_| !crashed_first) {
+        return (check.slug.clone(), format!("{} — {}", check.slug, violation.claim));
+    }
+    if let Some(crash) = result.crashes.first() {
+        return (
+            format!("crash: {}", without_numbers(&crash.message)),
+            format!("{} {}", crash.host, crash.message.replace('\n', " ")),
+        );
+    }
+    let missed: Vec<_> = result.slo.iter().filter(|row| row.verdict == SloVerdict::Missed).collect();
+    if let Some(first) = missed.first() {
+        let describe = |row: &&SloRow| {
+            let why = row.why.as_ref().map_or(String::new(), |why| format!(" ({why})"));
+            format!("{}: {}{why}", row.expr, row.value)
+        };
+        return (first.expr.clone(), missed.iter().map(describe).collect::<Vec<_>>().join("; "));
+    }
+    if result.verdict == Verdict::Pass {
+        return (String::new(), String::new());
+    }
+    let mut why = result.why.join(" ");
+    let never: Vec<&str> = result.reached.iter().filter(|row| row.times == 0).map(|row| row.what.as_str()).collect();
+    let mut signature = without_numbers(&why);
+    if !never.is_empty() {
+        signature = format!("never {}", never.join(", "));
+        why = format!("{why}: {}", never.join(", "));
+    }
+    let judged = result.checks.iter().any(|check| matches!(check.outcome, CheckOutcome::Held { .. }));
+    if !judged && signature.is_empty() {
+        signature = "nothing judged".to_owned();
+    }
+    (signature, why)
+}
+
+/// A message without its numbers, which differ from seed to seed, and with at most 80 characters.
+fn without_numbers(text: &str) -> String {
+    let mut out = String::new();
+    let mut chars = text.chars().peekable();
+    while let Some(c) = chars.next() {
+        if c.is_ascii_digit() {
+            while chars.next_if(char::is_ascii_digit).is_some() {}
+            out.push('N');
+        } else if c == '\n' {
+            out.push(' ');
+        } else {
+            out.push(c);
+        }
+    }
+    if out.chars().count() > 80 { out.chars().take(79).chain(['…']).collect() } else { out }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_reads_back_from_between_other_words() {
+        let line = Line { seed: 7, trace: "abc".into(), why: "it \"broke\"".into(), ..Line::default() };
+        let back = Line::parse(&format!("noise\n{}\n{{noise\n", line.to_json())).unwrap();
+        assert_eq!((back.seed, back.why), (7, "it \"broke\"".to_owned()));
+    }
+
+    #[test]
+    fn a_signature_has_no_numbers() {
+        assert_eq!(without_numbers("high watermark went back: 18204 -> 17"), "high watermark went back: N -> N");
+    }
+}

@@ -1,0 +1,79 @@
+//! The canary: a planted bug that every sweep must find before its passing runs mean anything.
+
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use computer::machine::now_utc;
+use computer::program::build;
+use computer::{folder, shipped};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::child::ChildRun;
+
+const SCENARIO: &str = "canary";
+const PLANT: &str = "last_replica_standing";
+/// The check that must find it. For that, faults, loads, the final reading and the checks must all work.
+const CHECK: &str = explain::symptom::LOSS;
+/// Nearly every seed finds it.
+const SEEDS: u64 = 5;
+
+/// Whether the canary was found.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Canary {
+    /// This seed found it.
+    Fired(u64),
+    /// No seed found it. The text says when one last did for this folder.
+    Silent(Option<String>),
+}
+
+impl Canary {
+    /// Runs the canary. If it fires, `env.json` in `out` gets the time.
+    pub fn run(out: &Path) -> io::Result<Self> {
+        let file = Path::new(SCENARIO);
+        let env = out.join("env.json");
+        let text = shipped::find(file).map(|(_, text)| text.to_owned());
+        for seed in 1..=SEEDS {
+            let child = ChildRun {
+                text: text.clone(),
+                plant: Some(PLANT.to_owned()),
+                ..ChildRun::new(file, seed, Duration::from_secs(60))
+            };
+            if child.run()?.line.is_some_and(|line| line.symptoms.iter().any(|symptom| symptom.check == CHECK)) {
+                // Another program's file of this name stays.
+                if !env.exists() || last_fired(out).is_some() {
+                    drop(folder::save(
+                        &env,
+                        format!("{:#}\n", json!({ "canary_fired": now_utc(), "build": build() })).as_bytes(),
+                    ));
+                }
+                return Ok(Self::Fired(seed));
+            }
+        }
+        Ok(Self::Silent(last_fired(out)))
+    }
+
+    pub fn is_silent(&self) -> bool {
+        matches!(self, Self::Silent(_))
+    }
+
+    /// The result in a sentence.
+    pub fn sentence(&self) -> String {
+        match self {
+            Self::Fired(seed) => format!("last fired in this sweep: {CHECK} found {PLANT} with seed {seed}"),
+            Self::Silent(last) => format!(
+                "SILENT: {SEEDS} seeds of `simctl run {SCENARIO} --plant {PLANT}` did not break {CHECK}, so a run that \
+                 passes proves nothing; last fired: {}",
+                last.as_deref().unwrap_or("never in this folder")
+            ),
+        }
+    }
+}
+
+/// When the canary last fired in a sweep into this folder.
+fn last_fired(out: &Path) -> Option<String> {
+    let env: Value = serde_json::from_str(&folder::read(&out.join("env.json")).ok()?).ok()?;
+    Some(format!("{}, build {}", env["canary_fired"].as_str()?, env["build"]["commit"].as_str()?))
+}

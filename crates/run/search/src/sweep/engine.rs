@@ -1,0 +1,153 @@
+//! Runs the seeds that a sweep still lacks, each in its own process, and reports each as it ends.
+
+use std::io;
+use std::time::Duration;
+
+use computer::exit::{BUG, INTERRUPTED, OUT_OF_TIME};
+use computer::machine::{Stopwatch, children_cpu};
+use computer::{interrupt, pool};
+
+use super::corpus::Corpus;
+use super::part::Part;
+use super::record::{self, Done};
+use super::table::Appender;
+use super::totals::{SweepCost, Totals};
+use super::verdict::SweepVerdict;
+use crate::child::ChildRun;
+
+/// One seed of one scenario.
+struct Job {
+    /// The index of the scenario's part.
+    part: usize,
+    seed: u64,
+    turn: Option<u32>,
+    /// Whether it runs twice, to compare the traces.
+    twice: bool,
+}
+
+/// The runs that sorted parts lack.
+fn jobs(parts: &[Part]) -> Vec<Job> {
+    let order = &parts[0].head.order;
+    // The jobs go through all scenarios for each seed, so that an interrupted sweep has covered each of them.
+    let all = order.seeds.iter().flat_map(|seed| (0..parts.len()).map(move |part| (part, seed)));
+    let all = all.flat_map(|(part, seed)| order.turns().map(move |turn| (part, seed, turn)));
+    // The runs with a repetition are evenly distributed, in the same way with and without shards.
+    let twice_before = |number: u64| number * u64::from(order.double_run) / 1_000_000;
+    let all = all.zip(0..).map(|((part, seed, turn), number)| Job {
+        part,
+        seed,
+        turn,
+        twice: twice_before(number + 1) > twice_before(number),
+    });
+    all.filter(|job| {
+        order.has(job.seed) && parts[job.part].records.binary_search_by_key(&job.seed, |it| it.seed).is_err()
+    })
+    .collect()
+}
+
+/// How far a sweep has come.
+#[derive(Clone, Copy, Debug)]
+pub struct Progress {
+    pub ended: usize,
+    pub not_passed: usize,
+    pub total: usize,
+    pub elapsed: Duration,
+}
+
+/// Hears of a sweep while it goes on.
+pub trait Observer {
+    /// A run of this scenario has ended.
+    fn run_ended(&mut self, scenario: &str, done: &Done);
+
+    /// Called after each run, and from time to time between them.
+    fn progress(&mut self, progress: Progress);
+}
+
+/// How runs are made.
+pub struct Engine<'a> {
+    /// The corpus of each part, or none at all.
+    pub corpora: &'a [Corpus<'a>],
+    /// The run of a part's scenario with a seed.
+    pub child: &'a (dyn Fn(usize, u64) -> ChildRun + Sync),
+    pub at_once: usize,
+    /// The number of runs that did not pass after which no more are started.
+    pub max_fail: Option<usize>,
+    /// The wall time after which no more are started.
+    pub budget: Option<Duration>,
+    /// Whether records leave out what their runs cost.
+    pub no_cost: bool,
+}
+
+impl Engine<'_> {
+    /// Adds the runs to their parts, which stay sorted, and to the files of the parts if they have any.
+    pub fn run(&self, parts: &mut [Part], files: &mut [Appender], observer: &mut dyn Observer) -> io::Result<Ending> {
+        let jobs = jobs(parts);
+        let total = jobs.len();
+        let watch = Stopwatch::start();
+        let cpu_before = children_cpu();
+        let mut ending = Ending::default();
+        let mut cost = SweepCost::default();
+        let mut ended = 0;
+        let mut not_passed = 0;
+        let has_failed = |not_passed: usize| self.max_fail.is_some_and(|most| not_passed >= most);
+        let work = |index: usize| {
+            let Job { part, seed, turn, twice } = jobs[index];
+            let child = ChildRun { turn, ..(self.child)(part, seed) };
+            self.corpora.get(part).map_or_else(|| record::run(&child, twice), |corpus| corpus.run(&child, twice))
+        };
+        pool::run(total, self.at_once, &work, &mut |result| {
+            if let Some((index, Some(mut done))) = result {
+                let part = jobs[index].part;
+                ended += 1;
+                not_passed += usize::from(done.record.verdict != SweepVerdict::Pass);
+                cost.add(&done.record);
+                if self.no_cost {
+                    done.record.forget_cost();
+                }
+                files.get_mut(part).into_iter().for_each(|files| files.add(&done.record));
+                observer.run_ended(&parts[part].head.scenario, &done);
+                if done.unwritten.is_some() {
+                    ending.code = BUG;
+                }
+                parts[part].records.push(done.record);
+            }
+            let elapsed = watch.elapsed();
+            observer.progress(Progress { ended, not_passed, total, elapsed });
+            !has_failed(not_passed) && !interrupt::is_requested() && self.budget.is_none_or(|budget| elapsed < budget)
+        })?;
+        parts.iter_mut().for_each(Part::sort);
+        ending.cost = Some(SweepCost { wall: watch.elapsed(), cpu: children_cpu().saturating_sub(cpu_before), ..cost });
+        if ended < total {
+            let (code, note) = if interrupt::is_requested() {
+                (INTERRUPTED, format!("interrupted after {ended} of {total} runs; the rest was not run"))
+            } else if has_failed(not_passed) {
+                (0, format!("stopped after {not_passed} that did not pass (--max-fail); {ended} of {total} done"))
+            } else {
+                (OUT_OF_TIME, format!("out of time after {ended} of {total} runs (--budget)"))
+            };
+            ending.code = code;
+            let can_resume = !files.is_empty() && parts[0].head.order.command_places.is_none();
+            ending.notes.push(if can_resume { note + "; --resume goes on" } else { note });
+        }
+        Ok(ending)
+    }
+}
+
+/// How the runs came to their end.
+#[derive(Default)]
+pub struct Ending {
+    /// Why something is missing, if it is.
+    pub notes: Vec<String>,
+    /// The scenarios of which there is no part at all, in sentences.
+    pub absent: Vec<String>,
+    /// The exit code if every run that was made has passed.
+    pub code: u8,
+    /// `None` if this process has run nothing.
+    pub cost: Option<SweepCost>,
+}
+
+impl Ending {
+    pub fn exit_code(&self, totals: &Totals) -> u8 {
+        if self.code == INTERRUPTED || totals.worst() == 0 { self.code } else { totals.worst() }
+    }
+}

@@ -1,0 +1,138 @@
+//! Finds and joins the journals of shards or of several sweeps.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use super::canary::Canary;
+use super::groups::distinct;
+use super::part::Part;
+use super::record::Record;
+use super::verdict::SweepVerdict;
+use crate::seeds::{Seeds, Shard};
+
+/// How many levels of folders are searched for journals.
+const DEPTH: usize = 5;
+
+/// The parts of a journal, or of those in a folder with their shards joined, and the scenarios that such a folder
+/// lacks.
+pub fn journals(path: &Path) -> Result<(Vec<Part>, Vec<String>), String> {
+    if path.is_file() {
+        return Ok((vec![Part::read(path)?], Vec::new()));
+    }
+    let sources = read_all(&[path.to_owned()])?;
+    let is_of_one_scenario = sources.iter().all(|(journal, _)| journal.parent() == Some(path));
+    Ok((join(&sources)?, if is_of_one_scenario { Vec::new() } else { absent_scenarios(&sources) }))
+}
+
+/// Whether [`journals`] has anything to read in this folder.
+pub fn has_journal(folder: &Path) -> bool {
+    let mut found = Vec::new();
+    find(folder, DEPTH, &mut found).is_ok() && !found.is_empty()
+}
+
+/// These journals and every one in these folders, each with its path.
+pub fn read_all(folders: &[PathBuf]) -> Result<Vec<(PathBuf, Part)>, String> {
+    let mut paths = Vec::new();
+    for folder in folders {
+        if folder.is_file() {
+            paths.push(folder.clone());
+            continue;
+        }
+        let before = paths.len();
+        find(folder, DEPTH, &mut paths).map_err(|error| format!("cannot read {}: {error}", folder.display()))?;
+        if paths.len() == before {
+            return Err(format!(
+                "{} has no sweep.jsonl; give the folders that `simctl sweep --out` wrote",
+                folder.display()
+            ));
+        }
+    }
+    paths.sort();
+    paths.into_iter().map(|path| Part::read(&path).map(|part| (path, part))).collect()
+}
+
+fn find(folder: &Path, depth: usize, found: &mut Vec<PathBuf>) -> io::Result<()> {
+    for entry in std::fs::read_dir(folder)? {
+        let entry = entry?;
+        let kind = entry.file_type()?;
+        let name = entry.file_name().to_string_lossy().into_owned();
+        if kind.is_dir() && depth > 0 {
+            find(&entry.path(), depth - 1, found)?;
+        } else if kind.is_file() && name.starts_with("sweep") && name.ends_with(".jsonl") {
+            found.push(entry.path());
+        }
+    }
+    Ok(())
+}
+
+/// One sorted part for each scenario and its options.
+pub fn join(sources: &[(PathBuf, Part)]) -> Result<Vec<Part>, String> {
+    let mut parts: Vec<(&Path, Part)> = Vec::new();
+    for (path, part) in sources {
+        let head = &part.head;
+        if let Some((other, why)) = parts.iter().find_map(|(other, known)| Some((other, known.head.difference(head)?)))
+        {
+            return Err(format!("{} and {} cannot be merged: {why}", other.display(), path.display()));
+        }
+        let is_same =
+            |known: &Part| known.head.scenario == head.scenario && known.head.order.options() == head.order.options();
+        let Some((_, known)) = parts.iter_mut().find(|(_, known)| is_same(known)) else {
+            parts.push((path, part.clone()));
+            continue;
+        };
+        known.head.order.seeds = Seeds::read(&format!("{},{}", known.head.order.seeds, head.order.seeds))?;
+        if head.canary.as_ref().is_some_and(Canary::is_silent) {
+            known.head.canary.clone_from(&head.canary);
+        }
+        known.records.extend(part.records.iter().cloned());
+    }
+    let mut parts: Vec<Part> = parts.into_iter().map(|(_, part)| part).collect();
+    for part in &mut parts {
+        part.head.order.shard = None;
+        part.sort();
+        part.records.dedup_by(is_repetition);
+    }
+    parts.sort_by_key(|part| (part.head.order.options(), part.head.index, part.head.scenario.clone()));
+    Ok(parts)
+}
+
+/// Whether two records are of one seed. If so, `kept` becomes the worse of them, and their traces must be the same.
+fn is_repetition(other: &mut Record, kept: &mut Record) -> bool {
+    if other.seed != kept.seed {
+        return false;
+    }
+    if other.verdict > kept.verdict {
+        std::mem::swap(other, kept);
+    }
+    if !kept.mutated
+        && !other.mutated
+        && let Some((one, two)) =
+            kept.line.as_ref().zip(other.line.as_ref()).filter(|(one, two)| one.trace != two.trace)
+    {
+        kept.why = format!("two sweeps have other traces for this seed: {} and {}", one.trace, two.trace);
+        kept.verdict = SweepVerdict::Nondeterministic;
+    }
+    true
+}
+
+/// The first shards of which there is no journal.
+pub fn missing_shards(sources: &[(PathBuf, Part)]) -> Vec<String> {
+    let there = distinct(sources.iter().filter_map(|(_, part)| part.head.order.shard));
+    let all = distinct(there.iter().map(|shard| shard.of))
+        .into_iter()
+        .flat_map(|of| (1..=of).map(move |number| Shard { number, of }));
+    all.filter(|shard| !there.contains(shard)).take(20).map(|shard| shard.to_string()).collect()
+}
+
+/// The scenarios that a sweep was asked to run and of which there is no journal, in sentences.
+pub fn absent_scenarios(sources: &[(PathBuf, Part)]) -> Vec<String> {
+    let mut asked = BTreeSet::new();
+    let mut there = BTreeSet::new();
+    for (_, Part { head, .. }) in sources {
+        let options = head.order.options();
+        asked.extend(head.order.files.iter().map(|file| format!("{file}{options}")));
+        there.extend(head.order.files.get(head.index).map(|file| format!("{file}{options}")));
+    }
+    asked.difference(&there).map(|file| format!("there is no journal of {file}")).collect()
+}

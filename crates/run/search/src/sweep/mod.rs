@@ -1,0 +1,19 @@
+//! Many runs, each in its own process, and what they show together.
+//!
+//! The [`engine`] adds a [`record`] of each run to the [`part`] of its scenario. Every report is made from the parts
+//! alone, so it is the same for parts that were resumed, or merged from shards.
+
+pub mod canary;
+pub mod corpus;
+pub mod engine;
+pub mod export;
+mod figures;
+pub mod groups;
+pub mod merge;
+mod mutation;
+pub mod overview;
+pub mod part;
+pub mod record;
+pub mod table;
+pub mod totals;
+pub mod verdict;

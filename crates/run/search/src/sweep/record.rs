@@ -1,0 +1,119 @@
+//! Runs one seed of a sweep, and what is kept of it.
+
+use std::io;
+
+use computer::times;
+use serde::{Deserialize, Serialize};
+
+use super::verdict::SweepVerdict;
+use crate::child::ChildRun;
+use crate::divergence::{self, Divergence};
+use crate::line::Line;
+
+/// What is kept of a run. Every report of a sweep is made of these.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Record {
+    pub seed: u64,
+    /// Counts the runs of its seed, if there are several.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub turn: Option<u32>,
+    pub verdict: SweepVerdict,
+    /// Why the run did not pass, in one line.
+    pub why: String,
+    /// The command that repeats the run.
+    pub command: String,
+    /// Whether there were two runs, to compare their traces.
+    pub compared: bool,
+    /// Whether its plan was a changed one from a corpus, and not that of the seed.
+    #[serde(default)]
+    pub mutated: bool,
+    /// `None` if the sweep leaves out what runs cost.
+    pub wall_ms: Option<u64>,
+    /// `None` if the run printed no result.
+    pub line: Option<Line>,
+}
+
+impl Record {
+    /// The record of a run in this process.
+    pub fn of(line: Line, verdict: SweepVerdict, turn: Option<u32>, wall_s: f64) -> Self {
+        let Line { seed, why, command, .. } = line.clone();
+        let wall_ms = Some((wall_s * 1e3).round() as u64);
+        Self { seed, turn, verdict, why, command, compared: false, mutated: false, wall_ms, line: Some(line) }
+    }
+
+    /// Its place among the runs of a scenario.
+    pub const fn key(&self) -> (u64, Option<u32>) {
+        (self.seed, self.turn)
+    }
+
+    /// The broken check or the missed objective.
+    pub fn signature(&self) -> &str {
+        match (self.verdict, &self.line) {
+            (SweepVerdict::Hung | SweepVerdict::Nondeterministic, _) => self.verdict.name(),
+            (_, Some(line)) => &line.signature,
+            (_, None) => "no result",
+        }
+    }
+
+    /// Leaves out what differs between two runs of a seed.
+    pub fn forget_cost(&mut self) {
+        self.wall_ms = None;
+        self.line.iter_mut().for_each(|line| (line.cpu_s, line.peak_bytes) = (0.0, 0));
+    }
+}
+
+/// What a run is called in a line.
+pub fn title((seed, turn): (u64, Option<u32>)) -> String {
+    turn.map_or(format!("seed {seed}"), |turn| format!("seed {seed} run {turn}"))
+}
+
+/// A run that has ended.
+pub struct Done {
+    pub record: Record,
+    /// How the second run differed, if it did.
+    pub divergence: Option<Divergence>,
+    /// Why its folder could not be written, if that failed.
+    pub unwritten: Option<String>,
+}
+
+/// Runs a seed once or twice. `None` if the user ended it.
+pub fn run(child: &ChildRun, twice: bool) -> io::Result<Option<Done>> {
+    // An empty window reports all checkpoints and no events.
+    let outcome = ChildRun { window: twice.then_some(0..0), ..child.clone() }.run()?;
+    if outcome.dropped {
+        return Ok(None);
+    }
+    let first = outcome.line.as_ref().filter(|_| twice);
+    let divergence = first.map(|line| compare(child, line)).transpose()?.flatten();
+    let (why, command) = match (&outcome.line, &divergence) {
+        _ if outcome.hung => (format!("no end after {}: killed", times::short(outcome.wall)), child.command()),
+        (_, Some(divergence)) => (divergence.short(), format!("{} --twice", child.command())),
+        (Some(line), None) => (line.why.clone(), line.command.clone()),
+        (None, None) => (outcome.last_line.clone(), child.command()),
+    };
+    let unwritten = outcome.last_line.strip_prefix("error: ").filter(|_| outcome.line.is_some()).map(str::to_owned);
+    let record = Record {
+        seed: child.seed,
+        turn: child.turn,
+        verdict: if divergence.is_some() { SweepVerdict::Nondeterministic } else { SweepVerdict::of(&outcome) },
+        why,
+        command,
+        mutated: child.text.is_some(),
+        compared: first.is_some(),
+        wall_ms: Some((outcome.wall.as_secs_f64() * 1e3).round() as u64),
+        line: outcome.line.map(|line| Line { checkpoints: Vec::new(), ..line }),
+    };
+    Ok(Some(Done { record, divergence, unwritten }))
+}
+
+/// Runs a seed again. Returns the first difference, if there is one.
+fn compare(child: &ChildRun, line: &Line) -> io::Result<Option<Divergence>> {
+    let other = child.again().recording(0..0).run()?;
+    Ok(match &other.line {
+        _ if other.dropped || other.hung => None,
+        Some(other) if other.trace != line.trace => Some(divergence::find(child, line, other)?),
+        Some(_) => None,
+        // If only one of two runs ends, they differ.
+        None => Some(Divergence::Ended { last_line: other.last_line }),
+    })
+}

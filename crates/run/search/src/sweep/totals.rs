@@ -1,0 +1,349 @@
+//! Sums up all runs: verdicts, faults, branches, statistics and cost.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use computer::columns;
+use computer::exit::{INTERRUPTED, OUT_OF_TIME};
+use computer::times::{self, clock};
+use report::{bytes, count, duration, rate, words_of, wrap};
+
+use super::figures::{Figure, Spread};
+use super::part::Part;
+use super::record::Record;
+use super::table::fault_words;
+use super::verdict::SweepVerdict;
+use crate::judged::JudgedItems;
+
+/// The exit codes from the worst to the best.
+const WORST_FIRST: [u8; 7] = [70, 5, 1, 6, 4, 3, 0];
+
+pub fn worse(one: u8, two: u8) -> u8 {
+    let rank = |code: u8| WORST_FIRST.iter().position(|known| *known == code).unwrap_or(0);
+    if rank(one) <= rank(two) { one } else { two }
+}
+
+/// The cost of a sweep.
+#[derive(Clone, Copy, PartialEq, Debug, Default)]
+pub struct SweepCost {
+    /// The wall time.
+    pub wall: Duration,
+    /// The CPU time of all runs, including the start of their processes; 0 if the kernel does not report it.
+    pub cpu: Duration,
+    pub processes: usize,
+    /// The most memory of one run.
+    pub peak_bytes: u64,
+    /// The simulated time of all runs.
+    pub simulated: Duration,
+}
+
+impl SweepCost {
+    pub fn add(&mut self, record: &Record) {
+        self.processes += 1 + usize::from(record.compared);
+        if let Some(line) = &record.line {
+            self.peak_bytes = self.peak_bytes.max(line.peak_bytes);
+            self.simulated += Duration::from_nanos(line.virtual_ns);
+        }
+    }
+
+    pub fn line(&self) -> String {
+        let mut words = vec![format!("wall {}", clock(self.wall))];
+        if !self.cpu.is_zero() && self.processes > 0 {
+            words.push(format!("CPU {}", clock(self.cpu)));
+            words.push(format!("{:.0} seeds per core-minute", self.processes as f64 * 60.0 / self.cpu.as_secs_f64()));
+            words.push(format!("{} simulated s/CPU-s", count(self.simulated.div_duration_f64(self.cpu) as u64)));
+        }
+        words.push(format!("memory {} at most in one run", bytes(self.peak_bytes)));
+        wrap("cost   ", &words, "  ", WIDTH).join("\n")
+    }
+}
+
+/// The verdict that belongs to an exit code.
+pub fn verdict_word(code: u8) -> &'static str {
+    match code {
+        0 => "PASS",
+        4 => "INCONCLUSIVE",
+        OUT_OF_TIME => "INCOMPLETE",
+        INTERRUPTED => "INTERRUPTED",
+        _ => "FAIL",
+    }
+}
+
+/// The verdict with its exit code.
+pub fn verdict_line(code: u8) -> String {
+    let word = verdict_word(code);
+    if matches!(code, 0 | INTERRUPTED) { word.to_owned() } else { format!("{word}   (exit {code})") }
+}
+
+/// The results of one scenario.
+#[derive(Clone, Debug, Default)]
+struct OfScenario {
+    name: String,
+    timers: String,
+    hardware: String,
+    /// How far a profile with costs can be trusted.
+    trust: Option<String>,
+    counts: BTreeMap<SweepVerdict, usize>,
+    throughput: Figure,
+    unavailable: Figure,
+    recover: Figure,
+    p99: Figure,
+    memory: Figure,
+    cpu: Figure,
+}
+
+/// The results of all runs.
+#[derive(Clone, Debug, Default)]
+pub struct Totals {
+    scenarios: Vec<OfScenario>,
+    done: usize,
+    compared: usize,
+    worst: u8,
+    /// For each fault the number of runs in which it began, and of those in which it had an effect.
+    faults: BTreeMap<String, (usize, usize)>,
+    /// For each of `probe::PROBES` whether a run reached it.
+    reached: Vec<bool>,
+    stuck: BTreeMap<String, usize>,
+    pub checks: JudgedItems,
+}
+
+impl Totals {
+    /// Sums up the runs of these parts.
+    pub fn of(parts: &[Part]) -> Self {
+        let mut totals = Self { reached: vec![false; probe::PROBES.len()], ..Self::default() };
+        for Part { head, records } in parts {
+            let options = head.order.options();
+            let is_shared = parts.iter().all(|other| other.head.order.options() == options);
+            let name = head.scenario.clone() + if is_shared { "" } else { &options };
+            let hardware = head.hardware_name().to_owned();
+            let trust = head.hardware.clone().map(|(_, trust)| trust);
+            let mut scenario =
+                OfScenario { name, hardware, trust, timers: head.timers.clone(), ..OfScenario::default() };
+            records.iter().for_each(|record| totals.add(&mut scenario, record));
+            totals.scenarios.push(scenario);
+        }
+        totals
+    }
+
+    fn add(&mut self, scenario: &mut OfScenario, record: &Record) {
+        self.worst = worse(self.worst, record.verdict.exit_code());
+        self.done += 1;
+        self.compared += usize::from(record.compared);
+        *scenario.counts.entry(record.verdict).or_insert(0) += 1;
+        let (seed, Some(line)) = (record.seed, &record.line) else { return };
+        let nanos = |value: Option<u64>| value.map(|nanos| nanos as f64);
+        scenario.throughput.add(line.throughput, seed);
+        scenario.unavailable.add(nanos(line.unavailable_ns), seed);
+        scenario.recover.add(nanos(line.recover_ns), seed);
+        scenario.p99.add(line.latency_us.map(|latency| latency[1] as f64 * 1e3), seed);
+        scenario.memory.add(record.wall_ms.and(Some(line.peak_bytes as f64)), seed);
+        scenario.cpu.add(nanos(record.wall_ms.map(|_| times::nanos(line.cpu()))), seed);
+        for (fault, hits) in &line.faults {
+            let (began, mattered) = self.faults.entry(fault.clone()).or_default();
+            *began += 1;
+            *mattered += usize::from(*hits > 0);
+        }
+        line.reached.iter().for_each(|index| self.reached[*index] = true);
+        self.checks.add(&line.checks);
+        if let Some(class) = &line.stuck {
+            *self.stuck.entry(class.clone()).or_insert(0) += 1;
+        }
+    }
+
+    /// The number of runs so far.
+    pub fn done(&self) -> usize {
+        self.done
+    }
+
+    /// The number of runs that did not pass.
+    pub fn not_passed(&self) -> usize {
+        self.done - self.count(SweepVerdict::Pass)
+    }
+
+    /// The exit code of the sweep.
+    pub fn worst(&self) -> u8 {
+        self.worst
+    }
+
+    fn count(&self, verdict: SweepVerdict) -> usize {
+        self.scenarios.iter().map(|scenario| scenario.counts.get(&verdict).copied().unwrap_or(0)).sum()
+    }
+
+    /// Statistics, faults and branches; with `never` also the names of those that did not occur.
+    pub fn details(&self, never: bool) -> Vec<String> {
+        let mut lines = Vec::new();
+        self.figures(&mut lines);
+        self.faults(&mut lines, never);
+        self.stuck(&mut lines);
+        lines.extend(self.checks.lines(never, WIDTH));
+        self.branches(&mut lines, never);
+        lines
+    }
+
+    /// The one figure of the short form, if there is one scenario.
+    pub fn unavailable(&self) -> Option<String> {
+        let [only] = &self.scenarios[..] else { return None };
+        let spread = only.unavailable.spread(false)?;
+        let median = duration(spread.median as u64);
+        let worst = duration(spread.worst as u64);
+        Some(format!("outage after a fault: median {median}, worst {worst}  ({})", conditions(only)))
+    }
+
+    /// The number of runs with each verdict, in all and for each scenario.
+    pub fn verdicts(&self) -> Vec<String> {
+        let mut words = vec![
+            format!("{} passed", self.count(SweepVerdict::Pass)),
+            format!("{} failed", self.count(SweepVerdict::Fail)),
+            format!("{} missed an objective", self.count(SweepVerdict::Slo)),
+            format!("{} inconclusive", self.count(SweepVerdict::Inconclusive)),
+            format!("{} nondeterministic", self.count(SweepVerdict::Nondeterministic)),
+            format!("{} hung", self.count(SweepVerdict::Hung)),
+            format!("{} errors of simctl", self.count(SweepVerdict::Bug)),
+        ];
+        if self.compared > 0 {
+            words[4].push_str(&format!(" ({} run twice)", self.compared));
+        }
+        let mut lines = wrap(&format!("{} runs: ", self.done), &words, ", ", WIDTH);
+        if self.scenarios.len() < 2 {
+            return lines;
+        }
+        let width = columns::widest(self.scenarios.iter().map(|scenario| scenario.name.as_str()));
+        for scenario in &self.scenarios {
+            let words: Vec<String> = SweepVerdict::ALL
+                .iter()
+                .filter_map(|verdict| Some(format!("{} {}", scenario.counts.get(verdict)?, verdict.name())))
+                .collect();
+            let unavailable = scenario.unavailable.spread(false).map_or(String::new(), |spread| {
+                format!("   outage at most {} ({})", duration(spread.worst as u64), spread.seed)
+            });
+            let line = format!("  {}  {}{unavailable}", columns::pad(&scenario.name, width), words.join(" · "));
+            lines.push(line.trim_end().to_owned());
+        }
+        lines
+    }
+
+    fn figures(&self, lines: &mut Vec<String>) {
+        let [only] = &self.scenarios[..] else { return };
+        let nanos = |value: f64| duration(value as u64);
+        let per_second = |value: f64| rate(value);
+        let size = |value: f64| bytes(value as u64);
+        type Show<'a> = &'a dyn Fn(f64) -> String;
+        let rows: [(&str, Option<Spread>, Show<'_>); 6] = [
+            ("throughput", only.throughput.spread(true), &per_second),
+            ("produce p99", only.p99.spread(false), &nanos),
+            ("outage", only.unavailable.spread(false), &nanos),
+            ("recovered", only.recover.spread(false), &nanos),
+            ("CPU", only.cpu.spread(false), &nanos),
+            ("memory", only.memory.spread(false), &size),
+        ];
+        if rows.iter().all(|(_, spread, _)| spread.is_none()) {
+            return;
+        }
+        lines.extend(only.trust.iter().flat_map(|trust| wrap("  ", &words_of(trust), " ", WIDTH)));
+        let of = conditions(only);
+        lines.push(format!("  {:<12} {:>10} {:>10} {:>10}  seed  ({of})", "figure", "median", "p99", "worst"));
+        for (name, spread, show) in rows {
+            if let Some(Spread { median, p99, worst, seed }) = spread {
+                lines.push(format!("  {name:<12} {:>10} {:>10} {:>10}  {seed}", show(median), show(p99), show(worst)));
+            }
+        }
+    }
+
+    fn faults(&self, lines: &mut Vec<String>, with_never: bool) {
+        if self.faults.is_empty() {
+            return;
+        }
+        // The order is that of the vocabulary, in which the faults of one family are together.
+        let mut fired = Vec::new();
+        let mut idle = Vec::new();
+        let mut never = Vec::new();
+        for word in fault_words() {
+            match self.faults.get(word) {
+                None => never.push(word.to_owned()),
+                Some((began, 0)) => idle.push(format!("{word} {began}")),
+                Some((began, mattered)) if began == mattered => fired.push(format!("{word} {mattered}")),
+                Some((began, mattered)) => fired.push(format!("{word} {mattered} (of {began})")),
+            }
+        }
+        if fired.len() > FAULTS && !with_never {
+            let fired = fired.len();
+            let others = idle.len() + never.len();
+            return lines.push(format!("  faults   {fired} kinds had an effect, {others} had none (-v names them)"));
+        }
+        if !fired.is_empty() {
+            lines.extend(wrap("  faults   had an effect in so many runs: ", &fired, " · ", WIDTH));
+        }
+        if !idle.is_empty() {
+            lines.extend(wrap("           began and had no effect: ", &idle, " · ", WIDTH));
+        }
+        if with_never && !never.is_empty() {
+            lines.extend(wrap("           never began: ", &never, " · ", WIDTH));
+        } else if !never.is_empty() {
+            lines.push(format!("           never began: {} others (-v names them)", never.len()));
+        }
+    }
+
+    fn stuck(&self, lines: &mut Vec<String>) {
+        let words: Vec<String> = self.stuck.iter().map(|(class, runs)| format!("{class} {runs}")).collect();
+        if !words.is_empty() {
+            lines.extend(wrap("  stuck    ", &words, " · ", WIDTH));
+        }
+    }
+
+    fn branches(&self, lines: &mut Vec<String>, with_never: bool) {
+        let never: Vec<_> = probe::PROBES
+            .iter()
+            .zip(&self.reached)
+            .filter_map(|(probe, reached)| (!reached).then_some(probe))
+            .collect();
+        let all = probe::PROBES.len();
+        if never.len() == all {
+            return;
+        }
+        let rest = if with_never || never.is_empty() { "" } else { " (-v names the others)" };
+        lines.push(format!("  reached  {} of {all} branches worth reaching{rest}", all - never.len()));
+        if !with_never {
+            return;
+        }
+        if never.len() > SENTENCES {
+            let names: Vec<String> = never.iter().map(|probe| probe.name.to_owned()).collect();
+            lines.extend(wrap("           never: ", &names, " · ", WIDTH));
+            lines.push("           (`simctl list --probes` says what they mean)".to_owned());
+            return;
+        }
+        let width = never.iter().map(|probe| probe.name.len()).max().unwrap_or(0);
+        for probe in never {
+            let head = format!("           never  {:<width$}  ", probe.name);
+            lines.extend(wrap(&head, &words_of(probe.about), " ", WIDTH));
+        }
+    }
+}
+
+/// The conditions on which the statistics depend.
+fn conditions(scenario: &OfScenario) -> String {
+    match scenario.timers.as_str() {
+        "" => format!("hardware {}", scenario.hardware),
+        timers => format!("timeouts {timers}, hardware {}", scenario.hardware),
+    }
+}
+
+/// The number of kinds of faults up to which each is named.
+const FAULTS: usize = 15;
+pub const WIDTH: usize = 100;
+/// The number of unreached branches up to which their descriptions are printed. If there are more, only names are.
+const SENTENCES: usize = 20;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_worst_code_is_not_the_largest() {
+        assert_eq!(worse(3, 1), 1);
+        assert_eq!(worse(1, 5), 5);
+        assert_eq!(worse(4, 3), 4);
+        assert_eq!(worse(0, 3), 3);
+        assert_eq!(worse(70, 1), 70);
+        assert_eq!(worse(101, 1), 101, "an unknown code is worse than any known");
+    }
+}
