@@ -209,7 +209,8 @@ async fn look_ahead(env: &Env, config: &Config, arguments: &Arguments) -> Result
 fn identity(env: &Env, config: &Config) -> Result<(), PreflightError> {
     let path = Path::new(&config.log_dir).join("meta.properties");
     if let Ok(text) = std::fs::read_to_string(&path) {
-        let found = text.parse::<MetaProperties>()
+        let found = text
+            .parse::<MetaProperties>()
             .map_err(|error| PreflightError::MetaProperties { path, error: error.into() })?;
         return if found.node_id != config.node_id {
             let error = IdentityError::OtherNode { found: found.node_id, own: config.node_id };

@@ -104,7 +104,7 @@ impl Scenario {
             Options { path: source.path.clone(), sets: self.sets.clone(), seed, trace: None, build, record: None };
         let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
         let before = probe::reached();
-        let finished = sim::carry_out_with(scenario, &options, extras, &mut |_| {});
+        let finished = sim::run(scenario, &options, extras, &mut |_| {});
         let finished = finished.map_err(|error| match error {
             RunError::Configuration(why) => Error::Properties(vec![why]),
             error => Error::Stalled(error.to_string()),

@@ -28,10 +28,10 @@ pub fn run_with_evidence(
     progress: &mut dyn FnMut(u64),
 ) -> Result<(Outcome, Evidence), String> {
     let mut extras = sim::Extras::default();
-extras.detail = detail;
-let finished = sim::run(&scenario.current(), options, extras, progress).map_err(|error| error.to_string())?;
-let sim::Trace { lines, checkpoints, recorded, .. } = finished.trace;
-Ok((Outcome { result: finished.result.into(), trace: lines, checkpoints, recorded }, finished.evidence))
+    extras.detail = detail;
+    let finished = sim::run(&scenario.current(), options, extras, progress).map_err(|error| error.to_string())?;
+    let sim::Trace { lines, checkpoints, recorded, .. } = finished.trace;
+    Ok((Outcome { result: finished.result.into(), trace: lines, checkpoints, recorded }, finished.evidence))
 }
 
 pub fn check_trace(plan: &Scenario, trace: &TraceOf) -> Result<(), String> {

@@ -196,7 +196,7 @@ impl Config {
             if let Some(field) = numbers.field(name) {
                 match number(name, value) {
                     Ok(number) => *field = number,
-                    Err(problem) => errors.push(invalid(name, value, &problem)),
+                    Err(problem) => errors.push(invalid(name, value, &problem.to_string())),
                 }
             } else if Self::OTHER_NAMES.contains(&name) || Self::is_former(name) {
                 texts.insert(name, value);
@@ -241,9 +241,9 @@ impl Config {
         };
         for name in Self::OTHER_NAMES.iter().filter(is_plain) {
             if let (Some(value), Some(config)) = (texts.get(name), broker_config(name))
-                && let Err(problem) = config.check(value)
+                && let Err(problem) = config.validate(value)
             {
-                errors.push(invalid(name, value, &problem));
+                errors.push(invalid(name, value, &problem.to_string()));
             }
         }
         errors.extend(MemoryLimits::problems(&texts));

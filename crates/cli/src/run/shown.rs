@@ -17,7 +17,7 @@ use crate::shared::terminal::Terminal;
 pub(super) fn on_target(result: &mut RunResult, word: &str, target: RealTarget) {
     word.clone_into(&mut result.target);
     "real".clone_into(&mut result.hardware);
-    result.usage.real = Some(target);
+    result.real = Some(target);
 }
 
 /// Where and how a run is reported.

@@ -56,7 +56,7 @@ pub fn contents(played: &Played, diagnosis: Option<&Diagnosis>, cost: &Cost) -> 
             .into_iter()
             .zip(result.measured.ramps.last().into_iter().flat_map(plot::of_ramp)),
     );
-    texts.retain(|(name, _)| *name != "token.txt" || result.usage.real.is_none());
+    texts.retain(|(name, _)| *name != "token.txt" || result.real.is_none());
     let mut all = files(result, &resolved);
     all.retain(|(name, _)| texts.iter().all(|(own, _)| own != name));
     all.extend(texts.into_iter().map(|(name, text)| (name, text.into_bytes())));

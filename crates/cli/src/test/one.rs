@@ -185,7 +185,7 @@ impl Tested {
         if let Some(folder) = &self.folder {
             let run = shell_word(&folder.display().to_string());
             self.diagnosis.iter().for_each(|diagnosis| terminal.print_result(&diagnosis.next(&run)));
-            if !result.usage.is_served {
+            if !result.is_served {
                 terminal.print_result(&format!("output {run}/*.log"));
             }
             terminal.print_result(&format!("page   {}", folder.join("report.html").display()));

@@ -44,8 +44,7 @@ impl Played {
     ) -> Result<Self, String> {
         let detail = extras.detail;
         let sim::Finished { plan, outcome, evidence, history, .. } =
-            sim::carry_out_with(scenario, &options, extras, progress)
-                .map_err(|why| did_not_end(scenario, &options, &why))?;
+            sim::run(scenario, &options, extras, progress).map_err(|why| did_not_end(scenario, &options, &why))?;
         Ok(Self { plan, outcome, evidence, history, transcript: Transcript::default(), journal: None, options, detail })
     }
 

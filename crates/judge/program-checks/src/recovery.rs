@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use protocol::run_time::{Time, nanos};
+use report::objective::ProgramRecovery;
 use scenario::{Limit, Metric, Slo, When};
 
 use crate::model::log::Log;
@@ -33,16 +34,20 @@ pub(crate) enum RecoveryError {
     NotWrittenAgain,
 }
 
-/// The time in ns, or why it is not known. `None` if the objective is about something else.
-pub fn recovery(traffic: &Traffic, ending: Ending<'_>, slo: &Slo) -> Option<Result<f64, String>> {
-    let (Metric::Recover, Some(program), When::After(label)) = (slo.metric, &slo.scope, &slo.when) else { return None };
-    let index = traffic.instances.programs.iter().position(|it| it.subject.name == program.value)?;
+/// The value of an objective `recover(PROGRAM)`.
+pub fn recovery(traffic: &Traffic, ending: Ending<'_>, slo: &Slo) -> ProgramRecovery {
+    let (Metric::Recover, Some(program), When::After(label)) = (slo.metric, &slo.scope, &slo.when) else {
+        return ProgramRecovery::NotAsked;
+    };
+    let Some(index) = traffic.instances.programs.iter().position(|it| it.subject.name == program.value) else {
+        return ProgramRecovery::NotAsked;
+    };
     let outcomes: Vec<_> = traffic.logs.all.iter().map(Log::outcomes).collect();
     let limit = if let Limit::Duration(limit_ns) = slo.value { Duration::from_nanos(limit_ns) } else { Duration::ZERO };
-    Some(match after(ProgramView { traffic, ending, outcomes: &outcomes, index }, &label.value, limit) {
-        Ok(took) => Ok(nanos(took) as f64),
-        Err(error) => Err(error.to_string()),
-    })
+    match after(ProgramView { traffic, ending, outcomes: &outcomes, index }, &label.value, limit) {
+        Ok(took) => ProgramRecovery::Took { nanos: nanos(took) as f64 },
+        Err(error) => ProgramRecovery::Unknown { why: error.to_string() },
+    }
 }
 
 pub(crate) fn after(view: ProgramView<'_>, label: &str, limit: Duration) -> Result<Duration, RecoveryError> {

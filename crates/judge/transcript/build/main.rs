@@ -6,6 +6,9 @@
     reason = "a build script reads its inputs and speaks to cargo over standard output"
 )]
 
+#[expect(dead_code, reason = "the codecs can fail in more ways than this table")]
+#[path = "../../../base/protocol/build/error.rs"]
+mod error;
 #[expect(dead_code, reason = "the codecs need more of a schema than this table")]
 #[path = "../../../base/protocol/build/parse.rs"]
 mod parse;
@@ -14,14 +17,15 @@ mod roles;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
+use error::BuildError;
 use parse::{Field, Kind, Message, Struct, Type, Versions};
 
 const SCHEMAS: &str = "../../base/protocol/schemas";
 
-fn main() -> Result<(), String> {
+fn main() -> Result<(), BuildError> {
     println!("cargo::rerun-if-changed={SCHEMAS}");
     let root = Path::new(SCHEMAS);
-    let entries = std::fs::read_dir(root.join("rpc")).map_err(|error| error.to_string())?;
+    let entries = std::fs::read_dir(root.join("rpc")).map_err(|error| BuildError::file(root, error))?;
     let mut apis: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
     apis.sort();
     let family = |name: &str| vec![root.join(format!("{name}.schema"))];
@@ -38,12 +42,12 @@ fn main() -> Result<(), String> {
         }
         out.push_str("];\n");
     }
-    let folder = std::env::var("OUT_DIR").map_err(|error| error.to_string())?;
-    std::fs::write(Path::new(&folder).join("layouts.rs"), out).map_err(|error| error.to_string())
+    let file = Path::new(&std::env::var("OUT_DIR")?).join("layouts.rs");
+    std::fs::write(&file, out).map_err(|error| BuildError::file(&file, error))
 }
 
-fn read(path: &Path) -> Result<String, String> {
-    std::fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))
+fn read(path: &Path) -> Result<String, BuildError> {
+    std::fs::read_to_string(path).map_err(|error| BuildError::file(path, error))
 }
 
 fn is_in_use(name: &str) -> bool {

@@ -82,7 +82,11 @@ impl Ended {
 }
 
 /// Heals everything, gives the cluster the time that it may take to recover, and reads `partitions`.
-pub async fn end<C: Ending>(cluster: &mut C, plan: &Scenario, partitions: &[TopicPartition]) -> Result<Ended, C::Error> {
+pub async fn end<C: Ending>(
+    cluster: &mut C,
+    plan: &Scenario,
+    partitions: &[TopicPartition],
+) -> Result<Ended, C::Error> {
     let mut healed = cluster.heal().await?;
     cluster.await_recovery(healed).await?;
     if !plan.needs_cluster() {

@@ -41,7 +41,11 @@ pub async fn begin_line<'a>(target: &mut impl Target<'a>, index: usize) -> Resul
 }
 
 /// Begins a fault, with the event that it follows if it follows one.
-pub(crate) async fn begin<'a>(target: &mut impl Target<'a>, line: &FaultLine, cue: Option<&Cue>) -> Result<(), NotBegun> {
+pub(crate) async fn begin<'a>(
+    target: &mut impl Target<'a>,
+    line: &FaultLine,
+    cue: Option<&Cue>,
+) -> Result<(), NotBegun> {
     let rng = match cue {
         Some(Cue { before: before @ 1.., .. }) => target.rng(&format!("fault/{}/{before}", line.label)),
         _ => target.rng(&format!("fault/{}", line.label)),
@@ -55,7 +59,10 @@ pub(crate) async fn begin<'a>(target: &mut impl Target<'a>, line: &FaultLine, cu
 
     let has_no_host = hosts.is_empty() && sides.as_ref().is_none_or(|(from, to)| from.is_empty() || to.is_empty());
     match action {
-        Action::Heal(which) => { heal(target, which, sides.as_ref()); return Ok(()); }
+        Action::Heal(which) => {
+            heal(target, which, sides.as_ref());
+            return Ok(());
+        }
         Action::Topic(_) | Action::Upgrade(_) | Action::Security(_) => {}
         _ if has_no_host && line.within_budget => {
             let refusal = Refusal { reason: "nobody", why: "there is no such host now".to_owned() };
@@ -84,7 +91,7 @@ pub(crate) async fn begin<'a>(target: &mut impl Target<'a>, line: &FaultLine, cu
     }
     let timeline = target.timeline();
     plan_end(timeline, line, index, start_ns, !down.is_empty());
-let span = FaultSpan {
+    let span = FaultSpan {
         label: line.label.clone(),
         kind: line.action.word().to_owned(),
         what,
@@ -93,17 +100,24 @@ let span = FaultSpan {
         hosts: involved,
         partitions: led as u64,
         hits,
-};
-timeline.faults.push(BegunFault { span, sides, hit_controller, down, ended: false, within_budget: line.within_budget });
-target.after_begin(index);
-Ok(())
+    };
+    timeline.faults.push(BegunFault {
+        span,
+        sides,
+        hit_controller,
+        down,
+        ended: false,
+        within_budget: line.within_budget,
+    });
+    target.after_begin(index);
+    Ok(())
 }
 
 /// Plans the end of a fault, and the start of the hosts that it stops.
 fn plan_end(timeline: &mut Timeline<'_>, line: &FaultLine, index: usize, start_ns: u64, took_hosts_down: bool) {
     let goes_on = matches!(&line.action, Action::Process(action) if action.goes_on());
     let (lasts, restarts) = match line.restart_after {
-_ if goes_on => (line.lasts, None),
+        _ if goes_on => (line.lasts, None),
         Some(after) if took_hosts_down => (Some(after), None),
         // No host is down yet: the process may stop by itself.
         Some(after) => (line.lasts.or(Some(after)), Some(after)),
@@ -119,10 +133,10 @@ _ if goes_on => (line.lasts, None),
 
 /// Notes in the trace that a fault is left out.
 pub fn leave_out<'a>(target: &mut impl Target<'a>, line: &FaultLine, what: String, refusal: Refusal) -> NotBegun {
-let Refusal { reason, why } = refusal;
+    let Refusal { reason, why } = refusal;
     target.note(format!("{} is left out ({reason}): {why}", line.label));
     let row = SkippedRow { label: line.label.clone(), what, at_ns: target.now(), reason: reason.to_owned(), why };
-NotBegun::LeftOut(row)
+    NotBegun::LeftOut(row)
 }
 
 /// Records for the result that a fault of the plan has not begun.

@@ -5,6 +5,7 @@
 
 #![doc(hidden)]
 
+pub mod ending;
 pub mod faults;
 pub mod local;
 mod pacer;
@@ -15,7 +16,7 @@ mod target;
 mod timeline;
 
 pub use target::{Begun, Fault, Placement, Refusal, Roles, Target};
-pub use timeline::{Cue, Timeline};
+pub use timeline::{BegunFault, Cue, Played, Timeline};
 
 #[cfg(test)]
 mod tests;

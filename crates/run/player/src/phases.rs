@@ -91,11 +91,17 @@ async fn do_what_is_due<'a>(target: &mut impl Target<'a>) {
         let timeline = target.timeline();
         let Some(due) = timeline.todo.first_entry().filter(|first| first.key().0 <= now) else { return };
         match due.remove() {
-            Todo::Begin(line) => faults::begin_line(target, line).await,
+            Todo::Begin(line) => {
+                if let Err(not_begun) = faults::begin_line(target, line).await {
+                    faults::record(target.timeline(), not_begun);
+                }
+            }
             Todo::Follow(cue) => {
                 let cue = timeline.cues[cue].clone();
                 let line = timeline.current_plan.faults[cue.line].clone();
-                faults::begin(target, &line, Some(&cue)).await;
+                if let Err(not_begun) = faults::begin(target, &line, Some(&cue)).await {
+                    faults::record(target.timeline(), not_begun);
+                }
             }
             Todo::End(index) if target.outlasts(index) => {}
             Todo::End(index) => faults::end(target, index),

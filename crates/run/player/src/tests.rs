@@ -52,7 +52,7 @@ impl<'a> Target<'a> for Diary<'a> {
             return Err(Refusal { reason: "budget", why: "not that one".to_owned() });
         }
         self.lines.push(format!("{} kill {}", self.now / MS, fault.hosts.join(" ")));
-        Ok(Begun { down: fault.hosts.to_vec(), hits: 1 })
+        Ok(Begun { down: fault.hosts.to_vec(), hits: 1, hit_controller: false })
     }
 
     fn end(&mut self, _index: usize) {}

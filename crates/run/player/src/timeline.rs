@@ -90,7 +90,7 @@ impl<'a> Timeline<'a> {
     pub fn new(scenario: &'a Scenario, recorder: Recorder) -> Self {
         Self {
             scenario,
-current_plan: Cow::Borrowed(scenario),
+            current_plan: Cow::Borrowed(scenario),
             pacer: Pacer::new(scenario, recorder),
             todo: BTreeMap::new(),
             planned: 0,
@@ -98,7 +98,7 @@ current_plan: Cow::Borrowed(scenario),
             in_phase: false,
             windows: Vec::new(),
             faults: Vec::new(),
-inconclusive_reasons: Vec::new(),
+            inconclusive_reasons: Vec::new(),
             skipped: Vec::new(),
         }
     }
@@ -136,6 +136,12 @@ inconclusive_reasons: Vec::new(),
         for BegunFault { span, sides, hit_controller, .. } in take(&mut self.faults) {
             faults.push(PlayedFault { span, sides, hit_controller });
         }
-        Played { windows: take(&mut self.windows), faults, inconclusive_reasons: take(&mut self.inconclusive_reasons), skipped: take(&mut self.skipped), ramps: take(&mut self.pacer.ramps) }
+        Played {
+            windows: take(&mut self.windows),
+            faults,
+            inconclusive_reasons: take(&mut self.inconclusive_reasons),
+            skipped: take(&mut self.skipped),
+            ramps: take(&mut self.pacer.ramps),
+        }
     }
 }

@@ -9,8 +9,8 @@ use crate::circumstances::{Conditions, OverloadRow};
 use crate::controllers::ActiveControllers;
 use crate::decision::{broken, decide};
 use crate::measure::{
-    Delivery, Gaps, Gauge, Input, Ledger, Logs, Measured, OUTAGE_NS, RampRow, Window, counts, from_sources,
-    gaps, groups_of, measure_with,
+    Delivery, Gaps, Gauge, Input, Ledger, Logs, Measured, OUTAGE_NS, RampRow, Window, counts, from_sources, gaps,
+    groups_of, measure_with,
 };
 use crate::objective::{ObjectiveInput, ProgramRecovery};
 use crate::outage::{self, OutageFacts, Pipelines};
@@ -114,7 +114,7 @@ impl Course<'_> {
     /// Gives a result that has its checks the figures and the verdict. `misses` make it inconclusive.
     pub fn conclude(&self, result: &mut RunResult, records: Records<'_>, misses: Vec<String>) {
         let Self { scenario, windows, gauges, end_ns, .. } = *self;
-let faults = &spans(self.faults);
+        let faults = &spans(self.faults);
         let Records { read_back, logs, .. } = records;
         let responses = from_sources(records.history, logs, end_ns);
         let gaps = gaps(&responses, end_ns);

@@ -64,7 +64,7 @@ pub(super) enum PropertyProblem {
 pub(super) fn names(of: PropertyOf) -> Vec<&'static str> {
     match of {
         PropertyOf::Node => {
-            let of_worlds = Scale::ALL.iter().map(|(_, name, _)| *name);
+            let of_worlds = Scale::ALL.iter().map(|it| it.name);
             let of_security = OF_SECURITY.iter().map(|(name, ..)| *name).chain([ALLOWS_UNLISTED]);
             names::acted_of_node().filter(|name| !OURS.contains(name)).chain(of_worlds).chain(of_security).collect()
         }
@@ -74,7 +74,7 @@ pub(super) fn names(of: PropertyOf) -> Vec<&'static str> {
 
 /// The range of a property that no node has, but only a simulated world as a whole.
 pub(super) fn range_in_worlds(name: &str) -> Option<&'static RangeInclusive<u32>> {
-    Scale::ALL.iter().find(|(_, known, _)| *known == name).map(|(.., range)| range)
+    Scale::ALL.iter().find(|it| it.name == name).map(|it| &it.range)
 }
 
 pub(super) const SECURITY_TABLE: &str = "a world has TLS, SASL and ACLs by [security]: `security.protocol=SASL_SSL`, \

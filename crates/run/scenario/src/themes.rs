@@ -13,7 +13,7 @@ use crate::model::swarm::{Choice, Drawn, Key, SwarmLine};
 use crate::set::{Change, TABLES};
 use crate::{lint, precedence, toml_text, tree, units};
 
-const THEMES: &str = "themes";
+pub(crate) const THEMES: &str = "themes";
 const SHARE: &str = "share";
 /// Each theme is checked whenever the file is read.
 const THEMES_MAX: usize = 100;

@@ -33,8 +33,8 @@ impl JudgedItems {
                 all.items(&check.slug).judged = judged;
             }
         }
-        for (slug, items, why) in &result.usage.excused {
-            *all.items(slug).excused.entry((*why).to_owned()).or_default() += items;
+        for excuse in &result.excused {
+            *all.items(&excuse.slug).excused.entry(excuse.why.clone()).or_default() += excuse.items;
         }
         all
     }

@@ -50,7 +50,7 @@ impl Token {
             trace: result.trace_hash.chars().take(8).collect(),
             sets: result.sets.clone(),
             plant: result.plant.clone(),
-            has_programs: result.usage.command_places.is_some(),
+            has_programs: result.command_places.is_some(),
         }
     }
 

@@ -83,7 +83,12 @@ pub struct Extras<'a> {
 
 /// Runs the plan that the seed makes of a scenario. `progress` is called with the world's time now and then. The run
 /// and its trace hash do not depend on what `extras` keeps of it.
-pub fn run(scenario: &Scenario, options: &Options, extras: Extras<'_>, progress: &mut dyn FnMut(u64)) -> Result<Finished, RunError> {
+pub fn run(
+    scenario: &Scenario,
+    options: &Options,
+    extras: Extras<'_>,
+    progress: &mut dyn FnMut(u64),
+) -> Result<Finished, RunError> {
     let Extras { detail, keeps_history, transcript, mut outside, function, judges_loads } = extras;
     if outside.is_none() && !scenario.programs().is_empty() {
         return Err(RunError::NoPrograms);

@@ -36,7 +36,11 @@ pub struct UnknownHost {
 
 fn first_names(names: &[String]) -> String {
     const SHOWN: usize = 12;
-    if names.len() > SHOWN { format!("{} and {} more", names[..SHOWN].join(", "), names.len() - SHOWN) } else { names.join(", ") }
+    if names.len() > SHOWN {
+        format!("{} and {} more", names[..SHOWN].join(", "), names.len() - SHOWN)
+    } else {
+        names.join(", ")
+    }
 }
 
 /// Why a cluster has not formed.

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use futures_util::future::{Either, select};
 use instrument::Scale;
-use protocol::batch::{Batch, Codec, Invalid, Rules, TimestampType, single, validate, validate_if_quick};
+use protocol::batch::{Batch, Codec, Invalid, QuickCheck, Rules, TimestampType, single, validate, validate_if_quick};
 use protocol::messages::produce_response::{
     BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse, TopicProduceResponse,
 };
@@ -81,8 +81,8 @@ fn in_order(
         for SlowBatch { index, batch, rules } in std::mem::take(&mut producing.slow) {
             turn.proceed(&env).await;
             let checked = match validate_if_quick(&batch, &rules) {
-                Some(checked) => checked,
-                None => env.compute(move || validate(&batch, &rules)).await,
+                QuickCheck::Done(checked) => checked,
+                QuickCheck::TooSlow => env.compute(move || validate(&batch, &rules)).await,
             };
             if let Err(Invalid { error: ErrorCode::MessageTooLarge, message, .. }) = &checked {
                 tracing::info!(peer = %producing.context.peer, "batch refused: {message}");
@@ -216,9 +216,10 @@ impl Producing {
             };
             let is_early = || self.broker.env.mono().since(self.context.arrival) < CHECKING_MAX;
             let has_time = index == 0 || index < Scale::TurnItems.limit(usize::MAX) && is_early();
-            match has_time.then(|| validate_if_quick(&batch, &rules)).flatten() {
-                Some(checked) => self.checked(index, checked, requests),
-                None => self.slow.push(SlowBatch { index, batch, rules }),
+            let check = if has_time { validate_if_quick(&batch, &rules) } else { QuickCheck::TooSlow };
+            match check {
+                QuickCheck::Done(checked) => self.checked(index, checked, requests),
+                QuickCheck::TooSlow => self.slow.push(SlowBatch { index, batch, rules }),
             }
         }
     }

@@ -74,7 +74,7 @@ fn watch(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<Resul
         let Some(test) = prepare(arguments, &file, terminal) else { return Ok(Err(USAGE)) };
         let tested = test.run(terminal)?;
         let result = &tested.played.outcome.result;
-        let row = result.usage.programs.iter().find(|row| row.name == APP);
+        let row = result.programs.iter().find(|row| row.name == APP);
         runs += 1;
         let needs_more = seen.add(row.map(|row| row.activity.clone()).unwrap_or_default());
         if needs_more && runs < CALM_RUNS_MAX && !interrupt::is_requested() {

@@ -52,7 +52,7 @@ impl Diagnosis {
     pub fn of(played: &mut Played) -> Option<Self> {
         let result = &played.outcome.result;
         if let Some((check, violation)) =
-            result.violation().filter(|_| result.blames_program() || result.usage.real.is_some())
+            result.violation().filter(|_| result.blames_program() || result.real.is_some())
         {
             // The judge of programs has told the story, and a run on real brokers cannot be played again.
             return Some(Self {
@@ -87,7 +87,7 @@ impl Diagnosis {
         }
         root.at_ns = first.at_ns.or(root.at_ns);
         played.transcribe(root.at_ns.map_or(u64::MAX, |at_ns| at_ns.saturating_add(10 * SECOND)));
-        let command_places = played.outcome.result.usage.command_places.clone().unwrap_or_default();
+        let command_places = played.outcome.result.command_places.clone().unwrap_or_default();
         let mut diagnosis = Self { check, failure, replay: String::new(), command_places };
         diagnosis.tell(&Scene::of(played), &first.check, root);
         if first.check == CRASH {

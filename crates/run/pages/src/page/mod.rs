@@ -41,8 +41,8 @@ pub fn of_run(result: &RunResult, failure: Option<&Diagnosis>, timeline: &Value,
         "verdict": result.verdict.word(),
         "command": result.command(),
         // A run with programs needs the journal in its folder.
-        "token": if result.usage.command_places.is_some() { "FOLDER" } else { texts.token },
-        "command_places": result.usage.command_places,
+        "token": if result.command_places.is_some() { "FOLDER" } else { texts.token },
+        "command_places": result.command_places,
         "resolved": texts.resolved,
     });
     data["is_cut"] = cut(&mut data["result"]).into();

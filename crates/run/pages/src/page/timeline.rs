@@ -51,7 +51,7 @@ fn series(result: &RunResult) -> Value {
             "p99_us": worst(&own, |bin| Some(sampled(&bin.latency)?.p99_us)),
         })
     });
-    let delivery = &result.usage.delivery;
+    let delivery = &result.delivery;
     let readers = delivery.slowest_readers(SERIES.len()).into_iter().map(|row| {
         let lag = grid.gather(bins.iter().map(|bin| bin.at_ns).zip(&row.lag_by_bin));
         json!({ "name": row.label(), "lag": worst(&lag, |records| Some(*records)) })

@@ -10,14 +10,15 @@ use history::counts::Counts;
 use history::{History, Run, SendOutcome};
 use protocol::TopicPartition;
 use report::conclusion::{self, Course};
-use report::measure::{FaultSpan, Logs, RampRow, Window};
-use report::{CheckOutcome, CheckRow, RunResult, WorkRow, check_rows};
+use report::measure::Logs;
+use report::{CheckOutcome, CheckRow, EventCount, Excuse, RunResult, WorkRow, check_rows};
 use runtime::lock;
-use scenario::{Scenario, Sides};
+use scenario::Scenario;
 
 use super::seen::{Seen, VISIBLE_GOALS};
 use super::share::Share;
 use super::target::Real;
+use crate::timeline::Played;
 
 /// What is known of the records of a run.
 pub(super) enum Records {
@@ -36,12 +37,7 @@ pub(super) enum Records {
 
 pub struct Finished {
     records: Records,
-    windows: Vec<Window>,
-    faults: Vec<FaultSpan>,
-    sides: Vec<Option<Sides>>,
-    controller_lost: Vec<bool>,
-    misses: Vec<String>,
-    ramps: Vec<RampRow>,
+    played: Played,
     seen: Seen,
     /// By partition of the history: since when its topic is deleted.
     deleted_ns: Vec<Option<u64>>,
@@ -86,12 +82,7 @@ impl Finished {
         }
         Self {
             records,
-            ramps: target.timeline.take_ramps(),
-            windows: target.timeline.windows,
-            faults: target.timeline.faults,
-            sides: target.timeline.sides,
-            controller_lost: target.acting.controller_lost,
-            misses: target.timeline.misses,
+            played: target.timeline.finish(),
             seen: std::mem::take(&mut lock(&target.seen)),
             deleted_ns: target.recorder.deleted_ns(),
             work_stopped_ns: target.recorder.work_stopped_ns(),
@@ -103,10 +94,10 @@ impl Finished {
 
     /// Judges and measures the run, and writes both into a result.
     pub fn conclude(self, plan: &Scenario, result: &mut RunResult) -> Evidence {
-        let origin_ns = self.windows[0].end_ns;
+        let origin_ns = self.played.windows[0].end_ns;
         let goals = plan.expect.reach.iter().filter(|goal| VISIBLE_GOALS.contains(&goal.kind));
         result.reached = goals.map(|goal| self.seen.reached(goal, origin_ns)).collect();
-        result.usage.happened = self.seen.counts(origin_ns, self.loads_ended_ns);
+        result.happened = self.seen.counts(origin_ns, self.loads_ended_ns).into_iter().map(EventCount::from).collect();
         result.virtual_ns = self.ended_ns;
         for (of, cpu_ns) in ["nodes", "clients"].into_iter().zip(self.cpu_ns).filter(|(_, cpu_ns)| *cpu_ns > 0) {
             let mut row = WorkRow::default();
@@ -118,10 +109,8 @@ impl Finished {
         let course = Course {
             scenario: plan,
             setup: &setup,
-            windows: &self.windows,
-            faults: &self.faults,
-            sides: &self.sides,
-            controller_lost: &self.controller_lost,
+            windows: &self.played.windows,
+            faults: &self.played.faults,
             active_controllers: &self.seen.active_controllers,
             elections: &self.seen.elections,
             candidacies: &[],
@@ -129,8 +118,8 @@ impl Finished {
             gauges: self.seen.gauges.over_time(),
             end_ns: self.loads_ended_ns,
         };
-        let mut misses = self.misses.clone();
-        let mut evidence = Evidence { cpu_ns: self.cpu_ns, misses: self.misses, ..Evidence::default() };
+        let mut misses = self.played.inconclusive_reasons.clone();
+        let mut evidence = Evidence { cpu_ns: self.cpu_ns, misses: misses.clone(), ..Evidence::default() };
         match self.records {
             Records::Each { run, pending, is_read, epoch_starts } => {
                 let mut findings = if is_read { check::judge(&run) } else { Findings::default() };
@@ -150,7 +139,7 @@ impl Finished {
                     pending,
                     // Clients do not see every reason for which a consumer passes a record.
                     is_sound: false,
-                    ramps: self.ramps,
+                    ramps: self.played.ramps,
                     recoveries: Vec::new(),
                 };
                 course.conclude(result, records, misses);
@@ -207,8 +196,11 @@ fn add_checks(
             result.checks.push(CheckRow { id: check.id.to_owned(), slug: check.slug.to_owned(), outcome });
         }
     }
-    result.usage.excused =
-        findings.excused.iter().filter(|(slug, ..)| report::is_wanted(safety, slug)).copied().collect();
+    for &(slug, items, why) in &findings.excused {
+        if report::is_wanted(safety, slug) {
+            result.excused.push(Excuse::new(slug, items, why));
+        }
+    }
     misses.extend(findings.unread.first().map(|partition| format!("{partition} could not be read back")));
 }
 

@@ -6,6 +6,7 @@
 
 mod changes;
 mod clients;
+mod ending;
 mod finished;
 mod links;
 mod machines;

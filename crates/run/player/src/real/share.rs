@@ -4,7 +4,8 @@ use audit::event::Stamped;
 use history::counts::Counts;
 use report::conclusion::Course;
 use report::measure::{FaultSpan, Window};
-use report::{CheckOutcome, CheckRow, ReachRow, RunResult};
+use report::played::{PlayedFault, spans};
+use report::{CheckOutcome, CheckRow, Excuse, ReachRow, RunResult};
 use scenario::{Scenario, Sides};
 use serde::{Deserialize, Serialize};
 
@@ -15,8 +16,7 @@ use super::seen::Seen;
 pub struct Share {
     counts: Counts,
     checks: Vec<CheckRow>,
-    /// The slug of a check, the number of items, and the reason.
-    excused: Vec<(String, u64, String)>,
+    excused: Vec<Excuse>,
     misses: Vec<String>,
     windows: Vec<Window>,
     faults: Vec<FaultSpan>,
@@ -29,18 +29,16 @@ pub struct Share {
 
 impl Share {
     pub(super) fn of(result: &RunResult, course: &Course<'_>, counts: Counts, misses: Vec<String>) -> Self {
-        let excused =
-            result.usage.excused.iter().map(|(slug, items, why)| ((*slug).to_owned(), *items, (*why).to_owned()));
         Self {
             counts,
             checks: result.checks.clone(),
-            excused: excused.collect(),
+            excused: result.excused.clone(),
             misses,
             windows: course.windows.to_vec(),
-            faults: course.faults.to_vec(),
-            sides: course.sides.to_vec(),
+            faults: spans(course.faults),
+            sides: course.faults.iter().map(|fault| fault.sides.clone()).collect(),
             events: course.milestones.iter().filter_map(|it| Some((it.at_ns, SavedEvent::of(it)?))).collect(),
-            controller_lost: course.controller_lost.to_vec(),
+            controller_lost: course.faults.iter().map(|fault| fault.hit_controller).collect(),
             reached: result.reached.clone(),
             end_ns: course.end_ns,
         }
@@ -67,23 +65,25 @@ impl Share {
         result.checks = self.checks;
         result.reached = self.reached;
         result.virtual_ns = self.end_ns;
-        for (slug, items, why) in self.excused {
-            match result.usage.excused.iter_mut().find(|own| own.0 == slug && own.2 == why) {
-                Some(own) => own.1 += items,
-                // A result has the texts of the checks, which last as long as the program.
-                None => result.usage.excused.push((slug.leak(), items, why.leak())),
+        for excuse in self.excused {
+            match result.excused.iter_mut().find(|own| own.slug == excuse.slug && own.why == excuse.why) {
+                Some(own) => own.items += excuse.items,
+                None => result.excused.push(excuse),
             }
         }
         let mut seen = Seen::default();
         self.events.sort_by_key(|(at_ns, _)| *at_ns);
         self.events.into_iter().for_each(|(at_ns, event)| event.replay(at_ns, &mut seen));
+        // The stored form has a list for each field of the faults.
+        let mut faults = Vec::new();
+        for ((span, sides), hit_controller) in self.faults.into_iter().zip(self.sides).zip(self.controller_lost) {
+            faults.push(PlayedFault { span, sides, hit_controller });
+        }
         let course = Course {
             scenario: plan,
             setup: &seen.setup(plan),
             windows: &self.windows,
-            faults: &self.faults,
-            sides: &self.sides,
-            controller_lost: &self.controller_lost,
+            faults: &faults,
             active_controllers: &seen.active_controllers,
             elections: &seen.elections,
             candidacies: &[],

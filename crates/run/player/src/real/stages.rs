@@ -9,7 +9,7 @@ use audit::topics::Topics;
 use check::Findings;
 use client::{Admin, NewTopic};
 use futures_util::future::{Either, select};
-use history::{ReadBack, Recovery, Retention, Run};
+use history::{Recovery, Retention, Run};
 use load::config::config;
 use load::generator::Generator;
 use load::producer::RunningProducers;
@@ -25,20 +25,19 @@ use scenario::{Action, Scenario, TopicOrder};
 
 use super::changes::Changes;
 use super::clients::Clients;
+use super::ending::Recovering;
 use super::finished::{Finished, Records};
 use super::machines::Machines;
 use super::observer::{Observer, impatient};
 use super::seen::Seen;
 use super::site::Site;
-use super::target::{Acting, Halt, Real};
+use super::target::{Acting, Halt, Real, TIMEOUT};
+use crate::ending;
 use crate::faults::{self, TICK};
 use crate::pacer::pause_loads;
 use crate::phases;
 use crate::target::Target;
 use crate::timeline::Timeline;
-
-/// How long the cluster may take to form, a node to start, and the topics to be read back.
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Reading back gets a further second for so many bytes.
 const SLOWEST_READ: u64 = 10 << 20;
@@ -99,21 +98,6 @@ pub async fn play(
 }
 
 impl Real<'_> {
-    /// Waits until a condition holds, for at most so many ns. Returns whether it does.
-    async fn wait_for(&mut self, most_ns: u64, holds: impl Fn(&Self) -> bool) -> Result<bool, Halt> {
-        let due = self.now().saturating_add(most_ns);
-        while self.now() < due && !holds(self) {
-            self.wait(due).await?;
-            self.go_on();
-        }
-        Ok(holds(self))
-    }
-
-    fn is_whole(&self, since_ns: u64) -> bool {
-        let seen = lock(&self.seen);
-        seen.asked_ns > since_ns && seen.is_whole(self.plan.cluster.brokers as usize)
-    }
-
     fn observe(&self, ids: &Topics) {
         let names = &self.site.names;
         let deletes = |topic: &str| {
@@ -175,9 +159,9 @@ impl Real<'_> {
         topics.iter().try_for_each(|topic| machines.note_topic(&topic.name, None)).map_err(Halt::Failed)?;
         let mut created = |name: &Str, id: protocol::Uuid| {
             ids.checker_name(name, id);
-            machines.note_topic(name, Some(id).filter(|id| !id.is_zero()))
+            machines.note_topic(name, Some(id).filter(|id| !id.is_zero())).map_err(Halt::Failed)
         };
-        create(admin, &topics, &mut created).await.map_err(Halt::Failed)?;
+        create(admin, &topics, &mut created).await?;
         let names: Vec<Str> = topics.into_iter().map(|topic| topic.name).collect();
         let led = admin.wait_for_leaders(&names).await.map_err(|error| Halt::Failed(error.to_string()))?;
         names.iter().for_each(|name| drop(ids.checker_name(name, led.topics[name].id)));
@@ -246,14 +230,14 @@ impl Real<'_> {
         self.timeline.cancel();
         self.unless_stopped(played)?;
         if let Some(generator) = generator {
-            return self.finish(&generator, is_judged).await;
+            return self.finish(&generator, admin, is_judged).await;
         }
 
         let mut run = Run::default();
         run.setup = setup(self.plan);
         run.loads_ended_ns = self.recorder.ended_ns().unwrap_or(0);
         let ended = if is_judged {
-            self.read_back(&mut run, admin, ids).await
+            self.end(&mut run, admin, ids).await
         } else {
             self.wait_for(SECOND, |it| it.recorder.pending() == 0).await.map(drop)
         };
@@ -284,11 +268,11 @@ impl Real<'_> {
     }
 
     /// The end of a run whose loads the generator makes.
-    async fn finish(&mut self, generator: &Generator, is_judged: bool) -> Result<Records, Halt> {
+    async fn finish(&mut self, generator: &Generator, admin: &Admin, is_judged: bool) -> Result<Records, Halt> {
         let timeout = TIMEOUT + Duration::from_secs(generator.bytes_offered() / SLOWEST_READ);
         let is_interrupted = self.site.is_interrupted.unwrap_or(|| false);
         let env = self.env;
-        let healed = self.heal().await.map(drop);
+        let healed = Recovering::new(self, admin).heal_and_await_whole().await;
         let finished = if self.unless_stopped(healed)? && is_judged {
             let interrupted = async {
                 while !is_interrupted() {
@@ -326,64 +310,22 @@ impl Real<'_> {
     /// Notes why a stage has ended early, and returns whether it has not.
     fn unless_stopped(&mut self, stage: Result<(), Halt>) -> Result<bool, Halt> {
         let Err(Halt::Stopped(why)) = stage else { return stage.map(|()| true) };
-        if !self.timeline.misses.contains(&why) {
-            self.timeline.misses.push(why);
+        if !self.timeline.inconclusive_reasons.contains(&why) {
+            self.timeline.inconclusive_reasons.push(why);
         }
         Ok(false)
     }
 
-    /// Ends all faults, and waits until the cluster is whole. Returns its recovery, and whether it was in time.
-    async fn heal(&mut self) -> Result<(Recovery, bool), Halt> {
-        faults::end_all(self);
-        self.wait_for(u64::MAX, |it| !it.is_changing()).await?;
-        // The bounds are those of the protocol. They do not have the time that a real process takes to start.
-        let brokers = self.plan.cluster.brokers as usize;
-        let ended_ns = self.now();
-        let all_serve = |it: &Self| lock(&it.seen).asked_ns > ended_ns && lock(&it.seen).brokers.len() >= brokers;
-        self.wait_for(nanos(TIMEOUT), all_serve).await?;
-        let healed_ns = self.now();
-        let bound_ns = timers::progress_bound(self.plan, self.recorder.written(healed_ns)).total_ns;
-        let is_whole = self.wait_for(bound_ns, |it| it.is_whole(ended_ns)).await?;
-        Ok((Recovery::new(healed_ns, bound_ns, timers::service_bound(self.plan)), is_whole))
-    }
-
-    /// Heals everything, waits for the outcomes of the sends and for the groups, and reads every partition.
-    async fn read_back(&mut self, run: &mut Run<'static>, admin: &Admin, ids: &Topics) -> Result<(), Halt> {
-        let Self { env, plan, real, .. } = *self;
-        let (mut recovery, is_whole) = self.heal().await?;
-        let is_settled = self.wait_for(timers::outcome_bound(plan), |it| it.recorder.pending() == 0).await?;
-        let partitions: Vec<TopicPartition> = setup(real).partitions().collect();
-        let began_ns = Some(self.now());
-        let bootstrap = self.site.bootstrap();
-        let mut back = ReadBack::default();
-        // A request whose sender has given up may still arrive, and so may the marker of a transaction. The responses
-        // about times are then about another log than the one that was read.
-        for _ in 0..3 {
-            back = load::read_back::read_back(real, env, bootstrap.clone(), &self.recorder, &partitions, TIMEOUT).await;
-            let ends = load::read_back::ends(admin, &partitions, env.mono() + Duration::from_secs(5)).await;
-            if ends.iter().all(|(it, (_, end))| back.partitions.get(it).is_none_or(|read| read.end == *end)) {
-                break;
-            }
-        }
-        if is_whole && is_settled && back.has_all(&partitions) {
-            // Waiting for the rest of the bound could show nothing more.
-            recovery.bound_ns = recovery.bound_ns.min(self.now() - recovery.healed_ns);
-        }
-        run.recovery = Some(recovery);
-        *run.read_back.to_mut() = ReadBack { began_ns, ..back };
+    /// Takes the course of [`ending`], and writes what it has found into the history.
+    async fn end(&mut self, run: &mut Run<'static>, admin: &Admin, ids: &Topics) -> Result<(), Halt> {
+        let plan = self.plan;
+        let partitions: Vec<TopicPartition> = setup(self.real).partitions().collect();
+        let ended = ending::end(&mut Recovering::new(self, admin), plan, &partitions).await?;
+        run.recovery = Some(Recovery::new(ended.healed.at.0, nanos(ended.healed.bound), timers::service_bound(plan)));
+        *run.read_back.to_mut() = ended.read_back;
+        run.groups = ended.groups;
+        run.groups_ended_ns = ended.groups_ended.0;
         self.name_present_topics(run, admin, ids);
-
-        if plan.loads.iter().any(|load| load.habits.shape.handling.works()) {
-            self.recorder.stop_work(self.now());
-            self.wait_for(SECOND / 2, |_| false).await?;
-        }
-        self.wait_for(timers::group_bound(plan), |it| it.recorder.are_groups_whole(it.now())).await?;
-        self.recorder.end_groups();
-        run.groups_ended_ns = self.now();
-        if plan.groups().next().is_some() {
-            env.sleep(load::groups::WRITTEN).await;
-            run.groups = load::groups::describe(real, env, bootstrap, &|| env.mono().0).await;
-        }
         Ok(())
     }
 

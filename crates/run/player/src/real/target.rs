@@ -85,15 +85,32 @@ pub(super) struct Acting {
     rolls: Vec<Roll>,
     /// Why the run cannot go on.
     pub failure: Arc<Mutex<Option<String>>>,
-    /// For each fault: whether it hit the active controller.
-    pub controller_lost: Vec<bool>,
     /// The CPU time of the nodes and of the clients when the phase began.
     cpu_before_ns: [u64; 2],
     /// What they took in the measured phases.
     pub cpu_ns: [u64; 2],
 }
 
+impl From<load::topics::CreateError> for Halt {
+    fn from(error: load::topics::CreateError) -> Self {
+        Self::Failed(error.to_string())
+    }
+}
+
+/// How long the cluster may take to form, a node to start, and the topics to be read back.
+pub(super) const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(60);
+
 impl Real<'_> {
+    /// Waits until a condition holds, for at most so many ns. Returns whether it does.
+    pub async fn wait_for(&mut self, most_ns: u64, holds: impl Fn(&Self) -> bool) -> Result<bool, Halt> {
+        let due = self.now().saturating_add(most_ns);
+        while self.now() < due && !holds(self) {
+            self.wait(due).await?;
+            self.go_on();
+        }
+        Ok(holds(self))
+    }
+
     fn node(&self, host: &str) -> Node {
         self.site.nodes.iter().find(|node| node.host == host).expect("the scenario has the cluster's hosts").clone()
     }
@@ -190,7 +207,7 @@ impl Real<'_> {
                 let Some(step) = roll.rest.pop_front() else { return false };
                 let host = step.node.host.clone();
                 if self.take_down(step) {
-                    self.timeline.active[roll.index].down = vec![host.clone()];
+                    self.timeline.faults[roll.index].down = vec![host.clone()];
                     roll.state = RollState::Stopping(host);
                 }
             }
@@ -198,8 +215,8 @@ impl Real<'_> {
                 let host = host.clone();
                 // Until the broker has left the metadata, its return cannot be told from its past.
                 if !lock(&self.seen).brokers.contains(&node_id(&host)) || self.plan.cluster.brokers == 1 {
-                    self.timeline.active[roll.index].down.clear();
-                    self.timeline.faults[roll.index].hits += 1;
+                    self.timeline.faults[roll.index].down.clear();
+                    self.timeline.faults[roll.index].span.hits += 1;
                     self.start(&host);
                     roll.state = RollState::Starting(host, None);
                 }
@@ -272,7 +289,7 @@ impl<'a> Target<'a> for Real<'a> {
         let Fault { index, line, hosts, sides, involved, .. } = *fault;
         let means = self.site.abilities.means(self.plan, line).expect("the plan has only faults that are possible");
         let controller = lock(&self.seen).controller();
-        self.acting.controller_lost.push(involved.iter().any(|host| Some(node_id(host)) == controller));
+        let hit_controller = involved.iter().any(|host| Some(node_id(host)) == controller);
         let (undo, hits) = match (means, &line.action, &self.site.proxy) {
             (Means::Proxy, Action::Network(action), Some(proxy)) => {
                 let rule = Rule {
@@ -305,7 +322,11 @@ impl<'a> Target<'a> for Real<'a> {
             _ => self.on_machines(fault),
         };
         self.acting.undo.push(undo);
-        Ok(Begun { down: if line.action.downs().is_empty() { Vec::new() } else { hosts.to_vec() }, hits })
+        Ok(Begun {
+            down: if line.action.downs().is_empty() { Vec::new() } else { hosts.to_vec() },
+            hits,
+            hit_controller,
+        })
     }
 
     fn after_begin(&mut self, _index: usize) {
@@ -316,7 +337,9 @@ impl<'a> Target<'a> for Real<'a> {
         self.acting.rolls.retain(|roll| roll.index != index);
         match std::mem::replace(&mut self.acting.undo[index], Undo::Nothing) {
             Undo::Steps(steps) => steps.into_iter().for_each(|step| self.machines.act(step.end())),
-            Undo::Rule => self.timeline.faults[index].hits = self.site.proxy.as_ref().map_or(0, |it| it.end(index)),
+            Undo::Rule => {
+                self.timeline.faults[index].span.hits = self.site.proxy.as_ref().map_or(0, |it| it.end(index))
+            }
             Undo::Pauses(hosts) => hosts.iter().for_each(|host| self.clients.set_paused(host, false)),
             Undo::Change(reverse) => self.order(reverse),
             Undo::Nothing | Undo::Rests(_) => {}
@@ -332,10 +355,12 @@ impl<'a> Target<'a> for Real<'a> {
             if self.rolls_on(&mut roll) { self.acting.rolls.push(roll) } else { faults::end(self, roll.index) }
         }
         for (index, result) in self.changes.take_finished() {
-            let fault = &mut self.timeline.faults[index];
+            let fault = &mut self.timeline.faults[index].span;
             match result {
                 Ok(()) => fault.hits += 1,
-                Err(why) => self.timeline.misses.push(format!("the fault {} was refused: {why}", fault.label)),
+                Err(why) => {
+                    self.timeline.inconclusive_reasons.push(format!("the fault {} was refused: {why}", fault.label))
+                }
             }
         }
     }

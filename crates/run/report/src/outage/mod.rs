@@ -293,7 +293,11 @@ impl<'a> RunPast<'a> {
     }
 
     fn acting(&self, at: u64) -> impl Iterator<Item = (&'a PlayedFault, &'a FaultSpan)> {
-        self.scene.faults.iter().map(|fault| (fault, &fault.span)).filter(move |(_, span)| span.start_ns <= at && at < span.end_ns)
+        self.scene
+            .faults
+            .iter()
+            .map(|fault| (fault, &fault.span))
+            .filter(move |(_, span)| span.start_ns <= at && at < span.end_ns)
     }
 
     /// What was wrong with a host itself.
@@ -315,14 +319,16 @@ impl<'a> RunPast<'a> {
     }
 
     fn spans(&self) -> impl DoubleEndedIterator<Item = &'a FaultSpan> + use<'a> {
- self.scene.faults.iter().map(|fault| &fault.span) }
+        self.scene.faults.iter().map(|fault| &fault.span)
+    }
 
     /// The fault that interrupted a link. A connection needs both directions.
     fn cut(&self, one: &str, other: &str, at: u64) -> Option<&'a str> {
         let has = |list: &[String], host: &str| list.iter().any(|known| known == host);
         let mut cuts = self.acting(at).filter(|(_, span)| matches!(span.kind.as_str(), "cut" | "flap"));
         let cut = cuts.find(|(fault, _)| {
-fault.sides
+            fault
+                .sides
                 .as_ref()
                 .is_some_and(|(from, to)| has(from, one) && has(to, other) || has(from, other) && has(to, one))
         });

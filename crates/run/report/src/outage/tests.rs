@@ -72,8 +72,10 @@ fn causes_with(hits: u64, events: Vec<Stamped>, kind: &str, hosts: &[&str], side
     };
     // A dead host has an earlier fault, too, which is not to blame.
     let idle = FaultSpan { label: "idle".into(), kind: "slow_disk".into(), start_ns: S, hits: 0, ..span.clone() };
-let mut faults = vec![PlayedFault { span, sides, hit_controller: false }];
-if kind == "kill" { faults.insert(0, PlayedFault { span: idle, sides: None, hit_controller: false }); }
+    let mut faults = vec![PlayedFault { span, sides, hit_controller: false }];
+    if kind == "kill" {
+        faults.insert(0, PlayedFault { span: idle, sides: None, hit_controller: false });
+    }
     let history = crate::measure::tests::history(10 * S..14 * S);
     let gaps = gaps(&history, 20 * S);
     let scene = OutageFacts {

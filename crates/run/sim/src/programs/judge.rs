@@ -93,7 +93,7 @@ pub(crate) async fn await_caught_up(
         return;
     }
     let since_ns = world.now().0;
- let faults = Vec::from_iter(driver.timeline.faults.iter().map(|fault| fault.span.clone()));
+    let faults = Vec::from_iter(driver.timeline.faults.iter().map(|fault| fault.span.clone()));
     while !is_interrupted() {
         let wait = Wait { since_ns, now_ns: world.now().0 };
         let standing = Standing::of(&lock(&traffic), ending_of(scenario, &faults), wait);

@@ -1,10 +1,12 @@
 //! The last stage in the world: the checkers judge what was recorded, and the disks.
 
+use std::collections::BTreeSet;
 use std::mem::take;
 
 use audit::RunEnd;
 use check::{Finding, Judgement};
 use load::refusals;
+use protocol::TopicPartition;
 use protocol::run_time::nanos;
 use report::played::spans;
 use report::users::UserRow;
@@ -118,7 +120,7 @@ impl Stage<'_> {
     }
 
     /// Notes whether the loads were more than the hardware can do. Returns the partitions that this certainly held up.
-    fn find_overload(&mut self, loads_end: &LoadsEnd, end: &mut RunEnd) -> overload::Partitions {
+    fn find_overload(&mut self, loads_end: &LoadsEnd, end: &mut RunEnd) -> BTreeSet<TopicPartition> {
         let busy = (&loads_end.busy_at_first, &loads_end.busy_before_faults);
         self.result.overload = overload::find(&self.world, self.scenario, &end.history, busy, loads_end.struck);
         match &self.result.overload {
@@ -129,7 +131,7 @@ impl Stage<'_> {
                 end.overloaded = true;
                 reached
             }
-            _ => overload::Partitions::default(),
+            _ => BTreeSet::new(),
         }
     }
 

@@ -105,7 +105,7 @@ impl Stage<'_> {
                 player::phases::end_phase(&mut self.driver);
             }
             Err(error) => {
-let crash = Crash { at_ns: origin, host: "cluster".to_owned(), message: error.to_string() };
+                let crash = Crash { at_ns: origin, host: "cluster".to_owned(), message: error.to_string() };
                 lock(&self.watch).processes.crashes.push(crash);
             }
         }
@@ -118,10 +118,18 @@ let crash = Crash { at_ns: origin, host: "cluster".to_owned(), message: error.to
         }
         let at = self.world.now();
         let struck = self.driver.busy_before.is_some();
-        let busy_before_faults = self.driver.busy_before.take().unwrap_or_else(|| Busy::now(&self.world, self.scenario));
+        let busy_before_faults =
+            self.driver.busy_before.take().unwrap_or_else(|| Busy::now(&self.world, self.scenario));
         self.recorder.end(at.0);
         self.result.happened = lock(&self.watch).goals.happened.clone().into_iter().map(EventCount::from).collect();
-        LoadsEnd { at, busy_at_first: busy, busy_before_faults, struck, stopped, without_coordinator: self.without_coordinator() }
+        LoadsEnd {
+            at,
+            busy_at_first: busy,
+            busy_before_faults,
+            struck,
+            stopped,
+            without_coordinator: self.without_coordinator(),
+        }
     }
 
     /// The partitions of groups and transactions that can take no records now.
@@ -137,10 +145,11 @@ let crash = Crash { at_ns: origin, host: "cluster".to_owned(), message: error.to
             {
                 let is_whole = state.isr.len() >= least.min(state.replicas.len())
                     && state.isr.iter().all(|node| up.contains(&host_of(*node)));
-                if state.leader.is_none() || !is_whole { stopped.push(partition.to_string()); }
+                if state.leader.is_none() || !is_whole {
+                    stopped.push(partition.to_string());
+                }
             }
         }
         stopped
     }
-
 }

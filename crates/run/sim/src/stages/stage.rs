@@ -107,40 +107,50 @@ impl<'a> Stage<'a> {
         let mut result = blank(scenario, &options.path, &options.sets, options.seed, &options.build);
         result.whose = Whose::of(scenario);
         result.command_places = command_places(scenario);
-        Ok(Self { world: world.clone(), result, scenario, setup, producers, driver, recorder, watch, fail_fast, programs })
+        Ok(Self {
+            world: world.clone(),
+            result,
+            scenario,
+            setup,
+            producers,
+            driver,
+            recorder,
+            watch,
+            fail_fast,
+            programs,
+        })
     }
-
 }
 
 /// Shows every event and fact of the world to the watch, and the files that a node is about to delete.
 fn follow(world: &World, watch: &Arc<Mutex<Watch>>, fail_fast: &FailFast) {
-        world.on_event(Box::new({
-            let watch = Arc::clone(watch);
-            let world = world.clone();
-            let fail_fast = fail_fast.clone();
-            move |event| {
-                let mut watch = lock(&watch);
-                if let (Observation::QuorumTrimmed { .. } | Observation::QuorumSnapshot { .. }, Some(host)) =
-                    (&event.what, event.host)
-                {
-                    let dir = format!("{METADATA_TOPIC}-0/");
-                    let files = world.files_where(host, DEVICE, |path| path.starts_with(&dir));
-                    watch.before_trim(host.0, files, world.damage(host, DEVICE));
-                }
-                watch.event(event);
-                if let (Observation::LogStart { partition, to, .. }, Some(host)) = (&event.what, event.host) {
-                    let dir = format!("{}-{}/", partition.topic, partition.partition);
-                    let behind = format!("{dir}{:020}", to.0);
-                    let is_passed = |path: &str| path.starts_with(&dir) && path < &*behind && path.contains(".log");
-                    watch.before_deletion(host.0, world.packed_files(host, DEVICE, is_passed));
-                }
-                fail_fast.examine(&watch);
+    world.on_event(Box::new({
+        let watch = Arc::clone(watch);
+        let world = world.clone();
+        let fail_fast = fail_fast.clone();
+        move |event| {
+            let mut watch = lock(&watch);
+            if let (Observation::QuorumTrimmed { .. } | Observation::QuorumSnapshot { .. }, Some(host)) =
+                (&event.what, event.host)
+            {
+                let dir = format!("{METADATA_TOPIC}-0/");
+                let files = world.files_where(host, DEVICE, |path| path.starts_with(&dir));
+                watch.before_trim(host.0, files, world.damage(host, DEVICE));
             }
-        }));
-        world.on_fact(Box::new({
-            let watch = Arc::clone(watch);
-            move |fact| lock(&watch).fact(fact)
-        }));
+            watch.event(event);
+            if let (Observation::LogStart { partition, to, .. }, Some(host)) = (&event.what, event.host) {
+                let dir = format!("{}-{}/", partition.topic, partition.partition);
+                let behind = format!("{dir}{:020}", to.0);
+                let is_passed = |path: &str| path.starts_with(&dir) && path < &*behind && path.contains(".log");
+                watch.before_deletion(host.0, world.packed_files(host, DEVICE, is_passed));
+            }
+            fail_fast.examine(&watch);
+        }
+    }));
+    world.on_fact(Box::new({
+        let watch = Arc::clone(watch);
+        move |fact| lock(&watch).fact(fact)
+    }));
 }
 
 /// The fault budget of a run. It waits for changes that have begun: a fencing takes at most a broker's session, and a

@@ -73,7 +73,9 @@ impl Driver<'_> {
             Request::Heal(label) => Response::Fault(self.heal(&label).await?),
             Request::Hits(label) => Response::Fault(self.fault_status(&label)?),
             Request::Client(name) => Response::Client { host: self.add_instance(&name, queue)? },
-            Request::Export => Response::Scenario(export(&self.timeline.current_plan, queue.own_phases, self.played_ns())),
+            Request::Export => {
+                Response::Scenario(export(&self.timeline.current_plan, queue.own_phases, self.played_ns()))
+            }
             Request::Verdict => {
                 let ends_itself = || ErrorKind::Refused.because("this run ends by itself, and then gives its verdict");
                 queue.verdict.as_ref().ok_or_else(ends_itself)?.notify_one();
@@ -95,7 +97,8 @@ impl Driver<'_> {
                     self.fault_status(label)?;
                 }
                 self.learn_topics();
-                let new = |moment: Moment<'_>| Wait::new(&event, since, timeout_ns, &self.timeline.current_plan, moment);
+                let new =
+                    |moment: Moment<'_>| Wait::new(&event, since, timeout_ns, &self.timeline.current_plan, moment);
                 return self.at_moment(queue, new).map(Done::Later);
             }
         }))

@@ -46,7 +46,8 @@ impl Driver<'_> {
             let event = fault.on.as_ref().map_or_else(String::new, |trigger| trigger.event.value.to_string());
             if fault.within_budget {
                 let refusal = Refusal { reason: "event", why: format!("`{event}` did not happen") };
-                faults::skip(self, fault, fault.action.word().to_owned(), refusal);
+                let left_out = faults::leave_out(self, fault, fault.action.word().to_owned(), refusal);
+                faults::record(&mut self.timeline, left_out);
             } else {
                 self.timeline
                     .inconclusive_reasons

@@ -145,7 +145,9 @@ impl Driver<'_> {
     fn missed(&mut self, index: usize, host: &str) {
         if !self.timeline.faults[index].within_budget {
             let label = &self.timeline.faults[index].span.label;
-            self.timeline.inconclusive_reasons.push(format!("the fault {label} waited for an effect on {host} that did not come"));
+            self.timeline
+                .inconclusive_reasons
+                .push(format!("the fault {label} waited for an effect on {host} that did not come"));
         }
     }
 

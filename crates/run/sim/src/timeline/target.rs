@@ -75,7 +75,7 @@ impl<'a> Target<'a> for Driver<'a> {
         // The world counts the effects of its own faults.
         let hits = applied.resting.len() as u64;
         assert_eq!(index, self.applied.len(), "what was applied has the index of its fault");
-self.applied.push(applied);
+        self.applied.push(applied);
         Ok(Begun { down, hits, hit_controller })
     }
 

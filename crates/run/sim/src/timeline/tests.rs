@@ -126,7 +126,8 @@ fn a_fault_without_a_host_is_recorded() {
     let drawn = r#"at = "first", kill = "leader(orders/0)", within_budget = true, label = "drawn""#;
     driven(1, &[miss, drawn], async |driver, _| {
         assert!(
-            driver.timeline.inconclusive_reasons.len() == 1 && driver.timeline.inconclusive_reasons[0].contains("the fault miss found no host"),
+            driver.timeline.inconclusive_reasons.len() == 1
+                && driver.timeline.inconclusive_reasons[0].contains("the fault miss found no host"),
             "{:?}",
             driver.timeline.inconclusive_reasons
         );

@@ -42,7 +42,8 @@ impl Driver<'_> {
             TopicOrder::Delete => (JobKind::Delete, Some(JobKind::Create)),
             TopicOrder::Recreate => (JobKind::Recreate, None),
             TopicOrder::AlterConfig(config) => {
-                let own = self.timeline.current_plan.topic(&topic).map(|topic| topic.config.clone()).unwrap_or_default();
+                let own =
+                    self.timeline.current_plan.topic(&topic).map(|topic| topic.config.clone()).unwrap_or_default();
                 let back = config.keys().map(|name| (name.clone(), own.get(name).cloned())).collect();
                 let set = config.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
                 (JobKind::Alter(set), Some(JobKind::Alter(back)))
@@ -93,12 +94,14 @@ impl Driver<'_> {
                 job.begun = Some(self.request(&job));
             }
             let ended = job.begun.as_ref().map_or(JobState::Running, |state| std::mem::take(&mut *lock(state)));
-            if !matches!(ended, JobState::Running) && matches!(job.order, JobKind::Reassign { cancel_after: Some(_), .. }) {
+            if !matches!(ended, JobState::Running)
+                && matches!(job.order, JobKind::Reassign { cancel_after: Some(_), .. })
+            {
                 self.with_watch(|watch| watch.budget.cancelled(&job.topic));
             }
             match (ended, job.index) {
                 (JobState::Running, _) => {
-busy.insert(job.topic.clone());
+                    busy.insert(job.topic.clone());
                     self.topics.jobs.push(job);
                 }
                 (JobState::Done, Some(index)) => {
@@ -146,7 +149,9 @@ busy.insert(job.topic.clone());
 
     fn request(&mut self, job: &Job) -> Arc<Mutex<JobState>> {
         let refused = |why| Arc::new(Mutex::new(JobState::Refused(why)));
-        let Some(env) = self.cluster.env(load::start::READER).cloned() else { return refused(JobRefusal::NoAdministrator) };
+        let Some(env) = self.cluster.env(load::start::READER).cloned() else {
+            return refused(JobRefusal::NoAdministrator);
+        };
         let id = self.with_watch(|watch| watch.topics().id(&job.topic));
         if id.is_none()
             && matches!(
@@ -210,13 +215,16 @@ busy.insert(job.topic.clone());
         }
         let topic = Str::from(job.topic.as_str());
         let state = Arc::default();
-let done = Arc::clone(&state);
+        let done = Arc::clone(&state);
         let recorder = self.recorder.clone();
         env.spawn_detached("administrator", async move {
-            let ended = match carry_out(&admin, &topic, requests, &recorder).await { Ok(()) => JobState::Done, Err(error) => JobState::Refused(JobRefusal::ByCluster(error)) };
-*lock(&done) = ended;
-});
-state
+            let ended = match carry_out(&admin, &topic, requests, &recorder).await {
+                Ok(()) => JobState::Done,
+                Err(error) => JobState::Refused(JobRefusal::ByCluster(error)),
+            };
+            *lock(&done) = ended;
+        });
+        state
     }
 
     /// A topic of the scenario as it was first created, except for the placement of its replicas.

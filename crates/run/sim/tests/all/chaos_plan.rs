@@ -2,7 +2,7 @@
 
 use report::Build;
 use scenario::{Scenario, read};
-use sim::{Options, run};
+use sim::{Extras, Options, run};
 
 /// Small enough for twenty seeds in seconds, with every family of faults that does not depend on luck.
 const STORM: &str = r#"
@@ -62,7 +62,8 @@ fn scenario(text: &str) -> Scenario {
 fn trace_hash(scenario: &Scenario, seed: u64) -> (String, u64) {
     let build = Build { version: "test".to_owned(), commit: "test".to_owned(), profile: "test".to_owned() };
     let options = Options { path: "storm.toml".to_owned(), sets: Vec::new(), seed, trace: None, build, record: None };
-    let outcome = run(scenario, &options, &mut |_| {}).unwrap_or_else(|why| panic!("seed {seed}: {why}"));
+    let outcome =
+        run(scenario, &options, Extras::default(), &mut |_| {}).unwrap_or_else(|why| panic!("seed {seed}: {why}"));
     (outcome.result.trace_hash, outcome.result.events)
 }
 

@@ -3,7 +3,7 @@
 use report::measure::PhaseRow;
 use report::{Build, RunResult, Verdict};
 use scenario::{Reading, Rejection, Scenario, Work};
-use sim::{Options, run};
+use sim::{Extras, Options, run};
 
 /// One broker beside its controller. With fast timers a session lasts 1.5 s.
 const BASE: &str = r#"schema = 1
@@ -31,7 +31,7 @@ fn played(conduct: &str, sets: &[&str]) -> RunResult {
     let build = Build { version: String::new(), commit: String::new(), profile: "test".to_owned() };
     let options =
         Options { path: "conduct.toml".to_owned(), sets: Vec::new(), seed: 1, trace: None, build, record: None };
-    let result = run(&scenario(conduct, sets), &options, &mut |_| ()).expect("a run").result;
+    let result = run(&scenario(conduct, sets), &options, Extras::default(), &mut |_| ()).expect("a run").result;
     assert!(result.verdict == Verdict::Pass, "{conduct}: {:?} {:?}", result.verdict, result.why);
     result
 }
@@ -91,7 +91,7 @@ fn kafka_handles_one_request_of_a_connection_at_a_time() {
 #[test]
 fn a_report_says_whose_figures_it_has() {
     let [own, kafkas] =
-        both(&["hardware.profile=nvme-plp"], |result| result.usage.whose.clone().expect("a cluster").sentence);
+        both(&["hardware.profile=nvme-plp"], |result| result.whose.clone().expect("a cluster").sentence);
     assert!(own.contains("wavetank.connection.requests.max 100") && own.contains("cluster.conduct=kafka"), "{own}");
     assert!(kafkas.contains("Apache Kafka") && kafkas.contains("CPU prices are Wavetank's"), "{kafkas}");
 }

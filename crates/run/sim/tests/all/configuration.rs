@@ -2,7 +2,7 @@
 
 use report::{Build, CheckOutcome, RunResult, Verdict};
 use scenario::{Effective, Scenario};
-use sim::{Options, run};
+use sim::{Extras, Options, run};
 
 const SCENARIO: &str = include_str!("configuration.toml");
 
@@ -20,7 +20,7 @@ fn good(more: &str, sets: &[&str]) -> Scenario {
 fn result(sets: &[&str]) -> RunResult {
     let build = Build { version: String::new(), commit: String::new(), profile: String::new() };
     let options = Options { path: String::new(), sets: Vec::new(), seed: 1, trace: None, build, record: None };
-    run(&good("", sets), &options, &mut |_| {}).expect("the run ends").result
+    run(&good("", sets), &options, Extras::default(), &mut |_| {}).expect("the run ends").result
 }
 
 /// The run must pass, and this check must have judged something.

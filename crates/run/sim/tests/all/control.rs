@@ -33,7 +33,7 @@ fn commanded_with(line: &str, function: impl AsyncFnOnce(Control)) -> RunResult 
     let options = Options { path: String::new(), sets: Vec::new(), seed: 1, trace: None, build, record: None };
     let mut extras = Extras::default();
     extras.function = Some(Box::new(|control| Box::pin(function(control))));
-    sim::carry_out_with(&scenario, &options, extras, &mut |_| {}).expect("a run").outcome.result
+    sim::run(&scenario, &options, extras, &mut |_| {}).expect("a run").result
 }
 
 async fn failover(control: Control) {

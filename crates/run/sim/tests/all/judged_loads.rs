@@ -8,7 +8,7 @@ fn run(text: &str, seed: u64) -> RunResult {
     let options = Options { path: String::new(), sets: Vec::new(), seed, trace: None, build, record: None };
     let mut extras = Extras::default();
     extras.judges_loads = true;
-    sim::carry_out_with(&scenario::good(text), &options, extras, &mut |_| {}).expect("a run").outcome.result
+    sim::run(&scenario::good(text), &options, extras, &mut |_| {}).expect("a run").result
 }
 
 #[test]

@@ -88,7 +88,7 @@ expect = {{ safety = "all", allow = [{allow}] }}
     let options = Options { path: String::new(), sets: Vec::new(), seed: 1, trace: None, build, record: None };
     let mut extras = Extras::default();
     extras.outside = Some(script);
-    sim::carry_out_with(&scenario, &options, extras, &mut |_| {}).expect("a run").outcome.result
+    sim::run(&scenario, &options, extras, &mut |_| {}).expect("a run").result
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn the_checks_of_the_cluster_pass_over_the_records_of_a_program() {
     let broken: Vec<_> = result.checks.iter().filter(|it| matches!(it.outcome, CheckOutcome::Violated(_))).collect();
     assert_eq!(broken, Vec::<&report::CheckRow>::new());
     // The reader and the read-back have each seen it.
-    assert!(result.usage.excused.contains(&("no-phantom", 2, "a program sent the record at this offset")));
+    assert!(result.excused.contains(&("no-phantom", 2, "a program sent the record at this offset")));
     let acknowledged = result.checks.iter().find(|it| it.slug == "acked-durable").expect("a row");
     assert!(matches!(acknowledged.outcome, CheckOutcome::Held { judged: 60.., .. }), "{acknowledged:?}");
 }

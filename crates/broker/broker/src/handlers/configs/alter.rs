@@ -8,7 +8,7 @@ use config::values::BrokerValues;
 use metadata::Configs;
 use metadata::broker_configs::{BrokerConfig, ConfigType, UpdateMode, broker_config};
 use metadata::config_value::trimmed;
-use metadata::configs::group::check_bounds;
+use metadata::configs::group_keys::validate_bounds;
 use metadata::configs::{Operation, is_broker_list};
 use protocol::messages::{
     AlterConfigsRequest, AlterConfigsResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
@@ -250,7 +250,7 @@ fn check(values: &BrokerValues<'_>, kind: i8, name: &str, changes: &[Change<'_>]
         TOPIC | CLIENT_METRICS => Ok(()),
         GROUP => {
             let set = changes.iter().filter_map(|change| Some((change.name, change.value?)));
-            let mut checked = set.map(|(name, value)| check_bounds(name, value, |property| values.value(property)));
+            let mut checked = set.map(|(name, value)| validate_bounds(name, value, |property| values.value(property)));
             checked.try_for_each(|outcome| outcome.map_err(|why| (ErrorCode::InvalidConfig, why)))
         }
         BROKER_LOGGER => invalid("log levels are set at the start of the broker".to_owned()),
@@ -297,7 +297,7 @@ fn check_broker_key(values: &BrokerValues<'_>, for_all: bool, change: &Change<'_
         UpdateMode::PerBroker if for_all => invalid(format!("{name} is a broker's own: its id must be given")),
         _ => {
             let refuse = |why: &dyn std::fmt::Display| invalid(format!("invalid value {value} for {name}: {why}"));
-            if let Err(why) = known.check(value) {
+            if let Err(why) = known.validate(value) {
                 return refuse(&why);
             }
             check_while_running(known, trimmed(value), values).or_else(|why| refuse(&why))

@@ -7,7 +7,7 @@ use config::secure::without_prefix;
 use config::values::{BrokerValues, Synonym};
 use metadata::broker_configs::{BrokerConfig, ConfigType, UpdateMode, broker_config, broker_configs};
 use metadata::config_value::printed;
-use metadata::configs::group::group_configs;
+use metadata::configs::group_keys::group_configs;
 use metadata::configs::{Inherited, Source, TOPIC_CONFIGS, TopicConfig, effective, topic_doc};
 use metadata::{ConfigResource, Configs, Image};
 use protocol::messages::describe_configs_request::DescribeConfigsResource;

@@ -27,7 +27,7 @@ fn records_that_expire_unread_are_reported_and_are_no_lag() {
         r#"timeline.faults=[{ at = "quiet + 1s", delete_records = "orders", leave = 0 }]"#,
         r#"expect.slo=["expired == 0", "expired in away == 0", "drain_time in back <= 1s"]"#,
     ]);
-    let row = &result.usage.delivery.readers[0];
+    let row = &result.delivery.readers[0];
     assert!((55..=60).contains(&row.expired) && row.read + row.expired == row.acked, "{row:?}");
     assert_eq!(result.slo[0].value_raw, Some(row.expired as f64));
     let verdicts: Vec<SloVerdict> = result.slo.iter().map(|row| row.verdict).collect();
@@ -54,7 +54,7 @@ fn records_that_an_election_loses_are_no_lag() {
         r#"expect.keep="nothing""#,
         r#"expect.slo=["drain_time in drain <= 1s"]"#,
     ]);
-    let row = &result.usage.delivery.readers[0];
+    let row = &result.delivery.readers[0];
     assert!(row.lost > 0 && row.lag == 0 && row.read + row.lost == row.acked, "{row:?}");
     assert_eq!(result.verdict, Verdict::Pass, "{}", said(&result));
 }
@@ -84,7 +84,7 @@ fn a_pipeline_that_stands_still_shows_in_latency_outage_and_recovery() {
         r#"expect.slo=["recovered after scorer <= 4s", "e2e.p99(scores) in hurt <= 4s", "outage(scores) <= 4s"]"#,
     ]);
     assert!(result.slo.iter().all(|row| row.verdict == SloVerdict::Missed), "{}", said(&result));
-    let stood = result.usage.delivery.faults[0].no_progress_ns.unwrap();
+    let stood = result.delivery.faults[0].no_progress_ns.unwrap();
     assert!(
         (5 * S - S / 10..7 * S).contains(&stood) && result.measured.faults[0].recover_ns >= Some(stood),
         "{}",

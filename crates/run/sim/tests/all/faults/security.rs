@@ -42,7 +42,7 @@ fn a_right_is_gone_until_the_last_fault_that_revokes_it_ends() {
     let result = run(ACLS, &[&revoke(1), &revoke(2)], &[]);
     let errors = phase(&result, "storm").failed;
     assert!((290..=310).contains(&errors), "{errors}");
-    assert!(matches!(&result.usage.users[..], [row] if row.user == "writers" && row.denied > 0));
+    assert!(matches!(&result.users[..], [row] if row.user == "writers" && row.denied > 0));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use report::{Build, RunResult, Verdict};
 use scenario::Scenario;
-use sim::{Options, Outcome, TraceOf, run};
+use sim::{Extras, Options, Outcome, TraceOf, run};
 
 pub struct Run(pub RunResult);
 
@@ -166,7 +166,8 @@ fn outcome(scenario: &Scenario, seed: u64, trace: Option<TraceOf>) -> Outcome {
         build: Build { version: String::new(), commit: String::new(), profile: "test".to_owned() },
         record: None,
     };
-    run(scenario, &options, &mut |_| ()).unwrap_or_else(|why| panic!("{why}\n{}", scenario.resolved()))
+    run(scenario, &options, Extras::default(), &mut |_| ())
+        .unwrap_or_else(|why| panic!("{why}\n{}", scenario.resolved()))
 }
 
 #[allow(dead_code, reason = "each family looks at some of it")]

@@ -76,8 +76,7 @@ fn a_slow_record_evicts_one_member_after_the_other_unless_the_interval_covers_it
             let covered = with("load.readers.config.max.poll.interval.ms=5500");
             assert!(row(&covered, "drain").seconds() < 3.0, "heartbeats keep the session of 3 s");
             let storm = with("load.readers.config.max.poll.interval.ms=1000");
-            let harm =
-                |result: &RunResult| result.usage.delivery.readers.iter().map(|it| (it.evictions, it.repeated)).max();
+            let harm = |result: &RunResult| result.delivery.readers.iter().map(|it| (it.evictions, it.repeated)).max();
             assert_eq!(harm(&covered), Some((0, 0)));
             assert!(
                 harm(&storm).is_some_and(|(evictions, repeated)| evictions >= 2 && repeated > 0),

@@ -7,7 +7,7 @@ mod values;
 use report::measure::PhaseRow;
 use report::{Build, RunResult, Verdict};
 use scenario::{Reading, Rejection};
-use sim::{Options, run};
+use sim::{Extras, Options, run};
 
 /// The group has formed when the records begin.
 const BASE: &str = r#"schema = 1
@@ -43,7 +43,7 @@ fn played(sets: &[&str]) -> RunResult {
     let options =
         Options { path: "loads.toml".to_owned(), sets: Vec::new(), seed: 1, trace: None, build, record: None };
     let scenario = read(sets).unwrap_or_else(|refused| panic!("{refused}")).scenario;
-    run(&scenario, &options, &mut |_| ()).expect("a run").result
+    run(&scenario, &options, Extras::default(), &mut |_| ()).expect("a run").result
 }
 
 fn passed(sets: &[&str]) -> RunResult {

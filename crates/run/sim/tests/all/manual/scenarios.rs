@@ -10,7 +10,7 @@ use scenario::{
     read_with, units,
 };
 use sim::cluster::world_config;
-use sim::{Options, run};
+use sim::{Extras, Options, run};
 use toml::{Table, Value};
 
 use crate::manual::page::{self, Section, assert_same, codes, first_column, section, sections};
@@ -255,7 +255,7 @@ fn whole_examples_run_and_pass() {
         let build = Build { version: String::new(), commit: String::new(), profile: "test".to_owned() };
         let options =
             Options { path: "example.toml".to_owned(), sets: Vec::new(), seed: 1, trace: None, build, record: None };
-        let result = run(&good(&example).scenario, &options, &mut |_| ()).expect("a run").result;
+        let result = run(&good(&example).scenario, &options, Extras::default(), &mut |_| ()).expect("a run").result;
         assert!(result.verdict == Verdict::Pass, "{:?} {:?}\n{example}", result.verdict, result.why);
     }
 }

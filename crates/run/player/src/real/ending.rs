@@ -1,0 +1,115 @@
+//! How a real cluster takes the course of [`crate::ending`].
+
+use std::time::Duration;
+
+use client::Admin;
+use history::GroupEnd;
+use load::groups::{WRITTEN, describe};
+use load::read_back::{ends, read_back};
+use load::record::Recorder;
+use protocol::TopicPartition;
+use protocol::run_time::{Time, nanos};
+use runtime::lock;
+use scenario::timers;
+
+use super::target::{Halt, Real, TIMEOUT};
+use crate::ending::{Ending, Healed, Reading};
+use crate::faults;
+use crate::target::Target;
+
+pub(super) struct Recovering<'r, 'a> {
+    cluster: &'r mut Real<'a>,
+    admin: &'r Admin,
+    /// What the observer saw before this says nothing about the recovery.
+    faults_ended: Time,
+}
+
+impl<'r, 'a> Recovering<'r, 'a> {
+    pub fn new(cluster: &'r mut Real<'a>, admin: &'r Admin) -> Self {
+        Self { cluster, admin, faults_ended: Time::NEVER }
+    }
+
+    /// The end of a run with the generator, which reads its records back by itself.
+    pub async fn heal_and_await_whole(&mut self) -> Result<(), Halt> {
+        let healed = self.heal().await?;
+        self.await_whole(healed).await
+    }
+
+    async fn await_whole(&mut self, healed: Healed) -> Result<(), Halt> {
+        let since = self.faults_ended;
+        self.cluster.wait_for(nanos(healed.bound), |cluster| is_whole(cluster, since)).await?;
+        Ok(())
+    }
+}
+
+fn is_whole(cluster: &Real<'_>, since: Time) -> bool {
+    let seen = lock(&cluster.seen);
+    seen.asked_ns > since.0 && seen.is_whole(cluster.plan.cluster.brokers as usize)
+}
+
+impl Ending for Recovering<'_, '_> {
+    type Error = Halt;
+
+    fn now(&self) -> Time {
+        Time(self.cluster.now())
+    }
+
+    fn recorder(&self) -> &Recorder {
+        &self.cluster.recorder
+    }
+
+    async fn wait_until(&mut self, at: Time) -> Result<(), Halt> {
+        self.cluster.wait_for(nanos(at - self.now()), |_| false).await?;
+        Ok(())
+    }
+
+    async fn heal(&mut self) -> Result<Healed, Halt> {
+        faults::end_all(self.cluster);
+        self.cluster.wait_for(u64::MAX, |cluster| !cluster.is_changing()).await?;
+        let since = self.now();
+        self.faults_ended = since;
+        // The bounds are those of the protocol. They do not have the time that a real process takes to start.
+        let do_all_serve = |cluster: &Real<'_>| {
+            let seen = lock(&cluster.seen);
+            seen.asked_ns > since.0 && seen.brokers.len() >= cluster.plan.cluster.brokers as usize
+        };
+        self.cluster.wait_for(nanos(TIMEOUT), do_all_serve).await?;
+        let at = self.now();
+        let bound = timers::progress_bound(self.cluster.plan, self.cluster.recorder.written(at.0));
+        Ok(Healed { at, bound: Duration::from_nanos(bound.total_ns) })
+    }
+
+    async fn await_recovery(&mut self, healed: Healed) -> Result<(), Halt> {
+        self.await_whole(healed).await?;
+        let bound = timers::outcome_bound(self.cluster.plan);
+        self.cluster.wait_for(bound, |cluster| cluster.recorder.pending() == 0).await?;
+        Ok(())
+    }
+
+    fn is_whole(&self) -> bool {
+        is_whole(self.cluster, self.faults_ended)
+    }
+
+    async fn read(&mut self, partitions: &[TopicPartition]) -> Reading {
+        let Real { env, real, site, recorder, .. } = &*self.cluster;
+        let read_back = read_back(real, env, site.bootstrap(), recorder, partitions, TIMEOUT).await;
+        // A request whose sender has given up may still arrive, and so may the marker of a transaction. The responses
+        // about times are then about another log than the one that was read.
+        let ends = ends(self.admin, partitions, env.mono() + Duration::from_secs(5)).await;
+        let is_consistent =
+            ends.iter().all(|(it, (_, end))| read_back.partitions.get(it).is_none_or(|read| read.end == *end));
+        Reading { read_back, is_consistent }
+    }
+
+    async fn await_groups(&mut self) -> Result<(), Halt> {
+        let bound = timers::group_bound(self.cluster.plan);
+        self.cluster.wait_for(bound, |cluster| cluster.recorder.are_groups_whole(cluster.now())).await?;
+        Ok(())
+    }
+
+    async fn describe_groups(&mut self) -> Vec<GroupEnd> {
+        let Real { env, real, site, .. } = &*self.cluster;
+        env.sleep(WRITTEN).await;
+        describe(real, env, site.bootstrap(), &|| env.mono().0).await
+    }
+}
