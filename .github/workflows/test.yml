@@ -22,6 +22,9 @@ jobs:
     timeout-minutes: ${{ contains(fromJSON('["push", "pull_request"]'), github.event_name) && 75 || 120 }}
     steps:
       - uses: actions/checkout@v4
+        with:
+          # The step `api` reads the commits of the releases.
+          fetch-depth: 0
       - uses: Swatinem/rust-cache@v2
         with:
           cache-on-failure: true

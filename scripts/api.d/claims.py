@@ -1,6 +1,6 @@
 """Says in Rust what a program could do with a release: one claim for each path, field, variant, function and impl.
 
-    claims.py ALL.json > CLAIMS       ALL.json comes from merge.py
+    claims.py ALL.json > CLAIMS       ALL.json comes from merge.py or documented.py
 
 A line has the name of a claim, a tab, and items that compile as long as the claim holds:
 
@@ -19,6 +19,7 @@ A line has the name of a claim, a tab, and items that compile as long as the cla
 import json
 import sys
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -115,11 +116,24 @@ class Syntax:
     release: Release
     own: str = "Self"
     elided: str = "'_"
+    infers: bool = False
 
     def lifetime(self, name: str | None) -> str:
         return self.elided if name in (None, "'_") else str(name)
 
+    def inferred(self, value: Item) -> str:
+        """A type for a `let`, with `_` for each part that cannot be named there."""
+        return replace(self, infers=True).type(value)
+
     def type(self, value: Item) -> str:
+        try:
+            return self.spelled(value)
+        except Private:
+            if self.infers:
+                return "_"
+            raise
+
+    def spelled(self, value: Item) -> str:
         match kind_of(value):
             case "generic", "Self":
                 return self.own
@@ -141,7 +155,7 @@ class Syntax:
             case "raw_pointer", to:
                 return f"*{'mut' if to['is_mutable'] else 'const'} ({self.type(to['type'])})"
             case "impl_trait", bounds:
-                return f"impl {self.bounds(bounds)}"
+                return "_" if self.infers else f"impl {self.bounds(bounds)}"
             case "dyn_trait", traits:
                 lifetime = [self.lifetime(traits["lifetime"])] if traits["lifetime"] else []
                 return "dyn " + " + ".join([*map(self.trait, traits["traits"]), *lifetime])
@@ -258,10 +272,7 @@ def of_struct(syntax: Syntax, path: str, item: Item) -> Claims:
     every = fields(syntax.release, struct["kind"])
     public = [field for field in every if field["visibility"] == "public"]
     for field in public:
-        try:
-            type = syntax.type(field["inner"]["struct_field"])
-        except Private:
-            type = "_"
+        type = syntax.inferred(field["inner"]["struct_field"])
         name = field["name"] if field["name"].isdigit() else f"r#{field['name']}"
         yield f"field {path}.{field['name']}", f"{head} {{ let _: *const ({type}) = &raw const it.{name}; }}"
     if public == every and not is_open(item):
@@ -280,7 +291,7 @@ def of_enum(syntax: Syntax, path: str, item: Item) -> Claims:
         parts = fields(syntax.release, shape)
         patterns.append(f"{name} {{ .. }}")
         if is_open(variant):
-            bound = "".join(f"{part['name']}: _, " for part in parts)
+            bound = "".join(f"{part['name']}: _, " for part in parts if not part.get("is_hidden"))
             body = f"if let {name} {{ {bound}.. }} = it {{}}"
         else:
             body = (
@@ -313,6 +324,9 @@ def call(syntax: Syntax, callee: str, function: Item, outer: Item, more: tuple[s
             taken.append(f"p{number}: {(of_self if name == 'self' else syntax).type(type)}")
             passed.append(f"p{number}")
         except Private:
+            # The compiler infers the type of an argument, unless any type with a private trait will do.
+            if "impl_trait" in json.dumps(type):
+                raise
             passed.append("crate::any()")
     header = function["header"]
     body = f"{callee}{turbofish(function['generics'])}({', '.join(passed)})" + (".await" if header["is_async"] else "")
@@ -320,6 +334,7 @@ def call(syntax: Syntax, callee: str, function: Item, outer: Item, more: tuple[s
         output = of_self.type(function["sig"]["output"] or {"tuple": []})
     except Private:
         output = "impl Sized"
+        body = f"let it: {of_self.inferred(function['sig']['output'])} = {body}; it"
     words = "".join(f"{word} " for word in ("const", "async", "unsafe") if header[f"is_{word}"])
     return f"{words}fn claim{declared}({', '.join(taken)}) -> {output} {where} {{ {body} }}"
 
@@ -328,10 +343,12 @@ def of_member(syntax: Syntax, path: str, owner: str, item: Item, outer: Item, mo
     """The claim of a function or a constant of a type or a trait, which `owner` names in an expression."""
     kind, content = kind_of(item["inner"])
     if kind == "function":
-        yield f"call {path}::{item['name']}", call(syntax, f"{owner}::r#{item['name']}", content, outer, more)
+        # A member that no program can call must not end the claims of those behind it.
+        with suppress(Private):
+            yield f"call {path}::{item['name']}", call(syntax, f"{owner}::r#{item['name']}", content, outer, more)
     elif kind == "assoc_const":
         declared, where = syntax.generics([outer], more)
-        body = f"let _: {syntax.type(content['type'])} = {owner}::{item['name']};"
+        body = f"let _: {syntax.inferred(content['type'])} = {owner}::{item['name']};"
         yield f"const {path}::{item['name']}", f"fn claim{declared}() {where} {{ {body} }}"
 
 

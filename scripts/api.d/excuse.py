@@ -9,8 +9,7 @@ import sys
 from pathlib import Path
 
 from claims import Item, Release, fields, kind_of
-
-HIDDEN = {"other": "#[doc(hidden)]"}
+from merge import HIDDEN
 
 
 def members(release: Release, owner: Item) -> list[Item]:

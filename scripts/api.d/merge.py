@@ -3,7 +3,7 @@
     merge.py CRATE.json.. > ALL.json
 
 A re-export from another of these crates then leads to the item itself, and nothing is `#[doc(hidden)]`. So an item may
-move to another crate or be hidden without looking like a break.
+move to another crate or be hidden without looking like a break. What was hidden has the key `is_hidden`.
 """
 
 import gc
@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 ROOT = "crates"
+HIDDEN = {"other": "#[doc(hidden)]"}
 # The keys of rustdoc's format whose numbers are ids of items.
 ID_KEYS = {"id", "items", "impls", "implementations", "fields", "variants", "tuple"}
 
@@ -45,7 +46,9 @@ def own_items(crate: dict[str, Any]) -> list[dict[str, Any]]:
     blanket = {item["id"] for item in crate["index"].values() if item["inner"].get("impl", {}).get("blanket_impl")}
     items = [item for item in crate["index"].values() if item["crate_id"] == 0 and item["id"] not in blanket]
     for item in items:
-        item.update(docs=None, links={}, attrs=[it for it in item["attrs"] if it != {"other": "#[doc(hidden)]"}])
+        if HIDDEN in item["attrs"]:
+            item["is_hidden"] = True
+        item.update(docs=None, links={}, attrs=[it for it in item["attrs"] if it != HIDDEN])
         (inner,) = item["inner"].values()
         for key in ("impls", "implementations"):
             if isinstance(inner, dict) and key in inner:
@@ -74,7 +77,7 @@ def merge(crates: list[dict[str, Any]]) -> dict[str, Any]:
     for module in modules:
         index[module]["inner"]["module"]["is_crate"] = False
     root = {"module": {"is_crate": True, "items": modules, "is_stripped": False}}
-    index[0] = index[modules[0]] | {"id": 0, "name": ROOT, "attrs": [], "inner": root}
+    index[0] = index[modules[0]] | {"id": 0, "name": ROOT, "attrs": [], "is_hidden": False, "inner": root}
     return crates[0] | {"root": 0, "index": index, "paths": paths, "external_crates": dict(libraries.values())}
 
 

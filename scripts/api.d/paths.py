@@ -1,4 +1,4 @@
-"""Prints a Rust file that imports every public path of a release.
+"""Prints a Rust file that imports every promised path of a release.
 
 paths.py RELEASE.claims > paths.rs
 """
@@ -15,7 +15,8 @@ def main() -> None:
         if line.startswith("use "):
             module, _, name = line.partition("\t")[0].removeprefix("use ").rpartition("::")
             modules.setdefault(module, []).append(name)
-    print(f"//! Every public path of the release {file.stem}. Written by `scripts/api --paths {file.stem}`.\n")
+    kind = "documented" if modules[""] == ["wavetank"] else "public"
+    print(f"//! Every {kind} path of the release {file.stem}. Written by `scripts/api --paths {file.stem}`.\n")
     print('#[expect(unused_imports, reason = "that they can be imported is the test")]\n#[rustfmt::skip]\nfn paths() {')
     for module, names in sorted(modules.items()):
         if module:
