@@ -148,7 +148,7 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
         };
         let acked: u64 = run.measured.phases.iter().filter(|row| row.measured).map(|row| row.acked_within).sum();
         let cpu = ["cpu", "client-cpu"].into_iter().zip(run.cpu_ns).filter(|(_, nanos)| acked > 0 && *nanos > 0);
-        let mut figures = figures::of(&run.measured, None);
+        let mut figures = figures::of(&(&run.measured).into(), None);
         figures.extend(cpu.map(|(key, nanos)| (key.to_owned(), nanos as f64 / acked as f64 / 1e3)));
         real.push(figures);
         ramp = run.measured.ramps.into_iter().next_back();

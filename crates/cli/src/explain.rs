@@ -114,7 +114,7 @@ fn of_run(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Result<u
         Subject::to_play(&subject, false).and_then(|subject| {
             let mut played = subject.play(USUAL).map_err(|error| error.to_string())?;
             subject.other_trace(&played).map_or(Ok(()), Err)?;
-            Ok((Diagnosis::of(&mut played), run_report::summary(&played.outcome.result, None, style, false)))
+            Ok((Diagnosis::of(&mut played), run_report::summary(&played.result, None, style, false)))
         })
     };
     let run = shell_word(&file.display().to_string());

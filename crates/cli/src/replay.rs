@@ -107,7 +107,7 @@ pub fn replay(arguments: &ReplayArguments, terminal: &mut Terminal) -> io::Resul
     if let Some(diagnosis) = Diagnosis::of(&mut played) {
         terminal.print(&format!("\n{}", diagnosis.text(terminal.style(false))))?;
     }
-    let result = &played.outcome.result;
+    let result = &played.result;
     let word = result.verdict.word();
     let why = result.why.join(" ");
     terminal.print(format!("{word}   {}  seed {}  {why}", result.scenario, result.seed).trim_end())?;
@@ -216,10 +216,7 @@ impl View {
     fn text(&self, played: &Played) -> String {
         let lines = self.lines(played);
         if lines.is_empty() {
-            return format!(
-                "no events in this window; the run ends at {}",
-                story_time(played.outcome.result.virtual_ns)
-            );
+            return format!("no events in this window; the run ends at {}", story_time(played.result.virtual_ns));
         }
         let width = lines.iter().map(|(_, host, _)| host.len()).max().unwrap_or(0);
         lines.iter().map(|(at, host, text)| format!("{:>12}  {host:<width$}  {text}\n", exact_time(at.at_ns))).collect()

@@ -101,7 +101,7 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> io::Result<u8> 
 /// The slowest of the records that the arguments mean, its first read if that is asked for, and when its time ended.
 fn choose(played: &Played, arguments: &WhyArguments) -> Option<(Send, Option<Read>, u64)> {
     let history = &played.evidence.history;
-    let result = &played.outcome.result;
+    let result = &played.result;
     // By send: the first read of the reader that came last.
     let mut arrivals: Vec<Option<&Read>> = vec![None; history.sends.len()];
     let mut seen = BTreeSet::new();
@@ -134,7 +134,7 @@ fn lines(played: &Played, Wait { time, until }: &Wait, total: u64) -> Vec<String
     let share = length as f64 * 100.0 / total.max(1) as f64;
     let head = format!("{:>12} {:>8} {share:>4.0} %  ", exact_time(time.start), duration(length));
     let mut lines = wrap(&head, &words_of(until), " ", 100);
-    let faults = played.outcome.result.measured.faults.iter().map(|row| &row.span);
+    let faults = played.result.measured.faults.iter().map(|row| &row.span);
     let faults = faults.filter(|it| it.hits > 0 && it.start_ns < time.end && it.end_ns > time.start);
     let faults: Vec<String> = faults.map(|it| format!("{} since {}", it.what, story_time(it.start_ns))).collect();
     if share >= 10.0 && !faults.is_empty() {

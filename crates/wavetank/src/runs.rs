@@ -106,10 +106,10 @@ impl Scenario {
         let before = probe::reached();
         let finished = sim::run(scenario, &options, extras, &mut |_| {});
         let finished = finished.map_err(|error| match error {
-            RunError::Configuration(why) => Error::Properties(vec![why]),
+            RunError::Configuration(_) | RunError::NoPrograms => Error::Properties(vec![error.to_string()]),
             error => Error::Stalled(error.to_string()),
         })?;
-        let mut result = finished.outcome.result;
+        let mut result = finished.result;
         for (name, times) in &mut result.sometimes {
             *times -= before.get(name.as_str()).unwrap_or(&0);
         }

@@ -111,7 +111,7 @@ fn simulate(plan: &Scenario) -> std::io::Result<Run> {
         build: computer::program::build(),
         record: None,
     };
-    let result = sim::run(plan, &options, &mut |_| {}).map_err(std::io::Error::other)?.result;
+    let result = sim::run(plan, &options, sim::Extras::default(), &mut |_| {}).map_err(std::io::Error::other)?.result;
     let work = result.usage.work;
     let cpu_ns = ["nodes", "clients"].map(|of| work.iter().filter(|row| row.of == of).map(|row| row.cpu_ns).sum());
     Ok(Run { cpu_ns, work, ..Run::of(&result.measured) })

@@ -4,13 +4,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use computer::folder;
-use report::Build;
+use report::{Build, StoredResult, Verdict, read_result};
 use search::child::ChildRun;
 use search::figures::{self, Figures};
 use search::sweep::merge::{has_journal, journals};
 use search::sweep::part::Part;
 use search::token;
-use serde_json::Value;
 
 /// The CPU time in which a run must be repeated.
 const LIMIT: Duration = Duration::from_secs(1_800);
@@ -153,29 +152,26 @@ impl Side {
     fn of_run(folder: &Path) -> Result<Self, String> {
         let path = folder.join("result.json");
         let plan = folder.join("scenario.resolved.toml");
-        let damaged = |error: serde_json::Error| format!("{} is damaged: {error}", path.display());
-        let result: Value =
-            serde_json::from_str(folder::read(&path)?.trim_start_matches('\u{feff}')).map_err(damaged)?;
-        let (build, seed): (Build, u64) =
-            serde_json::from_value(serde_json::json!([result["build"], result["seed"]])).map_err(damaged)?;
-        let text = |key: &str| result[key].as_str().unwrap_or_default().to_owned();
-        let child =
-            ChildRun { plant: result["plant"].as_str().map(str::to_owned), ..ChildRun::new(&plan, seed, LIMIT) };
-        let options = report::command_options(&[], child.plant.as_deref());
-        let usage = &result["usage"];
-        let about =
-            about(&build, &options, &text("hardware"), usage["trust"].as_str(), usage["whose"]["sentence"].as_str());
-        let target = result["target"].as_str().unwrap_or(SIMULATED).to_owned();
-        let sets: Vec<String> = serde_json::from_value(result["sets"].clone()).unwrap_or_default();
-        let options = report::command_options(&sets, child.plant.as_deref());
-        let about = match target.as_str() {
-            SIMULATED => about,
-            _ => format!("target {target}, build {}{options}", token::build_name(&build)),
+        let text = folder::read(&path)?;
+        let result = read_result(&path, text.trim_start_matches('\u{feff}')).map_err(|error| error.to_string())?;
+        let StoredResult { build, target, plant, usage, .. } = &result;
+        let options = report::command_options(&result.sets, plant.as_deref());
+        let about = if target == SIMULATED {
+            let trust = usage.as_ref().map(|usage| usage.trust.as_str());
+            let whose = usage.as_ref().and_then(|usage| usage.whose.as_ref()).map(|whose| whose.sentence.as_str());
+            about(build, &report::command_options(&[], plant.as_deref()), &result.hardware, trust, whose)
+        } else {
+            format!("target {target}, build {}{options}", token::build_name(build))
         };
-        let has_passed = result["verdict"] == "pass";
-        let figures = figures::of_json(&result);
-        let has_failed = is_failure(&text("verdict"));
-        let run = Run { scenario: text("scenario"), trace: text("trace_hash"), has_passed, has_failed, figures, child };
+        let run = Run {
+            has_passed: result.verdict == Verdict::Pass,
+            has_failed: !matches!(result.verdict, Verdict::Pass | Verdict::Slo | Verdict::Inconclusive),
+            figures: figures::of(&result.measured, result.usage.as_ref()),
+            child: ChildRun { plant: result.plant, ..ChildRun::new(&plan, result.seed, LIMIT) },
+            scenario: result.scenario,
+            trace: result.trace_hash,
+        };
+        let target = result.target;
         Ok(Self { target, options, about, runs: vec![run], plan: folder::read(&plan).ok(), gaps: Vec::new() })
     }
 

@@ -21,7 +21,7 @@ use search::child;
 use search::divergence::{self, Divergence};
 use search::line::Line;
 use search::seeds::Seeds;
-use sim::{Detail, Extras, Options, Outcome, TraceOf, check_trace};
+use sim::{Detail, Extras, Options, TraceOf, check_trace};
 
 use crate::check::{plant, read_all_with};
 use crate::shared::load::{load, load_again};
@@ -142,14 +142,14 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
         terminal.error(&format!("error: failed to write the history: {error}"));
         failed = true;
     }
-    let twice = arguments.twice.then(|| run_again(arguments, file, seed, &played.outcome, &cost)).transpose();
+    let twice = arguments.twice.then(|| run_again(arguments, file, seed, &played, &cost)).transpose();
     let twice = twice.unwrap_or_else(|error| {
         terminal.error(&format!("error: failed to start the second run: {error}"));
         failed = true;
         None
     });
     let diagnosis = Diagnosis::of(&mut played);
-    let result = &mut played.outcome.result;
+    let result = &mut played.result;
     if let Some(wanted) = &arguments.expect
         && !result.trace_hash.starts_with(wanted.as_str())
     {
@@ -162,7 +162,7 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
         result.why = vec![divergence.short()];
     }
     // The result is printed before the report is written, since that may fail.
-    let result = &played.outcome.result;
+    let result = &played.result;
     let style = terminal.style(arguments.verbose);
     if arguments.quiet {
         let word = result.verdict.word();
@@ -210,15 +210,15 @@ fn run_again(
     arguments: &RunArguments,
     file: &Path,
     seed: u64,
-    outcome: &Outcome,
+    played: &Played,
     cost: &Cost,
 ) -> io::Result<Option<Divergence>> {
     let child = arguments.child(file, seed);
     let other = child.again().recording(0..0).run()?;
     match other.line {
-        Some(other) if other.trace == outcome.result.trace_hash => Ok(None),
+        Some(other) if other.trace == played.result.trace_hash => Ok(None),
         Some(other) => {
-            let line = Line::of(&outcome.result, cost).with_trace_of(outcome);
+            let line = Line::of(&played.result, cost).with_trace_of(&played.trace);
             divergence::find(&child, &line, &other).map(Some)
         }
         None => Ok(Some(Divergence::Ended { last_line: other.last_line })),
@@ -227,9 +227,9 @@ fn run_again(
 
 /// Prints the result as one line for the process that started this one, and writes the folder if that is wanted.
 fn one_of_many(arguments: &RunArguments, mut played: Played, cost: &Cost, terminal: &mut Terminal) -> io::Result<u8> {
-    let line = Line::of(&played.outcome.result, cost);
-    let mut line = if arguments.window.is_some() { line.with_trace_of(&played.outcome) } else { line };
-    let code = played.outcome.result.verdict.exit_code();
+    let line = Line::of(&played.result, cost);
+    let mut line = if arguments.window.is_some() { line.with_trace_of(&played.trace) } else { line };
+    let code = played.result.verdict.exit_code();
     let has_folder = arguments.keep || code != 0 && !arguments.no_report;
     if has_folder {
         line.diagnosis = Diagnosis::of(&mut played);

@@ -40,7 +40,7 @@ impl Shown<'_> {
     ) -> io::Result<u8> {
         let cost = meter.cost();
         let diagnosis = Diagnosis::of(&mut played);
-        let result = &played.outcome.result;
+        let result = &played.result;
         let is_interrupted = interrupt::is_requested() && result.verdict != Verdict::Safety;
         let style = terminal.style(self.is_verbose);
         terminal.print_result(&if self.is_quiet {

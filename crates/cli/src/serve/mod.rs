@@ -88,7 +88,7 @@ pub fn serve(arguments: &ServeArguments, file: &Path, terminal: &mut Terminal) -
     let test = Test { arguments, file, scenario, commands: Default::default() };
     let tested = test.run_with(&port, link, terminal)?;
     let code = tested.print(arguments, terminal);
-    port.conclude(&verdict(&tested.played.outcome.result, code));
+    port.conclude(&verdict(&tested.played.result, code));
     Ok(code)
 }
 

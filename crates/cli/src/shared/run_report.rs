@@ -25,15 +25,13 @@ pub fn write(
     cost: &Cost,
 ) -> io::Result<PathBuf> {
     let mut all = contents(played, diagnosis, cost);
-    all.extend(
-        arguments.trace.as_ref().map(|_| ("trace.jsonl", (played.outcome.trace.join("\n") + "\n").into_bytes())),
-    );
-    folder::write(&arguments.out, &played.outcome.result, None, &all)
+    all.extend(arguments.trace.as_ref().map(|_| ("trace.jsonl", (played.trace.lines.join("\n") + "\n").into_bytes())));
+    folder::write(&arguments.out, &played.result, None, &all)
 }
 
 /// The name and the bytes of each file that every run has.
 pub fn contents(played: &Played, diagnosis: Option<&Diagnosis>, cost: &Cost) -> Vec<(&'static str, Vec<u8>)> {
-    let result = &played.outcome.result;
+    let result = &played.result;
     let resolved = played.plan.resolved();
     let summary = summary(result, diagnosis, Style { colour: false, verbose: true }, false);
     let token = Token::of(result, &resolved).to_string();

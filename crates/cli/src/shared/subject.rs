@@ -64,9 +64,11 @@ pub fn is_run(name: &Path) -> bool {
     name.to_string_lossy().starts_with(PREFIX) || name.join("result.json").is_file()
 }
 
+/// A result that cannot be read is reported by whoever needs it.
 fn is_real(folder: &Path) -> bool {
-    let result = folder::read(&folder.join("result.json")).ok().and_then(|text| serde_json::from_str(&text).ok());
-    result.is_some_and(|result: serde_json::Value| result["usage"]["real"].is_object())
+    let file = folder.join("result.json");
+    let Ok(text) = folder::read(&file) else { return false };
+    report::read_result(&file, &text).is_ok_and(|result| result.real().is_some())
 }
 
 fn plan_of(path: &Path, sets: &[String], seed: u64) -> Result<Scenario, String> {
@@ -190,7 +192,7 @@ impl Subject {
 
     /// A sentence if this is not the run that was made before.
     pub fn other_trace(&self, played: &Played) -> Option<String> {
-        let now = &played.outcome.result.trace_hash[..8];
+        let now = &played.result.trace_hash[..8];
         let before = self.trace.as_ref().filter(|before| *before != now)?;
         Some(format!("the trace differs: it is {now}, and the run had {before}; this is another run"))
     }

@@ -72,9 +72,9 @@ impl Test<'_> {
         let gateway = self.gateway(unfinished.as_deref(), port, link, terminal)?;
         let mut played = self.play(gateway, unfinished.as_deref(), &mut errors, terminal)?;
         let cost = meter.cost();
-        let has_folder = !no_report && (keep || !one_of_many || played.outcome.result.verdict != Verdict::Pass);
+        let has_folder = !no_report && (keep || !one_of_many || played.result.verdict != Verdict::Pass);
         let diagnosis = has_folder.then(|| Diagnosis::of(&mut played)).flatten();
-        let result = &played.outcome.result;
+        let result = &played.result;
         let line = Line { diagnosis: diagnosis.clone(), ..Line::of(result, &cost) };
         let record = Record::of(line, SweepVerdict::of_code(result.verdict.exit_code()), turn, cost.wall_s);
         let mut folder = None;
@@ -172,7 +172,7 @@ impl Tested {
             self.print_summary(arguments.verbose, terminal);
         }
         self.errors.iter().for_each(|error| terminal.error(&format!("error: the report is incomplete: {error}")));
-        match self.played.outcome.result.verdict.exit_code() {
+        match self.played.result.verdict.exit_code() {
             _ if interrupt::is_requested() => INTERRUPTED,
             0 if !self.errors.is_empty() => BUG,
             code => code,
@@ -180,7 +180,7 @@ impl Tested {
     }
 
     fn print_summary(&self, verbose: bool, terminal: &mut Terminal) {
-        let (result, style) = (&self.played.outcome.result, terminal.style(verbose));
+        let (result, style) = (&self.played.result, terminal.style(verbose));
         terminal.print_result(&run_report::summary(result, self.diagnosis.as_ref(), style, verbose));
         if let Some(folder) = &self.folder {
             let run = shell_word(&folder.display().to_string());

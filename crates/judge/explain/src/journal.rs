@@ -31,14 +31,14 @@ impl Journal {
 
     /// `Err` says why this is not the whole journal of that run.
     pub fn check(&self, run: &str) -> Result<(), String> {
-        self.read(|file| match check_journal(file)? {
+        self.read(|file| match check_journal(file).map_err(|error| error.to_string())? {
             own if own == run => Ok(()),
             own => Err(format!("it is that of another run ({}), not of this one ({run})", own.escape_debug())),
         })
     }
 
     pub fn replay(&self) -> Result<Replay<impl Read + use<>>, String> {
-        self.read(Replay::new)
+        self.read(|file| Replay::new(file).map_err(|error| error.to_string()))
     }
 
     fn read<T>(&self, read: impl FnOnce(BufReader<File>) -> Result<T, String>) -> Result<T, String> {

@@ -6,7 +6,7 @@ use audit::event::Stamped;
 use program_host::Outside;
 use report::RunResult;
 use scenario::Scenario;
-use sim::{Detail, Evidence, Extras, Options, Outcome};
+use sim::{Detail, Evidence, Extras, Options, Trace};
 use transcript::{Recorder, Transcript};
 
 use crate::journal::Journal;
@@ -22,7 +22,8 @@ pub const AROUND: u64 = 250_000_000;
 pub struct Played {
     /// The plan that the seed made of the scenario.
     pub plan: Scenario,
-    pub outcome: Outcome,
+    pub result: RunResult,
+    pub trace: Trace,
     pub evidence: Evidence,
     /// What the black-box checks have read, if it was asked for.
     pub history: Option<history::Run<'static>>,
@@ -43,18 +44,36 @@ impl Played {
         progress: &mut dyn FnMut(u64),
     ) -> Result<Self, String> {
         let detail = extras.detail;
-        let sim::Finished { plan, outcome, evidence, history, .. } =
+        let sim::Finished { plan, result, trace, evidence, history, .. } =
             sim::run(scenario, &options, extras, progress).map_err(|why| did_not_end(scenario, &options, &why))?;
-        Ok(Self { plan, outcome, evidence, history, transcript: Transcript::default(), journal: None, options, detail })
+        Ok(Self {
+            plan,
+            result,
+            trace,
+            evidence,
+            history,
+            transcript: Transcript::default(),
+            journal: None,
+            options,
+            detail,
+        })
     }
 
     /// A run on real brokers, which cannot be made once more.
     pub fn of_real(plan: Scenario, result: RunResult, evidence: Evidence) -> Self {
         let RunResult { path, sets, seed, build, .. } = result.clone();
         let options = Options { path, sets, seed, trace: None, build, record: None };
-        let outcome = Outcome { result, trace: Vec::new(), checkpoints: Vec::new(), recorded: Vec::new() };
-        let (transcript, detail) = Default::default();
-        Self { plan, outcome, evidence, history: None, transcript, journal: None, options, detail }
+        Self {
+            plan,
+            result,
+            trace: Trace::default(),
+            evidence,
+            history: None,
+            transcript: Transcript::default(),
+            journal: None,
+            options,
+            detail: Detail::default(),
+        }
     }
 
     /// Runs a plan. The journal stands for its programs. `transcribes`: whether to make its transcript at once.
@@ -79,12 +98,12 @@ impl Played {
     fn once_more(&self, detail: Detail, transcribes: bool) -> Option<Self> {
         let options = Options { trace: None, record: None, ..self.options.clone() };
         let again = Self::again(&self.plan, options, self.journal.as_ref(), detail, transcribes).ok()?;
-        (again.outcome.result.trace_hash == self.outcome.result.trace_hash).then_some(again)
+        (again.result.trace_hash == self.result.trace_hash).then_some(again)
     }
 
     /// Runs it once more for its transcript, unless it has that. Of a long run it keeps what led up to `until_ns`.
     pub fn transcribe(&mut self, until_ns: u64) {
-        let is_short = self.outcome.result.requests < WHOLE.most as u64 / 4;
+        let is_short = self.result.requests < WHOLE.most as u64 / 4;
         let detail = if is_short { WHOLE } else { Detail { until_ns, ..WHOLE } };
         if self.detail == detail {
             return;

@@ -92,10 +92,10 @@ fn faults_happen_at_their_times_unless_the_target_refuses_them() {
     let mut diary = Diary { timeline: Timeline::new(&plan, Recorder::default()), now: 0, lines: Vec::new() };
     assert!(pin!(phases::play(&mut diary)).poll(&mut Context::from_waker(Waker::noop())).is_ready());
     assert_eq!(diary.lines, ["500 kill b1", "1500 start b1", "3000 kill b2", "4000 start b2"]);
-    let Timeline { windows, skipped, misses, .. } = &diary.timeline;
+    let Timeline { windows, skipped, inconclusive_reasons, .. } = &diary.timeline;
     assert_eq!(windows.iter().map(|window| window.end_ns / MS).collect::<Vec<_>>(), [2_000, 5_000]);
     assert_eq!(skipped.iter().map(|row| (&*row.label, row.at_ns / MS)).collect::<Vec<_>>(), [("refused", 1_000)]);
-    assert_eq!(misses, &["the fault lost found no host at 2.000s"]);
+    assert_eq!(inconclusive_reasons, &["the fault lost found no host at 2.000s"]);
 }
 
 #[test]

@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use report::measure::{Measured, PhaseRow, Totals};
-use report::{Usage, duration, rate};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use report::measure::Totals;
+use report::{StoredMeasured, StoredUsage, duration, rate};
 
 /// The figures of a run by their keys. They have few digits, so that they read back from JSON exactly.
 pub type Figures = BTreeMap<String, f64>;
@@ -110,85 +108,109 @@ pub fn some(keys: &[&str]) -> Vec<Kind> {
     kinds().filter(|kind| keys.contains(&kind.key.as_str())).collect()
 }
 
-/// The figures of the measured phases of a run. A run against real brokers has no `usage`.
-pub fn of(measured: &Measured, usage: Option<&Usage>) -> Figures {
-    let Measured { phases, faults, ramps, lost, groups, .. } = measured;
-    let groups = Vec::from_iter(groups.iter().map(|it| json!({ "stalls": it.stalls, "rebalances": it.rebalances })));
-    let measured = json!({ "phases": phases, "faults": faults, "ramps": ramps, "lost": lost, "groups": groups });
-    of_json(&json!({ "measured": measured, "usage": usage }))
+/// The figures of the measured phases of a run. One that the run does not have is absent: `bench` has no `usage` of
+/// real brokers, and older releases stored less.
+pub fn of(measured: &StoredMeasured, usage: Option<&StoredUsage>) -> Figures {
+    let mut figures = Figures::new();
+    let totals = Totals::of(measured.phases.iter().filter(|row| row.measured));
+    add_loads(&mut figures, measured, &totals);
+    add_faults(&mut figures, measured);
+    if let Some(usage) = usage {
+        add_events(&mut figures, measured, usage);
+        add_costs(&mut figures, usage, totals.acked as f64);
+    }
+    figures
 }
 
-/// The same from a `result.json`. That of an older release gives fewer.
-pub fn of_json(result: &Value) -> Figures {
-    fn rows(list: &Value) -> impl Iterator<Item = &Value> {
-        list.as_array().into_iter().flatten()
+/// Adds `value` divided by `divisor`, unless that is 0.
+fn add(figures: &mut Figures, key: &str, value: f64, divisor: f64) {
+    if divisor > 0.0 {
+        figures.insert(key.to_owned(), (value / divisor * 1e6).round() / 1e6);
     }
-    let measured = &result["measured"];
-    let usage = &result["usage"];
-    let phases = Vec::<PhaseRow>::deserialize(&measured["phases"]).unwrap_or_default();
-    let totals = Totals::of(phases.iter().filter(|row| row.measured));
-    let latency = totals.latency;
-    let acked = totals.acked as f64;
+}
 
-    let mut figures = Figures::new();
-    let mut add = |key: &str, value: Option<f64>, by: f64| {
-        figures.extend(value.filter(|_| by > 0.0).map(|value| (key.to_owned(), (value / by * 1e6).round() / 1e6)));
-    };
-    add("offered", Some(totals.offered as f64), totals.seconds);
-    add("throughput", Some(acked), totals.seconds);
-    add("capacity", rows(&measured["ramps"]).last().and_then(|ramp| ramp["capacity_per_s"].as_f64()), 1.0);
-    for (key, us) in
-        [("p50", latency.p50_us), ("p90", latency.p90_us), ("p99", latency.p99_us), ("p99.9", latency.p999_us)]
-    {
-        add(key, (latency.samples > 0).then_some(us as f64), 1.0);
+fn add_loads(figures: &mut Figures, measured: &StoredMeasured, totals: &Totals) {
+    add(figures, "offered", totals.offered as f64, totals.seconds);
+    add(figures, "throughput", totals.acked as f64, totals.seconds);
+    add(figures, "errors", totals.errors as f64, 1.0);
+    if let Some(ramp) = measured.ramps.iter().flatten().last() {
+        add(figures, "capacity", ramp.capacity_per_s, 1.0);
     }
-    add("e2e-p99", (totals.e2e.samples > 0).then_some(totals.e2e.p99_us as f64), 1.0);
-    add("outage", rows(&measured["faults"]).filter_map(|row| row["unavailable_ns"].as_f64()).reduce(f64::max), 1e3);
-    let rolls = rows(&measured["faults"]).filter(|row| row["kind"] == "roll");
-    add(
-        "roll-time",
-        rolls.filter_map(|row| Some(row["end_ns"].as_f64()? - row["start_ns"].as_f64()?)).reduce(f64::max),
-        1e3,
-    );
-    let of_groups = |list: &'static str| rows(&measured["groups"]).flat_map(move |group| rows(&group[list]));
-    add("no-progress", of_groups("stalls").filter_map(|row| row["length_ns"].as_f64()).reduce(f64::max), 1e3);
-    let first_fault = rows(&measured["faults"]).filter_map(|row| row["start_ns"].as_f64()).reduce(f64::min);
-    let rebalances = Vec::from_iter(
-        of_groups("rebalances").filter_map(|row| Some((row["start_ns"].as_f64()?, row["end_ns"].as_f64()?))),
-    );
-    let since = |fault| rebalances.iter().filter(|it| it.0 >= fault).fold(0.0, |sum, (start, end)| sum + end - start);
+    let latency = &totals.latency;
+    if latency.samples > 0 {
+        add(figures, "p50", latency.p50_us as f64, 1.0);
+        add(figures, "p90", latency.p90_us as f64, 1.0);
+        add(figures, "p99", latency.p99_us as f64, 1.0);
+        add(figures, "p99.9", latency.p999_us as f64, 1.0);
+    }
+    if totals.e2e.samples > 0 {
+        add(figures, "e2e-p99", totals.e2e.p99_us as f64, 1.0);
+    }
+    if let Some(lost) = measured.lost {
+        add(figures, "lost", lost as f64, 1.0);
+    }
+}
+
+fn add_faults(figures: &mut Figures, measured: &StoredMeasured) {
+    if let Some(longest) = measured.faults.iter().map(|row| row.unavailable_ns).max() {
+        add(figures, "outage", longest as f64, 1e3);
+    }
+    let rolls = measured.faults.iter().filter(|row| row.span.kind == "roll");
+    if let Some(longest) = rolls.map(|row| row.span.end_ns.saturating_sub(row.span.start_ns)).max() {
+        add(figures, "roll-time", longest as f64, 1e3);
+    }
+    let groups = measured.groups.as_deref().unwrap_or_default();
+    if let Some(longest) = groups.iter().flat_map(|group| &group.stalls).map(|stall| stall.length_ns).max() {
+        add(figures, "no-progress", longest as f64, 1e3);
+    }
+    let rebalances = Vec::from_iter(groups.iter().flat_map(|group| &group.rebalances));
     // Each group has a first rebalance. Without it they were not observed.
-    add("rebalance-time", first_fault.filter(|_| !rebalances.is_empty()).map(since), 1e3);
-    add("lost", measured["lost"].as_f64(), 1.0);
-    let expired = phases.iter().zip(rows(&usage["delivery"]["phases"])).filter(|(row, _)| row.measured);
-    add("expired", expired.filter_map(|(_, more)| more["expired"].as_f64()).reduce(|sum, it| sum + it), 1.0);
-    add("errors", Some(totals.errors as f64), 1.0);
+    if !rebalances.is_empty()
+        && let Some(first_fault) = measured.faults.iter().map(|row| row.span.start_ns).min()
+    {
+        let since = rebalances.iter().filter(|rebalance| rebalance.start_ns >= first_fault);
+        let total: u64 = since.map(|rebalance| rebalance.end_ns.saturating_sub(rebalance.start_ns)).sum();
+        add(figures, "rebalance-time", total as f64, 1e3);
+    }
+}
+
+fn add_events(figures: &mut Figures, measured: &StoredMeasured, usage: &StoredUsage) {
+    if let Some(delivery) = &usage.delivery {
+        let phases = measured.phases.iter().zip(&delivery.phases).filter(|(row, _)| row.measured);
+        if let Some(expired) = phases.map(|(_, delivered)| delivered.expired).reduce(u64::saturating_add) {
+            add(figures, "expired", expired as f64, 1.0);
+        }
+    }
     for (key, event) in [
         ("fencings", "fenced"),
         ("leader-changes", "leader_changed"),
         ("isr-shrinks", "isr_shrunk"),
         ("elections", "controller_changed"),
     ] {
-        let times = rows(&usage["happened"]).find(|row| row[0] == event).and_then(|row| row[1].as_f64());
-        add(key, usage.is_object().then_some(times.unwrap_or(0.0)), 1.0);
+        add(figures, key, usage.times(event) as f64, 1.0);
     }
-    for key in ["syncs", "requests", "network-bytes", "disk-bytes", "events"] {
-        // Only a simulated world counts these.
-        add(key, usage[key.replace('-', "_")].as_f64().filter(|_| usage["real"].is_null()), acked);
+}
+
+/// What was used for each acknowledged record, and what each kind of work took.
+fn add_costs(figures: &mut Figures, usage: &StoredUsage, acked: f64) {
+    // Only a simulated world counts these.
+    if usage.real.is_none() {
+        add(figures, "syncs", usage.syncs as f64, acked);
+        add(figures, "requests", usage.requests as f64, acked);
+        add(figures, "network-bytes", usage.network_bytes as f64, acked);
+        add(figures, "disk-bytes", usage.disk_bytes as f64, acked);
+        add(figures, "events", usage.events as f64, acked);
     }
-    add("sync-time", usage["sync_ns"].as_f64(), usage["syncs"].as_f64().unwrap_or(0.0) * 1e3);
-    let work = |of: &'static str| rows(&usage["work"]).filter(move |row| row["of"] == of);
+    add(figures, "sync-time", usage.sync_ns as f64, usage.syncs as f64 * 1e3);
     for (key, of) in [("cpu", "nodes"), ("client-cpu", "clients")] {
-        add(key, work(of).filter_map(|row| row["cpu_ns"].as_f64()).reduce(|sum, it| sum + it), acked * 1e3);
+        let work = usage.work.iter().filter(|row| row.of == of);
+        if let Some(cpu_ns) = work.map(|row| row.cpu_ns).reduce(u64::saturating_add) {
+            add(figures, key, cpu_ns as f64, acked * 1e3);
+        }
     }
-    for row in work("nodes") {
-        add(
-            &format!("service-{}", row["kind"].as_str().unwrap_or_default()),
-            row["cpu_ns"].as_f64(),
-            row["times"].as_f64().unwrap_or(0.0) * 1e3,
-        );
+    for row in usage.work.iter().filter(|row| row.of == "nodes") {
+        add(figures, &format!("service-{}", row.kind), row.cpu_ns as f64, row.times as f64 * 1e3);
     }
-    figures
 }
 
 /// The least, the median and the largest value of a figure in these runs.

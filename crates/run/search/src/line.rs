@@ -9,7 +9,7 @@ use explain::diagnosis::Diagnosis;
 use explain::symptom::{CRASH, Symptom, symptoms};
 use report::{CheckOutcome, Cost, RunResult, SloRow, SloVerdict, Verdict};
 use serde::{Deserialize, Serialize};
-use sim::{Outcome, Recorded};
+use sim::{Recorded, Trace};
 
 use crate::figures::{self, Figures};
 use crate::judged::JudgedItems;
@@ -154,7 +154,7 @@ impl Line {
             faults,
             reached: (0..result.sometimes.len()).filter(|index| result.sometimes[*index].1 > 0).collect(),
             stuck: result.stuck.first().map(|row| row.class.clone()),
-            figures: figures::of(measured, Some(&result.usage)),
+            figures: figures::of(&measured.into(), Some(&result.into())),
             checks: JudgedItems::of(result),
             objectives: result.slo.iter().map(Objective::of).collect(),
             unserved: measured.unserved.clone(),
@@ -166,9 +166,9 @@ impl Line {
     }
 
     /// Adds what is needed to find the first difference between two runs.
-    pub fn with_trace_of(mut self, outcome: &Outcome) -> Self {
-        self.checkpoints = outcome.checkpoints.iter().map(ToString::to_string).collect();
-        self.recorded.clone_from(&outcome.recorded);
+    pub fn with_trace_of(mut self, trace: &Trace) -> Self {
+        self.checkpoints = trace.checkpoints.iter().map(ToString::to_string).collect();
+        self.recorded.clone_from(&trace.recorded);
         self
     }
 

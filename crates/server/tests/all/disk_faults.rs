@@ -1,5 +1,7 @@
 //! The program on real disks that are full or fail to write.
 
+#[path = "../../../base/world/tests/all/conformance/command.rs"]
+mod command;
 #[path = "../../../base/world/tests/all/conformance/mounted.rs"]
 mod mounted;
 

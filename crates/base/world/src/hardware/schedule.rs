@@ -116,7 +116,7 @@ impl Inner {
         let must_yield = lane.is_some() && now - since >= SLICE && !self.cpu(host).0.waiting.is_empty();
         if is_paused || must_yield || !self.choose_lane(host, since) {
             let (cores, threads) = self.cpu(host);
-            threads.running = threads.running - 1;
+            threads.running -= 1;
             threads.asleep_since = now;
             match cores.waiting.pop_front() {
                 Some(next) => self.give_core(next, None),

@@ -30,7 +30,7 @@ fn equal(input: &Input) -> Output {
             // The members that have the most keep one partition more.
             if kept.len() == quota && limit == quota && extra > 0 {
                 limit = quota + 1;
-                extra = extra - 1;
+                extra -= 1;
             }
             if kept.len() == limit {
                 break;
@@ -50,7 +50,7 @@ fn equal(input: &Input) -> Output {
     for (partitions, mut limit) in output.iter_mut().zip(limits) {
         if limit == quota && extra > 0 {
             limit = quota + 1;
-            extra = extra - 1;
+            extra -= 1;
         }
         partitions.extend(free.by_ref().take(limit - partitions.len()));
         partitions.sort_unstable();

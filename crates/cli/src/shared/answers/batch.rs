@@ -154,7 +154,7 @@ pub fn conditions(scenario: &Scenario) -> String {
     let timers = scenario.cluster.timers.word();
     let hardware = scenario.hardware.costs.title();
     let usage = Usage::of(scenario);
-    let whose = usage.whose.map_or(String::new(), |whose| format!("conduct: {}; ", whose.sentence));
+    let whose = report::Whose::of(scenario).map_or(String::new(), |whose| format!("conduct: {}; ", whose.sentence));
     format!("{whose}timeouts {timers}, hardware {hardware}; {}", usage.trust)
 }
 

@@ -73,7 +73,7 @@ fn watch(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<Resul
         let file = save(arguments, "calm", &seen.scenario("calm", "Nothing goes wrong", 1, &[], CALM_SECONDS))?;
         let Some(test) = prepare(arguments, &file, terminal) else { return Ok(Err(USAGE)) };
         let tested = test.run(terminal)?;
-        let result = &tested.played.outcome.result;
+        let result = &tested.played.result;
         let row = result.programs.iter().find(|row| row.name == APP);
         runs += 1;
         let needs_more = seen.add(row.map(|row| row.activity.clone()).unwrap_or_default());

@@ -7,8 +7,6 @@ use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset};
 use runtime::observation::ProducerBatch;
 
-/// The time of what has not happened.
-
 /// A time in which a replica believes that it leads.
 #[derive(Clone, Copy, Debug)]
 pub struct Term {

@@ -50,7 +50,7 @@ pub struct Diagnosis {
 impl Diagnosis {
     /// `None` if no promise was broken and no process crashed.
     pub fn of(played: &mut Played) -> Option<Self> {
-        let result = &played.outcome.result;
+        let result = &played.result;
         if let Some((check, violation)) =
             result.violation().filter(|_| result.blames_program() || result.real.is_some())
         {
@@ -87,7 +87,7 @@ impl Diagnosis {
         }
         root.at_ns = first.at_ns.or(root.at_ns);
         played.transcribe(root.at_ns.map_or(u64::MAX, |at_ns| at_ns.saturating_add(10 * SECOND)));
-        let command_places = played.outcome.result.command_places.clone().unwrap_or_default();
+        let command_places = played.result.command_places.clone().unwrap_or_default();
         let mut diagnosis = Self { check, failure, replay: String::new(), command_places };
         diagnosis.tell(&Scene::of(played), &first.check, root);
         if first.check == CRASH {

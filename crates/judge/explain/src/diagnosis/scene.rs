@@ -40,7 +40,7 @@ pub const fn moment(event: &Stamped) -> Moment {
 impl<'a> Scene<'a> {
     pub fn of(played: &'a Played) -> Self {
         let mut scene = Self {
-            result: &played.outcome.result,
+            result: &played.result,
             history: &played.evidence.history,
             transcript: &played.transcript,
             events: played.events(),

@@ -292,7 +292,7 @@ impl Lab {
     /// on.
     pub fn assign(&mut self, host: &'static str) {
         self.host = host;
-        self.generation = self.generation + 1;
+        self.generation += 1;
         self.join();
         let group_id = "billing".into();
         let member_id = host.into();

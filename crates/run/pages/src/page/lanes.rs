@@ -70,7 +70,7 @@ pub fn lanes(played: &Played, failure: Option<&ViolationRow>) -> (Vec<Lane>, usi
     history.transactions.iter().for_each(|transaction| lanes.transaction(transaction));
     lanes.high_watermarks(played);
     let failed = failure.and_then(|failure| failure.partition.as_ref());
-    let busiest = &played.outcome.result.delivery.partitions;
+    let busiest = &played.result.delivery.partitions;
     let hot: Vec<&str> = busiest.iter().filter(|row| row.is_hot).map(|row| row.partition.as_str()).collect();
     let all = lanes.list.len();
     let mut list = lanes.list;

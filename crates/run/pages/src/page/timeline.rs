@@ -18,7 +18,7 @@ const POINTS: u64 = 2_000;
 const NEAR: (usize, usize) = (400, 100);
 
 pub fn timeline(played: &Played, failure: Option<&Diagnosis>) -> Value {
-    let result = &played.outcome.result;
+    let result = &played.result;
     let failure = failure.map(|diagnosis| &diagnosis.failure);
     let (lanes, left_out) = lanes(played, failure);
     json!({

@@ -125,7 +125,7 @@ impl Changes {
             TopicOrder::AddPartitions(more) => vec![TopicRequest::Grow(numbers()?.len() as i32 + more.cast_signed())],
         };
         let creates = requests.iter().any(|request| matches!(request, TopicRequest::Create(_)));
-        carry_out(&self.admin, name, requests, &self.recorder).await?;
+        carry_out(&self.admin, name, requests, &self.recorder).await.map_err(|error| error.to_string())?;
         if creates {
             // The history numbers the topics of a name in the order in which their ids become known.
             let led =

@@ -193,9 +193,8 @@ impl Real<'_> {
         let rests =
             self.acting.undo.iter().flat_map(|undo| if let Undo::Rests(rests) = undo { &rests[..] } else { &[] });
         self.recorder.set_resting(rests.copied().collect());
-        let Timeline { faults, active, .. } = &self.timeline;
-        let acting = faults.iter().zip(active).filter(|(span, active)| !active.ended && span.kind != "roll");
-        let hosts = acting.flat_map(|(span, _)| &span.hosts).chain(self.acting.down.keys());
+        let acting = self.timeline.faults.iter().filter(|fault| !fault.ended && fault.span.kind != "roll");
+        let hosts = acting.flat_map(|fault| &fault.span.hosts).chain(self.acting.down.keys());
         lock(&self.seen).suspects = hosts.cloned().collect();
     }
 

@@ -34,7 +34,6 @@ pub fn mutate(plan: &Scenario, donor: &Scenario, window: &str, rng: &mut Rng) ->
     let (mut drawn, fixed): (Vec<FaultLine>, Vec<FaultLine>) = plan.faults.iter().cloned().partition(is_drawn);
     // Another fault budget has other faults.
     let donor = if donor.expect.keep == plan.expect.keep { donor } else { plan };
-    let mut changed = plan.clone();
     for _ in 0..=rng.below(4) {
         let index = rng.index(drawn.len());
         match rng.below(if drawn.len() < FULL { 100 } else { 45 }) {
@@ -54,7 +53,7 @@ pub fn mutate(plan: &Scenario, donor: &Scenario, window: &str, rng: &mut Rng) ->
             }
         }
     }
-    Scenario { faults: [fixed, drawn].concat(), ..changed }
+    Scenario { faults: [fixed, drawn].concat(), ..plan.clone() }
 }
 
 /// Gives faults new labels. One that follows another of them still does.

@@ -58,9 +58,9 @@ impl Driver<'_> {
         let mut became = Vec::new();
         for host in rest {
             // A pause does not count, because it ends with its process.
-            let is_isolated = self.timeline.faults.iter().zip(&self.timeline.faults).any(|(active, span)| {
+            let is_isolated = self.timeline.faults.iter().any(|player::BegunFault { span, ended, .. }| {
                 let of_the_rest = span.hosts.iter().all(|host| !core.contains(host));
-                !active.ended && of_the_rest && span.kind == "isolate" && span.hosts.contains(&host)
+                !ended && of_the_rest && span.kind == "isolate" && span.hosts.contains(&host)
             });
             let how = match (self.cluster.is_up(&host), is_isolated) {
                 (false, _) => "down",

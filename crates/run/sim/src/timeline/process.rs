@@ -68,11 +68,11 @@ impl Driver<'_> {
             match armed.down {
                 None if self.world.fault_state(armed.id).hits > 0 => {
                     armed.down = Some(now);
-                    let active = &mut self.timeline.faults[index];
-                    if active.down.is_empty() {
-                        self.timeline.faults[index].span.start_ns = now;
+                    let fault = &mut self.timeline.faults[index];
+                    if fault.down.is_empty() {
+                        fault.span.start_ns = now;
                     }
-                    active.down.push(armed.host.clone());
+                    fault.down.push(armed.host.clone());
                 }
                 Some(since) if armed.restart_after.is_some_and(|after| since.saturating_add(after) <= now) => {
                     self.cluster.start(&armed.host);

@@ -102,8 +102,13 @@ fn phases_and_faults_keep_their_times() {
         let window = |window: &Window| (window.name.clone(), window.start_ns / SECOND, window.end_ns / SECOND);
         let windows: Vec<_> = driver.timeline.windows.iter().map(window).collect();
         assert_eq!(windows, [("first".to_owned(), 0, 2), ("second".to_owned(), 2, 5)]);
-        let spans: Vec<_> =
-            driver.timeline.faults.iter().map(|span| (&*span.label, span.start_ns, span.end_ns)).collect();
+        let spans: Vec<_> = driver
+            .timeline
+            .faults
+            .iter()
+            .map(|fault| &fault.span)
+            .map(|span| (&*span.label, span.start_ns, span.end_ns))
+            .collect();
         let half = SECOND / 2;
         assert_eq!(spans, [("kill", half, 3 * half), ("cut", 5 * half, 7 * half)]);
         assert_eq!(events(reports, "b1"), [(0, "starts"), (500, "ends"), (1_500, "starts")]);
@@ -145,7 +150,11 @@ fn heal_ends_faults_and_starts_hosts() {
     let pause = r#"at = "first", pause = "b2", label = "pause""#;
     let heal = r#"at = "second", heal = "all", label = "heal""#;
     driven(1, &[kill, pause, heal], async |driver, reports| {
-        assert!(driver.timeline.faults.iter().all(|span| span.end_ns == 2 * SECOND), "{:?}", driver.timeline.faults);
+        assert!(
+            driver.timeline.faults.iter().all(|fault| fault.span.end_ns == 2 * SECOND),
+            "{:?}",
+            driver.timeline.faults
+        );
         assert_eq!(events(reports, "b1").last(), Some(&(2_000, "starts")));
     });
 }

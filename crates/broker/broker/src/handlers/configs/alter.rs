@@ -251,7 +251,7 @@ fn check(values: &BrokerValues<'_>, kind: i8, name: &str, changes: &[Change<'_>]
         GROUP => {
             let set = changes.iter().filter_map(|change| Some((change.name, change.value?)));
             let mut checked = set.map(|(name, value)| validate_bounds(name, value, |property| values.value(property)));
-            checked.try_for_each(|outcome| outcome.map_err(|why| (ErrorCode::InvalidConfig, why)))
+            checked.try_for_each(|outcome| outcome.map_err(|why| (ErrorCode::InvalidConfig, why.to_string())))
         }
         BROKER_LOGGER => invalid("log levels are set at the start of the broker".to_owned()),
         BROKER => {

@@ -8,13 +8,7 @@ const PRODUCE: &str = r#"at = "storm", force_error = "Produce writers-1 -> leade
 
 /// How many responses the rules have passed over.
 fn passed_over(run: &Run) -> u64 {
-    run.0
-        .usage
-        .excused
-        .iter()
-        .filter(|(.., why)| *why == "a fault forced the response")
-        .map(|(_, items, _)| items)
-        .sum()
+    run.0.excused.iter().filter(|excuse| excuse.why == "a fault forced the response").map(|excuse| excuse.items).sum()
 }
 
 #[test]

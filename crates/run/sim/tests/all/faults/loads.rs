@@ -3,7 +3,7 @@
 use history::Send;
 use report::{Build, RunResult, Verdict};
 use scenario::read;
-use sim::{Detail, Options, run_with_evidence};
+use sim::{Extras, Options, run};
 
 const ONE_BROKER: &str = r#"schema = 2
 name = "loads"
@@ -27,8 +27,8 @@ pub(super) fn play(sets: &[&str]) -> (RunResult, Vec<Send>) {
     assert_eq!(scenario.resolved(), resolved);
     let build = Build { version: String::new(), commit: String::new(), profile: "test".to_owned() };
     let options = Options { path: String::new(), sets: Vec::new(), seed: 1, trace: None, build, record: None };
-    let (outcome, evidence) = run_with_evidence(&scenario, &options, Detail::default(), &mut |_| ()).unwrap();
-    (outcome.result, evidence.history.sends)
+    let finished = run(&scenario, &options, Extras::default(), &mut |_| ()).unwrap();
+    (finished.result, finished.evidence.history.sends)
 }
 
 #[test]

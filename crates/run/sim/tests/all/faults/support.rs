@@ -2,7 +2,7 @@
 
 use report::{Build, RunResult, Verdict};
 use scenario::Scenario;
-use sim::{Extras, Options, Outcome, TraceOf, run};
+use sim::{Extras, Finished, Options, TraceOf, run};
 
 pub struct Run(pub RunResult);
 
@@ -62,7 +62,7 @@ pub fn traced(faults: &[&str], reach: &[&str], change: impl FnOnce(String) -> St
     let small = Small { cluster: "controllers = 3", ..Small::default() };
     let scenario = read(&change(text(&small, faults, reach, 10)));
     let outcome = outcome(&scenario, 1, Some(TraceOf::Hosts(vec!["world".to_owned()])));
-    (Run(outcome.result), outcome.trace.join("\n"))
+    (Run(outcome.result), outcome.trace.lines.join("\n"))
 }
 
 /// Lines that a scenario has in addition.
@@ -157,7 +157,7 @@ pub fn play(scenario: &Scenario, seed: u64) -> Run {
     Run(outcome(scenario, seed, None).result)
 }
 
-fn outcome(scenario: &Scenario, seed: u64, trace: Option<TraceOf>) -> Outcome {
+fn outcome(scenario: &Scenario, seed: u64, trace: Option<TraceOf>) -> Finished {
     let options = Options {
         path: "small.toml".to_owned(),
         sets: Vec::new(),
