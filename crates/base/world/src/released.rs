@@ -5,7 +5,7 @@ use protocol::run_time::Time;
 use crate::disk::loss::PowerLoss;
 use crate::fault::clock::ClockFault;
 use crate::fault::disk::DiskFault;
-use crate::fault::network::NetworkFault;
+use crate::fault::network::{Messages, NetworkFault};
 use crate::fault::process::ProcessFault;
 use crate::fault::refinement::Refinement;
 use crate::fault::registry::{AnyFault, FaultState};
@@ -72,6 +72,11 @@ impl From<Fault> for AnyFault {
     }
 }
 
+impl Messages {
+    /// An `nth` that no message has, so that none is struck.
+    pub const FORCED: Option<u64> = Some(0);
+}
+
 /// What became of a fault.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FaultReport {
@@ -111,7 +116,12 @@ impl World {
 
     /// Applies a fault now, with a name for reports.
     pub fn apply_as(&self, label: String, fault: Fault) -> FaultId {
-        self.apply_refined(label, fault.into(), Refinement::default())
+        self.apply_refined(label, fault, Refinement::default())
+    }
+
+    /// Like [`World::apply_as`], with further arguments.
+    pub fn apply_refined(&self, label: String, fault: Fault, refinement: Refinement) -> FaultId {
+        self.begin_fault(label, fault.into(), refinement)
     }
 
     /// Every [`Fault`] so far.

@@ -11,7 +11,7 @@ use crate::fault::network::{NetworkFault, Steps};
 use crate::fault::process::ProcessFault;
 use crate::ids::{FaultId, HostId};
 
-/// A fault. [`World::apply_refined`](crate::World::apply_refined) begins it, and [`World::heal`](crate::World::heal)
+/// A fault. [`World::begin_fault`](crate::World::begin_fault) begins it, and [`World::heal`](crate::World::heal)
 /// ends it if it lasts.
 #[derive(Clone, Debug)]
 #[non_exhaustive]

@@ -51,6 +51,10 @@ impl std::fmt::Debug for Connection {
     }
 }
 
+// Released programs may pass a connection through `catch_unwind`. Its session holds an `Env`, which hides that.
+impl std::panic::UnwindSafe for Connection {}
+impl std::panic::RefUnwindSafe for Connection {}
+
 impl Connection {
     /// Connects to a node, and asks which versions it supports unless the options say so.
     pub async fn open(env: &Env, address: Address, options: &ClientOptions) -> Result<Self, RpcError> {

@@ -55,7 +55,7 @@ impl Driver<'_> {
             }
             Action::Heal(_) => Vec::new(),
         };
-        let apply = |fault| self.world.apply_refined(line.label.clone(), fault, self.refinement(line));
+        let apply = |fault| self.world.begin_fault(line.label.clone(), fault, self.refinement(line));
         (Applied { ids: faults.into_iter().map(apply).collect(), resting, counted: false, is_instant: false }, down)
     }
 

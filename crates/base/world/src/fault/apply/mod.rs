@@ -21,7 +21,7 @@ use crate::world::World;
 
 impl World {
     /// Applies a fault now. `label` is its name in reports.
-    pub fn apply_refined(&self, label: String, fault: AnyFault, refinement: Refinement) -> FaultId {
+    pub fn begin_fault(&self, label: String, fault: AnyFault, refinement: Refinement) -> FaultId {
         self.with(|inner| inner.apply(label, fault, refinement))
     }
 
