@@ -94,7 +94,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "program_checks",
         ],
     ),
-    ("harness", &["runtime", "history", "check", "audit", "scenario", "report", "player", "sim"]),
+    ("harness", &["runtime", "world", "client", "history", "check", "audit", "scenario", "report", "player", "sim"]),
     (
         "wavetank",
         &[

@@ -15,7 +15,11 @@ use serde_json::{Value, json};
 pub fn disks() -> PathBuf {
     match std::env::var("WAVETANK_GOLDEN") {
         Ok(path) => PathBuf::from(path),
-        Err(_) => PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../../tests/golden"),
+        Err(_) => {
+            // The tests of `server` use this file too, and that crate lies at another depth.
+            let above = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
+            above.map(|folder| folder.join("tests/golden")).find(|it| it.is_dir()).expect("the repository has it")
+        }
     }
     .join("disk")
 }
