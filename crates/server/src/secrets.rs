@@ -8,9 +8,9 @@ use broker::Config;
 use broker::config::secure::{self, FIRST_USERS, NodeSecurity, Protocol};
 use problem::Severity;
 use problem::secret::is_secret;
+use runtime::credentials::Credentials;
 use security::{Mistake, Properties};
 use transport::Platform;
-use transport::client::Credentials;
 
 use crate::problems::{Problems, Source};
 use crate::properties::placeholders::Providers;

@@ -9,6 +9,7 @@ use protocol::{Monotonic, Now};
 use rand_chacha::ChaCha8Rng;
 use tokio::sync::oneshot;
 
+use crate::credentials::{Credentials, Peer};
 use crate::disk::Disk;
 use crate::effect::{EffectPoint, Side};
 use crate::fact::Fact;
@@ -17,6 +18,7 @@ use crate::locals::Locals;
 use crate::net::{Address, Connection, Listener};
 use crate::observation::Observation;
 use crate::os::process::Process;
+use crate::sync::lock;
 use crate::task::{Task, TaskHandle};
 use crate::timer::{Inner, Sleep};
 use crate::work::Work;
@@ -158,6 +160,19 @@ impl Env {
             Self::Os(process) => Some(&process.locals),
             Self::Sim(host) => host.locals(),
         }
+    }
+
+    /// What the process shows when it connects to such a peer.
+    #[doc(hidden)]
+    pub fn credentials(&self, peer: Peer) -> Option<Arc<Credentials>> {
+        lock(&self.locals()?.credentials).get(peer)
+    }
+
+    /// All connections that the process opens to such peers from now on use these credentials.
+    #[doc(hidden)]
+    pub fn set_credentials(&self, peer: Peer, credentials: Arc<Credentials>) {
+        let locals = self.locals().expect("a host with credentials keeps the values of its process");
+        lock(&locals.credentials).set(peer, credentials);
     }
 
     /// Reports that something happened. On the operating system the report is dropped.

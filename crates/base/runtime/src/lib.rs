@@ -16,6 +16,7 @@
 mod alarm;
 pub mod cause;
 mod coordinator;
+pub mod credentials;
 mod damage;
 mod disk;
 pub mod effect;
@@ -33,6 +34,7 @@ pub mod surprise;
 mod sync;
 mod task;
 mod timer;
+pub mod tls;
 mod turn;
 mod wire;
 mod work;

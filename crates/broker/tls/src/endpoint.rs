@@ -3,6 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
+use runtime::tls::{OwnNames, Tls};
 use runtime::{BoxFuture, Connection};
 use rustls::client::Resumption;
 use rustls::crypto::CryptoProvider;
@@ -13,7 +14,7 @@ use rustls::{
     ClientConfig, ClientConnection, ServerConfig, ServerConnection, SupportedCipherSuite, SupportedProtocolVersion,
 };
 use security::{Mistake, Scope};
-use transport::{OwnNames, Side, Tls};
+use transport::Side;
 
 use crate::causes::explained;
 use crate::certificate::{hosts, parse, subject};

@@ -26,8 +26,9 @@ mod trust;
 use std::sync::Arc;
 use std::time::Duration;
 
+use runtime::tls::Tls;
 use security::{Mistake, Scope};
-use transport::{CommandError, Download, DownloadError, Platform, ReadError, Side, Tls};
+use transport::{CommandError, Download, DownloadError, Platform, ReadError, Side};
 
 pub use authority::{Authority, random_password};
 pub use buffered::{Acceptor, Session};

@@ -11,7 +11,6 @@
 #![doc(hidden)]
 
 pub mod client;
-mod encryption;
 pub mod frame;
 pub mod header;
 mod platform;
@@ -19,9 +18,8 @@ mod platform_error;
 mod ranges;
 pub mod server;
 
-pub use encryption::{Encryption, OwnNames, Side, Tls};
 pub use frame::{FRAME_BYTES_MAX, FrameDecoder, FrameError};
 pub use header::{HeaderError, RequestHeader};
-pub use platform::{Download, Grant, Platform, Retries};
+pub use platform::{Download, Grant, Platform, Retries, Side};
 pub use platform_error::{CommandError, DownloadError, ReadError};
 pub use ranges::{ApiRanges, VersionRange};

@@ -3,10 +3,23 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use runtime::tls::Tls;
 use security::{Mistake, Scope, Secret};
 
-use crate::encryption::{Side, Tls};
 use crate::platform_error::{CommandError, DownloadError, NO_FILES, ReadError};
+
+/// Which end of connections TLS is for.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Side {
+    Client,
+    /// A listener that asks for no certificate.
+    Server,
+    /// A listener that asks for one.
+    Mutual {
+        is_required: bool,
+    },
+}
 
 /// Its calls may block.
 pub trait Platform: Send + Sync {

@@ -1,6 +1,5 @@
 //! The logins of clients, and the requests with which an administrator makes users, ACLs and quotas.
 
-use std::future::ready;
 use std::sync::Arc;
 
 use client::{Admin, AdminError};
@@ -12,13 +11,14 @@ use protocol::messages::{
     AlterClientQuotasRequest, AlterUserScramCredentialsRequest, CreateAclsRequest, DeleteAclsRequest,
 };
 use protocol::{Bytes, Str};
+use runtime::credentials::LoginSource;
 use scenario::{Right, Scenario, Security};
 use security::Secret;
 use security::acl::{ALLOW, CLUSTER, DENY, LITERAL, PREFIXED};
 use security::quota::{Key, USER};
 use security::sasl::scram::{Hash, ITERATIONS};
 use security::sasl::{Login, Mechanism};
-use transport::client::Logins;
+use transport::client::sasl_login;
 
 /// A controller refuses a request that needs more than 10,000 records.
 const ACLS_PER_REQUEST: usize = 1_000;
@@ -162,7 +162,7 @@ pub(crate) fn quota(
 }
 
 /// The same login for every connection.
-pub fn logins(mechanism: Mechanism, user: &str, password: &str) -> Logins {
+pub fn logins(mechanism: Mechanism, user: &str, password: &str) -> LoginSource {
     let login = Arc::new(Login::new(mechanism, user, Secret::new(password)));
-    Box::new(move |_| Box::pin(ready(Ok(Arc::clone(&login)))))
+    LoginSource::Fixed(sasl_login(login))
 }

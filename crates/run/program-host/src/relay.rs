@@ -9,9 +9,9 @@ use std::sync::Mutex;
 use futures_util::future::{Either, select};
 use protocol::messages::ProduceRequest;
 use protocol::{ApiKey, Bytes, Chunks, Decoder, Message};
+use runtime::credentials::Peer;
 use runtime::{Address, Connection, Env, Frame, Outgoing, ReadHalf, WriteHalf, lock};
 use tokio::sync::mpsc::UnboundedReceiver;
-use transport::client::{Credentials, Peer};
 use transport::frame::SIZE_LEN;
 use transport::{FRAME_BYTES_MAX, FrameDecoder, FrameError, HeaderError, RequestHeader};
 use world::World;
@@ -186,7 +186,7 @@ impl Drop for Link {
 /// The real TLS of a program ends outside the world, so the relay makes that of the world. SASL passes through.
 async fn connect(env: &Env, to: Address) -> std::io::Result<Connection> {
     let connection = env.connect(to.clone()).await?;
-    match Credentials::installed(env, Peer::Broker).and_then(|it| Some(it.encryption()?.current())) {
+    match env.credentials(Peer::Broker).and_then(|it| Some(it.encryption()?.current())) {
         Some(tls) => tls.connect(connection, &to.host).await,
         None => Ok(connection),
     }

@@ -11,8 +11,9 @@ use protocol::messages::create_acls_request::AclCreation;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::messages::fetch_response::PartitionData;
 use protocol::{ApiKey, Bytes, Decoder, ErrorCode, Message as _, Request, messages as m};
+use runtime::credentials::Peer;
 use runtime::{Address, Env, os};
-use transport::client::{ClientOptions, Connection, Peer};
+use transport::client::{ClientOptions, Connection};
 
 use crate::common::{Program, create, free_ports};
 
@@ -41,7 +42,7 @@ impl Secure {
     /// Also makes all clients of `env` the admin's, and writes 14,000 bytes to the topic `hidden`.
     async fn admin(&self, env: &Env) -> Connection {
         let credentials = server::client_credentials(&self.dir.path().join("data/client.properties"));
-        credentials.expect("a good file").expect("it is secure").install(env, Peer::Broker);
+        env.set_credentials(Peer::Broker, credentials.expect("a good file").expect("it is secure"));
         create(env, &self.address, NewTopic::new("hidden", 1, 1)).await;
         let producer = Producer::new(env, ClientConfig::fast("writer", vec![self.address.clone()]));
         let sent = producer.send(ProducerRecord::new("hidden", Bytes::from(vec![7; 14_000])).to(0)).await;

@@ -9,8 +9,9 @@ use std::time::Duration;
 
 use config::{Config, Voter};
 use protocol::{Monotonic, NodeId, Request, Str};
+use runtime::credentials::Peer;
 use runtime::{Address, Env};
-use transport::client::{Channel, ChannelOptions, ClientOptions, Peer, RpcError};
+use transport::client::{Channel, ChannelOptions, ClientOptions, RpcError};
 
 use crate::quorum;
 

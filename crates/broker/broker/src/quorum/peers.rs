@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use protocol::NodeId;
 use raft::{Correlation, Failure, Request, Response};
+use runtime::credentials::Peer;
 use runtime::{Address, Env, Post};
-use transport::client::{Channel, ChannelOptions, ClientOptions, Peer, RpcError};
+use transport::client::{Channel, ChannelOptions, ClientOptions, RpcError};
 
 use super::message::Message;
 use super::wire::{Identity, learn_endpoints};

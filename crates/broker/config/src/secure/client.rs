@@ -1,14 +1,14 @@
 //! What a client shows to brokers, and a node to other nodes.
 
 use std::collections::BTreeMap;
-use std::future::ready;
 use std::sync::Arc;
 
-use runtime::Env;
+use runtime::credentials::{Credentials, LoginSource};
+use runtime::tls::Encryption;
 use security::sasl::{Login, Mechanism};
 use security::{Mistake, Properties, Scope};
-use transport::client::{Credentials, Logins, TokenError};
-use transport::{Encryption, Platform, Side};
+use transport::client::sasl_login;
+use transport::{Platform, Side};
 
 use super::classes::refuse_classes;
 use super::modules::{Entry, JAAS, entry, mechanism};
@@ -55,7 +55,7 @@ fn logins(
     listener: Option<&str>,
     mechanism: Mechanism,
     platform: &Arc<dyn Platform>,
-) -> Result<Logins, Mistake> {
+) -> Result<LoginSource, Mistake> {
     let scope = &if listener.is_some() { scope.below(mechanism.name()) } else { scope.clone() };
     refuse_classes(scope)?;
     let options = match entry(scope, listener, mechanism, &**platform)? {
@@ -67,15 +67,10 @@ fn logins(
     if mechanism == Mechanism::Bearer {
         let options = options.iter().map(|(name, value)| (name, value.expose())).collect();
         let tokens = Arc::new(Tokens::new(scope, options, listener.is_none(), platform)?);
-        return Ok(Box::new(move |env| Box::pin(token(Arc::clone(&tokens), env.clone()))));
+        return Ok(LoginSource::Tokens(tokens));
     }
     let missing = || scope.own().mistake(JAAS, "it has no login", "add the options `username` and `password`");
     let (user, password) = options.get("username").zip(options.get("password")).ok_or_else(missing)?;
     let login = Arc::new(Login::new(mechanism, user.expose(), password.clone()));
-    Ok(Box::new(move |_| Box::pin(ready(Ok(Arc::clone(&login))))))
-}
-
-async fn token(tokens: Arc<Tokens>, env: Env) -> Result<Arc<Login>, Arc<TokenError>> {
-    let clock = env.clone();
-    env.in_background(async move { tokens.login(|| clock.now().wall) }).await
+    Ok(LoginSource::Fixed(sasl_login(login)))
 }

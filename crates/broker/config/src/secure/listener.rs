@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use runtime::tls::Encryption;
 use security::sasl::{Mechanism, Offer};
 use security::{Mistake, PrincipalRules, Scope, Secret};
 use transport::server::Authentication;
-use transport::{Encryption, Platform, Side};
+use transport::{Platform, Side};
 
 use super::bearer::Bearer;
 use super::classes::refuse_classes;

@@ -7,11 +7,12 @@ use std::sync::Arc;
 use metadata::Configs;
 use rand::RngExt as _;
 use runtime::Env;
+use runtime::credentials::{Credentials, Peer};
+use runtime::tls::{Encryption, Tls};
 use security::sasl::Mechanism;
 use security::sasl::scram::{Credential, first_users};
 use security::{Mistake, Properties, Scope};
-use transport::client::{Credentials, Peer};
-use transport::{Encryption, Platform, Side, Tls};
+use transport::{Platform, Side};
 
 use super::classes::refuse_classes;
 use super::client;
@@ -154,7 +155,7 @@ impl NodeSecurity {
     /// Gives the process what it shows to other nodes.
     pub fn install(&self, env: &Env) {
         for PeerCredentials { peer, credentials, .. } in &self.credentials {
-            Arc::clone(credentials).install(env, *peer);
+            env.set_credentials(*peer, Arc::clone(credentials));
         }
     }
 

@@ -4,11 +4,12 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use protocol::Timestamp;
+use runtime::credentials::{SaslError, SaslLogin, TokenSource};
 use runtime::lock;
 use security::jwt::Issued;
 use security::sasl::{Login, Mechanism};
 use security::{Mistake, Properties, Scope, Secret};
-use transport::client::TokenError;
+use transport::client::{TokenError, sasl_login};
 use transport::{Download, Grant, Platform, Retries};
 
 use super::classes::OTHER_TOKENS;
@@ -83,7 +84,7 @@ impl Tokens {
     }
 
     /// May block. A new token is fetched at half of the last one's life, which serves until its end if that fails.
-    pub fn login(&self, clock: impl Fn() -> Timestamp) -> Result<Arc<Login>, Arc<TokenError>> {
+    fn current(&self, clock: impl Fn() -> Timestamp) -> Result<Arc<Login>, Arc<TokenError>> {
         let mut state = lock(&self.state);
         if state.fetch_at <= clock().0 {
             // While a token is left, no connection waits for a second attempt.
@@ -161,6 +162,15 @@ fn grant(scope: &Scope<'_>, options: &Scope<'_>) -> Result<Grant, Mistake> {
     })
 }
 
+impl TokenSource for Tokens {
+    fn login(&self, clock: &dyn Fn() -> Timestamp) -> Result<Arc<dyn SaslLogin>, SaslError> {
+        match self.current(clock) {
+            Ok(login) => Ok(sasl_login(login)),
+            Err(error) => Err(error),
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::VecDeque;
@@ -187,7 +197,7 @@ mod tests {
         let last_word = |text: String| text.trim_end_matches('\x01').rsplit(' ').next().unwrap().to_owned();
         let outcomes = times
             .iter()
-            .map(|ms| tokens.login(|| Timestamp(*ms)).map_or_else(|why| why.to_string(), |it| it.begin(0).1));
+            .map(|ms| tokens.current(|| Timestamp(*ms)).map_or_else(|why| why.to_string(), |it| it.begin(0).1));
         outcomes.map(last_word).collect()
     }
 

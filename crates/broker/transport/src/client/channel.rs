@@ -12,11 +12,11 @@ use std::time::Duration;
 use protocol::{Monotonic, Request};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
+use runtime::credentials::Peer;
 use runtime::{Address, Env, lock};
 use tokio::sync::oneshot;
 
 use super::connection::Connection;
-use super::credentials::{Credentials, Peer};
 use super::error::{Reason, RpcError};
 use super::options::ClientOptions;
 
@@ -225,7 +225,7 @@ impl Reconnect {
         while needed(&shared).await {
             self.env.sleep_until(self.not_before).await;
             let address = with(&shared, |state| state.address.clone());
-            let credentials = Credentials::installed(&self.env, self.peer);
+            let credentials = self.env.credentials(self.peer);
             let outcome =
                 Connection::open_with(&self.env, address.clone(), &self.options.connection, credentials).await;
             self.not_before = self.env.mono() + self.rest(outcome.is_ok());

@@ -6,11 +6,12 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use protocol::{ApiKey, Chunks, Message, Monotonic, Request};
+use runtime::credentials::{Credentials, Peer};
 use runtime::{Address, Env, Post, inbox, lock};
 
-use super::credentials::{Credentials, Peer};
 use super::driver::{self, Driver, Hold, InFlightQueue, Order};
 use super::error::{Reason, RpcError};
+use super::login::{log_in, refused};
 use super::negotiate;
 use super::options::ClientOptions;
 use super::request::{self, Done, EncodedRequest, Response};
@@ -58,7 +59,7 @@ impl std::panic::RefUnwindSafe for Connection {}
 impl Connection {
     /// Connects to a node, and asks which versions it supports unless the options say so.
     pub async fn open(env: &Env, address: Address, options: &ClientOptions) -> Result<Self, RpcError> {
-        Self::open_with(env, address, options, Credentials::installed(env, Peer::Broker)).await
+        Self::open_with(env, address, options, env.credentials(Peer::Broker)).await
     }
 
     /// The same with other credentials than those of the process.
@@ -75,11 +76,11 @@ impl Connection {
             Err(_) => return Err(failed(Reason::Timeout)),
         };
         if let Some(credentials) = &credentials
-            && let Some(encryption) = &credentials.encryption
+            && let Some(encryption) = credentials.encryption()
         {
             let handshake = env.timeout(options.connect_timeout, encryption.current().connect(stream, &address.host));
             let secured = handshake.await.map_err(|_| failed(Reason::Timeout))?;
-            stream = secured.map_err(|error| failed(credentials.failed(&address, &error)))?;
+            stream = secured.map_err(|error| failed(refused(credentials, &address, &error)))?;
         }
         // The inbox has no bound, because callers bound their requests in flight.
         let (orders, inbox) = inbox(usize::MAX);
@@ -123,8 +124,8 @@ impl Connection {
             }
         };
         if let Some(credentials) = credentials {
-            let login = credentials.log_in(env, &orders, options.request_timeout).await;
-            let renew_at = login.map_err(|why| failed(credentials.failed(&address, &why)))?;
+            let login = log_in(&credentials, env, &orders, options.request_timeout).await;
+            let renew_at = login.map_err(|why| failed(refused(&credentials, &address, &why)))?;
             let session =
                 || Arc::new(Session { env: env.clone(), credentials, renew_at: Mutex::new(renew_at), throttled_until });
             shared.session = (renew_at != Monotonic::NEVER).then(session);
@@ -258,13 +259,13 @@ impl Connection {
     }
 
     async fn log_in_again(self, session: Arc<Session>) {
-        match session.credentials.log_in(&session.env, &self.orders, self.shared.request_timeout).await {
+        match log_in(&session.credentials, &session.env, &self.orders, self.shared.request_timeout).await {
             Ok(next) => {
                 self.orders.post(Order::LoggingIn(false));
                 *lock(&session.renew_at) = next;
             }
             Err(why) => {
-                session.credentials.failed(&self.shared.address, &why);
+                refused(&session.credentials, &self.shared.address, &why);
                 self.close();
             }
         }

@@ -1,10 +1,8 @@
 //! Why a client has not logged in.
 
-use std::sync::Arc;
-
 use protocol::{ApiKey, ErrorCode, Str};
+use runtime::credentials::SaslError;
 use security::jwt::IssuedError;
-use security::sasl::ReplyError;
 
 use super::error::RpcError;
 use crate::platform_error::{CommandError, DownloadError};
@@ -24,7 +22,7 @@ pub enum TokenError {
 #[derive(Debug, thiserror::Error)]
 pub(super) enum LoginError {
     #[error(transparent)]
-    Token(#[from] Arc<TokenError>),
+    Sasl(#[from] SaslError),
     #[error("{api}: {error}")]
     Request { api: ApiKey, error: RpcError },
     #[error("the listener lacks {mechanism}; it has {}", offered.join(", "))]
@@ -33,6 +31,4 @@ pub(super) enum LoginError {
     NoSasl { code: ErrorCode },
     #[error("{code}: {}", message.escape_debug())]
     Refused { code: ErrorCode, message: Str },
-    #[error(transparent)]
-    Reply(#[from] ReplyError),
 }

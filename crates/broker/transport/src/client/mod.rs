@@ -8,9 +8,9 @@
 
 mod channel;
 mod connection;
-mod credentials;
 mod driver;
 mod error;
+mod login;
 mod login_error;
 mod negotiate;
 mod options;
@@ -19,8 +19,8 @@ mod throttle;
 
 pub use channel::{Channel, ChannelOptions};
 pub use connection::Connection;
-pub use credentials::{Credentials, Logins, Peer};
 pub use error::{Reason, RpcError};
+pub use login::sasl_login;
 pub use login_error::TokenError;
 pub use options::ClientOptions;
 pub use request::{EncodedRequest, Response};

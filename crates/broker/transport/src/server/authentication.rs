@@ -3,10 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use runtime::tls::Encryption;
 use security::PrincipalRules;
 use security::sasl::{Offer, Users};
-
-use crate::encryption::Encryption;
 
 /// The mechanisms of a listener, and where it finds the users of SCRAM.
 type Sasl = (Arc<[Offer]>, Arc<dyn Users>);

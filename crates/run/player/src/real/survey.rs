@@ -7,8 +7,9 @@ use client::{Admin, ClientConfig};
 use protocol::NodeId;
 use protocol::messages::describe_configs_request::DescribeConfigsResource;
 use protocol::messages::{DescribeConfigsRequest, MetadataRequest};
+use runtime::credentials::Peer;
 use runtime::{Address, Env};
-use transport::client::{ClientOptions, Connection, Credentials, Peer, Reason, RpcError};
+use transport::client::{ClientOptions, Connection, Reason, RpcError};
 
 use super::machines::Node;
 use super::observer::quorum_request;
@@ -68,7 +69,7 @@ async fn connect(env: &Env, address: &Address) -> Result<Connection, String> {
 
 /// Why a port that accepts connections has not answered the first request.
 fn no_answer(env: &Env, address: &Address, error: &RpcError) -> String {
-    let Some(credentials) = Credentials::installed(env, Peer::Broker) else {
+    let Some(credentials) = env.credentials(Peer::Broker) else {
         return format!("{address} does not answer ({error}); TLS and certificates need --command-config FILE");
     };
     let is_late = matches!(error, RpcError::Connect { reason: Reason::Timeout, .. });

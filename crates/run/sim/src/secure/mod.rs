@@ -8,13 +8,14 @@ use std::sync::Arc;
 use audit::Policy;
 use load::access::logins;
 use program_host::Bridge;
+use runtime::credentials::{Credentials, Peer};
+use runtime::tls::Encryption;
 use runtime::{Env, lock};
 use scenario::{Scenario, Security};
 use security::sasl::Mechanism;
-use transport::client::{Credentials, Peer};
-use transport::{Encryption, Platform};
+use transport::Platform;
 
-use tls::{Expired, Model};
+use tls::{Expired, Model, ProcessTls};
 
 pub struct Secure {
     security: Arc<Security>,
@@ -32,12 +33,11 @@ impl Secure {
     pub fn equip(&self, host: &str, env: &Env) {
         let Self { security, expired, .. } = self;
         let tls = Model { env: env.clone(), security: Arc::clone(security), expired: Arc::clone(expired) };
-        env.locals().expect("a process of a world").set(tls.clone());
         let user = security.user_on(host);
         let mechanism = security.sasl().map(|it| if user == Security::ADMIN { Mechanism::Plain } else { it });
         let encryption = security.protocol.has_tls().then(|| Encryption::new(Arc::new(tls)));
-        Credentials::new(encryption, mechanism.map(|it| logins(it, user, Security::PASSWORD)))
-            .install(env, Peer::Broker);
+        let logins = mechanism.map(|it| logins(it, user, Security::PASSWORD));
+        env.set_credentials(Peer::Broker, Credentials::new(encryption, logins));
     }
 
     pub fn set_expired(&self, hosts: BTreeSet<String>) {
@@ -50,8 +50,9 @@ impl Secure {
 
 /// Where the node of this process gets its TLS.
 pub fn platform(env: &Env) -> Arc<dyn Platform> {
-    match env.locals().and_then(runtime::Locals::get::<Model>) {
-        Some(model) => model,
+    let credentials = env.credentials(Peer::Broker);
+    match credentials.as_deref().and_then(Credentials::encryption) {
+        Some(encryption) => Arc::new(ProcessTls(encryption.current())),
         None => Arc::new(()),
     }
 }

@@ -8,10 +8,11 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, ready};
 
 use protocol::{Bytes, FilePart};
+use runtime::tls::Tls;
 use runtime::{BoxFuture, Connection, Env, Frame, Outgoing, RawReader, RawWriter, ReadHalf, Work, WriteHalf, lock};
 use scenario::Security;
 use security::{Mistake, Scope};
-use transport::{Platform, Side, Tls};
+use transport::{Platform, Side};
 
 /// The bytes of a message of the handshake, without and with a certificate.
 const SMALL: usize = 256;
@@ -97,9 +98,12 @@ impl Tls for Model {
     }
 }
 
-impl Platform for Model {
+/// A node has the TLS of its process at all ends, whatever its properties say.
+pub struct ProcessTls(pub Arc<dyn Tls>);
+
+impl Platform for ProcessTls {
     fn tls(&self, _scope: &Scope<'_>, _side: Side) -> Result<Arc<dyn Tls>, Mistake> {
-        Ok(Arc::new(self.clone()))
+        Ok(Arc::clone(&self.0))
     }
 }
 

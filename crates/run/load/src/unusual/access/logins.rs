@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use protocol::messages::{ListGroupsRequest, SaslAuthenticateRequest, SaslHandshakeRequest};
 use rand::RngExt;
+use runtime::credentials::{Credentials, Peer};
 use scenario::Security;
 use security::Secret;
 use security::sasl::{Login, Mechanism};
-use transport::client::{ClientOptions, Connection, Credentials, Peer};
+use transport::client::{ClientOptions, Connection};
 
 use crate::unusual::caller::{Caller, To};
 use crate::unusual::verdict::{default, demand};
@@ -23,7 +24,7 @@ pub struct Logins {
 
 impl Logins {
     pub fn new(caller: &Caller, mechanism: Mechanism, user: &str) -> Self {
-        let own = Credentials::installed(caller.cluster().env(), Peer::Broker);
+        let own = caller.cluster().env().credentials(Peer::Broker);
         let credentials = Credentials::new(own.and_then(|it| it.encryption().cloned()), None);
         let [right, wrong] = [Security::PASSWORD, "not-a"].map(|it| Login::new(mechanism, user, Secret::new(it)));
         Self { credentials, right, wrong, old: None }

@@ -4,16 +4,20 @@ use std::collections::BTreeSet;
 use std::io;
 use std::sync::{Arc, Mutex};
 
-use runtime::{BoxFuture, Connection, lock};
+use futures_util::future::BoxFuture;
+
+use crate::net::Connection;
+use crate::sync::lock;
 
 /// One end of TLS, with its certificate and the authorities that it trusts. The defaults are for a model.
 pub trait Tls: Send + Sync {
     /// Makes the server's handshake. Also returns the subject of the client's certificate, if it has shown one.
-    fn accept(&self, connection: Connection) -> BoxFuture<io::Result<(Connection, Option<String>)>>;
+    fn accept(&self, connection: Connection) -> BoxFuture<'static, io::Result<(Connection, Option<String>)>>;
 
     /// Makes the client's handshake with the host of this name.
-    fn connect(&self, connection: Connection, host: &str) -> BoxFuture<io::Result<Connection>>;
+    fn connect(&self, connection: Connection, host: &str) -> BoxFuture<'static, io::Result<Connection>>;
 
+    /// The names in its own certificates.
     fn names(&self) -> OwnNames {
         OwnNames::default()
     }
@@ -32,7 +36,9 @@ pub trait Tls: Send + Sync {
 /// The names in the certificates of an end.
 #[derive(Default, Debug)]
 pub struct OwnNames {
+    /// The subjects, as distinguished names.
     pub subjects: BTreeSet<String>,
+    /// The hosts for which the certificates hold.
     pub hosts: BTreeSet<String>,
 }
 
@@ -41,28 +47,18 @@ pub struct OwnNames {
 pub struct Encryption(Arc<Mutex<Arc<dyn Tls>>>);
 
 impl Encryption {
+    /// TLS that begins with these stores.
     pub fn new(tls: Arc<dyn Tls>) -> Self {
         Self(Arc::new(Mutex::new(tls)))
     }
 
+    /// The TLS for a connection that opens now.
     pub fn current(&self) -> Arc<dyn Tls> {
         Arc::clone(&lock(&self.0))
     }
 
+    /// Later connections use these stores.
     pub fn replace(&self, tls: Arc<dyn Tls>) {
         *lock(&self.0) = tls;
     }
-}
-
-/// Which end of connections TLS is for.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
-pub enum Side {
-    Client,
-    /// A listener that asks for no certificate.
-    Server,
-    /// A listener that asks for one.
-    Mutual {
-        is_required: bool,
-    },
 }
