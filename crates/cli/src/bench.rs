@@ -126,7 +126,7 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
     let seeds = |unless: Target| (1..=*repeat).filter(move |_| target != unless);
     // What a cluster of others can do depends on its hooks, and is refused before its first run.
     let mut of_local = seeds(Target::Sim).filter(|_| on.foreign().is_none());
-    if let Some(why) = of_local.find_map(|seed| player::local::obstacle(&scenario.derive(seed))) {
+    if let Some(why) = of_local.find_map(|seed| real_cluster::released::obstacle(&scenario.derive(seed))) {
         return Err(CommandError::Usage(why));
     }
     let out = batch::folder_of(&batch.out.join(&scenario.name), &marked("bench", &sets, None))?;

@@ -74,10 +74,10 @@ pub mod real {
     use runtime::{Address, Env};
     use scenario::released::Scenario;
 
-    pub use player::local::{Nodes, RealRun};
+    pub use real_cluster::released::{Nodes, RealRun};
 
     pub fn obstacle(plan: &Scenario) -> Option<String> {
-        player::local::obstacle(&plan.current())
+        real_cluster::released::obstacle(&plan.current())
     }
 
     pub async fn play(
@@ -87,7 +87,7 @@ pub mod real {
         bootstrap: &[Address],
         nodes: &mut dyn Nodes,
     ) -> Result<RealRun, String> {
-        player::local::play(env, &plan.current(), seed, bootstrap, nodes).await
+        real_cluster::released::play(env, &plan.current(), seed, bootstrap, nodes).await
     }
 }
 

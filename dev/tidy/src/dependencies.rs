@@ -53,22 +53,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("load", &["protocol", "security", "runtime", "transport", "client", "history", "check", "scenario"]),
     ("report", &["protocol", "probe", "runtime", "world", "config", "history", "check", "audit", "scenario"]),
     ("program_checks", &["protocol", "runtime", "history", "check", "scenario", "report", "program_host"]),
-    (
-        "player",
-        &[
-            "protocol",
-            "runtime",
-            "transport",
-            "audit",
-            "world",
-            "client",
-            "history",
-            "check",
-            "scenario",
-            "load",
-            "report",
-        ],
-    ),
+    ("player", &["protocol", "history", "scenario", "load", "report"]),
     (
         "sim",
         &[
@@ -94,7 +79,10 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "program_checks",
         ],
     ),
-    ("harness", &["runtime", "world", "client", "history", "check", "audit", "scenario", "report", "player", "sim"]),
+    (
+        "harness",
+        &["runtime", "world", "client", "history", "check", "audit", "scenario", "report", "real_cluster", "sim"],
+    ),
     (
         "wavetank",
         &[
@@ -142,10 +130,12 @@ const MAY_USE: &[(&str, &[&str])] = &[
     (
         "real_cluster",
         &[
+            "audit",
             "check",
             "client",
             "computer",
             "history",
+            "load",
             "player",
             "problem",
             "protocol",
@@ -154,6 +144,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "scenario",
             "server",
             "transport",
+            "world",
         ],
     ),
     (

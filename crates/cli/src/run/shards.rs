@@ -8,7 +8,7 @@ use computer::folder;
 use computer::machine::Meter;
 use computer::program::build;
 use explain::played::Played;
-use player::real::Share;
+use real_cluster::run::Share;
 use report::RealTarget;
 use report::conclusion::blank;
 use search::plan::valid;

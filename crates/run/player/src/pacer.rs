@@ -26,7 +26,7 @@ pub struct Pacer<'a> {
 }
 
 /// Pauses and resumes the loads that a phase names.
-pub(crate) fn pause_loads(scenario: &Scenario, phase: &Phase, recorder: &Recorder) {
+pub fn pause_loads(scenario: &Scenario, phase: &Phase, recorder: &Recorder) {
     for (list, paused) in [(&phase.pause, true), (&phase.resume, false)] {
         for load in list {
             if let Some(index) = scenario.loads.iter().position(|known| known.name.value == load.value) {

@@ -8,7 +8,7 @@ use client::Metadata;
 use load::record::Recorder;
 use rand_chacha::ChaCha8Rng;
 
-use crate::{Begun, Fault, Refusal, Roles, Target, Timeline, local, phases};
+use crate::{Begun, Fault, Refusal, Roles, Target, Timeline, phases};
 
 const MS: u64 = 1_000_000;
 
@@ -96,17 +96,6 @@ fn faults_happen_at_their_times_unless_the_target_refuses_them() {
     assert_eq!(windows.iter().map(|window| window.end_ns / MS).collect::<Vec<_>>(), [2_000, 5_000]);
     assert_eq!(skipped.iter().map(|row| (&*row.label, row.at_ns / MS)).collect::<Vec<_>>(), [("refused", 1_000)]);
     assert_eq!(inconclusive_reasons, &["the fault lost found no host at 2.000s"]);
-}
-
-#[test]
-fn real_processes_refuse_what_they_cannot_do_before_anything_starts() {
-    let obstacle = |fault: &str| local::obstacle(&plan(&format!(r#"{{ at = "1s", {fault}, label = "it" }}"#)));
-    for possible in [r#"kill = "b1""#, r#"kill = "follower(orders/0)""#, r#"kill = "any""#] {
-        assert_eq!(obstacle(possible), None, "{possible}");
-    }
-    for refused in [r#"kill = "controller""#, r#"pause = "b1""#] {
-        assert!(obstacle(refused).is_some_and(|why| why.ends_with("not possible: it")), "{refused}");
-    }
 }
 
 impl Roles for Metadata {

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::run::Survey;
 use history::counted;
 use history::hosts::is_broker;
-use player::real::Survey;
 use scenario::node::{FAST, number, properties};
 use scenario::{Effective, NodeTerm, Scenario, Severity, Target, Timers, quoted};
 

@@ -3,8 +3,8 @@
 use std::io;
 use std::path::Path;
 
+use crate::run::{admin, survey};
 use history::counted;
-use player::real::{admin, survey};
 use protocol::Str;
 use runtime::{Address, Env};
 

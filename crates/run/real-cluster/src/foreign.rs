@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
 
+use crate::run::{Machines, Node, Step};
 use computer::machine;
 use computer::times::nanos;
-use player::real::{Machines, Node, Step};
 use protocol::Uuid;
 
 use crate::hooks::{Hooks, Running, call_of};

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use crate::run::{Node, Step};
 use computer::machine::{self, Stopwatch};
-use player::real::{Node, Step};
 use scenario::{Problems, Source, closest, code};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};

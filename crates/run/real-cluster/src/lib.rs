@@ -1,7 +1,7 @@
 //! Runs on real brokers: processes of this program (`processes`), or a cluster that others run (`foreign`).
 //!
 //! An `order` decides what will be done, `play` does it under a `manifest`, and `clean` undoes what that lists. The
-//! stages of the run itself are those of `player::real`.
+//! stages of the run itself are those of `run`.
 
 #![doc(hidden)]
 
@@ -17,4 +17,6 @@ pub mod options;
 pub mod order;
 pub mod play;
 mod processes;
+pub mod released;
+pub mod run;
 mod warm;

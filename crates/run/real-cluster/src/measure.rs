@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
+use crate::released::RealRun;
+use crate::run::survey;
 use check::Findings;
 use history::hosts::is_broker;
-use player::local::RealRun;
-use player::real::survey;
 use scenario::Scenario;
 
 use crate::login::log_in;

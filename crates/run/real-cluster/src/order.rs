@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::run::{self, Abilities, Means, Names, Node, Survey, VISIBLE_GOALS};
 use computer::estimate;
 use history::counted;
-use player::real::{self, Abilities, Means, Names, Node, Survey, VISIBLE_GOALS};
 use report::{bytes, count};
 use runtime::Env;
 use scenario::units::{show_duration, show_size};
@@ -86,7 +86,7 @@ pub fn impossible(plan: &Scenario, abilities: &Abilities, options: &Options) -> 
 impl Order {
     pub async fn new(env: &Env, options: &Options, plan: &Scenario) -> Result<Self, OrderError> {
         let (abilities, hooks) = abilities(options).map_err(Usage)?;
-        real::obstacle(plan).map_or(Ok(()), |why| Err(Usage(why)))?;
+        run::obstacle(plan).map_or(Ok(()), |why| Err(Usage(why)))?;
         let mut notes = Vec::new();
         let mut note = |name: &str, text: String| notes.extend((!text.is_empty()).then(|| (name.to_owned(), text)));
         let mut whole = plan.clone();
@@ -100,7 +100,7 @@ impl Order {
         let mut survey = None;
         let mut prefix = String::new();
         if let Some(bootstrap) = options.target.foreign() {
-            let mut found = real::survey(env, bootstrap).await.map_err(Unfit)?;
+            let mut found = run::survey(env, bootstrap).await.map_err(Unfit)?;
             let (adapted, differences) = adapt(&whole, &found).map_err(Usage)?;
             whole = adapted;
             prefix = format!("{PREFIX}{name}-");
@@ -214,7 +214,7 @@ fn is_generated(options: &Options, plan: &Scenario) -> Result<bool, String> {
     let seconds = plan.phase_starts().last().map_or(0.0, |ns| *ns as f64 / 1e9);
     let is_fast = most > RECORDS_USUAL || most > RATE_USUAL * seconds;
     let wanted = if options.shard.is_some() { Generator::On } else { options.generator };
-    match (wanted, real::obstacle_of_generator(plan)) {
+    match (wanted, run::obstacle_of_generator(plan)) {
         (Generator::On, Some(why)) => Err(format!("the generator cannot make these loads: {why}")),
         (Generator::On, None) => Ok(true),
         (Generator::Auto, None) if is_fast => Ok(true),
@@ -249,7 +249,7 @@ fn leave_out(plan: &mut Scenario, abilities: &Abilities, options: &Options) -> R
 
 /// Clean-up goes by the prefix, so nothing on the cluster may have it.
 async fn refuse_taken(env: &Env, options: &Options, survey: &Survey, prefix: &str) -> Result<(), OrderError> {
-    let admin = real::admin(env, options.target.foreign().unwrap_or_default());
+    let admin = run::admin(env, options.target.foreign().unwrap_or_default());
     let groups = admin.list_groups().await.map_err(|error| Unfit(format!("failed to list the groups: {error}")))?;
     let mut names = survey.topics.iter().map(String::as_str).chain(groups.iter().map(|group| group.as_str()));
     let taken = names.find(|name| name.starts_with(prefix));

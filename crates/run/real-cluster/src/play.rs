@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
+use crate::run::{self, Finished, Proxy, Site};
 use computer::interrupt;
-use player::real::{self, Finished, Proxy, Site};
 use protocol::Timestamp;
 use runtime::Env;
 
@@ -60,7 +60,7 @@ pub async fn play(env: &Env, order: &Order, how: &How<'_>) -> (Result<Finished, 
             site.nodes = order.nodes();
             let mut machines = Foreign::new(&order.hooks, &mut manifest, &site.nodes, how.warm);
             let finished = match route(&mut site).await {
-                Ok(()) => real::play(env, &order.plan, how.seed, &site, &mut machines, how.is_judged).await,
+                Ok(()) => run::play(env, &order.plan, how.seed, &site, &mut machines, how.is_judged).await,
                 Err(error) => Err(format!("failed to start the proxy: {error}")),
             };
             failures = machines.end_faults(env).await;
@@ -80,7 +80,7 @@ async fn on_processes(env: &Env, order: &Order, how: &How<'_>, mut site: Site, d
     let processes = Processes::new(&order.plan, how.warm, dir, site.proxy.as_ref()).await;
     let mut processes = processes.map_err(|error| format!("failed to prepare the brokers: {error}"))?;
     site.nodes = processes.nodes();
-    real::play(env, &order.plan, how.seed, &site, &mut processes, how.is_judged).await
+    run::play(env, &order.plan, how.seed, &site, &mut processes, how.is_judged).await
 }
 
 /// Leads the connections of the clients through the proxy, if there is one.

@@ -6,9 +6,9 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
+use crate::run::{Machines, Node, Proxy, Step};
 use computer::{folder, machine};
 use history::hosts::{DEVICE, is_broker, node_id};
-use player::real::{Machines, Node, Proxy, Step};
 use runtime::Address;
 use rustix::process::{Pid, Signal, kill_process};
 use scenario::Scenario;

@@ -1,4 +1,4 @@
-//! How a real cluster takes the course of [`crate::ending`].
+//! How a real cluster takes the course of [`player::ending`].
 
 use std::time::Duration;
 
@@ -13,9 +13,9 @@ use runtime::lock;
 use scenario::timers;
 
 use super::target::{Halt, Real, TIMEOUT};
-use crate::ending::{Ending, Healed, Reading};
-use crate::faults;
-use crate::target::Target;
+use player::Target;
+use player::ending::{Ending, Healed, Reading};
+use player::faults;
 
 pub(super) struct Recovering<'r, 'a> {
     cluster: &'r mut Real<'a>,

@@ -1,4 +1,4 @@
-//! The figures of a plan on processes that the caller starts and kills. [`real`] does the work, and can do more.
+//! The figures of a plan on processes that the caller starts and kills. [`run`] does the work, and can do more.
 
 use std::ops::Range;
 
@@ -10,7 +10,7 @@ use report::measure::{Measured, Window};
 use runtime::{Address, Env};
 use scenario::{Action, FaultLine, NodeTerm, ProcessAction, Scenario};
 
-use crate::real::{self, Abilities, Finished, Machines, Node, Site, Step};
+use crate::run::{self, Abilities, Finished, Machines, Node, Site, Step};
 
 /// The processes of a real cluster. `Err` says what failed.
 pub trait Nodes {
@@ -48,7 +48,7 @@ impl RealRun {
         result.windows.remove(0);
         result.measured.phases.retain(|row| row.start_ns > 0);
         let (windows, measured) = (result.windows, result.measured);
-        let figures = Self { windows, measured, cpu_ns: evidence.cpu_ns, gaps: real::gaps(&run.history) };
+        let figures = Self { windows, measured, cpu_ns: evidence.cpu_ns, gaps: run::gaps(&run.history) };
         evidence.misses.pop().map_or(Ok((figures, findings)), Err)
     }
 }
@@ -118,7 +118,7 @@ async fn play_on(
         abilities: Abilities::new(vec!["kill".to_owned()], false),
         ..Site::default()
     };
-    RealRun::of(real::play(env, plan, seed, &site, &mut Killed(nodes, Ok(())), is_judged).await?, plan)
+    RealRun::of(run::play(env, plan, seed, &site, &mut Killed(nodes, Ok(())), is_judged).await?, plan)
 }
 
 /// Nodes whose only fault is `kill`, and whether they could be started again.

@@ -32,12 +32,12 @@ use super::observer::{Observer, impatient};
 use super::seen::Seen;
 use super::site::Site;
 use super::target::{Acting, Halt, Real, TIMEOUT};
-use crate::ending;
-use crate::faults::{self, TICK};
-use crate::pacer::pause_loads;
-use crate::phases;
-use crate::target::Target;
-use crate::timeline::Timeline;
+use player::Target;
+use player::Timeline;
+use player::ending;
+use player::faults::{self, TICK};
+use player::pause_loads;
+use player::phases;
 
 /// Reading back gets a further second for so many bytes.
 const SLOWEST_READ: u64 = 10 << 20;

@@ -18,7 +18,7 @@ use scenario::Scenario;
 use super::seen::{Seen, VISIBLE_GOALS};
 use super::share::Share;
 use super::target::Real;
-use crate::timeline::Played;
+use player::Played;
 
 /// What is known of the records of a run.
 pub(super) enum Records {

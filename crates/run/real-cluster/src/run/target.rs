@@ -21,9 +21,9 @@ use super::machines::{Machines, Node, Step};
 use super::means::{Means, word_of};
 use super::seen::Seen;
 use super::site::Site;
-use crate::faults::{self, TICK};
-use crate::target::{Begun, Fault, Refusal, Roles, Target};
-use crate::timeline::Timeline;
+use player::Timeline;
+use player::faults::{self, TICK};
+use player::{Begun, Fault, Refusal, Roles, Target};
 
 /// Why the phases do not go on.
 pub(super) enum Halt {

@@ -15,7 +15,7 @@ use runtime::observation::QuorumRole;
 use scenario::reach::is_about;
 use scenario::{Reach, ReachKind, Scenario};
 
-use crate::target::{Placement, Roles};
+use player::{Placement, Roles};
 
 /// The goals of `reach` that a client can see.
 pub const VISIBLE_GOALS: [ReachKind; 6] = [
