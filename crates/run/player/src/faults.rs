@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use history::Seconds;
 use history::hosts::node_id;
-use protocol::run_time::{Time, nanos};
+use protocol::run_time::Time;
 use report::SkippedRow;
 use report::measure::FaultSpan;
 use scenario::{Action, FaultLine, Heal, Sides};
 
-use crate::resolve::Resolver;
-use crate::target::{Begun, Fault, Refusal, Target};
+use crate::resolve::{Resolved, Resolver};
+use crate::target::{Begun, Fault, Roles, SkipReason, Target};
 use crate::timeline::{BegunFault, Cue, Timeline, Todo};
 
 /// How often the player examines a target that is busy, and the condition of `until`.
@@ -46,6 +46,7 @@ pub(crate) async fn begin<'a>(
     line: &FaultLine,
     cue: Option<&Cue>,
 ) -> Result<(), NotBegun> {
+    assert!(cue.is_some() || line.on.is_none(), "a fault that waits for an event begins only after one");
     let rng = match cue {
         Some(Cue { before: before @ 1.., .. }) => target.rng(&format!("fault/{}/{before}", line.label)),
         _ => target.rng(&format!("fault/{}", line.label)),
@@ -53,9 +54,9 @@ pub(crate) async fn begin<'a>(
     let cluster = &target.timeline().scenario.cluster;
     let action = &line.action.at_worst();
     let there = cue.and_then(|cue| cue.there.as_deref());
-    let ((hosts, sides), leaders) =
-        target.with_roles(|roles| (Resolver { cluster, roles, rng, there }.of(action), roles.leaders())).await;
-    let start_ns = target.now();
+    let resolve = |roles: &dyn Roles| (Resolver { cluster, roles, rng, there }.of(action), roles.leaders());
+    let (Resolved { hosts, sides }, leaders) = target.with_roles(resolve).await;
+    let start = target.now();
 
     let has_no_host = hosts.is_empty() && sides.as_ref().is_none_or(|(from, to)| from.is_empty() || to.is_empty());
     match action {
@@ -65,10 +66,10 @@ pub(crate) async fn begin<'a>(
         }
         Action::Topic(_) | Action::Upgrade(_) | Action::Security(_) => {}
         _ if has_no_host && line.within_budget => {
-            let refusal = Refusal { reason: "nobody", why: "there is no such host now".to_owned() };
-            return Err(leave_out(target, line, line.action.word().to_owned(), refusal));
+            let reason = SkipReason { reason: "nobody", why: "there is no such host now".to_owned() };
+            return Err(leave_out(target, line, line.action.word().to_owned(), reason));
         }
-        _ if has_no_host => return Err(NotBegun::NoHost { label: line.label.clone(), at: Time(start_ns) }),
+        _ if has_no_host => return Err(NotBegun::NoHost { label: line.label.clone(), at: start }),
         _ => {}
     }
 
@@ -81,22 +82,26 @@ pub(crate) async fn begin<'a>(
     let fault = Fault { index, line, hosts: &hosts, sides: sides.as_ref(), involved: &involved };
     let Begun { down, hits, hit_controller } = match target.begin(&fault) {
         Ok(begun) => begun,
-        Err(refusal) => return Err(leave_out(target, line, what, refusal)),
+        Err(reason) => return Err(leave_out(target, line, what, reason)),
     };
 
-    let led: usize = hosts.iter().map(|host| leaders.iter().filter(|leader| **leader == node_id(host)).count()).sum();
+    let mut led = 0;
+    for host in &hosts {
+        led += leaders.iter().filter(|leader| **leader == node_id(host)).count();
+    }
     let has_node = hosts.iter().any(|host| !node_id(host).is_none());
     if has_node && !line.action.downs().is_empty() && !leaders.is_empty() {
         what.push_str(&format!(" (led {led}/{})", leaders.len()));
     }
     let timeline = target.timeline();
-    plan_end(timeline, line, index, start_ns, !down.is_empty());
+    assert_eq!(timeline.faults.len(), index, "a fault gets the index that the target was told");
+    plan_end(timeline, line, index, start, !down.is_empty());
     let span = FaultSpan {
         label: line.label.clone(),
         kind: line.action.word().to_owned(),
         what,
-        start_ns,
-        end_ns: u64::MAX,
+        start_ns: start.0,
+        end_ns: Time::NEVER.0,
         hosts: involved,
         partitions: led as u64,
         hits,
@@ -114,7 +119,7 @@ pub(crate) async fn begin<'a>(
 }
 
 /// Plans the end of a fault, and the start of the hosts that it stops.
-fn plan_end(timeline: &mut Timeline<'_>, line: &FaultLine, index: usize, start_ns: u64, took_hosts_down: bool) {
+fn plan_end(timeline: &mut Timeline<'_>, line: &FaultLine, index: usize, start: Time, took_hosts_down: bool) {
     let goes_on = matches!(&line.action, Action::Process(action) if action.goes_on());
     let (lasts, restarts) = match line.restart_after {
         _ if goes_on => (line.lasts, None),
@@ -124,18 +129,18 @@ fn plan_end(timeline: &mut Timeline<'_>, line: &FaultLine, index: usize, start_n
         None => (line.lasts, None),
     };
     if let Some(lasts) = lasts {
-        timeline.plan(start_ns.saturating_add(lasts), Todo::End(index));
+        timeline.plan(start + Duration::from_nanos(lasts), Todo::End(index));
     }
     if let Some(after) = restarts {
-        timeline.plan(start_ns.saturating_add(after), Todo::Restart(index));
+        timeline.plan(start + Duration::from_nanos(after), Todo::Restart(index));
     }
 }
 
 /// Notes in the trace that a fault is left out.
-pub fn leave_out<'a>(target: &mut impl Target<'a>, line: &FaultLine, what: String, refusal: Refusal) -> NotBegun {
-    let Refusal { reason, why } = refusal;
+pub fn leave_out<'a>(target: &mut impl Target<'a>, line: &FaultLine, what: String, cause: SkipReason) -> NotBegun {
+    let SkipReason { reason, why } = cause;
     target.note(format!("{} is left out ({reason}): {why}", line.label));
-    let row = SkippedRow { label: line.label.clone(), what, at_ns: target.now(), reason: reason.to_owned(), why };
+    let row = SkippedRow { label: line.label.clone(), what, at_ns: target.now().0, reason: reason.to_owned(), why };
     NotBegun::LeftOut(row)
 }
 
@@ -154,10 +159,10 @@ pub fn end<'a>(target: &mut impl Target<'a>, index: usize) {
         return;
     }
     if target.is_stopping(index) {
-        return target.timeline().plan(now + nanos(TICK), Todo::End(index));
+        return target.timeline().plan(now + TICK, Todo::End(index));
     }
     target.timeline().faults[index].ended = true;
-    target.timeline().faults[index].span.end_ns = now;
+    target.timeline().faults[index].span.end_ns = now.0;
     target.end(index);
     let down = target.timeline().faults[index].down.clone();
     start_again(target, &down);
@@ -219,10 +224,8 @@ fn describe(line: &FaultLine, hosts: &[String], links: Option<&Sides>) -> String
         [one] => one.clone(),
         many => format!("{{{}}}", many.join(", ")),
     };
-    let way = match line.action.target() {
-        scenario::Target::Link(link) if link.value.one_way => "->",
-        _ => "|",
-    };
+    let is_one_way = matches!(line.action.target(), scenario::Target::Link(link) if link.value.one_way);
+    let way = if is_one_way { "->" } else { "|" };
     match &line.action {
         Action::Topic(action) => return format!("{word} {}", action.topic.value),
         Action::Upgrade(upgrade) => return format!("{word} {}", upgrade.feature),
@@ -231,7 +234,7 @@ fn describe(line: &FaultLine, hosts: &[String], links: Option<&Sides>) -> String
     }
     match links {
         // If both sides are the same set, the fault hits every pair of it.
-        Some((from, to)) if way == "|" && from == to && from.len() > 1 => match &from[..] {
+        Some((from, to)) if !is_one_way && from == to && from.len() > 1 => match &from[..] {
             [one, two] => format!("{word} {one} | {two}"),
             many => format!("{word} among {}", side(many)),
         },

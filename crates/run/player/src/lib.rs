@@ -14,7 +14,7 @@ mod target;
 mod timeline;
 
 pub use pacer::pause_loads;
-pub use target::{Begun, Fault, Placement, Refusal, Roles, Target};
+pub use target::{Begun, Fault, Placement, Roles, SkipReason, Target};
 pub use timeline::{BegunFault, Cue, Played, Timeline};
 
 #[cfg(test)]

@@ -1,9 +1,13 @@
 //! What phases do to loads: pauses, rates and ramps, and the early end of a phase.
 
+use std::ops::Range;
+use std::time::Duration;
+
 use history::SendOutcome;
 use load::curve::Curve;
 use load::generator::Generator;
 use load::record::Recorder;
+use protocol::run_time::Time;
 use report::ResourceRow;
 use report::measure::RampRow;
 use scenario::{Phase, PhaseRate, RateSource, Scenario};
@@ -17,7 +21,7 @@ pub struct Pacer<'a> {
     pub curve: Curve,
     rate: u64,
     /// When the present step began, and when it ends. Outside of a ramp a step is a phase.
-    step: (u64, u64),
+    step: Range<Time>,
     /// Invariant: all sends before this one had their outcome when the step began.
     oldest: usize,
     pub ramps: Vec<RampRow>,
@@ -46,69 +50,71 @@ impl<'a> Pacer<'a> {
             loads: loads.collect(),
             curve: Curve::default(),
             rate: 0,
-            step: (0, 0),
+            step: Time::ZERO..Time::ZERO,
             oldest: 0,
             ramps: Vec::new(),
             generator: None,
         }
     }
 
-    pub fn begin(&mut self, phase: &Phase, now: u64) {
+    pub fn begin(&mut self, phase: &Phase, now: Time) {
         pause_loads(self.scenario, phase, &self.recorder);
+        let length = Duration::from_nanos(phase.length);
         match phase.pacing.rate.as_ref().map(|rate| rate.value) {
-            Some(PhaseRate::Fixed(rate)) => self.set(now, rate, phase.length),
+            Some(PhaseRate::Fixed(rate)) => self.set(now, rate, length),
             Some(PhaseRate::OfCapacity(hundredths)) => {
                 let capacity = self.ramps.last().map_or(0.0, |ramp| ramp.capacity_per_s);
-                self.set(now, (capacity * hundredths as f64 / 10.0) as u64, phase.length);
+                self.set(now, (capacity * hundredths as f64 / 10.0) as u64, length);
             }
             Some(PhaseRate::Ramp(ramp)) => {
                 self.ramps.push(RampRow::of(phase.name.value.clone()));
-                self.set(now, ramp.from, ramp.every);
+                self.set(now, ramp.from, Duration::from_nanos(ramp.every));
             }
-            _ => self.set(now, self.rate, phase.length),
+            _ => self.set(now, self.rate, length),
         }
         self.begin_span(phase, now);
     }
 
-    fn begin_span(&self, phase: &Phase, now: u64) {
+    fn begin_span(&self, phase: &Phase, now: Time) {
         if let Some(generator) = &self.generator {
-            generator.begin_span(&phase.name.value, phase.pacing.ramp().map(|_| self.rate as f64 / 1e3), now);
+            generator.begin_span(&phase.name.value, phase.pacing.ramp().map(|_| self.rate as f64 / 1e3), now.0);
         }
     }
 
-    fn set(&mut self, now: u64, rate: u64, length: u64) {
+    fn set(&mut self, now: Time, rate: u64, length: Duration) {
+        assert!(self.step.start <= now, "steps follow each other");
         self.rate = rate;
-        self.step = (now, now.saturating_add(length));
-        self.curve.set(now, rate / self.loads.len().max(1) as u64, self.step.1);
+        self.step = now..now + length;
+        self.curve.set(now.0, rate / self.loads.len().max(1) as u64, self.step.end.0);
     }
 
     /// When [`Self::go_on`] must be called at the latest.
-    pub const fn deadline(&self) -> u64 {
-        self.step.1
+    pub const fn deadline(&self) -> Time {
+        self.step.end
     }
 
     /// Begins the next step of a ramp if it is due, and returns whether it has.
-    pub fn go_on(&mut self, phase: &Phase, now: u64) -> bool {
-        let Some(ramp) = phase.pacing.ramp().filter(|_| now >= self.step.1) else { return false };
+    pub fn go_on(&mut self, phase: &Phase, now: Time) -> bool {
+        let Some(ramp) = phase.pacing.ramp() else { return false };
+        if now < self.step.end {
+            return false;
+        }
         let row = self.ramps.last_mut().expect("the phase has begun");
         if let Some(generator) = &self.generator {
-            let (span, busiest) = generator.end_step(now);
+            let (span, busiest) = generator.end_step(now.0);
             row.add_counted(&span, &busiest, generator.origin_ns());
         } else {
             self.recorder.sends(|sends| {
                 let sends = &sends[self.oldest..];
-                row.add(
-                    self.step.0..now,
-                    self.rate as f64 / 1e3,
-                    sends.iter().filter(|send| self.loads.contains(&send.load.into())),
-                );
+                let paced = sends.iter().filter(|send| self.loads.contains(&send.load.into()));
+                row.add(self.step.start.0..now.0, self.rate as f64 / 1e3, paced);
                 self.oldest += sends
                     .iter()
-                    .take_while(|send| send.outcome != SendOutcome::Unresolved && send.done_ns < now)
+                    .take_while(|send| send.outcome != SendOutcome::Unresolved && send.done_ns < now.0)
                     .count();
             });
         }
-        self.set(now, ramp.after(self.rate), ramp.every);
+        self.set(now, ramp.after(self.rate), Duration::from_nanos(ramp.every));
         self.begin_span(phase, now);
         true
     }
@@ -123,8 +129,16 @@ impl<'a> Pacer<'a> {
 
     /// Whether the phase ends before its time.
     pub fn is_over(&self, phase: &Phase) -> bool {
-        let is_saturated = phase.pacing.stops_when_saturated && self.ramps.last().is_some_and(|ramp| ramp.is_saturated);
-        let lag = || self.generator.as_ref().map_or_else(|| self.recorder.lag(), Generator::lag);
-        is_saturated || phase.until_no_lag && lag() <= phase.pacing.lag_max
+        if phase.pacing.stops_when_saturated && self.ramps.last().is_some_and(|ramp| ramp.is_saturated) {
+            return true;
+        }
+        phase.until_no_lag && self.lag() <= phase.pacing.lag_max
+    }
+
+    fn lag(&self) -> u64 {
+        match &self.generator {
+            Some(generator) => generator.lag(),
+            None => self.recorder.lag(),
+        }
     }
 }

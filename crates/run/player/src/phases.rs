@@ -1,7 +1,9 @@
 //! Runs the phases, and does what comes due in them.
 
+use std::time::Duration;
+
+use protocol::run_time::Time;
 use report::measure::Window;
-use scenario::timers::{SECOND, nanos};
 use scenario::{At, Phase};
 
 use crate::faults::{self, TICK};
@@ -15,7 +17,7 @@ pub async fn play<'a, T: Target<'a>>(target: &mut T) -> Result<(), T::Error> {
     let scenario = timeline.scenario;
     for (line, fault) in scenario.faults.iter().enumerate() {
         if let At::Absolute(at) = fault.at.value {
-            timeline.plan(origin.saturating_add(at), Todo::Begin(line));
+            timeline.plan(origin + Duration::from_nanos(at), Todo::Begin(line));
         }
     }
     for phase in &scenario.phases {
@@ -27,27 +29,28 @@ pub async fn play<'a, T: Target<'a>>(target: &mut T) -> Result<(), T::Error> {
 }
 
 /// Returns the time at which the phase ends at the latest.
-fn begin_phase<'a>(target: &mut impl Target<'a>, phase: &Phase) -> u64 {
+fn begin_phase<'a>(target: &mut impl Target<'a>, phase: &Phase) -> Time {
     let start = target.now();
     let name = &phase.name.value;
     target.note(format!("phase {name} begins"));
     target.phase_begins();
     let timeline = target.timeline();
+    assert!(!timeline.in_phase, "a phase begins only after the one before it has ended");
     timeline.pacer.begin(phase, start);
     for (line, fault) in timeline.scenario.faults.iter().enumerate() {
         if let At::Phase(of, offset) = &fault.at.value
             && of == name
         {
-            timeline.plan(start.saturating_add(*offset), Todo::Begin(line));
+            timeline.plan(start + Duration::from_nanos(*offset), Todo::Begin(line));
         }
     }
-    let end = start.saturating_add(phase.length);
-    timeline.windows.push(Window { name: name.clone(), start_ns: start, end_ns: end, measured: phase.measure });
+    let end = start + Duration::from_nanos(phase.length);
+    timeline.windows.push(Window { name: name.clone(), start_ns: start.0, end_ns: end.0, measured: phase.measure });
     timeline.in_phase = true;
     end
 }
 
-async fn pass<'a, T: Target<'a>>(target: &mut T, phase: &Phase, end: u64) -> Result<(), T::Error> {
+async fn pass<'a, T: Target<'a>>(target: &mut T, phase: &Phase, end: Time) -> Result<(), T::Error> {
     loop {
         do_what_is_due(target).await;
         let now = target.now();
@@ -60,7 +63,7 @@ async fn pass<'a, T: Target<'a>>(target: &mut T, phase: &Phase, end: u64) -> Res
             target.update_lag();
         }
         // At least once a second, so that the progress is visible.
-        let longest = if phase.until_no_lag || target.is_busy() { nanos(TICK) } else { SECOND };
+        let longest = if phase.until_no_lag || target.is_busy() { TICK } else { Duration::from_secs(1) };
         let timeline = target.timeline();
         if now >= end || timeline.pacer.is_over(phase) {
             return Ok(());
@@ -78,7 +81,8 @@ pub fn end_phase<'a>(target: &mut impl Target<'a>) {
     if std::mem::take(&mut timeline.in_phase)
         && let Some(window) = timeline.windows.last_mut()
     {
-        window.end_ns = now;
+        assert!(window.start_ns <= now.0, "the clock of a target never goes back");
+        window.end_ns = now.0;
         let window = window.clone();
         target.phase_ends(&window);
     }
@@ -89,8 +93,12 @@ async fn do_what_is_due<'a>(target: &mut impl Target<'a>) {
     loop {
         let now = target.now();
         let timeline = target.timeline();
-        let Some(due) = timeline.todo.first_entry().filter(|first| first.key().0 <= now) else { return };
-        match due.remove() {
+        let Some(first) = timeline.todo.first_entry() else { return };
+        let (at, _) = *first.key();
+        if at > now {
+            return;
+        }
+        match first.remove() {
             Todo::Begin(line) => {
                 if let Err(not_begun) = faults::begin_line(target, line).await {
                     faults::record(target.timeline(), not_begun);

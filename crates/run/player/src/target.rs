@@ -1,5 +1,6 @@
 //! What a cluster must offer so that a timeline can be played on it.
 
+use protocol::run_time::Time;
 use protocol::{NodeId, TopicPartition};
 use rand_chacha::ChaCha8Rng;
 use report::ResourceRow;
@@ -19,11 +20,11 @@ pub trait Target<'a> {
 
     fn timeline(&mut self) -> &mut Timeline<'a>;
 
-    /// The time of the history, in ns.
-    fn now(&self) -> u64;
+    /// The time of the history.
+    fn now(&self) -> Time;
 
     /// Waits until this time. It may return earlier.
-    async fn wait(&mut self, until_ns: u64) -> Result<(), Self::Error>;
+    async fn wait(&mut self, until: Time) -> Result<(), Self::Error>;
 
     /// The random stream of a name.
     fn rng(&self, name: &str) -> ChaCha8Rng;
@@ -35,7 +36,7 @@ pub trait Target<'a> {
     async fn with_roles<R>(&mut self, look: impl FnOnce(&dyn Roles) -> R) -> R;
 
     /// Begins a fault, or refuses it.
-    fn begin(&mut self, fault: &Fault<'_>) -> Result<Begun, Refusal>;
+    fn begin(&mut self, fault: &Fault<'_>) -> Result<Begun, SkipReason>;
 
     /// Undoes the fault with this index. The player then starts the hosts that it took down.
     fn end(&mut self, index: usize);
@@ -138,7 +139,7 @@ pub struct Begun {
 }
 
 /// Why a fault is left out.
-pub struct Refusal {
+pub struct SkipReason {
     /// One word, for the report's table.
     pub reason: &'static str,
     pub why: String,

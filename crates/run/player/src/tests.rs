@@ -6,32 +6,31 @@ use std::task::{Context, Waker};
 
 use client::Metadata;
 use load::record::Recorder;
+use protocol::run_time::{MILLISECOND, Time};
 use rand_chacha::ChaCha8Rng;
 
-use crate::{Begun, Fault, Refusal, Roles, Target, Timeline, phases};
-
-const MS: u64 = 1_000_000;
+use crate::{Begun, Fault, Roles, SkipReason, Target, Timeline, phases};
 
 /// Kills any host but b3, and writes down what it does and when, in ms.
-struct Diary<'a> {
+struct RecordingTarget<'a> {
     timeline: Timeline<'a>,
-    now: u64,
+    now: Time,
     lines: Vec<String>,
 }
 
-impl<'a> Target<'a> for Diary<'a> {
+impl<'a> Target<'a> for RecordingTarget<'a> {
     type Error = Infallible;
 
     fn timeline(&mut self) -> &mut Timeline<'a> {
         &mut self.timeline
     }
 
-    fn now(&self) -> u64 {
+    fn now(&self) -> Time {
         self.now
     }
 
-    async fn wait(&mut self, until_ns: u64) -> Result<(), Infallible> {
-        self.now = until_ns;
+    async fn wait(&mut self, until: Time) -> Result<(), Infallible> {
+        self.now = until;
         Ok(())
     }
 
@@ -40,18 +39,18 @@ impl<'a> Target<'a> for Diary<'a> {
     }
 
     fn start(&mut self, host: &str) {
-        self.lines.push(format!("{} start {host}", self.now / MS));
+        self.lines.push(format!("{} start {host}", self.now.0 / MILLISECOND));
     }
 
     async fn with_roles<R>(&mut self, look: impl FnOnce(&dyn Roles) -> R) -> R {
         look(&Metadata::default())
     }
 
-    fn begin(&mut self, fault: &Fault<'_>) -> Result<Begun, Refusal> {
+    fn begin(&mut self, fault: &Fault<'_>) -> Result<Begun, SkipReason> {
         if fault.hosts == ["b3"] {
-            return Err(Refusal { reason: "budget", why: "not that one".to_owned() });
+            return Err(SkipReason { reason: "budget", why: "not that one".to_owned() });
         }
-        self.lines.push(format!("{} kill {}", self.now / MS, fault.hosts.join(" ")));
+        self.lines.push(format!("{} kill {}", self.now.0 / MILLISECOND, fault.hosts.join(" ")));
         Ok(Begun { down: fault.hosts.to_vec(), hits: 1, hit_controller: false })
     }
 
@@ -89,12 +88,16 @@ fn faults_happen_at_their_times_unless_the_target_refuses_them() {
            { at = "second+1s", kill = "b2", label = "last" },
            { at = "second+2s", heal = "last" }"#,
     );
-    let mut diary = Diary { timeline: Timeline::new(&plan, Recorder::default()), now: 0, lines: Vec::new() };
-    assert!(pin!(phases::play(&mut diary)).poll(&mut Context::from_waker(Waker::noop())).is_ready());
-    assert_eq!(diary.lines, ["500 kill b1", "1500 start b1", "3000 kill b2", "4000 start b2"]);
-    let Timeline { windows, skipped, inconclusive_reasons, .. } = &diary.timeline;
-    assert_eq!(windows.iter().map(|window| window.end_ns / MS).collect::<Vec<_>>(), [2_000, 5_000]);
-    assert_eq!(skipped.iter().map(|row| (&*row.label, row.at_ns / MS)).collect::<Vec<_>>(), [("refused", 1_000)]);
+    let mut target =
+        RecordingTarget { timeline: Timeline::new(&plan, Recorder::default()), now: Time::ZERO, lines: Vec::new() };
+    assert!(pin!(phases::play(&mut target)).poll(&mut Context::from_waker(Waker::noop())).is_ready());
+    assert_eq!(target.lines, ["500 kill b1", "1500 start b1", "3000 kill b2", "4000 start b2"]);
+    let Timeline { windows, skipped, inconclusive_reasons, .. } = &target.timeline;
+    assert_eq!(windows.iter().map(|window| window.end_ns / MILLISECOND).collect::<Vec<_>>(), [2_000, 5_000]);
+    assert_eq!(
+        skipped.iter().map(|row| (&*row.label, row.at_ns / MILLISECOND)).collect::<Vec<_>>(),
+        [("refused", 1_000)]
+    );
     assert_eq!(inconclusive_reasons, &["the fault lost found no host at 2.000s"]);
 }
 

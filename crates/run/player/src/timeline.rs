@@ -3,10 +3,12 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::mem::take;
+use std::time::Duration;
 
 use load::curve::Curve;
 use load::generator::Generator;
 use load::record::Recorder;
+use protocol::run_time::Time;
 use report::SkippedRow;
 use report::measure::{FaultSpan, RampRow, Window};
 use report::played::PlayedFault;
@@ -34,7 +36,7 @@ pub struct Cue {
     pub line: usize,
     /// How many events the fault has followed before.
     pub before: u32,
-    pub at_ns: u64,
+    pub at: Time,
     /// The host of the event.
     pub there: Option<String>,
 }
@@ -59,7 +61,7 @@ pub struct Timeline<'a> {
     pub current_plan: Cow<'a, Scenario>,
     pub(crate) pacer: Pacer<'a>,
     /// By time and order of planning.
-    pub(crate) todo: BTreeMap<(u64, usize), Todo>,
+    pub(crate) todo: BTreeMap<(Time, usize), Todo>,
     planned: usize,
     /// Events that faults have followed, or will.
     pub(crate) cues: Vec<Cue>,
@@ -103,15 +105,16 @@ impl<'a> Timeline<'a> {
         }
     }
 
-    pub(crate) fn plan(&mut self, at_ns: u64, todo: Todo) {
+    pub(crate) fn plan(&mut self, at: Time, todo: Todo) {
         self.planned += 1;
-        self.todo.insert((at_ns, self.planned), todo);
+        let replaced = self.todo.insert((at, self.planned), todo);
+        assert!(replaced.is_none(), "each planned step has a number of its own");
     }
 
     /// Plans the fault whose event has come.
     pub fn follow(&mut self, cue: Cue) {
         let delay = self.current_plan.faults[cue.line].on.as_ref().map_or(0, |trigger| trigger.delay);
-        self.plan(cue.at_ns.saturating_add(delay), Todo::Follow(self.cues.len()));
+        self.plan(cue.at + Duration::from_nanos(delay), Todo::Follow(self.cues.len()));
         self.cues.push(cue);
     }
 

@@ -21,13 +21,24 @@ pub struct Resolver<'a> {
     pub there: Option<&'a str>,
 }
 
+/// Whom a fault hits.
+pub struct Resolved {
+    /// Empty for a fault of a link.
+    pub hosts: Vec<String>,
+    pub sides: Option<Sides>,
+}
+
 impl Resolver<'_> {
     /// The hosts of a fault, or the sides of its link.
-    pub fn of(&mut self, action: &Action) -> (Vec<String>, Option<Sides>) {
+    pub fn of(&mut self, action: &Action) -> Resolved {
         match action.target() {
-            Target::Hosts(terms) => (self.all(terms.iter().map(|term| &term.value)), None),
-            Target::Link(link) => (Vec::new(), Some((self.all(&link.value.from), self.all(&link.value.to)))),
-            Target::Nobody => (Vec::new(), None),
+            Target::Hosts(terms) => Resolved { hosts: self.all(terms.iter().map(|term| &term.value)), sides: None },
+            Target::Link(link) => {
+                let from = self.all(&link.value.from);
+                let to = self.all(&link.value.to);
+                Resolved { hosts: Vec::new(), sides: Some((from, to)) }
+            }
+            Target::Nobody => Resolved { hosts: Vec::new(), sides: None },
         }
     }
 
@@ -37,13 +48,10 @@ impl Resolver<'_> {
             NodeTerm::Host(name) => vec![name.clone()],
             NodeTerm::Leader(topic, partition) => {
                 let partition = TopicPartition::new(topic.as_str(), *partition);
-                self.roles
-                    .partition(&partition)
-                    .map(|state| state.leader)
-                    .filter(|leader| !leader.is_none())
-                    .map(host_of)
-                    .into_iter()
-                    .collect()
+                match self.roles.partition(&partition) {
+                    Some(state) if !state.leader.is_none() => vec![host_of(state.leader)],
+                    _ => Vec::new(),
+                }
             }
             NodeTerm::Follower(topic, partition) => {
                 let partition = TopicPartition::new(topic.as_str(), *partition);
