@@ -8,7 +8,7 @@ use computer::folder::marked;
 use pages::plot;
 use pages::sheet::{Cell, Sheet, Table};
 use real_cluster::local;
-use real_cluster::measure::{brokers, measure, measure_and_judge};
+use real_cluster::measure::{MeasureError, brokers, check_measurable, measure, measure_and_judge};
 use report::measure::RampRow;
 use report::{Judged, Usage, Verdict};
 use runtime::Address;
@@ -83,6 +83,10 @@ const FIGURES: &[&str] = &[
     "client-cpu",
 ];
 
+fn unfit(error: MeasureError) -> CommandError {
+    CommandError::Unfit(error.to_string())
+}
+
 /// The targets. `--on` names the real one, which is then compared with the simulation unless `--target` says `local`.
 fn target_of(BenchArguments { target, on, .. }: &BenchArguments) -> Result<Target, CommandError> {
     match (&on.on, *target) {
@@ -99,14 +103,17 @@ fn read(
 ) -> Result<(Reading, Vec<String>), CommandError> {
     let is_here = |address: &Address| ["localhost", "127.0.0.1", "::1"].contains(&&*address.host);
     let shares = target == Target::Both && on.foreign().unwrap_or_default().iter().all(is_here);
-    let mut sets = Vec::from_iter(shares.then(|| local::ONE_MACHINE.to_owned()).into_iter().chain(sets.clone()));
+    let mut sets = sets.clone();
+    if shares {
+        sets.insert(0, local::ONE_MACHINE.to_owned());
+    }
     let mut reading = load(file, &sets)?;
     if on.foreign().is_some() && reading.scenario.cluster.named_conduct().is_none() {
         sets.push("cluster.conduct=kafka".to_owned());
         reading = load(file, &sets)?;
     }
     if target == Target::Both
-        && let Some(real) = brokers(&on.cluster()).map_err(CommandError::Unfit)?
+        && let Some(real) = brokers(&on.cluster()).map_err(unfit)?
         && real != reading.scenario.cluster.brokers
     {
         let real_ones = history::counted(real, "broker");
@@ -123,11 +130,13 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
     let target = target_of(arguments)?;
     let (reading, sets) = read(arguments, target)?;
     let scenario = batch::warned(reading, terminal);
-    let seeds = |unless: Target| (1..=*repeat).filter(move |_| target != unless);
+    let real_runs = if target == Target::Sim { 0 } else { *repeat };
+    let simulated_runs = if target == Target::Local { 0 } else { *repeat };
     // What a cluster of others can do depends on its hooks, and is refused before its first run.
-    let mut of_local = seeds(Target::Sim).filter(|_| on.foreign().is_none());
-    if let Some(why) = of_local.find_map(|seed| real_cluster::released::obstacle(&scenario.derive(seed))) {
-        return Err(CommandError::Usage(why));
+    if on.foreign().is_none() {
+        for seed in 1..=real_runs {
+            check_measurable(&scenario.derive(seed)).map_err(|error| CommandError::Usage(error.to_string()))?;
+        }
     }
     let out = batch::folder_of(&batch.out.join(&scenario.name), &marked("bench", &sets, None))?;
 
@@ -135,26 +144,28 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
     let mut ramp = None;
     let mut judged = Vec::new();
     let has_ramp = scenario.phases.iter().any(|phase| phase.pacing.ramp().is_some());
-    for seed in seeds(Target::Sim) {
+    for seed in 1..=real_runs {
         terminal.progress(&format!("  real brokers, run {seed} of {repeat}"));
         let plan = scenario.derive(seed);
         let run = if has_ramp || *unchecked {
-            measure(&on.cluster(), &plan, seed, *warm, &out).map_err(CommandError::Unfit)?
+            measure(&on.cluster(), &plan, seed, *warm, &out).map_err(unfit)?
         } else {
-            let (run, findings) =
-                measure_and_judge(&on.cluster(), &plan, seed, *warm, &out).map_err(CommandError::Unfit)?;
+            let (run, findings) = measure_and_judge(&on.cluster(), &plan, seed, *warm, &out).map_err(unfit)?;
             judged.push((seed, Judged::of(wanted(&plan, findings))));
             run
         };
         let acked: u64 = run.measured.phases.iter().filter(|row| row.measured).map(|row| row.acked_within).sum();
-        let cpu = ["cpu", "client-cpu"].into_iter().zip(run.cpu_ns).filter(|(_, nanos)| acked > 0 && *nanos > 0);
         let mut figures = figures::of(&(&run.measured).into(), None);
-        figures.extend(cpu.map(|(key, nanos)| (key.to_owned(), nanos as f64 / acked as f64 / 1e3)));
+        for (key, nanos) in ["cpu", "client-cpu"].into_iter().zip(run.cpu_ns) {
+            if acked > 0 && nanos > 0 {
+                figures.insert(key.to_owned(), nanos as f64 / acked as f64 / 1e3);
+            }
+        }
         real.push(figures);
         ramp = run.measured.ramps.into_iter().next_back();
     }
     let children: Vec<_> =
-        seeds(Target::Local).map(|seed| batch.child(&out.join("scenario.toml"), &scenario, seed)).collect();
+        (1..=simulated_runs).map(|seed| batch.child(&out.join("scenario.toml"), &scenario, seed)).collect();
     let runs = batch.run(&children, terminal)?;
     let simulated: Vec<Figures> = runs.iter().map(|run| run.line.figures.clone()).collect();
 
@@ -174,8 +185,10 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
             (_, true) => "the runs are not judged",
             _ => "the black-box checks judge each run",
         };
-        let foreign = on.on.as_ref().filter(|_| on.foreign().is_some());
-        let place = foreign.map_or("brokers and clients share this machine".to_owned(), On::to_string);
+        let place = match &on.on {
+            Some(cluster) if on.foreign().is_some() => cluster.to_string(),
+            _ => "brokers and clients share this machine".to_owned(),
+        };
         sheet.notes.push(format!("real: {place}; {checks}"));
         sheet.notes.extend(local::slow_build());
     }
@@ -185,7 +198,9 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
     let expected = expected(&Usage::of(&scenario), &simulated);
     add_table(&mut sheet, &[("real", real), ("simulated", simulated)]);
     sheet.tables.extend(expected);
-    ramp.iter().for_each(|ramp| add_ramp(&mut sheet, ramp));
+    if let Some(ramp) = &ramp {
+        add_ramp(&mut sheet, ramp);
+    }
     let Some((seed, worst)) = judged.iter().max_by_key(|(_, judged)| judged.verdict) else {
         return batch::publish(sheet, &runs, &out, terminal);
     };
@@ -219,22 +234,25 @@ fn add_table(sheet: &mut Sheet, sides: &[(&str, Vec<Figures>)]) {
         let columns = [("", "The median of the runs"), (" min", "The least"), (" max", "The largest")];
         table.columns.extend(columns.map(|(what, meaning)| (format!("{name}{what}"), meaning.to_owned())));
     }
-    let last = [("error", "Of the simulated median against the real one, in percent"), ("unit", "Of the figures")];
-    table
-        .columns
-        .extend(last[2 - sides.len()..].iter().map(|(name, meaning)| ((*name).to_owned(), (*meaning).to_owned())));
+    if sides.len() == 2 {
+        let meaning = "Of the simulated median against the real one, in percent";
+        table.columns.push(("error".to_owned(), meaning.to_owned()));
+    }
+    table.columns.push(("unit".to_owned(), "Of the figures".to_owned()));
     for kind in figures::some(FIGURES) {
         let ranges: Vec<Option<[f64; 3]>> = sides.iter().map(|(_, runs)| figures::range(runs, &kind.key)).collect();
         let mut row = vec![Cell::text(&kind.key)];
-        row.extend(
-            ranges
-                .iter()
-                .flat_map(|range| [1, 0, 2].map(|index| Cell::number(range.map(|range| range[index]), kind.unit))),
-        );
-        if let [real, simulated] = ranges[..] {
-            row.push(
-                real.zip(simulated).map(|(real, simulated)| Cell::change(real[1], simulated[1])).unwrap_or_default(),
-            );
+        for range in &ranges {
+            let values = match *range {
+                Some([least, median, largest]) => [Some(median), Some(least), Some(largest)],
+                None => [None; 3],
+            };
+            row.extend(values.map(|value| Cell::number(value, kind.unit)));
+        }
+        match ranges[..] {
+            [Some([_, real, _]), Some([_, simulated, _])] => row.push(Cell::change(real, simulated)),
+            [_, _] => row.push(Cell::default()),
+            _ => {}
         }
         row.push(Cell::text(kind.unit.word()));
         if ranges.iter().any(Option::is_some) {
@@ -255,9 +273,12 @@ fn expected(usage: &Usage, simulated: &[Figures]) -> Option<Table> {
     let mut table = Table::new("expected", "What to expect of real brokers", 1, &columns);
     let has = |key| figures::range(simulated, key).is_some();
     for kind in figures::some(if has("capacity") { &["capacity"] } else { &["p50", "p99"] }) {
-        let range = figures::range(simulated, &kind.key).and_then(|it| usage.expected(&kind.key, it[1]));
-        let ends = range.map(|range| range.map(|end| Cell::number(Some(end.round()), kind.unit)));
-        table.rows.extend(ends.map(|[from, to]| vec![Cell::text(&kind.key), from, to]));
+        if let Some([_, median, _]) = figures::range(simulated, &kind.key)
+            && let Some(range) = usage.expected(&kind.key, median)
+        {
+            let [from, to] = range.map(|end| Cell::number(Some(end.round()), kind.unit));
+            table.rows.push(vec![Cell::text(&kind.key), from, to]);
+        }
     }
     (!table.rows.is_empty() && !has("outage")).then_some(table)
 }

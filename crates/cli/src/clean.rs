@@ -1,11 +1,11 @@
 //! `simctl clean`: removes what interrupted runs have left on real clusters.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use computer::exit::UNFIT;
-use real_cluster::clean::finish;
+use real_cluster::clean::{CleanError, finish};
 use real_cluster::manifest::{Entries, Manifest};
 use server::paths::typed;
 
@@ -37,12 +37,7 @@ pub fn clean(arguments: &CleanArguments, terminal: &mut Terminal) -> io::Result<
     }
     let mut code = 0;
     for path in paths {
-        let result = Manifest::open(&path).and_then(|manifest| match manifest {
-            None => Ok("its run goes on, and is left alone".to_owned()),
-            Some(manifest) if arguments.dry_run => Ok(format!("would {}", plan(&manifest.entries))),
-            Some(manifest) => runtime::os::run(".", None, async |env| finish(&env, manifest).await),
-        });
-        match result {
+        match clean_one(&path, arguments.dry_run) {
             Ok(what) => terminal.print(&format!("{}: {what}", path.display()))?,
             Err(why) => {
                 terminal.error(&format!("error: {}: {why}", path.display()));
@@ -51,6 +46,15 @@ pub fn clean(arguments: &CleanArguments, terminal: &mut Terminal) -> io::Result<
         }
     }
     Ok(code)
+}
+
+/// Returns what has become of the run of a manifest, in words.
+fn clean_one(path: &Path, is_dry_run: bool) -> Result<String, CleanError> {
+    match Manifest::open(path)? {
+        None => Ok("its run goes on, and is left alone".to_owned()),
+        Some(manifest) if is_dry_run => Ok(format!("would {}", plan(&manifest.entries))),
+        Some(manifest) => runtime::os::run(".", None, async |env| finish(&env, manifest).await),
+    }
 }
 
 fn plan(entries: &Entries) -> String {

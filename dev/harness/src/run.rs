@@ -74,7 +74,8 @@ pub mod real {
     use runtime::{Address, Env};
     use scenario::released::Scenario;
 
-    pub use real_cluster::released::{Nodes, RealRun};
+    pub use real_cluster::measure::RealRun;
+    pub use real_cluster::released::Nodes;
 
     pub fn obstacle(plan: &Scenario) -> Option<String> {
         real_cluster::released::obstacle(&plan.current())

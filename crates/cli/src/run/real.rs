@@ -10,7 +10,7 @@ use computer::{folder, interrupt};
 use explain::played::Played;
 use real_cluster::measure::brokers;
 use real_cluster::order::{Order, abilities, impossible};
-use real_cluster::play::{How, play};
+use real_cluster::play::{How, Outcome, play};
 use report::conclusion::blank;
 use report::{RealTarget, shell_word};
 use scenario::units::show_size;
@@ -97,7 +97,7 @@ fn all(arguments: &RunArguments, readings: Vec<Reading>, terminal: &mut Terminal
 
 /// The scenario, unless it has faults that the target cannot do.
 fn possible(mut reading: Reading, seed: u64, arguments: &RealArguments) -> Result<Scenario, CommandError> {
-    let (abilities, _) = abilities(&arguments.options()).map_err(Usage)?;
+    let (abilities, _) = abilities(&arguments.options())?;
     let Reading { scenario, problems, .. } = &mut reading;
     if scenario.chaos.is_some() && !arguments.skip_faults {
         return Err(Usage(format!(
@@ -111,7 +111,7 @@ fn possible(mut reading: Reading, seed: u64, arguments: &RealArguments) -> Resul
     {
         let fault = &scenario.faults[index];
         let title = format!("the fault {} is not possible on this target", fault.label);
-        problems.error(code::CANNOT_WORK, fault.span.clone(), title).label(why).note("--skip-faults leaves it out");
+        problems.error(code::CANNOT_WORK, fault.span.clone(), title).label(why.to_string()).note("--skip-faults leaves it out");
     }
     let Reading { scenario, problems, source } = reading;
     if problems.has_errors() { Err(Rejected(Box::new(scenario::Rejection { problems, source }))) } else { Ok(scenario) }
@@ -156,18 +156,18 @@ fn one(
     let length = report::duration(plan.phase_starts().last().copied().unwrap_or(0));
     terminal.progress(&format!("  {}  seed {seed}  the phases take up to {length}", plan.name));
     let how = How { seed, is_judged: true, warm: 0, start_at: real.start_at, out: &arguments.out };
-    let (finished, cleaned) = runtime::os::run(".", None, async |env| play(&env, &order, &how).await);
+    let Outcome { finished, cleaned } = runtime::os::run(".", None, async |env| play(&env, &order, &how).await);
     terminal.clear();
     if let Err(why) = &cleaned {
         terminal.error(&format!("error: {why}"));
     }
     let after = cleaned.as_ref().ok().filter(|done| !done.is_empty()).map(|done| format!("\nclean-up: {done}"));
-    let finished = finished.map_err(|why| Unfit(why + &after.unwrap_or_default()))?;
+    let finished = finished.map_err(|why| Unfit(format!("{why}{}", after.unwrap_or_default())))?;
 
     let mut result = blank(&order.plan, &file.display().to_string(), &arguments.sets, seed, &build());
     let mut target = RealTarget::default();
     target.notes = order.notes.clone();
-    target.notes.push(("clean-up".to_owned(), cleaned.clone().unwrap_or_else(|why| format!("failed: {why}"))));
+    target.notes.push(("clean-up".to_owned(), cleaned.as_ref().map_or_else(|why| format!("failed: {why}"), String::clone)));
     target.options = options(real);
     let objectives = "shard 1 has the faults, and `simctl report merge` judges the objectives".to_owned();
     target.notes.extend(real.shard.filter(|shard| shard.of > 1).map(|_| ("shard".to_owned(), objectives)));

@@ -20,8 +20,18 @@ const INHERITED: &[&str] = &[
 /// The retention of a run's topics, after which the cluster frees their space even if nobody cleans up.
 const DAY_MS: u64 = 86_400_000;
 
-/// The plan on this cluster, and how the cluster differs from the plan's. `Err` says why it does not fit.
-pub fn adapt(plan: &Scenario, survey: &Survey) -> Result<(Scenario, Vec<String>), String> {
+/// Why a plan does not fit a cluster.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum AdaptError {
+    #[error("the scenario does not fit the cluster ({}): {}", differences.join("; "), problems.join("; "))]
+    Rejected { differences: Vec<String>, problems: Vec<String> },
+    #[error("`minority` and `majority` need a cluster whose voters are all its brokers, or none of them")]
+    MixedVoters,
+}
+
+/// The plan on this cluster, and how the cluster differs from the plan's.
+pub fn adapt(plan: &Scenario, survey: &Survey) -> Result<(Scenario, Vec<String>), AdaptError> {
     let brokers = survey.nodes.iter().filter(|node| is_broker(&node.host)).count();
     let controllers = survey.nodes.len() - brokers;
     let mut sets = vec![format!("cluster.brokers={brokers}"), format!("cluster.controllers={controllers}")];
@@ -29,7 +39,9 @@ pub fn adapt(plan: &Scenario, survey: &Survey) -> Result<(Scenario, Vec<String>)
     for (what, has, wanted) in
         [("broker", brokers, plan.cluster.brokers), ("separate controller", controllers, plan.cluster.controllers)]
     {
-        differences.extend((has != wanted as usize).then(|| format!("{}, not {wanted}", counted(has, what))));
+        if has != wanted as usize {
+            differences.push(format!("{}, not {wanted}", counted(has, what)));
+        }
     }
     let mut plain = plan.clone();
     plain.cluster.host_config.clear();
@@ -48,9 +60,9 @@ pub fn adapt(plan: &Scenario, survey: &Survey) -> Result<(Scenario, Vec<String>)
             Some(wanted) => differences.push(format!("{name}={value}, not {wanted}")),
             None => {}
         }
-        sets.extend(
-            known.contains(&name.as_str()).then(|| format!("cluster.config.{}={}", quoted(name), quoted(value))),
-        );
+        if known.contains(&name.as_str()) {
+            sets.push(format!("cluster.config.{}={}", quoted(name), quoted(value)));
+        }
     }
     if timeouts > 0 {
         sets.push("cluster.timers=kafka".to_owned());
@@ -74,22 +86,26 @@ pub fn adapt(plan: &Scenario, survey: &Survey) -> Result<(Scenario, Vec<String>)
         .map(|(host, rack)| (host.clone(), BTreeMap::from([("broker.rack".to_owned(), rack.clone())])))
         .collect();
 
-    let mut adapted = scenario::read(&plan.name, plain.resolved().as_bytes(), &sets)
-        .map_err(|rejection| {
+    let mut adapted = match scenario::read(&plan.name, plain.resolved().as_bytes(), &sets) {
+        Ok(reading) => reading.scenario,
+        Err(rejection) => {
             let errors = rejection.problems.list.iter().filter(|problem| problem.severity == Severity::Error);
-            let titles: Vec<&str> = errors.map(|problem| problem.title.as_str()).collect();
-            format!("the scenario does not fit the cluster ({}): {}", differences.join("; "), titles.join("; "))
-        })?
-        .scenario;
+            let problems = errors.map(|problem| problem.title.clone()).collect();
+            return Err(AdaptError::Rejected { differences, problems });
+        }
+    };
     if survey.voters.len() != adapted.cluster.controller_hosts().len() && names_voters(plan) {
-        return Err(
-            "`minority` and `majority` need a cluster whose voters are all its brokers, or none of them".to_owned()
-        );
+        return Err(AdaptError::MixedVoters);
     }
     let effective = Effective::of(plan);
     for (topic, wanted) in adapted.topics.iter_mut().zip(&plan.topics) {
-        let own = effective.limits(wanted, "retention.ms").min().filter(|_| wanted.config.contains_key("retention.ms"));
-        topic.config.insert("retention.ms".to_owned(), own.map_or(DAY_MS, |ms| ms.min(DAY_MS)).to_string());
+        let mut retention_ms = DAY_MS;
+        if wanted.config.contains_key("retention.ms")
+            && let Some(own) = effective.limits(wanted, "retention.ms").min()
+        {
+            retention_ms = own.min(DAY_MS);
+        }
+        topic.config.insert("retention.ms".to_owned(), retention_ms.to_string());
     }
     Ok((adapted, differences))
 }

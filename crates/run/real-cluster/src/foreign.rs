@@ -1,21 +1,61 @@
 //! The machines of a cluster that others run. Only the user's hooks act on them.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::task::Poll;
+use std::time::Duration;
 
-use crate::run::{Machines, Node, Step};
+use crate::run::{CpuTime, Machines, MachinesError, Node, Step};
 use computer::machine;
-use computer::times::nanos;
 use protocol::Uuid;
 
-use crate::hooks::{Hooks, Running, call_of};
-use crate::manifest::{Call, Manifest};
+use crate::hooks::{HookError, Hooks, Running, call_of};
+use crate::manifest::{Call, Manifest, ManifestError};
 use crate::warm::WarmMemory;
 
-/// The commands for one node, which run one after the other. `true` stands for `end`.
+/// Why a fault has not begun, or not ended.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum CallError {
+    #[error(transparent)]
+    Hook(#[from] HookError),
+    #[error(transparent)]
+    Manifest(#[from] ManifestError),
+}
+
+/// One of the two commands of a call.
+struct QueuedCall {
+    call: Call,
+    is_end: bool,
+}
+
+impl QueuedCall {
+    fn start(&self, hooks: &Hooks, manifest: &mut Manifest, log: &Path) -> Result<Running, CallError> {
+        // A `begin` that fails may have done a part of its work, so it gets its `end`, too.
+        if !self.is_end {
+            manifest.entries.faults.push(self.call.clone());
+            manifest.save()?;
+        }
+        Ok(hooks.start(&self.call, self.is_end, log)?)
+    }
+
+    /// Takes a fault that has ended out of the manifest.
+    fn record_success(&self, manifest: &mut Manifest) -> Result<(), CallError> {
+        if self.is_end {
+            let faults = &mut manifest.entries.faults;
+            if let Some(index) = faults.iter().position(|known| *known == self.call) {
+                faults.remove(index);
+            }
+            manifest.save()?;
+        }
+        Ok(())
+    }
+}
+
+/// The commands for one node, which run one after the other.
 #[derive(Default)]
 struct Queue {
-    calls: VecDeque<(Call, bool)>,
+    calls: VecDeque<QueuedCall>,
     /// The first of them, once it has begun.
     running: Option<Running>,
 }
@@ -28,7 +68,7 @@ pub struct Foreign<'a> {
     processes: Option<Vec<u32>>,
     warm: WarmMemory,
     queues: BTreeMap<String, Queue>,
-    failures: Vec<String>,
+    failures: Vec<CallError>,
 }
 
 impl<'a> Foreign<'a> {
@@ -43,27 +83,20 @@ impl<'a> Foreign<'a> {
     /// Takes the results of the commands that have ended, and starts the next ones.
     fn go_on(&mut self) {
         for queue in self.queues.values_mut() {
-            while let Some((call, is_end)) = queue.calls.front() {
-                let faults = &mut self.manifest.entries.faults;
-                let result = match queue.running.as_mut().map(Running::result) {
-                    Some(None) => break,
-                    Some(Some(Ok(()))) if *is_end => {
-                        faults.iter().position(|known| known == call).map(|index| faults.remove(index));
-                        self.manifest.save()
-                    }
-                    Some(Some(result)) => result,
-                    None => {
-                        // A `begin` that fails may have done a part of its work, so it gets its `end`, too.
-                        faults.extend((!is_end).then(|| call.clone()));
-                        let saved = if *is_end { Ok(()) } else { self.manifest.save() };
-                        match saved.and_then(|()| self.hooks.start(call, *is_end, &self.log)) {
-                            Ok(running) => {
-                                queue.running = Some(running);
-                                break;
-                            }
-                            Err(why) => Err(why),
+            while let Some(first) = queue.calls.front() {
+                let result = match &mut queue.running {
+                    Some(running) => match running.poll() {
+                        Poll::Pending => break,
+                        Poll::Ready(Ok(())) => first.record_success(self.manifest),
+                        Poll::Ready(Err(error)) => Err(error.into()),
+                    },
+                    None => match first.start(self.hooks, self.manifest, &self.log) {
+                        Ok(running) => {
+                            queue.running = Some(running);
+                            break;
                         }
-                    }
+                        Err(error) => Err(error),
+                    },
                 };
                 self.failures.extend(result.err());
                 queue.running = None;
@@ -72,13 +105,28 @@ impl<'a> Foreign<'a> {
         }
     }
 
+    fn cpu_time_of_nodes(&self) -> Option<Duration> {
+        // A process that a hook has replaced takes its CPU time with it.
+        if !self.queues.is_empty() {
+            return None;
+        }
+        if let Some(printed) = self.hooks.cpu_time() {
+            return Some(printed);
+        }
+        self.processes.as_ref()?.iter().map(|id| machine::cpu_of(*id)).sum()
+    }
+
     /// Waits for the commands that run, and then ends every fault of the manifest. Returns what has failed.
-    pub async fn end_faults(mut self, env: &runtime::Env) -> Vec<String> {
-        self.queues.values_mut().for_each(|queue| queue.calls.truncate(usize::from(queue.running.is_some())));
+    pub async fn end_faults(mut self, env: &runtime::Env) -> Vec<CallError> {
+        for queue in self.queues.values_mut() {
+            let begun = if queue.running.is_some() { 1 } else { 0 };
+            queue.calls.truncate(begun);
+        }
         self.wait(env).await;
         self.failures.clear();
         for call in self.manifest.entries.faults.iter().rev() {
-            self.queues.entry(call.host.clone()).or_default().calls.push_back((call.clone(), true));
+            let queue = self.queues.entry(call.host.clone()).or_default();
+            queue.calls.push_back(QueuedCall { call: call.clone(), is_end: true });
         }
         self.wait(env).await;
         self.failures
@@ -95,13 +143,20 @@ impl<'a> Foreign<'a> {
 /// The processes of all nodes whose address is known, if each of them is on this machine.
 fn local_processes(nodes: &[Node]) -> Option<Vec<u32>> {
     let is_here = |host: &str| host == "localhost" || host.parse().is_ok_and(|it: std::net::IpAddr| it.is_loopback());
-    let addresses = nodes.iter().filter_map(|node| node.address.as_ref());
-    addresses.map(|it| is_here(&it.host).then(|| machine::listener_of(it.port))?).collect()
+    let mut processes = Vec::new();
+    for address in nodes.iter().filter_map(|node| node.address.as_ref()) {
+        if !is_here(&address.host) {
+            return None;
+        }
+        processes.push(machine::listener_of(address.port)?);
+    }
+    Some(processes)
 }
 
 impl Machines for Foreign<'_> {
     fn act(&mut self, step: Step) {
-        self.queues.entry(step.node.host.clone()).or_default().calls.push_back((call_of(&step), step.is_end));
+        let queue = self.queues.entry(step.node.host.clone()).or_default();
+        queue.calls.push_back(QueuedCall { call: call_of(&step), is_end: step.is_end });
         self.go_on();
     }
 
@@ -109,25 +164,23 @@ impl Machines for Foreign<'_> {
         self.queues.get(host).is_some_and(|queue| !queue.calls.is_empty())
     }
 
-    fn note_topic(&mut self, name: &str, id: Option<Uuid>) -> Result<(), String> {
+    fn note_topic(&mut self, name: &str, id: Option<Uuid>) -> Result<(), MachinesError> {
         self.manifest.entries.topics.insert(name.to_owned(), id.map(|id| id.to_string()));
-        self.manifest.save()
+        Ok(self.manifest.save()?)
     }
 
-    fn prepare(&mut self) -> Result<(), String> {
-        self.warm.fill(&self.manifest.path.with_extension("hole"))
+    fn prepare(&mut self) -> Result<(), MachinesError> {
+        Ok(self.warm.fill(&self.manifest.path.with_extension("hole"))?)
     }
 
-    fn check(&mut self) -> Result<(), String> {
+    fn check(&mut self) -> Result<(), MachinesError> {
         self.warm.release();
         self.go_on();
-        self.failures.first().cloned().map_or(Ok(()), Err)
+        if self.failures.is_empty() { Ok(()) } else { Err(self.failures.remove(0).into()) }
     }
 
-    fn cpu_ns(&self) -> [u64; 2] {
-        // A process that a hook has replaced takes its CPU time with it.
-        let local = || self.processes.as_ref()?.iter().map(|id| machine::cpu_of(*id).map(nanos)).sum();
-        let nodes = self.queues.is_empty().then(|| self.hooks.cpu_ns().or_else(local));
-        [nodes.flatten().unwrap_or(0), machine::cpu_ns_of(std::process::id())]
+    fn cpu_time(&self) -> CpuTime {
+        let nodes = self.cpu_time_of_nodes().unwrap_or_default();
+        CpuTime { nodes, clients: Duration::from_nanos(machine::cpu_ns_of(std::process::id())) }
     }
 }

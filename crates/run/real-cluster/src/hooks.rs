@@ -1,14 +1,17 @@
 //! The user's commands that begin and end faults: their file, and their processes.
 
 use std::collections::BTreeMap;
-use std::io::{Read, Write};
+use std::fmt;
+use std::io::{self, Read, Write};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::task::Poll;
 use std::time::Duration;
 
 use crate::run::{Node, Step};
 use computer::machine::{self, Stopwatch};
+use problem::DecodeError;
 use scenario::{Problems, Source, closest, code};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
@@ -28,42 +31,105 @@ const NOT_FOR_HOOKS: &[&str] = &["heal", "rest", "run", "roll", "crash_at", "twi
 pub struct Hooks {
     /// The file, and the folder in which the commands run.
     pub place: Option<(PathBuf, PathBuf)>,
-    /// By the word of a fault: `begin` and `end`.
-    commands: BTreeMap<String, [String; 2]>,
+    /// By the word of a fault.
+    commands: BTreeMap<String, Commands>,
     /// Prints the CPU seconds of all brokers so far.
     pub cpu: Option<String>,
     timeout: Option<Duration>,
 }
 
+#[derive(Clone, Debug)]
+struct Commands {
+    begin: String,
+    end: String,
+}
+
+/// Why a file of hooks cannot be used. It never shows a line of the file, which may have secrets.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum HooksFileError {
+    #[error("failed to read {path}: {error}")]
+    Read { path: String, error: io::Error },
+    #[error("{path} has more than 1MiB; a file of hooks has a few commands")]
+    TooLarge { path: String },
+    #[error("{path}: {error}")]
+    Decode { path: String, error: DecodeError },
+    /// Each mistake begins with its place.
+    #[error("{}", mistakes.join("\n       "))]
+    Invalid { mistakes: Vec<String> },
+}
+
+/// One of the two commands of a fault, for one host.
+#[derive(Clone, Debug)]
+pub struct HookName {
+    word: String,
+    host: String,
+    is_end: bool,
+}
+
+impl fmt::Display for HookName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let key = if self.is_end { "end" } else { "begin" };
+        write!(f, "`{key}` of [{}] for {}", self.word, self.host)
+    }
+}
+
+/// Why a command has not succeeded.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum HookError {
+    #[error("there is no {hook} in the file of hooks")]
+    Missing { hook: HookName },
+    #[error("failed to start {hook}: {error}")]
+    Start { hook: HookName, error: io::Error },
+    #[error("{hook}, whose output is in {}, has failed with {status}", log.display())]
+    Failed { hook: HookName, log: PathBuf, status: ExitStatus },
+    #[error("{hook}, whose output is in {}, has not ended within its `timeout`", log.display())]
+    Timeout { hook: HookName, log: PathBuf },
+}
+
 impl Hooks {
-    /// Reads a file. `Err` has its mistakes, without their lines, which may have secrets.
+    /// Reads a file, whose commands run in `folder`.
     #[expect(clippy::disallowed_types, reason = "the command line reads its own files")]
-    pub fn read(path: &Path, folder: &Path) -> Result<Self, String> {
+    pub fn read(path: &Path, folder: &Path) -> Result<Self, HooksFileError> {
         let name = path.display().to_string();
         let mut bytes = Vec::new();
         let read = std::fs::File::open(path).and_then(|file| file.take(SIZE_MAX).read_to_end(&mut bytes));
-        if read.map_err(|error| format!("failed to read {name}: {error}"))? as u64 == SIZE_MAX {
-            return Err(format!("{name} has more than 1MiB; a file of hooks has a few commands"));
+        match read {
+            Err(error) => return Err(HooksFileError::Read { path: name, error }),
+            Ok(size) if size as u64 == SIZE_MAX => return Err(HooksFileError::TooLarge { path: name }),
+            Ok(_) => {}
         }
-        let text = problem::decode(&bytes).map_err(|why| format!("{name}: {why}"))?.text;
+        let text = match problem::decode_text(&bytes) {
+            Ok(decoded) => decoded.text,
+            Err(error) => return Err(HooksFileError::Decode { path: name, error }),
+        };
         let hooks = Self::parse(&Source { path: name, sets_from: text.len(), text })?;
         let whole = |path: &Path| std::path::absolute(path).unwrap_or(path.to_owned());
         Ok(Self { place: Some((whole(path), whole(folder))), ..hooks })
     }
 
-    fn parse(source: &Source) -> Result<Self, String> {
+    fn parse(source: &Source) -> Result<Self, HooksFileError> {
         let mut problems = Problems::default();
         let mut hooks = Self::default();
         match DeTable::parse(&source.text) {
-            Ok(table) => table.get_ref().iter().for_each(|(key, value)| hooks.add(key, value, &mut problems)),
+            Ok(table) => {
+                for (key, value) in table.get_ref() {
+                    hooks.add(key, value, &mut problems);
+                }
+            }
             Err(error) => _ = problems.error(code::SYNTAX, error.span().unwrap_or(0..0), error.message()),
         }
+        if !problems.has_errors() {
+            return Ok(hooks);
+        }
         problems.sort();
-        let lines = problems.list.iter().map(|problem| {
+        let mut mistakes = Vec::new();
+        for problem in &problems.list {
             let (line, column) = source.line_and_column(problem.place.as_ref().map_or(0, |place| place.start()));
-            format!("{}:{line}:{column}: {}", source.path, problem.title)
-        });
-        if problems.has_errors() { Err(lines.collect::<Vec<_>>().join("\n       ")) } else { Ok(hooks) }
+            mistakes.push(format!("{}:{line}:{column}: {}", source.path, problem.title));
+        }
+        Err(HooksFileError::Invalid { mistakes })
     }
 
     fn add(&mut self, key: &Spanned<impl AsRef<str>>, value: &Spanned<DeValue<'_>>, problems: &mut Problems) {
@@ -81,9 +147,11 @@ impl Hooks {
             (word, value) if words.contains(&word) => {
                 let table = value.as_table().filter(|table| table.len() == 2);
                 let command = |key: &str| Some(table?.get(key)?.get_ref().as_str()?.to_owned());
-                match command("begin").zip(command("end")) {
-                    Some(both) => drop(self.commands.insert(word.to_owned(), both.into())),
-                    None => wrong(format!(
+                match (command("begin"), command("end")) {
+                    (Some(begin), Some(end)) => {
+                        self.commands.insert(word.to_owned(), Commands { begin, end });
+                    }
+                    _ => wrong(format!(
                         "[{word}] has two keys, `begin` and `end`, each a command in quotes; `end = \"\"` does nothing"
                     )),
                 }
@@ -106,56 +174,68 @@ impl Hooks {
         let mut command = Command::new("sh");
         // Ctrl-C in the terminal must not cut a command short.
         command.args(["-c", line]).stdin(Stdio::null()).process_group(0);
-        self.place.iter().for_each(|(_, folder)| _ = command.current_dir(folder));
+        if let Some((_, folder)) = &self.place {
+            command.current_dir(folder);
+        }
         command
     }
 
     /// Starts a command. What it prints goes to the end of `log`.
-    pub fn start(&self, call: &Call, is_end: bool, log: &Path) -> Result<Running, String> {
-        let what = format!("`{}` of [{}] for {}", ["begin", "end"][usize::from(is_end)], call.word, call.host);
-        let line = &self.commands.get(&call.word).ok_or(format!("there is no {what} in the file of hooks"))?
-            [usize::from(is_end)];
+    pub fn start(&self, call: &Call, is_end: bool, log: &Path) -> Result<Running, HookError> {
+        let hook = HookName { word: call.word.clone(), host: call.host.clone(), is_end };
+        let Some(commands) = self.commands.get(&call.word) else { return Err(HookError::Missing { hook }) };
+        let line = if is_end { &commands.end } else { &commands.begin };
         let start = || {
             let mut file = std::fs::OpenOptions::new().create(true).append(true).open(log)?;
-            writeln!(file, "== {} {what}", machine::now_utc())?;
+            writeln!(file, "== {} {hook}", machine::now_utc())?;
             self.command(line).envs(&call.environment).stdout(file.try_clone()?).stderr(file).spawn()
         };
-        let child = start().map_err(|error| format!("failed to start {what}: {error}"))?;
-        let what = format!("{what}, whose output is in {},", log.display());
-        Ok(Running { child, what, watch: Stopwatch::start(), timeout: self.timeout.unwrap_or(TIMEOUT) })
+        let child = match start() {
+            Ok(child) => child,
+            Err(error) => return Err(HookError::Start { hook, error }),
+        };
+        let timeout = self.timeout.unwrap_or(TIMEOUT);
+        Ok(Running { child, hook, log: log.to_owned(), watch: Stopwatch::start(), timeout })
     }
 
-    /// What the command `cpu` prints, in ns: the sum of its numbers.
-    pub fn cpu_ns(&self) -> Option<u64> {
+    /// The sum of the seconds that the command `cpu` prints.
+    pub fn cpu_time(&self) -> Option<Duration> {
         let output = self.command(self.cpu.as_ref()?).stderr(Stdio::null()).output().ok()?;
-        let text = String::from_utf8(output.stdout).ok().filter(|_| output.status.success())?;
-        let seconds: Option<f64> = text.split_whitespace().map(|word| word.parse::<f64>().ok()).sum();
-        Some((seconds? * 1e9) as u64)
+        if !output.status.success() {
+            return None;
+        }
+        let mut seconds = 0.0;
+        for word in String::from_utf8(output.stdout).ok()?.split_whitespace() {
+            seconds += word.parse::<f64>().ok()?;
+        }
+        Some(Duration::from_nanos((seconds * 1e9) as u64))
     }
 }
 
 /// A command that has begun.
 pub struct Running {
     child: Child,
-    what: String,
+    hook: HookName,
+    log: PathBuf,
     watch: Stopwatch,
     timeout: Duration,
 }
 
 impl Running {
-    /// `None` while it runs.
-    pub fn result(&mut self) -> Option<Result<(), String>> {
-        Some(match self.child.try_wait() {
+    /// Whether it has ended, and how. One that has had its time is killed.
+    pub fn poll(&mut self) -> Poll<Result<(), HookError>> {
+        let result = match self.child.try_wait() {
             Ok(Some(status)) if status.success() => Ok(()),
-            Ok(Some(status)) => Err(format!("{} has failed with {status}", self.what)),
-            Ok(None) if self.watch.elapsed() < self.timeout => return None,
+            Ok(Some(status)) => Err(HookError::Failed { hook: self.hook.clone(), log: self.log.clone(), status }),
+            Ok(None) if self.watch.elapsed() < self.timeout => return Poll::Pending,
             _ => {
                 let group = rustix::process::Pid::from_child(&self.child);
                 _ = rustix::process::kill_process_group(group, rustix::process::Signal::KILL);
                 drop(self.child.wait());
-                Err(format!("{} has not ended within its `timeout`", self.what))
+                Err(HookError::Timeout { hook: self.hook.clone(), log: self.log.clone() })
             }
-        })
+        };
+        Poll::Ready(result)
     }
 }
 
@@ -175,9 +255,13 @@ pub fn call_of(step: &Step) -> Call {
         ("PEER_IDS", peers(&id)),
         ("PEER_HOSTS", peers(&host)),
     ];
-    let arguments =
-        step.arguments.iter().map(|(key, value)| (format!("WAVETANK_{}", key.to_uppercase()), value.clone()));
-    let environment = arguments.chain(own.map(|(name, value)| (format!("WAVETANK_{name}"), value))).collect();
+    let mut environment = BTreeMap::new();
+    for (key, value) in &step.arguments {
+        environment.insert(format!("WAVETANK_{}", key.to_uppercase()), value.clone());
+    }
+    for (name, value) in own {
+        environment.insert(format!("WAVETANK_{name}"), value);
+    }
     Call { word: step.word.to_owned(), host: step.node.host.clone(), environment }
 }
 
@@ -185,7 +269,7 @@ pub fn call_of(step: &Step) -> Call {
 mod tests {
     use super::*;
 
-    fn parse(text: &str) -> Result<Hooks, String> {
+    fn parse(text: &str) -> Result<Hooks, HooksFileError> {
         Hooks::parse(&Source { path: "hooks.toml".to_owned(), text: text.to_owned(), sets_from: text.len() })
     }
 
@@ -195,10 +279,10 @@ mod tests {
     fn mistakes_have_a_place_and_a_suggestion_but_no_command() {
         assert_eq!(parse(GOOD).unwrap().words(), ["kill"]);
         assert_eq!(
-            parse(&GOOD.replace("kill", "kil")).unwrap_err(),
+            parse(&GOOD.replace("kill", "kil")).unwrap_err().to_string(),
             "hooks.toml:2:2: unknown key `kil`; did you mean `kill`?"
         );
-        assert!(parse(&GOOD.replace("end", "undo")).unwrap_err().contains("`begin` and `end`"));
+        assert!(parse(&GOOD.replace("end", "undo")).unwrap_err().to_string().contains("`begin` and `end`"));
     }
 
     #[test]
@@ -206,7 +290,7 @@ mod tests {
         for at in 0..GOOD.len() {
             for other in ["", "\"", "\n", "=", "[", "é", "."] {
                 let text = format!("{}{other}{}", &GOOD[..at], &GOOD[at + 1..]);
-                assert!(parse(&text).err().is_none_or(|why| !why.contains("hunter2")), "{text}");
+                assert!(parse(&text).err().is_none_or(|error| !error.to_string().contains("hunter2")), "{text}");
             }
         }
     }

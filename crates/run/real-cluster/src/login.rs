@@ -3,12 +3,13 @@
 use std::path::Path;
 
 use runtime::Env;
+use server::ClientFileError;
 use runtime::credentials::Peer;
 
 /// All clients on this `Env` get the TLS and SASL of the file.
-pub fn log_in(env: &Env, command_config: Option<&Path>) -> Result<(), String> {
-    if let Some(credentials) =
-        command_config.map(server::client_credentials).transpose().map_err(|error| error.to_string())?.flatten()
+pub fn log_in(env: &Env, command_config: Option<&Path>) -> Result<(), ClientFileError> {
+    if let Some(file) = command_config
+        && let Some(credentials) = server::client_credentials(file)?
     {
         env.set_credentials(Peer::Broker, credentials);
     }

@@ -7,11 +7,14 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use computer::folder;
 use serde::{Deserialize, Serialize};
 
 /// The folder of the manifests, in that of the reports.
 const FOLDER: &str = "manifests";
+
+/// The version of the format that this build writes, and the latest one that it reads. A file without a version has the
+/// same entries as one of version 1.
+const VERSION: u64 = 1;
 
 /// One call of a hook. The command is in the file of hooks only, since it may have secrets.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -41,6 +44,56 @@ pub struct Entries {
     pub scratch: Option<PathBuf>,
 }
 
+/// A manifest as it is written.
+#[derive(Serialize)]
+struct Stored<'a> {
+    version: u64,
+    #[serde(flatten)]
+    entries: &'a Entries,
+}
+
+/// What the files of all versions have in common.
+#[derive(Deserialize)]
+struct Header {
+    version: Option<u64>,
+}
+
+/// Why a manifest cannot be written or read.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ManifestError {
+    #[error("failed to write {}: {error}", path.display())]
+    Write { path: PathBuf, error: io::Error },
+    #[error("failed to read {}: {error}", path.display())]
+    Read { path: PathBuf, error: io::Error },
+    #[error("a run {name} goes on or was not cleaned up: take another --run, or `simctl clean`")]
+    NameTaken { name: String },
+    #[error("it is damaged: {0}")]
+    Damaged(#[from] serde_json::Error),
+    #[error(
+        "it has version {version}, and this simctl reads manifests up to version {VERSION}; nothing was cleaned up: \
+         use the simctl that made the run, or a later one"
+    )]
+    LaterVersion { version: u64 },
+}
+
+impl Entries {
+    fn parse(text: &str) -> Result<Self, ManifestError> {
+        // The entries of a later version may mean something else, so they are not even read.
+        let header: Header = serde_json::from_str(text)?;
+        if let Some(version) = header.version
+            && version > VERSION
+        {
+            return Err(ManifestError::LaterVersion { version });
+        }
+        Ok(serde_json::from_str(text)?)
+    }
+
+    fn to_json(&self) -> serde_json::Result<Vec<u8>> {
+        serde_json::to_vec_pretty(&Stored { version: VERSION, entries: self })
+    }
+}
+
 pub struct Manifest {
     pub path: PathBuf,
     pub entries: Entries,
@@ -59,13 +112,17 @@ fn lock(path: &Path) -> io::Result<Option<File>> {
 
 impl Manifest {
     /// Writes the manifest of a new run.
-    pub fn create(out: &Path, name: &str, entries: Entries) -> Result<Self, String> {
+    pub fn create(out: &Path, name: &str, entries: Entries) -> Result<Self, ManifestError> {
         let path = out.join(FOLDER).join(format!("{name}.json"));
         let locked = std::fs::create_dir_all(out.join(FOLDER)).and_then(|()| lock(&path));
-        let locked = locked.map_err(|error| folder::at(&path, &error).to_string())?.filter(|_| !path.exists());
-        let taken = || format!("a run {name} goes on or was not cleaned up: take another --run, or `simctl clean`");
-        let manifest = Self { _lock: locked.ok_or_else(taken)?, path, entries };
-        manifest.save().map(|()| manifest)
+        let lock = match locked {
+            Ok(Some(lock)) if !path.exists() => lock,
+            Ok(_) => return Err(ManifestError::NameTaken { name: name.to_owned() }),
+            Err(error) => return Err(ManifestError::Write { path, error }),
+        };
+        let manifest = Self { path, entries, _lock: lock };
+        manifest.save()?;
+        Ok(manifest)
     }
 
     /// The manifests in a folder of reports.
@@ -77,29 +134,87 @@ impl Manifest {
     }
 
     /// `None` if its run goes on.
-    pub fn open(path: &Path) -> Result<Option<Self>, String> {
-        let Some(lock) = lock(path).map_err(|error| folder::at(path, &error).to_string())? else { return Ok(None) };
-        let entries = serde_json::from_str(&folder::read(path)?).map_err(|error| format!("it is damaged: {error}"))?;
+    pub fn open(path: &Path) -> Result<Option<Self>, ManifestError> {
+        let locked = lock(path).map_err(|error| ManifestError::Write { path: path.to_owned(), error })?;
+        let Some(lock) = locked else { return Ok(None) };
+        let bytes = std::fs::read(path).map_err(|error| ManifestError::Read { path: path.to_owned(), error })?;
+        let entries = Entries::parse(&String::from_utf8_lossy(&bytes))?;
         Ok(Some(Self { path: path.to_owned(), entries, _lock: lock }))
     }
 
     /// Makes the entries durable.
-    pub fn save(&self) -> Result<(), String> {
+    pub fn save(&self) -> Result<(), ManifestError> {
         let beside = self.path.with_extension("new");
         let write = || {
             let mut file = File::create(&beside)?;
-            file.write_all(&serde_json::to_vec_pretty(&self.entries)?)?;
+            file.write_all(&self.entries.to_json()?)?;
             file.sync_all()?;
             std::fs::rename(&beside, &self.path)?;
             self.path.parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all())
         };
-        write().map_err(|error| folder::at(&self.path, &error).to_string())
+        write().map_err(|error| ManifestError::Write { path: self.path.clone(), error })
     }
 
     /// Nothing of the run is left.
     pub fn remove(self) {
         drop(std::fs::remove_file(&self.path));
         drop(std::fs::remove_file(self.path.with_extension("lock")));
-        self.path.parent().into_iter().for_each(|folder| drop(std::fs::remove_dir(folder)));
+        if let Some(folder) = self.path.parent() {
+            drop(std::fs::remove_dir(folder));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::Value;
+
+    use super::*;
+
+    /// As the release b572886 writes it.
+    const WITHOUT_VERSION: &str = r#"{
+  "bootstrap": [
+    "localhost:9092"
+  ],
+  "command_config": null,
+  "cluster_id": "MkU3OEVBNTcwNTJENDM2Qg",
+  "prefix": "wavetank-7-",
+  "topics": {
+    "wavetank-7-orders": "b3JkZXJzLW9mLXJ1bi03IQ",
+    "wavetank-7-payments": null
+  },
+  "hooks": [
+    "/runs/hooks.toml",
+    "/runs"
+  ],
+  "faults": [
+    {
+      "word": "kill",
+      "host": "b2",
+      "environment": {
+        "WAVETANK_NODE": "b2"
+      }
+    }
+  ],
+  "scratch": null
+}"#;
+
+    #[test]
+    fn a_manifest_without_a_version_is_read_and_written_with_one() {
+        let entries = Entries::parse(WITHOUT_VERSION).expect("it is good");
+        let written = String::from_utf8(entries.to_json().expect("it has only text")).expect("JSON");
+        let mut expected: Value = serde_json::from_str(WITHOUT_VERSION).expect("JSON");
+        expected["version"] = VERSION.into();
+        assert_eq!(serde_json::from_str::<Value>(&written).expect("JSON"), expected);
+        assert_eq!(Entries::parse(&written).expect("it is good").faults, entries.faults);
+    }
+
+    #[test]
+    fn a_later_version_is_refused_whatever_its_entries_are() {
+        for text in [r#"{"version": 2, "prefix": "wavetank-7-"}"#, r#"{"topics": 3, "version": 2}"#] {
+            let error = Entries::parse(text).expect_err(text);
+            assert!(matches!(error, ManifestError::LaterVersion { version: 2 }), "{error}");
+        }
+        assert!(matches!(Entries::parse(r#"{"version": "2"}"#), Err(ManifestError::Damaged(_))));
     }
 }

@@ -2,18 +2,22 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::run::{self, Abilities, Means, Names, Node, Survey, VISIBLE_GOALS};
+use crate::run::{
+    self, Abilities, Means, Names, Node, ShareError, Survey, SurveyError, UnsupportedFault, UnsupportedPlan,
+    VISIBLE_GOALS,
+};
+use client::AdminError;
 use computer::estimate;
 use history::counted;
 use report::{bytes, count};
 use runtime::Env;
 use scenario::units::{show_duration, show_size};
 use scenario::{Action, At, Heal, Scenario, Target, When};
+use server::ClientFileError;
 
-use self::OrderError::{Unfit, Usage};
-use crate::adapt::adapt;
+use crate::adapt::{AdaptError, adapt};
 use crate::clean::PREFIX;
-use crate::hooks::Hooks;
+use crate::hooks::{Hooks, HooksFileError};
 use crate::login::log_in;
 use crate::options::{Generator, Options};
 use crate::{local, processes};
@@ -30,13 +34,54 @@ const RATE_USUAL: f64 = 5e4;
 
 /// Why a plan is not played.
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum OrderError {
-    /// The plan or the options do not fit the cluster.
-    #[error("{0}")]
-    Usage(String),
-    /// The cluster does not answer as it must.
-    #[error("{0}")]
-    Unfit(String),
+    #[error("{option} is for --on kafka:HOST:PORT")]
+    OptionNeedsForeign { option: &'static str },
+    #[error(transparent)]
+    HooksFile(#[from] HooksFileError),
+    #[error(transparent)]
+    Plan(#[from] UnsupportedPlan),
+    #[error("the fault {label} is not possible on this target: {why}")]
+    Fault { label: String, why: UnsupportedFault },
+    #[error(transparent)]
+    Login(#[from] ClientFileError),
+    #[error(transparent)]
+    Survey(#[from] SurveyError),
+    #[error(transparent)]
+    Adapt(#[from] AdaptError),
+    #[error("failed to list the groups: {0}")]
+    ListGroups(AdminError),
+    #[error("the cluster has {name} already: take another --run, or `simctl clean`")]
+    PrefixTaken { name: String },
+    #[error("shards share one cluster, so they need --on kafka:HOST:PORT")]
+    ShardsNeedForeign,
+    #[error("there are at most 65,535 shards")]
+    TooManyShards,
+    #[error(transparent)]
+    Share(#[from] ShareError),
+    #[error("the generator cannot make these loads: {obstacle}")]
+    NotGenerated { obstacle: String },
+    /// Without an obstacle the generator is turned off.
+    #[error(
+        "{} records need the generator, which cannot make them: {}",
+        count(*records),
+        obstacle.as_deref().unwrap_or("it is off")
+    )]
+    TooManyRecords { records: u64, obstacle: Option<String> },
+    #[error(
+        "the loads write {} (without replicas), and the limit is {}; --max-bytes {enough_mib}MiB allows it",
+        bytes(*written),
+        show_size(*max_bytes)
+    )]
+    TooManyBytes { written: u64, max_bytes: u64, enough_mib: f64 },
+}
+
+impl OrderError {
+    /// Whether the cluster does not answer as it must. Otherwise the plan or the options do not fit it.
+    pub const fn is_of_cluster(&self) -> bool {
+        matches!(self, Self::Survey(_) | Self::ListGroups(_))
+    }
 }
 
 pub struct Order {
@@ -59,36 +104,48 @@ pub struct Order {
 }
 
 /// What the target of these options can do.
-pub fn abilities(options: &Options) -> Result<(Abilities, Hooks), String> {
-    match (options.target.foreign(), &options.target.hooks) {
-        (None, Some(_)) => Err("--hooks is for --on kafka:HOST:PORT".to_owned()),
-        (None, _) if options.target.command_config.is_some() => {
-            Err("--command-config is for --on kafka:HOST:PORT".to_owned())
-        }
-        (None, None) => Ok((Abilities::new(processes::WORDS.map(str::to_owned).into(), false), Hooks::default())),
-        (Some(_), file) => {
-            let hooks = file.as_ref().map_or(Ok(Hooks::default()), |file| Hooks::read(file, Path::new(".")))?;
-            Ok((Abilities::new(hooks.words(), true), hooks))
-        }
+pub fn abilities(options: &Options) -> Result<(Abilities, Hooks), OrderError> {
+    let target = &options.target;
+    if target.foreign().is_some() {
+        let hooks = match &target.hooks {
+            Some(file) => Hooks::read(file, Path::new("."))?,
+            None => Hooks::default(),
+        };
+        return Ok((Abilities::new(hooks.words(), true), hooks));
     }
+    if target.hooks.is_some() {
+        return Err(OrderError::OptionNeedsForeign { option: "--hooks" });
+    }
+    if target.command_config.is_some() {
+        return Err(OrderError::OptionNeedsForeign { option: "--command-config" });
+    }
+    Ok((Abilities::new(processes::WORDS.map(str::to_owned).into(), false), Hooks::default()))
 }
 
 /// The index of each fault that the target cannot do, with the reason.
-pub fn impossible(plan: &Scenario, abilities: &Abilities, options: &Options) -> Vec<(usize, String)> {
-    let why = |fault| match abilities.means(plan, fault) {
-        Ok(Means::Machines | Means::Player) => None,
-        Ok(_) => options.shard.map(|_| "shards take only the faults of hooks".to_owned()),
-        Err(why) => Some(why),
-    };
-    plan.faults.iter().enumerate().filter_map(|(index, fault)| Some((index, why(fault)?))).collect()
+pub fn impossible(plan: &Scenario, abilities: &Abilities, options: &Options) -> Vec<(usize, UnsupportedFault)> {
+    let mut impossible = Vec::new();
+    for (index, fault) in plan.faults.iter().enumerate() {
+        match abilities.means(plan, fault) {
+            Ok(Means::Machines | Means::Player) => {}
+            Ok(_) if options.shard.is_some() => impossible.push((index, UnsupportedFault::InShard)),
+            Ok(_) => {}
+            Err(why) => impossible.push((index, why)),
+        }
+    }
+    impossible
 }
 
 impl Order {
     pub async fn new(env: &Env, options: &Options, plan: &Scenario) -> Result<Self, OrderError> {
-        let (abilities, hooks) = abilities(options).map_err(Usage)?;
-        run::obstacle(plan).map_or(Ok(()), |why| Err(Usage(why)))?;
+        let (abilities, hooks) = abilities(options)?;
+        run::check_plan(plan)?;
         let mut notes = Vec::new();
-        let mut note = |name: &str, text: String| notes.extend((!text.is_empty()).then(|| (name.to_owned(), text)));
+        let mut note = |name: &str, text: String| {
+            if !text.is_empty() {
+                notes.push((name.to_owned(), text));
+            }
+        };
         let mut whole = plan.clone();
         let left_out = leave_out(&mut whole, &abilities, options)?;
 
@@ -96,12 +153,12 @@ impl Order {
         let (shard, shards) = options.shard.map_or((1, 1), |shard| (shard.number, shard.of));
         let name = if shards > 1 { format!("{id}-{shard}") } else { id };
         let command_config = options.target.command_config.as_ref().and_then(|file| std::path::absolute(file).ok());
-        log_in(env, command_config.as_deref()).map_err(Usage)?;
+        log_in(env, command_config.as_deref())?;
         let mut survey = None;
         let mut prefix = String::new();
         if let Some(bootstrap) = options.target.foreign() {
-            let mut found = run::survey(env, bootstrap).await.map_err(Unfit)?;
-            let (adapted, differences) = adapt(&whole, &found).map_err(Usage)?;
+            let mut found = run::survey(env, bootstrap).await?;
+            let (adapted, differences) = adapt(&whole, &found)?;
             whole = adapted;
             prefix = format!("{PREFIX}{name}-");
             refuse_taken(env, options, &found, &prefix).await?;
@@ -115,7 +172,7 @@ impl Order {
             alternate_racks(&mut found);
             survey = Some(found);
         } else if shards > 1 {
-            return Err(Usage("shards share one cluster, so they need --on kafka:HOST:PORT".to_owned()));
+            return Err(OrderError::ShardsNeedForeign);
         } else {
             let nodes = counted(plan.cluster.hosts().len(), "node");
             let slow = local::slow_build().map_or(String::new(), |warning| format!("; {warning}"));
@@ -131,25 +188,23 @@ impl Order {
             note("proxy", "connections pass through this process, which adds to their latency".to_owned());
         }
 
-        let numbers = u16::try_from(shard).ok().zip(u16::try_from(shards).ok());
-        let (shard, shards) = numbers.ok_or(Usage("there are at most 65,535 shards".to_owned()))?;
+        let shard = u16::try_from(shard).map_err(|_| OrderError::TooManyShards)?;
+        let shards = u16::try_from(shards).map_err(|_| OrderError::TooManyShards)?;
         let names = Names::new(prefix, shard, shards);
-        let plan = names.share(&whole).map_err(Usage)?;
+        let plan = names.share(&whole)?;
         let max_bytes = options.target.max_bytes.or(survey.is_some().then_some(MAX_BYTES));
-        let is_generated = is_generated(options, &plan).map_err(Usage)?;
+        let is_generated = is_generated(options, &plan)?;
         Ok(Self { whole, plan, name, names, abilities, hooks, survey, command_config, max_bytes, is_generated, notes })
     }
 
     /// Refuses loads that certainly write more than they may.
     pub fn refuse_too_much(&self) -> Result<(), OrderError> {
         let [(_, least), _] = estimate::offered(&self.plan);
-        if let Some(most) = self.max_bytes.filter(|most| least > *most as f64) {
-            let enough = (least * 1.05 / (1 << 20) as f64).ceil();
-            return Err(Usage(format!(
-                "the loads write {} (without replicas), and the limit is {}; --max-bytes {enough}MiB allows it",
-                bytes(least as u64),
-                show_size(most)
-            )));
+        if let Some(max_bytes) = self.max_bytes
+            && least > max_bytes as f64
+        {
+            let enough_mib = (least * 1.05 / (1 << 20) as f64).ceil();
+            return Err(OrderError::TooManyBytes { written: least as u64, max_bytes, enough_mib });
         }
         Ok(())
     }
@@ -165,12 +220,16 @@ impl Order {
         let mut line = |name: &str, text: String| lines.push((name.to_owned(), text));
         for topic in &plan.topics {
             let config = topic.config.iter().map(|(name, value)| format!(", {name}={value}")).collect::<String>();
-            let (partitions, replicas) =
-                (counted(topic.partitions, "partition"), counted(topic.replicas.value, "replica"));
+            let partitions = counted(topic.partitions, "partition");
+            let replicas = counted(topic.replicas.value, "replica");
             line("topic", format!("{}: {partitions}, {replicas}{config}", self.names.real(&topic.name.value)));
         }
-        plan.groups().for_each(|group| line("group", self.names.real(&group.name)));
-        plan.transacting().for_each(|load| line("transacts", format!("as {}-*", self.names.real(&load.name.value))));
+        for group in plan.groups() {
+            line("group", self.names.real(&group.name));
+        }
+        for load in plan.transacting() {
+            line("transacts", format!("as {}-*", self.names.real(&load.name.value)));
+        }
         let [_, (records, written)] = estimate::offered(plan);
         let length = report::duration(plan.phase_starts().last().copied().unwrap_or(0));
         let limit = self.max_bytes.map_or(String::new(), |most| format!("; the limit is {}", show_size(most)));
@@ -208,21 +267,17 @@ impl Order {
     }
 }
 
-/// Whether the generator makes the loads. `Err` says why neither it nor the usual clients can.
-fn is_generated(options: &Options, plan: &Scenario) -> Result<bool, String> {
+/// Whether the generator makes the loads. Fails if neither it nor the usual clients can.
+fn is_generated(options: &Options, plan: &Scenario) -> Result<bool, OrderError> {
     let [(least, _), (most, _)] = estimate::offered(plan);
     let seconds = plan.phase_starts().last().map_or(0.0, |ns| *ns as f64 / 1e9);
     let is_fast = most > RECORDS_USUAL || most > RATE_USUAL * seconds;
     let wanted = if options.shard.is_some() { Generator::On } else { options.generator };
-    match (wanted, run::obstacle_of_generator(plan)) {
-        (Generator::On, Some(why)) => Err(format!("the generator cannot make these loads: {why}")),
+    match (wanted, load::generator::obstacle(plan)) {
+        (Generator::On, Some(obstacle)) => Err(OrderError::NotGenerated { obstacle }),
         (Generator::On, None) => Ok(true),
         (Generator::Auto, None) if is_fast => Ok(true),
-        (_, why) if least > RECORDS_MAX => Err(format!(
-            "{} records need the generator, which cannot make them: {}",
-            count(least as u64),
-            why.unwrap_or("it is off".to_owned())
-        )),
+        (_, obstacle) if least > RECORDS_MAX => Err(OrderError::TooManyRecords { records: least as u64, obstacle }),
         _ => Ok(false),
     }
 }
@@ -233,7 +288,7 @@ fn leave_out(plan: &mut Scenario, abilities: &Abilities, options: &Options) -> R
     for (index, why) in impossible(plan, abilities, options).into_iter().rev() {
         let label = plan.faults.remove(index).label;
         if !options.skip_faults {
-            return Err(Usage(format!("the fault {label} is not possible on this target: {why}")));
+            return Err(OrderError::Fault { label, why });
         }
         left_out.insert(0, format!("{label} ({why})"));
         plan.expect.slo.retain(|slo| !matches!(&slo.when, When::After(of) if of.value == label));
@@ -241,8 +296,10 @@ fn leave_out(plan: &mut Scenario, abilities: &Abilities, options: &Options) -> R
     if !left_out.is_empty() {
         let labels: Vec<String> = plan.faults.iter().map(|fault| fault.label.clone()).collect();
         plan.faults.retain(|it| !matches!(&it.action, Action::Heal(Heal::Label(of)) if !labels.contains(&of.value)));
-        left_out
-            .extend((!std::mem::take(&mut plan.expect.reach).is_empty()).then(|| "the goals of `reach`".to_owned()));
+        if !plan.expect.reach.is_empty() {
+            plan.expect.reach.clear();
+            left_out.push("the goals of `reach`".to_owned());
+        }
     }
     Ok(left_out)
 }
@@ -250,12 +307,12 @@ fn leave_out(plan: &mut Scenario, abilities: &Abilities, options: &Options) -> R
 /// Clean-up goes by the prefix, so nothing on the cluster may have it.
 async fn refuse_taken(env: &Env, options: &Options, survey: &Survey, prefix: &str) -> Result<(), OrderError> {
     let admin = run::admin(env, options.target.foreign().unwrap_or_default());
-    let groups = admin.list_groups().await.map_err(|error| Unfit(format!("failed to list the groups: {error}")))?;
+    let groups = admin.list_groups().await.map_err(OrderError::ListGroups)?;
     let mut names = survey.topics.iter().map(String::as_str).chain(groups.iter().map(|group| group.as_str()));
-    let taken = names.find(|name| name.starts_with(prefix));
-    taken.map_or(Ok(()), |name| {
-        Err(Usage(format!("the cluster has {name} already: take another --run, or `simctl clean`")))
-    })
+    match names.find(|name| name.starts_with(prefix)) {
+        Some(name) => Err(OrderError::PrefixTaken { name: name.to_owned() }),
+        None => Ok(()),
+    }
 }
 
 fn alternate_racks(Survey { nodes, racks, .. }: &mut Survey) {

@@ -1,17 +1,19 @@
 //! Carries out an order: writes the manifest, plays the plan, and cleans up whatever has happened.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::{fmt, io};
 
-use crate::run::{self, Finished, Proxy, Site};
+use crate::run::{self, Finished, Proxy, RunError, Site};
 use computer::interrupt;
 use protocol::Timestamp;
 use runtime::Env;
+use server::ClientFileError;
 
-use crate::clean::delete;
-use crate::foreign::Foreign;
+use crate::clean::{CleanError, delete};
+use crate::foreign::{CallError, Foreign};
 use crate::local::SCRATCH;
 use crate::login::log_in;
-use crate::manifest::{Entries, Manifest};
+use crate::manifest::{Entries, Manifest, ManifestError};
 use crate::order::Order;
 use crate::processes::Processes;
 
@@ -27,67 +29,133 @@ pub struct How<'a> {
     pub out: &'a Path,
 }
 
-/// The run, and what the clean-up has done. `Err` says why there is no run, and why something is left.
-pub async fn play(env: &Env, order: &Order, how: &How<'_>) -> (Result<Finished, String>, Result<String, String>) {
-    let scratch = std::path::absolute(how.out.join(format!("{SCRATCH}{}", order.name))).ok();
-    let entries = Entries {
-        bootstrap: order.nodes().iter().filter_map(|node| Some(node.address.as_ref()?.to_string())).collect(),
-        cluster_id: order.survey.as_ref().map(|survey| survey.cluster_id.clone()).unwrap_or_default(),
-        prefix: order.names.prefix().to_owned(),
-        command_config: order.command_config.clone(),
-        hooks: order.hooks.place.clone(),
-        scratch: scratch.filter(|_| order.survey.is_none()),
-        ..Entries::default()
-    };
-    let mut manifest = match log_in(env, order.command_config.as_deref())
-        .and_then(|()| Manifest::create(how.out, &order.name, entries))
-    {
+/// Why there is no run.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum PlayError {
+    #[error(transparent)]
+    Login(#[from] ClientFileError),
+    #[error(transparent)]
+    Manifest(#[from] ManifestError),
+    #[error("failed to start the proxy: {0}")]
+    Proxy(io::Error),
+    #[error("failed to prepare the brokers: {0}")]
+    Processes(io::Error),
+    #[error(transparent)]
+    Run(#[from] RunError),
+}
+
+/// Why the clean-up after a run is not complete.
+#[derive(Debug, thiserror::Error)]
+pub struct CleanUpIncomplete {
+    /// Why faults have not ended.
+    failed_ends: Vec<CallError>,
+    error: CleanError,
+    /// The folder of the manifest.
+    out: PathBuf,
+}
+
+impl fmt::Display for CleanUpIncomplete {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for failure in &self.failed_ends {
+            write!(f, "{failure}; ")?;
+        }
+        write!(f, "{}; `simctl clean --out {}` finishes the clean-up", self.error, self.out.display())
+    }
+}
+
+/// What has become of an order.
+pub struct Outcome {
+    pub finished: Result<Finished, PlayError>,
+    /// What the clean-up has done, in words; empty if there was nothing to do.
+    pub cleaned: Result<String, CleanUpIncomplete>,
+}
+
+pub async fn play(env: &Env, order: &Order, how: &How<'_>) -> Outcome {
+    let mut manifest = match prepare(env, order, how.out) {
         Ok(manifest) => manifest,
-        Err(why) => return (Err(why), Ok(String::new())),
+        Err(error) => return Outcome { finished: Err(error), cleaned: Ok(String::new()) },
     };
-    let mut site = Site::default();
-    site.names = order.names.clone();
-    site.abilities = order.abilities.clone();
-    site.proxy = order.abilities.needs_proxy(&order.plan).then(|| Proxy::new(env, &order.names));
-    site.is_generated = order.is_generated;
-    site.max_bytes = order.max_bytes;
-    site.is_interrupted = Some(interrupt::is_requested);
-    site.start_at = how.start_at;
-    let mut failures = Vec::new();
+    let mut site = Site {
+        nodes: order.nodes(),
+        names: order.names.clone(),
+        abilities: order.abilities.clone(),
+        proxy: order.abilities.needs_proxy(&order.plan).then(|| Proxy::new(env, &order.names)),
+        is_generated: order.is_generated,
+        max_bytes: order.max_bytes,
+        is_interrupted: Some(interrupt::is_requested),
+        start_at: how.start_at,
+        ..Site::default()
+    };
+    let mut failed_ends = Vec::new();
     let finished = match manifest.entries.scratch.clone() {
         Some(dir) => on_processes(env, order, how, site, &dir).await,
         None => {
-            site.nodes = order.nodes();
             let mut machines = Foreign::new(&order.hooks, &mut manifest, &site.nodes, how.warm);
-            let finished = match route(&mut site).await {
-                Ok(()) => run::play(env, &order.plan, how.seed, &site, &mut machines, how.is_judged).await,
-                Err(error) => Err(format!("failed to start the proxy: {error}")),
-            };
-            failures = machines.end_faults(env).await;
-            // An `end` that has ended the run mostly fails again.
-            failures.retain(|why| finished.as_ref().err() != Some(why));
+            let finished = on_foreign(env, order, how, &mut site, &mut machines).await;
+            failed_ends = machines.end_faults(env).await;
+            // An `end` that has ended the run mostly fails again. The user reads that sentence only once.
+            if let Err(error) = &finished {
+                failed_ends.retain(|failure| failure.to_string() != error.to_string());
+            }
             finished
         }
     };
-    let cleaned = delete(env, manifest).await.map_err(|why| {
-        failures.push(why);
-        format!("{}; `simctl clean --out {}` finishes the clean-up", failures.join("; "), how.out.display())
-    });
-    (finished, cleaned)
+    let cleaned = delete(env, manifest).await;
+    Outcome {
+        finished,
+        cleaned: cleaned.map_err(|error| CleanUpIncomplete { failed_ends, error, out: how.out.to_owned() }),
+    }
 }
 
-async fn on_processes(env: &Env, order: &Order, how: &How<'_>, mut site: Site, dir: &Path) -> Result<Finished, String> {
+/// Installs the credentials, and writes the manifest.
+fn prepare(env: &Env, order: &Order, out: &Path) -> Result<Manifest, PlayError> {
+    let mut entries = Entries {
+        bootstrap: order.nodes().iter().filter_map(|node| Some(node.address.as_ref()?.to_string())).collect(),
+        prefix: order.names.prefix().to_owned(),
+        command_config: order.command_config.clone(),
+        hooks: order.hooks.place.clone(),
+        ..Entries::default()
+    };
+    match &order.survey {
+        Some(survey) => entries.cluster_id.clone_from(&survey.cluster_id),
+        None => entries.scratch = std::path::absolute(out.join(format!("{SCRATCH}{}", order.name))).ok(),
+    }
+    log_in(env, order.command_config.as_deref())?;
+    Ok(Manifest::create(out, &order.name, entries)?)
+}
+
+async fn on_processes(
+    env: &Env,
+    order: &Order,
+    how: &How<'_>,
+    mut site: Site,
+    dir: &Path,
+) -> Result<Finished, PlayError> {
     let processes = Processes::new(&order.plan, how.warm, dir, site.proxy.as_ref()).await;
-    let mut processes = processes.map_err(|error| format!("failed to prepare the brokers: {error}"))?;
+    let mut processes = processes.map_err(PlayError::Processes)?;
     site.nodes = processes.nodes();
-    run::play(env, &order.plan, how.seed, &site, &mut processes, how.is_judged).await
+    Ok(run::play(env, &order.plan, how.seed, &site, &mut processes, how.is_judged).await?)
+}
+
+async fn on_foreign(
+    env: &Env,
+    order: &Order,
+    how: &How<'_>,
+    site: &mut Site,
+    machines: &mut Foreign<'_>,
+) -> Result<Finished, PlayError> {
+    route(site).await.map_err(PlayError::Proxy)?;
+    Ok(run::play(env, &order.plan, how.seed, site, machines, how.is_judged).await?)
 }
 
 /// Leads the connections of the clients through the proxy, if there is one.
-async fn route(site: &mut Site) -> std::io::Result<()> {
+async fn route(site: &mut Site) -> io::Result<()> {
     for node in &site.nodes {
-        if let Some((proxy, address)) = site.proxy.as_ref().zip(node.address.clone()) {
-            site.routes.insert(address.clone(), proxy.stand_for(&node.host, address, false).await?);
+        if let Some(proxy) = &site.proxy
+            && let Some(address) = &node.address
+        {
+            site.routes.insert(address.clone(), proxy.stand_for(&node.host, address.clone(), false).await?);
         }
     }
     Ok(())

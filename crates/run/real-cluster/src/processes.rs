@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::io;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::time::Duration;
 
-use crate::run::{Machines, Node, Proxy, Step};
-use computer::{folder, machine};
+use crate::run::{CpuTime, Machines, MachinesError, Node, Proxy, Step};
+use computer::machine;
 use history::hosts::{DEVICE, is_broker, node_id};
 use runtime::Address;
 use rustix::process::{Pid, Signal, kill_process};
@@ -22,20 +23,53 @@ const LOOPBACK: &str = "127.0.0.1";
 pub const WORDS: [&str; 4] = ["kill", "stop", "pause", "wipe"];
 
 /// The phases end when the disk has less room than this.
-const ROOM: u64 = 1 << 30;
+const FREE_BYTES_MIN: u64 = 1 << 30;
+
+/// What has failed on this machine.
+#[derive(Debug, thiserror::Error)]
+enum ProcessError {
+    #[error("failed to start {host}: {error}")]
+    Start { host: String, error: io::Error },
+    #[error("failed to wipe {host}: {error}")]
+    Wipe { host: String, error: io::Error },
+    #[error("{host} has ended with {status}\n{log}")]
+    Ended { host: String, status: ExitStatus, log: String },
+    #[error("failed to read {}: {error}", path.display())]
+    ReadLog { path: PathBuf, error: io::Error },
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum State {
+    Running,
+    /// It was asked to stop.
+    Stopping,
+    /// It was asked to stop, and is started again once it has.
+    Restarting,
+}
+
+/// A listener of a node.
+struct Endpoint {
+    /// Where the node listens.
+    own: Address,
+    /// Where the others reach it.
+    public: Address,
+}
 
 /// A node. It also ends if this process is killed, because its standard input ends then.
 struct Process {
     child: Child,
     /// How many faults pause it.
     pauses: u32,
-    /// Whether it was asked to stop, and then whether it is to be started again.
-    stopping: Option<bool>,
+    state: State,
     /// Its CPU time when it was last seen stopping.
-    cpu_ns: u64,
+    last_cpu_time: Duration,
 }
 
 impl Process {
+    fn cpu_time(&self) -> Duration {
+        Duration::from_nanos(machine::cpu_ns_of(self.child.id())).max(self.last_cpu_time)
+    }
+
     fn signal(&self, signal: Signal) {
         // A process that has ended is found by `check`.
         _ = kill_process(Pid::from_child(&self.child), signal);
@@ -52,19 +86,19 @@ pub struct Processes<'a> {
     plan: &'a Scenario,
     warm: WarmMemory,
     dir: PathBuf,
-    /// For each simulated address: where the node listens, and where the others reach it.
-    addresses: BTreeMap<Address, [Address; 2]>,
+    /// By their simulated addresses.
+    endpoints: BTreeMap<Address, Endpoint>,
     running: BTreeMap<String, Process>,
     /// The CPU time of the processes that have ended.
-    of_ended_ns: u64,
-    failure: Option<String>,
+    cpu_time_of_ended: Duration,
+    failure: Option<MachinesError>,
 }
 
 impl<'a> Processes<'a> {
     /// A cluster whose data are below `dir`. With a proxy all connections pass through it.
     #[expect(clippy::disallowed_types, reason = "the system chooses free ports")]
     pub async fn new(plan: &'a Scenario, warm: u64, dir: &Path, proxy: Option<&Proxy>) -> io::Result<Self> {
-        let mut addresses = BTreeMap::new();
+        let mut endpoints = BTreeMap::new();
         let mut held = Vec::new();
         for host in plan.cluster.hosts() {
             for port in [PORT, CONTROLLER_PORT] {
@@ -74,7 +108,7 @@ impl<'a> Processes<'a> {
                     Some(proxy) => proxy.stand_for(&host, own.clone(), port == CONTROLLER_PORT).await?,
                     None => own.clone(),
                 };
-                addresses.insert(Address::new(host.as_str(), port), [own, public]);
+                endpoints.insert(Address::new(host.as_str(), port), Endpoint { own, public });
                 held.push(listener);
             }
         }
@@ -83,31 +117,33 @@ impl<'a> Processes<'a> {
             plan,
             warm: WarmMemory::new(warm),
             dir: dir.to_owned(),
-            addresses,
+            endpoints,
             running: BTreeMap::new(),
-            of_ended_ns: 0,
+            cpu_time_of_ended: Duration::ZERO,
             failure: None,
         })
     }
 
-    fn address(&self, host: &str, port: u16, is_public: bool) -> Address {
-        self.addresses[&Address::new(host, port)][usize::from(is_public)].clone()
+    fn endpoint(&self, host: &str, port: u16) -> &Endpoint {
+        &self.endpoints[&Address::new(host, port)]
     }
 
     pub fn nodes(&self) -> Vec<Node> {
-        let node = |host: String| {
-            Node::new(host.clone(), node_id(&host), is_broker(&host).then(|| self.address(&host, PORT, true)))
-        };
-        self.plan.cluster.hosts().into_iter().map(node).collect()
+        let mut nodes = Vec::new();
+        for host in self.plan.cluster.hosts() {
+            let address = is_broker(&host).then(|| self.endpoint(&host, PORT).public.clone());
+            nodes.push(Node::new(host.clone(), node_id(&host), address));
+        }
+        nodes
     }
 
     fn spawn(&self, host: &str) -> io::Result<Child> {
         let home = self.dir.join(host);
         std::fs::create_dir_all(&home)?;
-        let [own, mut properties] = [false, true]
-            .map(|is_public| node_properties(self.plan, host, &|host, port| self.address(host, port, is_public)));
-        if let Some(public) =
-            properties.insert("listeners".to_owned(), own["listeners"].clone()).filter(|it| *it != own["listeners"])
+        let own = node_properties(self.plan, host, &|host, port| self.endpoint(host, port).own.clone());
+        let mut properties = node_properties(self.plan, host, &|host, port| self.endpoint(host, port).public.clone());
+        if let Some(public) = properties.insert("listeners".to_owned(), own["listeners"].clone())
+            && public != own["listeners"]
         {
             properties.insert("advertised.listeners".to_owned(), public);
         }
@@ -121,10 +157,12 @@ impl<'a> Processes<'a> {
     }
 
     fn kill(&mut self, host: &str) {
-        self.of_ended_ns += self.running.remove(host).map_or(0, |it| machine::cpu_ns_of(it.child.id()).max(it.cpu_ns));
+        if let Some(process) = self.running.remove(host) {
+            self.cpu_time_of_ended += process.cpu_time();
+        }
     }
 
-    fn try_act(&mut self, Step { word, is_end, node: Node { host, .. }, .. }: Step) -> Result<(), String> {
+    fn try_act(&mut self, Step { word, is_end, node: Node { host, .. }, .. }: Step) -> Result<(), MachinesError> {
         match (word, is_end, self.running.get_mut(&host)) {
             ("pause", _, Some(process)) => {
                 process.pauses = if is_end { process.pauses.saturating_sub(1) } else { process.pauses + 1 };
@@ -132,76 +170,82 @@ impl<'a> Processes<'a> {
             }
             ("pause", _, None) => {}
             ("stop", false, Some(process)) => {
-                process.stopping = Some(false);
+                process.state = State::Stopping;
                 process.signal(Signal::TERM);
             }
-            (_, true, Some(process)) => process.stopping = process.stopping.map(|_| true),
+            (_, true, Some(process)) => {
+                if process.state == State::Stopping {
+                    process.state = State::Restarting;
+                }
+            }
             (_, true, None) => self.start(&host)?,
             (_, false, _) => self.kill(&host),
         }
         let data = self.dir.join(&host).join(DEVICE);
         if word == "wipe" && !is_end && data.exists() {
-            std::fs::remove_dir_all(&data).map_err(|error| format!("failed to wipe {host}: {error}"))?;
+            std::fs::remove_dir_all(&data).map_err(|error| ProcessError::Wipe { host, error })?;
         }
         Ok(())
     }
 }
 
 impl Machines for Processes<'_> {
-    fn start(&mut self, host: &str) -> Result<(), String> {
-        let child = self.spawn(host).map_err(|error| format!("failed to start {host}: {error}"))?;
-        self.running.insert(host.to_owned(), Process { child, pauses: 0, stopping: None, cpu_ns: 0 });
+    fn start(&mut self, host: &str) -> Result<(), MachinesError> {
+        let child = self.spawn(host).map_err(|error| ProcessError::Start { host: host.to_owned(), error })?;
+        let process = Process { child, pauses: 0, state: State::Running, last_cpu_time: Duration::ZERO };
+        self.running.insert(host.to_owned(), process);
         Ok(())
     }
 
     fn act(&mut self, step: Step) {
-        let failure = self.try_act(step).err();
-        self.failure = self.failure.take().or(failure);
+        if let Err(error) = self.try_act(step) {
+            self.failure.get_or_insert(error);
+        }
     }
 
     fn is_busy(&self, host: &str) -> bool {
-        self.running.get(host).is_some_and(|process| process.stopping.is_some())
+        self.running.get(host).is_some_and(|process| process.state != State::Running)
     }
 
-    fn prepare(&mut self) -> Result<(), String> {
-        self.warm.fill(&self.dir.join("hole"))
+    fn prepare(&mut self) -> Result<(), MachinesError> {
+        Ok(self.warm.fill(&self.dir.join("hole"))?)
     }
 
-    fn check(&mut self) -> Result<(), String> {
+    fn check(&mut self) -> Result<(), MachinesError> {
         self.warm.release();
         let mut stopped = Vec::new();
         for (host, process) in &mut self.running {
-            if process.stopping.is_some() {
-                process.cpu_ns = machine::cpu_ns_of(process.child.id()).max(process.cpu_ns);
+            if process.state != State::Running {
+                process.last_cpu_time = process.cpu_time();
             }
-            match (process.child.try_wait(), process.stopping) {
-                (Ok(Some(_)), Some(starts_again)) => stopped.push((host.clone(), starts_again)),
-                (Ok(Some(status)), None) => {
-                    return Err(format!(
-                        "{host} has ended with {status}\n{}",
-                        folder::read(&self.dir.join(host).join("log"))?
-                    ));
-                }
-                _ => {}
+            let Ok(Some(status)) = process.child.try_wait() else { continue };
+            if process.state == State::Running {
+                let path = self.dir.join(host).join("log");
+                let log = std::fs::read(&path).map_err(|error| ProcessError::ReadLog { path, error })?;
+                let log = String::from_utf8_lossy(&log).into_owned();
+                return Err(ProcessError::Ended { host: host.clone(), status, log }.into());
             }
+            stopped.push((host.clone(), process.state));
         }
-        for (host, starts_again) in stopped {
+        for (host, state) in stopped {
             self.kill(&host);
-            if starts_again {
+            if state == State::Restarting {
                 self.start(&host)?;
             }
         }
         self.failure.take().map_or(Ok(()), Err)
     }
 
-    fn reason_to_stop(&self, bytes: u64) -> Option<String> {
-        let disk = rustix::fs::statvfs(&self.dir).ok().filter(|_| bytes > ROOM / 8)?;
-        (disk.f_bavail.saturating_mul(disk.f_frsize) < ROOM)
-            .then(|| "the phases were ended since the disk is nearly full".to_owned())
+    fn is_disk_full(&self, bytes: u64) -> bool {
+        if bytes <= FREE_BYTES_MIN / 8 {
+            return false;
+        }
+        rustix::fs::statvfs(&self.dir).is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) < FREE_BYTES_MIN)
     }
 
-    fn cpu_ns(&self) -> [u64; 2] {
-        let running: u64 = self.running.values().map(|it| machine::cpu_ns_of(it.child.id()).max(it.cpu_ns)).sum();
-        [self.of_ended_ns + running, machine::cpu_ns_of(std::process::id())]
+    fn cpu_time(&self) -> CpuTime {
+        let running: Duration = self.running.values().map(Process::cpu_time).sum();
+        let clients = Duration::from_nanos(machine::cpu_ns_of(std::process::id()));
+        CpuTime { nodes: self.cpu_time_of_ended + running, clients }
     }
 }

@@ -1,16 +1,13 @@
-//! The figures of a plan on processes that the caller starts and kills. [`run`] does the work, and can do more.
+//! What earlier releases have offered, on top of what has replaced it.
 
-use std::ops::Range;
+use std::time::Duration;
 
-use check::Findings;
 use history::hosts::node_id;
-use report::Build;
-use report::conclusion::blank;
-use report::measure::{Measured, Window};
 use runtime::{Address, Env};
-use scenario::{Action, FaultLine, NodeTerm, ProcessAction, Scenario};
+use scenario::Scenario;
 
-use crate::run::{self, Abilities, Finished, Machines, Node, Site, Step};
+use crate::measure::{RealRun, check_measurable};
+use crate::run::{self, Abilities, CpuTime, Machines, MachinesError, Node, Site, Step};
 
 /// The processes of a real cluster. `Err` says what failed.
 pub trait Nodes {
@@ -25,61 +22,9 @@ pub trait Nodes {
     fn cpu_ns(&self) -> [u64; 2];
 }
 
-/// The figures of a run against real brokers.
-#[derive(Debug, Clone, Default)]
-#[non_exhaustive]
-pub struct RealRun {
-    pub windows: Vec<Window>,
-    pub measured: Measured,
-    /// The CPU time of all nodes and of the clients in the measured phases.
-    pub cpu_ns: [u64; 2],
-    /// The times without any acknowledgement in which a record that was sent waited for one.
-    pub gaps: Vec<Range<u64>>,
-}
-
-impl RealRun {
-    /// The figures of a run, and what its checks found. `Err` says why the run is not what its plan says.
-    pub fn of(finished: Finished, plan: &Scenario) -> Result<(Self, Findings), String> {
-        let build = Build { version: String::new(), commit: String::new(), profile: String::new() };
-        let mut result = blank(plan, "", &[], 0, &build);
-        let mut evidence = finished.conclude(plan, &mut result);
-        let (run, findings) = evidence.judged.unwrap_or_default();
-        // The time before the first phase is none of them.
-        result.windows.remove(0);
-        result.measured.phases.retain(|row| row.start_ns > 0);
-        let (windows, measured) = (result.windows, result.measured);
-        let figures = Self { windows, measured, cpu_ns: evidence.cpu_ns, gaps: run::gaps(&run.history) };
-        evidence.misses.pop().map_or(Ok((figures, findings)), Err)
-    }
-}
-
 /// Why a plan cannot be played against real brokers.
 pub fn obstacle(plan: &Scenario) -> Option<String> {
-    let is_possible = |fault: &&FaultLine| match &fault.action {
-        _ if fault.on.is_some() || fault.within_budget => false,
-        Action::Process(ProcessAction::Kill(_)) => fault.action.downs().iter().all(|term| can_find(plan, &term.value)),
-        action => matches!(action, Action::Heal(_)),
-    };
-    let refused = plan.faults.iter().filter(|fault| !is_possible(fault));
-    let labels: Vec<&str> = refused.map(|fault| fault.label.as_str()).collect();
-    if !labels.is_empty() {
-        return Some(format!(
-            "real brokers take only `kill` of a node at a fixed time, and cannot find `controller` or `coordinator(…)`; \
-             not possible: {}",
-            labels.join(", ")
-        ));
-    }
-    plan.loads.iter().all(|load| load.written().is_none()).then(|| "no load produces".to_owned())
-}
-
-/// Whether the plan and the metadata that clients get show which nodes a term means.
-fn can_find(plan: &Scenario, term: &NodeTerm) -> bool {
-    match term {
-        NodeTerm::Host(host) => plan.cluster.hosts().contains(host),
-        NodeTerm::Except(term) => can_find(plan, term),
-        NodeTerm::Controller | NodeTerm::Coordinator(_) | NodeTerm::There => false,
-        _ => true,
-    }
+    check_measurable(plan).err().map(|error| error.to_string())
 }
 
 /// Starts the nodes, creates the topics and plays all phases. The plan must have no [`obstacle`].
@@ -90,62 +35,49 @@ pub async fn play(
     bootstrap: &[Address],
     nodes: &mut dyn Nodes,
 ) -> Result<RealRun, String> {
-    Ok(play_on(env, plan, seed, bootstrap, nodes, false).await?.0)
+    let mut site = Site { abilities: Abilities::kill_only(), ..Site::default() };
+    for (index, host) in plan.cluster.hosts().into_iter().enumerate() {
+        site.nodes.push(Node::new(host.clone(), node_id(&host), bootstrap.get(index).cloned()));
+    }
+    let mut machines = NodesAsMachines { nodes, failed_start: None };
+    let finished = run::play(env, plan, seed, &site, &mut machines, false).await.map_err(|error| error.to_string())?;
+    let (figures, _) = RealRun::of(finished, plan).map_err(|error| error.to_string())?;
+    Ok(figures)
 }
 
-/// Like [`play`]. Then it starts all nodes again, reads everything back, and runs the black-box checks.
-pub async fn play_and_judge(
-    env: &Env,
-    plan: &Scenario,
-    seed: u64,
-    bootstrap: &[Address],
-    nodes: &mut dyn Nodes,
-) -> Result<(RealRun, Findings), String> {
-    play_on(env, plan, seed, bootstrap, nodes, true).await
+/// Nodes whose only fault is `kill`.
+struct NodesAsMachines<'a> {
+    nodes: &'a mut dyn Nodes,
+    /// Why the first node could not be started again.
+    failed_start: Option<String>,
 }
 
-async fn play_on(
-    env: &Env,
-    plan: &Scenario,
-    seed: u64,
-    bootstrap: &[Address],
-    nodes: &mut dyn Nodes,
-    is_judged: bool,
-) -> Result<(RealRun, Findings), String> {
-    let node = |(index, host): (usize, String)| Node::new(host.clone(), node_id(&host), bootstrap.get(index).cloned());
-    let site = Site {
-        nodes: plan.cluster.hosts().into_iter().enumerate().map(node).collect(),
-        abilities: Abilities::new(vec!["kill".to_owned()], false),
-        ..Site::default()
-    };
-    RealRun::of(run::play(env, plan, seed, &site, &mut Killed(nodes, Ok(())), is_judged).await?, plan)
-}
-
-/// Nodes whose only fault is `kill`, and whether they could be started again.
-struct Killed<'a>(&'a mut dyn Nodes, Result<(), String>);
-
-impl Machines for Killed<'_> {
-    fn start(&mut self, host: &str) -> Result<(), String> {
-        self.0.start(host)
+impl Machines for NodesAsMachines<'_> {
+    fn start(&mut self, host: &str) -> Result<(), MachinesError> {
+        Ok(self.nodes.start(host)?)
     }
 
     fn act(&mut self, step: Step) {
-        if step.is_end {
-            self.1 = self.1.clone().and(self.0.start(&step.node.host))
-        } else {
-            self.0.kill(&step.node.host)
+        if !step.is_end {
+            self.nodes.kill(&step.node.host);
+        } else if let Err(why) = self.nodes.start(&step.node.host) {
+            self.failed_start.get_or_insert(why);
         }
     }
 
-    fn prepare(&mut self) -> Result<(), String> {
-        self.0.prepare()
+    fn prepare(&mut self) -> Result<(), MachinesError> {
+        Ok(self.nodes.prepare()?)
     }
 
-    fn check(&mut self) -> Result<(), String> {
-        self.1.clone().and_then(|()| self.0.check())
+    fn check(&mut self) -> Result<(), MachinesError> {
+        match &self.failed_start {
+            Some(why) => Err(why.as_str().into()),
+            None => Ok(self.nodes.check()?),
+        }
     }
 
-    fn cpu_ns(&self) -> [u64; 2] {
-        self.0.cpu_ns()
+    fn cpu_time(&self) -> CpuTime {
+        let [nodes, clients] = self.nodes.cpu_ns().map(Duration::from_nanos);
+        CpuTime { nodes, clients }
     }
 }

@@ -15,6 +15,10 @@ use computer::machine;
 /// So many bytes are freed at a time, before they are needed.
 const AHEAD: u64 = 16 << 20;
 
+#[derive(Debug, thiserror::Error)]
+#[error("failed to fill the page cache: {0}")]
+pub struct FillError(#[from] io::Error);
+
 #[derive(Default)]
 pub struct WarmMemory {
     /// The bytes that it holds, or is going to.
@@ -39,16 +43,14 @@ impl WarmMemory {
     }
 
     /// Takes the memory, with a file that has this name for a moment.
-    pub fn fill(&mut self, path: &Path) -> Result<(), String> {
+    pub fn fill(&mut self, path: &Path) -> Result<(), FillError> {
         self.bytes = self.bytes.min(memory("MemFree:"));
         if self.bytes > 0 {
-            let filled = File::create_new(path).and_then(|file| {
-                std::fs::remove_file(path)?;
-                file.set_len(self.bytes)?;
-                io::copy(&mut io::BufReader::with_capacity(1 << 17, &file), &mut io::sink())?;
-                Ok(file)
-            });
-            self.file = Some(filled.map_err(|error| format!("failed to fill the page cache: {error}"))?);
+            let file = File::create_new(path)?;
+            std::fs::remove_file(path)?;
+            file.set_len(self.bytes)?;
+            io::copy(&mut io::BufReader::with_capacity(1 << 17, &file), &mut io::sink())?;
+            self.file = Some(file);
             self.used_before = used();
         }
         Ok(())

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use audit::event::Stamped;
 use history::hosts::host_of;
 use player::Cue;
+use protocol::run_time::Time;
 use protocol::{NodeId, TopicPartition};
 use runtime::Fact;
 use runtime::observation::{Observation, QuorumRole};
@@ -112,7 +113,7 @@ impl Triggers {
             }
             waiting.seen += 1;
             if let Some(before) = waiting.seen.checked_sub(skip + 1) {
-                self.come.push(Cue { line: waiting.line, before, at_ns, there: there.clone() });
+                self.come.push(Cue { line: waiting.line, before, at: Time(at_ns), there: there.clone() });
                 self.wake.notify_one();
             }
         }
@@ -212,6 +213,6 @@ mod tests {
         triggers.struck("other", 1);
         assert_eq!(triggers.take(), []);
         triggers.struck("late", 2);
-        assert_eq!(triggers.take(), [Cue { line: 3, before: 0, at_ns: 2, there: None }]);
+        assert_eq!(triggers.take(), [Cue { line: 3, before: 0, at: Time(2), there: None }]);
     }
 }

@@ -53,10 +53,7 @@ impl From<io::Error> for CommandError {
 
 impl From<OrderError> for CommandError {
     fn from(error: OrderError) -> Self {
-        match error {
-            OrderError::Usage(why) => Self::Usage(why),
-            OrderError::Unfit(why) => Self::Unfit(why),
-        }
+        if error.is_of_cluster() { Self::Unfit(error.to_string()) } else { Self::Usage(error.to_string()) }
     }
 }
 

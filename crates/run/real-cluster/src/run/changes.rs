@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use audit::topics::Topics;
-use client::{Admin, NewTopic};
+use client::{Admin, AdminError, NewTopic};
 use load::administrator::{TopicRequest, carry_out};
 use load::record::Recorder;
 use load::topics::new_topic;
@@ -26,12 +26,28 @@ pub(super) struct Change {
     pub is_undone: bool,
 }
 
+/// Why a change is not made.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ChangeError {
+    #[error("there is no such topic now")]
+    NoTopic,
+    #[error(transparent)]
+    Request(#[from] AdminError),
+}
+
+/// What has become of the change of a fault.
+pub(super) struct ChangeOutcome {
+    /// The index of the fault.
+    pub index: usize,
+    pub result: Result<(), ChangeError>,
+}
+
 #[derive(Default)]
 struct State {
     /// The first one of each topic is being made.
     queues: BTreeMap<Str, Vec<Arc<Change>>>,
     /// The faults whose changes are made or refused.
-    finished: Vec<(usize, Result<(), String>)>,
+    finished: Vec<ChangeOutcome>,
 }
 
 #[derive(Clone)]
@@ -61,7 +77,7 @@ impl Changes {
         lock(&self.state).queues.values().any(|queue| !queue.is_empty())
     }
 
-    pub fn take_finished(&self) -> Vec<(usize, Result<(), String>)> {
+    pub fn take_finished(&self) -> Vec<ChangeOutcome> {
         std::mem::take(&mut lock(&self.state).finished)
     }
 
@@ -70,18 +86,20 @@ impl Changes {
         while let Some(change) = next {
             let result = self.make(&change).await;
             let mut state = lock(&self.state);
-            state.finished.extend((!change.is_undone || result.is_err()).then_some((change.index, result)));
+            if !change.is_undone || result.is_err() {
+                state.finished.push(ChangeOutcome { index: change.index, result });
+            }
             let queue = state.queues.get_mut(&name).expect("it has this change");
             queue.remove(0);
             next = queue.first().cloned();
         }
     }
 
-    async fn make(&self, change: &Change) -> Result<(), String> {
+    async fn make(&self, change: &Change) -> Result<(), ChangeError> {
         let Change { name, topic, is_undone, .. } = change;
-        let metadata = self.admin.metadata(std::slice::from_ref(name)).await.map_err(|error| error.to_string())?;
+        let metadata = self.admin.metadata(std::slice::from_ref(name)).await?;
         let known = metadata.topics.get(name).filter(|known| known.error.is_ok());
-        let present = || known.ok_or("there is no such topic now");
+        let present = || known.ok_or(ChangeError::NoTopic);
         let numbers = || present().map(|known| known.partitions.keys().copied().collect::<Vec<i32>>());
         let delete = || {
             self.recorder.forget(name, self.admin.cluster().env().mono().0);
@@ -92,7 +110,7 @@ impl Changes {
         let reassign = |count: Option<u32>| {
             let partitions =
                 present()?.partitions.iter().map(|(number, it)| (*number, elsewhere(&it.replicas, &brokers, count)));
-            Ok::<_, &str>(TopicRequest::Reassign(partitions.collect()))
+            Ok::<_, ChangeError>(TopicRequest::Reassign(partitions.collect()))
         };
         let requests = match change.order.clone() {
             TopicOrder::Create { .. } if *is_undone => Vec::from_iter(delete()),
@@ -104,11 +122,12 @@ impl Changes {
             TopicOrder::Delete => Vec::from_iter(delete()),
             TopicOrder::Recreate => delete().into_iter().chain(create()).collect(),
             TopicOrder::AlterConfig(config) => {
-                let own = |key: &String| topic.as_ref().and_then(|topic| topic.config.get(key).cloned());
-                let values = config
-                    .into_iter()
-                    .map(|(key, value)| (key.clone(), if *is_undone { own(&key) } else { Some(value) }));
-                vec![TopicRequest::Alter(values.collect())]
+                let mut values = BTreeMap::new();
+                for (key, value) in config {
+                    let original = topic.as_ref().and_then(|topic| topic.config.get(&key).cloned());
+                    values.insert(key, if *is_undone { original } else { Some(value) });
+                }
+                vec![TopicRequest::Alter(values)]
             }
             TopicOrder::DeleteRecords { leave } => vec![TopicRequest::DeleteRecords(numbers()?, leave)],
             TopicOrder::ElectLeaders if change.is_unclean => vec![TopicRequest::ElectUnclean(numbers()?)],
@@ -125,11 +144,10 @@ impl Changes {
             TopicOrder::AddPartitions(more) => vec![TopicRequest::Grow(numbers()?.len() as i32 + more.cast_signed())],
         };
         let creates = requests.iter().any(|request| matches!(request, TopicRequest::Create(_)));
-        carry_out(&self.admin, name, requests, &self.recorder).await.map_err(|error| error.to_string())?;
+        carry_out(&self.admin, name, requests, &self.recorder).await?;
         if creates {
             // The history numbers the topics of a name in the order in which their ids become known.
-            let led =
-                self.admin.wait_for_leaders(std::slice::from_ref(name)).await.map_err(|error| error.to_string())?;
+            let led = self.admin.wait_for_leaders(std::slice::from_ref(name)).await?;
             self.ids.checker_name(name, led.topics[name].id);
         }
         Ok(())

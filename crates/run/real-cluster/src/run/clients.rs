@@ -23,10 +23,19 @@ pub(super) struct Clients {
 impl Clients {
     /// The clients' connections to the keys of `routes` go to their values.
     pub fn new(env: &Env, plan: &Scenario, routes: BTreeMap<Address, Address>) -> Self {
-        let (running, programs) = Default::default();
         let threads = OwnThread::start(env, "wavetank-client", 1, plan.client_hosts().len());
-        let mut clients = Self { env: env.clone(), threads, routes: Arc::new(routes), running, programs, starts: 0 };
-        plan.client_hosts().iter().map(String::as_str).chain([READER]).for_each(|host| clients.start(host));
+        let mut clients = Self {
+            env: env.clone(),
+            threads,
+            routes: Arc::new(routes),
+            running: BTreeMap::new(),
+            programs: BTreeMap::new(),
+            starts: 0,
+        };
+        for host in plan.client_hosts() {
+            clients.start(&host);
+        }
+        clients.start(READER);
         clients
     }
 
@@ -38,7 +47,9 @@ impl Clients {
             self.starts += 1;
             let (process, part) = process.part(&format!("start {}", self.starts), Arc::clone(&self.routes));
             let env = Env::Os(process);
-            self.programs.get(host).into_iter().for_each(|program| program(&env));
+            if let Some(program) = self.programs.get(host) {
+                program(&env);
+            }
             self.running.insert(host.to_owned(), (env, part));
         }
     }
@@ -52,7 +63,9 @@ impl Clients {
     }
 
     pub fn set_paused(&self, host: &str, is_paused: bool) {
-        self.running.get(host).into_iter().for_each(|(_, part)| part.set_paused(is_paused));
+        if let Some((_, part)) = self.running.get(host) {
+            part.set_paused(is_paused);
+        }
     }
 }
 
@@ -62,7 +75,9 @@ impl ClientHosts for Clients {
     }
 
     fn run_client(&mut self, host: &str, program: ClientProgram) {
-        self.env(host).into_iter().for_each(&program);
+        if let Some(env) = self.env(host) {
+            program(env);
+        }
         self.programs.insert(host.to_owned(), program);
     }
 }

@@ -8,24 +8,25 @@ use load::groups::{WRITTEN, describe};
 use load::read_back::{ends, read_back};
 use load::record::Recorder;
 use protocol::TopicPartition;
-use protocol::run_time::{Time, nanos};
+use protocol::run_time::Time;
 use runtime::lock;
 use scenario::timers;
 
-use super::target::{Halt, Real, TIMEOUT};
+use super::error::Halt;
+use super::target::{RealCluster, TIMEOUT};
 use player::Target;
 use player::ending::{Ending, Healed, Reading};
 use player::faults;
 
 pub(super) struct Recovering<'r, 'a> {
-    cluster: &'r mut Real<'a>,
+    cluster: &'r mut RealCluster<'a>,
     admin: &'r Admin,
     /// What the observer saw before this says nothing about the recovery.
     faults_ended: Time,
 }
 
 impl<'r, 'a> Recovering<'r, 'a> {
-    pub fn new(cluster: &'r mut Real<'a>, admin: &'r Admin) -> Self {
+    pub fn new(cluster: &'r mut RealCluster<'a>, admin: &'r Admin) -> Self {
         Self { cluster, admin, faults_ended: Time::NEVER }
     }
 
@@ -37,21 +38,20 @@ impl<'r, 'a> Recovering<'r, 'a> {
 
     async fn await_whole(&mut self, healed: Healed) -> Result<(), Halt> {
         let since = self.faults_ended;
-        self.cluster.wait_for(nanos(healed.bound), |cluster| is_whole(cluster, since)).await?;
-        Ok(())
+        self.cluster.wait_for(healed.bound, |cluster| is_whole(cluster, since)).await
     }
 }
 
-fn is_whole(cluster: &Real<'_>, since: Time) -> bool {
-    let seen = lock(&cluster.seen);
-    seen.asked_ns > since.0 && seen.is_whole(cluster.plan.cluster.brokers as usize)
+fn is_whole(cluster: &RealCluster<'_>, since: Time) -> bool {
+    let view = lock(&cluster.view);
+    view.asked_at > since && view.is_whole(cluster.plan.cluster.brokers as usize)
 }
 
 impl Ending for Recovering<'_, '_> {
     type Error = Halt;
 
     fn now(&self) -> Time {
-        Time(self.cluster.now())
+        self.cluster.now()
     }
 
     fn recorder(&self) -> &Recorder {
@@ -59,21 +59,20 @@ impl Ending for Recovering<'_, '_> {
     }
 
     async fn wait_until(&mut self, at: Time) -> Result<(), Halt> {
-        self.cluster.wait_for(nanos(at - self.now()), |_| false).await?;
-        Ok(())
+        self.cluster.sleep(at - self.now()).await
     }
 
     async fn heal(&mut self) -> Result<Healed, Halt> {
         faults::end_all(self.cluster);
-        self.cluster.wait_for(u64::MAX, |cluster| !cluster.is_changing()).await?;
+        self.cluster.wait_for(Duration::MAX, |cluster| !cluster.is_changing()).await?;
         let since = self.now();
         self.faults_ended = since;
         // The bounds are those of the protocol. They do not have the time that a real process takes to start.
-        let do_all_serve = |cluster: &Real<'_>| {
-            let seen = lock(&cluster.seen);
-            seen.asked_ns > since.0 && seen.brokers.len() >= cluster.plan.cluster.brokers as usize
+        let do_all_serve = |cluster: &RealCluster<'_>| {
+            let view = lock(&cluster.view);
+            view.asked_at > since && view.brokers.len() >= cluster.plan.cluster.brokers as usize
         };
-        self.cluster.wait_for(nanos(TIMEOUT), do_all_serve).await?;
+        self.cluster.wait_for(TIMEOUT, do_all_serve).await?;
         let at = self.now();
         let bound = timers::progress_bound(self.cluster.plan, self.cluster.recorder.written(at.0));
         Ok(Healed { at, bound: Duration::from_nanos(bound.total_ns) })
@@ -81,9 +80,8 @@ impl Ending for Recovering<'_, '_> {
 
     async fn await_recovery(&mut self, healed: Healed) -> Result<(), Halt> {
         self.await_whole(healed).await?;
-        let bound = timers::outcome_bound(self.cluster.plan);
-        self.cluster.wait_for(bound, |cluster| cluster.recorder.pending() == 0).await?;
-        Ok(())
+        let bound = Duration::from_nanos(timers::outcome_bound(self.cluster.plan));
+        self.cluster.wait_for(bound, |cluster| cluster.recorder.pending() == 0).await
     }
 
     fn is_whole(&self) -> bool {
@@ -91,7 +89,7 @@ impl Ending for Recovering<'_, '_> {
     }
 
     async fn read(&mut self, partitions: &[TopicPartition]) -> Reading {
-        let Real { env, real, site, recorder, .. } = &*self.cluster;
+        let RealCluster { env, real, site, recorder, .. } = &*self.cluster;
         let read_back = read_back(real, env, site.bootstrap(), recorder, partitions, TIMEOUT).await;
         // A request whose sender has given up may still arrive, and so may the marker of a transaction. The responses
         // about times are then about another log than the one that was read.
@@ -102,13 +100,12 @@ impl Ending for Recovering<'_, '_> {
     }
 
     async fn await_groups(&mut self) -> Result<(), Halt> {
-        let bound = timers::group_bound(self.cluster.plan);
-        self.cluster.wait_for(bound, |cluster| cluster.recorder.are_groups_whole(cluster.now())).await?;
-        Ok(())
+        let bound = Duration::from_nanos(timers::group_bound(self.cluster.plan));
+        self.cluster.wait_for(bound, |cluster| cluster.recorder.are_groups_whole(cluster.now().0)).await
     }
 
     async fn describe_groups(&mut self) -> Vec<GroupEnd> {
-        let Real { env, real, site, .. } = &*self.cluster;
+        let RealCluster { env, real, site, .. } = &*self.cluster;
         env.sleep(WRITTEN).await;
         describe(real, env, site.bootstrap(), &|| env.mono().0).await
     }

@@ -9,16 +9,18 @@ use check::{CHECKS, Findings, Judgement};
 use history::counts::Counts;
 use history::{History, Run, SendOutcome};
 use protocol::TopicPartition;
+use protocol::run_time::{Time, nanos};
 use report::conclusion::{self, Course};
 use report::measure::Logs;
 use report::{CheckOutcome, CheckRow, EventCount, Excuse, RunResult, WorkRow, check_rows};
 use runtime::lock;
 use scenario::Scenario;
 
-use super::seen::{Seen, VISIBLE_GOALS};
+use super::cluster_view::{ClusterView, VISIBLE_GOALS};
+use super::machines::CpuTime;
 use super::share::Share;
-use super::target::Real;
-use player::Played;
+use super::target::RealCluster;
+use player::{Played, Target};
 
 /// What is known of the records of a run.
 pub(super) enum Records {
@@ -38,13 +40,13 @@ pub(super) enum Records {
 pub struct Finished {
     records: Records,
     played: Played,
-    seen: Seen,
+    view: ClusterView,
     /// By partition of the history: since when its topic is deleted.
     deleted_ns: Vec<Option<u64>>,
     work_stopped_ns: Option<u64>,
-    loads_ended_ns: u64,
-    ended_ns: u64,
-    cpu_ns: [u64; 2],
+    loads_ended: Time,
+    ended: Time,
+    cpu_time: CpuTime,
 }
 
 /// What a result does not have.
@@ -57,25 +59,26 @@ pub struct Evidence {
     pub judged: Option<(Run<'static>, Findings)>,
     /// Of a run with the generator: what can be added to those of other shards.
     pub share: Option<Share>,
-    /// The CPU time of all nodes and of the clients in the measured phases.
-    pub cpu_ns: [u64; 2],
+    /// The CPU time in the measured phases.
+    pub cpu_time: CpuTime,
     /// Why the run is not what its plan says.
-    pub misses: Vec<String>,
+    pub inconclusive_reasons: Vec<String>,
 }
 
 impl Finished {
-    pub(super) fn of(mut target: Real<'_>, records: Records) -> Self {
-        let ended_ns = target.env.mono().0;
-        let mut loads_ended_ns = target.recorder.ended_ns().unwrap_or(ended_ns);
+    pub(super) fn of(mut target: RealCluster<'_>, records: Records) -> Self {
+        let ended = target.now();
+        let mut loads_ended = target.recorder.ended_ns().map_or(ended, Time);
         if let Records::Each { run, .. } = &records {
             // A client on another thread may have begun a send in the same moment.
             let last = run.history.sends.iter().map(|send| send.intended_ns + 1).max();
-            loads_ended_ns = loads_ended_ns.max(last.unwrap_or(0));
+            loads_ended = loads_ended.max(Time(last.unwrap_or(0)));
         }
         // A real clock goes on between the end of one phase and the beginning of the next.
-        let mut next_ns = loads_ended_ns;
+        let mut next_ns = loads_ended.0;
         for window in target.timeline.windows.iter_mut().skip(1).rev() {
-            window.end_ns = std::mem::replace(&mut next_ns, window.start_ns);
+            window.end_ns = next_ns;
+            next_ns = window.start_ns;
         }
         if let [setup, first, ..] = &mut target.timeline.windows[..] {
             first.start_ns = setup.end_ns;
@@ -83,50 +86,60 @@ impl Finished {
         Self {
             records,
             played: target.timeline.finish(),
-            seen: std::mem::take(&mut lock(&target.seen)),
+            view: std::mem::take(&mut lock(&target.view)),
             deleted_ns: target.recorder.deleted_ns(),
             work_stopped_ns: target.recorder.work_stopped_ns(),
-            loads_ended_ns,
-            ended_ns,
-            cpu_ns: target.acting.cpu_ns,
+            loads_ended,
+            ended,
+            cpu_time: target.state.cpu_time,
         }
     }
 
     /// Judges and measures the run, and writes both into a result.
     pub fn conclude(self, plan: &Scenario, result: &mut RunResult) -> Evidence {
-        let origin_ns = self.played.windows[0].end_ns;
+        let origin = Time(self.played.windows[0].end_ns);
         let goals = plan.expect.reach.iter().filter(|goal| VISIBLE_GOALS.contains(&goal.kind));
-        result.reached = goals.map(|goal| self.seen.reached(goal, origin_ns)).collect();
-        result.happened = self.seen.counts(origin_ns, self.loads_ended_ns).into_iter().map(EventCount::from).collect();
-        result.virtual_ns = self.ended_ns;
-        for (of, cpu_ns) in ["nodes", "clients"].into_iter().zip(self.cpu_ns).filter(|(_, cpu_ns)| *cpu_ns > 0) {
-            let mut row = WorkRow::default();
-            (row.of, row.kind, row.cpu_ns) = (of, "all", cpu_ns);
-            result.usage.work.push(row);
+        result.reached = goals.map(|goal| self.view.reached(goal, origin)).collect();
+        result.happened = self.view.counts(origin, self.loads_ended).into_iter().map(EventCount::from).collect();
+        result.virtual_ns = self.ended.0;
+        for (of, cpu_time) in [("nodes", self.cpu_time.nodes), ("clients", self.cpu_time.clients)] {
+            if !cpu_time.is_zero() {
+                let mut row = WorkRow::default();
+                row.of = of;
+                row.kind = "all";
+                row.cpu_ns = nanos(cpu_time);
+                result.usage.work.push(row);
+            }
         }
 
-        let setup = self.seen.setup(plan);
+        let setup = self.view.setup(plan);
         let course = Course {
             scenario: plan,
             setup: &setup,
             windows: &self.played.windows,
             faults: &self.played.faults,
-            active_controllers: &self.seen.active_controllers,
-            elections: &self.seen.elections,
+            active_controllers: &self.view.active_controllers,
+            elections: &self.view.elections,
             candidacies: &[],
-            milestones: &self.seen.milestones,
-            gauges: self.seen.gauges.over_time(),
-            end_ns: self.loads_ended_ns,
+            milestones: &self.view.milestones,
+            gauges: self.view.gauges.over_time(),
+            end_ns: self.loads_ended.0,
         };
-        let mut misses = self.played.inconclusive_reasons.clone();
-        let mut evidence = Evidence { cpu_ns: self.cpu_ns, misses: misses.clone(), ..Evidence::default() };
+        let mut inconclusive_reasons = self.played.inconclusive_reasons.clone();
+        let mut evidence = Evidence {
+            cpu_time: self.cpu_time,
+            inconclusive_reasons: inconclusive_reasons.clone(),
+            ..Evidence::default()
+        };
         match self.records {
             Records::Each { run, pending, is_read, epoch_starts } => {
                 let mut findings = if is_read { check::judge(&run) } else { Findings::default() };
-                epoch_starts.iter().for_each(|starts| check::runs::judge_acks_one(&run, starts, &mut findings));
-                misses.extend(load::refusals::find(&run.history));
-                add_checks(result, plan, &findings, course.milestones, &mut misses);
-                let mut logs = logs(&run, &self.seen, &self.deleted_ns);
+                if let Some(starts) = &epoch_starts {
+                    check::runs::judge_acks_one(&run, starts, &mut findings);
+                }
+                inconclusive_reasons.extend(load::refusals::find(&run.history));
+                add_checks(result, plan, &findings, course.milestones, &mut inconclusive_reasons);
+                let mut logs = logs(&run, &self.view, &self.deleted_ns);
                 logs.work_stopped_ns = self.work_stopped_ns;
                 let mut history = Cow::Borrowed(&*run.history);
                 if history.gone.contains(&true) {
@@ -142,23 +155,23 @@ impl Finished {
                     ramps: self.played.ramps,
                     recoveries: Vec::new(),
                 };
-                course.conclude(result, records, misses);
+                course.conclude(result, records, inconclusive_reasons);
                 evidence.judged = Some((*run, findings));
             }
             Records::Counted(counts, findings) => {
-                add_checks(result, plan, &findings, course.milestones, &mut misses);
-                course.conclude_counted(result, &counts, misses.clone());
-                evidence.share = Some(Share::of(result, &course, *counts, misses));
+                add_checks(result, plan, &findings, course.milestones, &mut inconclusive_reasons);
+                course.conclude_counted(result, &counts, inconclusive_reasons.clone());
+                evidence.share = Some(Share::of(result, &course, *counts, inconclusive_reasons));
             }
         }
-        Evidence { milestones: self.seen.milestones, ..evidence }
+        Evidence { milestones: self.view.milestones, ..evidence }
     }
 }
 
-fn logs(run: &Run<'_>, seen: &Seen, deleted_ns: &[Option<u64>]) -> Logs {
+fn logs(run: &Run<'_>, view: &ClusterView, deleted_ns: &[Option<u64>]) -> Logs {
     let mut logs = Logs::of(&run.history, &run.read_back);
     for (index, (partition, deleted_ns)) in run.history.partitions.iter().zip(deleted_ns).enumerate() {
-        let starts = seen.starts.get(partition).map_or(&[][..], Vec::as_slice);
+        let starts = view.starts.get(partition).map_or(&[][..], Vec::as_slice);
         logs.add_seen(index, starts, run.setup.compacted(partition).is_some(), *deleted_ns);
     }
     // Only in such a log is a missing record a lost one.
@@ -166,19 +179,24 @@ fn logs(run: &Run<'_>, seen: &Seen, deleted_ns: &[Option<u64>]) -> Logs {
         let is_read = run.read_back.partitions.get(partition).is_some_and(|read| read.incomplete.is_none());
         is_read && run.setup.compacted(partition).is_none() && !run.setup.is_transacted(partition)
     };
-    let elections =
-        |partition| seen.new_epochs.get(partition).filter(|_| is_whole(partition)).cloned().unwrap_or_default();
-    logs.add_elections(&run.history, &Vec::from_iter(run.history.partitions.iter().map(elections)));
+    let mut elections = Vec::new();
+    for partition in &run.history.partitions {
+        match view.new_epochs.get(partition) {
+            Some(times) if is_whole(partition) => elections.push(times.clone()),
+            _ => elections.push(Vec::new()),
+        }
+    }
+    logs.add_elections(&run.history, &elections);
     logs
 }
 
-/// Gives a result the row of each check that concerns its plan. What they could not judge goes into `misses`.
+/// Gives a result the row of each check that concerns its plan. What they could not judge makes it inconclusive.
 fn add_checks(
     result: &mut RunResult,
     plan: &Scenario,
     findings: &Findings,
     events: &[Stamped],
-    misses: &mut Vec<String>,
+    inconclusive_reasons: &mut Vec<String>,
 ) {
     let safety = &plan.expect.safety;
     let is_named = |slug: &str| safety.iter().any(|wanted| wanted == slug);
@@ -201,7 +219,9 @@ fn add_checks(
             result.excused.push(Excuse::new(slug, items, why));
         }
     }
-    misses.extend(findings.unread.first().map(|partition| format!("{partition} could not be read back")));
+    if let Some(partition) = findings.unread.first() {
+        inconclusive_reasons.push(format!("{partition} could not be read back"));
+    }
 }
 
 /// The times without any acknowledgement in which a record that was sent waited for one.
@@ -212,8 +232,10 @@ pub(crate) fn gaps(history: &History) -> Vec<Range<u64>> {
     let mut first_sent_ns = u64::MAX;
     let mut gaps = Vec::new();
     for pair in times.windows(2).rev() {
-        first_sent_ns = first_sent_ns.min(pair[1].1);
-        gaps.push(first_sent_ns.max(pair[0].0)..pair[1].0);
+        let (before_ns, _) = pair[0];
+        let (done_ns, sent_ns) = pair[1];
+        first_sent_ns = first_sent_ns.min(sent_ns);
+        gaps.push(first_sent_ns.max(before_ns)..done_ns);
     }
     gaps.retain(|gap| !gap.is_empty());
     gaps.reverse();

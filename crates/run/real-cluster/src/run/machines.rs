@@ -1,4 +1,7 @@
-//! What the command line does to the processes and machines of a real cluster.
+//! What a run does to the processes and machines of a real cluster.
+
+use std::error::Error;
+use std::time::Duration;
 
 use protocol::{NodeId, Uuid};
 use runtime::Address;
@@ -42,10 +45,21 @@ impl Step {
     }
 }
 
-/// The machines of a real cluster. No method waits for long. `Err` says what failed.
-pub trait Machines {
+/// The CPU time that a run has taken.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct CpuTime {
+    /// Of all nodes; zero if it is unknown.
+    pub nodes: Duration,
+    pub clients: Duration,
+}
+
+/// What has failed on the machines. Each kind of machines has its own type for that.
+pub type MachinesError = Box<dyn Error + Send + Sync>;
+
+/// The machines of a real cluster. No method waits for long.
+pub(crate) trait Machines {
     /// Starts the process of a host at the beginning, unless others run the cluster.
-    fn start(&mut self, _host: &str) -> Result<(), String> {
+    fn start(&mut self, _host: &str) -> Result<(), MachinesError> {
         Ok(())
     }
 
@@ -58,23 +72,23 @@ pub trait Machines {
     }
 
     /// A topic is about to be created (`None`), or has got this id.
-    fn note_topic(&mut self, _name: &str, _id: Option<Uuid>) -> Result<(), String> {
+    fn note_topic(&mut self, _name: &str, _id: Option<Uuid>) -> Result<(), MachinesError> {
         Ok(())
     }
 
     /// The loads are about to begin.
-    fn prepare(&mut self) -> Result<(), String> {
+    fn prepare(&mut self) -> Result<(), MachinesError> {
         Ok(())
     }
 
     /// Continues the steps. Fails if the run cannot go on, for example because a node has ended by itself.
-    fn check(&mut self) -> Result<(), String>;
+    fn check(&mut self) -> Result<(), MachinesError>;
 
-    /// Why the phases must end early, after the loads have offered so many bytes.
-    fn reason_to_stop(&self, _bytes: u64) -> Option<String> {
-        None
+    /// Whether the disk is nearly full, after the loads have offered so many bytes.
+    fn is_disk_full(&self, _bytes: u64) -> bool {
+        false
     }
 
-    /// The CPU time so far of all nodes and of the clients, in ns. That of the nodes is 0 if it is unknown.
-    fn cpu_ns(&self) -> [u64; 2];
+    /// The CPU time so far.
+    fn cpu_time(&self) -> CpuTime;
 }

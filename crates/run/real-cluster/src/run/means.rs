@@ -7,7 +7,7 @@ use scenario::{Action, Details, FaultLine, NetworkAction, NodeTerm, ProcessActio
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Abilities {
-    /// The words of the faults that its [`Machines`](super::Machines) carry out.
+    /// The words of the faults that its machines carry out.
     pub words: Vec<String>,
     /// Whether the user can add words by hooks.
     pub takes_hooks: bool,
@@ -29,6 +29,46 @@ pub enum Means {
     Player,
 }
 
+/// Why a real target cannot do a fault.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum UnsupportedFault {
+    #[error("`on` needs the simulation")]
+    FollowsEvent,
+    #[error("a fault that the budget decides on needs the simulation")]
+    WithinBudget,
+    #[error("a change of the cluster's features needs the simulation")]
+    Upgrade,
+    #[error("a change of another's topic needs the simulation")]
+    ForeignTopic,
+    #[error("a choice of messages or files by content needs the simulation")]
+    ByContent,
+    #[error("`{word}` needs the simulation")]
+    OnlySimulated { word: &'static str },
+    #[error("`{word}` is not possible for a client here; if it also names nodes, give those their own line")]
+    OnClient { word: &'static str },
+    #[error("it needs a table [{word}] in the file of --hooks")]
+    NoHook { word: &'static str },
+    #[error("shards take only the faults of hooks")]
+    InShard,
+}
+
+/// What a plan has, beside its faults, that no real target can do.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum UnsupportedPlan {
+    #[error("an echo load needs the simulation")]
+    EchoLoad,
+    #[error("an unusual load, which changes more than its own topics, needs the simulation")]
+    UnusualLoad,
+    #[error("[security] needs the simulation; --command-config has the login for a real cluster")]
+    Security,
+    #[error("`core_first` needs the simulation")]
+    CoreFirst,
+    #[error("no load produces")]
+    NoProducer,
+}
+
 /// The word under which the machines know a fault.
 pub fn word_of(action: &Action) -> &'static str {
     if matches!(action, Action::Process(ProcessAction::Roll { .. })) { "stop" } else { action.word() }
@@ -38,67 +78,76 @@ fn is_client(term: &NodeTerm) -> bool {
     matches!(term, NodeTerm::Host(host) if node_id(host).is_none())
 }
 
+/// Whether all hosts of a fault are clients, or all those on one side of its link.
+fn is_of_clients(action: &Action) -> bool {
+    match action.target() {
+        Target::Hosts(terms) => terms.iter().all(|term| is_client(&term.value)),
+        Target::Link(link) => link.value.from.iter().all(is_client) || link.value.to.iter().all(is_client),
+        Target::Nobody => false,
+    }
+}
+
+fn names_client(action: &Action) -> bool {
+    match action.target() {
+        Target::Hosts(terms) => terms.iter().any(|term| is_client(&term.value)),
+        Target::Link(link) => link.value.from.iter().chain(&link.value.to).any(is_client),
+        Target::Nobody => false,
+    }
+}
+
 impl Abilities {
     pub fn new(words: Vec<String>, takes_hooks: bool) -> Self {
         Self { words, takes_hooks, has_proxied_nodes: !takes_hooks }
     }
 
-    /// `Err` says why the fault is not possible.
-    pub fn means(&self, plan: &Scenario, fault: &FaultLine) -> Result<Means, String> {
-        let only_simulated = |what: &str| Err(format!("{what} needs the simulation"));
+    /// Those of processes that can only be killed and started again.
+    pub(crate) fn kill_only() -> Self {
+        Self::new(vec!["kill".to_owned()], false)
+    }
+
+    /// Who carries out a fault.
+    pub fn means(&self, plan: &Scenario, fault: &FaultLine) -> Result<Means, UnsupportedFault> {
         if fault.on.is_some() {
-            return only_simulated("`on`");
+            return Err(UnsupportedFault::FollowsEvent);
         }
         if fault.within_budget {
-            return only_simulated("a fault that the budget decides on");
+            return Err(UnsupportedFault::WithinBudget);
         }
-        // Whether it names clients only, and whether it names one at all.
-        let (of_clients, has_client) = match fault.action.target() {
-            Target::Hosts(terms) => {
-                let mut terms = terms.iter().map(|term| is_client(&term.value));
-                (terms.clone().all(|it| it), terms.any(|it| it))
-            }
-            Target::Link(link) => {
-                let sides = [&link.value.from, &link.value.to];
-                (sides.iter().any(|it| it.iter().all(is_client)), sides.iter().any(|it| it.iter().any(is_client)))
-            }
-            Target::Nobody => (false, false),
-        };
         let word = word_of(&fault.action);
         match &fault.action {
             Action::Heal(_) => return Ok(Means::Player),
             Action::Client(_) => return Ok(Means::Clients),
-            Action::Upgrade(_) => return only_simulated("a change of the cluster's features"),
-            Action::ForceError(_) | Action::Security(_) => return only_simulated(&format!("`{word}`")),
+            Action::Upgrade(_) => return Err(UnsupportedFault::Upgrade),
+            Action::ForceError(_) | Action::Security(_) => return Err(UnsupportedFault::OnlySimulated { word }),
             Action::Topic(action) => {
                 let is_own =
                     plan.topic(&action.topic.value).is_some() || matches!(action.order, TopicOrder::Create { .. });
-                return if is_own { Ok(Means::Administrator) } else { only_simulated("a change of another's topic") };
+                return if is_own { Ok(Means::Administrator) } else { Err(UnsupportedFault::ForeignTopic) };
             }
             _ if fault.details != Details::default() => {
-                return only_simulated("a choice of messages or files by content");
+                return Err(UnsupportedFault::ByContent);
             }
             Action::Process(ProcessAction::CrashAt { .. } | ProcessAction::Twin(_)) => {
-                return only_simulated(&format!("`{word}`"));
+                return Err(UnsupportedFault::OnlySimulated { word });
             }
-            Action::Process(ProcessAction::Kill(_) | ProcessAction::Pause(_)) if of_clients => {
+            Action::Process(ProcessAction::Kill(_) | ProcessAction::Pause(_)) if is_of_clients(&fault.action) => {
                 return Ok(Means::Clients);
             }
-            Action::Network(action) if (of_clients || self.has_proxied_nodes) && is_for_proxy(action) => {
+            Action::Network(action)
+                if (is_of_clients(&fault.action) || self.has_proxied_nodes) && is_for_proxy(action) =>
+            {
                 return Ok(Means::Proxy);
             }
             _ => {}
         }
-        if has_client {
-            Err(format!(
-                "`{word}` is not possible for a client here; if it also names nodes, give those their own line"
-            ))
+        if names_client(&fault.action) {
+            Err(UnsupportedFault::OnClient { word })
         } else if self.words.iter().any(|known| known == word) {
             Ok(Means::Machines)
         } else if self.takes_hooks {
-            Err(format!("it needs a table [{word}] in the file of --hooks"))
+            Err(UnsupportedFault::NoHook { word })
         } else {
-            only_simulated(&format!("`{word}`"))
+            Err(UnsupportedFault::OnlySimulated { word })
         }
     }
 
@@ -112,29 +161,28 @@ const fn is_for_proxy(action: &NetworkAction) -> bool {
     !matches!(action, NetworkAction::Loss { .. } | NetworkAction::Swizzle(_))
 }
 
-/// What a plan has, beside its faults, that no real target can do.
-pub fn obstacle(plan: &Scenario) -> Option<String> {
-    let what = if !plan.needs_cluster() {
-        "an echo load"
+/// Checks all of a plan but its faults.
+pub fn check_plan(plan: &Scenario) -> Result<(), UnsupportedPlan> {
+    if !plan.needs_cluster() {
+        Err(UnsupportedPlan::EchoLoad)
     } else if plan.unusual().next().is_some() {
-        "an unusual load, which changes more than its own topics,"
+        Err(UnsupportedPlan::UnusualLoad)
     } else if plan.security().is_some() {
-        return Some("[security] needs the simulation; --command-config has the login for a real cluster".to_owned());
+        Err(UnsupportedPlan::Security)
     } else if plan.core_first {
-        "`core_first`"
+        Err(UnsupportedPlan::CoreFirst)
     } else if plan.loads.iter().all(|load| load.written().is_none()) {
-        return Some("no load produces".to_owned());
+        Err(UnsupportedPlan::NoProducer)
     } else {
-        return None;
-    };
-    Some(format!("{what} needs the simulation"))
+        Ok(())
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn means(abilities: &Abilities, fault: &str) -> Result<Means, String> {
+    fn means(abilities: &Abilities, fault: &str) -> Result<Means, UnsupportedFault> {
         let plan = scenario::good(&format!(
             r#"schema = 2
 name = "one"
@@ -155,7 +203,7 @@ expect = {{}}"#
         assert_eq!(means(&foreign, r#"cut = "w-1 | b1", for = "1s""#), Ok(Means::Proxy));
         assert_eq!(means(&foreign, r#"roll = ["b1", "b2"]"#), Ok(Means::Machines));
         assert_eq!(means(&foreign, r#"elect_leaders = "t""#), Ok(Means::Administrator));
-        assert!(means(&foreign, r#"cut = "b2 | b1", for = "1s""#).unwrap_err().contains("[cut]"));
+        assert!(means(&foreign, r#"cut = "b2 | b1", for = "1s""#).unwrap_err().to_string().contains("[cut]"));
         assert_eq!(means(&Abilities::new(Vec::new(), false), r#"cut = "b2 | b1", for = "1s""#), Ok(Means::Proxy));
     }
 }

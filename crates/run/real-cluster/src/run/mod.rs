@@ -1,12 +1,14 @@
 //! Plays a plan on a real cluster: our own processes, or one that others run.
 //!
-//! [`play`] has the stages. The clients are those of simulated runs. `observer` asks the cluster for what simulated
-//! nodes would report, and `means` says who carries out a fault: the [`Machines`], the [`Proxy`], the clients
+//! `play` has the stages. The clients are those of simulated runs. `observer` asks the cluster for what simulated
+//! nodes would report, and `means` says who carries out a fault: the `Machines`, the `Proxy`, the clients
 //! themselves, or an administrator (`changes`).
 
 mod changes;
 mod clients;
+mod cluster_view;
 mod ending;
+mod error;
 mod finished;
 mod links;
 mod machines;
@@ -15,22 +17,24 @@ mod names;
 mod observer;
 mod proxy;
 mod saved;
-mod seen;
 mod share;
 mod site;
 mod stages;
 mod survey;
 mod target;
 
+pub(crate) use cluster_view::VISIBLE_GOALS;
+pub use error::{RunError, StopReason};
 pub(crate) use finished::gaps;
 pub use finished::{Evidence, Finished};
-pub use load::generator::obstacle as obstacle_of_generator;
-pub use machines::{Machines, Node, Step};
-pub use means::{Abilities, Means, obstacle};
-pub use names::Names;
-pub use proxy::Proxy;
-pub use seen::VISIBLE_GOALS;
+pub(crate) use machines::Machines;
+pub use machines::{CpuTime, MachinesError, Node, Step};
+pub(crate) use means::check_plan;
+pub use means::{Abilities, Means, UnsupportedFault, UnsupportedPlan};
+pub use names::{Names, ShareError};
+pub(crate) use proxy::Proxy;
 pub use share::Share;
-pub use site::Site;
-pub use stages::play;
-pub use survey::{Survey, admin, survey};
+pub(crate) use site::Site;
+pub(crate) use stages::play;
+pub use survey::{Survey, SurveyError};
+pub(crate) use survey::{admin, survey};

@@ -18,6 +18,16 @@ pub struct Names {
     shards: i32,
 }
 
+/// Why shards cannot share a plan.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ShareError {
+    #[error("{shards} shards cannot share the {partitions} partitions of {topic} evenly")]
+    UnevenPartitions { topic: String, partitions: u32, shards: u32 },
+    #[error("shards need phases of fixed lengths and rates, and {phase} depends on the run")]
+    VariablePhase { phase: String },
+}
+
 impl Default for Names {
     fn default() -> Self {
         Self::new(String::new(), 1, 1)
@@ -50,18 +60,18 @@ impl Names {
         TopicPartition::new(self.shown(&real.topic), real.partition * self.shards + self.shard)
     }
 
-    /// This shard's part of a plan. Only the first one has the faults. `Err` says what cannot be shared.
-    pub fn share(&self, plan: &Scenario) -> Result<Scenario, String> {
+    /// This shard's part of a plan. Only the first one has the faults.
+    pub fn share(&self, plan: &Scenario) -> Result<Scenario, ShareError> {
         let mut part = plan.clone();
         if !self.is_shard() {
             return Ok(part);
         }
-        let (shard, shards) = (self.shard.unsigned_abs(), self.shards.unsigned_abs());
+        let shards = self.shards.unsigned_abs();
         let rate = |rate: &mut u64| *rate = rate.div_ceil(shards.into());
         for topic in &mut part.topics {
             if !topic.partitions.is_multiple_of(shards) {
-                let (name, partitions) = (&topic.name.value, topic.partitions);
-                return Err(format!("{shards} shards cannot share the {partitions} partitions of {name} evenly"));
+                let partitions = topic.partitions;
+                return Err(ShareError::UnevenPartitions { topic: topic.name.value.clone(), partitions, shards });
             }
             topic.partitions /= shards;
         }
@@ -71,20 +81,22 @@ impl Names {
                 rate(&mut produce.pace.rate);
             }
             if let RateSource::Steps(steps) = &mut load.habits.shape.rate {
-                steps.iter_mut().for_each(|step| rate(&mut step.rate));
+                for step in steps {
+                    rate(&mut step.rate);
+                }
             }
         }
         for phase in &mut part.phases {
             let own = phase.pacing.rate.as_mut().map(|rate| &mut rate.value);
             if phase.until_no_lag || phase.pacing.stops_when_saturated || matches!(own, Some(PhaseRate::OfCapacity(_)))
             {
-                let name = &phase.name.value;
-                return Err(format!("shards need phases of fixed lengths and rates, and {name} depends on the run"));
+                return Err(ShareError::VariablePhase { phase: phase.name.value.clone() });
             }
             match own {
                 Some(PhaseRate::Fixed(fixed)) => rate(fixed),
                 Some(PhaseRate::Ramp(ramp)) => {
-                    [&mut ramp.from, &mut ramp.to].into_iter().for_each(rate);
+                    rate(&mut ramp.from);
+                    rate(&mut ramp.to);
                     if let Rise::Rate(more) = &mut ramp.step {
                         rate(more);
                     }
@@ -93,7 +105,7 @@ impl Names {
             }
         }
         part.expect.slo.clear();
-        if shard > 0 {
+        if self.shard != 0 {
             part.faults.clear();
             part.expect.reach.clear();
         }
@@ -104,15 +116,21 @@ impl Names {
     pub(crate) fn real_plan(&self, plan: &Scenario) -> Scenario {
         let mut real = plan.clone();
         let rename = |name: &mut String| name.insert_str(0, &self.prefix);
-        real.topics.iter_mut().for_each(|topic| rename(&mut topic.name.value));
+        for topic in &mut real.topics {
+            rename(&mut topic.name.value);
+        }
         for load in &mut real.loads {
             rename(&mut load.name.value);
-            load.habits.copies_to.iter_mut().for_each(|topic| rename(&mut topic.value));
+            if let Some(topic) = &mut load.habits.copies_to {
+                rename(&mut topic.value);
+            }
             match &mut load.work {
                 Work::Produce(produce) => rename(&mut produce.topic.value),
                 Work::Consume { topic, group } => {
                     rename(&mut topic.value);
-                    group.iter_mut().for_each(|group| rename(&mut group.name));
+                    if let Some(group) = group {
+                        rename(&mut group.name);
+                    }
                 }
                 Work::Echo { .. } | Work::Unusual { .. } => {}
             }
@@ -129,12 +147,21 @@ impl Names {
         };
         let text = |name: &mut String| *name = self.shown(name).to_owned();
         let history = run.history.to_mut();
-        history.partitions.iter_mut().for_each(|partition| short(&mut partition.topic));
-        history.sends.iter_mut().for_each(|send| short(&mut send.partition.topic));
-        history.deletions.iter_mut().for_each(|deletion| short(&mut deletion.partition.topic));
+        for partition in &mut history.partitions {
+            short(&mut partition.topic);
+        }
+        for send in &mut history.sends {
+            short(&mut send.partition.topic);
+        }
+        for deletion in &mut history.deletions {
+            short(&mut deletion.partition.topic);
+        }
         for load in &mut history.loads {
-            [&mut load.name, &mut load.topic].into_iter().for_each(text);
-            load.group.iter_mut().for_each(|group| text(&mut group.name));
+            text(&mut load.name);
+            text(&mut load.topic);
+            if let Some(group) = &mut load.group {
+                text(&mut group.name);
+            }
         }
         for transaction in &mut history.transactions {
             short(&mut transaction.id);
@@ -144,16 +171,21 @@ impl Names {
             }
         }
         let back = run.read_back.to_mut();
-        [&mut back.partitions, &mut back.committed].into_iter().for_each(|view| self.show_keys(view));
+        self.show_keys(&mut back.partitions);
+        self.show_keys(&mut back.committed);
         for group in &mut run.groups {
             text(&mut group.name);
-            group.offsets.iter_mut().for_each(|offsets| self.show_keys(offsets));
+            if let Some(offsets) = &mut group.offsets {
+                self.show_keys(offsets);
+            }
         }
     }
 
     /// The same for the generator's clients.
     pub(crate) fn show_runs(&self, seen: &mut check::runs::Seen) {
-        seen.logs.iter_mut().for_each(|log| log.partition = self.shown_partition(&log.partition));
+        for log in &mut seen.logs {
+            log.partition = self.shown_partition(&log.partition);
+        }
         let readers = seen.readings.iter_mut().map(|reading| &mut reading.name);
         for name in seen.writers.iter_mut().map(|writer| &mut writer.name).chain(readers) {
             *name = self.shown(name).to_owned();
@@ -182,7 +214,9 @@ expect = {}"#;
     #[test]
     fn shards_have_each_partition_once_and_together_the_whole_rate() {
         let plan = scenario::good(PLAN);
-        let (mut partitions, mut rate, mut faults) = (Vec::new(), 0, 0);
+        let mut partitions = Vec::new();
+        let mut rate = 0;
+        let mut faults = 0;
         for names in (1..=3).map(|shard| Names::new(format!("p{shard}-"), shard, 3)) {
             let part = names.real_plan(&names.share(&plan).unwrap());
             partitions.extend(scenario::setup::setup(&part).partitions().map(|it| names.shown_partition(&it)));
@@ -193,6 +227,6 @@ expect = {}"#;
         partitions.sort();
         assert_eq!(partitions, (0..6).map(|number| TopicPartition::new("t", number)).collect::<Vec<_>>());
         assert_eq!((rate, faults), (900_000, 1));
-        assert!(Names::new(String::new(), 1, 4).share(&plan).unwrap_err().contains("6 partitions"));
+        assert!(Names::new(String::new(), 1, 4).share(&plan).unwrap_err().to_string().contains("6 partitions"));
     }
 }

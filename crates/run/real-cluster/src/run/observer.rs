@@ -10,14 +10,15 @@ use history::topics::name_of;
 use protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use protocol::messages::metadata_request::MetadataRequestTopic;
 use protocol::messages::{DescribeQuorumRequest, FindCoordinatorRequest, MetadataRequest};
+use protocol::run_time::Time;
 use protocol::topics::METADATA_TOPIC;
 use protocol::{LeaderEpoch, NodeId, Request, Str, TopicPartition};
 use report::gauges::PartitionState;
 use runtime::{Env, lock};
 
+use super::cluster_view::ClusterView;
 use super::machines::Node;
 use super::names::Names;
-use super::seen::Seen;
 
 /// How long a broker may take for a response before another one is asked.
 const TIMEOUT: Duration = Duration::from_millis(700);
@@ -33,8 +34,8 @@ pub(super) struct Observer {
     pub shrinking: Vec<TopicPartition>,
     pub ids: Topics,
     /// The time between two requests of a kind.
-    pub pause: Duration,
-    pub seen: Arc<Mutex<Seen>>,
+    pub interval: Duration,
+    pub view: Arc<Mutex<ClusterView>>,
 }
 
 /// The request for the leader and the voters of the quorum.
@@ -45,7 +46,7 @@ pub(super) fn quorum_request() -> DescribeQuorumRequest {
 }
 
 /// The settings of a client that gives up on a broker soon.
-pub(super) fn impatient(config: ClientConfig) -> ClientConfig {
+pub(super) fn with_short_timeouts(config: ClientConfig) -> ClientConfig {
     ClientConfig {
         request_timeout: TIMEOUT,
         connection_setup_timeout: TIMEOUT,
@@ -59,14 +60,19 @@ impl Observer {
     pub fn start(self) {
         let this = Arc::new(self);
         let env = this.env().clone();
-        let [partitions, roles, starts] = [(); 3].map(|()| Arc::clone(&this));
+        let partitions = Arc::clone(&this);
+        let roles = Arc::clone(&this);
         env.spawn_detached("observing partitions", async move { partitions.follow_partitions().await });
         env.spawn_detached("observing roles", async move { roles.follow_roles().await });
-        env.spawn_detached("observing log starts", async move { starts.follow_starts().await });
+        env.spawn_detached("observing log starts", async move { this.follow_starts().await });
     }
 
     fn env(&self) -> &Env {
         self.admin.cluster().env()
+    }
+
+    fn now(&self) -> Time {
+        Time(self.env().mono().0)
     }
 
     /// The id that a node has in the scenario.
@@ -78,7 +84,7 @@ impl Observer {
     /// back.
     async fn ask<R: Request + Clone>(&self, request: &R) -> Option<R::Response> {
         let mut nodes: Vec<&Node> = self.nodes.iter().collect();
-        nodes.sort_by_cached_key(|node| lock(&self.seen).suspects.contains(&node.host));
+        nodes.sort_by_cached_key(|node| lock(&self.view).faulty_hosts.contains(&node.host));
         for channel in nodes.iter().filter_map(|node| self.admin.cluster().channel(node.id)) {
             if let Ok(response) = channel.send(request.clone()).await {
                 return Some(response);
@@ -95,13 +101,13 @@ impl Observer {
         let nodes = |ids: &[NodeId]| ids.iter().map(|id| self.shown(id.0)).collect();
         let mut known = client::Metadata::default();
         loop {
-            let asked_ns = self.env().mono().0;
+            let asked_at = self.now();
             if let Some(response) = self.ask(&request).await {
                 known = known.updated(&response);
-                let now = self.env().mono().0;
-                let seen = &mut *lock(&self.seen);
-                seen.asked_ns = asked_ns;
-                seen.set_brokers(now, known.brokers.keys().map(|id| self.shown(id.0)).collect());
+                let now = self.now();
+                let view = &mut *lock(&self.view);
+                view.asked_at = asked_at;
+                view.set_brokers(now, known.brokers.keys().map(|id| self.shown(id.0)).collect());
                 for (name, topic) in &known.topics {
                     for (number, it) in &topic.partitions {
                         let state = PartitionState {
@@ -112,50 +118,56 @@ impl Observer {
                             replicas: nodes(&it.replicas),
                         };
                         let partition = self.names.shown_partition(&TopicPartition::new(name.clone(), *number));
-                        seen.set_partition(now, partition, topic.id, state);
+                        view.set_partition(now, partition, topic.id, state);
                     }
                 }
             }
-            self.env().sleep(self.pause).await;
+            self.env().sleep(self.interval).await;
         }
     }
 
     async fn follow_roles(&self) {
         let coordinators = FindCoordinatorRequest { coordinator_keys: self.groups.clone(), ..Default::default() };
         loop {
-            let quorum = self.ask(&quorum_request()).await;
-            let partitions = quorum.iter().flat_map(|it| &it.topics).flat_map(|topic| &topic.partitions);
-            for it in partitions.filter(|it| it.error_code == 0 && !self.shown(it.leader_id).is_none()) {
-                let (leader, epoch) = (self.shown(it.leader_id), LeaderEpoch(it.leader_epoch));
-                lock(&self.seen).set_controller(self.env().mono().0, leader, epoch);
+            if let Some(quorum) = self.ask(&quorum_request()).await {
+                for partition in quorum.topics.iter().flat_map(|topic| &topic.partitions) {
+                    let leader = self.shown(partition.leader_id);
+                    if partition.error_code == 0 && !leader.is_none() {
+                        lock(&self.view).set_controller(self.now(), leader, LeaderEpoch(partition.leader_epoch));
+                    }
+                }
             }
-            let found = if self.groups.is_empty() { None } else { self.ask(&coordinators).await };
-            for it in found.iter().flat_map(|it| &it.coordinators).filter(|it| it.error_code == 0) {
-                lock(&self.seen).coordinators.insert(self.names.shown(&it.key).to_owned(), self.shown(it.node_id));
+            if !self.groups.is_empty()
+                && let Some(found) = self.ask(&coordinators).await
+            {
+                for coordinator in found.coordinators.iter().filter(|coordinator| coordinator.error_code == 0) {
+                    let group = self.names.shown(&coordinator.key).to_owned();
+                    lock(&self.view).coordinators.insert(group, self.shown(coordinator.node_id));
+                }
             }
-            self.env().sleep(self.pause).await;
+            self.env().sleep(self.interval).await;
         }
     }
 
     async fn follow_starts(&self) {
         let asked: Vec<_> = self.shrinking.iter().map(|it| (it.clone(), OffsetSpec::Earliest)).collect();
-        let mut before_ns = 0;
+        let mut asked_before = Time::ZERO;
         while !asked.is_empty() {
-            let asked_ns = self.env().mono().0;
+            let asked_at = self.now();
             if let Ok(starts) = self.admin.list_offsets(&asked).await {
                 let metadata = self.admin.cluster().metadata();
                 for (mut partition, start) in starts {
                     let id = metadata.topics.get(name_of(&partition.topic)).map(|topic| topic.id).unwrap_or_default();
                     partition.topic = self.ids.checker_name(&partition.topic, id);
-                    let mut seen = lock(&self.seen);
-                    let known = seen.starts.entry(self.names.shown_partition(&partition)).or_default();
+                    let mut view = lock(&self.view);
+                    let known = view.starts.entry(self.names.shown_partition(&partition)).or_default();
                     if known.last().is_none_or(|(_, last)| *last < start.offset) {
-                        known.push((before_ns, start.offset));
+                        known.push((asked_before.0, start.offset));
                     }
                 }
-                before_ns = asked_ns;
+                asked_before = asked_at;
             }
-            self.env().sleep(self.pause).await;
+            self.env().sleep(self.interval).await;
         }
     }
 }

@@ -8,16 +8,17 @@ use std::time::Duration;
 
 use futures_util::future::{join, select};
 use history::hosts::host_of;
+use protocol::run_time::Time;
 use protocol::{ApiKey, Bytes, Chunks, Monotonic, NodeId};
 use runtime::{Address, Connection, Env, Listener, ReadHalf, WriteHalf, lock};
 use tokio::sync::{Notify, mpsc};
 use transport::{FRAME_BYTES_MAX, FrameDecoder, RequestHeader};
 
-use super::links::{Links, Rule, Way};
+use super::links::{Direction, Links, Rule};
 use super::names::Names;
 
-/// How often a message that is held looks whether it may go on.
-const LOOK: Duration = Duration::from_millis(2);
+/// How often the proxy checks whether a message that is held may go on.
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// The most messages that wait in one direction of a connection. Then the sender has to wait.
 const WAITING: usize = 256;
@@ -27,7 +28,7 @@ const READ: usize = 1 << 20;
 
 /// Clones share the proxy.
 #[derive(Clone)]
-pub struct Proxy {
+pub(crate) struct Proxy {
     env: Env,
     names: Names,
     state: Arc<Mutex<State>>,
@@ -36,25 +37,36 @@ pub struct Proxy {
 #[derive(Default)]
 struct State {
     links: Links,
-    /// The way of each connection's requests, and what ends it.
-    connections: Vec<(Way, Arc<Notify>)>,
+    /// The direction of each connection's requests, and what ends it.
+    connections: Vec<(Direction, Arc<Notify>)>,
 }
 
 /// The requests of a connection without a response: their correlation ids and APIs.
-type Asked = Mutex<BTreeMap<i32, ApiKey>>;
+type PendingRequests = Mutex<BTreeMap<i32, ApiKey>>;
 
-struct Frames(ReadHalf, FrameDecoder);
+struct Frames {
+    reader: ReadHalf,
+    decoder: FrameDecoder,
+}
 
 impl Frames {
+    fn new(reader: ReadHalf) -> Self {
+        Self { reader, decoder: FrameDecoder::new(FRAME_BYTES_MAX) }
+    }
+
     /// `None` at the end of the stream, or if it is not Kafka's protocol.
     async fn next(&mut self) -> Option<Chunks> {
         let mut pieces = VecDeque::new();
         loop {
-            if let Some(frame) = self.1.next_frame().ok()? {
+            if let Some(frame) = self.decoder.next_frame().ok()? {
                 return Some(frame);
             }
-            self.0.read(&mut pieces, READ).await.ok().filter(|read| *read > 0)?;
-            pieces.drain(..).for_each(|piece| self.1.push(piece));
+            if self.reader.read(&mut pieces, READ).await.ok()? == 0 {
+                return None;
+            }
+            for piece in pieces.drain(..) {
+                self.decoder.push(piece);
+            }
         }
     }
 }
@@ -64,18 +76,22 @@ impl Proxy {
         Self { env: env.clone(), names: names.clone(), state: Arc::default() }
     }
 
+    fn now(&self) -> Time {
+        Time(self.env.mono().0)
+    }
+
     /// Listens on the loopback interface for connections that are meant for a listener of a host. Returns the address.
     pub async fn stand_for(&self, host: &str, real: Address, is_controller: bool) -> io::Result<Address> {
         let listener = self.env.listen(Address::new("127.0.0.1", 0)).await?;
         let local = listener.local();
-        let way = Way { from: String::new(), to: host.to_owned(), answers: false, is_controller };
-        self.env.spawn_detached("proxy", self.clone().accept(listener, real, way));
+        let direction = Direction { from: String::new(), to: host.to_owned(), is_response: false, is_controller };
+        self.env.spawn_detached("proxy", self.clone().accept(listener, real, direction));
         Ok(local)
     }
 
     pub(super) fn begin(&self, index: usize, rule: Rule) {
         let State { links, connections } = &mut *lock(&self.state);
-        for (_, reset) in connections.iter().filter(|(way, _)| rule.resets(way)) {
+        for (_, reset) in connections.iter().filter(|(direction, _)| rule.resets(direction)) {
             *links.hits.entry(index).or_default() += 1;
             reset.notify_one();
         }
@@ -89,14 +105,14 @@ impl Proxy {
         links.hits.remove(&index).unwrap_or(0)
     }
 
-    async fn accept(self, mut listener: Listener, real: Address, way: Way) {
+    async fn accept(self, mut listener: Listener, real: Address, direction: Direction) {
         loop {
             match listener.accept().await {
                 Ok(near) => {
-                    let relay = self.clone().relay(near, real.clone(), way.clone());
+                    let relay = self.clone().relay(near, real.clone(), direction.clone());
                     self.env.spawn_detached("proxied connection", async move { _ = relay.await });
                 }
-                Err(_) => self.env.sleep(LOOK).await,
+                Err(_) => self.env.sleep(POLL_INTERVAL).await,
             }
         }
     }
@@ -108,23 +124,29 @@ impl Proxy {
         node.map_or_else(|| self.names.shown(client_id).to_owned(), |node| host_of(NodeId(node)))
     }
 
-    async fn relay(self, near: Connection, real: Address, mut way: Way) -> Option<()> {
-        let mut requests = Frames(near.reader, FrameDecoder::new(FRAME_BYTES_MAX));
+    async fn relay(self, near: Connection, real: Address, mut direction: Direction) -> Option<()> {
+        let mut requests = Frames::new(near.reader);
         let first = requests.next().await?;
-        way.from = self.sender(RequestHeader::parse(&first).ok()?.0.client_id.as_deref().unwrap_or_default());
-        if lock(&self.state).links.refuses(&way) {
+        let (header, _) = RequestHeader::parse(&first).ok()?;
+        direction.from = self.sender(header.client_id.as_deref().unwrap_or_default());
+        if lock(&self.state).links.refuses(&direction) {
             return None;
         }
-        let back = Way { from: way.to.clone(), to: way.from.clone(), answers: true, ..way.clone() };
+        let back = Direction {
+            from: direction.to.clone(),
+            to: direction.from.clone(),
+            is_response: true,
+            ..direction.clone()
+        };
         // A silent host refuses no connection either.
-        self.await_passage(&way).await;
+        self.await_passage(&direction).await;
         let far = self.env.connect(real).await.ok()?;
-        let responses = Frames(far.reader, FrameDecoder::new(FRAME_BYTES_MAX));
+        let responses = Frames::new(far.reader);
         let reset = Arc::new(Notify::new());
-        lock(&self.state).connections.push((way.clone(), Arc::clone(&reset)));
-        let asked = Asked::default();
-        let there = self.pass(requests, Some(first), far.writer, &way, &asked);
-        let here = self.pass(responses, None, near.writer, &back, &asked);
+        lock(&self.state).connections.push((direction.clone(), Arc::clone(&reset)));
+        let pending = PendingRequests::default();
+        let there = self.pass(requests, Some(first), far.writer, &direction, &pending);
+        let here = self.pass(responses, None, near.writer, &back, &pending);
         select(select(pin!(there), pin!(here)), pin!(reset.notified())).await;
         lock(&self.state).connections.retain(|(_, own)| !Arc::ptr_eq(own, &reset));
         Some(())
@@ -136,16 +158,16 @@ impl Proxy {
         mut frames: Frames,
         mut first: Option<Chunks>,
         mut writer: WriteHalf,
-        way: &Way,
-        asked: &Asked,
+        direction: &Direction,
+        pending: &PendingRequests,
     ) {
         let (sender, mut waiting) = mpsc::channel(WAITING);
         let reading = async move {
             loop {
                 let frame = if let Some(first) = first.take() { first } else { frames.next().await? };
-                let api = api_of(&frame, way, asked);
-                let arrival = lock(&self.state).links.arrival(way, api, frame.len(), self.env.mono().0)?;
-                sender.send((Monotonic(arrival), frame)).await.ok()?;
+                let api = api_of(&frame, direction, pending);
+                let arrival = lock(&self.state).links.arrival(direction, api, frame.len(), self.now())?;
+                sender.send((Monotonic(arrival.0), frame)).await.ok()?;
             }
         };
         let writing = async move {
@@ -153,40 +175,40 @@ impl Proxy {
                 if arrival > self.env.mono() {
                     self.env.sleep_until(arrival).await;
                 }
-                self.await_passage(way).await;
+                self.await_passage(direction).await;
                 let size = u32::try_from(frame.len()).expect("the decoder limits it").to_be_bytes();
                 let mut list = frame.into_list();
                 list.push_front(Bytes::copy_from_slice(&size));
                 writer.write(&mut list).await.ok()?;
             }
             // The end of the stream does not pass a cut either.
-            self.await_passage(way).await;
+            self.await_passage(direction).await;
             Some(())
         };
         let _: (Option<()>, _) = join(reading, writing).await;
     }
 
-    async fn await_passage(&self, way: &Way) {
+    async fn await_passage(&self, direction: &Direction) {
         let mut is_new = true;
-        while lock(&self.state).links.holds(way, self.env.mono().0, std::mem::take(&mut is_new)) {
-            self.env.sleep(LOOK).await;
+        while lock(&self.state).links.holds(direction, self.now(), std::mem::take(&mut is_new)) {
+            self.env.sleep(POLL_INTERVAL).await;
         }
     }
 }
 
 /// The API of a request, or of the request that a response belongs to.
-fn api_of(frame: &Chunks, way: &Way, asked: &Asked) -> Option<ApiKey> {
-    let mut asked = lock(asked);
-    if way.answers {
+fn api_of(frame: &Chunks, direction: &Direction, pending: &PendingRequests) -> Option<ApiKey> {
+    let mut pending = lock(pending);
+    if direction.is_response {
         let mut id = [0; 4];
         frame.copy_to(&mut id);
-        return asked.remove(&i32::from_be_bytes(id));
+        return pending.remove(&i32::from_be_bytes(id));
     }
     let (header, _) = RequestHeader::parse(frame).ok()?;
-    asked.insert(header.correlation_id, header.api_key);
+    pending.insert(header.correlation_id, header.api_key);
     // Requests with acks=0 get no response.
-    if asked.len() > 4 * WAITING {
-        asked.pop_first();
+    if pending.len() > 4 * WAITING {
+        pending.pop_first();
     }
     Some(header.api_key)
 }

@@ -1,13 +1,14 @@
 //! What a shard has seen of the cluster, in the form that its file has.
 
 use audit::event::Stamped;
+use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, TopicPartition, Uuid};
 use report::gauges::PartitionState;
 use runtime::Observation;
 use runtime::observation::ProcessEnd;
 use serde::{Deserialize, Serialize};
 
-use super::seen::Seen;
+use super::cluster_view::ClusterView;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum SavedEvent {
@@ -46,7 +47,7 @@ impl SavedEvent {
         })
     }
 
-    pub fn replay(self, at_ns: u64, seen: &mut Seen) {
+    pub fn replay(self, at: Time, view: &mut ClusterView) {
         let nodes = |ids: Vec<i32>| ids.into_iter().map(NodeId).collect();
         match self {
             Self::Partition { topic, partition, leader, epoch, isr, replicas } => {
@@ -57,16 +58,16 @@ impl SavedEvent {
                     isr: nodes(isr),
                     replicas: nodes(replicas),
                 };
-                seen.set_partition(at_ns, TopicPartition::new(topic.as_str(), partition), Uuid::default(), state);
+                view.set_partition(at, TopicPartition::new(topic.as_str(), partition), Uuid::default(), state);
             }
-            Self::Controller { leader, epoch } => seen.set_controller(at_ns, NodeId(leader), LeaderEpoch(epoch)),
+            Self::Controller { leader, epoch } => view.set_controller(at, NodeId(leader), LeaderEpoch(epoch)),
             Self::Group { name, is_stable, generation, members } => {
-                seen.set_group(at_ns, &name, is_stable, generation, members);
+                view.set_group(at, &name, is_stable, generation, members);
             }
-            Self::Started { host } => seen.event(at_ns, &host, Observation::ProcessStarted),
+            Self::Started { host } => view.event(at, &host, Observation::ProcessStarted),
             Self::Ended { host, is_killed, why } => {
                 let how = if is_killed { ProcessEnd::Killed } else { ProcessEnd::Exited };
-                seen.event(at_ns, &host, Observation::ProcessEnded { how, why });
+                view.event(at, &host, Observation::ProcessEnded { how, why });
             }
         }
     }

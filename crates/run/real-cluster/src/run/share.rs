@@ -2,6 +2,7 @@
 
 use audit::event::Stamped;
 use history::counts::Counts;
+use protocol::run_time::Time;
 use report::conclusion::Course;
 use report::measure::{FaultSpan, Window};
 use report::played::{PlayedFault, spans};
@@ -9,15 +10,16 @@ use report::{CheckOutcome, CheckRow, Excuse, ReachRow, RunResult};
 use scenario::{Scenario, Sides};
 use serde::{Deserialize, Serialize};
 
+use super::cluster_view::ClusterView;
 use super::saved::SavedEvent;
-use super::seen::Seen;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Share {
     counts: Counts,
     checks: Vec<CheckRow>,
     excused: Vec<Excuse>,
-    misses: Vec<String>,
+    #[serde(rename = "misses")]
+    inconclusive_reasons: Vec<String>,
     windows: Vec<Window>,
     faults: Vec<FaultSpan>,
     sides: Vec<Option<Sides>>,
@@ -28,12 +30,17 @@ pub struct Share {
 }
 
 impl Share {
-    pub(super) fn of(result: &RunResult, course: &Course<'_>, counts: Counts, misses: Vec<String>) -> Self {
+    pub(super) fn of(
+        result: &RunResult,
+        course: &Course<'_>,
+        counts: Counts,
+        inconclusive_reasons: Vec<String>,
+    ) -> Self {
         Self {
             counts,
             checks: result.checks.clone(),
             excused: result.excused.clone(),
-            misses,
+            inconclusive_reasons,
             windows: course.windows.to_vec(),
             faults: spans(course.faults),
             sides: course.faults.iter().map(|fault| fault.sides.clone()).collect(),
@@ -46,12 +53,17 @@ impl Share {
 
     /// Adds another shard. The clock, the faults and the rebalances stay those of this one.
     pub fn add(&mut self, other: Self) {
-        let on_own_clock = |at_ns: u64| (at_ns + self.counts.origin_ns).saturating_sub(other.counts.origin_ns);
-        let of_partitions = other.events.into_iter().filter(|(_, event)| matches!(event, SavedEvent::Partition { .. }));
-        self.events.extend(of_partitions.map(|(at_ns, event)| (on_own_clock(at_ns), event)));
+        for (at_ns, event) in other.events {
+            if matches!(event, SavedEvent::Partition { .. }) {
+                let on_own_clock = (at_ns + self.counts.origin_ns).saturating_sub(other.counts.origin_ns);
+                self.events.push((on_own_clock, event));
+            }
+        }
         self.counts.add(&other.counts);
         self.excused.extend(other.excused);
-        self.misses.extend(other.misses.into_iter().filter(|miss| !self.misses.contains(miss)).collect::<Vec<_>>());
+        let mut new_reasons = other.inconclusive_reasons;
+        new_reasons.retain(|reason| !self.inconclusive_reasons.contains(reason));
+        self.inconclusive_reasons.extend(new_reasons);
         for row in other.checks {
             match self.checks.iter_mut().find(|own| own.id == row.id) {
                 Some(own) => add_outcome(&mut own.outcome, row.outcome),
@@ -60,8 +72,14 @@ impl Share {
         }
     }
 
-    /// Measures and judges the whole plan. `misses` make the result inconclusive. Returns what the shards saw.
-    pub fn conclude(mut self, plan: &Scenario, result: &mut RunResult, misses: Vec<String>) -> Vec<Stamped> {
+    /// Measures and judges the whole plan. `inconclusive_reasons` are added to those of the shards.
+    /// Returns what the shards saw.
+    pub fn conclude(
+        mut self,
+        plan: &Scenario,
+        result: &mut RunResult,
+        inconclusive_reasons: Vec<String>,
+    ) -> Vec<Stamped> {
         result.checks = self.checks;
         result.reached = self.reached;
         result.virtual_ns = self.end_ns;
@@ -71,9 +89,11 @@ impl Share {
                 None => result.excused.push(excuse),
             }
         }
-        let mut seen = Seen::default();
+        let mut view = ClusterView::default();
         self.events.sort_by_key(|(at_ns, _)| *at_ns);
-        self.events.into_iter().for_each(|(at_ns, event)| event.replay(at_ns, &mut seen));
+        for (at_ns, event) in self.events {
+            event.replay(Time(at_ns), &mut view);
+        }
         // The stored form has a list for each field of the faults.
         let mut faults = Vec::new();
         for ((span, sides), hit_controller) in self.faults.into_iter().zip(self.sides).zip(self.controller_lost) {
@@ -81,18 +101,18 @@ impl Share {
         }
         let course = Course {
             scenario: plan,
-            setup: &seen.setup(plan),
+            setup: &view.setup(plan),
             windows: &self.windows,
             faults: &faults,
-            active_controllers: &seen.active_controllers,
-            elections: &seen.elections,
+            active_controllers: &view.active_controllers,
+            elections: &view.elections,
             candidacies: &[],
-            milestones: &seen.milestones,
-            gauges: seen.gauges.over_time(),
+            milestones: &view.milestones,
+            gauges: view.gauges.over_time(),
             end_ns: self.end_ns,
         };
-        course.conclude_counted(result, &self.counts, [misses, self.misses].concat());
-        seen.milestones
+        course.conclude_counted(result, &self.counts, [inconclusive_reasons, self.inconclusive_reasons].concat());
+        view.milestones
     }
 }
 

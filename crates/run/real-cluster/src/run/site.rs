@@ -12,8 +12,7 @@ use super::proxy::Proxy;
 
 /// A real cluster, as a run needs to know it.
 #[derive(Default)]
-#[non_exhaustive]
-pub struct Site {
+pub(crate) struct Site {
     /// One for each host of the plan's cluster. The brokers of different racks alternate.
     pub nodes: Vec<Node>,
     pub names: Names,

@@ -16,22 +16,24 @@ use load::producer::RunningProducers;
 use load::record::Recorder;
 use load::start::{ClientHosts, Loads, READER, load_infos};
 use load::topics::{create, new_topic};
+use protocol::run_time::{Time, nanos};
 use protocol::{NodeId, Str, TopicPartition};
 use report::measure::Window;
 use runtime::{Env, Observation, lock};
 use scenario::setup::setup;
-use scenario::timers::{self, SECOND, nanos};
+use scenario::timers;
 use scenario::{Action, Scenario, TopicOrder};
 
 use super::changes::Changes;
 use super::clients::Clients;
+use super::cluster_view::ClusterView;
 use super::ending::Recovering;
+use super::error::{Halt, RunError, StopReason};
 use super::finished::{Finished, Records};
 use super::machines::Machines;
-use super::observer::{Observer, impatient};
-use super::seen::Seen;
+use super::observer::{Observer, with_short_timeouts};
 use super::site::Site;
-use super::target::{Acting, Halt, Real, TIMEOUT};
+use super::target::{FaultState, RealCluster, TIMEOUT};
 use player::Target;
 use player::Timeline;
 use player::ending;
@@ -45,26 +47,31 @@ const SLOWEST_READ: u64 = 10 << 20;
 /// The history has room for so many records from its beginning.
 const RECORDS: usize = 1 << 23;
 
-/// The time between two requests of the observer: in a run with faults or with logs that shrink, and in others.
-const LOOK: [Duration; 2] = [Duration::from_millis(100), Duration::from_secs(1)];
+/// The time between two requests of the observer, in a run with faults or with logs that shrink.
+const OBSERVE_OFTEN: Duration = Duration::from_millis(100);
+
+/// The same in other runs.
+const OBSERVE_RARELY: Duration = Duration::from_secs(1);
 
 /// Creates the topics of a plan and plays it. With `is_judged` it then heals everything and reads every partition. The
-/// plan has only faults that the site can do. `Err` says why there is no result.
-pub async fn play(
+/// plan has only faults that the site can do.
+pub(crate) async fn play(
     env: &Env,
     plan: &Scenario,
     seed: u64,
     site: &Site,
     machines: &mut dyn Machines,
     is_judged: bool,
-) -> Result<Finished, String> {
-    let acting = Acting::default();
+) -> Result<Finished, RunError> {
+    let state = FaultState::default();
     if let Env::Os(process) = env {
         // A run that has lost a client must not pass.
-        let failure = Arc::clone(&acting.failure);
+        let failure = Arc::clone(&state.failure);
         process.on_panic(move |panic| {
-            lock(&failure)
-                .get_or_insert_with(|| format!("a bug of simctl in the task {}: {}", panic.task, panic.message));
+            lock(&failure).get_or_insert_with(|| RunError::Panicked {
+                task: panic.task.to_string(),
+                message: panic.message.to_string(),
+            });
         });
     }
     let real = &site.names.real_plan(plan);
@@ -72,7 +79,7 @@ pub async fn play(
     let recorder = Recorder::new(load_infos(real), setup(real).partitions().collect(), Some(Box::new(ids.clone())));
     let admin = Arc::new(Admin::new(env, config(real, &site.names.real("admin"), site.bootstrap())));
     let offered = recorder.clone();
-    let mut target = Real {
+    let mut target = RealCluster {
         env,
         plan,
         real,
@@ -82,9 +89,9 @@ pub async fn play(
         timeline: Timeline::new(plan, recorder.clone()),
         clients: Clients::new(env, real, site.routes.clone()),
         changes: Changes::new(Arc::clone(&admin), recorder.clone(), ids.clone()),
-        seen: Arc::new(Mutex::new(Seen::default())),
+        view: Arc::new(Mutex::new(ClusterView::default())),
         offered: Box::new(move || offered.bytes_offered()),
-        acting,
+        state,
         recorder,
     };
     let played = target.play(&admin, &ids, is_judged).await;
@@ -93,11 +100,12 @@ pub async fn play(
     target.clients.kill_all();
     match played {
         Ok(records) => Ok(Finished::of(target, records)),
-        Err(Halt::Failed(why) | Halt::Stopped(why)) => Err(why),
+        Err(Halt::Failed(error)) => Err(error),
+        Err(Halt::Stopped(reason)) => Err(RunError::Stopped(reason)),
     }
 }
 
-impl Real<'_> {
+impl RealCluster<'_> {
     fn observe(&self, ids: &Topics) {
         let names = &self.site.names;
         let deletes = |topic: &str| {
@@ -108,23 +116,28 @@ impl Real<'_> {
         };
         let whole = setup(self.plan);
         let expires = |topic: &str| whole.kept.get(topic).is_some_and(Retention::may_act);
-        let mut shrinking: Vec<TopicPartition> = setup(self.real).partitions().collect();
-        shrinking.retain(|it| expires(names.shown(&it.topic)) || deletes(names.shown(&it.topic)));
+        let mut shrinking: Vec<TopicPartition> = Vec::new();
         // The generator follows the starts itself, and a shard may meet the faults of the first one.
-        shrinking.retain(|_| !self.site.is_generated);
+        if !self.site.is_generated {
+            shrinking.extend(setup(self.real).partitions());
+            shrinking.retain(|it| expires(names.shown(&it.topic)) || deletes(names.shown(&it.topic)));
+        }
         let is_calm = self.plan.faults.is_empty() && shrinking.is_empty() && !names.is_shard();
         let groups: BTreeSet<Str> = self.real.groups().map(|group| group.name.as_str().into()).collect();
         let env = self.clients.env(READER).expect("no fault ends it");
         let observer = Observer {
-            admin: Admin::new(env, impatient(config(self.real, &names.real("observer"), self.site.bootstrap()))),
+            admin: Admin::new(
+                env,
+                with_short_timeouts(config(self.real, &names.real("observer"), self.site.bootstrap())),
+            ),
             nodes: self.site.nodes.clone(),
             names: names.clone(),
             topics: self.real.topics.iter().map(|topic| topic.name.value.as_str().into()).collect(),
             groups: groups.into_iter().collect(),
-            pause: LOOK[usize::from(is_calm)],
+            interval: if is_calm { OBSERVE_RARELY } else { OBSERVE_OFTEN },
             shrinking,
             ids: ids.clone(),
-            seen: Arc::clone(&self.seen),
+            view: Arc::clone(&self.view),
         };
         observer.start();
     }
@@ -138,7 +151,8 @@ impl Real<'_> {
                 brokers.clone().cycle().skip(first as usize).take(topic.replication_factor as usize).collect()
             };
             topic.assignments = (0..topic.partitions).map(|number| (number, replicas(number))).collect();
-            (topic.partitions, topic.replication_factor) = (-1, -1);
+            topic.partitions = -1;
+            topic.replication_factor = -1;
         }
         topic
     }
@@ -146,55 +160,66 @@ impl Real<'_> {
     async fn form(&mut self, admin: &Admin, ids: &Topics) -> Result<(), Halt> {
         let env = self.env;
         for node in &self.site.nodes {
-            self.machines.start(&node.host).map_err(Halt::Failed)?;
-            lock(&self.seen).event(0, &node.host, Observation::ProcessStarted);
+            self.machines.start(&node.host)?;
+            lock(&self.view).event(Time::ZERO, &node.host, Observation::ProcessStarted);
         }
         let brokers = self.plan.cluster.brokers as usize;
         let metadata = || env.timeout(Duration::from_secs(1), admin.cluster().refresh(&[]));
         while !matches!(metadata().await, Ok(Ok(it)) if it.brokers.len() >= brokers) {
-            self.wait(u64::MAX).await?;
+            self.wait(Time::NEVER).await?;
         }
         let topics: Vec<NewTopic> = self.real.topics.iter().map(|topic| self.placed(new_topic(topic))).collect();
         let machines = &mut *self.machines;
-        topics.iter().try_for_each(|topic| machines.note_topic(&topic.name, None)).map_err(Halt::Failed)?;
+        for topic in &topics {
+            machines.note_topic(&topic.name, None)?;
+        }
         let mut created = |name: &Str, id: protocol::Uuid| {
             ids.checker_name(name, id);
-            machines.note_topic(name, Some(id).filter(|id| !id.is_zero())).map_err(Halt::Failed)
+            let known_id = if id.is_zero() { None } else { Some(id) };
+            machines.note_topic(name, known_id).map_err(Halt::from)
         };
         create(admin, &topics, &mut created).await?;
         let names: Vec<Str> = topics.into_iter().map(|topic| topic.name).collect();
-        let led = admin.wait_for_leaders(&names).await.map_err(|error| Halt::Failed(error.to_string()))?;
-        names.iter().for_each(|name| drop(ids.checker_name(name, led.topics[name].id)));
+        let led = admin.wait_for_leaders(&names).await.map_err(|error| Halt::Failed(RunError::NoLeaders(error)))?;
+        for name in &names {
+            ids.checker_name(name, led.topics[name].id);
+        }
         // A leader answers only once it has opened its log.
         let partitions: Vec<TopicPartition> = setup(self.real).partitions().collect();
         load::read_back::ends(admin, &partitions, env.mono() + TIMEOUT).await;
         self.observe(ids);
         // A follower that asked before its leader was ready waits for a back-off. Simulated phases begin later, too.
         let back_off = if brokers > 1 { timers::ms(self.plan, "replica.fetch.backoff.ms") } else { 0 };
-        self.wait_for(nanos(TICK) + back_off, |_| false).await?;
-        self.wait_for(nanos(TIMEOUT), |it| lock(&it.seen).partitions.len() >= partitions.len()).await.map(drop)
+        self.sleep(TICK + Duration::from_nanos(back_off)).await?;
+        self.wait_for(TIMEOUT, |it| lock(&it.view).partitions.len() >= partitions.len()).await
     }
 
     async fn await_start(&mut self) -> Result<(), Halt> {
         let Some(at) = self.site.start_at else { return Ok(()) };
         let ahead_ms = at.0 - self.env.now().wall.0;
         let Ok(ahead_ms) = u64::try_from(ahead_ms) else {
-            let late = report::duration(ahead_ms.unsigned_abs() * 1_000_000);
-            return Err(Halt::Failed(format!("the topics were ready {late} after --start-at; name a later time")));
+            let late = Duration::from_millis(ahead_ms.unsigned_abs());
+            return Err(Halt::Failed(RunError::StartMissed { late }));
         };
-        self.wait_for(ahead_ms.saturating_mul(1_000_000), |_| false).await.map(drop)
+        self.sleep(Duration::from_millis(ahead_ms)).await
     }
 
     async fn play(&mut self, admin: &Admin, ids: &Topics, is_judged: bool) -> Result<Records, Halt> {
         let env = self.env;
         let formed = env.timeout(TIMEOUT, self.form(admin, ids)).await;
-        formed.map_err(|_| Halt::Failed("the cluster did not form within 60s".to_owned()))??;
-        self.machines.prepare().map_err(Halt::Failed)?;
+        formed.map_err(|_| Halt::Failed(RunError::NotFormed))??;
+        self.machines.prepare()?;
         self.await_start().await?;
 
-        let origin = self.now();
+        let origin = self.now().0;
         self.timeline.windows.push(Window { name: "setup".to_owned(), start_ns: 0, end_ns: origin, measured: false });
-        let (seed, prefix) = (self.seed, self.site.names.prefix());
+        let stream = |name: &str| {
+            if self.site.names.is_shard() {
+                world::stream(self.seed, name)
+            } else {
+                world::stream(self.seed, &name.replace(self.site.names.prefix(), ""))
+            }
+        };
         let loads = Loads {
             scenario: self.real,
             recorder: &self.recorder,
@@ -202,31 +227,26 @@ impl Real<'_> {
             bootstrap: &self.site.bootstrap(),
             origin,
             of_phases: &self.timeline.rate(),
-            stream: &|name| {
-                world::stream(
-                    seed,
-                    &if self.site.names.is_shard() { name.to_owned() } else { name.replace(prefix, "") },
-                )
-            },
+            stream: &stream,
         };
         // The clients run on other threads, and may begin before the first phase does.
         if let Some(first) = self.plan.phases.first() {
             pause_loads(self.plan, first, &self.recorder);
         }
-        let generator = self
-            .site
-            .is_generated
-            .then(|| Generator::start(self.clients.env(READER).expect("no fault ends it"), loads));
-        if let Some(generator) = generator.clone() {
+        let generator = if self.site.is_generated {
+            let generator = Generator::start(self.clients.env(READER).expect("no fault ends it"), loads);
             self.timeline.count_with(generator.clone());
-            self.offered = Box::new(move || generator.bytes_offered());
+            let counting = generator.clone();
+            self.offered = Box::new(move || counting.bytes_offered());
+            Some(generator)
         } else {
             self.recorder.reserve(RECORDS);
             loads.start(&mut self.clients);
-        }
+            None
+        };
         let played = phases::play(self).await;
         phases::end_phase(self);
-        self.recorder.end(self.now());
+        self.recorder.end(self.now().0);
         self.timeline.cancel();
         self.unless_stopped(played)?;
         if let Some(generator) = generator {
@@ -239,7 +259,7 @@ impl Real<'_> {
         let ended = if is_judged {
             self.end(&mut run, admin, ids).await
         } else {
-            self.wait_for(SECOND, |it| it.recorder.pending() == 0).await.map(drop)
+            self.wait_for(Duration::from_secs(1), |it| it.recorder.pending() == 0).await
         };
         let is_read = self.unless_stopped(ended)? && is_judged;
         let epoch_starts = if is_read { self.epoch_starts(admin, ids).await } else { None };
@@ -248,9 +268,9 @@ impl Real<'_> {
         env.sleep(TICK).await;
         let pending = self.recorder.pending();
         *run.history.to_mut() = self.recorder.take();
-        run.ended_ns = self.now();
+        run.ended_ns = self.now().0;
         self.site.names.show(&mut run);
-        lock(&self.seen).add_rebalances(&run.history, self.plan, &self.timeline.windows);
+        lock(&self.view).add_rebalances(&run.history, self.plan, &self.timeline.windows);
         Ok(Records::Each { run: Box::new(run), pending, is_read, epoch_starts })
     }
 
@@ -258,7 +278,9 @@ impl Real<'_> {
     async fn epoch_starts(&self, admin: &Admin, ids: &Topics) -> Option<BTreeMap<TopicPartition, Vec<u64>>> {
         let mut is_needed = false;
         self.recorder.sends(|sends| is_needed = sends.iter().any(|send| send.acks == 1));
-        is_needed.then_some(())?;
+        if !is_needed {
+            return None;
+        }
         let partitions: Vec<TopicPartition> = setup(self.real).partitions().collect();
         let starts = load::epochs::epoch_starts(admin, &partitions, self.env.mono() + TIMEOUT / 6).await;
         let shown = |it: TopicPartition| {
@@ -281,16 +303,19 @@ impl Real<'_> {
             };
             match select(pin!(generator.finish(timeout)), pin!(interrupted)).await {
                 Either::Left((finished, _)) => Some(finished),
-                Either::Right(_) => self.unless_stopped(Err(Halt::Stopped("interrupted".to_owned()))).map(|_| None)?,
+                Either::Right(_) => {
+                    self.note_stop(&StopReason::Interrupted);
+                    None
+                }
             }
         } else {
             None
         };
         let names = &self.site.names;
         let (mut counts, findings) = match finished {
-            Some((mut counts, mut seen)) => {
-                names.show_runs(&mut seen);
-                let (findings, lost) = check::runs::judge(&seen);
+            Some((mut counts, mut runs)) => {
+                names.show_runs(&mut runs);
+                let (findings, lost) = check::runs::judge(&runs);
                 counts.lost = lost;
                 (counts, findings)
             }
@@ -300,20 +325,32 @@ impl Real<'_> {
         let mut run = Run::default();
         *run.history.to_mut() = self.recorder.take();
         names.show(&mut run);
-        lock(&self.seen).add_rebalances(&run.history, self.plan, &self.timeline.windows);
+        lock(&self.view).add_rebalances(&run.history, self.plan, &self.timeline.windows);
         counts.rename(&|partition| names.shown_partition(partition));
         counts.rename_readers(&|name| names.shown(name).to_owned());
-        counts.loads.iter_mut().for_each(|load| load.name = names.shown(&load.name).to_owned());
+        for load in &mut counts.loads {
+            load.name = names.shown(&load.name).to_owned();
+        }
         Ok(Records::Counted(Box::new(counts), findings))
     }
 
     /// Notes why a stage has ended early, and returns whether it has not.
     fn unless_stopped(&mut self, stage: Result<(), Halt>) -> Result<bool, Halt> {
-        let Err(Halt::Stopped(why)) = stage else { return stage.map(|()| true) };
+        match stage {
+            Ok(()) => Ok(true),
+            Err(Halt::Stopped(reason)) => {
+                self.note_stop(&reason);
+                Ok(false)
+            }
+            Err(failed) => Err(failed),
+        }
+    }
+
+    fn note_stop(&mut self, reason: &StopReason) {
+        let why = reason.to_string();
         if !self.timeline.inconclusive_reasons.contains(&why) {
             self.timeline.inconclusive_reasons.push(why);
         }
-        Ok(false)
     }
 
     /// Takes the course of [`ending`], and writes what it has found into the history.

@@ -1,6 +1,7 @@
 //! Finds out what a cluster of others consists of and how it is configured. It changes nothing.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::time::Duration;
 
 use client::{Admin, ClientConfig};
@@ -38,93 +39,113 @@ pub struct Survey {
     pub topics: Vec<String>,
 }
 
+/// Why a cluster cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum SurveyError {
+    #[error("no address is given")]
+    NoAddress,
+    #[error("cannot connect to {address}: {error}")]
+    Connect { address: Address, error: io::Error },
+    #[error("cannot connect to {address} within 5s")]
+    ConnectTimeout { address: Address },
+    #[error("{address} does not answer ({error}); TLS and certificates need --command-config FILE")]
+    NoCredentials { address: Address, error: RpcError },
+    #[error("no secure connection to {address}: {why}")]
+    Handshake { address: Address, why: String },
+    #[error("{address} does not answer ({error})")]
+    ResponseTimeout { address: Address, error: RpcError },
+    #[error(
+        "{address} has ended the connection right after the handshake of TLS ({error}). A broker does that if it \
+         refuses the certificate, or if ssl.keystore.location has none of an authority that it asks for; its log \
+         says which"
+    )]
+    ClosedAfterHandshake { address: Address, error: RpcError },
+    #[error("{address} does not answer ({error}); it may demand TLS: compare security.protocol")]
+    PlaintextRefused { address: Address, error: RpcError },
+    #[error(
+        "{address} gives no metadata ({error}); it may demand SASL: see security.protocol in the file of \
+         --command-config"
+    )]
+    NoMetadata { address: Address, error: RpcError },
+    #[error("{address} knows no broker")]
+    NoBroker { address: Address },
+    #[error("the cluster advertises another address: {0}")]
+    Advertised(Box<Self>),
+}
+
 /// A client for requests about the whole cluster.
 pub fn admin(env: &Env, bootstrap: &[Address]) -> Admin {
     let config = ClientConfig::new(CLIENT_ID, bootstrap.to_vec());
     Admin::new(env, ClientConfig { request_timeout: TIMEOUT, connection_setup_timeout: TIMEOUT, ..config })
 }
 
-/// `Err` says why the cluster cannot be used.
-pub async fn survey(env: &Env, bootstrap: &[Address]) -> Result<Survey, String> {
-    let mut found = Err("no address is given".to_owned());
+/// Asks the first address that answers. If none does, the error is that of the last one.
+pub async fn survey(env: &Env, bootstrap: &[Address]) -> Result<Survey, SurveyError> {
+    let mut last_error = SurveyError::NoAddress;
     for address in bootstrap {
-        found = ask(env, address).await;
-        if found.is_ok() {
-            break;
+        match ask(env, address).await {
+            Ok(survey) => return Ok(survey),
+            Err(error) => last_error = error,
         }
     }
-    found
+    Err(last_error)
 }
 
-async fn connect(env: &Env, address: &Address) -> Result<Connection, String> {
+async fn connect(env: &Env, address: &Address) -> Result<Connection, SurveyError> {
     let options = ClientOptions { connect_timeout: TIMEOUT, request_timeout: TIMEOUT, ..ClientOptions::new(CLIENT_ID) };
+    let address = address.clone();
     match env.timeout(TIMEOUT, env.connect(address.clone())).await {
         Ok(Ok(_)) => {
-            Connection::open(env, address.clone(), &options).await.map_err(|error| no_answer(env, address, &error))
+            Connection::open(env, address.clone(), &options).await.map_err(|error| no_answer(env, address, error))
         }
-        Ok(Err(error)) => Err(format!("cannot connect to {address}: {error}")),
-        Err(_) => Err(format!("cannot connect to {address} within 5s")),
+        Ok(Err(error)) => Err(SurveyError::Connect { address, error }),
+        Err(_) => Err(SurveyError::ConnectTimeout { address }),
     }
 }
 
 /// Why a port that accepts connections has not answered the first request.
-fn no_answer(env: &Env, address: &Address, error: &RpcError) -> String {
+fn no_answer(env: &Env, address: Address, error: RpcError) -> SurveyError {
     let Some(credentials) = env.credentials(Peer::Broker) else {
-        return format!("{address} does not answer ({error}); TLS and certificates need --command-config FILE");
+        return SurveyError::NoCredentials { address, error };
     };
     let is_late = matches!(error, RpcError::Connect { reason: Reason::Timeout, .. });
     match credentials.last_failure() {
-        Some(why) => format!("no secure connection to {address}: {why}"),
-        None if is_late => format!("{address} does not answer ({error})"),
+        Some(why) => SurveyError::Handshake { address, why },
+        None if is_late => SurveyError::ResponseTimeout { address, error },
         // With TLS 1.3 a client's handshake is over before the broker has judged its certificate.
-        None if credentials.encryption().is_some() => format!(
-            "{address} has ended the connection right after the handshake of TLS ({error}). A broker does that if it \
-             refuses the certificate, or if ssl.keystore.location has none of an authority that it asks for; its log \
-             says which"
-        ),
-        None => format!("{address} does not answer ({error}); it may demand TLS: compare security.protocol"),
+        None if credentials.encryption().is_some() => SurveyError::ClosedAfterHandshake { address, error },
+        None => SurveyError::PlaintextRefused { address, error },
     }
 }
 
-async fn ask(env: &Env, address: &Address) -> Result<Survey, String> {
+async fn ask(env: &Env, address: &Address) -> Result<Survey, SurveyError> {
     let all = MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
-    let mut metadata = connect(env, address).await?.send(&all).await.map_err(|error| {
-        format!("{address} gives no metadata ({error}); it may demand SASL: see security.protocol in the file of --command-config")
-    })?;
+    let response = connect(env, address).await?.send(&all).await;
+    let mut metadata = response.map_err(|error| SurveyError::NoMetadata { address: address.clone(), error })?;
     metadata.brokers.sort_by_key(|broker| broker.node_id);
     let mut nodes = Vec::new();
     let mut racks = BTreeMap::new();
     for (broker, number) in metadata.brokers.iter().zip(1..) {
         let host = format!("b{number}");
-        racks.extend(broker.rack.as_ref().map(|rack| (host.clone(), rack.to_string())));
+        if let Some(rack) = &broker.rack {
+            racks.insert(host.clone(), rack.to_string());
+        }
         let address = Address::new(broker.host.as_str(), u16::try_from(broker.port).unwrap_or(0));
         nodes.push(Node::new(host, NodeId(broker.node_id), Some(address)));
     }
     let Some(Node { id, address: Some(first), .. }) = nodes.first() else {
-        return Err(format!("{address} knows no broker"));
+        return Err(SurveyError::NoBroker { address: address.clone() });
     };
-    let connection =
-        connect(env, first).await.map_err(|why| format!("the cluster advertises another address: {why}"))?;
+    let connection = connect(env, first).await.map_err(|error| SurveyError::Advertised(Box::new(error)))?;
 
-    let resource_name = id.0.to_string().as_str().into();
-    let resource = DescribeConfigsResource {
-        resource_type: BROKER,
-        resource_name,
-        configuration_keys: None,
-        ..Default::default()
-    };
-    let described = connection.send(&DescribeConfigsRequest { resources: vec![resource], ..Default::default() }).await;
-    let properties = described.ok().and_then(|it| it.results.into_iter().find(|it| it.error_code == 0)).map(|it| {
-        let open = it.configs.iter().filter(|config| !config.is_sensitive);
-        open.filter_map(|config| Some((config.name.to_string(), config.value.as_ref()?.to_string()))).collect()
-    });
-    let quorum = connection.send(&quorum_request()).await;
-    let partitions = quorum.iter().flat_map(|it| &it.topics).flat_map(|topic| &topic.partitions);
-    let mut voters: Vec<NodeId> =
-        partitions.flat_map(|it| &it.current_voters).map(|it| NodeId(it.replica_id)).collect();
-    voters.sort_unstable();
-    let others: Vec<NodeId> = voters.iter().copied().filter(|id| nodes.iter().all(|node| node.id != *id)).collect();
-    nodes.extend(others.into_iter().zip(1..).map(|(id, number)| Node::new(format!("c{number}"), id, None)));
+    let properties = properties_of(&connection, *id).await;
+    let voters = voters(&connection).await;
+    let mut controllers = voters.clone();
+    controllers.retain(|id| nodes.iter().all(|node| node.id != *id));
+    for (id, number) in controllers.into_iter().zip(1..) {
+        nodes.push(Node::new(format!("c{number}"), id, None));
+    }
     Ok(Survey {
         cluster_id: metadata.cluster_id.as_deref().unwrap_or_default().to_owned(),
         nodes,
@@ -133,4 +154,37 @@ async fn ask(env: &Env, address: &Address) -> Result<Survey, String> {
         properties,
         topics: metadata.topics.iter().filter_map(|topic| Some(topic.name.as_ref()?.to_string())).collect(),
     })
+}
+
+/// The properties of a broker, without secrets.
+async fn properties_of(connection: &Connection, broker: NodeId) -> Option<BTreeMap<String, String>> {
+    let resource = DescribeConfigsResource {
+        resource_type: BROKER,
+        resource_name: broker.0.to_string().as_str().into(),
+        configuration_keys: None,
+        ..Default::default()
+    };
+    let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
+    let response = connection.send(&request).await.ok()?;
+    let described = response.results.iter().find(|result| result.error_code == 0)?;
+    let mut properties = BTreeMap::new();
+    for config in &described.configs {
+        if !config.is_sensitive
+            && let Some(value) = &config.value
+        {
+            properties.insert(config.name.to_string(), value.to_string());
+        }
+    }
+    Some(properties)
+}
+
+/// The voters of the quorum, in the order of their ids.
+async fn voters(connection: &Connection) -> Vec<NodeId> {
+    let Ok(quorum) = connection.send(&quorum_request()).await else { return Vec::new() };
+    let mut voters = Vec::new();
+    for partition in quorum.topics.iter().flat_map(|topic| &topic.partitions) {
+        voters.extend(partition.current_voters.iter().map(|voter| NodeId(voter.replica_id)));
+    }
+    voters.sort_unstable();
+    voters
 }

@@ -1,36 +1,31 @@
 //! A real cluster as a target of the player.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use history::ClientId;
 use history::hosts::{is_broker, node_id};
 use load::record::Recorder;
+use protocol::run_time::Time;
 use protocol::{Monotonic, Offset};
 use rand_chacha::ChaCha8Rng;
 use report::measure::Window;
 use runtime::observation::ProcessEnd;
 use runtime::{Env, Observation, lock};
-use scenario::units::show_size;
 use scenario::{Action, ProcessAction, Scenario, TopicOrder};
 
-use super::changes::{Change, Changes};
+use super::changes::{Change, ChangeOutcome, Changes};
 use super::clients::Clients;
+use super::cluster_view::ClusterView;
+use super::error::{Halt, RunError, StopReason};
 use super::links::Rule;
-use super::machines::{Machines, Node, Step};
+use super::machines::{CpuTime, Machines, Node, Step};
 use super::means::{Means, word_of};
-use super::seen::Seen;
 use super::site::Site;
 use player::Timeline;
 use player::faults::{self, TICK};
-use player::{Begun, Fault, Refusal, Roles, Target};
-
-/// Why the phases do not go on.
-pub(super) enum Halt {
-    /// The run has a report of what happened so far.
-    Stopped(String),
-    Failed(String),
-}
+use player::{Begun, Fault, Roles, SkipReason, Target};
 
 /// What the end of a fault has to undo.
 enum Undo {
@@ -47,18 +42,18 @@ struct Roll {
     index: usize,
     /// The stops that are still to come.
     rest: VecDeque<Step>,
-    pause_ns: u64,
+    pause: Duration,
     state: RollState,
 }
 
 enum RollState {
-    Resting(u64),
+    Resting(Time),
     Stopping(String),
     /// The host, and since when its step is over.
-    Starting(String, Option<u64>),
+    Starting(String, Option<Time>),
 }
 
-pub(super) struct Real<'a> {
+pub(super) struct RealCluster<'a> {
     pub env: &'a Env,
     pub plan: &'a Scenario,
     /// The plan with the names on the cluster.
@@ -70,45 +65,60 @@ pub(super) struct Real<'a> {
     pub timeline: Timeline<'a>,
     pub clients: Clients,
     pub changes: Changes,
-    pub seen: Arc<Mutex<Seen>>,
+    pub view: Arc<Mutex<ClusterView>>,
     /// The bytes that the loads have offered.
     pub offered: Box<dyn Fn() -> u64>,
-    pub acting: Acting,
+    pub state: FaultState,
 }
 
 /// The state of faults and meters.
 #[derive(Default)]
-pub(super) struct Acting {
+pub(super) struct FaultState {
     undo: Vec<Undo>,
     /// The step that has taken each host down.
     down: BTreeMap<String, Step>,
     rolls: Vec<Roll>,
     /// Why the run cannot go on.
-    pub failure: Arc<Mutex<Option<String>>>,
-    /// The CPU time of the nodes and of the clients when the phase began.
-    cpu_before_ns: [u64; 2],
-    /// What they took in the measured phases.
-    pub cpu_ns: [u64; 2],
-}
-
-impl From<load::topics::CreateError> for Halt {
-    fn from(error: load::topics::CreateError) -> Self {
-        Self::Failed(error.to_string())
-    }
+    pub failure: Arc<Mutex<Option<RunError>>>,
+    /// The CPU time when the phase began.
+    cpu_before: CpuTime,
+    /// That of the measured phases.
+    pub cpu_time: CpuTime,
 }
 
 /// How long the cluster may take to form, a node to start, and the topics to be read back.
-pub(super) const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(60);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 
-impl Real<'_> {
-    /// Waits until a condition holds, for at most so many ns. Returns whether it does.
-    pub async fn wait_for(&mut self, most_ns: u64, holds: impl Fn(&Self) -> bool) -> Result<bool, Halt> {
-        let due = self.now().saturating_add(most_ns);
+impl RealCluster<'_> {
+    /// Waits until a condition holds, or the timeout has passed.
+    pub async fn wait_for(&mut self, timeout: Duration, holds: impl Fn(&Self) -> bool) -> Result<(), Halt> {
+        let due = self.now() + timeout;
         while self.now() < due && !holds(self) {
             self.wait(due).await?;
             self.go_on();
         }
-        Ok(holds(self))
+        Ok(())
+    }
+
+    /// Lets time pass, in which the faults go on.
+    pub async fn sleep(&mut self, length: Duration) -> Result<(), Halt> {
+        self.wait_for(length, |_| false).await
+    }
+
+    fn reason_to_stop(&self) -> Option<StopReason> {
+        // After the loads nothing more is written.
+        let bytes = if self.recorder.ended_ns().is_some() { 0 } else { (self.offered)() };
+        if let Some(max_bytes) = self.site.max_bytes
+            && bytes > max_bytes
+        {
+            Some(StopReason::ByteLimit { max_bytes })
+        } else if self.site.is_interrupted.is_some_and(|is_interrupted| is_interrupted()) {
+            Some(StopReason::Interrupted)
+        } else if self.machines.is_disk_full(bytes) {
+            Some(StopReason::DiskFull)
+        } else {
+            None
+        }
     }
 
     fn node(&self, host: &str) -> Node {
@@ -118,30 +128,39 @@ impl Real<'_> {
     /// One step for each host of a fault, or for each host on the sending side of its link.
     fn steps(&self, fault: &Fault<'_>) -> Vec<Step> {
         let action = &fault.line.action;
-        let arguments = action.arguments();
-        let arguments = arguments.iter().filter_map(|argument| argument.split_once(" = "));
+        let mut arguments = Vec::new();
+        for argument in action.arguments() {
+            if let Some((key, value)) = argument.split_once(" = ") {
+                arguments.push((key.to_owned(), value.replace('"', "")));
+            }
+        }
         let step = |host: &String, peers: &[String]| Step {
             word: word_of(action),
             label: fault.line.label.clone(),
             is_end: false,
             node: self.node(host),
             peers: peers.iter().filter(|peer| *peer != host).map(|peer| self.node(peer)).collect(),
-            arguments: arguments.clone().map(|(key, value)| (key.to_owned(), value.replace('"', ""))).collect(),
+            arguments: arguments.clone(),
         };
         let Some((from, to)) = fault.sides else { return fault.hosts.iter().map(|host| step(host, &[])).collect() };
-        let back = to.iter().filter(|host| !is_one_way(action) && !from.contains(host)).map(|host| step(host, from));
-        from.iter().map(|host| step(host, to)).chain(back).collect()
+        let mut steps: Vec<Step> = from.iter().map(|host| step(host, to)).collect();
+        if !is_one_way(action) {
+            for host in to.iter().filter(|host| !from.contains(host)) {
+                steps.push(step(host, from));
+            }
+        }
+        steps
     }
 
     /// Takes a node down unless it is. Returns whether it did.
     fn take_down(&mut self, step: Step) -> bool {
         let host = step.node.host.clone();
-        if self.acting.down.contains_key(&host) {
+        if self.state.down.contains_key(&host) {
             return false;
         }
         let how = if step.word == "stop" { ProcessEnd::Exited } else { ProcessEnd::Killed };
-        lock(&self.seen).event(self.now(), &host, Observation::ProcessEnded { how, why: step.label.clone() });
-        self.acting.down.insert(host, step.clone());
+        lock(&self.view).event(self.now(), &host, Observation::ProcessEnded { how, why: step.label.clone() });
+        self.state.down.insert(host, step.clone());
         self.machines.act(step);
         true
     }
@@ -149,14 +168,23 @@ impl Real<'_> {
     fn on_machines(&mut self, fault: &Fault<'_>) -> (Undo, u64) {
         let steps = self.steps(fault);
         if let Action::Process(ProcessAction::Roll { pause, .. }) = fault.line.action {
-            let state = RollState::Resting(0);
-            self.acting.rolls.push(Roll { index: fault.index, rest: steps.into(), pause_ns: pause, state });
+            let state = RollState::Resting(Time::ZERO);
+            let pause = Duration::from_nanos(pause);
+            self.state.rolls.push(Roll { index: fault.index, rest: steps.into(), pause, state });
             return (Undo::Nothing, 0);
         }
         if !fault.line.action.downs().is_empty() {
-            return (Undo::Nothing, steps.into_iter().map(|step| u64::from(self.take_down(step))).sum());
+            let mut hits = 0;
+            for step in steps {
+                if self.take_down(step) {
+                    hits += 1;
+                }
+            }
+            return (Undo::Nothing, hits);
         }
-        steps.iter().for_each(|step| self.machines.act(step.clone()));
+        for step in &steps {
+            self.machines.act(step.clone());
+        }
         let hits = steps.len() as u64;
         (Undo::Steps(steps), hits)
     }
@@ -165,11 +193,15 @@ impl Real<'_> {
         let hosts: Vec<String> = fault.hosts.iter().map(|host| self.site.names.real(host)).collect();
         match fault.line.action {
             Action::Process(ProcessAction::Kill(_)) => {
-                hosts.iter().for_each(|host| self.clients.kill(host));
+                for host in &hosts {
+                    self.clients.kill(host);
+                }
                 Undo::Nothing
             }
             Action::Process(_) => {
-                hosts.iter().for_each(|host| self.clients.set_paused(host, true));
+                for host in &hosts {
+                    self.clients.set_paused(host, true);
+                }
                 Undo::Pauses(hosts)
             }
             _ => {
@@ -181,21 +213,26 @@ impl Real<'_> {
 
     fn order(&mut self, change: Change) {
         if matches!(change.order, TopicOrder::Create { .. } | TopicOrder::Delete | TopicOrder::Recreate)
-            && let Err(why) = self.machines.note_topic(&change.name, None)
+            && let Err(error) = self.machines.note_topic(&change.name, None)
         {
-            return *lock(&self.acting.failure) = Some(why);
+            *lock(&self.state.failure) = Some(RunError::Machines(error));
+            return;
         }
         self.changes.order(change);
     }
 
     /// Tells clients and observer what the faults that act now mean for them.
     fn update(&mut self) {
-        let rests =
-            self.acting.undo.iter().flat_map(|undo| if let Undo::Rests(rests) = undo { &rests[..] } else { &[] });
-        self.recorder.set_resting(rests.copied().collect());
+        let mut resting = BTreeSet::new();
+        for undo in &self.state.undo {
+            if let Undo::Rests(clients) = undo {
+                resting.extend(clients.iter().copied());
+            }
+        }
+        self.recorder.set_resting(resting);
         let acting = self.timeline.faults.iter().filter(|fault| !fault.ended && fault.span.kind != "roll");
-        let hosts = acting.flat_map(|fault| &fault.span.hosts).chain(self.acting.down.keys());
-        lock(&self.seen).suspects = hosts.cloned().collect();
+        let hosts = acting.flat_map(|fault| &fault.span.hosts).chain(self.state.down.keys());
+        lock(&self.view).faulty_hosts = hosts.cloned().collect();
     }
 
     /// Continues a rolling restart. Returns `false` if it is over.
@@ -213,7 +250,7 @@ impl Real<'_> {
             RollState::Stopping(host) if !self.machines.is_busy(host) => {
                 let host = host.clone();
                 // Until the broker has left the metadata, its return cannot be told from its past.
-                if !lock(&self.seen).brokers.contains(&node_id(&host)) || self.plan.cluster.brokers == 1 {
+                if !lock(&self.view).brokers.contains(&node_id(&host)) || self.plan.cluster.brokers == 1 {
                     self.timeline.faults[roll.index].down.clear();
                     self.timeline.faults[roll.index].span.hits += 1;
                     self.start(&host);
@@ -221,10 +258,10 @@ impl Real<'_> {
                 }
             }
             RollState::Starting(host, since) if !self.machines.is_busy(host) => {
-                let seen = lock(&self.seen);
-                let serves = seen.brokers.contains(&node_id(host)) || !is_broker(host);
-                if seen.asked_ns > *since.get_or_insert(now) && serves {
-                    roll.state = RollState::Resting(now.saturating_add(roll.pause_ns));
+                let view = lock(&self.view);
+                let serves = view.brokers.contains(&node_id(host)) || !is_broker(host);
+                if view.asked_at > *since.get_or_insert(now) && serves {
+                    roll.state = RollState::Resting(now + roll.pause);
                 }
             }
             _ => {}
@@ -243,28 +280,27 @@ fn is_one_way(action: &Action) -> bool {
     matches!(action.target(), scenario::Target::Link(link) if link.value.one_way)
 }
 
-impl<'a> Target<'a> for Real<'a> {
+impl<'a> Target<'a> for RealCluster<'a> {
     type Error = Halt;
 
     fn timeline(&mut self) -> &mut Timeline<'a> {
         &mut self.timeline
     }
 
-    fn now(&self) -> u64 {
-        self.env.mono().0
+    fn now(&self) -> Time {
+        Time(self.env.mono().0)
     }
 
-    async fn wait(&mut self, until_ns: u64) -> Result<(), Halt> {
-        self.env.sleep_until(Monotonic(until_ns).min(self.env.mono() + TICK)).await;
-        let failure = lock(&self.acting.failure).take();
-        failure.map_or_else(|| self.machines.check(), Err).map_err(Halt::Failed)?;
-        // After the loads nothing more is written.
-        let bytes = if self.recorder.ended_ns().is_some() { 0 } else { (self.offered)() };
-        let limit = self.site.max_bytes.filter(|most| bytes > *most);
-        let why =
-            limit.map(|most| format!("the phases were ended at the limit of {}; see --max-bytes", show_size(most)));
-        let why = why.or_else(|| self.site.is_interrupted?().then(|| "interrupted".to_owned()));
-        why.or_else(|| self.machines.reason_to_stop(bytes)).map_or(Ok(()), |why| Err(Halt::Stopped(why)))
+    async fn wait(&mut self, until: Time) -> Result<(), Halt> {
+        self.env.sleep_until(Monotonic(until.0).min(self.env.mono() + TICK)).await;
+        if let Some(failure) = lock(&self.state.failure).take() {
+            return Err(Halt::Failed(failure));
+        }
+        self.machines.check()?;
+        match self.reason_to_stop() {
+            Some(reason) => Err(Halt::Stopped(reason)),
+            None => Ok(()),
+        }
     }
 
     fn rng(&self, name: &str) -> ChaCha8Rng {
@@ -274,20 +310,20 @@ impl<'a> Target<'a> for Real<'a> {
     fn start(&mut self, host: &str) {
         if node_id(host).is_none() {
             self.clients.start(&self.site.names.real(host));
-        } else if let Some(step) = self.acting.down.remove(host) {
-            lock(&self.seen).event(self.now(), host, Observation::ProcessStarted);
+        } else if let Some(step) = self.state.down.remove(host) {
+            lock(&self.view).event(self.now(), host, Observation::ProcessStarted);
             self.machines.act(step.end());
         }
     }
 
     async fn with_roles<R>(&mut self, look: impl FnOnce(&dyn Roles) -> R) -> R {
-        look(&*lock(&self.seen))
+        look(&*lock(&self.view))
     }
 
-    fn begin(&mut self, fault: &Fault<'_>) -> Result<Begun, Refusal> {
+    fn begin(&mut self, fault: &Fault<'_>) -> Result<Begun, SkipReason> {
         let Fault { index, line, hosts, sides, involved, .. } = *fault;
         let means = self.site.abilities.means(self.plan, line).expect("the plan has only faults that are possible");
-        let controller = lock(&self.seen).controller();
+        let controller = lock(&self.view).controller();
         let hit_controller = involved.iter().any(|host| Some(node_id(host)) == controller);
         let (undo, hits) = match (means, &line.action, &self.site.proxy) {
             (Means::Proxy, Action::Network(action), Some(proxy)) => {
@@ -296,9 +332,9 @@ impl<'a> Target<'a> for Real<'a> {
                     hosts: hosts.to_vec(),
                     sides: sides.cloned(),
                     is_one_way: is_one_way(&line.action),
-                    since_ns: self.now(),
+                    since: self.now(),
                     rng: self.rng(&format!("link/{}", line.label)),
-                    meant: 0,
+                    matched: 0,
                 };
                 proxy.begin(index, rule);
                 (Undo::Rule, 0)
@@ -313,14 +349,14 @@ impl<'a> Target<'a> for Real<'a> {
                     is_unclean: line.details.unclean,
                     is_undone,
                 };
-                let (change, reverse) = (change(false), change(true));
-                self.order(change);
+                let reverse = change(true);
+                self.order(change(false));
                 (if line.action.has_length() { Undo::Change(reverse) } else { Undo::Nothing }, 0)
             }
             (Means::Clients, ..) => (self.on_clients(fault), hosts.len() as u64),
             _ => self.on_machines(fault),
         };
-        self.acting.undo.push(undo);
+        self.state.undo.push(undo);
         Ok(Begun {
             down: if line.action.downs().is_empty() { Vec::new() } else { hosts.to_vec() },
             hits,
@@ -333,13 +369,21 @@ impl<'a> Target<'a> for Real<'a> {
     }
 
     fn end(&mut self, index: usize) {
-        self.acting.rolls.retain(|roll| roll.index != index);
-        match std::mem::replace(&mut self.acting.undo[index], Undo::Nothing) {
-            Undo::Steps(steps) => steps.into_iter().for_each(|step| self.machines.act(step.end())),
+        self.state.rolls.retain(|roll| roll.index != index);
+        match std::mem::replace(&mut self.state.undo[index], Undo::Nothing) {
+            Undo::Steps(steps) => {
+                for step in steps {
+                    self.machines.act(step.end());
+                }
+            }
             Undo::Rule => {
                 self.timeline.faults[index].span.hits = self.site.proxy.as_ref().map_or(0, |it| it.end(index))
             }
-            Undo::Pauses(hosts) => hosts.iter().for_each(|host| self.clients.set_paused(host, false)),
+            Undo::Pauses(hosts) => {
+                for host in &hosts {
+                    self.clients.set_paused(host, false);
+                }
+            }
             Undo::Change(reverse) => self.order(reverse),
             Undo::Nothing | Undo::Rests(_) => {}
         }
@@ -350,10 +394,10 @@ impl<'a> Target<'a> for Real<'a> {
     }
 
     fn go_on(&mut self) {
-        for mut roll in std::mem::take(&mut self.acting.rolls) {
-            if self.rolls_on(&mut roll) { self.acting.rolls.push(roll) } else { faults::end(self, roll.index) }
+        for mut roll in std::mem::take(&mut self.state.rolls) {
+            if self.rolls_on(&mut roll) { self.state.rolls.push(roll) } else { faults::end(self, roll.index) }
         }
-        for (index, result) in self.changes.take_finished() {
+        for ChangeOutcome { index, result } in self.changes.take_finished() {
             let fault = &mut self.timeline.faults[index].span;
             match result {
                 Ok(()) => fault.hits += 1,
@@ -365,19 +409,23 @@ impl<'a> Target<'a> for Real<'a> {
     }
 
     fn phase_begins(&mut self) {
-        self.acting.cpu_before_ns = self.machines.cpu_ns();
+        self.state.cpu_before = self.machines.cpu_time();
     }
 
     fn phase_ends(&mut self, window: &Window) {
-        let cpu_ns = self.machines.cpu_ns();
-        for side in (0..2).filter(|_| window.measured) {
-            self.acting.cpu_ns[side] += cpu_ns[side].saturating_sub(self.acting.cpu_before_ns[side]);
+        let after = self.machines.cpu_time();
+        if window.measured {
+            let FaultState { cpu_before, cpu_time, .. } = &mut self.state;
+            cpu_time.nodes += after.nodes.saturating_sub(cpu_before.nodes);
+            cpu_time.clients += after.clients.saturating_sub(cpu_before.clients);
         }
     }
 
     fn update_lag(&mut self) {
-        let seen = lock(&self.seen);
-        let start = |partition: &_| seen.starts.get(&self.site.names.shown_partition(partition))?.last().map(|it| it.1);
-        self.recorder.set_starts(|partition| start(partition).unwrap_or(Offset::ZERO));
+        let view = lock(&self.view);
+        self.recorder.set_starts(|partition| {
+            let starts = view.starts.get(&self.site.names.shown_partition(partition));
+            starts.and_then(|starts| starts.last()).map_or(Offset::ZERO, |(_, start)| *start)
+        });
     }
 }

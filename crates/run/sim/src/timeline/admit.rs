@@ -2,7 +2,7 @@
 
 use history::Keep;
 use history::hosts::{DEVICE, node_id, partition_of_file};
-use player::Refusal;
+use player::SkipReason;
 use scenario::{Action, FaultLine, ProcessAction};
 
 use crate::budget::{BudgetRefusal, Impact};
@@ -10,7 +10,7 @@ use crate::timeline::driver::Driver;
 
 impl Driver<'_> {
     /// Whether a fault of a random plan may begin.
-    pub(super) fn admit(&mut self, line: &FaultLine, hosts: &[String], impact: &Impact) -> Result<(), Refusal> {
+    pub(super) fn admit(&mut self, line: &FaultLine, hosts: &[String], impact: &Impact) -> Result<(), SkipReason> {
         let down = hosts.iter().find(|host| !line.action.downs().is_empty() && !self.cluster.is_up(host));
         let counted = self.lasting().filter(|applied| applied.counted).count();
         let limit = self.scenario.max_concurrent.map_or(usize::MAX, |limit| limit as usize);
@@ -32,7 +32,7 @@ impl Driver<'_> {
                 Some(refusal) => (refusal.word(), refusal.to_string()),
             }
         };
-        Err(Refusal { reason, why })
+        Err(SkipReason { reason, why })
     }
 
     /// Refuses a power failure that takes a compacted segment while it is renamed. No broker can tell that gap from

@@ -1,6 +1,6 @@
 //! The end of the timeline: nothing more is begun, and everything is healed.
 
-use player::{Refusal, Target, faults};
+use player::{SkipReason, Target, faults};
 
 use crate::timeline::driver::Driver;
 
@@ -45,7 +45,7 @@ impl Driver<'_> {
             let fault = &self.timeline.current_plan.faults[line].clone();
             let event = fault.on.as_ref().map_or_else(String::new, |trigger| trigger.event.value.to_string());
             if fault.within_budget {
-                let refusal = Refusal { reason: "event", why: format!("`{event}` did not happen") };
+                let refusal = SkipReason { reason: "event", why: format!("`{event}` did not happen") };
                 let left_out = faults::leave_out(self, fault, fault.action.word().to_owned(), refusal);
                 faults::record(&mut self.timeline, left_out);
             } else {

@@ -3,7 +3,8 @@
 use std::convert::Infallible;
 
 use history::hosts::{host_of, node_id};
-use player::{Begun, Fault, Refusal, Roles, Target, Timeline, faults};
+use protocol::run_time::Time;
+use player::{Begun, Fault, SkipReason, Roles, Target, Timeline, faults};
 use rand_chacha::ChaCha8Rng;
 use report::ResourceRow;
 use report::measure::Window;
@@ -22,14 +23,14 @@ impl<'a> Target<'a> for Driver<'a> {
         &mut self.timeline
     }
 
-    fn now(&self) -> u64 {
-        Self::now(self)
+    fn now(&self) -> Time {
+        self.world.now()
     }
 
-    async fn wait(&mut self, until_ns: u64) -> Result<(), Infallible> {
+    async fn wait(&mut self, until: Time) -> Result<(), Infallible> {
         // A command may have planned something for an earlier time.
         if !self.serve().await {
-            self.rest_until(until_ns).await;
+            self.rest_until(until.0).await;
         }
         self.report_progress();
         Ok(())
@@ -47,7 +48,7 @@ impl<'a> Target<'a> for Driver<'a> {
         look(&lock(&self.watch).cluster)
     }
 
-    fn begin(&mut self, fault: &Fault<'_>) -> Result<Begun, Refusal> {
+    fn begin(&mut self, fault: &Fault<'_>) -> Result<Begun, SkipReason> {
         let Fault { index, line, hosts, sides, involved, .. } = *fault;
         let action = line.action.at_worst();
         let impact = Impact::of_action(&action, hosts, sides, &self.scenario.cluster);

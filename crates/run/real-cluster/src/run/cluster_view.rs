@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use audit::event::Stamped;
 use history::hosts::{host_of, node_id};
 use history::{GroupAct, History, Setup};
+use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicPartition, Uuid};
 use report::ReachRow;
 use report::controllers::ActiveControllers;
@@ -29,7 +30,7 @@ pub const VISIBLE_GOALS: [ReachKind; 6] = [
 
 /// Topics and groups have the names of the scenario, and nodes the ids that follow from its hosts.
 #[derive(Default)]
-pub(super) struct Seen {
+pub(super) struct ClusterView {
     pub partitions: BTreeMap<TopicPartition, PartitionState>,
     /// The brokers that are not fenced.
     pub brokers: BTreeSet<NodeId>,
@@ -44,26 +45,42 @@ pub(super) struct Seen {
     pub active_controllers: ActiveControllers,
     pub elections: Vec<u64>,
     /// The hosts of the faults that act. Their view of the cluster may be old.
-    pub suspects: BTreeSet<String>,
+    pub faulty_hosts: BTreeSet<String>,
     /// When the last request for metadata was sent that got a response.
-    pub asked_ns: u64,
-    happened: Vec<(ReachKind, Option<TopicPartition>, u64)>,
+    pub asked_at: Time,
+    happened: Vec<Occurrence>,
 }
 
-impl Seen {
-    pub fn event(&mut self, at_ns: u64, host: &str, what: Observation) {
+/// An event that a goal of `reach` can name.
+struct Occurrence {
+    kind: ReachKind,
+    partition: Option<TopicPartition>,
+    at: Time,
+}
+
+/// A generation of a group, as its members saw it.
+struct Generation {
+    began: Time,
+    settled: Time,
+    members: u32,
+}
+
+impl ClusterView {
+    pub fn event(&mut self, at: Time, host: &str, what: Observation) {
         let id = self.milestones.len() as u64 + 1;
-        let event = Stamped { id, at_ns, host: host.into(), node: node_id(host), cause: 0, what };
+        let event = Stamped { id, at_ns: at.0, host: host.into(), node: node_id(host), cause: 0, what };
         self.active_controllers.observe(&event);
         self.milestones.push(event);
     }
 
-    pub fn set_brokers(&mut self, at_ns: u64, brokers: BTreeSet<NodeId>) {
-        self.happened.extend(self.brokers.difference(&brokers).map(|_| (ReachKind::Fenced, None, at_ns)));
+    pub fn set_brokers(&mut self, at: Time, brokers: BTreeSet<NodeId>) {
+        for _fenced in self.brokers.difference(&brokers) {
+            self.happened.push(Occurrence { kind: ReachKind::Fenced, partition: None, at });
+        }
         self.brokers = brokers;
     }
 
-    pub fn set_partition(&mut self, at_ns: u64, partition: TopicPartition, topic_id: Uuid, mut state: PartitionState) {
+    pub fn set_partition(&mut self, at: Time, partition: TopicPartition, topic_id: Uuid, mut state: PartitionState) {
         let before = self.partitions.get(&partition);
         state.partition_epoch = before.map_or(0, |before| before.partition_epoch);
         if before == Some(&state) {
@@ -72,17 +89,20 @@ impl Seen {
         state.partition_epoch += 1;
         if let Some(before) = before {
             if before.leader_epoch < state.leader_epoch && !state.leader.is_none() {
-                self.new_epochs.entry(partition.clone()).or_default().push(at_ns);
+                self.new_epochs.entry(partition.clone()).or_default().push(at.0);
             }
             let changes = [
                 (ReachKind::LeaderChanged, before.leader != state.leader && !state.leader.is_none()),
                 (ReachKind::IsrShrunk, before.isr.iter().any(|node| !state.isr.contains(node))),
                 (ReachKind::IsrExpanded, state.isr.iter().any(|node| !before.isr.contains(node))),
             ];
-            let changes = changes.into_iter().filter(|(_, has_happened)| *has_happened);
-            self.happened.extend(changes.map(|(kind, _)| (kind, Some(partition.clone()), at_ns)));
+            for (kind, has_happened) in changes {
+                if has_happened {
+                    self.happened.push(Occurrence { kind, partition: Some(partition.clone()), at });
+                }
+            }
         }
-        self.gauges.change(at_ns, before, Some(&state));
+        self.gauges.change(at.0, before, Some(&state));
         let what = Observation::PartitionCommitted {
             partition: partition.clone(),
             topic_id,
@@ -95,11 +115,11 @@ impl Seen {
             replicas: state.replicas.clone(),
             offset: Offset(self.milestones.len() as i64),
         };
-        self.event(at_ns, "cluster", what);
+        self.event(at, "cluster", what);
         self.partitions.insert(partition, state);
     }
 
-    pub fn set_controller(&mut self, at_ns: u64, leader: NodeId, epoch: LeaderEpoch) {
+    pub fn set_controller(&mut self, at: Time, leader: NodeId, epoch: LeaderEpoch) {
         if self.controller.is_some_and(|(_, known)| known >= epoch) {
             return;
         }
@@ -108,30 +128,32 @@ impl Seen {
         if let Some((before, _)) = before {
             self.active_controllers.observe(&Stamped {
                 id: 0,
-                at_ns,
+                at_ns: at.0,
                 host: host_of(before).into(),
                 node: before,
                 cause: 0,
                 what: state(QuorumRole::Follower),
             });
-            self.elections.push(at_ns);
-            self.happened.push((ReachKind::ControllerChanged, None, at_ns));
+            self.elections.push(at.0);
+            self.happened.push(Occurrence { kind: ReachKind::ControllerChanged, partition: None, at });
         }
-        self.event(at_ns, &host_of(leader), state(QuorumRole::Leader));
+        self.event(at, &host_of(leader), state(QuorumRole::Leader));
     }
 
     /// That of a plan. Without the leader of the quorum nothing can be said about the voters, so it has no nodes then.
     pub fn setup(&self, plan: &Scenario) -> Setup {
         let mut setup = scenario::setup::setup(plan);
-        setup.nodes.retain(|_| self.controller.is_some());
+        if self.controller.is_none() {
+            setup.nodes.clear();
+        }
         setup
     }
 
-    pub fn set_group(&mut self, at_ns: u64, group: &str, is_stable: bool, generation: i32, members: u32) {
+    pub fn set_group(&mut self, at: Time, group: &str, is_stable: bool, generation: i32, members: u32) {
         let state = if is_stable { "Stable" } else { "Rebalancing" };
         let partition = TopicPartition::new("", 0);
         self.event(
-            at_ns,
+            at,
             "its members",
             Observation::GroupState { partition, group: group.into(), state, generation, members },
         );
@@ -145,56 +167,68 @@ impl Seen {
     /// Adds the rebalances as the members saw them: a generation begins with the first step of a member after the last
     /// one was settled, and is settled with its last assignment. A phase that pauses the member is no part of it.
     pub fn add_rebalances(&mut self, history: &History, plan: &Scenario, windows: &[Window]) {
-        let mut began: BTreeMap<&str, u64> = BTreeMap::new();
-        let mut generations: BTreeMap<(&str, i32), (u64, u64, u32)> = BTreeMap::new();
+        let mut began: BTreeMap<&str, Time> = BTreeMap::new();
+        let mut generations: BTreeMap<(&str, i32), Generation> = BTreeMap::new();
         for step in &history.groups {
             let load = &history.loads[usize::from(step.load)];
             let Some(group) = &load.group else { continue };
+            let at = Time(step.at_ns);
             match &step.what {
                 GroupAct::Assigned { .. } => {
-                    let from_ns = began.remove(&*group.name).unwrap_or(step.at_ns);
-                    let pauses =
-                        windows.iter().filter(|it| it.end_ns <= step.at_ns && plan.pauses(&load.name, &it.name));
-                    let from_ns = pauses.map(|window| window.end_ns).fold(from_ns, u64::max);
-                    let (_, to_ns, members) = generations.entry((&group.name, step.epoch)).or_insert((from_ns, 0, 0));
-                    (*to_ns, *members) = (step.at_ns, *members + 1);
+                    let mut from = began.remove(&*group.name).unwrap_or(at);
+                    for window in windows {
+                        if Time(window.end_ns) <= at && plan.pauses(&load.name, &window.name) {
+                            from = from.max(Time(window.end_ns));
+                        }
+                    }
+                    let new = Generation { began: from, settled: at, members: 0 };
+                    let generation = generations.entry((&group.name, step.epoch)).or_insert(new);
+                    generation.settled = at;
+                    generation.members += 1;
                 }
                 GroupAct::Started | GroupAct::Revoked(_) | GroupAct::Lost(_) => {
-                    began.entry(&group.name).or_insert(step.at_ns);
+                    began.entry(&group.name).or_insert(at);
                 }
                 _ => {}
             }
         }
-        for ((group, generation), (from_ns, to_ns, members)) in generations {
-            self.happened.push((ReachKind::Rebalancing, None, from_ns));
-            self.set_group(from_ns, group, false, generation, members);
-            self.set_group(to_ns, group, true, generation, members);
+        for ((group, number), Generation { began, settled, members }) in generations {
+            self.happened.push(Occurrence { kind: ReachKind::Rebalancing, partition: None, at: began });
+            self.set_group(began, group, false, number, members);
+            self.set_group(settled, group, true, number, members);
         }
         self.milestones.sort_by_key(|event| event.at_ns);
     }
 
-    /// What has happened from a time on.
-    fn since(&self, from_ns: u64) -> impl Iterator<Item = &(ReachKind, Option<TopicPartition>, u64)> + Clone {
-        self.happened.iter().filter(move |(.., at_ns)| *at_ns >= from_ns)
+    /// The events of a kind from a time on.
+    fn since(&self, kind: ReachKind, from: Time) -> impl Iterator<Item = &Occurrence> {
+        self.happened.iter().filter(move |event| event.kind == kind && event.at >= from)
     }
 
-    pub fn reached(&self, goal: &Reach, from_ns: u64) -> ReachRow {
-        let meant = self.since(from_ns).filter(|(kind, partition, _)| {
-            *kind == goal.kind && is_about(goal.topic.as_deref(), goal.partition, partition.as_ref())
-        });
-        let times = meant.map(|(.., at_ns)| *at_ns);
-        ReachRow { what: goal.text.value.clone(), times: times.clone().count() as u64, first_ns: times.min() }
+    pub fn reached(&self, goal: &Reach, from: Time) -> ReachRow {
+        let mut times = Vec::new();
+        for event in self.since(goal.kind, from) {
+            if is_about(goal.topic.as_deref(), goal.partition, event.partition.as_ref()) {
+                times.push(event.at.0);
+            }
+        }
+        ReachRow { what: goal.text.value.clone(), times: times.len() as u64, first_ns: times.into_iter().min() }
     }
 
     /// How often each kind of event has happened within a time.
-    pub fn counts(&self, from_ns: u64, to_ns: u64) -> Vec<(&'static str, u64)> {
-        let of =
-            |wanted: ReachKind| self.since(from_ns).filter(|(kind, _, at)| *kind == wanted && *at <= to_ns).count();
-        VISIBLE_GOALS.iter().map(|kind| (kind.word(), of(*kind) as u64)).filter(|(_, times)| *times > 0).collect()
+    pub fn counts(&self, from: Time, to: Time) -> Vec<(&'static str, u64)> {
+        let mut counts = Vec::new();
+        for kind in VISIBLE_GOALS {
+            let times = self.since(kind, from).filter(|event| event.at <= to).count();
+            if times > 0 {
+                counts.push((kind.word(), times as u64));
+            }
+        }
+        counts
     }
 }
 
-impl Roles for Seen {
+impl Roles for ClusterView {
     fn partition(&self, partition: &TopicPartition) -> Option<Placement<'_>> {
         let known = self.partitions.get(partition)?;
         Some(Placement { leader: known.leader, isr: &known.isr, replicas: &known.replicas })

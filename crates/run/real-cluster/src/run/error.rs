@@ -1,0 +1,62 @@
+//! Why a run on a real cluster ends early.
+
+use std::time::Duration;
+
+use client::AdminError;
+use load::topics::CreateError;
+use protocol::run_time::nanos;
+use scenario::units::show_size;
+
+use super::machines::MachinesError;
+
+/// Why a run has no result.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum RunError {
+    #[error("{0}")]
+    Machines(MachinesError),
+    #[error("a bug of simctl in the task {task}: {message}")]
+    Panicked { task: String, message: String },
+    #[error(transparent)]
+    CreateTopics(CreateError),
+    #[error(transparent)]
+    NoLeaders(AdminError),
+    #[error("the cluster did not form within 60s")]
+    NotFormed,
+    #[error("the topics were ready {} after --start-at; name a later time", report::duration(nanos(*late)))]
+    StartMissed { late: Duration },
+    /// It was stopped before its first phase.
+    #[error(transparent)]
+    Stopped(StopReason),
+}
+
+/// Why a run is stopped although nothing has failed.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum StopReason {
+    #[error("the phases were ended at the limit of {}; see --max-bytes", show_size(*max_bytes))]
+    ByteLimit { max_bytes: u64 },
+    #[error("interrupted")]
+    Interrupted,
+    #[error("the phases were ended since the disk is nearly full")]
+    DiskFull,
+}
+
+/// Why a stage does not go on.
+pub(super) enum Halt {
+    /// The run has a report of what happened so far.
+    Stopped(StopReason),
+    Failed(RunError),
+}
+
+impl From<CreateError> for Halt {
+    fn from(error: CreateError) -> Self {
+        Self::Failed(RunError::CreateTopics(error))
+    }
+}
+
+impl From<MachinesError> for Halt {
+    fn from(error: MachinesError) -> Self {
+        Self::Failed(RunError::Machines(error))
+    }
+}
