@@ -58,7 +58,7 @@ jobs:
           chmod +x program/simctl
           cargo build --locked --release --package wavetank-simctl
           first=$((GITHUB_RUN_NUMBER * 10000))
-          scripts/determinism --builds target/release/simctl program/simctl "$first..$((first + 300))"
+          scripts/check/determinism --builds target/release/simctl program/simctl "$first..$((first + 300))"
 
   shard:
     needs: build
