@@ -261,5 +261,6 @@ fn the_swarm_finds_bugs_of_rights_logins_and_quotas() {
 
 #[test]
 fn a_log_that_the_cleaner_gives_up_is_found() {
-    finds("deleted_segment_ends_cleaning", "../crates/simctl/tests/plans/1700980", "1700980", "valid-accepted");
+    let plan = "../crates/simctl/tests/plans/1700980-compaction-taken-for-retention";
+    finds("deleted_segment_ends_cleaning", plan, "1700980", "valid-accepted");
 }

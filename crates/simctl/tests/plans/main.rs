@@ -1,5 +1,5 @@
 //! Plans of `swarm` that reach a rare order of events. Each scenario in this folder is what
-//! `simctl explain swarm --seed N` printed, and is named after its seed: `N.toml` or `N-WORD.toml`. Unlike the seed
+//! `simctl explain swarm --seed N` printed, and is named after its seed and its bug: `N-WORDS.toml`. Unlike the seed
 //! alone, it keeps its meaning when the swarm draws other plans. A plan may be replaced by a smaller, written one.
 //!
 //! The plans in `open/` raise an alarm that nobody has explained. Each begins with `# open: SLUG: what is known`.
@@ -33,10 +33,16 @@ fn every_kept_plan_passes() {
     let work = || {
         for plan in std::iter::from_fn(|| rest.lock().unwrap().next()) {
             let (code, report) = run(plan);
-            failed.lock().unwrap().extend((code != Some(0)).then(|| format!("{}: {report}", plan.display())));
+            if code != Some(0) {
+                failed.lock().unwrap().push(format!("{}: {report}", plan.display()));
+            }
         }
     };
-    std::thread::scope(|scope| (0..cores).for_each(|_| drop(scope.spawn(work))));
+    std::thread::scope(|scope| {
+        for _ in 0..cores {
+            scope.spawn(work);
+        }
+    });
     let failed = failed.into_inner().unwrap();
     assert!(failed.is_empty(), "{}", failed.join("\n"));
 }
