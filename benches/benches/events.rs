@@ -1,7 +1,7 @@
 //! The number of events that a world without brokers carries out in a CPU second.
 //!
-//! This is not a criterion benchmark, so that `scripts/figures` can read it. It prints one line for each load, with the
-//! median of some runs.
+//! This is not a criterion benchmark, so that `scripts/measure/figures` can read it. It prints one line for each load,
+//! with the median of some runs.
 
 mod bare;
 mod cpu;

@@ -1,4 +1,4 @@
-//! Who may vouch for whom. `scripts/logins` has many more cases, with Kafka's answers.
+//! Who may vouch for whom. `scripts/check/logins` has many more cases, with Kafka's answers.
 
 use std::sync::Arc;
 

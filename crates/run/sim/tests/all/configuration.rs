@@ -105,7 +105,7 @@ fn a_cluster_that_cannot_work_is_refused_by_the_name_of_the_property() {
     }
 }
 
-/// `scripts/sweep-properties` tries both ends of every property.
+/// `scripts/check/sweep-properties` tries both ends of every property.
 #[test]
 fn a_correct_broker_passes_at_the_ends_of_ranges() {
     for sets in [

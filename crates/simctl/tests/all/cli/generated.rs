@@ -1,5 +1,5 @@
 //! What the program makes of its own definitions: completions, the schema, and the list of scenarios by subject.
-//! `scripts/check-schema` tries the schema with a validator.
+//! `scripts/check/schema` tries the schema with a validator.
 
 use crate::cli::support::Desk;
 
