@@ -136,18 +136,18 @@ fn group(criterion: &mut Criterion) {
     let image = Arc::new(metadata::Image::new());
     let mut out = Vec::new();
     let mut machine = Coordinator::new(Config::default(), image, NOW, world::stream(1, "group"));
-    machine
-        .step(NOW, Event::Elected { epoch: EPOCH, start: Offset::ZERO, high_watermark: Offset::ZERO }, &mut out)
-        .expect("an empty log");
+    let elected = Event::Elected { epoch: EPOCH, start: Offset::ZERO, high_watermark: Offset::ZERO };
+    machine.handle(NOW, elected.into(), &mut out).expect("an empty log");
     let mut beat = |request: ConsumerGroupHeartbeatRequest| {
         let request = Box::new(Request::ConsumerHeartbeat(Caller { version: 1, ..Caller::default() }, request));
         for event in [Event::Request { token: Token(1), request }, Event::Flush] {
-            machine.step(NOW, event, &mut out).expect("nothing is read");
+            machine.handle(NOW, event.into(), &mut out).expect("nothing is read");
         }
         loop {
             match out.pop().expect("a heartbeat gets a response") {
                 Effect::Append { end, .. } => {
-                    machine.step(NOW, Event::Committed { high_watermark: end }, &mut out).expect("nothing is read")
+                    let committed = Event::Committed { high_watermark: end };
+                    machine.handle(NOW, committed.into(), &mut out).expect("nothing is read");
                 }
                 Effect::Reply { response: Response::ConsumerHeartbeat(it), .. } if it.error_code == 0 => {
                     return it.member_epoch;
