@@ -100,6 +100,8 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "sim",
             "program_host",
             "tls",
+            "explain",
+            "shrink",
         ],
     ),
     ("computer", &["protocol", "report", "runtime", "scenario", "sim"]),
@@ -118,9 +120,13 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "transcript",
         ],
     ),
+    ("shrink", &["explain", "protocol", "report", "scenario"]),
     (
         "search",
-        &["computer", "explain", "history", "probe", "protocol", "report", "runtime", "scenario", "server", "sim"],
+        &[
+            "computer", "explain", "history", "probe", "protocol", "report", "runtime", "scenario", "server", "shrink",
+            "sim",
+        ],
     ),
     ("pages", &["audit", "computer", "explain", "history", "protocol", "report", "runtime", "search"]),
     (

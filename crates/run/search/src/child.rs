@@ -77,7 +77,10 @@ pub struct ChildOutcome {
 impl ChildOutcome {
     /// The CPU time of the run; its wall time if that is not known.
     pub fn cpu(&self) -> Duration {
-        self.line.as_ref().map(Line::cpu).filter(|cpu| !cpu.is_zero()).unwrap_or(self.wall)
+        match &self.line {
+            Some(line) if !line.cpu().is_zero() => line.cpu(),
+            _ => self.wall,
+        }
     }
 }
 
@@ -133,12 +136,14 @@ impl ChildRun {
         if let Some(hosts) = &self.trace {
             command.arg(format!("--trace={}", hosts.join(",")));
         }
-        command.args(match self.report {
-            Report::Never => Some("--no-report"),
-            Report::UnlessPassed => None,
-            Report::Always => Some("--keep"),
-        });
-        command.args(self.text.as_ref().map(|_| "--piped"));
+        if self.report == Report::Never {
+            command.arg("--no-report");
+        } else if self.report == Report::Always {
+            command.arg("--keep");
+        }
+        if self.text.is_some() {
+            command.arg("--piped");
+        }
         if self.second {
             command.arg("--second");
         }
@@ -147,7 +152,10 @@ impl ChildRun {
         }
         if let Some(commands) = &self.commands {
             command.arg(format!("--parent={}", std::process::id()));
-            command.args(self.turn.map(|turn| format!("--turn={turn}"))).args(commands);
+            if let Some(turn) = self.turn {
+                command.arg(format!("--turn={turn}"));
+            }
+            command.args(commands);
         }
         // The process has a group of its own, so that Ctrl-C in a terminal reaches only the sweep, which lets its runs
         // finish.
@@ -159,7 +167,10 @@ impl ChildRun {
     /// Runs the process until it ends.
     pub fn run(&self) -> io::Result<ChildOutcome> {
         let (mut reader, writer) = io::pipe()?;
-        let mut command = self.process(&self.program.clone().map_or_else(std::env::current_exe, Ok)?);
+        let mut command = match &self.program {
+            Some(program) => self.process(program),
+            None => self.process(&std::env::current_exe()?),
+        };
         command.stdin(Stdio::piped()).stdout(writer.try_clone()?).stderr(writer);
         let watch = Stopwatch::start();
         let mut child = command.spawn()?;
@@ -211,9 +222,12 @@ impl ChildRun {
 
 /// The time after which a run with programs hangs. Beyond the times in its scenario it gets two minutes to end.
 pub fn limit_with_programs(scenario: &Scenario) -> Duration {
-    let waits = scenario.programs().iter().map(|program| program.startup.saturating_add(program.patience));
-    Duration::from_secs(120)
-        + Duration::from_nanos(waits.chain(scenario.phase_starts().pop()).fold(0, u64::saturating_add))
+    let phases = Duration::from_nanos(scenario.phase_starts().pop().unwrap_or(0));
+    let mut limit = Duration::from_secs(120) + phases;
+    for program in scenario.programs() {
+        limit += Duration::from_nanos(program.startup) + Duration::from_nanos(program.patience);
+    }
+    limit
 }
 
 fn code(status: ExitStatus) -> u8 {

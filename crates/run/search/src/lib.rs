@@ -1,7 +1,7 @@
 //! Looks for failures in many runs, and for the smallest plan that has one.
 //!
 //! A `child` is a run in a process of its own, and a `line` is its result. A `sweep` makes and groups such runs,
-//! `shrink` reduces a failing plan, and `divergence` finds where two runs of one seed differ.
+//! `shrink` makes them for the crate of that name, and `divergence` finds where two runs of one seed differ.
 
 #![doc(hidden)]
 

@@ -1,16 +1,15 @@
-//! Finds the smallest plan that fails like a given run.
+//! Shrinking with a process for each run.
 //!
-//! `faults`, `time` and `cluster` make smaller plans of a [`case`], and [`search`] tries them with a [`runner`].
+//! The crate `shrink` searches. Here `runner` makes its runs, `output` checks the place for the result, and `verify`
+//! runs the written file.
 
-pub mod case;
-mod cluster;
-mod faults;
+pub mod output;
 pub mod runner;
-pub mod search;
-mod time;
+pub mod verify;
 
 use explain::diagnosis::Diagnosis;
 use serde::Serialize;
+pub use shrink::{Budget, Case, Found, TRIES, file_text, search};
 
 /// A shrunk scenario that was written and verified.
 #[derive(Clone, Debug, Serialize)]

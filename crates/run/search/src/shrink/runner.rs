@@ -1,67 +1,73 @@
-//! Who runs the plans that a search tries.
+//! Runs the plans of a search in child processes.
 
 use std::io;
 use std::time::Duration;
 
-use computer::interrupt;
+use computer::{interrupt, pool};
+use protocol::run_time::Time;
+use shrink::{Candidate, Failure, Runner, StartedFault, Trial};
 
 use crate::child::ChildRun;
 use crate::line::Line;
 
-/// A run that a search asks for.
-#[derive(Clone, Copy, Debug)]
-pub struct Candidate<'a> {
-    /// The text of the plan.
-    pub text: &'a str,
-    pub seed: u64,
-    /// Whether the planted bug is left out, to see if the plan passes without it.
-    pub is_control: bool,
+/// Gives each candidate a process of its own.
+pub struct ChildRunner {
+    /// Each run is like this one, but for its plan and its seed.
+    pub child: ChildRun,
+    /// How many runs are active at a time.
+    pub at_once: usize,
 }
 
-/// What the run of a [`Candidate`] has shown.
-#[derive(Clone, Debug)]
-pub struct Trial {
-    /// `None` if the run had no result.
-    pub line: Option<Line>,
-    pub has_passed: bool,
-    /// What it counts for in the budget of the search.
-    pub cpu: Duration,
-}
+impl Runner for ChildRunner {
+    type Error = io::Error;
 
-/// Runs plans for a search, possibly on several threads at a time.
-pub trait Runner: Sync {
-    fn run(&self, candidate: Candidate<'_>) -> io::Result<Trial>;
-
-    /// Whether real programs take part, so that no seed decides a run.
-    fn has_programs(&self) -> bool;
-
-    /// Whether the runs have a planted bug.
-    fn has_planted_bug(&self) -> bool;
-
-    /// Whether the search is to end with what it has.
-    fn is_interrupted(&self) -> bool;
-}
-
-/// Each candidate runs in a process of its own, like this run but for its plan and its seed.
-impl Runner for ChildRun {
     fn run(&self, Candidate { text, seed, is_control }: Candidate<'_>) -> io::Result<Trial> {
-        let mut child = Self { text: Some(text.to_owned()), seed, ..self.clone() };
+        let mut child = ChildRun { text: Some(text.to_owned()), seed, ..self.child.clone() };
         if is_control {
             child.plant = None;
         }
-        let outcome = ChildRun::run(&child)?;
-        Ok(Trial { cpu: outcome.cpu(), has_passed: outcome.code == 0, line: outcome.line })
+        let outcome = child.run()?;
+        let failure = outcome.line.as_ref().and_then(failure_of);
+        Ok(Trial { failure, has_passed: outcome.code == 0, cpu: outcome.cpu() })
+    }
+
+    fn in_order<T: Send>(
+        &self,
+        count: usize,
+        work: &(dyn Fn(usize) -> io::Result<T> + Sync),
+        step: &mut dyn FnMut(usize, T) -> bool,
+    ) -> io::Result<()> {
+        pool::in_order(count, self.at_once, work, step)
     }
 
     fn has_programs(&self) -> bool {
-        self.commands.is_some()
+        self.child.commands.is_some()
     }
 
     fn has_planted_bug(&self) -> bool {
-        self.plant.is_some()
+        self.child.plant.is_some()
     }
 
     fn is_interrupted(&self) -> bool {
         interrupt::is_requested()
     }
+}
+
+/// What [`Failure::of`] gives for the result of which the line was made.
+pub fn failure_of(line: &Line) -> Option<Failure> {
+    let symptom = line.symptoms.first()?.clone();
+    let mut faults = Vec::new();
+    for fault in &line.struck {
+        let at = Time(fault.at_ns);
+        faults.push(StartedFault { label: fault.label.clone(), at, hosts: fault.hosts.clone(), hits: fault.hits });
+    }
+    Some(Failure {
+        seed: line.seed,
+        trace_hash: line.trace.clone(),
+        symptom,
+        faults,
+        origin: Time(line.origin_ns),
+        simulated: Duration::from_nanos(line.virtual_ns),
+        acked: line.acked,
+    })
 }

@@ -2,7 +2,8 @@
 
 use scenario::{Arrivals, Hardware, Load, Pace, Produce, Scenario, Work};
 
-use super::case::{Case, renamed};
+use crate::case::Case;
+use crate::text::renamed;
 
 /// Smaller numbers to try in place of one, the smallest first.
 fn below(number: u32) -> Vec<u32> {
@@ -19,60 +20,78 @@ fn folded(plan: &Scenario, names: &[String], kept: u32, first: usize) -> Option<
     renamed(plan, None, &pairs.map(|(old, new)| (old.as_str(), new.as_str())).collect::<Vec<_>>())
 }
 
-/// Fewer brokers, down to `least`. The faults of those that are gone strike others.
-pub fn fewer_brokers(case: &Case, least: u32) -> Vec<Scenario> {
+/// Fewer brokers, down to `least`. The faults of those that are gone move to others.
+pub(crate) fn fewer_brokers(case: &Case, least: u32) -> Vec<Scenario> {
     let cluster = &case.plan.cluster;
     let mut plans = Vec::new();
     for brokers in [least, cluster.brokers - 1].into_iter().filter(|it| (least..cluster.brokers).contains(it)) {
-        let plan = case.with(|plan| {
-            plan.cluster.brokers = brokers;
-            let hosts = plan.cluster.hosts();
-            plan.cluster.host_config.retain(|host, _| hosts.contains(host));
-            plan.hardware.hosts.retain(|host, _| hosts.contains(host));
-            plan.topics.iter_mut().for_each(|topic| topic.replicas.value = topic.replicas.value.min(brokers));
-            for (name, value) in
-                plan.topics.iter_mut().flat_map(|topic| &mut topic.config).chain(&mut plan.cluster.config)
-            {
-                let counts_replicas =
-                    ["min.insync.replicas", "replication.factor", "min.isr"].iter().any(|it| name.ends_with(it));
-                if counts_replicas && value.parse().is_ok_and(|number: u32| number > brokers) {
-                    *value = brokers.to_string();
-                }
-            }
-        });
-        plans.extend((0..3).filter_map(|first| folded(&plan, &cluster.broker_hosts(), brokers, first)));
+        let plan = case.with(|plan| set_brokers(plan, brokers));
+        for first in 0..3 {
+            plans.extend(folded(&plan, &cluster.broker_hosts(), brokers, first));
+        }
     }
     plans
 }
 
+/// Sets the number of brokers, and lowers the numbers of replicas to it.
+fn set_brokers(plan: &mut Scenario, brokers: u32) {
+    plan.cluster.brokers = brokers;
+    let hosts = plan.cluster.hosts();
+    plan.cluster.host_config.retain(|host, _| hosts.contains(host));
+    plan.hardware.hosts.retain(|host, _| hosts.contains(host));
+    for topic in &mut plan.topics {
+        topic.replicas.value = topic.replicas.value.min(brokers);
+    }
+    for (name, value) in plan.topics.iter_mut().flat_map(|topic| &mut topic.config).chain(&mut plan.cluster.config) {
+        let counts_replicas =
+            ["min.insync.replicas", "replication.factor", "min.isr"].iter().any(|end| name.ends_with(end));
+        if counts_replicas && value.parse().is_ok_and(|number: u32| number > brokers) {
+            *value = brokers.to_string();
+        }
+    }
+}
+
 /// The brokers are the controllers too, or there is one controller.
-pub fn fewer_controllers(case: &Case) -> Vec<Scenario> {
+pub(crate) fn fewer_controllers(case: &Case) -> Vec<Scenario> {
     let cluster = &case.plan.cluster;
-    let fewer = |controllers: u32| {
+    let mut plans = Vec::new();
+    for controllers in 0..cluster.controllers.min(2) {
         let plan = case.with(|plan| plan.cluster.controllers = controllers);
-        let kept = plan.cluster.controller_hosts();
-        folded(&plan, &[kept.clone(), cluster.controller_hosts()].concat(), u32::try_from(kept.len()).ok()?, 0)
-    };
-    (0..cluster.controllers.min(2)).filter_map(fewer).collect()
+        let mut names = plan.cluster.controller_hosts();
+        let kept = u32::try_from(names.len()).expect("a cluster has few controllers");
+        names.extend(cluster.controller_hosts());
+        plans.extend(folded(&plan, &names, kept, 0));
+    }
+    plans
 }
 
 /// Without a topic and its loads, or without one load.
-pub fn fewer_loads(case: &Case) -> Vec<Scenario> {
-    let without = |topic: Option<&str>, load: Option<&str>| {
-        case.with(|plan| {
-            plan.topics.retain(|it| Some(it.name.value.as_str()) != topic);
-            plan.loads.retain(|it| Some(it.name.value.as_str()) != load && topic.is_none_or(|topic| !uses(it, topic)));
-            for list in plan.phases.iter_mut().flat_map(|phase| [&mut phase.pause, &mut phase.resume]) {
-                list.retain(|name| plan.loads.iter().any(|load| load.name.value == name.value));
-            }
-        })
-    };
-    let topics = case.plan.topics.iter().rev().map(|topic| without(Some(&topic.name.value), None));
-    let loads = case.plan.loads.iter().rev().map(|load| without(None, Some(&load.name.value)));
-    topics
-        .chain(loads)
-        .filter(|plan| !plan.topics.is_empty() && idle_readers(plan) <= idle_readers(&case.plan))
-        .collect()
+pub(crate) fn fewer_loads(case: &Case) -> Vec<Scenario> {
+    let mut plans = Vec::new();
+    for topic in case.plan.topics.iter().rev() {
+        let name = &topic.name.value;
+        let mut plan = case.plan.clone();
+        plan.topics.retain(|other| other.name.value != *name);
+        retain_loads(&mut plan, |load| !uses(load, name));
+        plans.push(plan);
+    }
+    for load in case.plan.loads.iter().rev() {
+        let mut plan = case.plan.clone();
+        retain_loads(&mut plan, |other| other.name.value != load.name.value);
+        plans.push(plan);
+    }
+    plans.retain(|plan| !plan.topics.is_empty() && idle_readers(plan) <= idle_readers(&case.plan));
+    plans
+}
+
+/// Takes the other loads out of the plan, also where its phases name them.
+fn retain_loads(plan: &mut Scenario, is_kept: impl Fn(&Load) -> bool) {
+    plan.loads.retain(is_kept);
+    for phase in &mut plan.phases {
+        for names in [&mut phase.pause, &mut phase.resume] {
+            names.retain(|name| plan.loads.iter().any(|load| load.name.value == name.value));
+        }
+    }
 }
 
 /// The number of loads that read a topic which no load writes. `simctl check` warns of each.
@@ -89,7 +108,7 @@ fn uses(load: &Load, name: &str) -> bool {
         || matches!(&load.work, Work::Consume { topic, .. } if topic.value == name)
 }
 
-pub fn fewer_partitions(case: &Case) -> Vec<Scenario> {
+pub(crate) fn fewer_partitions(case: &Case) -> Vec<Scenario> {
     let mut plans = Vec::new();
     for (index, topic) in case.plan.topics.iter().enumerate() {
         let names: Vec<String> = (0..topic.partitions).map(|number| format!("{}/{number}", topic.name.value)).collect();
@@ -100,7 +119,7 @@ pub fn fewer_partitions(case: &Case) -> Vec<Scenario> {
     plans
 }
 
-pub fn fewer_clients(case: &Case) -> Vec<Scenario> {
+pub(crate) fn fewer_clients(case: &Case) -> Vec<Scenario> {
     let mut plans = Vec::new();
     for (index, load) in case.plan.loads.iter().enumerate() {
         let names: Vec<String> = (1..=load.clients).map(|number| format!("{}-{number}", load.name.value)).collect();
@@ -112,13 +131,18 @@ pub fn fewer_clients(case: &Case) -> Vec<Scenario> {
 }
 
 /// A load sends at a lower rate, but at least `least` records a second; or it sends small records at equal distances.
-pub fn less_load(case: &Case, least: u64) -> Vec<Scenario> {
+pub(crate) fn less_load(case: &Case, least: u64) -> Vec<Scenario> {
     let mut plans = Vec::new();
     for (index, load) in case.plan.loads.iter().enumerate() {
         let Work::Produce(produce) = &load.work else { continue };
         // Rates are in thousandths.
-        let rates = [10, 2].map(|part| produce.pace.rate / 1_000 / part).into_iter().filter(|rate| *rate >= least);
-        let mut paces: Vec<_> = rates.map(|rate| Pace { rate: rate * 1_000, ..produce.pace }).collect();
+        let mut paces = Vec::new();
+        for divisor in [10, 2] {
+            let per_second = produce.pace.rate / 1_000 / divisor;
+            if per_second >= least {
+                paces.push(Pace { rate: per_second * 1_000, ..produce.pace });
+            }
+        }
         if produce.pace.rate >= least * 1_000 {
             let record = produce.pace.record.min(100);
             paces.push(Pace { record, arrivals: Arrivals::Uniform, ..produce.pace });
@@ -132,34 +156,39 @@ pub fn less_load(case: &Case, least: u64) -> Vec<Scenario> {
 }
 
 /// A load has no bursts, silences, new processes or transactions.
-pub fn steady_loads(case: &Case) -> Vec<Scenario> {
+pub(crate) fn steady_loads(case: &Case) -> Vec<Scenario> {
     let usual = (0..case.plan.loads.len()).filter(|index| case.plan.loads[*index].unusual().is_none());
     usual.map(|index| case.with(|plan| plan.loads[index].habits = Default::default())).collect()
 }
 
 /// The number of properties of the cluster and its topics.
-pub fn properties(case: &Case) -> usize {
+pub(crate) fn properties(case: &Case) -> usize {
     case.plan.cluster.config.len() + case.plan.topics.iter().map(|topic| topic.config.len()).sum::<usize>()
 }
 
 /// `size` properties have their defaults. `min.insync.replicas` stays, since it decides what is promised.
-pub fn without_properties(case: &Case, size: usize) -> Vec<Scenario> {
-    let without = |from: usize| {
-        case.with(|plan| {
-            let mut is_kept = (0..).map(|index| !(from..from + size).contains(&index));
-            for config in plan.topics.iter_mut().map(|topic| &mut topic.config).chain([&mut plan.cluster.config]) {
-                config.retain(|name, _| is_kept.next() == Some(true) || name == "min.insync.replicas");
-            }
-        })
-    };
-    (0..properties(case)).step_by(size).map(without).collect()
+pub(crate) fn without_properties(case: &Case, size: usize) -> Vec<Scenario> {
+    let mut plans = Vec::new();
+    for from in (0..properties(case)).step_by(size) {
+        let mut plan = case.plan.clone();
+        let mut index = 0;
+        for config in plan.topics.iter_mut().map(|topic| &mut topic.config).chain([&mut plan.cluster.config]) {
+            config.retain(|name, _| {
+                let is_dropped = (from..from + size).contains(&index) && name != "min.insync.replicas";
+                index += 1;
+                !is_dropped
+            });
+        }
+        plans.push(plan);
+    }
+    plans
 }
 
-pub fn plain_hardware(case: &Case) -> Vec<Scenario> {
+pub(crate) fn plain_hardware(case: &Case) -> Vec<Scenario> {
     vec![case.with(|plan| plan.hardware = Hardware::default()), case.with(|plan| plan.cluster.host_config.clear())]
 }
 
 /// The listeners are plain.
-pub fn without_security(case: &Case) -> Vec<Scenario> {
+pub(crate) fn without_security(case: &Case) -> Vec<Scenario> {
     vec![case.with(|plan| plan.security = None)]
 }

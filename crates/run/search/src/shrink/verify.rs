@@ -1,0 +1,80 @@
+//! Runs the file of a shrunk case, to see that it fails like the case.
+
+use std::io;
+use std::time::Duration;
+
+use computer::{interrupt, pool};
+use shrink::Case;
+
+use crate::child::{ChildRun, Report};
+use crate::line::Line;
+use crate::shrink::runner::failure_of;
+
+/// The number of runs that show how often a scenario fails.
+pub const RATE_RUNS: usize = 10;
+
+/// What the runs of the file have shown.
+pub struct Verified {
+    /// A run that has failed and has a folder.
+    pub line: Line,
+    /// Its turn, if its seed had several runs.
+    pub turn: Option<u32>,
+    /// For people.
+    pub facts: Vec<String>,
+}
+
+/// Runs the file twice, once without the planted bug, and with other seeds. `None` unless the first two runs repeat
+/// that of the case.
+pub fn twice(case: &Case, child: &ChildRun) -> io::Result<Option<Verified>> {
+    let first = ChildRun { report: Report::Always, ..child.clone() }.run()?;
+    let second = child.again().run()?;
+    let (Some(line), Some(second)) = (first.line, second.line) else { return Ok(None) };
+    if !repeats(&line, case) || !repeats(&second, case) {
+        return Ok(None);
+    }
+    let mut facts = vec!["it fails twice with the same trace".to_owned()];
+    if child.plant.is_some() {
+        let passes = ChildRun { plant: None, ..child.clone() }.run()?.code == 0;
+        facts.push(format!("it {} without the planted bug", if passes { "passes" } else { "does NOT pass" }));
+    }
+    if second.cpu() < Duration::from_secs(1) && !interrupt::is_requested() {
+        let mut failed = 0;
+        for seed in (1_000..).filter(|seed| *seed != child.seed).take(RATE_RUNS) {
+            let outcome = ChildRun { seed, ..child.clone() }.run()?;
+            if outcome.line.is_some_and(|other| fails_like(&other, case)) {
+                failed += 1;
+            }
+        }
+        facts.push(format!("{failed} of {RATE_RUNS} other seeds fail in the same way"));
+    }
+    Ok(Some(Verified { line, turn: None, facts }))
+}
+
+/// Counts how often the file fails with its programs, which no seed decides. `None` if it never does.
+pub fn rate(case: &Case, child: &ChildRun, at_once: usize) -> io::Result<Option<Verified>> {
+    let turn = |index: usize| Some(index as u32 + 1);
+    let run = |index| ChildRun { turn: turn(index), report: Report::UnlessPassed, ..child.clone() }.run();
+    let mut runs = 0;
+    let mut failed = Vec::new();
+    pool::run(RATE_RUNS, at_once, &run, &mut |result| {
+        if let Some((index, outcome)) = result {
+            runs += 1;
+            if let Some(line) = outcome.line
+                && fails_like(&line, case)
+            {
+                failed.push((index, line));
+            }
+        }
+        !interrupt::is_requested()
+    })?;
+    let facts = vec![format!("it failed {} of {runs} times in the same way", failed.len())];
+    Ok(failed.pop().map(|(index, line)| Verified { line, turn: turn(index), facts }))
+}
+
+fn fails_like(line: &Line, case: &Case) -> bool {
+    failure_of(line).is_some_and(|failure| failure.is_like(&case.failure))
+}
+
+fn repeats(line: &Line, case: &Case) -> bool {
+    failure_of(line).is_some_and(|failure| failure.repeats(&case.failure))
+}

@@ -1,0 +1,72 @@
+//! What a search needs to know of a run that failed.
+
+use std::time::Duration;
+
+use explain::symptom::{OBJECTIVE, Symptom, symptoms};
+use protocol::run_time::Time;
+use report::RunResult;
+
+/// A run that broke a promise, crashed or missed an objective.
+#[derive(Clone, Debug)]
+pub struct Failure {
+    pub seed: u64,
+    pub trace_hash: String,
+    /// The earliest symptom.
+    pub symptom: Symptom,
+    /// The faults that began before it, in their order.
+    pub faults: Vec<StartedFault>,
+    /// When the first phase began.
+    pub origin: Time,
+    pub simulated: Duration,
+    /// The number of acknowledged operations of clients.
+    pub acked: u64,
+}
+
+/// A fault that began.
+#[derive(Clone, Debug)]
+pub struct StartedFault {
+    pub label: String,
+    pub at: Time,
+    pub hosts: Vec<String>,
+    /// How often it had an effect.
+    pub hits: u64,
+}
+
+impl Failure {
+    /// `None` if the run has no symptom.
+    pub fn of(result: &RunResult) -> Option<Self> {
+        let symptom = symptoms(result).into_iter().next()?;
+        let until = symptom.at_ns.map_or(Time::NEVER, Time);
+        let mut faults = Vec::new();
+        for row in &result.measured.faults {
+            let span = &row.span;
+            let at = Time(span.start_ns);
+            if at <= until {
+                faults.push(StartedFault { label: span.label.clone(), at, hosts: span.hosts.clone(), hits: span.hits });
+            }
+        }
+        Some(Self {
+            seed: result.seed,
+            trace_hash: result.trace_hash.clone(),
+            symptom,
+            faults,
+            origin: result.windows.first().map_or(Time::ZERO, |setup| Time(setup.end_ns)),
+            simulated: Duration::from_nanos(result.virtual_ns),
+            acked: result.measured.phases.iter().map(|row| row.acked).sum(),
+        })
+    }
+
+    /// Whether both have the same first wrong step.
+    pub fn is_like(&self, other: &Self) -> bool {
+        self.symptom.key() == other.symptom.key()
+    }
+
+    /// Whether both also have the same trace.
+    pub fn repeats(&self, other: &Self) -> bool {
+        self.is_like(other) && self.trace_hash == other.trace_hash
+    }
+
+    pub(crate) fn is_of_objective(&self) -> bool {
+        self.symptom.check == OBJECTIVE
+    }
+}

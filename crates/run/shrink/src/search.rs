@@ -1,0 +1,302 @@
+//! Tries smaller plans, and keeps each that fails in the same way.
+//!
+//! Any change of a plan changes the order of all later events, so a plan that can fail often does not with the same
+//! seed. Each plan is therefore tried with several seeds, and with more of them as the runs get cheaper.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use scenario::Scenario;
+
+use crate::budget::{Budget, Spent};
+use crate::case::Case;
+use crate::runner::{Candidate, Runner};
+use crate::text::parse;
+use crate::{cluster, faults, time};
+
+/// A plan that was tried with so many seeds gets no more.
+const SEEDS_ENOUGH: u64 = 48;
+
+/// A plan with programs is tried so often, since no seed decides what real ones do.
+pub const TRIES: u64 = 3;
+
+/// Makes plans that are smaller than that of a case, the most promising one first.
+type Step<'a> = &'a dyn Fn(&Case) -> Vec<Scenario>;
+
+/// Whether a case takes the place of the one before it.
+type IsBetter<'a> = &'a dyn Fn(&Case, &Case) -> bool;
+
+/// The result of a search.
+#[derive(Clone, Debug)]
+pub struct Found {
+    /// The smallest case.
+    pub best: Case,
+    /// With the run of the first case.
+    pub spent: Spent,
+    /// Whether the budget or an interrupt ended the search.
+    pub has_stopped_early: bool,
+}
+
+/// Searches until nothing smaller fails, or the budget is used up. `first_cpu` is what the run of `first` took, and
+/// `on_smaller` gets each case that is smaller.
+pub fn search<R: Runner>(
+    first: Case,
+    first_cpu: Duration,
+    budget: Budget,
+    runner: &R,
+    on_smaller: &mut dyn FnMut(&Case),
+) -> Result<Found, R::Error> {
+    let mut search = Search {
+        short: first.failure.simulated / 5,
+        best: first,
+        spent: Spent::one_run(first_cpu),
+        limit: budget,
+        runner,
+        seeds: 1,
+        tried: BTreeMap::new(),
+        on_smaller,
+    };
+    search.run(budget)?;
+    Ok(Found { has_stopped_early: search.must_stop(), best: search.best, spent: search.spent })
+}
+
+struct Search<'a, R> {
+    /// The smallest case so far.
+    best: Case,
+    spent: Spent,
+    /// The part of the budget that the present steps may use.
+    limit: Budget,
+    /// The simulated time that a case may take to count as small: a fifth of that of the first one.
+    short: Duration,
+    runner: &'a R,
+    /// The number of seeds with which a plan is tried.
+    seeds: u64,
+    /// The seeds that were tried, by the text of their plan.
+    tried: BTreeMap<String, BTreeSet<u64>>,
+    on_smaller: &'a mut dyn FnMut(&Case),
+}
+
+/// One plan of a step with one seed.
+struct Job<'a> {
+    /// Among the plans of the step.
+    index: usize,
+    text: &'a str,
+    seed: u64,
+}
+
+/// The result of a [`Job`].
+#[derive(Default)]
+struct Attempt {
+    spent: Spent,
+    /// `None` unless it failed like the case before.
+    case: Option<Case>,
+}
+
+impl<R: Runner> Search<'_, R> {
+    fn run(&mut self, budget: Budget) -> Result<(), R::Error> {
+        if self.runner.has_programs() {
+            return self.with_programs();
+        }
+        // Less load, less time or another cluster would miss an objective for other reasons.
+        if self.best.failure.is_of_objective() {
+            self.fewer_faults()?;
+            return self.apply(&faults::shorter);
+        }
+        self.apply(&faults::within_budget)?;
+        // A part of the budget is kept for the details.
+        self.limit = budget.three_quarters();
+        for seeds in [1, 3] {
+            self.seeds = seeds;
+            self.outline()?;
+        }
+        self.with_more_seeds(2)?;
+        self.seeds = 2;
+        self.limit = budget;
+        self.details()?;
+        self.outline()?;
+        // Other timeouts and fewer clients may have made room for less time.
+        self.with_more_seeds(4)
+    }
+
+    /// Programs rely on their cluster and topics, and real ones take wall time. So only faults and time go.
+    fn with_programs(&mut self) -> Result<(), R::Error> {
+        self.seeds = TRIES;
+        self.fewer_faults()?;
+        if !self.best.failure.is_of_objective() {
+            self.apply(&time::earlier_end)?;
+            self.apply(&|case| time::closer(case).into_iter().take(2).collect())?;
+        }
+        Ok(())
+    }
+
+    /// Repeats the outline, each time with `factor` times the seeds, until the case is small or has had enough of them.
+    fn with_more_seeds(&mut self, factor: u64) -> Result<(), R::Error> {
+        while self.seeds < SEEDS_ENOUGH && !self.is_small() {
+            self.seeds *= factor;
+            self.outline()?;
+        }
+        Ok(())
+    }
+
+    /// Whether a person can follow the case, so that more seeds are not worth their time.
+    fn is_small(&self) -> bool {
+        let plan = &self.best.plan;
+        plan.faults.len() <= 3 && plan.cluster.brokers <= 3 && self.best.failure.simulated <= self.short
+    }
+
+    /// Whether the cluster may change. In a smaller one the same faults may break a promise without any bug, unless the
+    /// fault budget prevents that or a run without the planted bug shows it.
+    fn may_change_cluster(&self) -> bool {
+        self.runner.has_planted_bug() || self.best.plan.faults.iter().all(|fault| fault.within_budget)
+    }
+
+    /// Reduces what makes a story long: faults, brokers, loads and time.
+    fn outline(&mut self) -> Result<(), R::Error> {
+        self.apply(&time::earlier_end)?;
+        self.apply(&time::failing_fast)?;
+        self.apply(&time::shorter_recovery)?;
+        self.apply(&|case| cluster::less_load(case, 50))?;
+        self.fewer_faults()?;
+        self.apply(&time::earlier_end)?;
+        self.apply(&time::closer)?;
+        if self.may_change_cluster() {
+            self.apply(&|case| cluster::fewer_brokers(case, 3))?;
+        }
+        self.apply(&cluster::fewer_loads)?;
+        self.apply(&faults::pinned)?;
+        // Other times make the file longer, so the other steps get their chance first.
+        if self.seeds > 3 && self.may_change_cluster() {
+            let short = self.short;
+            let step =
+                |case: &Case| if case.failure.simulated > short { time::twice_as_fast(case) } else { Vec::new() };
+            self.apply_if(&step, &|case, before| case.failure.simulated < before.failure.simulated / 20 * 19)?;
+        }
+        Ok(())
+    }
+
+    /// Reduces the rest. It comes later, because it makes the failure rarer.
+    fn details(&mut self) -> Result<(), R::Error> {
+        self.apply(&cluster::fewer_partitions)?;
+        self.apply(&cluster::fewer_clients)?;
+        if self.may_change_cluster() {
+            self.apply(&time::faster)?;
+            self.apply(&cluster::fewer_controllers)?;
+            self.halving(cluster::properties, cluster::without_properties)?;
+            self.apply(&|case| cluster::fewer_brokers(case, 1))?;
+        }
+        self.apply(&faults::shorter)?;
+        self.apply(&faults::without_details)?;
+        self.apply(&|case| cluster::less_load(case, 5))?;
+        self.apply(&cluster::steady_loads)?;
+        self.apply(&cluster::plain_hardware)?;
+        self.apply(&cluster::without_security)?;
+        self.apply(&faults::plainer)
+    }
+
+    fn fewer_faults(&mut self) -> Result<(), R::Error> {
+        self.apply(&faults::without_idle)?;
+        self.halving(|case| case.plan.faults.len(), faults::without)
+    }
+
+    /// Drops all items, then halves, quarters and so on, down to single ones.
+    fn halving(
+        &mut self,
+        count: fn(&Case) -> usize,
+        without: fn(&Case, usize) -> Vec<Scenario>,
+    ) -> Result<(), R::Error> {
+        let mut size = count(&self.best);
+        while size > 0 {
+            self.apply(&|case| without(case, size))?;
+            size = if size == 1 { 0 } else { size.min(count(&self.best)).div_ceil(2) };
+        }
+        Ok(())
+    }
+
+    fn must_stop(&self) -> bool {
+        self.limit.is_used_up(self.spent) || self.runner.is_interrupted()
+    }
+
+    /// Goes through the plans of a step once. After one that fails, it goes on at the same place among the new plans.
+    fn apply(&mut self, step: Step<'_>) -> Result<(), R::Error> {
+        let short = self.short;
+        // The length of a run with programs varies by itself.
+        let has_programs = self.runner.has_programs();
+        self.apply_if(step, &|case, before| has_programs || !case.is_slower(before, short))
+    }
+
+    fn apply_if(&mut self, step: Step<'_>, is_better: IsBetter<'_>) -> Result<(), R::Error> {
+        let mut from = 0;
+        while !self.must_stop() {
+            let plans = step(&self.best);
+            let untried = plans.get(from..).unwrap_or_default();
+            let Some(index) = self.first_that_fails(untried, is_better)? else { break };
+            from += index;
+            (self.on_smaller)(&self.best);
+        }
+        Ok(())
+    }
+
+    /// Makes the first plan that fails the best one, and returns its index.
+    fn first_that_fails(&mut self, plans: &[Scenario], is_better: IsBetter<'_>) -> Result<Option<usize>, R::Error> {
+        let texts: Vec<String> = plans.iter().map(Scenario::resolved).collect();
+        let jobs = self.jobs(&texts);
+        let runner = self.runner;
+        let before = self.best.clone();
+        let mut found = None;
+        let work = |number: usize| attempt(runner, &before, &jobs[number]);
+        runner.in_order(jobs.len(), &work, &mut |number, attempt: Attempt| {
+            let job = &jobs[number];
+            self.tried.entry(job.text.to_owned()).or_default().insert(job.seed);
+            self.spent.add(attempt.spent);
+            if let Some(case) = attempt.case
+                && is_better(&case, &before)
+            {
+                self.best = case;
+                found = Some(job.index);
+            }
+            found.is_none() && !self.must_stop()
+        })?;
+        Ok(found)
+    }
+
+    /// Each new plan with each seed that it has not been tried with.
+    fn jobs<'t>(&self, texts: &'t [String]) -> Vec<Job<'t>> {
+        let present = self.best.plan.resolved();
+        let mut jobs = Vec::new();
+        for (index, text) in texts.iter().enumerate() {
+            if *text == present || texts[..index].contains(text) {
+                continue;
+            }
+            let tried = self.tried.get(text);
+            for offset in 0..self.seeds {
+                let seed = self.best.failure.seed.wrapping_add(offset) % u64::MAX;
+                if tried.is_none_or(|seeds| !seeds.contains(&seed)) {
+                    jobs.push(Job { index, text, seed });
+                }
+            }
+        }
+        jobs
+    }
+}
+
+/// Runs a plan. If its failure may have another cause than the planted bug, it is also run without that.
+fn attempt<R: Runner>(runner: &R, before: &Case, job: &Job<'_>) -> Result<Attempt, R::Error> {
+    let Some(plan) = parse(job.text) else { return Ok(Attempt::default()) };
+    let candidate = Candidate { text: job.text, seed: job.seed, is_control: false };
+    let trial = runner.run(candidate)?;
+    let mut spent = Spent::one_run(trial.cpu);
+    let Some(failure) = trial.failure.filter(|failure| failure.is_like(&before.failure)) else {
+        return Ok(Attempt { spent, case: None });
+    };
+    let is_guarded = plan.cluster == before.plan.cluster
+        && plan.early_end == before.plan.early_end
+        && plan.faults.iter().all(|fault| fault.within_budget);
+    if runner.has_planted_bug() && !is_guarded {
+        let control = runner.run(Candidate { is_control: true, ..candidate })?;
+        spent.add(Spent::one_run(control.cpu));
+        if !control.has_passed {
+            return Ok(Attempt { spent, case: None });
+        }
+    }
+    Ok(Attempt { spent, case: Some(Case { plan, failure }) })
+}
