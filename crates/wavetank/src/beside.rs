@@ -27,22 +27,26 @@ impl Files for Beside<'_> {
         let mut properties = server::properties::read(&source.path, &source.text, 0, &mut found);
         let providers = Providers::of(&properties);
         properties.retain(|it| !is_of_providers(&it.name));
-        let unresolved = properties.iter_mut().filter_map(|it| Some((code::UNRESOLVED, *providers.resolve(it).err()?)));
-        for (code, it) in found.list.into_iter().map(|it| (code::SYNTAX, it)).chain(unresolved) {
-            let own = problems.whole(code, it.title);
-            own.severity = it.severity;
-            own.place = it.place;
-            own.label = it.label;
-            own.notes = it.notes;
+        let mut coded = Vec::new();
+        for problem in found.list {
+            coded.push((code::SYNTAX, problem));
         }
-        properties
-            .into_iter()
-            .map(|it| {
-                (
-                    Spanned::new(it.name, it.name_at.span.unwrap_or_default()),
-                    Spanned::new(it.value, it.value_at.span.unwrap_or_default()),
-                )
-            })
-            .collect()
+        let mut settings = Vec::new();
+        for mut property in properties {
+            if let Err(problem) = providers.resolve(&mut property) {
+                coded.push((code::UNRESOLVED, *problem));
+            }
+            let name = Spanned::new(property.name, property.name_at.span.unwrap_or_default());
+            let value = Spanned::new(property.value, property.value_at.span.unwrap_or_default());
+            settings.push((name, value));
+        }
+        for (code, problem) in coded {
+            let own = problems.whole(code, problem.title);
+            own.severity = problem.severity;
+            own.place = problem.place;
+            own.label = problem.label;
+            own.notes = problem.notes;
+        }
+        settings
     }
 }

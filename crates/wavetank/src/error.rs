@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use history::file::ReadError as HistoryError;
+use report::Verdict;
 
 /// Why something could not be done. A run that breaks a promise is no error: see [`Report`](crate::Report).
 #[derive(Debug, thiserror::Error)]
@@ -36,6 +37,31 @@ pub enum Error {
     /// A command of a test was not carried out, for this reason.
     #[error("{0}")]
     Command(String),
+    /// A run breaks no promise, and no process crashes in it. It may miss an objective.
+    #[error("there is nothing to explain in seed {seed}: it breaks no promise, and no process crashes")]
+    #[non_exhaustive]
+    NothingToExplain {
+        /// The seed of the run.
+        seed: u64,
+        /// How it went.
+        verdict: Verdict,
+    },
+    /// A run breaks no promise and misses no objective, and no process crashes in it.
+    #[error("there is nothing to shrink in seed {seed}: it breaks no promise and misses no objective")]
+    #[non_exhaustive]
+    NothingToShrink {
+        /// The seed of the run.
+        seed: u64,
+        /// How it went.
+        verdict: Verdict,
+    },
+    /// A run that had failed went another way when it was repeated. Something in it does not follow the seed.
+    #[error("seed {seed} did not fail twice in the same way: something in the run does not follow the seed")]
+    #[non_exhaustive]
+    NotRepeatable {
+        /// The seed of the run.
+        seed: u64,
+    },
 }
 
 impl Error {

@@ -1,5 +1,6 @@
-//! Wavetank for Rust programs: run a [`Scenario`], [`Test`] your own code in one, judge a [`History`], or start a
-//! [`Broker`] and clients of your own, in a simulated [`World`](world::World) or on the operating system.
+//! Wavetank for Rust programs: run a [`Scenario`], [`Test`] your own code in one, [explain](Scenario::explain) and
+//! [shrink](Scenario::shrink) a run that fails, judge a [`History`], or start a [`Broker`] and clients of your own, in
+//! a simulated [`World`](world::World) or on the operating system.
 //!
 //! ```
 //! let scenario = wavetank::Scenario::parse(
@@ -28,17 +29,21 @@
 
 mod beside;
 mod error;
+mod explanation;
 mod histories;
 mod node;
 mod runs;
+mod shrunk;
 mod test;
 
 #[doc(hidden)]
 pub use beside::Beside;
 pub use error::Error;
+pub use explanation::{Explanation, StoryStep};
 pub use histories::History;
 pub use node::Broker;
 pub use runs::{Report, Scenario};
+pub use shrunk::Shrunk;
 #[cfg(all(madsim, feature = "madsim"))]
 pub use test::madsim;
 pub use test::{Exit, Process, Test};
@@ -56,7 +61,35 @@ pub use {
 
 /// The types that only the methods of [`Host`] and the less usual ones of [`Env`] name.
 #[doc(hidden)]
-pub use runtime as host;
+pub mod host {
+    pub use protocol::{Chunk, Chunks, Now};
+    pub use runtime::{
+        Address, BoxFuture, Completion, Connection, CoordinatorStep, DirEntry, Disk, DiskOp, DiskOutput, DiskResult,
+        DiskSpace, EffectPoint, Elapsed, Env, Fact, Frame, Hindrance, Host, Listener, Locals, Observation, OpenFile,
+        OpenMode, Outgoing, ProcessEnd, RawDisk, RawListener, RawReader, RawWriter, ReadHalf, Route, Serials, Side,
+        Sleep, Task, TaskHandle, TimerId, WireMessage, Work, WriteHalf,
+    };
+
+    /// The points before and after which a process may be stopped.
+    pub mod effect {
+        pub use runtime::effect::{EffectPoint, Side};
+    }
+
+    /// What an [`Observation`] holds.
+    pub mod observation {
+        pub use runtime::observation::{Observation, ProcessEnd, ProducerBatch, ProducerEnd, QuorumRole, ReplicaRole};
+    }
+
+    /// What an [`Env`] of the operating system holds.
+    pub mod os {
+        pub use runtime::os::Process;
+    }
+
+    /// What a [`Fact`] about an unexpected response holds.
+    pub mod surprise {
+        pub use runtime::surprise::{Breach, Exchange, Excuse, Subject, Surprise};
+    }
+}
 
 // The lines of a `Violation`.
 #[doc(hidden)]

@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use report::measure::PhaseRow;
 use report::{Build, CheckOutcome, Crash, RunResult, Style, Verdict};
@@ -15,6 +15,11 @@ use crate::histories::History;
 
 /// The counters of branches belong to the process, and faults may follow them. So runs take turns.
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+
+/// Waits until no other thread makes a run.
+pub(crate) fn take_turn() -> MutexGuard<'static, ()> {
+    ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 /// A cluster with loads, faults and expectations, in the language of docs/scenarios.md.
 #[derive(Clone, Debug)]
@@ -92,19 +97,28 @@ impl Scenario {
         self.reading.scenario.programs()
     }
 
+    /// What the seed makes of it.
+    pub(crate) fn plan(&self, seed: u64) -> scenario::Scenario {
+        self.reading.scenario.derive(seed)
+    }
+
+    pub(crate) fn options(&self, seed: u64) -> Options {
+        let version = env!("CARGO_PKG_VERSION").to_owned();
+        let build = Build { version, commit: String::new(), profile: "library".to_owned() };
+        let path = self.reading.source.path.clone();
+        Options { path, sets: self.sets.clone(), seed, trace: None, build, record: None }
+    }
+
     pub(crate) fn carry_out(&self, seed: u64, extras: Extras<'_>) -> Result<(Report, Option<History>), Error> {
-        if let (Some(program), None) = (self.programs().first(), &extras.outside) {
+        if extras.outside.is_none()
+            && let Some(program) = self.programs().first()
+        {
             let name = &program.name.value;
             return Err(Error::Scenario(format!("[program.{name}] needs a function: run the scenario as a `Test`")));
         }
-        let Reading { scenario, source, .. } = &self.reading;
-        let version = env!("CARGO_PKG_VERSION").to_owned();
-        let build = Build { version, commit: String::new(), profile: "library".to_owned() };
-        let options =
-            Options { path: source.path.clone(), sets: self.sets.clone(), seed, trace: None, build, record: None };
-        let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
+        let _turn = take_turn();
         let before = probe::reached();
-        let finished = sim::run(scenario, &options, extras, &mut |_| {});
+        let finished = sim::run(&self.reading.scenario, &self.options(seed), extras, &mut |_| {});
         let finished = finished.map_err(|error| match error {
             RunError::Configuration(_) | RunError::NoPrograms => Error::Properties(vec![error.to_string()]),
             error => Error::Stalled(error.to_string()),
@@ -113,7 +127,7 @@ impl Scenario {
         for (name, times) in &mut result.sometimes {
             *times -= before.get(name.as_str()).unwrap_or(&0);
         }
-        let report = Report { result, resolved: scenario.derive(seed).resolved(), command: None };
+        let report = Report { result, resolved: self.plan(seed).resolved(), command: None };
         Ok((report, finished.history.map(History)))
     }
 }
@@ -136,6 +150,10 @@ impl Report {
             self.result.crashes.push(panic);
         }
         Self { command: Some(command), ..self }
+    }
+
+    pub(crate) const fn result(&self) -> &RunResult {
+        &self.result
     }
 
     /// How the run went.

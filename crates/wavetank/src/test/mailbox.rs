@@ -19,7 +19,7 @@ pub(super) struct Mailbox {
 struct State {
     inputs: VecDeque<Input>,
     /// Who waits for the reply to a command, by its id.
-    askers: BTreeMap<u64, oneshot::Sender<String>>,
+    reply_to: BTreeMap<u64, oneshot::Sender<String>>,
     commands: u64,
     /// The first panic of the run.
     panic: Option<Crash>,
@@ -33,11 +33,11 @@ impl Mailbox {
 
     /// Sends a command, and waits for its reply.
     pub async fn command(&self, text: String) -> String {
-        let (asker, reply) = oneshot::channel();
+        let (sender, reply) = oneshot::channel();
         let id = {
             let state = &mut *lock(&self.state);
             state.commands += 1;
-            state.askers.insert(state.commands, asker);
+            state.reply_to.insert(state.commands, sender);
             state.commands
         };
         self.push(Input::Command { id, text });
@@ -45,9 +45,11 @@ impl Mailbox {
     }
 
     pub fn reply(&self, id: u64, text: String) {
-        let asker = lock(&self.state).askers.remove(&id);
-        // Its process may have ended.
-        drop(asker.map(|asker| asker.send(text)));
+        let reply_to = lock(&self.state).reply_to.remove(&id);
+        if let Some(reply_to) = reply_to {
+            // Its process may have ended.
+            drop(reply_to.send(text));
+        }
     }
 
     /// Notes a panic, which ends the run.
@@ -63,10 +65,15 @@ impl Mailbox {
     /// The oldest input, if `at` is before the world's next event.
     pub fn pop(&self, at: Time, next: Option<Time>) -> Option<(Time, Input)> {
         let mut state = lock(&self.state);
-        if let Some(panic) = state.panic.as_mut().filter(|panic| panic.at_ns == 0) {
+        if let Some(panic) = &mut state.panic
+            && panic.at_ns == 0
+        {
             panic.at_ns = at.0;
         }
-        next.is_none_or(|next| at < next).then(|| state.inputs.pop_front())?.map(|input| (at, input))
+        if next.is_some_and(|next| next <= at) {
+            return None;
+        }
+        Some((at, state.inputs.pop_front()?))
     }
 
     #[cfg(all(madsim, feature = "madsim"))]

@@ -21,6 +21,7 @@ use sim::Extras;
 
 use crate::error::Error;
 use crate::runs::{Report, Scenario};
+use crate::shrunk::{Shrunk, smallest};
 use in_world::InWorld;
 pub use process::{Exit, Process};
 use processes::{Function, Processes};
@@ -98,9 +99,11 @@ impl Test {
     #[track_caller]
     #[expect(clippy::disallowed_methods, clippy::disallowed_macros, reason = "this is outside the runs")]
     pub fn assert_passes(&self, seeds: impl IntoIterator<Item = u64>) {
-        let seeds: Box<dyn Iterator<Item = u64>> = match std::env::var(seeds::VARIABLE).map(|it| seeds::parse(&it)) {
-            Ok(Ok(chosen)) => Box::new(chosen),
-            Ok(Err(why)) => panic!("{why}"),
+        let seeds: Box<dyn Iterator<Item = u64>> = match std::env::var(seeds::VARIABLE) {
+            Ok(text) => match seeds::parse(&text) {
+                Ok(chosen) => Box::new(chosen),
+                Err(error) => panic!("{error}"),
+            },
             Err(_) => Box::new(seeds.into_iter()),
         };
         let mut seeds = seeds.peekable();
@@ -114,6 +117,16 @@ impl Test {
         }
     }
 
+    /// Like [`Scenario::shrink`], for a seed in which this test fails. The functions rely on their cluster and their
+    /// topics, so only the scenario's faults and time are taken away.
+    ///
+    /// # Errors
+    /// As [`Scenario::shrink`] and [`Self::run`].
+    pub fn shrink(&self, seed: u64, max_runs: usize) -> Result<Shrunk, Error> {
+        let run = |scenario: &Scenario, seed| Self { scenario: scenario.clone(), ..self.clone() }.run(seed);
+        smallest(&self.scenario, seed, max_runs, &run)
+    }
+
     /// Gives each program its function.
     fn processes(&self) -> Result<Processes, Error> {
         let programs = self.scenario.programs();
@@ -122,12 +135,15 @@ impl Test {
             let known = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
             return Err(Error::Scenario(format!("the scenario has no [program.{name}]; its programs: {known}")));
         }
-        let paired = programs.iter().map(|program| {
+        let mut processes = Processes::default();
+        for program in programs {
             let name = &program.name.value;
-            let missing = || Error::Scenario(format!("[program.{name}] has no function: add `.program({name:?}, …)`"));
-            Ok((Arc::new(program.clone()), Arc::clone(self.functions.get(name).ok_or_else(missing)?)))
-        });
-        paired.collect::<Result<Vec<_>, _>>().map(Processes::new)
+            let Some(function) = self.functions.get(name) else {
+                return Err(Error::Scenario(format!("[program.{name}] has no function: add `.program({name:?}, …)`")));
+            };
+            processes.add_program(program, function);
+        }
+        Ok(processes)
     }
 
     fn carry_out(&self, seed: u64, processes: Processes) -> Result<Report, Error> {

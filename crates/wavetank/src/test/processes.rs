@@ -20,6 +20,7 @@ const SIGKILL: i32 = 9;
 const SIGTERM: i32 = 15;
 
 /// The processes of one run.
+#[derive(Default)]
 pub(super) struct Processes {
     pub mailbox: Mailbox,
     /// By host.
@@ -30,12 +31,12 @@ pub(super) struct Processes {
 }
 
 impl Processes {
-    pub fn new(programs: impl IntoIterator<Item = (Arc<Program>, Function)>) -> Self {
-        let mut functions = BTreeMap::new();
-        for program in programs {
-            functions.extend(program.0.hosts().map(|host| (host, program.clone())));
+    /// Makes `function` the code of each instance of a program.
+    pub fn add_program(&mut self, program: &Program, function: &Function) {
+        let program = Arc::new(program.clone());
+        for host in program.hosts() {
+            self.functions.insert(host, (Arc::clone(&program), Arc::clone(function)));
         }
-        Self { mailbox: Mailbox::default(), functions, brokers: Vec::new(), lives: BTreeMap::new() }
     }
 
     /// Adds the host of a broker to the bootstrap addresses, unless it is there.
@@ -87,6 +88,9 @@ impl Processes {
 }
 
 fn with_causes(error: &dyn std::error::Error) -> String {
-    let causes = std::iter::successors(error.source(), |cause| cause.source());
-    causes.fold(error.to_string(), |text, cause| format!("{text}: {cause}"))
+    let mut text = error.to_string();
+    for cause in std::iter::successors(error.source(), |cause| cause.source()) {
+        text.push_str(&format!(": {cause}"));
+    }
+    text
 }

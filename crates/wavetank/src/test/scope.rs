@@ -41,14 +41,22 @@ struct Tasks {
 
 impl Life {
     pub fn new(host: String, start: u32, mailbox: Mailbox) -> Arc<Self> {
-        let (handles_sigterm, tasks) = Default::default();
-        Arc::new(Self { host, start, mailbox, handles_sigterm, sigterm: Semaphore::new(0), tasks })
+        Arc::new(Self {
+            host,
+            start,
+            mailbox,
+            handles_sigterm: AtomicBool::new(false),
+            sigterm: Semaphore::new(0),
+            tasks: Mutex::default(),
+        })
     }
 
     /// Ends all tasks and tells the world, unless it has ended already.
     pub fn exit(&self, exit: Exit, last_lines: String) {
         let tasks = std::mem::replace(&mut *lock(&self.tasks), Tasks { have_ended: true, ..Tasks::default() });
-        tasks.running.values().for_each(|task| task.abort());
+        for task in tasks.running.values() {
+            task.abort();
+        }
         if !tasks.have_ended {
             self.mailbox.push(Input::Exited { host: self.host.clone(), start: self.start, exit, last_lines });
         }
@@ -58,7 +66,7 @@ impl Life {
     fn next_task(&self) -> Option<u64> {
         let mut tasks = lock(&self.tasks);
         tasks.spawned += 1;
-        (!tasks.have_ended).then_some(tasks.spawned)
+        if tasks.have_ended { None } else { Some(tasks.spawned) }
     }
 }
 

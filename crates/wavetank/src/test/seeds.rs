@@ -7,15 +7,28 @@ use report::shell_word;
 /// The environment variable whose seeds replace those of a test.
 pub(super) const VARIABLE: &str = "WAVETANK_SEEDS";
 
+/// A value of [`VARIABLE`] that is no seed and no range of seeds.
+#[derive(Debug, thiserror::Error)]
+#[error("{VARIABLE}={text:?} names no seeds: write `7`, or `1..101` for the seeds 1 to 100")]
+pub(super) struct NoSeeds {
+    text: String,
+}
+
 /// Reads `7`, or `1..101`, whose end is left out.
-pub(super) fn parse(text: &str) -> Result<Range<u64>, String> {
+pub(super) fn parse(text: &str) -> Result<Range<u64>, NoSeeds> {
+    match range(text) {
+        Some(seeds) if !seeds.is_empty() => Ok(seeds),
+        _ => Err(NoSeeds { text: text.to_owned() }),
+    }
+}
+
+fn range(text: &str) -> Option<Range<u64>> {
     let number = |text: &str| text.trim().parse::<u64>().ok();
-    let seeds = match text.split_once("..") {
-        Some((first, end)) => number(first).zip(number(end)),
-        None => number(text).and_then(|seed| Some((seed, seed.checked_add(1)?))),
-    };
-    let seeds = seeds.map(|(first, end)| first..end).filter(|seeds| !seeds.is_empty());
-    seeds.ok_or_else(|| format!("{VARIABLE}={text:?} names no seeds: write `7`, or `1..101` for the seeds 1 to 100"))
+    if let Some((first, end)) = text.split_once("..") {
+        return Some(number(first)?..number(end)?);
+    }
+    let seed = number(text)?;
+    Some(seed..seed.checked_add(1)?)
 }
 
 /// The command that runs the test of this thread with one seed.

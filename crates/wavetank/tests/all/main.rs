@@ -8,6 +8,9 @@ mod everything;
 #[cfg(not(madsim))]
 #[path = "../../../../examples/rust/tests/failover.rs"]
 mod failover;
+#[cfg(not(madsim))]
+mod failures;
+mod host;
 #[cfg(madsim)]
 mod nodes;
 #[cfg(not(madsim))]

@@ -40,8 +40,12 @@ fn a_killed_instance_loses_its_tasks_and_starts_again() {
 #[test]
 fn a_service_that_returns_loses_its_tasks_and_starts_again_with_other_random_numbers() {
     let notes = notes_of("", async |process, notes| {
-        let (env, own) = (process.env.clone(), notes.clone());
-        process.env.spawn("late", async move { (env.sleep(Duration::from_secs(2)).await, own.add("outlived")) });
+        let env = process.env.clone();
+        let own = notes.clone();
+        process.env.spawn("late", async move {
+            env.sleep(Duration::from_secs(2)).await;
+            own.add("outlived");
+        });
         notes.add(format!("{:?} {}", process.env.rng("id").get_seed(), process.env.rng("id").get_stream()));
         write(&process, &process.env.mono().0.to_string()).await?;
         Err("out of order".into())
@@ -128,7 +132,8 @@ async fn commit_first(mut process: Process) -> Exit {
     loop {
         if let GroupEvent::Read(ConsumerEvent::Records { records, .. }) = member.next().await {
             member.commit();
-            let (env, producer) = (process.env.clone(), producer.clone());
+            let env = process.env.clone();
+            let producer = producer.clone();
             process.env.spawn("bill", async move {
                 env.sleep(Duration::from_secs(1)).await;
                 for order in records {

@@ -99,7 +99,8 @@ impl<'a> Gateway<'a> {
 
     fn signal(&self, host: &str, start: u32, signal: Signal) {
         let Some(life) = self.processes.life(host, start) else { return };
-        let (handle, id) = (self.runtime.handle(), self.nodes[host]);
+        let handle = self.runtime.handle();
+        let id = self.nodes[host];
         match signal {
             Signal::Pause => handle.pause(id),
             Signal::Resume => handle.resume(id),
@@ -168,7 +169,9 @@ impl Outside for Gateway<'_> {
                     self.add_broker(server);
                     None
                 });
-                drop(lock(&self.connections).open.get(&connection).map(|open| open.send(frame)));
+                if let Some(open) = lock(&self.connections).open.get(&connection) {
+                    drop(open.send(frame));
+                }
             }
             Output::Close { connection, .. } => drop(lock(&self.connections).open.remove(&connection)),
             Output::Reply { id, text, .. } => self.processes.mailbox.reply(id, text),
@@ -180,7 +183,9 @@ impl Outside for Gateway<'_> {
 impl Drop for Gateway<'_> {
     /// Lets madsim drop the tasks, whose destructors may need its runtime.
     fn drop(&mut self) {
-        self.nodes.values().for_each(|id| self.kill(*id));
+        for id in self.nodes.values() {
+            self.kill(*id);
+        }
         self.run_until(Duration::ZERO);
     }
 }
@@ -200,7 +205,8 @@ async fn accept(server: String, connections: Arc<Mutex<Connections>>, mailbox: M
         let connection = known.last;
         known.open.insert(connection, sender);
         mailbox.push(Input::Connected { connection, host, server: server.clone() });
-        let (connections, mailbox) = (Arc::clone(&connections), mailbox.clone());
+        let connections = Arc::clone(&connections);
+        let mailbox = mailbox.clone();
         madsim::task::spawn(async move {
             carry(connection, stream, responses, &mailbox).await;
             lock(&connections).open.remove(&connection);
@@ -215,7 +221,9 @@ async fn carry(connection: u64, stream: TcpStream, mut responses: UnboundedRecei
     let requests = async {
         let mut pieces = VecDeque::new();
         while let Ok(1..) = reader.read(&mut pieces, usize::MAX).await {
-            pieces.drain(..).for_each(|bytes| mailbox.push(Input::Bytes { connection, bytes }));
+            for bytes in pieces.drain(..) {
+                mailbox.push(Input::Bytes { connection, bytes });
+            }
         }
     };
     let responses = async {

@@ -17,7 +17,8 @@ const READ_MAX: usize = 64 << 10;
 /// The connection is closed when both halves are dropped.
 pub(super) fn connection(stream: TcpStream) -> io::Result<Connection> {
     let address = |address: SocketAddr| Address::new(address.ip().to_string(), address.port());
-    let (local, peer) = (address(stream.local_addr()?), address(stream.peer_addr()?));
+    let local = address(stream.local_addr()?);
+    let peer = address(stream.peer_addr()?);
     let stream = Arc::new(Mutex::new(stream));
     let reader = Reader { stream: Arc::clone(&stream), buffer: vec![0; READ_MAX] };
     Ok(Connection { reader: ReadHalf(Box::new(reader)), writer: WriteHalf(Box::new(Writer(stream))), local, peer })
