@@ -46,38 +46,53 @@ pub struct Kind {
     pub meaning: String,
 }
 
-const KINDS: &[(&str, Unit, &str)] = &[
-    ("offered", Unit::PerSecond, "Records a second that were to be sent"),
-    ("throughput", Unit::PerSecond, "Records a second that were acknowledged"),
-    ("capacity", Unit::PerSecond, "The last step of the ramp that was not saturated"),
-    ("p50", Unit::Micros, "The median time from the intended send to the acknowledgement, of the worst load and phase"),
-    ("p90", Unit::Micros, "90 % of the records took at most this long"),
-    ("p99", Unit::Micros, "99 % of the records took at most this long"),
-    ("p99.9", Unit::Micros, "99.9 % of the records took at most this long"),
-    (
+/// A [`Kind`] that does not depend on the kinds of work.
+struct Fixed {
+    key: &'static str,
+    unit: Unit,
+    meaning: &'static str,
+}
+
+const fn fixed(key: &'static str, unit: Unit, meaning: &'static str) -> Fixed {
+    Fixed { key, unit, meaning }
+}
+
+const KINDS: &[Fixed] = &[
+    fixed("offered", Unit::PerSecond, "Records a second that were to be sent"),
+    fixed("throughput", Unit::PerSecond, "Records a second that were acknowledged"),
+    fixed("capacity", Unit::PerSecond, "The last step of the ramp that was not saturated"),
+    fixed(
+        "p50",
+        Unit::Micros,
+        "The median time from the intended send to the acknowledgement, of the worst load and phase",
+    ),
+    fixed("p90", Unit::Micros, "90 % of the records took at most this long"),
+    fixed("p99", Unit::Micros, "99 % of the records took at most this long"),
+    fixed("p99.9", Unit::Micros, "99.9 % of the records took at most this long"),
+    fixed(
         "e2e-p99",
         Unit::Micros,
         "From the intended send to a consumer, for 99 % of the records of the worst load and phase",
     ),
-    ("outage", Unit::Micros, "The longest time in which a partition acknowledged nothing after a fault"),
-    ("no-progress", Unit::Micros, "The longest time in which records of a partition waited and a group read none"),
-    ("rebalance-time", Unit::Micros, "The time of all rebalances of groups that began after the first fault"),
-    ("roll-time", Unit::Micros, "How long a rolling restart took"),
-    ("errors", Unit::Count, "Records that failed or got no response"),
-    ("lost", Unit::Count, "Acknowledged records that are gone at the end"),
-    ("expired", Unit::Count, "Acknowledged records that were deleted before a consumer had read them"),
-    ("fencings", Unit::Count, "How often a broker was fenced"),
-    ("leader-changes", Unit::Count, "How often a partition got another leader"),
-    ("isr-shrinks", Unit::Count, "How often an ISR lost a member"),
-    ("elections", Unit::Count, "How often the active controller changed"),
-    ("syncs", Unit::Count, "Fsyncs for each acknowledged record"),
-    ("requests", Unit::Count, "Requests of all hosts for each acknowledged record"),
-    ("network-bytes", Unit::Count, "Bytes on the network for each acknowledged record"),
-    ("disk-bytes", Unit::Count, "Bytes written to files for each acknowledged record"),
-    ("events", Unit::Count, "Events of the simulated world for each acknowledged record"),
-    ("cpu", Unit::Micros, "CPU time of all nodes for each acknowledged record"),
-    ("client-cpu", Unit::Micros, "CPU time of all clients for each acknowledged record"),
-    ("sync-time", Unit::Micros, "The mean time of an fsync, with its wait"),
+    fixed("outage", Unit::Micros, "The longest time in which a partition acknowledged nothing after a fault"),
+    fixed("no-progress", Unit::Micros, "The longest time in which records of a partition waited and a group read none"),
+    fixed("rebalance-time", Unit::Micros, "The time of all rebalances of groups that began after the first fault"),
+    fixed("roll-time", Unit::Micros, "How long a rolling restart took"),
+    fixed("errors", Unit::Count, "Records that failed or got no response"),
+    fixed("lost", Unit::Count, "Acknowledged records that are gone at the end"),
+    fixed("expired", Unit::Count, "Acknowledged records that were deleted before a consumer had read them"),
+    fixed("fencings", Unit::Count, "How often a broker was fenced"),
+    fixed("leader-changes", Unit::Count, "How often a partition got another leader"),
+    fixed("isr-shrinks", Unit::Count, "How often an ISR lost a member"),
+    fixed("elections", Unit::Count, "How often the active controller changed"),
+    fixed("syncs", Unit::Count, "Fsyncs for each acknowledged record"),
+    fixed("requests", Unit::Count, "Requests of all hosts for each acknowledged record"),
+    fixed("network-bytes", Unit::Count, "Bytes on the network for each acknowledged record"),
+    fixed("disk-bytes", Unit::Count, "Bytes written to files for each acknowledged record"),
+    fixed("events", Unit::Count, "Events of the simulated world for each acknowledged record"),
+    fixed("cpu", Unit::Micros, "CPU time of all nodes for each acknowledged record"),
+    fixed("client-cpu", Unit::Micros, "CPU time of all clients for each acknowledged record"),
+    fixed("sync-time", Unit::Micros, "The mean time of an fsync, with its wait"),
 ];
 
 /// All kinds, in the order of reports.
@@ -89,7 +104,7 @@ pub fn kinds() -> impl Iterator<Item = Kind> {
     });
     KINDS
         .iter()
-        .map(|(key, unit, meaning)| Kind { key: (*key).to_owned(), unit: *unit, meaning: (*meaning).to_owned() })
+        .map(|kind| Kind { key: kind.key.to_owned(), unit: kind.unit, meaning: kind.meaning.to_owned() })
         .chain(services)
 }
 

@@ -47,7 +47,9 @@ impl JudgedItems {
         for (slug, more) in &other.0 {
             let items = self.items(slug);
             items.judged += more.judged;
-            more.excused.iter().for_each(|(why, more)| *items.excused.entry(why.clone()).or_default() += more);
+            for (why, excused) in &more.excused {
+                *items.excused.entry(why.clone()).or_default() += excused;
+            }
         }
     }
 
@@ -63,11 +65,14 @@ impl JudgedItems {
                 }
             }
         } else if self.0.values().any(|items| !items.excused.is_empty()) {
-            let share = |(slug, items): (&String, &Items)| {
+            let mut words = Vec::new();
+            for (slug, items) in &self.0 {
                 let excused = items.all_excused();
-                (excused > 0).then(|| format!("{slug} {} of {}", count(excused), count(excused + items.judged)))
-            };
-            let words: Vec<String> = self.0.iter().filter_map(share).chain(["(-v says why)".to_owned()]).collect();
+                if excused > 0 {
+                    words.push(format!("{slug} {} of {}", count(excused), count(excused + items.judged)));
+                }
+            }
+            words.push("(-v says why)".to_owned());
             lines.extend(wrap("  excused  ", &words, " · ", width));
         }
         lines

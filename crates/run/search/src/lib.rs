@@ -15,3 +15,4 @@ pub mod seeds;
 pub mod shrink;
 pub mod sweep;
 pub mod token;
+pub mod versioned;

@@ -7,8 +7,10 @@ use std::time::Duration;
 
 use explain::diagnosis::Diagnosis;
 use explain::symptom::{CRASH, Symptom, symptoms};
+use protocol::run_time::Time;
+use report::measure::{FaultSpan, Totals};
 use report::{CheckOutcome, Cost, RunResult, SloRow, SloVerdict, Verdict};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use sim::{Recorded, Trace};
 
 use crate::figures::{self, Figures};
@@ -41,17 +43,43 @@ pub struct Objective {
 
 impl Objective {
     fn of(row: &SloRow) -> Self {
-        // With few digits a number reads back from JSON exactly.
-        let short = |value: Option<f64>| {
-            value.filter(|it| it.is_finite()).map(|it| if it < 1e6 { (it * 1e6).round() / 1e6 } else { it.round() })
-        };
         Self {
             text: row.expr.clone(),
             shown: row.value.clone(),
-            value: short(row.value_raw),
-            limit: short(row.limit_raw),
+            value: row.value_raw.and_then(rounded),
+            limit: row.limit_raw.and_then(rounded),
             is_missed: row.verdict == SloVerdict::Missed,
         }
+    }
+}
+
+/// A finite number with so few digits that it reads back from JSON exactly.
+fn rounded(value: f64) -> Option<f64> {
+    if !value.is_finite() {
+        return None;
+    }
+    Some(if value < 1e6 { (value * 1e6).round() / 1e6 } else { value.round() })
+}
+
+/// Percentiles of a latency. They are stored as a list of three numbers.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(from = "[u64; 3]", into = "[u64; 3]")]
+#[non_exhaustive]
+pub struct Percentiles {
+    pub p50_us: u64,
+    pub p99_us: u64,
+    pub p999_us: u64,
+}
+
+impl From<[u64; 3]> for Percentiles {
+    fn from([p50_us, p99_us, p999_us]: [u64; 3]) -> Self {
+        Self { p50_us, p99_us, p999_us }
+    }
+}
+
+impl From<Percentiles> for [u64; 3] {
+    fn from(latency: Percentiles) -> Self {
+        [latency.p50_us, latency.p99_us, latency.p999_us]
     }
 }
 
@@ -83,8 +111,9 @@ pub struct Line {
     pub acked: u64,
     /// Acknowledged operations a second in the measured phases.
     pub throughput: Option<f64>,
-    /// The median, the 99 % and the 99.9 % percentile of the latency of the worst load and phase, in µs.
-    pub latency_us: Option<[u64; 3]>,
+    /// The latency of the worst load and phase.
+    #[serde(rename = "latency_us")]
+    pub latency: Option<Percentiles>,
     /// The longest unavailability after a fault in ns.
     pub unavailable_ns: Option<u64>,
     /// The longest recovery in ns. One that was not seen counts with the time for which it certainly lasted.
@@ -105,6 +134,7 @@ pub struct Line {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unserved: Vec<String>,
     /// CPU seconds of the run itself.
+    #[serde(deserialize_with = "read_seconds")]
     pub cpu_s: f64,
     /// The most memory in use in bytes.
     pub peak_bytes: u64,
@@ -120,15 +150,15 @@ impl Line {
     /// Makes the line from a result.
     pub fn of(result: &RunResult, cost: &Cost) -> Self {
         let symptoms = symptoms(result);
-        let (signature, why) = failure(result, symptoms.first().is_some_and(|first| first.check == CRASH));
-        let until = symptoms.first().map(|first| first.at_ns.unwrap_or(u64::MAX));
-        let struck = result.measured.faults.iter().filter(|row| Some(row.span.start_ns) <= until).map(|row| {
-            let report::measure::FaultSpan { label, kind, start_ns, hosts, hits, .. } = row.span.clone();
-            Struck { label, kind, at_ns: start_ns, hosts, hits }
-        });
+        let Failure { signature, why } = failure(result, symptoms.first().is_some_and(|first| first.check == CRASH));
+        let struck = symptoms.first().map_or_else(Vec::new, |first| faults_before(result, first));
         let measured = &result.measured;
-        let totals = report::measure::Totals::of(measured.phases.iter().filter(|row| row.measured));
-        let latency = &totals.latency;
+        let totals = Totals::of(measured.phases.iter().filter(|row| row.measured));
+        let latency = Percentiles {
+            p50_us: totals.latency.p50_us,
+            p99_us: totals.latency.p99_us,
+            p999_us: totals.latency.p999_us,
+        };
         let mut faults = BTreeMap::new();
         for row in &measured.faults {
             *faults.entry(row.span.kind.clone()).or_insert(0) += row.span.hits;
@@ -140,7 +170,7 @@ impl Line {
             signature,
             why,
             symptoms,
-            struck: struck.collect(),
+            struck,
             diagnosis: None,
             origin_ns: result.windows.first().map_or(0, |setup| setup.end_ns),
             virtual_ns: result.virtual_ns,
@@ -148,7 +178,7 @@ impl Line {
             acked: measured.phases.iter().map(|row| row.acked).sum(),
             // With few digits the number reads back from JSON exactly.
             throughput: totals.throughput().map(|per_s| (per_s * 1e3).round() / 1e3),
-            latency_us: (latency.samples > 0).then_some([latency.p50_us, latency.p99_us, latency.p999_us]),
+            latency: (totals.latency.samples > 0).then_some(latency),
             unavailable_ns: measured.faults.iter().map(|row| row.unavailable_ns).max(),
             recover_ns: measured.faults.iter().filter_map(|row| row.recover_ns.or(row.recover_after_ns)).max(),
             faults,
@@ -177,6 +207,11 @@ impl Line {
         Duration::try_from_secs_f64(self.cpu_s).unwrap_or_default()
     }
 
+    /// Whether a fault with this word had an effect.
+    pub(crate) fn has_effect_of(&self, fault: &str) -> bool {
+        self.faults.get(fault).is_some_and(|hits| *hits > 0)
+    }
+
     /// The line as JSON.
     pub fn to_json(&self) -> String {
         serde_json::to_string(self).expect("plain data")
@@ -188,43 +223,72 @@ impl Line {
     }
 }
 
-/// The signature of a failure and its description; both are empty if the run passed.
-fn failure(result: &RunResult, crashed_first: bool) -> (String, String) {
-    if result.verdict == Verdict::Bug {
-        return ("broken law".to_owned(), result.why.join(" "));
+/// Reads a number of seconds that is a length of time.
+fn read_seconds<'de, D: Deserializer<'de>>(deserializer: D) -> Result<f64, D::Error> {
+    let seconds = f64::deserialize(deserializer)?;
+    Duration::try_from_secs_f64(seconds).map_err(serde::de::Error::custom)?;
+    Ok(seconds)
+}
+
+/// The faults that began no later than a symptom; all of them if it has no time.
+fn faults_before(result: &RunResult, symptom: &Symptom) -> Vec<Struck> {
+    let until = symptom.at_ns.map_or(Time::NEVER, Time);
+    let mut faults = Vec::new();
+    for row in &result.measured.faults {
+        if Time(row.span.start_ns) <= until {
+            let FaultSpan { label, kind, start_ns, hosts, hits, .. } = row.span.clone();
+            faults.push(Struck { label, kind, at_ns: start_ns, hosts, hits });
+        }
     }
-    if let Some((check, violation)) = result.violation().filter(|_| !crashed_first) {
-        return (check.slug.clone(), format!("{} — {}", check.slug, violation.claim));
+    faults
+}
+
+/// Why a run did not pass. Both texts are empty if it passed.
+#[derive(Default)]
+struct Failure {
+    signature: String,
+    why: String,
+}
+
+fn failure(result: &RunResult, crashed_first: bool) -> Failure {
+    if result.verdict == Verdict::Bug {
+        return Failure { signature: "broken law".to_owned(), why: result.why.join(" ") };
+    }
+    if !crashed_first && let Some((check, violation)) = result.violation() {
+        return Failure { signature: check.slug.clone(), why: format!("{} — {}", check.slug, violation.claim) };
     }
     if let Some(crash) = result.crashes.first() {
-        return (
-            format!("crash: {}", without_numbers(&crash.message)),
-            format!("{} {}", crash.host, crash.message.replace('\n', " ")),
-        );
+        return Failure {
+            signature: format!("crash: {}", without_numbers(&crash.message)),
+            why: format!("{} {}", crash.host, crash.message.replace('\n', " ")),
+        };
     }
     let missed: Vec<_> = result.slo.iter().filter(|row| row.verdict == SloVerdict::Missed).collect();
     if let Some(first) = missed.first() {
-        let describe = |row: &&SloRow| {
-            let why = row.why.as_ref().map_or(String::new(), |why| format!(" ({why})"));
-            format!("{}: {}{why}", row.expr, row.value)
-        };
-        return (first.expr.clone(), missed.iter().map(describe).collect::<Vec<_>>().join("; "));
+        let misses: Vec<String> = missed.iter().copied().map(describe_miss).collect();
+        return Failure { signature: first.expr.clone(), why: misses.join("; ") };
     }
     if result.verdict == Verdict::Pass {
-        return (String::new(), String::new());
+        return Failure::default();
     }
-    let mut why = result.why.join(" ");
+    let why = result.why.join(" ");
     let never: Vec<&str> = result.reached.iter().filter(|row| row.times == 0).map(|row| row.what.as_str()).collect();
-    let mut signature = without_numbers(&why);
     if !never.is_empty() {
-        signature = format!("never {}", never.join(", "));
-        why = format!("{why}: {}", never.join(", "));
+        let never = never.join(", ");
+        return Failure { signature: format!("never {never}"), why: format!("{why}: {never}") };
     }
-    let judged = result.checks.iter().any(|check| matches!(check.outcome, CheckOutcome::Held { .. }));
-    if !judged && signature.is_empty() {
-        signature = "nothing judged".to_owned();
+    let has_judged = result.checks.iter().any(|check| matches!(check.outcome, CheckOutcome::Held { .. }));
+    if !has_judged && why.is_empty() {
+        return Failure { signature: "nothing judged".to_owned(), why };
     }
-    (signature, why)
+    Failure { signature: without_numbers(&why), why }
+}
+
+fn describe_miss(row: &SloRow) -> String {
+    match &row.why {
+        Some(why) => format!("{}: {} ({why})", row.expr, row.value),
+        None => format!("{}: {}", row.expr, row.value),
+    }
 }
 
 /// A message without its numbers, which differ from seed to seed, and with at most 80 characters.
@@ -253,6 +317,22 @@ mod tests {
         let line = Line { seed: 7, trace: "abc".into(), why: "it \"broke\"".into(), ..Line::default() };
         let back = Line::parse(&format!("noise\n{}\n{{noise\n", line.to_json())).unwrap();
         assert_eq!((back.seed, back.why), (7, "it \"broke\"".to_owned()));
+    }
+
+    #[test]
+    fn a_stored_line_keeps_its_keys_and_what_cannot_be_read_is_an_error() {
+        let line = Line { latency: Some(Percentiles { p50_us: 1, p99_us: 2, p999_us: 3 }), ..Line::default() };
+        let text = line.to_json();
+        assert_eq!(serde_json::from_str::<Line>(&text).unwrap().latency, line.latency);
+        for (stored, damaged) in [
+            (r#""latency_us":[1,2,3]"#, r#""latency_us":[1,2]"#),
+            (r#""cpu_s":0.0"#, r#""cpu_s":-1.0"#),
+            (r#""figures":{}"#, r#""figures":{"p99":"2ms"}"#),
+            (r#""acked":0,"#, ""),
+        ] {
+            assert!(text.contains(stored), "{text}");
+            assert!(serde_json::from_str::<Line>(&text.replace(stored, damaged)).is_err(), "{stored}");
+        }
     }
 
     #[test]

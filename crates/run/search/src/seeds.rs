@@ -1,6 +1,7 @@
 //! Reads seeds: `42`, `1..51`, `5,9,12..20`. Where many seeds are needed, a single number such as `100` is their count.
 
 use std::fmt;
+use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
@@ -9,87 +10,126 @@ const MOST: u64 = 10_000_000;
 
 const FORMS: &str = "`1..101` (without the 101), or a list like `5,9,12..20`";
 
-/// Sorted seeds without repetition, as ranges without their ends. Invariant: there is at least one seed, and at most
-/// [`MOST`].
+/// Why a text names no seeds.
+#[derive(PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum SeedsError {
+    #[error("`{text}` is no seed: a whole number from 0 on, {FORMS}")]
+    NoSeed { text: String },
+    #[error("the range is empty: A..B is from A up to, and without, B")]
+    EmptyRange,
+    #[error("{count} seeds are too many; one command runs at most {MOST}")]
+    TooMany { count: u64 },
+    #[error("0 seeds: there is nothing to run")]
+    ZeroCount,
+    /// The text is neither a count nor a list.
+    #[error("{cause}; a single number is the number of seeds")]
+    NoCount { cause: Box<SeedsError> },
+}
+
+/// Sorted seeds without repetition. Invariant: there is at least one seed, and at most [`MOST`].
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
-pub struct Seeds(Vec<(u64, u64)>);
+pub struct Seeds(Vec<Range<u64>>);
 
 impl Seeds {
     /// A single seed.
     pub fn one(seed: u64) -> Self {
-        Self(vec![(seed, seed.saturating_add(1))])
+        let range = seed..seed.saturating_add(1);
+        Self(vec![range])
     }
 
     /// Reads seeds. A single number is a seed.
-    pub fn read(text: &str) -> Result<Self, String> {
-        let mut ranges = text.split(',').map(|part| range(part.trim())).collect::<Result<Vec<_>, _>>()?;
-        ranges.sort_unstable();
-        let mut merged: Vec<(u64, u64)> = Vec::new();
-        for (from, to) in ranges {
+    pub fn read(text: &str) -> Result<Self, SeedsError> {
+        let ranges = text.split(',').map(|part| read_range(part.trim())).collect::<Result<_, _>>()?;
+        Self::of_ranges(ranges)
+    }
+
+    /// Reads seeds. A single number is the count of seeds from 1 on.
+    pub fn read_many(text: &str) -> Result<Self, SeedsError> {
+        match text.trim().parse::<u64>() {
+            Ok(0) => Err(SeedsError::ZeroCount),
+            Ok(count) => Self::read(&format!("1..{}", count.saturating_add(1))),
+            Err(_) => Self::read(text).map_err(|cause| SeedsError::NoCount { cause: Box::new(cause) }),
+        }
+    }
+
+    /// The seeds of both.
+    pub(crate) fn union(&self, other: &Self) -> Result<Self, SeedsError> {
+        Self::of_ranges(self.0.iter().chain(&other.0).cloned().collect())
+    }
+
+    fn of_ranges(mut ranges: Vec<Range<u64>>) -> Result<Self, SeedsError> {
+        ranges.sort_unstable_by_key(|range| range.start);
+        let mut merged: Vec<Range<u64>> = Vec::new();
+        for range in ranges {
             match merged.last_mut() {
-                Some((_, end)) if from <= *end => *end = to.max(*end),
-                _ => merged.push((from, to)),
+                Some(last) if range.start <= last.end => last.end = last.end.max(range.end),
+                _ => merged.push(range),
             }
         }
-        let count = merged.iter().fold(0u64, |count, (from, to)| count.saturating_add(to - from));
+        // The ranges do not overlap, so the sum does not overflow.
+        let count = merged.iter().map(|range| range.end - range.start).sum();
         if count > MOST {
-            return Err(format!("{count} seeds are too many; one command runs at most {MOST}"));
+            return Err(SeedsError::TooMany { count });
         }
         Ok(Self(merged))
     }
 
-    /// Reads seeds. A single number is the count of seeds from 1 on.
-    pub fn read_many(text: &str) -> Result<Self, String> {
-        match text.trim().parse::<u64>() {
-            Ok(0) => Err("0 seeds: there is nothing to run".to_owned()),
-            Ok(count) => Self::read(&format!("1..{}", count.saturating_add(1))),
-            Err(_) => Self::read(text).map_err(|why| format!("{why}; a single number is the number of seeds")),
-        }
-    }
-
     /// The seed, if there is only one.
     pub fn only(&self) -> Option<u64> {
-        match self.0[..] {
-            [(from, to)] if to == from + 1 => Some(from),
+        match &self.0[..] {
+            [range] if range.end == range.start + 1 => Some(range.start),
             _ => None,
         }
     }
 
     pub fn contains(&self, seed: u64) -> bool {
-        self.0.get(self.0.partition_point(|(_, to)| *to <= seed)).is_some_and(|(from, _)| *from <= seed)
+        let index = self.0.partition_point(|range| range.end <= seed);
+        self.0.get(index).is_some_and(|range| range.contains(&seed))
     }
 
     pub fn iter(&self) -> impl Iterator<Item = u64> {
-        self.0.iter().flat_map(|(from, to)| *from..*to)
+        self.0.iter().flat_map(Range::clone)
+    }
+}
+
+fn read_seed(text: &str) -> Result<u64, SeedsError> {
+    match text.trim().replace('_', "").parse() {
+        Ok(seed) if seed < u64::MAX => Ok(seed),
+        _ => Err(SeedsError::NoSeed { text: text.to_owned() }),
     }
 }
 
 /// Reads `5`, `12..20` or `12..=20`.
-fn range(text: &str) -> Result<(u64, u64), String> {
-    let number = |text: &str| {
-        let known = text.trim().replace('_', "").parse::<u64>().ok().filter(|seed| *seed < u64::MAX);
-        known.ok_or_else(|| format!("`{text}` is no seed: a whole number from 0 on, {FORMS}"))
-    };
+fn read_range(text: &str) -> Result<Range<u64>, SeedsError> {
     let Some((from, to)) = text.split_once("..") else {
-        return number(text).map(|seed| (seed, seed + 1));
+        let seed = read_seed(text)?;
+        return Ok(seed..seed + 1);
     };
-    let (from, to) = match to.strip_prefix('=') {
-        Some(last) => (number(from)?, number(last)? + 1),
-        None => (number(from)?, number(to)?),
+    let start = read_seed(from)?;
+    let end = match to.strip_prefix('=') {
+        Some(last) => read_seed(last)? + 1,
+        None => read_seed(to)?,
     };
-    if from < to { Ok((from, to)) } else { Err("the range is empty: A..B is from A up to, and without, B".to_owned()) }
+    if start < end { Ok(start..end) } else { Err(SeedsError::EmptyRange) }
 }
 
 /// Prints seeds so that [`Seeds::read`] and [`Seeds::read_many`] read them back.
 impl fmt::Display for Seeds {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let several = self.0.len() > 1;
-        let parts = self
-            .0
-            .iter()
-            .map(|(from, to)| if several && *to == from + 1 { from.to_string() } else { format!("{from}..{to}") });
-        f.write_str(&parts.collect::<Vec<_>>().join(","))
+        let is_list = self.0.len() > 1;
+        for (index, Range { start, end }) in self.0.iter().enumerate() {
+            if index > 0 {
+                f.write_str(",")?;
+            }
+            if is_list && *end == start + 1 {
+                write!(f, "{start}")?;
+            } else {
+                write!(f, "{start}..{end}")?;
+            }
+        }
+        Ok(())
     }
 }
 
@@ -100,9 +140,9 @@ impl From<Seeds> for String {
 }
 
 impl TryFrom<String> for Seeds {
-    type Error = String;
+    type Error = SeedsError;
 
-    fn try_from(text: String) -> Result<Self, String> {
+    fn try_from(text: String) -> Result<Self, SeedsError> {
         Self::read(&text)
     }
 }
@@ -115,15 +155,20 @@ pub struct Shard {
     pub of: u64,
 }
 
+/// A text names no shard.
+#[derive(PartialEq, Eq, Debug, thiserror::Error)]
+#[error("the form is M/N with M from 1 to N, like 2/8")]
+#[non_exhaustive]
+pub struct InvalidShard;
+
 impl Shard {
     /// Reads `2/8`.
-    pub fn read(text: &str) -> Result<Self, String> {
-        let shard = text
-            .split_once('/')
-            .and_then(|(m, n)| Some(Self { number: m.trim().parse().ok()?, of: n.trim().parse().ok()? }));
-        shard
-            .filter(|it| (1..=it.of).contains(&it.number))
-            .ok_or_else(|| "the form is M/N with M from 1 to N, like 2/8".to_owned())
+    pub fn read(text: &str) -> Result<Self, InvalidShard> {
+        let (number, of) = text.split_once('/').ok_or(InvalidShard)?;
+        match (number.trim().parse(), of.trim().parse()) {
+            (Ok(number), Ok(of)) if (1..=of).contains(&number) => Ok(Self { number, of }),
+            _ => Err(InvalidShard),
+        }
     }
 
     pub fn has(self, seed: u64) -> bool {
@@ -154,9 +199,9 @@ mod tests {
             ("1,,2", "`` is no seed"),
             ("1-5", "1..101"),
         ] {
-            assert!(Seeds::read(text).unwrap_err().contains(why), "{text}");
+            assert!(Seeds::read(text).unwrap_err().to_string().contains(why), "{text}");
         }
-        assert!(Seeds::read("0..18446744073709551614").unwrap_err().contains("runs at most"));
+        assert!(Seeds::read("0..18446744073709551614").unwrap_err().to_string().contains("runs at most"));
         assert!(Seeds::read("18446744073709551615").is_err());
     }
 
@@ -166,7 +211,7 @@ mod tests {
         assert_eq!(Seeds::read_many("7..8").unwrap().only(), Some(7));
         assert_eq!(Seeds::read_many("5,7").unwrap().iter().collect::<Vec<_>>(), [5, 7]);
         assert!(Seeds::read_many("0").is_err() && Seeds::read_many("-5").is_err());
-        assert!(Seeds::read_many("many").unwrap_err().contains("the number of seeds"));
+        assert!(Seeds::read_many("many").unwrap_err().to_string().contains("the number of seeds"));
     }
 
     #[test]

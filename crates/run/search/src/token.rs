@@ -2,20 +2,41 @@
 //!
 //! `PLAN` is a digest of the plan that the seed made of the scenario, `OPTIONS` one of the options that follow.
 
-use std::fmt::{self, Write};
+use std::fmt;
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, percent_decode_str, utf8_percent_encode};
 use report::{Build, RunResult, command_options};
 use server::secret::hide_setting;
 
 /// What every token begins with.
 pub const PREFIX: &str = "wt1:";
 
+/// The bytes that a shell or a token would read as something else.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'/').remove(b'=');
+
+/// Why a text is no token.
+#[derive(PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum TokenError {
+    #[error("the token is damaged at `{part}`; copy it again from token.txt or report.html")]
+    Damaged { part: String },
+    #[error("the token is cut short; its form is {PREFIX}SCENARIO:SEED:PLAN:BUILD:TRACE:OPTIONS")]
+    CutShort,
+    #[error("the token's trace, `{trace}`, does not have eight digits")]
+    InvalidTrace { trace: String },
+    #[error("the token's seed, `{seed}`, is no number")]
+    InvalidSeed { seed: String },
+    #[error("the options differ from those of the run: the token's end was cut or changed")]
+    OtherOptions,
+}
+
 /// Eight hexadecimal digits that stand for a text (FNV-1a).
 pub fn digest(text: &str) -> String {
-    format!(
-        "{:08x}",
-        text.bytes().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
-    )
+    let mut hash = 0x811c_9dc5_u32;
+    for byte in text.bytes() {
+        hash = (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193);
+    }
+    format!("{hash:08x}")
 }
 
 /// The name of a build in a token. Profiles give the same runs, so the name has none.
@@ -59,18 +80,18 @@ impl Token {
         command_options(&self.sets, self.plant.as_deref())
     }
 
-    pub fn read(text: &str) -> Result<Self, String> {
+    pub fn read(text: &str) -> Result<Self, TokenError> {
         let parts: Vec<String> = text.trim().split(':').map(decode).collect::<Result<_, _>>()?;
-        let [_, path, seed, plan, build, trace, mark, options @ ..] = &parts[..] else {
-            return Err(format!("the token is cut short; its form is {PREFIX}SCENARIO:SEED:PLAN:BUILD:TRACE:OPTIONS"));
+        let [_, path, seed, plan, build, trace, options_digest, options @ ..] = &parts[..] else {
+            return Err(TokenError::CutShort);
         };
         if trace.len() != 8 {
-            return Err(format!("the token's trace, `{trace}`, does not have eight digits"));
+            return Err(TokenError::InvalidTrace { trace: trace.clone() });
         }
         let values = |name: &'static str| options.iter().filter_map(move |it| it.strip_prefix(name)).map(str::to_owned);
         let mut token = Self {
             path: path.clone(),
-            seed: seed.parse().map_err(|_| format!("the token's seed, `{seed}`, is no number"))?,
+            seed: seed.parse().map_err(|_| TokenError::InvalidSeed { seed: seed.clone() })?,
             plan: plan.clone(),
             build: build.clone(),
             trace: trace.clone(),
@@ -78,10 +99,12 @@ impl Token {
             plant: values("plant=").next(),
             has_programs: options.iter().any(|option| option == "programs"),
         };
-        if digest(&token.options()) != *mark {
-            return Err("the options differ from those of the run: the token's end was cut or changed".to_owned());
+        if digest(&token.options()) != *options_digest {
+            return Err(TokenError::OtherOptions);
         }
-        token.sets.iter_mut().for_each(|set| *set = hide_setting(set));
+        for set in &mut token.sets {
+            *set = hide_setting(set);
+        }
         Ok(token)
     }
 }
@@ -90,39 +113,52 @@ impl fmt::Display for Token {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { path, seed, plan, build, trace, sets, plant, has_programs } = self;
         write!(f, "{PREFIX}{}:{seed}:{plan}:{build}:{trace}:{}", encode(path), digest(&self.options()))?;
-        f.write_str(if *has_programs { ":programs" } else { "" })?;
-        sets.iter().try_for_each(|set| write!(f, ":set={}", encode(set)))?;
-        plant.iter().try_for_each(|plant| write!(f, ":plant={}", encode(plant)))
-    }
-}
-
-/// Writes each byte that a shell or a token would read as something else as `%XX`.
-fn encode(text: &str) -> String {
-    text.bytes().fold(String::new(), |mut out, byte| {
-        if byte.is_ascii_alphanumeric() || b"-_./=".contains(&byte) {
-            out.push(char::from(byte));
-        } else {
-            write!(out, "%{byte:02X}").expect("a String takes everything");
+        if *has_programs {
+            f.write_str(":programs")?;
         }
-        out
-    })
+        for set in sets {
+            write!(f, ":set={}", encode(set))?;
+        }
+        if let Some(plant) = plant {
+            write!(f, ":plant={}", encode(plant))?;
+        }
+        Ok(())
+    }
 }
 
-fn decode(text: &str) -> Result<String, String> {
-    let damaged = || format!("the token is damaged at `{text}`; copy it again from token.txt or report.html");
-    let mut pieces = text.split('%');
-    let mut bytes = pieces.next().unwrap_or_default().as_bytes().to_vec();
-    for piece in pieces {
-        let (digits, rest) = piece.split_at_checked(2).ok_or_else(damaged)?;
-        bytes.push(u8::from_str_radix(digits, 16).map_err(|_| damaged())?);
-        bytes.extend(rest.as_bytes());
+fn encode(text: &str) -> PercentEncode<'_> {
+    utf8_percent_encode(text, ESCAPED)
+}
+
+fn decode(part: &str) -> Result<String, TokenError> {
+    // The library would pass over a `%` without two digits.
+    let has_digits = |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
+    if part.split('%').skip(1).all(has_digits)
+        && let Ok(text) = percent_decode_str(part).decode_utf8()
+    {
+        return Ok(text.into_owned());
     }
-    String::from_utf8(bytes).map_err(|_| damaged())
+    Err(TokenError::Damaged { part: part.to_owned() })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn all_but_letters_digits_and_five_signs_is_escaped() {
+        for byte in 0..128_u8 {
+            let text = char::from(byte).to_string();
+            let is_plain = byte.is_ascii_alphanumeric() || b"-_./=".contains(&byte);
+            let expected = if is_plain { text.clone() } else { format!("%{byte:02X}") };
+            assert_eq!(encode(&text).to_string(), expected);
+            assert_eq!(decode(&expected), Ok(text));
+        }
+        assert_eq!(encode("ü").to_string(), "%C3%BC");
+        for part in ["a%", "a%4", "%zz", "%FF"] {
+            assert_eq!(decode(part), Err(TokenError::Damaged { part: part.to_owned() }));
+        }
+    }
 
     #[test]
     fn a_token_reads_back_and_no_damaged_one_does() {

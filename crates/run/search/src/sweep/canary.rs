@@ -8,7 +8,7 @@ use computer::machine::now_utc;
 use computer::program::build;
 use computer::{folder, shipped};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::child::ChildRun;
 
@@ -72,8 +72,18 @@ impl Canary {
     }
 }
 
-/// When the canary last fired in a sweep into this folder.
+/// When the canary last fired in a sweep into this folder. `None` also if `env.json` is another program's file.
 fn last_fired(out: &Path) -> Option<String> {
-    let env: Value = serde_json::from_str(&folder::read(&out.join("env.json")).ok()?).ok()?;
-    Some(format!("{}, build {}", env["canary_fired"].as_str()?, env["build"]["commit"].as_str()?))
+    #[derive(Deserialize)]
+    struct Env {
+        canary_fired: String,
+        build: Commit,
+    }
+    #[derive(Deserialize)]
+    struct Commit {
+        commit: String,
+    }
+    let text = folder::read(&out.join("env.json")).ok()?;
+    let env: Env = serde_json::from_str(&text).ok()?;
+    Some(format!("{}, build {}", env.canary_fired, env.build.commit))
 }

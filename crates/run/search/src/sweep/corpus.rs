@@ -15,7 +15,7 @@ use scenario::Scenario;
 
 use super::mutation::{Rng, mutate};
 use super::record::{self, Done};
-use super::table::fault_words;
+use super::row::fault_words;
 use super::verdict::SweepVerdict;
 use crate::child::{ChildRun, Report};
 use crate::line::Line;
@@ -31,6 +31,21 @@ const ENOUGH: usize = 16;
 const ATTEMPTS: usize = 8;
 const HEAD: &str = "# reached: ";
 
+/// Why a corpus cannot be opened.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum CorpusError {
+    #[error("--corpus changes random faults, and {scenario} has no [chaos]")]
+    NoChaos { scenario: String },
+    #[error("{}", folder::at(folder, cause))]
+    Folder { folder: PathBuf, cause: io::Error },
+    /// The file of a plan cannot be read. `why` names it.
+    #[error("{why}")]
+    Unreadable { why: String },
+    #[error("{} is no plan of a corpus: it does not begin with `{}`; delete it", file.display(), HEAD.trim_end())]
+    NoFeatures { file: PathBuf },
+}
+
 /// The plans of one scenario.
 pub struct Corpus<'a> {
     read: ReadPlan,
@@ -41,9 +56,14 @@ pub struct Corpus<'a> {
     known: Mutex<Known>,
 }
 
+/// A plan that had something new.
+struct Entry {
+    file: PathBuf,
+    features: Vec<usize>,
+}
+
 struct Known {
-    /// The file and the features of each plan.
-    plans: Vec<(PathBuf, Vec<usize>)>,
+    plans: Vec<Entry>,
     /// For two features the number of runs that had both.
     runs: Vec<Vec<u64>>,
 }
@@ -70,34 +90,55 @@ impl Known {
         let weight = |features: &[usize]| {
             features.iter().filter(|it| is_branch(**it)).map(|it| (1 << 30) / self.runs[*it][*it]).sum::<u64>()
         };
-        let weights: Vec<u64> = self.plans.iter().map(|(_, features)| weight(features) + 1).collect();
+        let weights: Vec<u64> = self.plans.iter().map(|plan| weight(&plan.features) + 1).collect();
+        if weights.len() < ENOUGH {
+            return None;
+        }
         let mut rest = rng.below(weights.iter().sum());
-        let first = weights.iter().position(|weight| rest.checked_sub(*weight).map(|less| rest = less).is_none())?;
-        (weights.len() >= ENOUGH).then(|| [first, rng.index(weights.len())].map(|index| self.plans[index].0.clone()))
+        let mut first = 0;
+        while rest >= weights[first] {
+            rest -= weights[first];
+            first += 1;
+        }
+        let second = rng.index(weights.len());
+        Some([self.plans[first].file.clone(), self.plans[second].file.clone()])
     }
+}
+
+/// The files of the plans in a folder, sorted. The folder is made if there is none.
+fn plan_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    folder::prepare(folder, "failed", None)?;
+    let mut files = Vec::new();
+    for entry in std::fs::read_dir(folder)? {
+        let file = entry?.path();
+        if file.extension().is_some_and(|extension| extension == "toml") {
+            files.push(file);
+        }
+    }
+    files.sort();
+    Ok(files)
 }
 
 impl<'a> Corpus<'a> {
     /// Opens the scenario's folder below `root`. A scenario that was changed gets a new one.
-    pub fn open(root: &Path, scenario: &'a Scenario, read: ReadPlan) -> Result<Self, String> {
+    pub fn open(root: &Path, scenario: &'a Scenario, read: ReadPlan) -> Result<Self, CorpusError> {
         if scenario.chaos.is_none() {
-            return Err(format!("--corpus changes random faults, and {} has no [chaos]", scenario.name));
+            return Err(CorpusError::NoChaos { scenario: scenario.name.clone() });
         }
         let folder = root.join(format!("{}-{}", scenario.name, digest(&scenario.resolved())));
-        let list = folder::prepare(&folder, "failed", None).and_then(|()| std::fs::read_dir(&folder));
-        let list = list.map_err(|error| folder::at(&folder, &error).to_string())?;
-        let mut files: Vec<PathBuf> = list.flatten().map(|entry| entry.path()).collect();
-        files.retain(|file| file.extension().is_some_and(|extension| extension == "toml"));
-        files.sort();
+        let files = plan_files(&folder).map_err(|cause| CorpusError::Folder { folder: folder.clone(), cause })?;
         let branches = probe::PROBES.iter().map(|probe| probe.name.to_owned());
         let names: Vec<String> = branches.chain(fault_words().map(|word| format!("fault:{word}"))).collect();
         let mut known = Known { plans: Vec::new(), runs: vec![vec![0; names.len()]; names.len()] };
         for file in files {
-            let text = folder::read(&file)?;
-            let reached: Vec<&str> = text.lines().next().unwrap_or_default().split(' ').collect();
+            let text = folder::read(&file).map_err(|why| CorpusError::Unreadable { why })?;
+            let Some(reached) = text.lines().next().and_then(|first| first.strip_prefix(HEAD.trim_end())) else {
+                return Err(CorpusError::NoFeatures { file });
+            };
+            let reached: Vec<&str> = reached.split(' ').collect();
             let features: Vec<usize> = (0..names.len()).filter(|it| reached.contains(&names[*it].as_str())).collect();
             known.count(&features);
-            known.plans.push((file, features));
+            known.plans.push(Entry { file, features });
         }
         Ok(Self { read, scenario, folder, names, known: Mutex::new(known) })
     }
@@ -120,7 +161,7 @@ impl<'a> Corpus<'a> {
             None => {}
         }
         // The changes of a plan that fails would find the same bug again and again.
-        if let Some(line) = done.record.line.as_ref().filter(|_| has_passed) {
+        if has_passed && let Some(line) = &done.record.line {
             saved = saved.and_then(|()| self.learn(line, child.text));
         }
         done.unwritten = done.unwritten.or(saved.err().map(|error| error.to_string()));
@@ -144,15 +185,19 @@ impl<'a> Corpus<'a> {
 
     /// Keeps the plan of a run that had something new. `text` is the plan if it is not that of the seed.
     fn learn(&self, line: &Line, text: Option<String>) -> io::Result<()> {
-        let faults = (probe::PROBES.len()..).zip(fault_words()).filter(|(_, word)| line.faults.get(*word) > Some(&0));
-        let features: Vec<usize> = line.reached.iter().copied().chain(faults.map(|(feature, _)| feature)).collect();
+        let mut features = line.reached.clone();
+        for (feature, word) in (probe::PROBES.len()..).zip(fault_words()) {
+            if line.has_effect_of(word) {
+                features.push(feature);
+            }
+        }
         let mut known = lock(&self.known);
         if known.count(&features) {
             let text = text.unwrap_or_else(|| self.scenario.derive(line.seed).resolved());
             let names: Vec<&str> = features.iter().map(|feature| self.names[*feature].as_str()).collect();
             let file = self.folder.join(format!("{}-{}.toml", line.seed, digest(&text)));
             folder::save(&file, format!("{HEAD}{}\n{text}", names.join(" ")).as_bytes())?;
-            known.plans.push((file, features));
+            known.plans.push(Entry { file, features });
         }
         Ok(())
     }
@@ -168,15 +213,24 @@ mod tests {
     }
 
     #[test]
+    fn a_file_that_does_not_say_what_it_reached_is_an_error() {
+        let root = tempfile::tempdir().unwrap();
+        let scenario = crate::plan::of_project("swarm");
+        let corpus = Corpus::open(root.path(), &scenario, read).unwrap();
+        folder::save(&corpus.folder.join("empty.toml"), b"").unwrap();
+        assert!(matches!(Corpus::open(root.path(), &scenario, read), Err(CorpusError::NoFeatures { .. })));
+    }
+
+    #[test]
     fn only_new_plans_are_kept_and_a_later_sweep_changes_them() {
         let root = tempfile::tempdir().unwrap();
         let scenario = crate::plan::of_project("swarm");
         let first = Corpus::open(root.path(), &scenario, read).unwrap();
         assert!((0..8).all(|seed| first.changed_plan(seed).is_none()));
         let runs = (0..ENOUGH).map(|branch| vec![branch]).chain([vec![3], vec![3, 4], vec![3, 4]]);
-        (1..)
-            .zip(runs)
-            .for_each(|(seed, reached)| first.learn(&Line { seed, reached, ..Line::default() }, None).unwrap());
+        for (seed, reached) in (1..).zip(runs) {
+            first.learn(&Line { seed, reached, ..Line::default() }, None).unwrap();
+        }
         let later = Corpus::open(root.path(), &scenario, read).unwrap();
         assert_eq!(lock(&later.known).plans.len(), ENOUGH + 1);
         let changed: Vec<String> = (0..16).filter_map(|seed| later.changed_plan(seed)).collect();

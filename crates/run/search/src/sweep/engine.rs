@@ -28,21 +28,23 @@ struct Job {
 /// The runs that sorted parts lack.
 fn jobs(parts: &[Part]) -> Vec<Job> {
     let order = &parts[0].head.order;
-    // The jobs go through all scenarios for each seed, so that an interrupted sweep has covered each of them.
-    let all = order.seeds.iter().flat_map(|seed| (0..parts.len()).map(move |part| (part, seed)));
-    let all = all.flat_map(|(part, seed)| order.turns().map(move |turn| (part, seed, turn)));
     // The runs with a repetition are evenly distributed, in the same way with and without shards.
     let twice_before = |number: u64| number * u64::from(order.double_run) / 1_000_000;
-    let all = all.zip(0..).map(|((part, seed, turn), number)| Job {
-        part,
-        seed,
-        turn,
-        twice: twice_before(number + 1) > twice_before(number),
-    });
-    all.filter(|job| {
-        order.has(job.seed) && parts[job.part].records.binary_search_by_key(&job.seed, |it| it.seed).is_err()
-    })
-    .collect()
+    let mut jobs = Vec::new();
+    let mut number = 0;
+    // The jobs go through all scenarios for each seed, so that an interrupted sweep has covered each of them.
+    for seed in order.seeds.iter() {
+        for (part, Part { records, .. }) in parts.iter().enumerate() {
+            let is_lacking = order.has(seed) && records.binary_search_by_key(&seed, |record| record.seed).is_err();
+            for turn in order.turns() {
+                if is_lacking {
+                    jobs.push(Job { part, seed, turn, twice: twice_before(number + 1) > twice_before(number) });
+                }
+                number += 1;
+            }
+        }
+    }
+    jobs
 }
 
 /// How far a sweep has come.
@@ -54,7 +56,7 @@ pub struct Progress {
     pub elapsed: Duration,
 }
 
-/// Hears of a sweep while it goes on.
+/// Is told of a sweep while it goes on.
 pub trait Observer {
     /// A run of this scenario has ended.
     fn run_ended(&mut self, scenario: &str, done: &Done);
@@ -93,7 +95,10 @@ impl Engine<'_> {
         let work = |index: usize| {
             let Job { part, seed, turn, twice } = jobs[index];
             let child = ChildRun { turn, ..(self.child)(part, seed) };
-            self.corpora.get(part).map_or_else(|| record::run(&child, twice), |corpus| corpus.run(&child, twice))
+            match self.corpora.get(part) {
+                Some(corpus) => corpus.run(&child, twice),
+                None => record::run(&child, twice),
+            }
         };
         pool::run(total, self.at_once, &work, &mut |result| {
             if let Some((index, Some(mut done))) = result {
@@ -104,7 +109,9 @@ impl Engine<'_> {
                 if self.no_cost {
                     done.record.forget_cost();
                 }
-                files.get_mut(part).into_iter().for_each(|files| files.add(&done.record));
+                if let Some(appender) = files.get_mut(part) {
+                    appender.add(&done.record);
+                }
                 observer.run_ended(&parts[part].head.scenario, &done);
                 if done.unwritten.is_some() {
                     ending.code = BUG;
@@ -115,7 +122,9 @@ impl Engine<'_> {
             observer.progress(Progress { ended, not_passed, total, elapsed });
             !has_failed(not_passed) && !interrupt::is_requested() && self.budget.is_none_or(|budget| elapsed < budget)
         })?;
-        parts.iter_mut().for_each(Part::sort);
+        for part in &mut *parts {
+            part.sort();
+        }
         ending.cost = Some(SweepCost { wall: watch.elapsed(), cpu: children_cpu().saturating_sub(cpu_before), ..cost });
         if ended < total {
             let (code, note) = if interrupt::is_requested() {

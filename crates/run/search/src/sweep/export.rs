@@ -8,14 +8,14 @@ use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use report::markup::legal;
 use report::{Build, Style};
 use serde::Serialize;
-use serde_json::{Map, Value};
 
 use super::record::Record;
+use super::row::Row;
 use super::verdict::SweepVerdict;
 
 /// The description of a sweep.
 #[derive(Clone, Debug, Serialize)]
-pub struct About {
+pub(super) struct About {
     /// The version of the file's format.
     pub schema_version: u32,
     pub scenario: String,
@@ -32,58 +32,30 @@ pub struct About {
 }
 
 /// A run that did not pass.
-#[derive(Clone, Debug, Serialize)]
-pub struct Failure {
-    pub seed: u64,
-    /// The verdict as in the table.
-    pub verdict: String,
+#[derive(Serialize)]
+struct Failure<'a> {
+    seed: u64,
+    verdict: SweepVerdict,
     /// Why it did not pass, as text for the user.
-    pub why: String,
+    why: &'a str,
     /// The command that repeats the run.
-    pub command: String,
+    command: &'a str,
 }
 
-impl Failure {
-    pub fn of(Record { seed, verdict, why, command, .. }: &Record) -> Self {
-        Self { seed: *seed, verdict: verdict.name().to_owned(), why: why.clone(), command: command.clone() }
-    }
-}
-
-/// The columns that are always text, even if they look like numbers.
-const TEXTS: [&str; 5] = ["verdict", "signature", "trace_hash", "stuck", "group"];
-
-/// The rows of a table, as pairs of column and cell.
-fn rows(table: &str) -> Vec<Vec<(String, String)>> {
-    let mut reader = csv::Reader::from_reader(table.as_bytes());
-    let head = reader.headers().cloned().unwrap_or_default();
-    let cells = |row: csv::StringRecord| head.iter().zip(&row).map(|(a, b)| (a.to_owned(), b.to_owned())).collect();
-    reader.records().map(|row| cells(row.expect("a table that was written here"))).collect()
-}
-
-fn value(column: &str, cell: &str) -> Value {
-    if cell.is_empty() {
-        return Value::Null;
-    }
-    let whole = || cell.parse::<u64>().ok().map(Value::from);
-    let number = || cell.parse::<f64>().ok().filter(|number| number.is_finite()).map(Value::from);
-    if TEXTS.contains(&column) { None } else { whole().or_else(number) }.unwrap_or_else(|| cell.into())
-}
-
-/// Makes `sweep.json`.
-pub fn json(about: &About, table: &str, failures: &[Failure]) -> Vec<u8> {
-    let rows = rows(table);
+/// Makes `sweep.json`. `rows` are those of the records.
+pub(super) fn json(about: &About, records: &[Record], rows: &[Row]) -> Vec<u8> {
     let mut totals: BTreeMap<&str, u64> = BTreeMap::new();
-    for (_, verdict) in rows.iter().flatten().filter(|(column, _)| column == "verdict") {
-        *totals.entry(verdict).or_default() += 1;
+    let mut failures = Vec::new();
+    for Record { seed, verdict, why, command, .. } in records {
+        *totals.entry(verdict.name()).or_default() += 1;
+        if *verdict != SweepVerdict::Pass {
+            failures.push(Failure { seed: *seed, verdict: *verdict, why, command });
+        }
     }
-    let runs: Vec<Value> = rows
-        .iter()
-        .map(|row| row.iter().map(|(column, cell)| (column.clone(), value(column, cell))).collect::<Map<_, _>>().into())
-        .collect();
     let mut all = serde_json::to_value(about).expect("plain data");
-    all["totals"] = serde_json::to_value(&totals).expect("plain data");
+    all["totals"] = serde_json::to_value(totals).expect("plain data");
     all["failures"] = serde_json::to_value(failures).expect("plain data");
-    all["runs"] = runs.into();
+    all["runs"] = rows.iter().map(Row::json).collect();
     let mut bytes = serde_json::to_vec_pretty(&all).expect("plain data");
     bytes.push(b'\n');
     bytes
@@ -136,14 +108,11 @@ pub fn junit<'a>(
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value;
+
     use super::*;
     use crate::sweep::part::tests::part;
     use crate::sweep::record::title;
-
-    const TABLE: &str = "seed,verdict,signature,trace_hash,virtual_s,wall_ms\r\n\
-                         1,pass,,12345678,63.500000000,1500\r\n\
-                         2,fail,\"a, \"\"b\"\"\",1e99,,250\r\n\
-                         3,hung,hung,,,9000\r\n";
 
     fn about() -> About {
         let build = Build { version: "1".into(), commit: "c".into(), profile: "release".into() };
@@ -160,28 +129,33 @@ mod tests {
         }
     }
 
-    fn failures() -> Vec<Failure> {
-        let why = "<gone> & \"lost\"\u{1}".to_owned();
-        vec![Failure { seed: 2, verdict: "fail".into(), why, command: "simctl run x --set 'a=\"b\"'".into() }]
+    /// A run that passed, one that failed and one that hung.
+    fn runs() -> Vec<Record> {
+        let mut runs = part(vec![None; 3]).records;
+        let ends = [(SweepVerdict::Pass, 1_500), (SweepVerdict::Fail, 250), (SweepVerdict::Hung, 9_000)];
+        for (run, (verdict, wall_ms)) in runs.iter_mut().zip(ends) {
+            run.verdict = verdict;
+            run.wall_ms = Some(wall_ms);
+        }
+        runs[1].why = "<gone> & \"lost\"\u{1}".to_owned();
+        runs[1].command = "simctl run x --set 'a=\"b\"'".to_owned();
+        runs
     }
 
     #[test]
-    fn json_has_numbers_but_hashes_are_text() {
-        let json: Value = serde_json::from_slice(&json(&about(), TABLE, &failures())).unwrap();
+    fn json_has_the_totals_the_failures_and_each_run() {
+        let runs = runs();
+        let rows: Vec<Row> = runs.iter().map(|run| Row::of(run, "")).collect();
+        let json: Value = serde_json::from_slice(&json(&about(), &runs, &rows)).unwrap();
         assert_eq!(json["totals"], serde_json::json!({ "fail": 1, "hung": 1, "pass": 1 }));
-        assert_eq!(json["runs"][0]["virtual_s"], 63.5);
-        assert_eq!(json["runs"][0]["trace_hash"], "12345678");
-        assert_eq!(json["runs"][1]["signature"], "a, \"b\"");
-        assert_eq!(json["runs"][1]["virtual_s"], Value::Null);
+        assert_eq!(json["runs"][0]["wall_ms"], 1_500);
         assert_eq!(json["failures"][0]["seed"], 2);
+        assert_eq!(json["failures"][1]["verdict"], "hung");
     }
 
     #[test]
     fn junit_has_a_case_for_each_seed() {
-        let mut runs = part(vec![None; 3]).records;
-        let ends = [(SweepVerdict::Pass, 1_500), (SweepVerdict::Fail, 250), (SweepVerdict::Hung, 9_000)];
-        runs.iter_mut().zip(ends).for_each(|(run, (verdict, ms))| (run.verdict, run.wall_ms) = (verdict, Some(ms)));
-        Failure { why: runs[1].why, command: runs[1].command, .. } = failures().remove(0);
+        let runs = runs();
         let cases = runs.iter().map(|run| (title(run.key()), run));
         let xml = String::from_utf8(junit("echo", cases, &[], "")).unwrap();
         insta::assert_snapshot!(xml, @r#"

@@ -3,7 +3,14 @@
 /// The values of one figure, each with its seed.
 #[derive(Clone, Debug, Default)]
 pub struct Figure {
-    values: Vec<(f64, u64)>,
+    values: Vec<Sample>,
+}
+
+/// The value of one run.
+#[derive(Clone, Copy, Debug)]
+struct Sample {
+    value: f64,
+    seed: u64,
 }
 
 /// The statistics of one figure.
@@ -22,15 +29,16 @@ pub struct Spread {
 impl Figure {
     /// Adds the value of a run, if there is one.
     pub fn add(&mut self, value: Option<f64>, seed: u64) {
-        self.values.extend(value.map(|value| (value, seed)));
+        self.values.extend(value.map(|value| Sample { value, seed }));
     }
 
     /// The values from the best to the worst.
-    fn sorted(&self, less_is_worse: bool) -> Vec<(f64, u64)> {
+    fn sorted(&self, less_is_worse: bool) -> Vec<Sample> {
         let mut values = self.values.clone();
         values.sort_by(|one, two| {
-            let order = one.0.total_cmp(&two.0);
-            if less_is_worse { order.reverse() } else { order }.then(two.1.cmp(&one.1))
+            let order = one.value.total_cmp(&two.value);
+            let order = if less_is_worse { order.reverse() } else { order };
+            order.then(two.seed.cmp(&one.seed))
         });
         values
     }
@@ -38,7 +46,7 @@ impl Figure {
     /// The statistics; `None` if there are no values.
     pub fn spread(&self, less_is_worse: bool) -> Option<Spread> {
         let values = self.sorted(less_is_worse);
-        let (worst, seed) = *values.last()?;
+        let Sample { value: worst, seed } = *values.last()?;
         Some(Spread { median: percentile(&values, 50)?, p99: percentile(&values, 99)?, worst, seed })
     }
 
@@ -50,8 +58,9 @@ impl Figure {
 }
 
 /// The value of the smallest rank that covers the percentage.
-fn percentile(sorted: &[(f64, u64)], percent: usize) -> Option<f64> {
-    Some(sorted.get((sorted.len() * percent).div_ceil(100).checked_sub(1)?)?.0)
+fn percentile(sorted: &[Sample], percent: usize) -> Option<f64> {
+    let rank = (sorted.len() * percent).div_ceil(100);
+    Some(sorted.get(rank.checked_sub(1)?)?.value)
 }
 
 #[cfg(test)]

@@ -31,8 +31,10 @@ impl<'a> Member<'a> {
     }
 
     fn symptoms(self) -> &'a [Symptom] {
-        let is_judged = matches!(self.record.verdict, SweepVerdict::Fail | SweepVerdict::Slo);
-        self.record.line.as_ref().filter(|_| is_judged).map_or(&[], |line| &line.symptoms)
+        match (self.record.verdict, &self.record.line) {
+            (SweepVerdict::Fail | SweepVerdict::Slo, Some(line)) => &line.symptoms,
+            _ => &[],
+        }
     }
 
     /// The first symptom. A run that has none stands for its verdict in its scenario.
@@ -81,12 +83,13 @@ impl<'a> Group<'a> {
 
 /// Each item once, in the order of their first occurrence.
 pub fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
-    items.fold(Vec::new(), |mut list, item| {
+    let mut list = Vec::new();
+    for item in items {
         if !list.contains(&item) {
             list.push(item);
         }
-        list
-    })
+    }
+    list
 }
 
 /// The groups: broken promises first, and among those the largest.

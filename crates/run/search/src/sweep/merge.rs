@@ -6,19 +6,37 @@ use std::path::{Path, PathBuf};
 
 use super::canary::Canary;
 use super::groups::distinct;
-use super::part::Part;
+use super::journal::{self, JournalError};
+use super::part::{Difference, Part};
 use super::record::Record;
 use super::verdict::SweepVerdict;
-use crate::seeds::{Seeds, Shard};
+use crate::seeds::{SeedsError, Shard};
 
 /// How many levels of folders are searched for journals.
 const DEPTH: usize = 5;
 
+/// Why journals cannot be found or joined.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum MergeError {
+    #[error("cannot read {}: {cause}", folder.display())]
+    UnreadableFolder { folder: PathBuf, cause: io::Error },
+    #[error("{} has no sweep.jsonl; give the folders that `simctl sweep --out` wrote", folder.display())]
+    NoJournal { folder: PathBuf },
+    #[error(transparent)]
+    Journal(#[from] JournalError),
+    #[error("{} and {} cannot be merged: {difference}", one.display(), other.display())]
+    Different { one: PathBuf, other: PathBuf, difference: Difference },
+    /// Together they have too many seeds.
+    #[error(transparent)]
+    Seeds(#[from] SeedsError),
+}
+
 /// The parts of a journal, or of those in a folder with their shards joined, and the scenarios that such a folder
 /// lacks.
-pub fn journals(path: &Path) -> Result<(Vec<Part>, Vec<String>), String> {
+pub fn journals(path: &Path) -> Result<(Vec<Part>, Vec<String>), MergeError> {
     if path.is_file() {
-        return Ok((vec![Part::read(path)?], Vec::new()));
+        return Ok((vec![journal::read(path)?], Vec::new()));
     }
     let sources = read_all(&[path.to_owned()])?;
     let is_of_one_scenario = sources.iter().all(|(journal, _)| journal.parent() == Some(path));
@@ -32,7 +50,7 @@ pub fn has_journal(folder: &Path) -> bool {
 }
 
 /// These journals and every one in these folders, each with its path.
-pub fn read_all(folders: &[PathBuf]) -> Result<Vec<(PathBuf, Part)>, String> {
+pub fn read_all(folders: &[PathBuf]) -> Result<Vec<(PathBuf, Part)>, MergeError> {
     let mut paths = Vec::new();
     for folder in folders {
         if folder.is_file() {
@@ -40,16 +58,19 @@ pub fn read_all(folders: &[PathBuf]) -> Result<Vec<(PathBuf, Part)>, String> {
             continue;
         }
         let before = paths.len();
-        find(folder, DEPTH, &mut paths).map_err(|error| format!("cannot read {}: {error}", folder.display()))?;
+        find(folder, DEPTH, &mut paths)
+            .map_err(|cause| MergeError::UnreadableFolder { folder: folder.clone(), cause })?;
         if paths.len() == before {
-            return Err(format!(
-                "{} has no sweep.jsonl; give the folders that `simctl sweep --out` wrote",
-                folder.display()
-            ));
+            return Err(MergeError::NoJournal { folder: folder.clone() });
         }
     }
     paths.sort();
-    paths.into_iter().map(|path| Part::read(&path).map(|part| (path, part))).collect()
+    let mut sources = Vec::new();
+    for path in paths {
+        let part = journal::read(&path)?;
+        sources.push((path, part));
+    }
+    Ok(sources)
 }
 
 fn find(folder: &Path, depth: usize, found: &mut Vec<PathBuf>) -> io::Result<()> {
@@ -67,13 +88,14 @@ fn find(folder: &Path, depth: usize, found: &mut Vec<PathBuf>) -> io::Result<()>
 }
 
 /// One sorted part for each scenario and its options.
-pub fn join(sources: &[(PathBuf, Part)]) -> Result<Vec<Part>, String> {
+pub fn join(sources: &[(PathBuf, Part)]) -> Result<Vec<Part>, MergeError> {
     let mut parts: Vec<(&Path, Part)> = Vec::new();
     for (path, part) in sources {
         let head = &part.head;
-        if let Some((other, why)) = parts.iter().find_map(|(other, known)| Some((other, known.head.difference(head)?)))
-        {
-            return Err(format!("{} and {} cannot be merged: {why}", other.display(), path.display()));
+        for (known_path, known) in &parts {
+            if let Some(difference) = known.head.difference(head) {
+                return Err(MergeError::Different { one: known_path.to_path_buf(), other: path.clone(), difference });
+            }
         }
         let is_same =
             |known: &Part| known.head.scenario == head.scenario && known.head.order.options() == head.order.options();
@@ -81,7 +103,7 @@ pub fn join(sources: &[(PathBuf, Part)]) -> Result<Vec<Part>, String> {
             parts.push((path, part.clone()));
             continue;
         };
-        known.head.order.seeds = Seeds::read(&format!("{},{}", known.head.order.seeds, head.order.seeds))?;
+        known.head.order.seeds = known.head.order.seeds.union(&head.order.seeds)?;
         if head.canary.as_ref().is_some_and(Canary::is_silent) {
             known.head.canary.clone_from(&head.canary);
         }
@@ -107,8 +129,9 @@ fn is_repetition(other: &mut Record, kept: &mut Record) -> bool {
     }
     if !kept.mutated
         && !other.mutated
-        && let Some((one, two)) =
-            kept.line.as_ref().zip(other.line.as_ref()).filter(|(one, two)| one.trace != two.trace)
+        && let Some(one) = &kept.line
+        && let Some(two) = &other.line
+        && one.trace != two.trace
     {
         kept.why = format!("two sweeps have other traces for this seed: {} and {}", one.trace, two.trace);
         kept.verdict = SweepVerdict::Nondeterministic;

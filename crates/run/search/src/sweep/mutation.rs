@@ -1,9 +1,9 @@
 //! Changes the random faults of a plan: drops one, moves one, or copies some from the same plan or from another.
 
 use protocol::hash::splitmix64;
+use protocol::run_time::MILLISECOND;
 use scenario::{At, FaultLine, Scenario, TriggerEvent};
 
-const MILLISECOND: u64 = 1_000_000;
 /// A plan with so many faults gets no copies.
 const FULL: usize = 200;
 
@@ -48,7 +48,9 @@ pub fn mutate(plan: &Scenario, donor: &Scenario, window: &str, rng: &mut Rng) ->
                 let some = from.iter().skip(rng.index(from.len())).filter(|it| is_drawn(it)).take(1 + rng.index(5));
                 let mut copies = relabelled(some.cloned().collect(), rng);
                 let by = rng.below(length / MILLISECOND) * MILLISECOND;
-                copies.iter_mut().for_each(|fault| shift(fault, by));
+                for fault in &mut copies {
+                    shift(fault, by);
+                }
                 drawn.extend(copies);
             }
         }

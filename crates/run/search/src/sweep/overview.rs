@@ -11,7 +11,7 @@ use super::canary::Canary;
 use super::figures::Figure;
 use super::groups::{Group, Member, distinct, group};
 use super::part::Part;
-use super::table::fault_words;
+use super::row::fault_words;
 use super::verdict::SweepVerdict;
 use crate::line::Line;
 use crate::shrink::Shrunk;
@@ -61,16 +61,15 @@ impl<'a> Overview<'a> {
 
     /// How changed plans compare with those of the seeds, if the sweep has a corpus.
     fn corpus(&self) -> Option<String> {
-        let [changed, drawn] = [true, false].map(|mutated| {
+        if self.parts.iter().all(|part| part.head.order.corpus.is_none()) {
+            return None;
+        }
+        let not_passed = |mutated: bool| {
             let runs = self.parts.iter().flat_map(|part| &part.records).filter(|record| record.mutated == mutated);
-            format!(
-                "{} of {}",
-                runs.clone().filter(|record| record.verdict != SweepVerdict::Pass).count(),
-                runs.count()
-            )
-        });
-        let has_one = self.parts.iter().any(|part| part.head.order.corpus.is_some());
-        has_one.then(|| format!("{changed} changed plans did not pass, and {drawn} plans of seeds"))
+            let failed = runs.clone().filter(|record| record.verdict != SweepVerdict::Pass).count();
+            format!("{failed} of {}", runs.count())
+        };
+        Some(format!("{} changed plans did not pass, and {} plans of seeds", not_passed(true), not_passed(false)))
     }
 
     /// The groups and the canary. `out` is the folder for reports.
@@ -108,7 +107,9 @@ impl<'a> Overview<'a> {
         if self.groups.len() > shown {
             put("           ", &format!("and {} more groups (-v, or the page)", self.groups.len() - shown));
         }
-        self.corpus().iter().for_each(|text| put("  corpus   ", text));
+        if let Some(text) = self.corpus() {
+            put("  corpus   ", &text);
+        }
         if let Some(canary) = self.canary() {
             put("  canary   ", &canary.sentence());
             put("           ", &self.rarity());
@@ -119,8 +120,10 @@ impl<'a> Overview<'a> {
     /// The command with which to go on, if something failed.
     pub fn next(&self, out: &Path) -> Option<String> {
         let (group, shrunk) = self.groups.iter().zip(&self.shrunk).find(|(group, _)| group.is_judged())?;
-        let (command, folder) =
-            shrunk.as_ref().map_or(("shrink", group.simplest().folder()), |it| ("explain", it.folder.clone()));
+        let (command, folder) = match shrunk {
+            Some(shrunk) => ("explain", shrunk.folder.clone()),
+            None => ("shrink", group.simplest().folder()),
+        };
         let places = group.simplest().part.head.order.command_places.as_deref().unwrap_or_default();
         Some(format!("simctl {command} {}{places}", shell_word(&out.join(folder).display().to_string())))
     }
@@ -146,7 +149,8 @@ impl<'a> Overview<'a> {
 
 fn group_json(group: &Group<'_>, shrunk: Option<&Shrunk>) -> Value {
     let run = |member: Member<'_>| {
-        let folder = member.record.line.as_ref().filter(|line| !line.why.is_empty()).map(|_| member.folder());
+        let has_folder = member.record.line.as_ref().is_some_and(|line| !line.why.is_empty());
+        let folder = has_folder.then(|| member.folder());
         let scenario = &member.part.head.scenario;
         let faults = member.faults().count();
         json!({ "scenario": scenario, "seed": member.record.seed, "faults": faults, "folder": folder })
@@ -172,7 +176,9 @@ fn group_json(group: &Group<'_>, shrunk: Option<&Shrunk>) -> Value {
 fn scenario_json(part: &Part) -> Value {
     let figure = |of: fn(&Line) -> Option<f64>, less_is_worse: bool| {
         let mut figure = Figure::default();
-        part.records.iter().for_each(|record| figure.add(record.line.as_ref().and_then(of), record.seed));
+        for record in &part.records {
+            figure.add(record.line.as_ref().and_then(of), record.seed);
+        }
         figure.spread(less_is_worse).map(|it| {
             json!({ "median": it.median, "p99": it.p99, "worst": it.worst, "seed": it.seed, "percentiles": figure.percentiles() })
         })
@@ -196,40 +202,56 @@ fn scenario_json(part: &Part) -> Value {
         "totals": SweepVerdict::ALL.iter().map(runs).collect::<Value>(),
         "strip": cells.collect::<Value>(),
         "throughput_per_s": figure(|line| line.throughput, true),
-        "p99_ns": figure(|line| Some(line.latency_us?[1] as f64 * 1e3), false),
+        "p99_ns": figure(|line| Some(line.latency?.p99_us as f64 * 1e3), false),
         "unavailable_ns": figure(|line| Some(line.unavailable_ns? as f64), false),
     })
+}
+
+/// The runs that reached one branch.
+#[derive(Clone, Default)]
+struct BranchRuns<'a> {
+    runs: u64,
+    /// The scenario and the seed of the first.
+    first: Option<(&'a str, u64)>,
 }
 
 /// The faults, pairs of faults and branches that the runs had, and how the number of branches grew with the runs.
 fn coverage(parts: &[Part]) -> Value {
     let words: Vec<&str> = fault_words().collect();
     let mut pairs = vec![vec![0_u64; words.len()]; words.len()];
-    let mut branches: Vec<(u64, Option<(&str, u64)>)> = vec![(0, None); probe::PROBES.len()];
+    let mut branches = vec![BranchRuns::default(); probe::PROBES.len()];
     let mut runs = 0_u64;
     let mut reached = 0_u64;
     let mut discovery = Vec::new();
     // The runs count in the order in which a sweep starts them.
     for index in 0..parts.iter().map(|part| part.records.len()).max().unwrap_or(0) {
-        for (part, line) in parts.iter().filter_map(|part| Some((part, part.records.get(index)?.line.as_ref()?))) {
-            let had: Vec<usize> =
-                (0..words.len()).filter(|it| line.faults.get(words[*it]).is_some_and(|hits| *hits > 0)).collect();
-            had.iter().for_each(|one| had.iter().for_each(|two| pairs[*one][*two] += 1));
-            let before = reached;
-            for branch in &line.reached {
-                let (times, first) = &mut branches[*branch];
-                reached += u64::from(*times == 0);
-                *times += 1;
-                first.get_or_insert((&part.head.scenario, line.seed));
+        for part in parts {
+            let Some(line) = part.records.get(index).and_then(|record| record.line.as_ref()) else { continue };
+            let faults: Vec<usize> = (0..words.len()).filter(|fault| line.has_effect_of(words[*fault])).collect();
+            for &one in &faults {
+                for &two in &faults {
+                    pairs[one][two] += 1;
+                }
+            }
+            let reached_before = reached;
+            for &branch in &line.reached {
+                let branch = &mut branches[branch];
+                if branch.runs == 0 {
+                    branch.first = Some((&part.head.scenario, line.seed));
+                    reached += 1;
+                }
+                branch.runs += 1;
             }
             runs += 1;
-            discovery.extend((reached > before).then_some((runs, reached)));
+            if reached > reached_before {
+                discovery.push((runs, reached));
+            }
         }
     }
     discovery.push((runs, reached));
-    let branches = probe::PROBES.iter().zip(branches);
-    let branches = branches.map(
-        |(probe, (runs, first))| json!({ "name": probe.name, "about": probe.about, "runs": runs, "first": first }),
-    );
-    json!({ "faults": words, "fault_pairs": pairs, "branches": branches.collect::<Value>(), "discovery": discovery })
+    let mut rows = Vec::new();
+    for (probe, branch) in probe::PROBES.iter().zip(branches) {
+        rows.push(json!({ "name": probe.name, "about": probe.about, "runs": branch.runs, "first": branch.first }));
+    }
+    json!({ "faults": words, "fault_pairs": pairs, "branches": rows, "discovery": discovery })
 }

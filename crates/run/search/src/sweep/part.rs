@@ -1,7 +1,4 @@
-//! The part of a sweep that belongs to one scenario, and its journal, `sweep.jsonl`.
-//!
-//! The journal has a line that describes the sweep, and then a line for each run. It grows as runs end, so a sweep that
-//! was killed can be resumed or merged.
+//! The part of a sweep that belongs to one scenario: what was asked for, and the runs that were made.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -17,6 +14,9 @@ use super::canary::Canary;
 use super::record::Record;
 use crate::seeds::{Seeds, Shard};
 use crate::token::{build_name, digest};
+
+/// The version of a journal's format. A new key does not change it.
+pub(super) const SCHEMA_VERSION: u32 = 1;
 
 /// What a sweep was asked to run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -79,10 +79,18 @@ impl Order {
     pub fn command(&self) -> String {
         let word = if self.command_places.is_some() { "test" } else { "sweep" };
         let mut text = format!("simctl {word} {} --seeds {}{}", self.file_words(), self.seeds, self.options());
-        text.extend((self.double_run > 0).then(|| format!(" --double-run {}", show_share(self.double_run))));
-        text.extend(self.corpus.as_ref().map(|corpus| format!(" --corpus {}", shell_word(corpus))));
-        text.extend(self.shard.map(|shard| format!(" --shard {shard}")));
-        text.extend(self.repeat.map(|repeat| format!(" --repeat {repeat}")));
+        if self.double_run > 0 {
+            text.push_str(&format!(" --double-run {}", show_share(self.double_run)));
+        }
+        if let Some(corpus) = &self.corpus {
+            text.push_str(&format!(" --corpus {}", shell_word(corpus)));
+        }
+        if let Some(shard) = self.shard {
+            text.push_str(&format!(" --shard {shard}"));
+        }
+        if let Some(repeat) = self.repeat {
+            text.push_str(&format!(" --repeat {repeat}"));
+        }
         text.extend(self.command_places.as_deref());
         text
     }
@@ -96,6 +104,48 @@ impl Order {
     }
 }
 
+/// A hardware profile with costs. It is stored as a list of its two texts.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(from = "[String; 2]", into = "[String; 2]")]
+#[non_exhaustive]
+pub struct HardwareProfile {
+    pub name: String,
+    /// How far it can be trusted.
+    pub trust: String,
+}
+
+impl HardwareProfile {
+    fn of(scenario: &Scenario) -> Option<Self> {
+        let costs = &scenario.hardware.costs;
+        if costs.are_none() {
+            return None;
+        }
+        Some(Self { name: costs.title().to_owned(), trust: Usage::of(scenario).trust })
+    }
+}
+
+impl From<[String; 2]> for HardwareProfile {
+    fn from([name, trust]: [String; 2]) -> Self {
+        Self { name, trust }
+    }
+}
+
+impl From<HardwareProfile> for [String; 2] {
+    fn from(profile: HardwareProfile) -> Self {
+        [profile.name, profile.trust]
+    }
+}
+
+/// Why the runs of two journals do not belong into one table.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Difference {
+    #[error("the build differs ({one} and {two})")]
+    Build { one: String, two: String },
+    #[error("the scenario {name} differs")]
+    Scenario { name: String },
+}
+
 /// The first line of a journal.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Head {
@@ -107,9 +157,9 @@ pub struct Head {
     pub digest: String,
     /// The timeouts: `fast`, `kafka` or `drawn`; empty without a cluster.
     pub timers: String,
-    /// The name of a hardware profile with costs, and how far it can be trusted.
+    /// `None` for ideal hardware.
     #[serde(default)]
-    pub hardware: Option<(String, String)>,
+    pub hardware: Option<HardwareProfile>,
     /// `None` without a cluster.
     #[serde(default)]
     pub whose: Option<Whose>,
@@ -123,19 +173,20 @@ pub struct Head {
 
 impl Head {
     pub fn hardware_name(&self) -> &str {
-        self.hardware.as_ref().map_or("ideal", |(name, _)| name)
+        self.hardware.as_ref().map_or("ideal", |profile| &profile.name)
     }
 
     /// Why runs under the two heads do not belong into one table, if they do not.
-    pub fn difference(&self, other: &Self) -> Option<String> {
+    pub fn difference(&self, other: &Self) -> Option<Difference> {
         let one = build_name(&self.build);
         let two = build_name(&other.build);
         if one != two {
-            return Some(format!("the build differs ({one} and {two})"));
+            return Some(Difference::Build { one: one.to_owned(), two: two.to_owned() });
         }
-        let is_same =
-            self.scenario != other.scenario || self.order.sets != other.order.sets || self.digest == other.digest;
-        (!is_same).then(|| format!("the scenario {} differs", self.scenario))
+        if self.scenario == other.scenario && self.order.sets == other.order.sets && self.digest != other.digest {
+            return Some(Difference::Scenario { name: self.scenario.clone() });
+        }
+        None
     }
 }
 
@@ -146,7 +197,7 @@ pub struct Part {
     pub records: Vec<Record>,
 }
 
-fn probe_names() -> Vec<String> {
+pub(super) fn probe_names() -> Vec<String> {
     probe::PROBES.iter().map(|probe| probe.name.to_owned()).collect()
 }
 
@@ -159,14 +210,12 @@ impl Part {
             timers => timers.word(),
         };
         let head = Head {
-            schema_version: 1,
+            schema_version: SCHEMA_VERSION,
             scenario: scenario.name.clone(),
             index,
             digest: digest(&scenario.resolved()),
             timers: timers.to_owned(),
-            hardware: Some(&scenario.hardware.costs)
-                .filter(|costs| !costs.are_none())
-                .map(|costs| (costs.title().to_owned(), Usage::of(scenario).trust)),
+            hardware: HardwareProfile::of(scenario),
             whose: Whose::of(scenario),
             build: build(),
             order: order.clone(),
@@ -192,16 +241,24 @@ impl Part {
     pub fn gaps(&self) -> Vec<String> {
         let Head { scenario, order, canary, .. } = &self.head;
         let has_run = |seed: &u64| self.records.binary_search_by_key(seed, |record| record.seed).is_ok();
-        let mut missing = order.seeds.iter().filter(|seed| order.has(*seed) && !has_run(seed));
-        let (done, planned) = (self.records.len(), self.planned());
-        let missing = match order.repeat {
-            Some(_) => (done < planned).then(|| format!("only {done} of {planned} runs of {scenario} were made")),
-            None => missing.next().map(|first| {
-                format!("{} of {planned} seeds of {scenario} were not run, first {first}", missing.count() + 1)
-            }),
-        };
-        let silent = canary.iter().filter(|canary| canary.is_silent());
-        missing.into_iter().chain(silent.map(|canary| format!("the canary is {}", canary.sentence()))).collect()
+        let done = self.records.len();
+        let planned = self.planned();
+        let mut gaps = Vec::new();
+        if order.repeat.is_none() {
+            let mut missing = order.seeds.iter().filter(|seed| order.has(*seed) && !has_run(seed));
+            if let Some(first) = missing.next() {
+                let count = missing.count() + 1;
+                gaps.push(format!("{count} of {planned} seeds of {scenario} were not run, first {first}"));
+            }
+        } else if done < planned {
+            gaps.push(format!("only {done} of {planned} runs of {scenario} were made"));
+        }
+        if let Some(canary) = canary
+            && canary.is_silent()
+        {
+            gaps.push(format!("the canary is {}", canary.sentence()));
+        }
+        gaps
     }
 
     /// Puts the runs in order of their seeds.
@@ -218,53 +275,6 @@ impl Part {
     pub fn run_name(&self, record: &Record) -> String {
         folder::run_name(record.seed, record.turn, &self.head.order.sets, self.head.order.plant.as_deref())
     }
-
-    pub fn journal(&self) -> String {
-        std::iter::once(json_line(&self.head)).chain(self.records.iter().map(json_line)).collect()
-    }
-
-    /// Reads a journal.
-    pub fn read(path: &Path) -> Result<Self, String> {
-        Self::parse(&folder::read(path)?).map_err(|why| format!("{}:{why}", path.display()))
-    }
-
-    /// A last line that is cut short was being written when the sweep was killed, and is left out.
-    fn parse(text: &str) -> Result<Self, String> {
-        let mut lines = (1..).zip(text.trim_start_matches('\u{feff}').split_inclusive('\n'));
-        let first = lines.next().map_or("", |(_, line)| line);
-        let mut head: Head =
-            serde_json::from_str(first).map_err(|error| format!("1: this is no journal of a sweep: {error}"))?;
-        let is_name = head.scenario.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_".contains(letter));
-        if head.schema_version != 1 || !is_name {
-            return Err("1: another version of simctl wrote this journal".to_owned());
-        }
-        let theirs = std::mem::replace(&mut head.probes, probe_names());
-        let places: Vec<Option<usize>> =
-            theirs.iter().map(|name| head.probes.iter().position(|own| own == name)).collect();
-        let mut records = Vec::new();
-        for (number, line) in lines.filter(|(_, line)| !line.trim().is_empty()) {
-            let mut record: Record = match serde_json::from_str(line) {
-                Ok(record) => record,
-                Err(_) if !line.ends_with('\n') => break,
-                Err(error) => {
-                    let at = error.column();
-                    return Err(format!(
-                        "{number}:{at}: this line is damaged; delete it, and --resume runs its seed again"
-                    ));
-                }
-            };
-            if let Some(line) = &mut record.line {
-                line.reached = line.reached.iter().filter_map(|index| *places.get(*index)?).collect();
-            }
-            records.push(record);
-        }
-        Ok(Self { head, records })
-    }
-}
-
-/// A line of a journal.
-pub fn json_line(value: &impl Serialize) -> String {
-    serde_json::to_string(value).expect("plain data") + "\n"
 }
 
 #[cfg(test)]
@@ -285,19 +295,5 @@ pub mod tests {
         };
         let scenario = crate::plan::of_project("echo");
         Part { records: (1..).zip(lines).map(record).collect(), ..Part::new(&scenario, 0, &order) }
-    }
-
-    #[test]
-    fn a_journal_that_is_cut_keeps_its_whole_lines_and_a_damaged_one_names_the_line() {
-        let mut part = part(vec![None, Some(Line { reached: vec![0, 1, 9], ..Line::default() })]);
-        part.head.probes = vec!["of_another_build".to_owned(), probe::PROBES[5].name.to_owned()];
-        let text = part.journal();
-        assert_eq!(Part::parse(&text).unwrap().records[1].line.as_ref().unwrap().reached, [5]);
-        for at in 0..text.len() {
-            let whole = text[..=at].matches('\n').count();
-            assert_eq!(Part::parse(&text[..at]).ok().map(|part| part.records.len()), whole.checked_sub(1));
-            let error = Part::parse(&[&text[..at], "\0", &text[at..]].concat()).unwrap_err();
-            assert!(error.starts_with(&format!("{}:", text[..at].matches('\n').count() + 1)), "{error}");
-        }
     }
 }

@@ -55,10 +55,18 @@ impl Record {
         }
     }
 
+    /// Whether it has the time and the memory of the run.
+    pub(super) const fn has_cost(&self) -> bool {
+        self.wall_ms.is_some()
+    }
+
     /// Leaves out what differs between two runs of a seed.
     pub fn forget_cost(&mut self) {
         self.wall_ms = None;
-        self.line.iter_mut().for_each(|line| (line.cpu_s, line.peak_bytes) = (0.0, 0));
+        if let Some(line) = &mut self.line {
+            line.cpu_s = 0.0;
+            line.peak_bytes = 0;
+        }
     }
 }
 
@@ -83,15 +91,19 @@ pub fn run(child: &ChildRun, twice: bool) -> io::Result<Option<Done>> {
     if outcome.dropped {
         return Ok(None);
     }
-    let first = outcome.line.as_ref().filter(|_| twice);
-    let divergence = first.map(|line| compare(child, line)).transpose()?.flatten();
+    let divergence = match &outcome.line {
+        Some(line) if twice => compare(child, line)?,
+        _ => None,
+    };
     let (why, command) = match (&outcome.line, &divergence) {
         _ if outcome.hung => (format!("no end after {}: killed", times::short(outcome.wall)), child.command()),
         (_, Some(divergence)) => (divergence.short(), format!("{} --twice", child.command())),
         (Some(line), None) => (line.why.clone(), line.command.clone()),
         (None, None) => (outcome.last_line.clone(), child.command()),
     };
-    let unwritten = outcome.last_line.strip_prefix("error: ").filter(|_| outcome.line.is_some()).map(str::to_owned);
+    // A process that has printed its result can only fail in writing its folder.
+    let unwritten =
+        if outcome.line.is_some() { outcome.last_line.strip_prefix("error: ").map(str::to_owned) } else { None };
     let record = Record {
         seed: child.seed,
         turn: child.turn,
@@ -99,7 +111,7 @@ pub fn run(child: &ChildRun, twice: bool) -> io::Result<Option<Done>> {
         why,
         command,
         mutated: child.text.is_some(),
-        compared: first.is_some(),
+        compared: twice && outcome.line.is_some(),
         wall_ms: Some((outcome.wall.as_secs_f64() * 1e3).round() as u64),
         line: outcome.line.map(|line| Line { checkpoints: Vec::new(), ..line }),
     };

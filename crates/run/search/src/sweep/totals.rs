@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use computer::columns;
 use computer::exit::{INTERRUPTED, OUT_OF_TIME};
-use computer::times::{self, clock};
+use computer::times::clock;
+use protocol::run_time::nanos;
 use report::{bytes, count, duration, rate, words_of, wrap};
 
 use super::figures::{Figure, Spread};
 use super::part::Part;
 use super::record::Record;
-use super::table::fault_words;
+use super::row::fault_words;
 use super::verdict::SweepVerdict;
 use crate::judged::JudgedItems;
 
@@ -92,6 +93,13 @@ struct OfScenario {
     cpu: Figure,
 }
 
+/// The numbers of runs in which a kind of fault began, and in which it had an effect.
+#[derive(Clone, Copy, Debug, Default)]
+struct FaultRuns {
+    began: usize,
+    effective: usize,
+}
+
 /// The results of all runs.
 #[derive(Clone, Debug, Default)]
 pub struct Totals {
@@ -99,8 +107,8 @@ pub struct Totals {
     done: usize,
     compared: usize,
     worst: u8,
-    /// For each fault the number of runs in which it began, and of those in which it had an effect.
-    faults: BTreeMap<String, (usize, usize)>,
+    /// By the word of the fault.
+    faults: BTreeMap<String, FaultRuns>,
     /// For each of `probe::PROBES` whether a run reached it.
     reached: Vec<bool>,
     stuck: BTreeMap<String, usize>,
@@ -116,10 +124,12 @@ impl Totals {
             let is_shared = parts.iter().all(|other| other.head.order.options() == options);
             let name = head.scenario.clone() + if is_shared { "" } else { &options };
             let hardware = head.hardware_name().to_owned();
-            let trust = head.hardware.clone().map(|(_, trust)| trust);
+            let trust = head.hardware.as_ref().map(|profile| profile.trust.clone());
             let mut scenario =
                 OfScenario { name, hardware, trust, timers: head.timers.clone(), ..OfScenario::default() };
-            records.iter().for_each(|record| totals.add(&mut scenario, record));
+            for record in records {
+                totals.add(&mut scenario, record);
+            }
             totals.scenarios.push(scenario);
         }
         totals
@@ -130,20 +140,24 @@ impl Totals {
         self.done += 1;
         self.compared += usize::from(record.compared);
         *scenario.counts.entry(record.verdict).or_insert(0) += 1;
-        let (seed, Some(line)) = (record.seed, &record.line) else { return };
-        let nanos = |value: Option<u64>| value.map(|nanos| nanos as f64);
+        let Some(line) = &record.line else { return };
+        let seed = record.seed;
         scenario.throughput.add(line.throughput, seed);
-        scenario.unavailable.add(nanos(line.unavailable_ns), seed);
-        scenario.recover.add(nanos(line.recover_ns), seed);
-        scenario.p99.add(line.latency_us.map(|latency| latency[1] as f64 * 1e3), seed);
-        scenario.memory.add(record.wall_ms.and(Some(line.peak_bytes as f64)), seed);
-        scenario.cpu.add(nanos(record.wall_ms.map(|_| times::nanos(line.cpu()))), seed);
-        for (fault, hits) in &line.faults {
-            let (began, mattered) = self.faults.entry(fault.clone()).or_default();
-            *began += 1;
-            *mattered += usize::from(*hits > 0);
+        scenario.unavailable.add(line.unavailable_ns.map(|ns| ns as f64), seed);
+        scenario.recover.add(line.recover_ns.map(|ns| ns as f64), seed);
+        scenario.p99.add(line.latency.map(|latency| latency.p99_us as f64 * 1e3), seed);
+        if record.has_cost() {
+            scenario.memory.add(Some(line.peak_bytes as f64), seed);
+            scenario.cpu.add(Some(nanos(line.cpu()) as f64), seed);
         }
-        line.reached.iter().for_each(|index| self.reached[*index] = true);
+        for (fault, hits) in &line.faults {
+            let runs = self.faults.entry(fault.clone()).or_default();
+            runs.began += 1;
+            runs.effective += usize::from(*hits > 0);
+        }
+        for index in &line.reached {
+            self.reached[*index] = true;
+        }
         self.checks.add(&line.checks);
         if let Some(class) = &line.stuck {
             *self.stuck.entry(class.clone()).or_insert(0) += 1;
@@ -223,26 +237,28 @@ impl Totals {
     }
 
     fn figures(&self, lines: &mut Vec<String>) {
+        struct Row {
+            name: &'static str,
+            spread: Option<Spread>,
+            show: fn(f64) -> String,
+        }
         let [only] = &self.scenarios[..] else { return };
-        let nanos = |value: f64| duration(value as u64);
-        let per_second = |value: f64| rate(value);
-        let size = |value: f64| bytes(value as u64);
-        type Show<'a> = &'a dyn Fn(f64) -> String;
-        let rows: [(&str, Option<Spread>, Show<'_>); 6] = [
-            ("throughput", only.throughput.spread(true), &per_second),
-            ("produce p99", only.p99.spread(false), &nanos),
-            ("outage", only.unavailable.spread(false), &nanos),
-            ("recovered", only.recover.spread(false), &nanos),
-            ("CPU", only.cpu.spread(false), &nanos),
-            ("memory", only.memory.spread(false), &size),
+        let time = |ns: f64| duration(ns as u64);
+        let rows = [
+            Row { name: "throughput", spread: only.throughput.spread(true), show: rate },
+            Row { name: "produce p99", spread: only.p99.spread(false), show: time },
+            Row { name: "outage", spread: only.unavailable.spread(false), show: time },
+            Row { name: "recovered", spread: only.recover.spread(false), show: time },
+            Row { name: "CPU", spread: only.cpu.spread(false), show: time },
+            Row { name: "memory", spread: only.memory.spread(false), show: |size| bytes(size as u64) },
         ];
-        if rows.iter().all(|(_, spread, _)| spread.is_none()) {
+        if rows.iter().all(|row| row.spread.is_none()) {
             return;
         }
         lines.extend(only.trust.iter().flat_map(|trust| wrap("  ", &words_of(trust), " ", WIDTH)));
         let of = conditions(only);
         lines.push(format!("  {:<12} {:>10} {:>10} {:>10}  seed  ({of})", "figure", "median", "p99", "worst"));
-        for (name, spread, show) in rows {
+        for Row { name, spread, show } in rows {
             if let Some(Spread { median, p99, worst, seed }) = spread {
                 lines.push(format!("  {name:<12} {:>10} {:>10} {:>10}  {seed}", show(median), show(p99), show(worst)));
             }
@@ -260,15 +276,16 @@ impl Totals {
         for word in fault_words() {
             match self.faults.get(word) {
                 None => never.push(word.to_owned()),
-                Some((began, 0)) => idle.push(format!("{word} {began}")),
-                Some((began, mattered)) if began == mattered => fired.push(format!("{word} {mattered}")),
-                Some((began, mattered)) => fired.push(format!("{word} {mattered} (of {began})")),
+                Some(FaultRuns { began, effective: 0 }) => idle.push(format!("{word} {began}")),
+                Some(FaultRuns { began, effective }) if began == effective => fired.push(format!("{word} {effective}")),
+                Some(FaultRuns { began, effective }) => fired.push(format!("{word} {effective} (of {began})")),
             }
         }
         if fired.len() > FAULTS && !with_never {
             let fired = fired.len();
             let others = idle.len() + never.len();
-            return lines.push(format!("  faults   {fired} kinds had an effect, {others} had none (-v names them)"));
+            lines.push(format!("  faults   {fired} kinds had an effect, {others} had none (-v names them)"));
+            return;
         }
         if !fired.is_empty() {
             lines.extend(wrap("  faults   had an effect in so many runs: ", &fired, " · ", WIDTH));
@@ -291,11 +308,8 @@ impl Totals {
     }
 
     fn branches(&self, lines: &mut Vec<String>, with_never: bool) {
-        let never: Vec<_> = probe::PROBES
-            .iter()
-            .zip(&self.reached)
-            .filter_map(|(probe, reached)| (!reached).then_some(probe))
-            .collect();
+        let never: Vec<_> =
+            probe::PROBES.iter().zip(&self.reached).filter(|(_, reached)| !**reached).map(|(probe, _)| probe).collect();
         let all = probe::PROBES.len();
         if never.len() == all {
             return;

@@ -1,0 +1,157 @@
+//! A run as a row of the table of a sweep. `sweep.csv` and the `runs` of `sweep.json` are both made of these rows.
+
+use std::sync::LazyLock;
+
+use report::{csv_line, seconds};
+use serde_json::{Map, Value};
+
+use super::record::Record;
+
+/// The faults that have a column: all that scenarios can use.
+pub(super) fn fault_words() -> impl Iterator<Item = &'static str> {
+    scenario::fault_words().filter(|word| scenario::fault_is_here(word) && *word != "heal")
+}
+
+/// The names of the columns, in the order of the cells of [`Row::of`].
+static COLUMNS: LazyLock<Vec<String>> = LazyLock::new(|| {
+    let first = "seed verdict signature trace_hash virtual_s wall_ms cpu_ms peak_bytes events acked thr_per_s \
+                 p50_us p99_us p999_us unavailable_s recover_s stuck";
+    let mut columns: Vec<String> = first.split(' ').map(str::to_owned).collect();
+    columns.extend(fault_words().map(|word| format!("faults_{word}")));
+    columns.extend(["reached", "group", "mutated"].map(str::to_owned));
+    columns
+});
+
+/// The first line of `sweep.csv`.
+pub(super) fn csv_head() -> String {
+    csv_line(&COLUMNS)
+}
+
+enum Cell {
+    /// There is no value, for example for a fault that did not begin. A fault without effect has 0.
+    Empty,
+    Text(String),
+    Count(u64),
+    /// A number with the digits that both files have.
+    Decimal(String),
+}
+
+impl Cell {
+    fn text(text: &str) -> Self {
+        if text.is_empty() { Self::Empty } else { Self::Text(text.to_owned()) }
+    }
+
+    fn count(count: Option<u64>) -> Self {
+        count.map_or(Self::Empty, Self::Count)
+    }
+
+    fn decimal(digits: Option<String>) -> Self {
+        digits.map_or(Self::Empty, Self::Decimal)
+    }
+
+    fn csv(&self) -> String {
+        match self {
+            Self::Empty => String::new(),
+            Self::Text(text) | Self::Decimal(text) => text.clone(),
+            Self::Count(count) => count.to_string(),
+        }
+    }
+
+    fn json(&self) -> Value {
+        match self {
+            Self::Empty => Value::Null,
+            Self::Text(text) => text.as_str().into(),
+            Self::Count(count) => (*count).into(),
+            Self::Decimal(digits) => digits.parse::<f64>().expect("a number that was formatted here").into(),
+        }
+    }
+}
+
+pub(super) struct Row(Vec<Cell>);
+
+impl Row {
+    /// `group` is the id of the run's group of failures, or empty.
+    pub(super) fn of(record: &Record, group: &str) -> Self {
+        let line = record.line.as_ref();
+        let cost = if record.has_cost() { line } else { None };
+        let latency = line.and_then(|line| line.latency);
+        let mut cells = vec![
+            Cell::Count(record.seed),
+            Cell::text(record.verdict.name()),
+            Cell::text(record.signature()),
+            line.map_or(Cell::Empty, |line| Cell::text(&line.trace)),
+            Cell::decimal(line.map(|line| seconds(line.virtual_ns))),
+            Cell::count(record.wall_ms),
+            Cell::count(cost.map(|line| (line.cpu_s * 1e3).round_ties_even() as u64)),
+            Cell::count(cost.map(|line| line.peak_bytes)),
+            Cell::count(line.map(|line| line.events)),
+            Cell::count(line.map(|line| line.acked)),
+            Cell::decimal(line.and_then(|line| line.throughput).map(|rate| format!("{rate:.3}"))),
+            Cell::count(latency.map(|latency| latency.p50_us)),
+            Cell::count(latency.map(|latency| latency.p99_us)),
+            Cell::count(latency.map(|latency| latency.p999_us)),
+            Cell::decimal(line.and_then(|line| line.unavailable_ns).map(seconds)),
+            Cell::decimal(line.and_then(|line| line.recover_ns).map(seconds)),
+            line.and_then(|line| line.stuck.as_deref()).map_or(Cell::Empty, Cell::text),
+        ];
+        for word in fault_words() {
+            cells.push(Cell::count(line.and_then(|line| line.faults.get(word).copied())));
+        }
+        cells.push(Cell::count(line.map(|line| line.reached.len() as u64)));
+        cells.push(Cell::text(group));
+        cells.push(Cell::Count(u64::from(record.mutated)));
+        Self(cells)
+    }
+
+    /// A line of `sweep.csv`.
+    pub(super) fn csv(&self) -> String {
+        csv_line(&self.0.iter().map(Cell::csv).collect::<Vec<_>>())
+    }
+
+    /// An object with a key for each column.
+    pub(super) fn json(&self) -> Value {
+        COLUMNS.iter().cloned().zip(self.0.iter().map(Cell::json)).collect::<Map<_, _>>().into()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::line::{Line, Percentiles};
+    use crate::sweep::part::tests::part;
+
+    fn row(line: Option<Line>) -> Row {
+        Row::of(&part(vec![line]).records[0], "")
+    }
+
+    #[test]
+    fn each_row_has_every_column() {
+        for line in [None, Some(Line::default())] {
+            assert_eq!(row(line).0.len(), COLUMNS.len());
+        }
+        assert!(csv_head().starts_with("seed,verdict,signature,trace_hash,"));
+        assert!(csv_head().ends_with(",reached,group,mutated\r\n"));
+    }
+
+    #[test]
+    fn both_files_have_the_same_values_and_hashes_are_text() {
+        let row = row(Some(Line {
+            signature: "a, \"b\"".into(),
+            trace: "12345678".into(),
+            virtual_ns: 63_500_000_000,
+            latency: Some(Percentiles { p50_us: 1, p99_us: 2, p999_us: 3 }),
+            faults: [("kill".to_owned(), 0)].into(),
+            ..Line::default()
+        }));
+        assert!(row.csv().starts_with("1,fail,\"a, \"\"b\"\"\",12345678,63.500000000,,,,0,0,,1,2,3,"), "{}", row.csv());
+        let json = row.json();
+        assert_eq!(json["signature"], "a, \"b\"");
+        assert_eq!(json["trace_hash"], "12345678");
+        assert_eq!(json["virtual_s"], 63.5);
+        assert_eq!(json["p99_us"], 2);
+        assert_eq!(json["faults_kill"], 0);
+        for absent in ["wall_ms", "cpu_ms", "thr_per_s", "group"] {
+            assert_eq!(json.get(absent), Some(&Value::Null), "{absent}");
+        }
+    }
+}
