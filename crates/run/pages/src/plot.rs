@@ -124,7 +124,9 @@ impl Plot<'_> {
         for ((_, figures), colour) in self.series.iter().zip(SERIES) {
             let known = figures.iter().enumerate().filter_map(|(index, figure)| Some(pixel(index, (*figure)?)));
             let points: Vec<(i32, i32)> = known.collect();
-            points.iter().try_for_each(|point| area.draw(&Circle::new(*point, 3, colour.filled())))?;
+            for point in &points {
+                area.draw(&Circle::new(*point, 3, colour.filled()))?;
+            }
             area.draw(&PathElement::new(points, colour.stroke_width(2)))?;
         }
         Ok(())

@@ -52,6 +52,11 @@ impl Cell {
         Self { value: percent.is_finite().then_some(percent), ..Self::text(text) }
     }
 
+    /// The number if there is one, and else the text.
+    fn csv(&self) -> String {
+        self.value.map_or_else(|| self.text.clone(), |value| value.to_string())
+    }
+
     pub fn toned(self, tone: &'static str) -> Self {
         Self { tone, ..self }
     }
@@ -116,8 +121,12 @@ impl Table {
 
     fn csv(&self) -> String {
         let head: Vec<String> = self.columns.iter().map(|(name, _)| name.clone()).collect();
-        let cell = |cell: &Cell| cell.value.map_or_else(|| cell.text.clone(), |value| value.to_string());
-        self.rows.iter().fold(csv_line(&head), |text, row| text + &csv_line(&row.iter().map(cell).collect::<Vec<_>>()))
+        let mut text = csv_line(&head);
+        for row in &self.rows {
+            let cells: Vec<String> = row.iter().map(Cell::csv).collect();
+            text.push_str(&csv_line(&cells));
+        }
+        text
     }
 }
 
@@ -181,13 +190,17 @@ impl Sheet {
         let mut shown = json.clone();
         shown["tables"] = serde_json::json!(self.shown().collect::<Vec<_>>());
         let page = page::of_sheet(&shown, self.plots.iter().map(|(_, svg)| svg.as_str()).collect(), &text);
-        let own = [("summary.txt", text), ("report.json", format!("{json:#}\n")), ("report.html", page)];
-        let tables =
-            self.tables.iter().filter(|it| !it.columns.is_empty()).map(|it| (format!("{}.csv", it.name), it.csv()));
-        let plots = self.plots.iter().map(|(name, svg)| (format!("{name}.svg"), svg.clone()));
-        for (name, text) in tables.chain(plots).chain(own.map(|(name, text)| (name.to_owned(), text))) {
-            folder::save(&out.join(name), text.as_bytes())?;
+        let save = |name: &str, content: &str| folder::save(&out.join(name), content.as_bytes());
+        for table in &self.tables {
+            if !table.columns.is_empty() {
+                save(&format!("{}.csv", table.name), &table.csv())?;
+            }
         }
-        Ok(())
+        for (name, svg) in &self.plots {
+            save(&format!("{name}.svg"), svg)?;
+        }
+        save("summary.txt", &text)?;
+        save("report.json", &format!("{json:#}\n"))?;
+        save("report.html", &page)
     }
 }

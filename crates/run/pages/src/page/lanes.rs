@@ -6,6 +6,7 @@ use audit::event::{Stamped, describe, nodes};
 use explain::played::Played;
 use history::hosts::{is_broker, node_name};
 use history::{Transaction, counted};
+use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 use report::ViolationRow;
 use runtime::Observation;
@@ -25,6 +26,16 @@ enum Section {
     Partitions,
     Groups,
     Transactions,
+}
+
+impl Section {
+    const fn most_lanes(self) -> usize {
+        match self {
+            Self::Hosts => 120,
+            Self::Partitions => 72,
+            Self::Groups | Self::Transactions => 24,
+        }
+    }
 }
 
 /// A state, which lasts until the next one, or something that happened at an instant.
@@ -63,11 +74,14 @@ struct Lanes {
 pub fn lanes(played: &Played, failure: Option<&ViolationRow>) -> (Vec<Lane>, usize) {
     let mut lanes = Lanes::default();
     for host in played.plan.cluster.hosts() {
-        lanes.lane(Section::Hosts, &host, "").states.push(item(0, "idle", "down"));
+        lanes.lane(Section::Hosts, &host, "").states.push(item(Time::ZERO, "idle", "down"));
     }
-    played.evidence.milestones.iter().for_each(|event| lanes.observe(event));
-    let history = &played.evidence.history;
-    history.transactions.iter().for_each(|transaction| lanes.transaction(transaction));
+    for event in &played.evidence.milestones {
+        lanes.observe(event);
+    }
+    for transaction in &played.evidence.history.transactions {
+        lanes.transaction(transaction);
+    }
     lanes.high_watermarks(played);
     let failed = failure.and_then(|failure| failure.partition.as_ref());
     let busiest = &played.result.delivery.partitions;
@@ -80,19 +94,22 @@ pub fn lanes(played: &Played, failure: Option<&ViolationRow>) -> (Vec<Lane>, usi
             (Some(&lane.name) != failed, hot.iter().position(|name| *name == lane.name).unwrap_or(usize::MAX));
         (lane.section, urgency, stem.starts_with("__"), stem, lane.name.len(), lane.name.clone())
     });
-    let mut room = [120_usize, 72, 24, 24];
+    let mut counts: BTreeMap<Section, usize> = BTreeMap::new();
     list.retain(|lane| {
-        room[lane.section as usize].checked_sub(1).map(|rest| room[lane.section as usize] = rest).is_some()
+        let count = counts.entry(lane.section).or_default();
+        *count += 1;
+        *count <= lane.section.most_lanes()
     });
     let length = |lane: &Lane, most: usize| lane.states.len().min(most) + lane.marks.len().min(most);
     let mut most = ITEMS;
     while list.iter().map(|lane| length(lane, most)).sum::<usize>() > ITEMS {
         most /= 2;
     }
-    let focus = failure.and_then(|failure| failure.at_ns).unwrap_or(0);
+    let focus = failure.and_then(|failure| failure.at_ns).map_or(Time::ZERO, Time);
     for lane in &mut list {
-        let cut = keep_near(&mut lane.states, focus, most);
-        lane.states.extend(cut.map(|at_ns| item(at_ns, "idle", "too many states to show")));
+        if let Some(cut) = keep_near(&mut lane.states, focus, most) {
+            lane.states.push(item(cut, "idle", "too many states to show"));
+        }
         keep_near(&mut lane.marks, focus, most);
     }
     let left_out = all - list.len();
@@ -100,25 +117,25 @@ pub fn lanes(played: &Played, failure: Option<&ViolationRow>) -> (Vec<Lane>, usi
 }
 
 /// Keeps `most` items around a time. Returns the time from which on later ones are missing.
-fn keep_near(items: &mut Vec<Item>, at_ns: u64, most: usize) -> Option<u64> {
-    let from = items.partition_point(|item| item.at_ns <= at_ns).saturating_sub(most * 3 / 4);
+fn keep_near(items: &mut Vec<Item>, at: Time, most: usize) -> Option<Time> {
+    let from = items.partition_point(|item| Time(item.at_ns) <= at).saturating_sub(most * 3 / 4);
     items.drain(..from.min(items.len().saturating_sub(most)));
-    items.drain(most.min(items.len())..).next().map(|item| item.at_ns)
+    items.drain(most.min(items.len())..).next().map(|item| Time(item.at_ns))
 }
 
-fn item(at_ns: u64, tone: &str, text: &str) -> Item {
-    Item { at_ns, tone: tone.to_owned(), text: text.chars().take(120).collect() }
+fn item(at: Time, tone: &str, text: &str) -> Item {
+    Item { at_ns: at.0, tone: tone.to_owned(), text: text.chars().take(120).collect() }
 }
 
 impl Lane {
     fn enter(&mut self, event: &Stamped, tone: &str, text: &str) {
         if self.states.last().is_none_or(|last| last.text != text) {
-            self.states.push(item(event.at_ns, tone, text));
+            self.states.push(item(Time(event.at_ns), tone, text));
         }
     }
 
     fn mark(&mut self, event: &Stamped) {
-        self.marks.push(item(event.at_ns, "bad", &format!("{} {}", event.host, describe(&event.what))));
+        self.marks.push(item(Time(event.at_ns), "bad", &format!("{} {}", event.host, describe(&event.what))));
     }
 }
 
@@ -134,18 +151,20 @@ impl Lanes {
 
     /// The high watermarks of the leaders. In a run that has not kept all its events, those that clients saw.
     fn high_watermarks(&mut self, played: &Played) {
-        let mut add = |partition: &TopicPartition, at_ns: u64, offset: Offset| {
-            self.lane(Section::Partitions, &partition.to_string(), "high watermark").curve.push((at_ns, offset.0));
+        let mut add = |partition: &TopicPartition, at: Time, offset: Offset| {
+            self.lane(Section::Partitions, &partition.to_string(), "high watermark").curve.push((at.0, offset.0));
         };
         let history = &played.evidence.history;
         if played.has(&(0..u64::MAX)) {
             for event in &played.evidence.traffic {
                 if let Observation::HighWatermark { partition, role: ReplicaRole::Leader, to, .. } = &event.what {
-                    add(partition, event.at_ns, *to);
+                    add(partition, Time(event.at_ns), *to);
                 }
             }
         } else {
-            history.latest.iter().for_each(|it| add(&history.partitions[it.partition as usize], it.at_ns, it.offset));
+            for latest in &history.latest {
+                add(&history.partitions[latest.partition as usize], Time(latest.at_ns), latest.offset);
+            }
         }
         for curve in self.list.iter_mut().map(|lane| &mut lane.curve).filter(|curve| curve.len() > POINTS) {
             *curve = curve.iter().step_by(curve.len().div_ceil(POINTS)).chain(curve.last()).copied().collect();
@@ -164,11 +183,13 @@ impl Lanes {
         // The transaction of a fenced producer may end after its successor's has begun.
         states.pop_if(|last| last.at_ns > *began_ns);
         states.push(item(
-            *began_ns,
+            Time(*began_ns),
             tone,
             &format!("{end}, {}, producer {producer} epoch {epoch}", counted(sends.len(), "record")),
         ));
-        states.extend(committed_ns.map(|at_ns| item(at_ns, "", "")));
+        if let Some(committed_ns) = committed_ns {
+            states.push(item(Time(*committed_ns), "", ""));
+        }
     }
 
     fn observe(&mut self, event: &Stamped) {
@@ -193,8 +214,11 @@ impl Lanes {
                 self.lane(Section::Partitions, &name, "ISR").enter(event, tone, &nodes(isr));
             }
             Observation::TopicDeleted { topic, .. } => {
-                let is_of_it = |lane: &&mut Lane| lane.name.rsplit_once('/').is_some_and(|(own, _)| own == &**topic);
-                self.list.iter_mut().filter(is_of_it).for_each(|lane| lane.enter(event, "idle", "deleted"));
+                for lane in &mut self.list {
+                    if lane.name.rsplit_once('/').is_some_and(|(own, _)| own == &**topic) {
+                        lane.enter(event, "idle", "deleted");
+                    }
+                }
             }
             Observation::Truncated { partition, from, to, .. } if to < from => {
                 self.lane(Section::Partitions, &partition.to_string(), "ISR").mark(event);

@@ -80,8 +80,16 @@ pub fn live() -> String {
 fn visit(value: &mut Value, change: &mut dyn FnMut(&mut Value)) {
     change(value);
     match value {
-        Value::Array(list) => list.iter_mut().for_each(|value| visit(value, change)),
-        Value::Object(map) => map.values_mut().for_each(|value| visit(value, change)),
+        Value::Array(list) => {
+            for item in list {
+                visit(item, change);
+            }
+        }
+        Value::Object(map) => {
+            for item in map.values_mut() {
+                visit(item, change);
+            }
+        }
         _ => {}
     }
 }

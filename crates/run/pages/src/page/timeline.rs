@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use audit::event::describe;
 use explain::diagnosis::Diagnosis;
 use explain::played::{AROUND, Played};
+use protocol::run_time::Time;
 use report::RunResult;
 use report::measure::{BIN_NS, Bin, GroupRow, Latency};
 use report::svg::SERIES;
@@ -14,8 +15,10 @@ use super::lanes::lanes;
 
 /// The most points of a curve.
 const POINTS: u64 = 2_000;
-/// The most messages, and the most events, before and after a failure.
-const NEAR: (usize, usize) = (400, 100);
+/// The most messages, and the most events, before a failure.
+const MOST_BEFORE: usize = 400;
+/// The same after it.
+const MOST_AFTER: usize = 100;
 
 pub fn timeline(played: &Played, failure: Option<&Diagnosis>) -> Value {
     let result = &played.result;
@@ -27,7 +30,7 @@ pub fn timeline(played: &Played, failure: Option<&Diagnosis>) -> Value {
         "groups": result.measured.groups.iter().map(group).collect::<Value>(),
         "lanes": lanes,
         "lanes_left_out": left_out,
-        "around": failure.and_then(|failure| Some(around(played, failure.at_ns?))),
+        "around": failure.and_then(|failure| failure.at_ns).map(|at_ns| around(played, Time(at_ns))),
     })
 }
 
@@ -37,13 +40,13 @@ fn series(result: &RunResult) -> Value {
     let count = bins.iter().map(|bin| bin.at_ns / BIN_NS + 1).max().unwrap_or(0);
     let width = count.div_ceil(POINTS).max(1);
     let grid = Grid { step_ns: BIN_NS * width, points: count.div_ceil(width) as usize };
-    let all = grid.gather(bins.iter().map(|bin| (bin.at_ns, bin)));
+    let all = grid.gather(bins.iter().map(|bin| (Time(bin.at_ns), bin)));
 
     let mut loads: Vec<&[Bin]> = bins.chunk_by(|one, next| one.load == next.load).collect();
     let all_loads = loads.len();
     loads.sort_by_cached_key(|bins| Reverse(bins.iter().map(|bin| bin.offered).sum::<u64>()));
     let loads = loads.iter().take(SERIES.len()).map(|bins| {
-        let own = grid.gather(bins.iter().map(|bin| (bin.at_ns, bin)));
+        let own = grid.gather(bins.iter().map(|bin| (Time(bin.at_ns), bin)));
         json!({
             "name": bins[0].load,
             "offered_per_s": grid.rate(&own, |bin| bin.offered),
@@ -53,7 +56,7 @@ fn series(result: &RunResult) -> Value {
     });
     let delivery = &result.delivery;
     let readers = delivery.slowest_readers(SERIES.len()).into_iter().map(|row| {
-        let lag = grid.gather(bins.iter().map(|bin| bin.at_ns).zip(&row.lag_by_bin));
+        let lag = grid.gather(bins.iter().map(|bin| Time(bin.at_ns)).zip(&row.lag_by_bin));
         json!({ "name": row.label(), "lag": worst(&lag, |records| Some(*records)) })
     });
     json!({
@@ -81,9 +84,11 @@ struct Grid {
 
 impl Grid {
     /// For each point the items of its time.
-    fn gather<'a, T>(&self, items: impl Iterator<Item = (u64, &'a T)>) -> Vec<Vec<&'a T>> {
+    fn gather<'a, T>(&self, items: impl Iterator<Item = (Time, &'a T)>) -> Vec<Vec<&'a T>> {
         let mut points = vec![Vec::new(); self.points];
-        items.for_each(|(at_ns, item)| points[(at_ns / self.step_ns) as usize].push(item));
+        for (at, item) in items {
+            points[(at.0 / self.step_ns) as usize].push(item);
+        }
         points
     }
 
@@ -112,22 +117,22 @@ fn group(row: &GroupRow) -> Value {
 }
 
 /// The items that are nearest to a time.
-fn near<T>(items: &[T], at_ns: u64, time: fn(&T) -> u64) -> &[T] {
-    let middle = items.partition_point(|item| time(item) <= at_ns);
-    &items[middle.saturating_sub(NEAR.0)..items.len().min(middle + NEAR.1)]
+fn near<T>(items: &[T], at: Time, time: fn(&T) -> Time) -> &[T] {
+    let middle = items.partition_point(|item| time(item) <= at);
+    &items[middle.saturating_sub(MOST_BEFORE)..items.len().min(middle + MOST_AFTER)]
 }
 
 /// The events and messages around a time.
-fn around(played: &Played, at_ns: u64) -> Value {
-    let time = at_ns.saturating_sub(AROUND)..at_ns + AROUND;
+fn around(played: &Played, at: Time) -> Value {
+    let time = at.0.saturating_sub(AROUND)..at.0 + AROUND;
     let events: Vec<_> = played.events().into_iter().filter(|event| time.contains(&event.at_ns)).collect();
-    let events = near(&events, at_ns, |event| event.at_ns).iter();
+    let events = near(&events, at, |event| Time(event.at_ns)).iter();
     let events =
         events.map(|it| json!({ "at_ns": it.at_ns, "id": it.id, "host": *it.host, "text": describe(&it.what) }));
     let mut messages: Vec<_> =
         played.transcript.messages().filter(|it| time.contains(&it.message.sent.at_ns)).collect();
     messages.sort_by_key(|it| it.message.sent);
-    let messages = near(&messages, at_ns, |it| it.message.sent.at_ns).iter().map(|it| {
+    let messages = near(&messages, at, |it| Time(it.message.sent.at_ns)).iter().map(|it| {
         json!({
             "at_ns": it.message.sent.at_ns,
             "from": it.from,
