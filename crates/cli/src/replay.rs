@@ -11,10 +11,11 @@ use computer::times::exact_time;
 use explain::diagnosis::Diagnosis;
 use explain::focus::{Focus, GROUP, TRANSACTION, log_of, names, parse_partition};
 use explain::played::{AROUND, Played, USUAL};
+use protocol::run_time::Time;
 use report::{Verdict, story_time};
 use runtime::Observation;
 use sim::{Detail, TraceOf, check_trace};
-use transcript::Moment;
+use transcript::{Moment, Transcript};
 
 use crate::arguments::values::instant;
 use crate::shared::subject::{Subject, SubjectArguments};
@@ -82,7 +83,7 @@ pub fn replay(arguments: &ReplayArguments, terminal: &mut Terminal) -> io::Resul
     let is_asked = from.or(until).is_some() || !arguments.trace.is_empty() || has_focus;
     let (words, hosts): (Vec<_>, Vec<_>) = arguments.trace.iter().cloned().partition(|it| it == NET || it == LOG);
     let has = |word: &str| words.iter().any(|it| it == word) || (has_focus && words.is_empty());
-    let time = from.unwrap_or(0)..=until.unwrap_or(u64::MAX);
+    let time = from.map_or(Time::ZERO, Time)..=until.map_or(Time::NEVER, Time);
     if time.is_empty() {
         return Ok(terminal.refuse("--from is later than --until"));
     }
@@ -90,17 +91,17 @@ pub fn replay(arguments: &ReplayArguments, terminal: &mut Terminal) -> io::Resul
         return Ok(terminal.refuse(&format!("--trace: {why}; `{NET}` adds their messages, `{LOG}` their log")));
     }
     let mut played = if is_asked {
-        subject.transcribe(Detail { most: MOST, until_ns: *time.end() })?
+        subject.transcribe(Detail { most: MOST, until_ns: time.end().0 })?
     } else {
         subject.play(USUAL)?
     };
-    if is_asked && played.complete_from() > *time.start() {
+    if is_asked && Time(played.complete_from()) > *time.start() {
         let from = story_time(played.complete_from());
         terminal.error(&format!("note: the window is too long; before {from} only rare events are shown"));
     }
     let focuses = match focuses(arguments, &played) {
         Ok(focuses) => focuses,
-        Err(why) => return Ok(terminal.refuse(&why)),
+        Err(error) => return Ok(terminal.refuse(&error.to_string())),
     };
     let view = View { time, hosts, focuses, messages: has(NET), log: has(LOG), traffic: is_asked };
     terminal.print(&view.text(&played))?;
@@ -125,37 +126,62 @@ pub fn replay(arguments: &ReplayArguments, terminal: &mut Terminal) -> io::Resul
     Ok(result.verdict.exit_code())
 }
 
-/// The partition, the group and the transactional id of the arguments. `Err` says which of them the run does not have.
-fn focuses(arguments: &ReplayArguments, played: &Played) -> Result<Vec<Focus>, String> {
-    let known = |what: &str, name: &str, all: BTreeSet<&str>| {
-        if all.contains(name) {
-            return Ok(());
-        }
-        let shown: Vec<&str> = all.iter().copied().take(NAMES_MAX).collect();
-        let more = if all.len() > NAMES_MAX { format!(" and {} more", all.len() - NAMES_MAX) } else { String::new() };
-        let list = if all.is_empty() { "none".to_owned() } else { shown.join(", ") + &more };
-        Err(format!("--{what}: there is no {what} `{name}` in this run; it has {list}"))
-    };
+/// The run has no partition, group or transactional id of this name.
+#[derive(Debug, thiserror::Error)]
+#[error("--{what}: there is no {what} `{name}` in this run; it has {}", short_list(known))]
+struct UnknownName {
+    what: &'static str,
+    name: String,
+    /// Those that the run has.
+    known: Vec<String>,
+}
+
+fn short_list(names: &[String]) -> String {
+    if names.is_empty() {
+        "none".to_owned()
+    } else if names.len() <= NAMES_MAX {
+        names.join(", ")
+    } else {
+        format!("{} and {} more", names[..NAMES_MAX].join(", "), names.len() - NAMES_MAX)
+    }
+}
+
+fn check_known(what: &'static str, name: &str, known: BTreeSet<&str>) -> Result<(), UnknownName> {
+    if known.contains(name) {
+        return Ok(());
+    }
+    Err(UnknownName { what, name: name.to_owned(), known: known.into_iter().map(str::to_owned).collect() })
+}
+
+/// The partition, the group and the transactional id of the arguments.
+fn focuses(arguments: &ReplayArguments, played: &Played) -> Result<Vec<Focus>, UnknownName> {
     let mut focuses = Vec::new();
     if let Some(name) = &arguments.partition {
         let all: BTreeSet<_> = played.evidence.milestones.iter().filter_map(|it| log_of(&it.what)).collect();
         let all: Vec<String> = all.iter().map(ToString::to_string).collect();
         let partition = parse_partition(name);
         let name = partition.as_ref().map_or_else(|| name.clone(), ToString::to_string);
-        known("partition", &name, all.iter().map(String::as_str).collect())?;
+        check_known("partition", &name, all.iter().map(String::as_str).collect())?;
         focuses.extend(partition.map(Focus::partition));
     }
     for (label, name) in [(GROUP, &arguments.group), (TRANSACTION, &arguments.transaction)] {
         let Some(name) = name else { continue };
-        known(label, name, names(&played.transcript, label))?;
+        check_known(label, name, names(&played.transcript, label))?;
         focuses.push(Focus::named(label, name, &played.transcript));
     }
     Ok(focuses)
 }
 
+/// An event, a message or a line of a log.
+struct Entry<'a> {
+    at: Moment,
+    host: &'a str,
+    text: String,
+}
+
 /// What is shown of a run.
 struct View {
-    time: RangeInclusive<u64>,
+    time: RangeInclusive<Time>,
     /// Empty for all hosts.
     hosts: Vec<String>,
     /// Empty for everything.
@@ -172,53 +198,90 @@ impl View {
     }
 
     fn shows(&self, at: Moment, host: &str) -> bool {
-        self.time.contains(&at.at_ns) && (self.hosts.is_empty() || self.hosts.iter().any(|known| known == host))
+        self.time.contains(&Time(at.at_ns)) && (self.hosts.is_empty() || self.hosts.iter().any(|known| known == host))
     }
 
-    fn lines<'a>(&self, played: &'a Played) -> Vec<(Moment, &'a str, String)> {
-        let transcript = &played.transcript;
-        let mut lines: Vec<(Moment, &str, String)> = Vec::new();
+    /// What is shown, in order of time.
+    fn entries<'a>(&self, played: &'a Played) -> Vec<Entry<'a>> {
+        let mut entries = Vec::new();
+        self.add_events(played, &mut entries);
+        if self.traffic {
+            self.add_writes(&played.transcript, &mut entries);
+        }
+        if self.log {
+            self.add_log(&played.transcript, &mut entries);
+        }
+        if self.messages {
+            self.add_messages(&played.transcript, &mut entries);
+        }
+        entries.sort_by_key(|entry| entry.at);
+        entries
+    }
+
+    fn add_events<'a>(&self, played: &'a Played, entries: &mut Vec<Entry<'a>>) {
         for event in played.events() {
             let at = Moment::of_event(event.at_ns, event.id);
             let is_general = || is_milestone(&event.what) && log_of(&event.what).is_none();
             if self.shows(at, &event.host)
                 && (self.traffic || is_milestone(&event.what))
-                && (self.concerns(|it| it.has_event(event)) || is_general())
+                && (self.concerns(|focus| focus.has_event(event)) || is_general())
                 && !matches!(event.what, Observation::LogCleaned { .. })
             {
-                lines.push((at, &event.host, describe(&event.what)));
+                entries.push(Entry { at, host: &event.host, text: describe(&event.what) });
             }
         }
-        for it in transcript.written.iter().filter(|it| self.traffic && self.shows(it.at, &it.host)) {
-            lines.extend(self.concerns(|focus| focus.has_written(it)).then(|| (it.at, &*it.host, it.text())));
+    }
+
+    /// What was written to the logs of partitions, and what compaction removed from them.
+    fn add_writes<'a>(&self, transcript: &'a Transcript, entries: &mut Vec<Entry<'a>>) {
+        for written in &transcript.written {
+            if self.shows(written.at, &written.host) && self.concerns(|focus| focus.has_written(written)) {
+                entries.push(Entry { at: written.at, host: &written.host, text: written.text() });
+            }
         }
-        for it in transcript.cleanings.iter().filter(|it| self.traffic && self.shows(it.at, &it.host)) {
-            let is_own = self.concerns(|focus| focus.logs.contains(&it.partition));
-            lines.extend(is_own.then(|| (it.at, &*it.host, it.text(&it.removed))));
-        }
-        for it in transcript.log.iter().filter(|it| self.log && self.shows(it.at, &it.host)) {
-            lines.extend(self.concerns(|focus| focus.has_log(it)).then(|| (it.at, &*it.host, it.text.clone())));
-        }
-        let only = if let [focus] = &self.focuses[..] { focus.only() } else { &[] };
-        for it in transcript.messages().filter(|_| self.messages) {
-            let at = it.message.sent;
-            if (self.shows(at, it.from) || self.shows(at, it.to))
-                && self.concerns(|focus| focus.has_exchange(it.exchange))
+        for cleaning in &transcript.cleanings {
+            if self.shows(cleaning.at, &cleaning.host)
+                && self.concerns(|focus| focus.logs.contains(&cleaning.partition))
             {
-                let fate = if it.message.read.is_none() { " (never read)" } else { "" };
-                lines.push((at, it.from, format!("-> {}  {}{fate}", it.to, it.text(only))));
+                entries.push(Entry { at: cleaning.at, host: &cleaning.host, text: cleaning.text(&cleaning.removed) });
             }
         }
-        lines.sort_by_key(|(at, ..)| *at);
-        lines
+    }
+
+    fn add_log<'a>(&self, transcript: &'a Transcript, entries: &mut Vec<Entry<'a>>) {
+        for line in &transcript.log {
+            if self.shows(line.at, &line.host) && self.concerns(|focus| focus.has_log(line)) {
+                entries.push(Entry { at: line.at, host: &line.host, text: line.text.clone() });
+            }
+        }
+    }
+
+    fn add_messages<'a>(&self, transcript: &'a Transcript, entries: &mut Vec<Entry<'a>>) {
+        let only = if let [focus] = &self.focuses[..] { focus.only() } else { &[] };
+        for sent in transcript.messages() {
+            let at = sent.message.sent;
+            if (self.shows(at, sent.from) || self.shows(at, sent.to))
+                && self.concerns(|focus| focus.has_exchange(sent.exchange))
+            {
+                let unread = if sent.message.read.is_none() { " (never read)" } else { "" };
+                entries.push(Entry {
+                    at,
+                    host: sent.from,
+                    text: format!("-> {}  {}{unread}", sent.to, sent.text(only)),
+                });
+            }
+        }
     }
 
     fn text(&self, played: &Played) -> String {
-        let lines = self.lines(played);
-        if lines.is_empty() {
+        let entries = self.entries(played);
+        let Some(width) = entries.iter().map(|entry| entry.host.len()).max() else {
             return format!("no events in this window; the run ends at {}", story_time(played.result.virtual_ns));
+        };
+        let mut out = String::new();
+        for Entry { at, host, text } in entries {
+            out.push_str(&format!("{:>12}  {host:<width$}  {text}\n", exact_time(at.at_ns)));
         }
-        let width = lines.iter().map(|(_, host, _)| host.len()).max().unwrap_or(0);
-        lines.iter().map(|(at, host, text)| format!("{:>12}  {host:<width$}  {text}\n", exact_time(at.at_ns))).collect()
+        out
     }
 }

@@ -26,7 +26,7 @@ use tally::{Tally, Trial};
 pub fn hunt(arguments: &HuntArguments, terminal: &mut Terminal) -> io::Result<u8> {
     let plants = match chosen(&arguments.names) {
         Ok(plants) => plants,
-        Err(why) => return Ok(terminal.refuse(&why)),
+        Err(error) => return Ok(terminal.refuse(&error.to_string())),
     };
     let Some(readings) = read_all(std::slice::from_ref(&arguments.scenario), &arguments.sets, terminal) else {
         return Ok(USAGE);
@@ -43,7 +43,10 @@ pub fn hunt(arguments: &HuntArguments, terminal: &mut Terminal) -> io::Result<u8
     terminal.print_result(&format!("hunt {name}  seeds {}  until {} finds", arguments.seeds, arguments.finds));
     terminal.print_result(&output::head(width));
     let mut tallies = Vec::new();
-    for plant in plants.into_iter().take_while(|_| !interrupt::is_requested()) {
+    for plant in plants {
+        if interrupt::is_requested() {
+            break;
+        }
         let tally = hunter.measure(plant, terminal)?;
         terminal.print_result(&output::row(&tally, width));
         tallies.push(tally);
@@ -51,18 +54,25 @@ pub fn hunt(arguments: &HuntArguments, terminal: &mut Terminal) -> io::Result<u8
         folder::save(&table.with_extension("svg"), plot::plot(name, &tallies).as_bytes())?;
     }
     terminal.print_result(&output::totals(&tallies));
-    let alarms = hunter.seeds.iter().zip(&hunter.fails_anyway).filter(|(_, fails)| fails.get() == Some(&true));
-    let alarms: Vec<u64> = alarms.map(|(seed, _)| *seed).collect();
-    for seed in &alarms {
-        terminal.print_result(&format!("FAIL   without a planted bug, not counted: {}", hunter.child(*seed).command()));
+    let mut has_failed_control = false;
+    for (seed, fails) in hunter.seeds.iter().zip(&hunter.fails_anyway) {
+        if fails.get() == Some(&true) {
+            has_failed_control = true;
+            let command = hunter.child(*seed).command();
+            terminal.print_result(&format!("FAIL   without a planted bug, not counted: {command}"));
+        }
     }
     terminal.print_result(&format!("table  {}\nplot   {}", table.display(), table.with_extension("svg").display()));
-    Ok(match () {
-        () if interrupt::is_requested() => INTERRUPTED,
-        () if !alarms.is_empty() => 1,
-        () if tallies.iter().any(|tally| tally.finds.is_empty()) => 4,
-        () => 0,
-    })
+    let code = if interrupt::is_requested() {
+        INTERRUPTED
+    } else if has_failed_control {
+        1
+    } else if tallies.iter().any(|tally| tally.finds.is_empty()) {
+        4
+    } else {
+        0
+    };
+    Ok(code)
 }
 
 /// Whether only a second run of a seed shows the bug.
@@ -70,19 +80,32 @@ fn is_nondeterministic(plant: &Plant) -> bool {
     plant.source == "nondeterminism"
 }
 
+/// No planted bug has this name.
+#[derive(Debug, thiserror::Error)]
+#[error("unknown bug `{name}`; {}`simctl list --plants` names all", suggestion(name))]
+struct UnknownPlant {
+    name: String,
+}
+
+/// A question for the bug with the closest name; empty if no name is close.
+fn suggestion(name: &str) -> String {
+    let known: Vec<&str> = PLANTS.iter().map(|plant| plant.name).collect();
+    closest(name, &known).map_or(String::new(), |best| format!("did you mean `{best}`? "))
+}
+
 /// The bugs with these names; without names, all that break a promise.
-fn chosen(names: &[String]) -> Result<Vec<&'static Plant>, String> {
+fn chosen(names: &[String]) -> Result<Vec<&'static Plant>, UnknownPlant> {
     if names.is_empty() {
         return Ok(PLANTS.iter().filter(|plant| !is_nondeterministic(plant)).collect());
     }
-    let find = |name: &String| {
-        PLANTS.iter().find(|plant| plant.name == name).ok_or_else(|| {
-            let known: Vec<&str> = PLANTS.iter().map(|plant| plant.name).collect();
-            let meant = closest(name, &known).map_or(String::new(), |best| format!("did you mean `{best}`? "));
-            format!("unknown bug `{name}`; {meant}`simctl list --plants` names all")
-        })
-    };
-    names.iter().map(find).collect()
+    let mut plants = Vec::new();
+    for name in names {
+        let Some(plant) = PLANTS.iter().find(|plant| plant.name == name) else {
+            return Err(UnknownPlant { name: name.clone() });
+        };
+        plants.push(plant);
+    }
+    Ok(plants)
 }
 
 struct Hunter<'a> {
@@ -125,8 +148,10 @@ impl Hunter<'_> {
             let fails = !failed_checks(&clean.run()?).is_empty();
             fails_anyway.get_or_init(|| fails);
         }
-        let is_void = interrupt::was_repeated() || !checks.is_empty() && fails_anyway.get() == Some(&true);
-        Ok((!is_void).then(|| Trial { checks, cpu: outcome.cpu() }))
+        if interrupt::was_repeated() || (!checks.is_empty() && fails_anyway.get() == Some(&true)) {
+            return Ok(None);
+        }
+        Ok(Some(Trial { checks, cpu: outcome.cpu() }))
     }
 }
 

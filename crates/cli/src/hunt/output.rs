@@ -14,14 +14,19 @@ pub fn head(width: usize) -> String {
     line(width, ["plant", "found", "rate (95 %)", "median", "p90", "black box", "first seed, check"])
 }
 
+/// A share in percent, with a decimal if it is small.
+fn percent(share: f64) -> String {
+    let percent = share * 100.0;
+    if share > 0.0 && share < 0.1 { format!("{percent:.1}") } else { format!("{percent:.0}") }
+}
+
 pub fn row(tally: &Tally, width: usize) -> String {
     let all = tally.all();
     let found = |rate: Rate| format!("{}/{}", rate.finds, rate.seeds);
-    let percent = |share: f64| format!("{:.*}", usize::from(share > 0.0 && share < 0.1), share * 100.0);
     let (low, high) = all.interval();
     let rate = format!("{}% ({}-{})", percent(all.share()), percent(low), percent(high));
     let [median, p90] = [0.5, 0.9].map(|it| all.seeds_to_find(it).map_or("-".to_owned(), |seeds| seeds.to_string()));
-    let first = tally.finds.first().map_or(String::new(), |(seed, checks)| format!("{seed} {}", checks[0]));
+    let first = tally.finds.first().map_or(String::new(), |find| format!("{} {}", find.seed, find.checks[0]));
     line(width, [tally.plant.name, &found(all), &rate, &median, &p90, &found(tally.black_box()), &first])
 }
 
@@ -55,7 +60,7 @@ pub fn csv(scenario: &str, tallies: &[Tally]) -> String {
             cells.extend([rate.share(), low, high].map(|share| format!("{share:.5}")));
             cells.extend([0.5, 0.9].map(|it| rate.seeds_to_find(it).map_or(String::new(), |seeds| seeds.to_string())));
         }
-        let seeds: Vec<String> = tally.finds.iter().map(|(seed, _)| seed.to_string()).collect();
+        let seeds: Vec<String> = tally.finds.iter().map(|find| find.seed.to_string()).collect();
         cells.extend([tally.checks().join(" "), seeds.join(" "), format!("{:.1}", tally.cpu.as_secs_f64())]);
         text.push_str(&csv_line(&cells));
     }

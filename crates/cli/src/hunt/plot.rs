@@ -66,13 +66,14 @@ fn draw(area: &Area<'_>, tallies: &[Tally]) -> DrawResult {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::hunt::tally::Find;
     use explain::symptom::LOSS;
 
     #[test]
     fn a_bug_has_a_point_for_each_kind_of_check_that_found_it() {
         let finds = [vec![LOSS], vec!["log-matching"], vec![]];
         let tally = |(plant, checks): (_, Vec<&str>)| {
-            let finds = checks.into_iter().map(|check| (1, vec![check.to_owned()])).collect();
+            let finds = checks.into_iter().map(|check| Find { seed: 1, checks: vec![check.to_owned()] }).collect();
             Tally { seeds: 40, finds, ..Tally::new(plant) }
         };
         let tallies: Vec<Tally> = probe::PLANTS.iter().zip(finds).map(tally).collect();

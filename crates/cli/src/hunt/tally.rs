@@ -6,6 +6,7 @@ use check::{CHECKS, Input};
 use explain::symptom::{CRASH, OBJECTIVE};
 use pages::odds;
 use probe::Plant;
+use search::sweep::groups::distinct;
 
 /// One run with the bug.
 pub struct Trial {
@@ -14,13 +15,19 @@ pub struct Trial {
     pub cpu: Duration,
 }
 
+/// A seed that found the bug.
+pub struct Find {
+    pub seed: u64,
+    /// The checks that it broke, the earliest first. Invariant: there is at least one.
+    pub checks: Vec<String>,
+}
+
 /// The runs with one bug.
 pub struct Tally {
     pub plant: &'static Plant,
     /// The number of seeds that count.
     pub seeds: usize,
-    /// The seeds that found the bug, each with its checks, of which there is at least one.
-    pub finds: Vec<(u64, Vec<String>)>,
+    pub finds: Vec<Find>,
     pub cpu: Duration,
 }
 
@@ -57,7 +64,7 @@ impl Tally {
         self.seeds += 1;
         self.cpu += cpu;
         if !checks.is_empty() {
-            self.finds.push((seed, checks));
+            self.finds.push(Find { seed, checks });
         }
     }
 
@@ -68,7 +75,7 @@ impl Tally {
     pub fn black_box(&self) -> Rate {
         let of_clients = || CHECKS.iter().filter(|check| check.inputs == [Input::Clients]);
         let is_black_box = |slug: &String| slug == OBJECTIVE || of_clients().any(|check| check.slug == slug);
-        Rate { finds: self.finds.iter().filter(|(_, checks)| checks.iter().any(is_black_box)).count(), ..self.all() }
+        Rate { finds: self.finds.iter().filter(|find| find.checks.iter().any(is_black_box)).count(), ..self.all() }
     }
 
     /// Whether the bug was found, and each time an assertion or another crash came before any check.
@@ -78,12 +85,6 @@ impl Tally {
 
     /// The checks that were the first to break in some run, in order of the seeds.
     pub fn checks(&self) -> Vec<&str> {
-        let mut list = Vec::new();
-        for (_, checks) in &self.finds {
-            if !list.contains(&checks[0].as_str()) {
-                list.push(checks[0].as_str());
-            }
-        }
-        list
+        distinct(self.finds.iter().map(|find| find.checks[0].as_str()))
     }
 }

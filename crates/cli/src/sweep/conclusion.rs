@@ -38,27 +38,42 @@ impl Conclusion<'_> {
     pub fn draw(&self, parts: &[Part], ending: &Ending, terminal: &mut Terminal) -> u8 {
         let totals = Totals::of(parts);
         let mut overview = Overview::of(parts);
-        let mut errors: Vec<io::Error> = parts
-            .iter()
-            .filter_map(|part| table::finish(self.out, part, &overview.groups, &ending.absent).err())
-            .collect();
+        let mut errors = Vec::new();
+        for part in parts {
+            if let Err(error) = table::finish(self.out, part, &overview.groups, &ending.absent) {
+                errors.push(error);
+            }
+        }
         for (group, shrunk) in overview.groups.iter().zip(&mut overview.shrunk) {
             match self.shrunk(group, terminal) {
                 Ok(result) => *shrunk = result,
                 Err(error) => errors.push(error),
             }
         }
-        let is_void = totals.done() == 0 || overview.canary().is_some_and(Canary::is_silent);
-        let code =
-            if is_void && totals.worst() == 0 && ending.code != INTERRUPTED { 4 } else { ending.exit_code(&totals) };
+        let proves_nothing = totals.done() == 0 || overview.canary().is_some_and(Canary::is_silent);
+        let code = if proves_nothing && totals.worst() == 0 && ending.code != INTERRUPTED {
+            4
+        } else {
+            ending.exit_code(&totals)
+        };
         let shown = if totals.worst() == 0 { code } else { totals.worst() };
         let mut data = overview.json(verdict_word(shown), if parts.len() == 1 { "../" } else { "" });
         data["checks"] = totals.checks.json();
-        let page = self.write_page(parts, &overview, &data).map_err(|error| errors.push(error)).ok();
-        errors.iter().for_each(|error| terminal.error(&format!("error: {error}")));
+        let page = match self.write_page(parts, &overview, &data) {
+            Ok(page) => Some(page),
+            Err(error) => {
+                errors.push(error);
+                None
+            }
+        };
+        for error in &errors {
+            terminal.error(&format!("error: {error}"));
+        }
 
         let mut lines = totals.verdicts();
-        lines.extend(Part::whose(parts).iter().flat_map(|whose| wrap("  conduct  ", &words_of(whose), " ", WIDTH)));
+        if let Some(whose) = Part::whose(parts) {
+            lines.extend(wrap("  conduct  ", &words_of(&whose), " ", WIDTH));
+        }
         lines.extend(overview.lines(self.out, self.verbose));
         lines.extend(totals.details(self.verbose));
         lines.extend(ending.cost.as_ref().map(SweepCost::line));
@@ -76,7 +91,9 @@ impl Conclusion<'_> {
         terminal.print_result(&lines[1..].join("\n"));
 
         let code = if code == 0 && !errors.is_empty() { BUG } else { code };
-        data["groups"].as_array().into_iter().flatten().for_each(|group| terminal.event("group", group.clone()));
+        for group in data["groups"].as_array().expect("an overview has a list of groups") {
+            terminal.event("group", group.clone());
+        }
         let runs = totals.done();
         let not_passed = totals.not_passed();
         let page = page.map(|page| page.display().to_string());
@@ -86,9 +103,10 @@ impl Conclusion<'_> {
     }
 
     fn shrunk(&self, group: &Group<'_>, terminal: &mut Terminal) -> io::Result<Option<Shrunk>> {
-        let Some(budget) = self.shrink.filter(|_| group.is_judged() && !interrupt::is_requested()) else {
+        let Some(budget) = self.shrink else { return Ok(None) };
+        if !group.is_judged() || interrupt::is_requested() {
             return Ok(None);
-        };
+        }
         let subject = SubjectArguments { run: self.out.join(group.simplest().folder()), ..SubjectArguments::default() };
         let shrunk = shrink::smallest(
             &ShrinkArguments { subject, output: None, budget, jobs: self.jobs, commands: CommandArguments::default() },

@@ -42,15 +42,28 @@ pub fn order(values: &[&str], points: &[Figures]) -> Vec<usize> {
     order
 }
 
-/// Of points in their [`order`]: the last before the first one at which the cluster does not keep up, or p99 is twice
-/// its lowest so far. `Err` if that is the first point.
-pub fn knee(points: &[Figures]) -> Result<Option<usize>, ()> {
+/// Where latency bends: before the first point at which the cluster does not keep up, or p99 is twice its lowest so
+/// far.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Knee {
+    /// The index of the last point before the bend.
+    At(usize),
+    /// The first point is beyond it already.
+    BeforeFirst,
+    /// No point is beyond it.
+    NotReached,
+}
+
+/// The knee of points in their [`order`].
+pub fn knee(points: &[Figures]) -> Knee {
     let mut lowest = f64::INFINITY;
-    let bend = points.iter().position(|point| {
+    for (index, point) in points.iter().enumerate() {
         lowest = lowest.min(p99(point));
-        is_overloaded(point) || p99(point) > 2.0 * lowest
-    });
-    bend.map(|index| index.checked_sub(1).ok_or(())).transpose()
+        if is_overloaded(point) || p99(point) > 2.0 * lowest {
+            return if index == 0 { Knee::BeforeFirst } else { Knee::At(index - 1) };
+        }
+    }
+    Knee::NotReached
 }
 
 #[cfg(test)]
@@ -69,8 +82,9 @@ mod tests {
                 let values = given.map(|index| sweep[index].0);
                 let points = given.map(|index| Figures::from([("p99".to_owned(), sweep[index].1)]));
                 let order = order(&values, &points);
-                let at = knee(&order.iter().map(|index| points[*index].clone()).collect::<Vec<_>>());
-                assert_eq!(at.map(|at| at.map(|at| values[order[at]])), Ok(Some(expected)), "{values:?}");
+                let ordered: Vec<Figures> = order.iter().map(|index| points[*index].clone()).collect();
+                let Knee::At(at) = knee(&ordered) else { panic!("no knee in {values:?}") };
+                assert_eq!(values[order[at]], expected, "{values:?}");
             }
         }
     }

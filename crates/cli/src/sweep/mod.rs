@@ -9,22 +9,21 @@ pub mod conclusion;
 mod knee;
 pub mod programs;
 mod progress;
+mod start;
 pub mod values;
 
 use std::io;
 use std::path::Path;
 
 use computer::exit::USAGE;
-use computer::{folder, interrupt, pool};
+use computer::{interrupt, pool};
 use scenario::units::show_share;
 use scenario::{Reading, Scenario};
 use search::child::{ChildRun, Report};
 use search::seeds::Seeds;
-use search::sweep::canary::Canary;
 use search::sweep::corpus::Corpus;
 use search::sweep::engine::Engine;
 use search::sweep::part::{Order, Part};
-use search::sweep::table::Appender;
 use search::sweep::totals::{SweepCost, Totals, verdict_line};
 use serde_json::json;
 
@@ -48,21 +47,23 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<
     }
     let Some(seeds) = seeds else { return Ok(terminal.refuse("a sweep needs --seeds, like --seeds 100")) };
     let Some(readings) = read_all(files, sets, terminal) else { return Ok(USAGE) };
-    let corpora = readings
-        .iter()
-        .filter_map(|reading| Some(Corpus::open(arguments.corpus.as_ref()?, &reading.scenario, read_plan)));
-    let corpora = &match corpora.collect::<Result<Vec<_>, _>>() {
-        Ok(corpora) => corpora,
-        Err(why) => return Ok(terminal.refuse(&why)),
-    };
+    let mut corpora = Vec::new();
+    if let Some(root) = &arguments.corpus {
+        for reading in &readings {
+            match Corpus::open(root, &reading.scenario, read_plan) {
+                Ok(corpus) => corpora.push(corpus),
+                Err(error) => return Ok(terminal.refuse(&error.to_string())),
+            }
+        }
+    }
     let plant = arguments.plant.clone();
     let corpus = arguments.corpus.as_ref().map(|root| root.display().to_string());
     let order = Order { shard, plant, double_run, corpus, ..Order::new(files, seeds, sets) };
     let mut parts = parts(&order, &readings, terminal);
     interrupt::listen_for_sweep();
-    let mut appenders = match open(&mut parts, out, arguments.resume) {
+    let mut appenders = match start::open(&mut parts, out, arguments.resume) {
         Ok(appenders) => appenders,
-        Err(why) => return Ok(terminal.refuse(&why)),
+        Err(error) => return Ok(terminal.refuse(&error.to_string())),
     };
     let at_once = pool::jobs(jobs);
     announce(&parts, at_once, arguments.quiet, terminal);
@@ -74,7 +75,7 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<
         ..ChildRun::new(&files[file], seed, arguments.timeout)
     };
     let max_fail = arguments.max_fail.0;
-    let engine = Engine { corpora, child: &child, at_once, max_fail, budget, no_cost };
+    let engine = Engine { corpora: &corpora, child: &child, at_once, max_fail, budget, no_cost };
     let ending = engine.run(&mut parts, &mut appenders, &mut Printer::new(terminal, verbose).with_commands(true))?;
     drop(appenders);
     Ok(Conclusion { out, shrink, jobs, verbose }.draw(&parts, &ending, terminal))
@@ -82,28 +83,6 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<
 
 fn read_plan(file: &Path) -> Option<Scenario> {
     load(file, &[]).ok().map(|reading| reading.scenario)
-}
-
-/// Reads what is to be resumed, runs the canary, and begins the files. Nothing is replaced unless all can be resumed.
-fn open(parts: &mut [Part], out: &Path, resume: bool) -> Result<Vec<Appender>, String> {
-    for part in &mut *parts {
-        let path = part.path(out, "sweep.jsonl");
-        folder::prepare(out, &part.head.scenario, None).map_err(|error| folder::at(out, &error).to_string())?;
-        if resume && path.exists() {
-            let known = Part::read(&path)?;
-            let outsider = known.records.iter().find(|record| !part.head.order.has(record.seed));
-            let outsider =
-                outsider.map(|_| format!("it has the seeds {}, which --seeds must include", known.head.order.seeds));
-            if let Some(why) = known.head.difference(&part.head).or(outsider) {
-                return Err(format!("cannot resume {}: {why}; without --resume the sweep begins anew", path.display()));
-            }
-            part.records = known.records;
-            part.sort();
-        }
-    }
-    let canary = Canary::run(out).map_err(|error| format!("failed to start a run: {error}"))?;
-    parts.iter_mut().for_each(|part| part.head.canary = Some(canary.clone()));
-    parts.iter().map(|part| Appender::begin(out, part).map_err(|error| error.to_string())).collect()
 }
 
 /// Prints what is going to run.
@@ -116,9 +95,15 @@ fn announce(parts: &[Part], at_once: usize, quiet: bool, terminal: &mut Terminal
     terminal.event("started", event);
     let what = if parts.len() == 1 { head.scenario.clone() } else { format!("{} scenarios", parts.len()) };
     let mut text = format!("sweep {what}  seeds {}  {at_once} at a time", order.seeds);
-    text.extend(order.shard.map(|shard| format!("  shard {shard}")));
-    text.extend((order.double_run > 0).then(|| format!("  {} of the seeds twice", show_share(order.double_run))));
-    text.extend((resumed > 0).then(|| format!("  {resumed} of {planned} done before")));
+    if let Some(shard) = order.shard {
+        text.push_str(&format!("  shard {shard}"));
+    }
+    if order.double_run > 0 {
+        text.push_str(&format!("  {} of the seeds twice", show_share(order.double_run)));
+    }
+    if resumed > 0 {
+        text.push_str(&format!("  {resumed} of {planned} done before"));
+    }
     if !quiet {
         drop(terminal.print(&text));
     }

@@ -40,7 +40,10 @@ impl<'a> Printer<'a> {
         if has_passed && !self.show_passing {
             return Ok(());
         }
-        let trace = trace.filter(|_| !self.commands).map_or(String::new(), |trace| format!("  trace:{trace:.8}"));
+        let trace = match trace {
+            Some(trace) if !self.commands => format!("  trace:{trace:.8}"),
+            _ => String::new(),
+        };
         self.terminal.print(
             format!("  {:<16} {name}  {}{trace}  {why}", verdict.shown(), record::title(record.key())).trim_end(),
         )?;

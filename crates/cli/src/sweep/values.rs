@@ -7,7 +7,7 @@ use search::child::{ChildRun, Report};
 use search::figures::{self, Figures, Unit};
 
 use super::arguments::{MessageFormat, SweepArguments};
-use super::knee::{self, knee};
+use super::knee::{self, Knee, knee};
 use crate::shared::answers::batch::{self, BatchArguments, CommandError, FinishedRun};
 use crate::shared::load::load;
 use crate::shared::terminal::Terminal;
@@ -31,18 +31,29 @@ fn split(text: &str) -> Vec<&str> {
     parts.map(str::trim).filter(|part| !part.is_empty()).collect()
 }
 
-/// Each `--set` with commas: its index, its key and its values.
-fn lists(sets: &[String]) -> impl Iterator<Item = (usize, &str, Vec<&str>)> {
-    let all = sets
-        .iter()
-        .enumerate()
-        .filter_map(|(index, set)| set.split_once('=').map(|(key, value)| (index, key.trim(), split(value))));
-    all.filter(|(.., values)| values.len() > 1)
+/// A `--set` with commas.
+struct List<'a> {
+    /// Its place among all `--set`.
+    index: usize,
+    key: &'a str,
+    values: Vec<&'a str>,
+}
+
+fn lists(sets: &[String]) -> Vec<List<'_>> {
+    let mut lists = Vec::new();
+    for (index, set) in sets.iter().enumerate() {
+        let Some((key, text)) = set.split_once('=') else { continue };
+        let values = split(text);
+        if values.len() > 1 {
+            lists.push(List { index, key: key.trim(), values });
+        }
+    }
+    lists
 }
 
 /// Whether a sweep is over values. A value that is valid with its commas, like `compact,delete`, is one value.
 pub fn has_values(arguments: &SweepArguments) -> bool {
-    lists(&arguments.sets).next().is_some()
+    !lists(&arguments.sets).is_empty()
         && (arguments.seeds.is_none() || load(&arguments.files[0], &arguments.sets).is_err())
 }
 
@@ -64,8 +75,8 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
             "a sweep over values takes no --shard, --budget, --resume, --shrink or --double-run".to_owned(),
         ));
     };
-    let lists: Vec<_> = lists(sets).collect();
-    let ([file], [(index, key, values)]) = (&files[..], &lists[..]) else {
+    let lists = lists(sets);
+    let ([file], [List { index, key, values }]) = (&files[..], &lists[..]) else {
         return Err(CommandError::Usage(
             "a sweep over values takes one scenario and one list; put other commas in quotation marks".to_owned(),
         ));
@@ -76,7 +87,9 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
     if arguments.message_format == MessageFormat::JsonLines {
         terminal.use_json_lines();
     }
-    plant.as_deref().map_or(Ok(()), probe::plant).map_err(CommandError::Usage)?;
+    if let Some(name) = plant {
+        probe::plant(name).map_err(CommandError::Usage)?;
+    }
     let seeds: Vec<u64> = arguments.seeds.as_ref().map_or(vec![1], |seeds| seeds.iter().collect());
     batch::limit(seeds.len() * values.len())?;
     let mut children = Vec::new();
@@ -111,28 +124,23 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
 
 /// `runs` has those of each value.
 fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]]) {
-    let median = |runs: &[FinishedRun], key: &str| {
-        Some((key.to_owned(), figures::range(runs.iter().map(|run| &run.line.figures), key)?[1]))
-    };
-    let points: Vec<Figures> =
-        runs.iter().map(|runs| FIGURES.iter().filter_map(|key| median(runs, key)).collect()).collect();
+    let points: Vec<Figures> = runs.iter().copied().map(medians).collect();
     let order = knee::order(values, &points);
     let values: Vec<&str> = order.iter().map(|index| values[*index]).collect();
     let runs: Vec<&[FinishedRun]> = order.iter().map(|index| runs[*index]).collect();
     let points: Vec<Figures> = order.iter().map(|index| points[*index].clone()).collect();
-    let (verdict, answer, knee) = match knee(&points) {
-        Ok(Some(at)) => (
+    let knee = knee(&points);
+    let (verdict, answer) = match knee {
+        Knee::At(at) => (
             format!("KNEE AT {}", values[at]),
             format!("At {} p99 has doubled, or less than 97 % of the load is acknowledged.", values[at + 1]),
-            Some(at),
         ),
-        Ok(None) => (
+        Knee::NotReached => (
             "NO KNEE".to_owned(),
             "The cluster keeps up at every value, and p99 does not double on the way.".to_owned(),
-            None,
         ),
-        Err(()) => {
-            ("NO KNEE".to_owned(), format!("The cluster does not keep up at {}; add an easier value.", values[0]), None)
+        Knee::BeforeFirst => {
+            ("NO KNEE".to_owned(), format!("The cluster does not keep up at {}; add an easier value.", values[0]))
         }
     };
     sheet.set_verdict(&verdict, "warn");
@@ -160,7 +168,7 @@ fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]]) 
         row.extend(kinds.iter().map(|kind| Cell::number(point.get(&kind.key).copied(), kind.unit)));
         row.extend([
             Cell::text(passed),
-            Cell::text(if knee == Some(index) { "<- knee" } else { "" }).toned("bad"),
+            Cell::text(if knee == Knee::At(index) { "<- knee" } else { "" }).toned("bad"),
             Cell::text(command),
         ]);
         table.rows.push(row);
@@ -170,21 +178,31 @@ fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]]) 
     let axis = Axis {
         name: key,
         values: values.iter().map(|value| (*value).to_owned()).collect(),
-        mark: knee.map(|at| (at, "knee")),
+        mark: if let Knee::At(at) = knee { Some((at, "knee")) } else { None },
     };
-    let plots: [(_, _, &[&str]); 3] = [
-        ("throughput", "Throughput", &FIGURES[..3]),
-        ("latency", "Latency", &FIGURES[3..6]),
-        ("outage", "Outage", &["outage"]),
-    ];
-    for (file, title, keys) in plots {
-        let shown = kinds.iter().filter(|kind| keys.contains(&kind.key.as_str()));
-        let series: Vec<_> = shown
-            .map(|kind| (kind.key.as_str(), points.iter().map(|point| point.get(&kind.key).copied()).collect()))
-            .collect();
-        let unit = if file == "throughput" { Unit::PerSecond } else { Unit::Micros };
-        sheet.plots.extend((!series.is_empty()).then(|| (file, axis.plot(title, unit, &series))));
+    let mut add_plot = |file: &'static str, title: &str, unit: Unit, keys: &[&str]| {
+        let mut series = Vec::new();
+        for kind in kinds.iter().filter(|kind| keys.contains(&kind.key.as_str())) {
+            series.push((kind.key.as_str(), points.iter().map(|point| point.get(&kind.key).copied()).collect()));
+        }
+        if !series.is_empty() {
+            sheet.plots.push((file, axis.plot(title, unit, &series)));
+        }
+    };
+    add_plot("throughput", "Throughput", Unit::PerSecond, &["offered", "throughput", "capacity"]);
+    add_plot("latency", "Latency", Unit::Micros, &["p50", "p99", "p99.9"]);
+    add_plot("outage", "Outage", Unit::Micros, &["outage"]);
+}
+
+/// The median of each of [`FIGURES`] that the runs have.
+fn medians(runs: &[FinishedRun]) -> Figures {
+    let mut medians = Figures::new();
+    for &key in FIGURES {
+        if let Some([_, median, _]) = figures::range(runs.iter().map(|run| &run.line.figures), key) {
+            medians.insert(key.to_owned(), median);
+        }
     }
+    medians
 }
 
 #[cfg(test)]

@@ -1,0 +1,61 @@
+//! Starts a sweep: reads what is to be resumed, runs the canary, and begins the files.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use computer::folder;
+use search::seeds::Seeds;
+use search::sweep::canary::Canary;
+use search::sweep::journal::{self, JournalError};
+use search::sweep::part::{Difference, Part};
+use search::sweep::table::Appender;
+
+const ANEW: &str = "without --resume the sweep begins anew";
+
+/// Why a sweep cannot start.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum StartError {
+    /// A folder or a file cannot be written. The cause names it.
+    #[error("{cause}")]
+    Unwritable { cause: io::Error },
+    #[error(transparent)]
+    Journal(#[from] JournalError),
+    #[error("cannot resume {}: {difference}; {ANEW}", journal.display())]
+    Different { journal: PathBuf, difference: Difference },
+    #[error("cannot resume {}: it has the seeds {seeds}, which --seeds must include; {ANEW}", journal.display())]
+    OtherSeeds { journal: PathBuf, seeds: Seeds },
+    #[error("failed to start a run: {cause}")]
+    Canary { cause: io::Error },
+}
+
+/// Returns the open files of each part. Nothing is replaced unless all parts can be resumed.
+pub(super) fn open(parts: &mut [Part], out: &Path, resume: bool) -> Result<Vec<Appender>, StartError> {
+    for part in &mut *parts {
+        let journal = part.path(out, "sweep.jsonl");
+        folder::prepare(out, &part.head.scenario, None)
+            .map_err(|error| StartError::Unwritable { cause: folder::at(out, &error) })?;
+        if resume && journal.exists() {
+            add_earlier_runs(part, journal)?;
+        }
+    }
+    let canary = Canary::run(out).map_err(|cause| StartError::Canary { cause })?;
+    let mut appenders = Vec::new();
+    for part in parts {
+        part.head.canary = Some(canary.clone());
+        appenders.push(Appender::begin(out, part).map_err(|cause| StartError::Unwritable { cause })?);
+    }
+    Ok(appenders)
+}
+
+fn add_earlier_runs(part: &mut Part, journal: PathBuf) -> Result<(), StartError> {
+    let earlier = journal::read(&journal)?;
+    if let Some(difference) = earlier.head.difference(&part.head) {
+        return Err(StartError::Different { journal, difference });
+    }
+    if earlier.records.iter().any(|record| !part.head.order.has(record.seed)) {
+        return Err(StartError::OtherSeeds { journal, seeds: earlier.head.order.seeds });
+    }
+    part.records = earlier.records;
+    part.sort();
+    Ok(())
+}
