@@ -70,8 +70,14 @@ pub mod host {
         Sleep, Task, TaskHandle, TimerId, WireMessage, Work, WriteHalf,
     };
 
+    // A release offered all of `runtime` under this name. The rest is hidden, and can still be named.
+    #[doc(hidden)]
+    pub use runtime::*;
+
     /// The points before and after which a process may be stopped.
     pub mod effect {
+        #[doc(hidden)]
+        pub use runtime::effect::*;
         pub use runtime::effect::{EffectPoint, Side};
     }
 
@@ -83,6 +89,8 @@ pub mod host {
     /// What an [`Env`] of the operating system holds.
     pub mod os {
         pub use runtime::os::Process;
+        #[doc(hidden)]
+        pub use runtime::os::*;
     }
 
     /// What a [`Fact`] about an unexpected response holds.
