@@ -45,7 +45,7 @@ pub use crashes::Crashes;
 pub use program_records::ProgramRecords;
 #[doc(hidden)]
 pub use released::Today;
-pub use rules::{Limits, Policy};
+pub use rules::{Limits, Policy, TransactionPhase};
 pub use run_end::{HostDisk, RunEnd};
 
 use crate::groups::witness::Shared;

@@ -4,9 +4,10 @@
 //! id needs a reason: it was due, its topic was deleted, or a request asked for it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
-use check::{Tally, Violation};
+use check::{StoryLine, Tally, Violation};
 use history::Seconds;
 use protocol::batch::Batch;
 use protocol::messages::{OffsetCommitValue, TransactionLogValue};
@@ -210,7 +211,14 @@ impl Coordinator {
         tally.judged += 1;
         if let Some(why) = early {
             let violation = Violation::new(format!("{} expired too early", kind(key)));
-            tally.breach(|| self.described(violation, key, step).with("but", why));
+            tally.breach(|| {
+                let mut violation = self.described(violation, key, step);
+                let StampedFact { after, at_ns, host, .. } = step.fact;
+                let text = format!("writes the tombstone of {}, but {why}", kind(key));
+                violation.story.push(StoryLine { id: *after, at_ns: *at_ns, host: Arc::clone(host), text });
+                violation.first_wrong = Some(*after);
+                violation.with("but", why)
+            });
         }
     }
 

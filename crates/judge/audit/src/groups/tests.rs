@@ -176,6 +176,22 @@ fn an_offset_expires_when_its_group_was_empty_for_the_retention_by_that_clock() 
 }
 
 #[test]
+fn an_early_tombstone_is_the_wrong_step_of_its_story() {
+    let step = |at_ms| {
+        let mut scene = Scene::new(OFFSETS_TOPIC);
+        scene.commit(10);
+        scene.empty_group(50);
+        scene.write(at_ms, OFFSET, None);
+        let checker = scene.checkers.iter_mut().find(|checker| checker.id() == "C-GRP-EXP").unwrap();
+        let Judgement::Violated(violation) = checker.finish(&scene.end) else { return None };
+        let line = violation.story.iter().find(|line| Some(line.id) == violation.first_wrong).expect("a step");
+        Some(line.text.clone())
+    };
+    assert_eq!(step(150), None);
+    assert_eq!(step(149).unwrap(), "writes the tombstone of an offset, but it was due 1 ms later by this clock");
+}
+
+#[test]
 fn a_group_expires_only_without_offsets() {
     let judge = |is_refused: bool| {
         let mut scene = Scene::new(OFFSETS_TOPIC);

@@ -42,6 +42,7 @@ pub use access::Policy;
 use dispatch::Dispatcher;
 use judge::Promise;
 pub use model::limits::Limits;
+pub use transactions::state::Phase as TransactionPhase;
 
 /// Each check with its id, and with why it may have nothing to judge.
 const CHECKS: [RuleCheck; 10] = [

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::time::Duration;
 
 use audit::event::Stamped;
 use history::hosts::{host_of, node_id, original_of};
@@ -14,6 +15,9 @@ use transcript::{Content, words};
 
 use super::scene::{END, Scene};
 use crate::focus::{GROUP, TRANSACTION, log_of, metadata_log, names, parse_partition};
+
+/// The times in evidence are rounded to this.
+pub const ROUNDING: Duration = Duration::from_millis(1);
 
 /// What kind of failure it is.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]

@@ -8,7 +8,8 @@ use super::life::Life;
 use super::line::{self, Class, Line};
 use super::scene::{SECOND, Scene};
 use super::waits::Standstill;
-use super::wrong::{self, Wrong};
+use super::wrong;
+use super::wrong::step::Wrong;
 use crate::focus::{Focus, GROUP, TRANSACTION};
 
 /// The lines that a story has of a whole life.

@@ -6,7 +6,7 @@ use history::hosts::node_id;
 use protocol::{ApiKey, TopicPartition};
 use runtime::Observation;
 use runtime::observation::{ProcessEnd, ReplicaRole};
-use transcript::{Exchange, LogLine, Moment, Written};
+use transcript::{Exchange, LogLine, Moment};
 
 use super::clues::{Clues, Kind};
 use super::line::{Class, Line};
@@ -108,7 +108,10 @@ impl<'a> Life<'a> {
             let is_plain_commit = record.kind == "OffsetCommit" && record.producer.is_none();
             let outcome = format!("{} {}", record.content.has("tombstone"), record.committed.is_some());
             self.lines.push(if is_plain_commit { line.in_series("commits", &outcome) } else { line });
-            markers.extend(self.marker_of(record).inspect(|marker| self.lines.push(Line::of_written(marker, class))));
+            if let Some(marker) = scene.marker_of(record) {
+                self.lines.push(Line::of_written(marker, class));
+                markers.push(marker);
+            }
         }
         for log in &focus.logs {
             let offsets: Vec<i64> =
@@ -116,12 +119,6 @@ impl<'a> Life<'a> {
             self.cleanings(log, &offsets);
         }
         self.turns(focus, false);
-    }
-
-    /// The marker that decides about a record of a transaction.
-    fn marker_of(&self, record: &'a Written) -> Option<&'a Written> {
-        let (producer, _) = record.producer.filter(|_| record.marker.is_none())?;
-        self.scene.marker(producer, (&record.partition, record.offset), END)
     }
 
     /// The cleanings that removed one of these offsets.

@@ -111,6 +111,20 @@ impl<'a> Scene<'a> {
         self.markers(producer, partition).iter().copied().find(|it| it.offset > offset && it.exists_at(at))
     }
 
+    /// Whether the transaction of a producer's record has a COMMIT marker at a moment.
+    pub fn commits(&self, producer: i64, place: (&TopicPartition, i64), at: Moment) -> bool {
+        self.marker(producer, place, at).is_some_and(|it| it.marker == Some(true))
+    }
+
+    /// The marker that decides in the end about a record of a transaction.
+    pub fn marker_of<'b>(&'b self, record: &'b Written) -> Option<&'b Written> {
+        if record.marker.is_some() {
+            return None;
+        }
+        let (producer, _) = record.producer?;
+        self.marker(producer, (&record.partition, record.offset), END)
+    }
+
     pub fn written(&self, focus: &Focus) -> Vec<&'a Written> {
         self.transcript.written.iter().filter(|record| focus.has_written(record)).collect()
     }
@@ -118,9 +132,4 @@ impl<'a> Scene<'a> {
     pub fn cleanings(&self, partition: &TopicPartition) -> impl DoubleEndedIterator<Item = &'a Cleaning> {
         self.transcript.cleanings.iter().filter(move |it| it.partition == *partition)
     }
-}
-
-/// The records that exist at a moment, the newest first.
-pub fn newest_first<'a>(records: &[&'a Written], at: Moment) -> impl Iterator<Item = &'a Written> {
-    records[..records.partition_point(|it| it.at < at)].iter().rev().copied().filter(move |it| it.exists_at(at))
 }

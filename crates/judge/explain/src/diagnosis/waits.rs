@@ -11,7 +11,7 @@ use transcript::{Exchange, Moment};
 
 use super::line::{Class, Line};
 use super::scene::{SECOND, Scene, moment};
-use super::wrong::Wrong;
+use super::wrong::step::Wrong;
 use crate::focus::{Focus, metadata_log};
 
 /// The most lines about waiting parties.

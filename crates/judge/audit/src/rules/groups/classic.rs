@@ -244,7 +244,12 @@ impl Classic {
         match error {
             ErrorCode::None | ErrorCode::RebalanceInProgress => {
                 let is_other = known.always(x.read_at, |_, present| present != generation);
-                x.require(Promise::Fence, !is_other, "a coordinator accepted a request of another generation", detail);
+                x.require(
+                    Promise::Fence,
+                    !is_other,
+                    "a coordinator accepted a request of another generation",
+                    format_args!("accepts generation {generation}, while the group is {state:?}"),
+                );
                 let is_listed = |record: &GroupMetadataValue| record.members.iter().any(|it| it.member_id == *id);
                 let is_stranger = known.left.get(id).is_some_and(|at| *at < x.read_at)
                     || is_stable && led.states(&group.classic).is_some_and(|records| !records.ever(is_listed));

@@ -1,7 +1,7 @@
 //! OffsetCommit, TxnOffsetCommit and OffsetFetch.
 
 use protocol::messages::{OffsetCommitRequest, OffsetFetchRequest, TxnOffsetCommitRequest};
-use protocol::{ErrorCode, Offset, Str, TopicPartition, Uuid};
+use protocol::{ErrorCode, Str, TopicPartition, Uuid};
 
 use crate::groups::log::NO_PRODUCER;
 use crate::rules::exchange::{Exchange, Led};
@@ -9,8 +9,6 @@ use crate::rules::groups::classic::{Claim, Classic};
 use crate::rules::groups::state::{Assignment, AtCoordinator, Commit, Group, Groups};
 use crate::rules::judge::{DELETED, Promise};
 use crate::rules::model::cluster::client_topic;
-use crate::rules::model::lineage::Stamp;
-use crate::rules::model::log::Kind;
 use crate::rules::parts::Key;
 
 /// The errors that tell a member of a consumer group that its epoch is over.
@@ -227,7 +225,9 @@ impl Possible {
         let mut is_uncovered = why_gone.is_some();
         for version in versions.held(led.view) {
             let end = version.and_then(|(stamp, commit)| match commit {
-                Some(commit) if commit.producer != NO_PRODUCER => outcome(led, commit.producer, *stamp),
+                Some(commit) if commit.producer != NO_PRODUCER => {
+                    led.log.marker_behind(led.view, commit.producer, stamp.offset)
+                }
                 _ => Some(Some((stamp.offset, true))),
             });
             let Some(((stamp, commit), end)) = version.zip(end) else {
@@ -281,19 +281,4 @@ impl Possible {
             x.require(Promise::Valid, self.was_pending, claim, detail);
         }
     }
-}
-
-/// The offset of the marker that ends the transaction of a record, and whether it commits. `Some(None)` if it is open.
-fn outcome(led: &Led<'_>, producer: i64, record: Stamp) -> Option<Option<(Offset, bool)>> {
-    let mut first = None;
-    for version in led.log.producers.get(&producer)?.held(led.view) {
-        let (stamp, written) = version?;
-        if stamp.offset <= record.offset {
-            break;
-        }
-        if let Kind::Marker { commits, .. } = written.as_ref()?.kind {
-            first = Some((stamp.offset, commits));
-        }
-    }
-    Some(first)
 }

@@ -122,6 +122,22 @@ impl Log {
         self.producers.get(&producer)?.below(view, end)?.map(|(stamp, written)| (stamp, *written))
     }
 
+    /// The offset of the marker that ends the transaction of a record, and whether it commits. `Some(None)` if the
+    /// transaction is open.
+    pub fn marker_behind(&self, view: View<'_>, producer: i64, record: Offset) -> Option<Option<(Offset, bool)>> {
+        let mut first = None;
+        for version in self.producers.get(&producer)?.held(view) {
+            let (stamp, written) = version?;
+            if stamp.offset <= record {
+                break;
+            }
+            if let Kind::Marker { commits, .. } = written.as_ref()?.kind {
+                first = Some((stamp.offset, commits));
+            }
+        }
+        Some(first)
+    }
+
     /// Why a leader may not know this batch of a producer any more.
     pub fn why_forgotten(&self, producer: i64, stamp: Stamp) -> Option<&'static str> {
         if self.expired.get(&producer).is_some_and(|at| *at >= stamp.at) {

@@ -14,6 +14,7 @@ use crate::rules::exchange::Exchange;
 use crate::rules::judge::Promise;
 use crate::rules::model::limits::{TIMER_STEP, millis};
 use crate::rules::model::replica::Replica;
+use crate::rules::partitions::aborted;
 use crate::rules::partitions::offsets::{diverges, epoch_end, judge_epoch_end, judge_last_stable};
 use crate::rules::partitions::roles::Roles;
 use crate::rules::partitions::sessions::{Answered, Asked, Fetched, Reader, is_plain, size};
@@ -40,6 +41,9 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetche
             part.judge_offsets();
             part.judge_divergence();
             part.judge_records(room, is_first, fetched);
+            if reader.reads_committed {
+                aborted::judge(&part.x, replica, asked.offset, data);
+            }
             part.judge_wait(request, held.max(x.muted.excuse(Duration::ZERO)));
         }
         room = room.saturating_sub(size(data));

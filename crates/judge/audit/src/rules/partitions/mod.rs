@@ -1,5 +1,6 @@
 //! The rules of partitions: what their replicas answer, append and write to checkpoints.
 
+pub mod aborted;
 pub mod checkpoints;
 pub mod cleaner;
 pub mod fetch;

@@ -22,7 +22,7 @@ const DEBUGGING: i32 = -2;
 const REMOVED: &str = "the transaction's first batch was compacted or deleted";
 
 /// The log of a replica that has kept its role and its records since the request was read.
-fn steady_log<'a>(x: &Exchange<'a>, replica: &Replica) -> Option<(&'a Log, View<'a>)> {
+pub fn steady_log<'a>(x: &Exchange<'a>, replica: &Replica) -> Option<(&'a Log, View<'a>)> {
     let is_steady = replica.cut_at < x.read_at && replica.role.since() < x.read_at;
     if is_steady { x.cluster.log_of(replica) } else { None }
 }

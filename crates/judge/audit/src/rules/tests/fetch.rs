@@ -1,9 +1,10 @@
 //! The rules of Fetch and of its sessions.
 
+use protocol::batch::ControlRecord;
 use protocol::messages::fetch_request::FetchPartition;
 use protocol::messages::fetch_response::PartitionData;
 use protocol::messages::{FetchRequest, FetchResponse};
-use protocol::{Chunks, ErrorCode, LeaderEpoch, NodeId, Offset, Uuid};
+use protocol::{Chunks, ErrorCode, LeaderEpoch, NodeId, Offset, Timestamp, Uuid};
 use runtime::observation::ReplicaRole;
 use runtime::{Fact, Hindrance, Observation};
 
@@ -154,6 +155,44 @@ fn an_open_transaction_holds_readers_back() {
         fetch.request.isolation_level = 1;
         fetch.play(lab);
     });
+}
+
+/// Producer 7 has written transactions of one batch with these outcomes. A consumer gets the first `count` batches and
+/// markers, with a list of aborted transactions that begin at these offsets.
+fn read_committed(lab: &mut Lab, commits: &[bool], count: usize, listed: &[i64]) {
+    lab.orders(0);
+    let mut batches = Vec::new();
+    for (sequence, commits) in (0..).zip(commits) {
+        let abort = ControlRecord::Abort(Default::default()).marker_batch(7, 0, Timestamp(0)).unwrap();
+        lab.confirm(ORDERS, 0);
+        for batch in [batch(0, sequence, true), if *commits { marker(0, 0) } else { abort }] {
+            batches.push(batch.clone().assign(lab.log(ORDERS).end, LeaderEpoch(1)));
+            lab.append(ORDERS, batch);
+        }
+    }
+    lab.commit(ORDERS);
+    let entry = |first: &i64| m!(fetch_response::AbortedTransaction { producer_id: 7, first_offset: *first });
+    let mut fetch = Fetch::new(|asked, data| {
+        asked.fetch_offset = 0;
+        data.high_watermark = lab.log(ORDERS).end.0;
+        data.last_stable_offset = data.high_watermark;
+        data.records = Some(batches.into_iter().take(count).flat_map(|batch| batch.bytes).collect());
+        data.aborted_transactions = Some(listed.iter().map(entry).collect());
+    });
+    fetch.request.isolation_level = 1;
+    fetch.play(lab);
+}
+
+#[test]
+fn a_reader_is_told_to_drop_exactly_the_aborted_batches() {
+    let claim = "a Fetch response does not list an aborted transaction";
+    // The marker is not in the response.
+    rule(claim, |lab, wrong| read_committed(lab, &[false], 1, pick(wrong, &[], &[0])));
+    // An entry ends at its marker.
+    rule(claim, |lab, wrong| read_committed(lab, &[false, false], 3, pick(wrong, &[0], &[0, 2])));
+    let claim = "a Fetch response lists a committed transaction as aborted";
+    rule(claim, |lab, wrong| read_committed(lab, &[true, false], 4, pick(wrong, &[0], &[2])));
+    rule(claim, |lab, wrong| read_committed(lab, &[false, true], 4, pick(wrong, &[0, 2], &[0])));
 }
 
 #[test]

@@ -112,7 +112,7 @@ impl Transactions {
         let outcome = self.outcome(x, &request.transactional_id, producer, response.error_code)?;
         let bumps = x.request.version >= 5;
         let is_done = |state: &Transaction| {
-            matches!(state.phase, Phase::Prepare(commits) | Phase::Complete(commits) if commits == request.committed)
+            state.phase.outcome() == Some(request.committed)
                 && if bumps { state.follows(producer) } else { state.is_of(producer) }
         };
         outcome.judge(|state| is_done(state) || state.phase == Phase::Ongoing && state.is_of(producer), is_done);

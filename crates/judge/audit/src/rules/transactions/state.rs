@@ -22,7 +22,7 @@ pub struct Began {
     pub host: Arc<str>,
 }
 
-/// The outcome is `true` for a commit.
+/// The state of a transactional id. The outcome is `true` for a commit.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Phase {
     Empty,
@@ -31,16 +31,44 @@ pub enum Phase {
     Complete(bool),
 }
 
-impl fmt::Debug for Phase {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
+impl Phase {
+    const ALL: [Self; 6] = [
+        Self::Empty,
+        Self::Ongoing,
+        Self::Prepare(true),
+        Self::Prepare(false),
+        Self::Complete(true),
+        Self::Complete(false),
+    ];
+
+    /// The phase that Kafka calls so.
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|phase| phase.name() == name)
+    }
+
+    /// Whether the transaction commits, if that is decided.
+    pub const fn outcome(self) -> Option<bool> {
+        match self {
+            Self::Empty | Self::Ongoing => None,
+            Self::Prepare(commits) | Self::Complete(commits) => Some(commits),
+        }
+    }
+
+    const fn name(self) -> &'static str {
+        match self {
             Self::Empty => "Empty",
             Self::Ongoing => "Ongoing",
             Self::Prepare(true) => "PrepareCommit",
             Self::Prepare(false) => "PrepareAbort",
             Self::Complete(true) => "CompleteCommit",
             Self::Complete(false) => "CompleteAbort",
-        })
+        }
+    }
+}
+
+impl fmt::Debug for Phase {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
     }
 }
 

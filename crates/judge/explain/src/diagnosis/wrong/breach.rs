@@ -1,0 +1,34 @@
+//! The steps at which rules of `audit` were broken for the group or the transactional id of a failure.
+
+use report::{CheckOutcome, ViolationRow};
+use transcript::Moment;
+
+use super::step::Wrong;
+use crate::diagnosis::clues::Clues;
+use crate::diagnosis::line::{Class, Line};
+use crate::diagnosis::scene::Scene;
+
+/// The first breach of each check, if it has a step and is about what the failure is about.
+pub fn steps(scene: &Scene<'_>, clues: &Clues) -> Vec<Wrong> {
+    let mut steps = Vec::new();
+    for check in &scene.result.checks {
+        if let CheckOutcome::Violated(violation) = &check.outcome
+            && !violation.allowed
+            && is_about(violation, clues)
+            && let Some(row) = violation.story.iter().find(|row| row.first_wrong)
+        {
+            // The row has the id of the event before its step, which may be a line of the story too.
+            let line = Line::new(Moment::end_of(row.at_ns), &row.host, row.text.clone(), Class::Pinned);
+            steps.push(Wrong::new(line, format!("breaks {}: {}", check.slug, violation.claim), None));
+        }
+    }
+    steps
+}
+
+fn is_about(violation: &ViolationRow, clues: &Clues) -> bool {
+    violation.evidence.iter().any(|(label, name)| match label.as_str() {
+        "group" => clues.group.as_ref() == Some(name),
+        "transactional id" => clues.transaction.as_ref() == Some(name),
+        _ => false,
+    })
+}

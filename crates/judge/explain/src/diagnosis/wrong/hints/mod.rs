@@ -1,0 +1,33 @@
+//! Hints: steps that may have led to a failure. They are heuristics and judge no run, so they look only at what a
+//! check has found broken.
+//!
+//! | module | points at | is no rule of `audit`, because |
+//! |---|---|---|
+//! | `compaction` | the cleaning that removed or kept a record | only a transcript has what each cleaning removed |
+//! | `transaction` | a late batch or marker | version 1 of transactions allows these |
+//! | `transaction` | an offset that gets no marker | only the end of a run shows that, where C-TXN-LSO judges it |
+
+mod compaction;
+mod transaction;
+
+use crate::diagnosis::clues::{Clues, Kind};
+use crate::diagnosis::scene::Scene;
+use crate::diagnosis::wrong::step::Wrong;
+use crate::focus::Focus;
+
+/// All hints for a failure, in no order.
+pub fn steps(scene: &Scene<'_>, clues: &Clues, group: Option<&Focus>, transaction: Option<&Focus>) -> Vec<Wrong> {
+    let mut steps = Vec::from_iter(compaction::of_key(scene, clues));
+    if let Some(focus) = group
+        && clues.kind == Kind::Waiting
+    {
+        steps.extend(transaction::unmarked_offsets(scene, focus, clues));
+    }
+    if let Some(focus) = transaction {
+        steps.extend(transaction::late_writes(scene, focus));
+    }
+    for focus in group.into_iter().chain(transaction) {
+        steps.extend(compaction::of_coordinator(scene, focus));
+    }
+    steps
+}
