@@ -15,7 +15,7 @@ pub const GROUP: &str = "group";
 /// That of a transactional id.
 pub const TRANSACTION: &str = "transaction";
 
-/// Something that has a life.
+/// A partition, a group or a transactional id.
 pub struct Focus {
     /// The label and the name of a group or a transactional id; `None` for a partition.
     name: Option<(&'static str, String)>,

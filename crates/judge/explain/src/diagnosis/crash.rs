@@ -3,7 +3,7 @@
 use report::{Crash, StoryRow, ViolationRow};
 use transcript::{Content, Moment, Sent};
 
-use super::scene::Scene;
+use super::run_index::RunIndex;
 use crate::symptom::Symptom;
 
 /// The most frames of a backtrace.
@@ -30,7 +30,7 @@ pub fn failure(crash: &Crash, symptom: &Symptom) -> ViolationRow {
 
 /// What is known of a crash beside its message.
 #[derive(Default)]
-pub struct Circumstances<'a> {
+pub struct CrashContext<'a> {
     pub at: Option<Moment>,
     /// The machines that were at work, with their partitions and events.
     pub work: Vec<(String, String)>,
@@ -40,12 +40,12 @@ pub struct Circumstances<'a> {
     pub request: Option<&'a Content>,
 }
 
-impl<'a> Circumstances<'a> {
-    pub fn of(scene: &Scene<'a>, crash: &Crash) -> Self {
-        let panic = scene.transcript.panics.iter().find(|it| it.at.at_ns == crash.at_ns && *it.host == crash.host);
+impl<'a> CrashContext<'a> {
+    pub fn of(run: &RunIndex<'a>, crash: &Crash) -> Self {
+        let panic = run.transcript.panics.iter().find(|it| it.at.at_ns == crash.at_ns && *it.host == crash.host);
         let is_just_read =
             |it: &Sent<'_>| it.to == crash.host && it.message.read.is_some_and(|at| at.at_ns == crash.at_ns);
-        let read = scene.transcript.messages().filter(is_just_read).max_by_key(|it| it.message.read);
+        let read = run.transcript.messages().filter(is_just_read).max_by_key(|it| it.message.read);
         let mut found = Self { at: panic.map(|it| it.at), ..Self::default() };
         if let Some(it) = read {
             found.more.push(("read".to_owned(), format!("at that instant, from {}: {}", it.from, it.text(&[]))));

@@ -8,7 +8,7 @@ use protocol::{ApiKey, TopicPartition};
 use report::{StoryRow, story_time};
 use transcript::{Cleaning, Exchange, LogLine, Moment, Written};
 
-use super::scene::{SECOND, moment};
+use super::run_index::{SECOND, moment};
 
 /// Lines compete with those of their own class. Its number says how fast they lose with their distance.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,7 +18,7 @@ pub enum Class {
     Record = 2,
     Message = 3,
     /// A change of leaders, of a log or of a group.
-    Turn = 4,
+    Transition = 4,
     Log = 6,
     Cleaning = 7,
     Routine = 8,
@@ -33,12 +33,12 @@ pub struct Line {
     /// Lines of one series that follow each other with one outcome become one line.
     pub series: Option<(String, String)>,
     /// Whether the first of these stays, and not the last.
-    pub is_trouble: bool,
+    pub shows_first: bool,
 }
 
 impl Line {
     pub fn new(at: Moment, host: &str, text: String, class: Class) -> Self {
-        Self { at, host: host.to_owned(), text, class, series: None, is_trouble: false }
+        Self { at, host: host.to_owned(), text, class, series: None, shows_first: false }
     }
 
     pub fn of_event(event: &Stamped, class: Class) -> Self {
@@ -56,7 +56,7 @@ impl Line {
     pub fn of_log(line: &LogLine) -> Self {
         let series = line.text.replace(|letter: char| letter.is_ascii_digit(), "");
         let own = Self::new(line.at, &line.host, format!("log: {}", line.text), Class::Log);
-        Self { is_trouble: true, ..own.in_series(series, "") }
+        Self { shows_first: true, ..own.in_series(series, "") }
     }
 
     /// A request with its response, at the time of that. Other partitions than `only` are left out.
@@ -68,7 +68,7 @@ impl Line {
         let Some(response) = response else {
             let fate = if request.read.is_some() { "no response" } else { "never read" };
             let line = Self::new(request.sent, from, format!("{api} to {to}{asked}: {fate}"), class);
-            return Self { is_trouble: true, ..line.in_series(series, "") };
+            return Self { shows_first: true, ..line.in_series(series, "") };
         };
         let error = response.content.error(only);
         let answer = Some(response.content.brief(only)).filter(|it| !it.is_empty()).unwrap_or_else(|| "ok".to_owned());
@@ -83,7 +83,7 @@ impl Line {
             ApiKey::Produce | ApiKey::ListOffsets => String::new(),
             _ => answer + &asked,
         };
-        Self { is_trouble: error.is_some(), ..line.in_series(series, &outcome) }
+        Self { shows_first: error.is_some(), ..line.in_series(series, &outcome) }
     }
 
     pub fn in_series(self, series: impl AsRef<str>, outcome: &str) -> Self {
@@ -157,7 +157,7 @@ fn fold(lines: Vec<Line>, anchors: &[Moment]) -> Vec<Line> {
         match &run[..] {
             [first, _, .., last] => {
                 let (line, word, other) =
-                    if first.is_trouble { (first, "until", last) } else { (last, "since", first) };
+                    if first.shows_first { (first, "until", last) } else { (last, "since", first) };
                 let text = format!("{} [{} times {word} {}]", line.text, run.len(), story_time(other.at.at_ns));
                 lines.push(Line { text, ..line.clone() });
             }

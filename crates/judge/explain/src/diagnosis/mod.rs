@@ -1,19 +1,19 @@
 //! Explains a failed run: the claim, the evidence, the first wrong step, and a story that leads to it.
 //!
-//! The run is played again for its transcript. `clues` finds what broke, and `inquiry` follows it: `wrong` finds the
-//! step that broke it, `waits` where it stands still, `life` all that happened to it, and `line` chooses from that.
-//! `story` adds the faults, and `crash` the evidence of a panic.
+//! The run is played again for its transcript. `subject` finds what broke, and `analysis` follows it: `wrong_step`
+//! finds the step that broke it, `stall` where it is stuck, `candidates` all that happened to it, and `line` chooses
+//! from that. `story` adds the faults, and `crash` the evidence of a panic.
 
 mod acknowledgement;
-mod clues;
+mod analysis;
+mod candidates;
 mod crash;
-mod inquiry;
-mod life;
 mod line;
-mod scene;
+mod run_index;
+mod stall;
 mod story;
-mod waits;
-mod wrong;
+mod subject;
+mod wrong_step;
 
 use report::{CheckOutcome, RunResult, StoryRow, Style, ViolationRow, failure_text, shell_word, story_time};
 use serde::{Deserialize, Serialize};
@@ -21,11 +21,11 @@ use transcript::Moment;
 
 use crate::played::Played;
 use crate::symptom::{CRASH, LOSS, PROGRESS, symptoms};
-use clues::{Clues, Kind};
-use crash::Circumstances;
-use inquiry::{Findings, Inquiry};
+use analysis::{Analysis, Findings};
+use crash::CrashContext;
 use line::{Class, Line};
-use scene::{SECOND, Scene};
+use run_index::{RunIndex, SECOND};
+use subject::{Kind, Subject};
 
 /// The checks, beside that of progress, which find that something has not happened.
 const OF_WAITING: &[&str] = &["all-owned", "rebalance-ends", "lso-advances"];
@@ -89,7 +89,7 @@ impl Diagnosis {
         played.transcribe(root.at_ns.map_or(u64::MAX, |at_ns| at_ns.saturating_add(10 * SECOND)));
         let command_places = played.result.command_places.clone().unwrap_or_default();
         let mut diagnosis = Self { check, failure, replay: String::new(), command_places };
-        diagnosis.tell(&Scene::of(played), &first.check, root);
+        diagnosis.tell(&RunIndex::of(played), &first.check, root);
         if first.check == CRASH {
             let later = later.iter().map(|it| ("later".to_owned(), format!("{} — {}", it.check, it.claim)));
             diagnosis.failure.evidence.extend(later);
@@ -98,37 +98,37 @@ impl Diagnosis {
     }
 
     /// Adds the story of `root`, the earliest failure, which `check` has found.
-    fn tell(&mut self, scene: &Scene<'_>, check: &str, mut root: ViolationRow) {
-        let crash = scene.result.crashes.first().filter(|_| check == CRASH);
-        let circumstances = crash.map(|crash| Circumstances::of(scene, crash)).unwrap_or_default();
-        root.evidence.extend(circumstances.work.clone());
-        let mut clues = clues_of(scene, check, &root, &circumstances);
-        if let Some(event) = clues.metadata_record(scene).filter(|_| OF_METADATA.contains(&check)) {
+    fn tell(&mut self, run: &RunIndex<'_>, check: &str, mut root: ViolationRow) {
+        let crash = run.result.crashes.first().filter(|_| check == CRASH);
+        let context = crash.map(|crash| CrashContext::of(run, crash)).unwrap_or_default();
+        root.evidence.extend(context.work.clone());
+        let mut subject = subject_of(run, check, &root, &context);
+        if let Some(event) = subject.metadata_record(run).filter(|_| OF_METADATA.contains(&check)) {
             root.story.push(StoryRow {
                 first_wrong: true,
                 by_check: true,
                 ..Line::of_event(event, Class::Pinned).row()
             });
             root.first_wrong = Some(event.id);
-            clues.kind = Kind::Step;
+            subject.kind = Kind::Step;
         }
         let step = root.story.iter().find(|line| line.first_wrong).map(moment_of);
-        let due = (check == PROGRESS).then(|| Moment::end_of(root.at_ns.unwrap_or(scene.result.virtual_ns)));
-        let shown = circumstances.at.or(step).or(due);
-        let mut inquiry = Inquiry::new(scene, clues, shown);
-        if inquiry.clues.kind == Kind::Waiting {
-            inquiry.look_at_standstill(check == PROGRESS);
+        let due = (check == PROGRESS).then(|| Moment::end_of(root.at_ns.unwrap_or(run.result.virtual_ns)));
+        let shown = context.at.or(step).or(due);
+        let mut analysis = Analysis::new(run, subject, shown);
+        if analysis.subject.kind == Kind::Waiting {
+            analysis.look_at_stall(check == PROGRESS);
         }
-        let Findings { evidence, lines, wrong, at } = inquiry.findings();
-        let frame = story::select(scene, &root, &self.failure, at.at_ns, &inquiry.clues);
+        let Findings { evidence, lines, wrong, at } = analysis.findings();
+        let frame = story::select(run, &root, &self.failure, at.at_ns, &analysis.subject);
         let failure = &mut self.failure;
-        failure.evidence.extend(circumstances.work.into_iter().chain(circumstances.more).chain(evidence));
+        failure.evidence.extend(context.work.into_iter().chain(context.more).chain(evidence));
         failure.story = merge(frame, lines, wrong);
         failure.first_wrong = wrong.map_or(root.first_wrong, |at| Some(at.id()).filter(|id| *id > 0));
-        failure.partition = failure.partition.take().or(inquiry.clues.partition.as_ref().map(ToString::to_string));
+        failure.partition = failure.partition.take().or(analysis.subject.partition.as_ref().map(ToString::to_string));
         let at_ns = wrong.or(shown).unwrap_or(at).at_ns;
         failure.at_ns = Some(at_ns);
-        self.replay = replay_options(&inquiry.clues, at_ns);
+        self.replay = replay_options(&analysis.subject, at_ns);
     }
 
     /// The lines for a terminal.
@@ -150,19 +150,19 @@ fn violation_of<'a>(result: &'a RunResult, slug: &str) -> Option<&'a ViolationRo
     }
 }
 
-fn clues_of(scene: &Scene<'_>, check: &str, root: &ViolationRow, crash: &Circumstances<'_>) -> Clues {
+fn subject_of(run: &RunIndex<'_>, check: &str, root: &ViolationRow, crash: &CrashContext<'_>) -> Subject {
     let kind = match check {
         CRASH => Kind::Crash,
         _ if check == PROGRESS || OF_WAITING.contains(&check) => Kind::Waiting,
         _ if root.first_wrong.is_some() => Kind::Step,
         _ => Kind::Result,
     };
-    let id = scene.result.checks.iter().find(|row| row.slug == check).map_or("", |row| &row.id);
-    let mut clues = Clues::of(scene, id, root, kind, crash.request);
+    let id = run.result.checks.iter().find(|row| row.slug == check).map_or("", |row| &row.id);
+    let mut subject = Subject::of(run, id, root, kind, crash.request);
     if let Some(at_ns) = root.at_ns.filter(|_| kind == Kind::Crash && crash.work.is_empty()) {
-        clues.guess_partition(scene, at_ns);
+        subject.guess_partition(run, at_ns);
     }
-    clues
+    subject
 }
 
 /// Of the lines without an event, a fault stands before the rest of its instant, and any other behind it.
@@ -170,7 +170,7 @@ fn moment_of(row: &StoryRow) -> Moment {
     if row.id == 0 && row.host != "world" { Moment::end_of(row.at_ns) } else { Moment::of_event(row.at_ns, row.id) }
 }
 
-/// The frame and the lines of a life in their order. `wrong` replaces the first wrong step of the frame.
+/// The frame and the lines of the subject in their order. `wrong` replaces the first wrong step of the frame.
 fn merge(frame: Vec<StoryRow>, lines: Vec<Line>, wrong: Option<Moment>) -> Vec<StoryRow> {
     let is_known = |line: &Line| frame.iter().any(|row| row.id > 0 && row.id == line.at.id());
     let is_fault =
@@ -184,9 +184,9 @@ fn merge(frame: Vec<StoryRow>, lines: Vec<Line>, wrong: Option<Moment>) -> Vec<S
     rows.into_iter().map(marked).collect()
 }
 
-fn replay_options(clues: &Clues, at_ns: u64) -> String {
+fn replay_options(subject: &Subject, at_ns: u64) -> String {
     let around = format!(" --around {}", story_time(at_ns));
-    match (&clues.transaction, &clues.group, &clues.partition) {
+    match (&subject.transaction, &subject.group, &subject.partition) {
         (Some(id), ..) => format!(" --transaction {}", shell_word(id)),
         (_, Some(group), _) => format!(" --group {}", shell_word(group)),
         (.., Some(partition)) => format!(" --partition {partition}{around}"),

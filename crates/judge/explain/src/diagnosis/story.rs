@@ -14,8 +14,8 @@ use runtime::observation::{ProcessEnd, QuorumRole, ReplicaRole};
 use transcript::words;
 
 use super::acknowledgement;
-use super::clues::Clues;
-use super::scene::Scene;
+use super::run_index::RunIndex;
+use super::subject::Subject;
 
 /// The fewest lines of a story, if so much has happened.
 const FEWEST: usize = 5;
@@ -26,13 +26,13 @@ const RECENT: u64 = 10_000_000_000;
 /// The story of `root`, the earliest failure, which happened at `at_ns`. `shown` is the failure that heads the report;
 /// it may be the same. The lines are in no order.
 pub fn select(
-    scene: &Scene<'_>,
+    run: &RunIndex<'_>,
     root: &ViolationRow,
     shown: &ViolationRow,
     at_ns: u64,
-    clues: &Clues,
+    subject: &Subject,
 ) -> Vec<StoryRow> {
-    let Scene { result, events, .. } = scene;
+    let RunIndex { result, events, .. } = run;
     let event = |id: Option<u64>| events.iter().copied().find(|event| Some(event.id) == id);
     let recent_ns = at_ns.saturating_sub(RECENT);
     let before = |it: &&Stamped| root.first_wrong.map_or(it.at_ns <= at_ns, |id| it.id < id);
@@ -43,8 +43,8 @@ pub fn select(
         ends: past.iter().copied().filter(|event| matches!(event.what, Observation::ProcessEnded { .. })).collect(),
         at_ns,
         recent_ns,
-        partition: clues.partition.clone(),
-        hosts: clues.hosts.iter().map(String::as_str).collect(),
+        partition: subject.partition.clone(),
+        hosts: subject.hosts.iter().map(String::as_str).collect(),
         faults: faults.filter(|fault| fault.start_ns <= at_ns && fault.hits > 0).collect(),
         lines: Vec::new(),
     };
@@ -63,8 +63,8 @@ pub fn select(
         story.freeze(core, result.windows.last().map_or(0, |last| last.end_ns));
     }
     story.fault();
-    match &clues.partition {
-        _ if clues.has_life() => {}
+    match &subject.partition {
+        _ if subject.needs_history() => {}
         Some(partition) if partition.topic == METADATA_TOPIC => story.quorum(),
         _ => story.replicas(),
     }
@@ -72,7 +72,7 @@ pub fn select(
         story.after_truncation(step, &events[past.len()..]);
     }
     story.fault();
-    if !clues.has_life() {
+    if !subject.needs_history() {
         story.fault();
         story.fill();
     }

@@ -10,24 +10,29 @@
 mod compaction;
 mod transaction;
 
-use crate::diagnosis::clues::{Clues, Kind};
-use crate::diagnosis::scene::Scene;
-use crate::diagnosis::wrong::step::Wrong;
+use crate::diagnosis::run_index::RunIndex;
+use crate::diagnosis::subject::{Kind, Subject};
+use crate::diagnosis::wrong_step::step::WrongStep;
 use crate::focus::Focus;
 
 /// All hints for a failure, in no order.
-pub fn steps(scene: &Scene<'_>, clues: &Clues, group: Option<&Focus>, transaction: Option<&Focus>) -> Vec<Wrong> {
-    let mut steps = Vec::from_iter(compaction::of_key(scene, clues));
+pub fn steps(
+    run: &RunIndex<'_>,
+    subject: &Subject,
+    group: Option<&Focus>,
+    transaction: Option<&Focus>,
+) -> Vec<WrongStep> {
+    let mut steps = Vec::from_iter(compaction::of_key(run, subject));
     if let Some(focus) = group
-        && clues.kind == Kind::Waiting
+        && subject.kind == Kind::Waiting
     {
-        steps.extend(transaction::unmarked_offsets(scene, focus, clues));
+        steps.extend(transaction::unmarked_offsets(run, focus, subject));
     }
     if let Some(focus) = transaction {
-        steps.extend(transaction::late_writes(scene, focus));
+        steps.extend(transaction::late_writes(run, focus));
     }
     for focus in group.into_iter().chain(transaction) {
-        steps.extend(compaction::of_coordinator(scene, focus));
+        steps.extend(compaction::of_coordinator(run, focus));
     }
     steps
 }

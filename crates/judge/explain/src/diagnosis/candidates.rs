@@ -8,9 +8,9 @@ use runtime::Observation;
 use runtime::observation::{ProcessEnd, ReplicaRole};
 use transcript::{Exchange, LogLine, Moment};
 
-use super::clues::{Clues, Kind};
 use super::line::{Class, Line};
-use super::scene::{END, Scene};
+use super::run_index::{END, RunIndex};
+use super::subject::{Kind, Subject};
 use crate::focus::Focus;
 
 /// The host that reads all logs back at the end.
@@ -31,34 +31,35 @@ const IN_PASSING: &[ApiKey] = &[
 ];
 
 /// The requests that say nothing about a crash.
-const UNTELLING: &[ApiKey] = &[ApiKey::ApiVersions, ApiKey::Fetch, ApiKey::FindCoordinator, ApiKey::Metadata];
+const IRRELEVANT_TO_CRASHES: &[ApiKey] =
+    &[ApiKey::ApiVersions, ApiKey::Fetch, ApiKey::FindCoordinator, ApiKey::Metadata];
 
-pub struct Life<'a> {
-    pub scene: &'a Scene<'a>,
-    pub clues: &'a Clues,
+pub struct Candidates<'a> {
+    pub run: &'a RunIndex<'a>,
+    pub subject: &'a Subject,
     pub lines: Vec<Line>,
 }
 
-impl<'a> Life<'a> {
+impl<'a> Candidates<'a> {
     fn is_named(&self, host: &str) -> bool {
-        self.clues.hosts.iter().any(|it| it == host)
+        self.subject.hosts.iter().any(|it| it == host)
     }
 
-    /// Gathers the lines of everything that the clues name.
+    /// Gathers the lines of everything that the subject names.
     pub fn gather(&mut self, group: Option<&Focus>, transaction: Option<&Focus>) {
-        let Self { scene, clues, .. } = *self;
+        let Self { run, subject, .. } = *self;
         group.into_iter().chain(transaction).for_each(|focus| self.coordinated(focus));
-        let of_key = if clues.kind == Kind::Result { clues.of_key(scene) } else { Vec::new() };
+        let of_key = if subject.kind == Kind::Result { subject.of_key(run) } else { Vec::new() };
         let is_removed =
-            |(partition, offset): &(TopicPartition, i64)| scene.cleanings(partition).any(|it| it.removes(*offset));
-        let of_key = if transaction.is_none() || clues.places.iter().any(is_removed) { of_key } else { Vec::new() };
+            |(partition, offset): &(TopicPartition, i64)| run.cleanings(partition).any(|it| it.removes(*offset));
+        let of_key = if transaction.is_none() || subject.places.iter().any(is_removed) { of_key } else { Vec::new() };
         self.key(&of_key);
-        if clues.kind != Kind::Step && clues.kind != Kind::Crash {
-            clues.places.iter().take(PLACES_MAX).for_each(|(partition, offset)| self.record(partition, *offset));
+        if subject.kind != Kind::Step && subject.kind != Kind::Crash {
+            subject.places.iter().take(PLACES_MAX).for_each(|(partition, offset)| self.record(partition, *offset));
         }
-        match &clues.partition {
+        match &subject.partition {
             Some(partition) if group.or(transaction).is_none() && of_key.is_empty() => self.partition(partition),
-            Some(partition) if transaction.is_some() => self.turns(&Focus::partition(partition.clone()), false),
+            Some(partition) if transaction.is_some() => self.transitions(&Focus::partition(partition.clone()), false),
             _ => {}
         }
         self.hosts();
@@ -66,16 +67,16 @@ impl<'a> Life<'a> {
 
     /// The requests and records of a group or a transactional id, and what happened to the log of its coordinator.
     fn coordinated(&mut self, focus: &Focus) {
-        let Self { scene, clues, .. } = *self;
+        let Self { run, subject, .. } = *self;
         let is_group = focus.is_group();
-        let own = clues.partition.clone().filter(|it| is_group && !focus.logs.contains(it));
+        let own = subject.partition.clone().filter(|it| is_group && !focus.logs.contains(it));
         let only = own.as_slice();
         let is_of_others = |partitions: &mut dyn Iterator<Item = &TopicPartition>| {
             let partitions: Vec<_> = partitions.collect();
             !partitions.is_empty() && own.as_ref().is_some_and(|own| !partitions.contains(&own))
         };
-        let has_clients = is_group && clues.hosts.iter().any(|host| node_id(host).is_none());
-        for exchange in scene.transcript.exchanges.iter().filter(|it| focus.has_exchange(it)) {
+        let has_clients = is_group && subject.hosts.iter().any(|host| node_id(host).is_none());
+        for exchange in run.transcript.exchanges.iter().filter(|it| focus.has_exchange(it)) {
             let is_of_offsets =
                 matches!(exchange.api, ApiKey::OffsetCommit | ApiKey::OffsetFetch | ApiKey::TxnOffsetCommit);
             if is_of_offsets && is_of_others(&mut exchange.contents().flat_map(|it| it.partitions())) {
@@ -88,27 +89,27 @@ impl<'a> Life<'a> {
                     exchange.success(&[]).is_some() && exchange.contents().all(|it| it.partitions().next().is_none())
                 }
                 ApiKey::WriteTxnMarkers | ApiKey::AddPartitionsToTxn => exchange.success(&[]).is_some(),
-                ApiKey::DescribeGroups | ApiKey::ConsumerGroupDescribe => clues.is_of_offsets,
-                ApiKey::JoinGroup | ApiKey::SyncGroup => clues.is_of_offsets && !has_clients,
-                _ => is_of_offsets && is_group && !clues.is_of_offsets,
+                ApiKey::DescribeGroups | ApiKey::ConsumerGroupDescribe => subject.is_of_offsets,
+                ApiKey::JoinGroup | ApiKey::SyncGroup => subject.is_of_offsets && !has_clients,
+                _ => is_of_offsets && is_group && !subject.is_of_offsets,
             };
             let class = if is_named && !is_routine { Class::Message } else { Class::Routine };
             self.lines.push(Line::of_exchange(exchange, only, class));
         }
-        let mut records = scene.written(focus);
+        let mut records = run.written(focus);
         records.retain(|it| it.kind != "OffsetCommit" || !is_of_others(&mut it.content.partitions()));
         let mut markers = Vec::new();
         for record in &records {
             let class = match record.kind {
                 "TargetAssignmentMetadata" | "TargetAssignmentMember" | "MemberMetadata" => Class::Routine,
-                "OffsetCommit" if is_group && !clues.is_of_offsets => Class::Routine,
+                "OffsetCommit" if is_group && !subject.is_of_offsets => Class::Routine,
                 _ => Class::Record,
             };
             let line = Line::of_written(record, class);
             let is_plain_commit = record.kind == "OffsetCommit" && record.producer.is_none();
             let outcome = format!("{} {}", record.content.has("tombstone"), record.committed.is_some());
             self.lines.push(if is_plain_commit { line.in_series("commits", &outcome) } else { line });
-            if let Some(marker) = scene.marker_of(record) {
+            if let Some(marker) = run.marker_of(record) {
                 self.lines.push(Line::of_written(marker, class));
                 markers.push(marker);
             }
@@ -118,20 +119,20 @@ impl<'a> Life<'a> {
                 records.iter().chain(&markers).filter(|it| it.partition == *log).map(|it| it.offset).collect();
             self.cleanings(log, &offsets);
         }
-        self.turns(focus, false);
+        self.transitions(focus, false);
     }
 
     /// The cleanings that removed one of these offsets.
     fn cleanings(&mut self, partition: &TopicPartition, offsets: &[i64]) {
-        let cleanings = self.scene.cleanings(partition).filter(|it| offsets.iter().any(|offset| it.removes(*offset)));
+        let cleanings = self.run.cleanings(partition).filter(|it| offsets.iter().any(|offset| it.removes(*offset)));
         self.lines
             .extend(cleanings.map(|it| Line::of_cleaning(it, offsets, Class::Cleaning).in_series("compacts", "")));
     }
 
     /// Elections, truncations, restarts and log lines. Without `all`, those of followers are left out.
-    fn turns(&mut self, focus: &Focus, all: bool) {
-        let scene = self.scene;
-        for event in focus.logs.iter().flat_map(|log| scene.events_of(log)).filter(|it| focus.has_event(it)) {
+    fn transitions(&mut self, focus: &Focus, all: bool) {
+        let run = self.run;
+        for event in focus.logs.iter().flat_map(|log| run.events_of(log)).filter(|it| focus.has_event(it)) {
             let is_named = self.is_named(&event.host);
             let line = |class| Line::of_event(event, class);
             self.lines.push(match &event.what {
@@ -140,21 +141,23 @@ impl<'a> Life<'a> {
                 Observation::GroupState { .. } if !focus.only().is_empty() => continue,
                 Observation::ReplicaRole { role: ReplicaRole::Leader, .. }
                 | Observation::Truncated { .. }
-                | Observation::GroupState { .. } => line(Class::Turn),
-                Observation::LogOpened { clean: false, .. } if is_named => line(Class::Turn),
+                | Observation::GroupState { .. } => line(Class::Transition),
+                Observation::LogOpened { clean: false, .. } if is_named => line(Class::Transition),
                 _ if !all => continue,
                 Observation::LogFlushed { .. }
                 | Observation::Truncating { .. }
                 | Observation::ReplicaAssigned { .. } => continue,
-                Observation::Served { .. } if self.clues.kind == Kind::Waiting => continue,
+                Observation::Served { .. } if self.subject.kind == Kind::Waiting => continue,
                 Observation::Isr { .. } => {
-                    let line = line(Class::Turn);
+                    let line = line(Class::Transition);
                     Line { series: Some((line.text.clone(), String::new())), ..line }
                 }
                 Observation::PartitionCommitted { leader_epoch, isr, .. } => {
-                    line(Class::Turn).in_series(format!("{leader_epoch} {isr:?}"), "")
+                    line(Class::Transition).in_series(format!("{leader_epoch} {isr:?}"), "")
                 }
-                what if is_milestone(what) && (is_named || self.clues.kind == Kind::Result) => line(Class::Turn),
+                what if is_milestone(what) && (is_named || self.subject.kind == Kind::Result) => {
+                    line(Class::Transition)
+                }
                 what if is_named => {
                     line(Class::Message).in_series(format!("{:?}", std::mem::discriminant(what)), &outcome_of(event))
                 }
@@ -166,16 +169,16 @@ impl<'a> Life<'a> {
         let is_worth = |line: &LogLine| {
             line.is_warning || (is_news(&line.text) && (focus.only().is_empty() || (all && self.is_named(&line.host))))
         };
-        let log = scene.transcript.log.iter().filter(|it| is_worth(it) && focus.has_log(it));
+        let log = run.transcript.log.iter().filter(|it| is_worth(it) && focus.has_log(it));
         let lines: Vec<Line> = log.map(Line::of_log).collect();
         self.lines.extend(lines);
     }
 
-    /// The requests for a partition, and for a whole life what its replicas did.
+    /// The requests for a partition, and for a whole history what its replicas did.
     fn partition(&mut self, partition: &TopicPartition) {
         let focus = Focus::partition(partition.clone());
-        for exchange in self.scene.transcript.exchanges.iter().filter(|it| !IN_PASSING.contains(&it.api)) {
-            let is_named = self.clues.may_involve(&exchange.from) || self.clues.may_involve(&exchange.to);
+        for exchange in self.run.transcript.exchanges.iter().filter(|it| !IN_PASSING.contains(&it.api)) {
+            let is_named = self.subject.may_involve(&exchange.from) || self.subject.may_involve(&exchange.to);
             if is_named && focus.has_exchange(exchange) {
                 let is_of_client = node_id(&exchange.from).is_none() && !self.is_named(&exchange.from);
                 let is_routine = is_of_client && matches!(exchange.api, ApiKey::Fetch | ApiKey::ListOffsets);
@@ -183,19 +186,19 @@ impl<'a> Life<'a> {
                 self.lines.push(Line::of_exchange(exchange, focus.only(), class));
             }
         }
-        if self.clues.has_life() {
-            self.turns(&focus, true);
-            let deleted = self.scene.events.iter().filter(|it| matches!(it.what, Observation::TopicDeleted { .. }));
+        if self.subject.needs_history() {
+            self.transitions(&focus, true);
+            let deleted = self.run.events.iter().filter(|it| matches!(it.what, Observation::TopicDeleted { .. }));
             self.lines.extend(deleted.filter(|it| focus.has_event(it)).map(|it| Line::of_event(it, Class::Pinned)));
         }
     }
 
     /// Who wrote a record, what removed it, and the first response with it or past it for its readers.
     fn record(&mut self, partition: &TopicPartition, offset: i64) {
-        let Self { scene, .. } = *self;
+        let Self { run, .. } = *self;
         let only = std::slice::from_ref(partition);
         let mut readers = Vec::new();
-        for exchange in &scene.transcript.exchanges {
+        for exchange in &run.transcript.exchanges {
             let Some(answer) = exchange.response.as_ref().and_then(|it| it.content.part(partition)) else { continue };
             let asked = exchange.request.content.part(partition);
             let class = match (exchange.api, asked.map(|it| it.batches()), answer.batches()) {
@@ -212,15 +215,14 @@ impl<'a> Life<'a> {
             };
             self.lines.extend(class.map(|class| Line::of_exchange(exchange, only, class)));
         }
-        let written = scene.transcript.written.iter().filter(|it| it.partition == *partition && it.offset == offset);
+        let written = run.transcript.written.iter().filter(|it| it.partition == *partition && it.offset == offset);
         self.lines.extend(written.map(|it| Line::of_written(it, Class::Pinned)));
         let removes = |event: &&&Stamped| match event.what {
             Observation::Truncated { from: end, to: start, .. }
             | Observation::LogStart { from: start, to: end, .. } => (start.0..end.0).contains(&offset),
             _ => false,
         };
-        self.lines
-            .extend(scene.events_of(partition).iter().filter(removes).map(|it| Line::of_event(it, Class::Record)));
+        self.lines.extend(run.events_of(partition).iter().filter(removes).map(|it| Line::of_event(it, Class::Record)));
         self.cleanings(partition, &[offset]);
     }
 
@@ -228,18 +230,18 @@ impl<'a> Life<'a> {
         let from = &*exchange.from;
         // A client that began anew has a further number, which is not that of its host.
         let load = |host: &'b str| host.rsplit_once('-').map(|(load, _)| load);
-        let is_named = load(from).is_some() && self.clues.hosts.iter().any(|it| load(it) == load(from));
+        let is_named = load(from).is_some() && self.subject.hosts.iter().any(|it| load(it) == load(from));
         node_id(from).is_none() && (is_named || from == READER) && !readers.contains(&from)
     }
 
     /// The writes of a key with the outcome of their transactions, and the cleanings that changed what a replica has.
     fn key(&mut self, records: &[(i64, &Send)]) {
-        let Self { scene, clues, .. } = *self;
+        let Self { run, subject, .. } = *self;
         let Some((_, Send { partition, key: Some(key), .. })) = records.first() else { return };
-        let transactions = scene.history.transaction_of_sends();
+        let transactions = run.history.transaction_of_sends();
         for (offset, send) in records {
-            let transaction = transactions[send.id as usize].map(|index| &scene.history.transactions[index]);
-            let marker = transaction.and_then(|it| scene.marker(it.producer.0, (partition, *offset), END));
+            let transaction = transactions[send.id as usize].map(|index| &run.history.transactions[index]);
+            let marker = transaction.and_then(|it| run.marker(it.producer.0, (partition, *offset), END));
             let within = transaction.map_or(String::new(), |it| {
                 let end = marker.map_or("has no marker".to_owned(), |marker| {
                     format!(
@@ -253,44 +255,47 @@ impl<'a> Life<'a> {
             let what = if send.is_tombstone { "a tombstone" } else { "a value" };
             let text = format!("has written {what} of key {key} at {partition} offset {offset}{within}");
             let class =
-                if clues.places.contains(&(partition.clone(), *offset)) { Class::Pinned } else { Class::Record };
-            let host = scene.history.client(send.load, send.client);
+                if subject.places.contains(&(partition.clone(), *offset)) { Class::Pinned } else { Class::Record };
+            let host = run.history.client(send.load, send.client);
             self.lines.push(Line::new(Moment::end_of(send.done_ns), &host, text, class));
             // An earlier abort of the producer is what a cleaner may mistake for this transaction's end.
-            let markers = transaction.map_or(&[][..], |it| scene.markers(it.producer.0, partition));
+            let markers = transaction.map_or(&[][..], |it| run.markers(it.producer.0, partition));
             let abort = markers.iter().rfind(|it| it.marker == Some(false) && it.offset < *offset);
             self.lines.extend(abort.filter(|_| class == Class::Pinned).map(|it| Line::of_written(it, Class::Record)));
         }
         let offsets: Vec<i64> = records.iter().map(|(offset, _)| *offset).collect();
-        for cleaning in scene.cleanings(partition).filter(|it| clues.may_involve(&it.host)) {
+        for cleaning in run.cleanings(partition).filter(|it| subject.may_involve(&it.host)) {
             if offsets.iter().any(|offset| cleaning.keeps(*offset) || cleaning.removes(*offset)) {
                 let line = Line::of_cleaning(cleaning, &offsets, Class::Message);
                 let outcome = line.text.split_once(';').map_or("", |(_, outcome)| outcome).to_owned();
-                self.lines.push(Line { is_trouble: true, ..line.in_series(outcome, "") });
+                self.lines.push(Line { shows_first: true, ..line.in_series(outcome, "") });
             }
         }
-        self.turns(&Focus::partition(partition.clone()), false);
+        self.transitions(&Focus::partition(partition.clone()), false);
     }
 
     /// The warnings and errors of the hosts that a failure names, and the ends of their processes.
     fn hosts(&mut self) {
-        let Self { scene, clues, .. } = *self;
-        let warnings = scene.transcript.log.iter().filter(|it| it.is_warning && self.is_named(&it.host));
-        let is_general = |text: &str| !text.contains("partition=") || clues.partition.is_none();
+        let Self { run, subject, .. } = *self;
+        let warnings = run.transcript.log.iter().filter(|it| it.is_warning && self.is_named(&it.host));
+        let is_general = |text: &str| !text.contains("partition=") || subject.partition.is_none();
         let mut lines: Vec<Line> = warnings.filter(|it| is_general(&it.text)).map(Line::of_log).collect();
-        for event in &scene.events {
+        for event in &run.events {
             let is_shown = match &event.what {
                 Observation::ProcessEnded { how, .. } => *how != ProcessEnd::Panicked && self.is_named(&event.host),
                 Observation::BrokerCommitted { .. } | Observation::PartitionCommitted { .. } => {
-                    clues.kind == Kind::Crash && clues.partition.is_none()
+                    subject.kind == Kind::Crash && subject.partition.is_none()
                 }
                 _ => false,
             };
-            lines.extend((is_shown && clues.has_life()).then(|| Line::of_event(event, Class::Turn)));
+            lines.extend((is_shown && subject.needs_history()).then(|| Line::of_event(event, Class::Transition)));
         }
-        if clues.kind == Kind::Crash && clues.partition.is_none() && clues.group.is_none() {
-            let exchanges =
-                scene.transcript.exchanges.iter().filter(|it| !UNTELLING.contains(&it.api) && self.is_named(&it.to));
+        if subject.kind == Kind::Crash && subject.partition.is_none() && subject.group.is_none() {
+            let exchanges = run
+                .transcript
+                .exchanges
+                .iter()
+                .filter(|it| !IRRELEVANT_TO_CRASHES.contains(&it.api) && self.is_named(&it.to));
             lines.extend(exchanges.map(|it| {
                 let line = Line::of_exchange(it, &[], Class::Message);
                 let outcome = it.response.as_ref().map(|it| it.content.text(&[])).unwrap_or_default();

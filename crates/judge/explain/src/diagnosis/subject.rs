@@ -13,7 +13,7 @@ use report::ViolationRow;
 use runtime::Observation;
 use transcript::{Content, words};
 
-use super::scene::{END, Scene};
+use super::run_index::{END, RunIndex};
 use crate::focus::{GROUP, TRANSACTION, log_of, metadata_log, names, parse_partition};
 
 /// The times in evidence are rounded to this.
@@ -34,7 +34,7 @@ pub enum Kind {
 
 /// Partitions have the names that clients use.
 #[derive(Default)]
-pub struct Clues {
+pub struct Subject {
     pub kind: Kind,
     pub partition: Option<TopicPartition>,
     /// Records by their partition and offset.
@@ -48,9 +48,9 @@ pub struct Clues {
     pub times: Vec<u64>,
 }
 
-impl Clues {
+impl Subject {
     /// `id` is that of the check. `request` is the one that a process was handling when it crashed.
-    pub fn of(scene: &Scene<'_>, id: &str, failure: &ViolationRow, kind: Kind, request: Option<&Content>) -> Self {
+    pub fn of(run: &RunIndex<'_>, id: &str, failure: &ViolationRow, kind: Kind, request: Option<&Content>) -> Self {
         let mut lines: Vec<_> = failure.story.iter().filter(|line| line.by_check).collect();
         lines.sort_by_key(|line| !line.first_wrong);
         let evidence = failure.evidence.iter().filter(|(label, _)| label != "bound");
@@ -58,18 +58,18 @@ impl Clues {
         text.extend(lines.iter().flat_map(|line| [&line.text, " ; "]));
         let text = format!("{} ; {text}", failure.claim);
         let words: Vec<&str> = words(&text).collect();
-        let mut clues =
+        let mut subject =
             Self { kind, partition: failure.partition.as_deref().and_then(parse_partition), ..Self::default() };
-        clues.hosts = lines.iter().map(|line| line.host.clone()).filter(|host| host != "client").collect();
-        clues.read(scene, &words);
+        subject.hosts = lines.iter().map(|line| line.host.clone()).filter(|host| host != "client").collect();
+        subject.read(run, &words);
         let says = |any: &[&str]| words.iter().any(|word| any.contains(word));
-        clues.is_of_offsets = id == "C-EOS" || says(&["offset", "offsets", "commit"]);
-        let home = clues.partition.as_ref().map(|it| it.topic.to_string()).filter(|_| kind == Kind::Crash);
+        subject.is_of_offsets = id == "C-EOS" || says(&["offset", "offsets", "commit"]);
+        let home = subject.partition.as_ref().map(|it| it.topic.to_string()).filter(|_| kind == Kind::Crash);
         let is_coordinator = |topic: &str| home.as_deref() == Some(topic) && says(&["coordinator"]);
         let in_request = |label| Some(request?.name(label)?.to_owned()).filter(|_| says(&["coordinator"]));
-        let hosts = clues.hosts.clone();
+        let hosts = subject.hosts.clone();
         let named = |label| {
-            let all = names(scene.transcript, label);
+            let all = names(run.transcript, label);
             // A client's host may have the name of its transactional id.
             let is_meant = |index: usize| {
                 !hosts.iter().any(|it| it == words[index])
@@ -82,11 +82,11 @@ impl Clues {
         if id.contains("TXN")
             || id == "C-EOS"
             || says(&["transaction", "marker"])
-            || clues.is_disputed(scene)
+            || subject.is_disputed(run)
             || is_coordinator(TRANSACTIONS_TOPIC)
         {
-            clues.transaction = named(TRANSACTION).or_else(|| in_request(TRANSACTION));
-            clues.find_transaction(scene, &words);
+            subject.transaction = named(TRANSACTION).or_else(|| in_request(TRANSACTION));
+            subject.find_transaction(run, &words);
         }
         if id.contains("GRP")
             || id == "C-EOS"
@@ -94,19 +94,19 @@ impl Clues {
             || (says(&["member"]) && named(GROUP).is_some())
             || is_coordinator(OFFSETS_TOPIC)
         {
-            clues.group = named(GROUP).or_else(|| in_request(GROUP)).or_else(|| clues.find_group(scene));
+            subject.group = named(GROUP).or_else(|| in_request(GROUP)).or_else(|| subject.find_group(run));
         }
-        clues.partition = clues
+        subject.partition = subject
             .partition
             .or_else(|| request?.partitions().next().filter(|_| says(&["controller"]) && says(&["Request"])).cloned());
-        if clues.partition.is_none() && (id.contains("RAFT") || id == "C-META" || says(&["quorum"])) {
-            clues.partition = Some(metadata_log());
+        if subject.partition.is_none() && (id.contains("RAFT") || id == "C-META" || says(&["quorum"])) {
+            subject.partition = Some(metadata_log());
         }
-        clues
+        subject
     }
 
-    /// Whether the story tells a whole life, and not only what led to one event.
-    pub fn has_life(&self) -> bool {
+    /// Whether the story tells the subject's whole history, and not only what led to one event.
+    pub fn needs_history(&self) -> bool {
         self.kind != Kind::Step || self.group.is_some() || self.transaction.is_some()
     }
 
@@ -116,22 +116,21 @@ impl Clues {
     }
 
     /// Takes hosts, partitions, times and offsets from a text: `offset 7`, or those of a gap, `orders/0: 9 after 5`.
-    fn read(&mut self, scene: &Scene<'_>, words: &[&str]) {
+    fn read(&mut self, run: &RunIndex<'_>, words: &[&str]) {
         let mut partition = self.partition.clone();
         for (index, word) in words.iter().enumerate() {
             let client = word.rsplit_once('-').filter(|(_, number)| number.parse::<u16>().is_ok());
-            let is_client = client.is_some_and(|(load, _)| scene.history.loads.iter().any(|it| it.name == load));
+            let is_client = client.is_some_and(|(load, _)| run.history.loads.iter().any(|it| it.name == load));
             let of_directory = || word.split('/').find_map(history::hosts::partition_of);
-            let named = parse_partition(word).or_else(of_directory).or_else(|| of_topic_id(scene, &words[index..]));
+            let named = parse_partition(word).or_else(of_directory).or_else(|| of_topic_id(run, &words[index..]));
             if is_client || !node_id(original_of(word).unwrap_or(word)).is_none() {
                 self.hosts.push((*word).to_owned());
-            } else if let Some(named) = named.filter(|it| !scene.events_of(it).is_empty()) {
+            } else if let Some(named) = named.filter(|it| !run.events_of(it).is_empty()) {
                 self.partition.get_or_insert_with(|| named.clone());
                 let after = words[index..].iter().take(6).position(|word| *word == "after");
                 let gap = after
                     .and_then(|after| Some(number(&words[index + after + 1..])? + 1..number(&words[index + 1..])?));
-                self.places
-                    .extend(gap.and_then(|gap| missed(scene, &named, gap)).map(|offset| (named.clone(), offset)));
+                self.places.extend(gap.and_then(|gap| missed(run, &named, gap)).map(|offset| (named.clone(), offset)));
                 partition = Some(named);
             } else if ["node", "broker"].contains(word) {
                 self.hosts.extend(words.get(index + 1).and_then(|id| Some(host_of(NodeId(id.parse().ok()?)))));
@@ -145,8 +144,8 @@ impl Clues {
     }
 
     /// The transactional id of a record or of a producer, and when the transaction of that record was at work.
-    fn find_transaction(&mut self, scene: &Scene<'_>, words: &[&str]) {
-        let written = &scene.transcript.written;
+    fn find_transaction(&mut self, run: &RunIndex<'_>, words: &[&str]) {
+        let written = &run.transcript.written;
         let of_producer = |producer: i64| {
             let record = written.iter().find(|it| it.content.number("producer") == Some(producer));
             record?.content.name(TRANSACTION)
@@ -156,7 +155,7 @@ impl Clues {
                 let id = record.content.name(TRANSACTION).or_else(|| of_producer(record.producer?.0));
                 return Some((id?, record.at.at_ns));
             }
-            let mut appends = scene.events_of(partition).iter().filter_map(|event| match event.what {
+            let mut appends = run.events_of(partition).iter().filter_map(|event| match event.what {
                 Observation::Appended { base, last, producer, leader_epoch, .. }
                     if (base.0..=last.0).contains(offset) =>
                 {
@@ -173,13 +172,13 @@ impl Clues {
             self.times.push(at_ns);
         }
         let producer = words.windows(2).filter(|pair| pair[0] == "producer").find_map(|pair| pair[1].parse().ok());
-        let id = producer.and_then(of_producer).or_else(|| self.last_written(scene, TRANSACTION));
+        let id = producer.and_then(of_producer).or_else(|| self.last_written(run, TRANSACTION));
         self.transaction = self.transaction.take().or(id.map(str::to_owned));
     }
 
     /// The group of a transaction, of a client or of a record.
-    fn find_group(&mut self, scene: &Scene<'_>) -> Option<String> {
-        let history = scene.history;
+    fn find_group(&mut self, run: &RunIndex<'_>) -> Option<String> {
+        let history = run.history;
         let is_named = |it: &&Transaction| {
             self.transaction.as_deref() == Some(&it.id)
                 && self.times.iter().any(|at| at.abs_diff(it.began_ns) < 1_000_000)
@@ -193,22 +192,22 @@ impl Clues {
         let of_transaction = history.transactions.iter().find(is_named).and_then(|it| history.group_of(it.load));
         let of_clients = self.hosts.iter().find_map(|host| of_client(host)?.group.as_ref());
         let of_load = of_clients.or(of_transaction).map(|group| group.name.as_str());
-        of_load.or_else(|| self.last_written(scene, GROUP)).map(str::to_owned)
+        of_load.or_else(|| self.last_written(run, GROUP)).map(str::to_owned)
     }
 
     /// The name in the record of a place, or in the last one of the partition before the failure.
-    fn last_written<'a>(&self, scene: &Scene<'a>, label: &'static str) -> Option<&'a str> {
+    fn last_written<'a>(&self, run: &RunIndex<'a>, label: &'static str) -> Option<&'a str> {
         let until = self.times.iter().max().copied().unwrap_or(u64::MAX);
-        let records = scene.transcript.written.iter().filter(|it| Some(&it.partition) == self.partition.as_ref());
+        let records = run.transcript.written.iter().filter(|it| Some(&it.partition) == self.partition.as_ref());
         let records = records.filter(|it| it.at.at_ns <= until && it.content.has(label) && self.kind != Kind::Step);
         records.max_by_key(|it| self.places.contains(&(it.partition.clone(), it.offset)))?.content.name(label)
     }
 
     /// Whether the marker behind a record of a place says something else than its producer was told.
-    fn is_disputed(&self, scene: &Scene<'_>) -> bool {
-        scene.history.transactions.iter().any(|transaction| {
+    fn is_disputed(&self, run: &RunIndex<'_>) -> bool {
+        run.history.transactions.iter().any(|transaction| {
             let told = transaction.committed_ns.map(|_| true).or(transaction.asked_ns.is_none().then_some(false));
-            transaction.sends.iter().map(|id| &scene.history.sends[*id as usize]).any(|send| {
+            transaction.sends.iter().map(|id| &run.history.sends[*id as usize]).any(|send| {
                 let is_own = |it: &&(TopicPartition, i64)| {
                     it.0 == send.partition && send.outcome == SendOutcome::Ok(Offset(it.1))
                 };
@@ -216,20 +215,20 @@ impl Clues {
                     .places
                     .iter()
                     .find(is_own)
-                    .and_then(|it| scene.marker(transaction.producer.0, (&it.0, it.1), END));
+                    .and_then(|it| run.marker(transaction.producer.0, (&it.0, it.1), END));
                 marker.is_some_and(|it| told.is_some() && it.marker != told)
             })
         })
     }
 
     /// The acknowledged records that have the key of a place in a compacted log, by their offsets.
-    pub fn of_key<'a>(&self, scene: &Scene<'a>) -> Vec<(i64, &'a history::Send)> {
-        let acknowledged = scene.history.sends.iter().filter_map(|send| match send.outcome {
+    pub fn of_key<'a>(&self, run: &RunIndex<'a>) -> Vec<(i64, &'a history::Send)> {
+        let acknowledged = run.history.sends.iter().filter_map(|send| match send.outcome {
             SendOutcome::Ok(offset) if offset != Offset::NONE && send.key.is_some() => Some((offset.0, send)),
             _ => None,
         });
         let own =
-            self.places.iter().filter(|(partition, _)| scene.cleanings(partition).next().is_some()).find_map(|place| {
+            self.places.iter().filter(|(partition, _)| run.cleanings(partition).next().is_some()).find_map(|place| {
                 acknowledged.clone().rfind(|(offset, send)| (&send.partition, offset) == (&place.0, &place.1))
             });
         let Some((_, own)) = own else { return Vec::new() };
@@ -240,25 +239,25 @@ impl Clues {
     }
 
     /// The commit of the partition's state at the metadata offset of the first place, unless the wrong step is known.
-    pub fn metadata_record<'a>(&self, scene: &Scene<'a>) -> Option<&'a Stamped> {
+    pub fn metadata_record<'a>(&self, run: &RunIndex<'a>) -> Option<&'a Stamped> {
         let (partition, own) = self.places.first().filter(|_| self.kind == Kind::Result)?;
         let is_it =
             |event: &&Stamped| matches!(event.what, Observation::PartitionCommitted { offset, .. } if offset.0 <= *own);
-        scene.events_of(partition).iter().copied().rfind(is_it)
+        run.events_of(partition).iter().copied().rfind(is_it)
     }
 
     /// If nothing names a partition: the one of which a host reported last at an instant.
-    pub fn guess_partition(&mut self, scene: &Scene<'_>, at_ns: u64) {
-        let instant = scene.events.iter().rev().skip_while(|it| it.at_ns > at_ns).take_while(|it| it.at_ns == at_ns);
+    pub fn guess_partition(&mut self, run: &RunIndex<'_>, at_ns: u64) {
+        let instant = run.events.iter().rev().skip_while(|it| it.at_ns > at_ns).take_while(|it| it.at_ns == at_ns);
         let mut own = instant.filter(|it| self.hosts.first().is_some_and(|host| **host == *it.host));
         self.partition = self.partition.take().or_else(|| own.find_map(|it| log_of(&it.what)));
     }
 }
 
 /// The record of a gap whose key was written again last or never, so that compaction is least likely to explain it.
-fn missed(scene: &Scene<'_>, partition: &TopicPartition, gap: Range<i64>) -> Option<i64> {
+fn missed(run: &RunIndex<'_>, partition: &TopicPartition, gap: Range<i64>) -> Option<i64> {
     let mut next_of_key = BTreeMap::new();
-    let sends = scene.history.sends.iter().rev().filter(|send| send.partition == *partition);
+    let sends = run.history.sends.iter().rev().filter(|send| send.partition == *partition);
     let records = sends.filter_map(|send| {
         let SendOutcome::Ok(Offset(offset)) = send.outcome else { return None };
         let next = send.key.and_then(|key| next_of_key.insert(key, offset)).unwrap_or(i64::MAX);
@@ -268,9 +267,9 @@ fn missed(scene: &Scene<'_>, partition: &TopicPartition, gap: Range<i64>) -> Opt
 }
 
 /// The partition that these words name by the id of its topic: `ID partition 3`.
-fn of_topic_id(scene: &Scene<'_>, words: &[&str]) -> Option<TopicPartition> {
+fn of_topic_id(run: &RunIndex<'_>, words: &[&str]) -> Option<TopicPartition> {
     let [id, "partition", number, ..] = words else { return None };
-    scene.events.iter().find_map(|event| match &event.what {
+    run.events.iter().find_map(|event| match &event.what {
         Observation::PartitionCommitted { partition, topic_id, .. } if topic_id.to_string() == *id => {
             parse_partition(&format!("{}/{number}", partition.topic))
         }

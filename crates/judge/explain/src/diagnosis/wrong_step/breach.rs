@@ -3,32 +3,32 @@
 use report::{CheckOutcome, ViolationRow};
 use transcript::Moment;
 
-use super::step::Wrong;
-use crate::diagnosis::clues::Clues;
+use super::step::WrongStep;
 use crate::diagnosis::line::{Class, Line};
-use crate::diagnosis::scene::Scene;
+use crate::diagnosis::run_index::RunIndex;
+use crate::diagnosis::subject::Subject;
 
 /// The first breach of each check, if it has a step and is about what the failure is about.
-pub fn steps(scene: &Scene<'_>, clues: &Clues) -> Vec<Wrong> {
+pub fn steps(run: &RunIndex<'_>, subject: &Subject) -> Vec<WrongStep> {
     let mut steps = Vec::new();
-    for check in &scene.result.checks {
+    for check in &run.result.checks {
         if let CheckOutcome::Violated(violation) = &check.outcome
             && !violation.allowed
-            && is_about(violation, clues)
+            && is_about(violation, subject)
             && let Some(row) = violation.story.iter().find(|row| row.first_wrong)
         {
             // The row has the id of the event before its step, which may be a line of the story too.
             let line = Line::new(Moment::end_of(row.at_ns), &row.host, row.text.clone(), Class::Pinned);
-            steps.push(Wrong::new(line, format!("breaks {}: {}", check.slug, violation.claim), None));
+            steps.push(WrongStep::new(line, format!("breaks {}: {}", check.slug, violation.claim), None));
         }
     }
     steps
 }
 
-fn is_about(violation: &ViolationRow, clues: &Clues) -> bool {
+fn is_about(violation: &ViolationRow, subject: &Subject) -> bool {
     violation.evidence.iter().any(|(label, name)| match label.as_str() {
-        "group" => clues.group.as_ref() == Some(name),
-        "transactional id" => clues.transaction.as_ref() == Some(name),
+        "group" => subject.group.as_ref() == Some(name),
+        "transactional id" => subject.transaction.as_ref() == Some(name),
         _ => false,
     })
 }

@@ -18,7 +18,7 @@ pub const SECOND: u64 = 1_000_000_000;
 /// Behind everything.
 pub const END: Moment = Moment::end_of(u64::MAX);
 
-pub struct Scene<'a> {
+pub struct RunIndex<'a> {
     pub result: &'a RunResult,
     pub history: &'a History,
     pub transcript: &'a Transcript,
@@ -37,9 +37,9 @@ pub const fn moment(event: &Stamped) -> Moment {
     Moment::of_event(event.at_ns, event.id)
 }
 
-impl<'a> Scene<'a> {
+impl<'a> RunIndex<'a> {
     pub fn of(played: &'a Played) -> Self {
-        let mut scene = Self {
+        let mut run = Self {
             result: &played.result,
             history: &played.evidence.history,
             transcript: &played.transcript,
@@ -51,7 +51,7 @@ impl<'a> Scene<'a> {
         };
         // Each controller reports what is committed, and a restarted one all of its past.
         let mut known = BTreeSet::new();
-        scene.events.retain(|event| match &event.what {
+        run.events.retain(|event| match &event.what {
             Observation::PartitionCommitted { partition, offset, .. } => known.insert((offset, Some(partition))),
             Observation::BrokerCommitted { offset, .. } | Observation::TopicDeleted { offset, .. } => {
                 known.insert((offset, None))
@@ -62,23 +62,23 @@ impl<'a> Scene<'a> {
             Observation::ReplicaRole { role: ReplicaRole::Leader, leader_epoch, .. } => Some(leader_epoch),
             _ => None,
         };
-        for event in &scene.events {
+        for event in &run.events {
             if let Observation::TopicDeleted { topic, .. } = &event.what {
-                scene.deleted.push(name_of(topic));
+                run.deleted.push(name_of(topic));
             }
             let Some(partition) = log_of(&event.what) else { continue };
             if epoch(event).is_some() {
-                let leaders = scene.leaders.entry(partition.clone()).or_default();
+                let leaders = run.leaders.entry(partition.clone()).or_default();
                 leaders.extend((leaders.last().and_then(|it| epoch(it)) < epoch(event)).then_some(event));
             }
-            scene.logs.entry(partition).or_default().push(event);
+            run.logs.entry(partition).or_default().push(event);
         }
         for record in &played.transcript.written {
             if let (Some(_), Some((producer, _))) = (record.marker, record.producer) {
-                scene.markers.entry((producer, &record.partition)).or_default().push(record);
+                run.markers.entry((producer, &record.partition)).or_default().push(record);
             }
         }
-        scene
+        run
     }
 
     pub fn events_of(&self, partition: &TopicPartition) -> &[&'a Stamped] {

@@ -10,24 +10,24 @@ pub mod step;
 use protocol::run_time::Time;
 use transcript::Moment;
 
-use super::clues::{Clues, ROUNDING};
-use super::scene::Scene;
+use super::run_index::RunIndex;
+use super::subject::{ROUNDING, Subject};
 use crate::focus::Focus;
-use step::Wrong;
+use step::WrongStep;
 
 /// The first wrong step since the earliest time that the failure names, or else the last one before it.
 pub fn first(
-    scene: &Scene<'_>,
-    clues: &Clues,
+    run: &RunIndex<'_>,
+    subject: &Subject,
     group: Option<&Focus>,
     transaction: Option<&Focus>,
     until: Moment,
-) -> Option<Wrong> {
-    let mut steps = breach::steps(scene, clues);
-    steps.extend(hints::steps(scene, clues, group, transaction));
+) -> Option<WrongStep> {
+    let mut steps = breach::steps(run, subject);
+    steps.extend(hints::steps(run, subject, group, transaction));
     steps.retain(|step| step.line.at <= until);
     steps.sort_by_key(|step| step.line.at);
-    let since = clues.times.iter().min().map_or(Time::ZERO, |earliest| Time(*earliest) - ROUNDING);
+    let since = subject.times.iter().min().map_or(Time::ZERO, |earliest| Time(*earliest) - ROUNDING);
     let earlier = steps.partition_point(|step| Time(step.line.at.at_ns) < since);
     if earlier < steps.len() { Some(steps.swap_remove(earlier)) } else { steps.pop() }
 }

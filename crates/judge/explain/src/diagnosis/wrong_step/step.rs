@@ -5,7 +5,7 @@ use transcript::Written;
 use crate::diagnosis::line::{Class, Line};
 
 /// A step that contradicts what came before it.
-pub struct Wrong {
+pub struct WrongStep {
     pub line: Line,
     /// A part of a sentence that begins with the host.
     pub why: String,
@@ -13,7 +13,7 @@ pub struct Wrong {
     pub against: Option<Line>,
 }
 
-impl Wrong {
+impl WrongStep {
     pub fn new(line: Line, why: impl Into<String>, against: Option<&Written>) -> Self {
         Self { line, why: why.into(), against: against.map(|record| Line::of_written(record, Class::Pinned)) }
     }

@@ -10,10 +10,10 @@ use runtime::Observation;
 use transcript::{Moment, Written};
 
 use super::compaction;
-use crate::diagnosis::clues::Clues;
 use crate::diagnosis::line::{Class, Line};
-use crate::diagnosis::scene::{END, Scene};
-use crate::diagnosis::wrong::step::Wrong;
+use crate::diagnosis::run_index::{END, RunIndex};
+use crate::diagnosis::subject::Subject;
+use crate::diagnosis::wrong_step::step::WrongStep;
 use crate::focus::Focus;
 
 /// A batch of the producer that a leader has appended.
@@ -26,38 +26,38 @@ struct Append<'a> {
 
 /// The offsets that transactions have written for a group, and that no marker follows. Those of other partitions than
 /// the failure's are left out.
-pub fn unmarked_offsets(scene: &Scene<'_>, group: &Focus, clues: &Clues) -> Vec<Wrong> {
+pub fn unmarked_offsets(run: &RunIndex<'_>, group: &Focus, subject: &Subject) -> Vec<WrongStep> {
     let matters = |partition: &TopicPartition| {
-        !scene.is_deleted(partition)
-            && clues.partition.as_ref().is_none_or(|own| own == partition || group.logs.contains(own))
+        !run.is_deleted(partition)
+            && subject.partition.as_ref().is_none_or(|own| own == partition || group.logs.contains(own))
     };
     let mut hints = Vec::new();
-    for record in scene.written(group) {
+    for record in run.written(group) {
         let is_of_transaction = record.kind == "OffsetCommit" && record.lost.is_none() && record.producer.is_some();
-        if is_of_transaction && record.content.partitions().any(matters) && scene.marker_of(record).is_none() {
+        if is_of_transaction && record.content.partitions().any(matters) && run.marker_of(record).is_none() {
             let why = "writes an offset of a transaction that never gets a marker";
-            hints.push(Wrong::new(Line::of_written(record, Class::Pinned), why, None));
+            hints.push(WrongStep::new(Line::of_written(record, Class::Pinned), why, None));
         }
     }
     hints
 }
 
 /// The batches and markers of a transactional id that do not fit its state at the time of their append.
-pub fn late_writes(scene: &Scene<'_>, focus: &Focus) -> Vec<Wrong> {
-    let mut states = scene.written(focus);
+pub fn late_writes(run: &RunIndex<'_>, focus: &Focus) -> Vec<WrongStep> {
+    let mut states = run.written(focus);
     states.retain(|record| record.producer.is_none());
     let mut hints = Vec::new();
-    for append in appends(scene, focus) {
-        hints.extend(late_batch(scene, &states, &append));
-        hints.extend(late_marker(scene, &states, &append));
+    for append in appends(run, focus) {
+        hints.extend(late_batch(run, &states, &append));
+        hints.extend(late_marker(run, &states, &append));
     }
     hints
 }
 
-fn appends<'a>(scene: &Scene<'a>, focus: &Focus) -> Vec<Append<'a>> {
+fn appends<'a>(run: &RunIndex<'a>, focus: &Focus) -> Vec<Append<'a>> {
     let mut appends = Vec::new();
     let mut seen = BTreeSet::new();
-    for &event in &scene.events {
+    for &event in &run.events {
         if let Observation::Appended { partition, base, last, leader_epoch, producer: Some(producer), .. } = &event.what
             && focus.producers.contains(&producer.id)
             && producer.base_sequence >= 0
@@ -68,7 +68,7 @@ fn appends<'a>(scene: &Scene<'a>, focus: &Focus) -> Vec<Append<'a>> {
             appends.push(Append { line, partition, producer: producer.id, offsets: base.0..=last.0 });
         }
     }
-    for record in scene.written(focus) {
+    for record in run.written(focus) {
         if let Some((producer, _)) = record.producer
             && record.marker.is_none()
         {
@@ -81,7 +81,7 @@ fn appends<'a>(scene: &Scene<'a>, focus: &Focus) -> Vec<Append<'a>> {
             });
         }
     }
-    appends.retain(|it| scene.leads(&it.line.host, it.partition, it.line.at) && !scene.is_deleted(it.partition));
+    appends.retain(|it| run.leads(&it.line.host, it.partition, it.line.at) && !run.is_deleted(it.partition));
     appends
 }
 
@@ -99,30 +99,29 @@ fn phase(state: &Written) -> Option<TransactionPhase> {
     TransactionPhase::named(state_name(state))
 }
 
-fn late_batch(scene: &Scene<'_>, states: &[&Written], append: &Append<'_>) -> Option<Wrong> {
+fn late_batch(run: &RunIndex<'_>, states: &[&Written], append: &Append<'_>) -> Option<WrongStep> {
     let Append { line, partition, producer, offsets } = append;
     let state = state_at(states, line.at)?;
     let ends_it =
         |marker: &&Written| marker.at > state.at && marker.exists_at(line.at) && marker.offset < *offsets.start();
     let why = if !state.content.partitions().any(|it| it == *partition) {
         format!("appends a batch, although the state is {} without {partition}", state_name(state))
-    } else if phase(state) != Some(TransactionPhase::Ongoing) && scene.markers(*producer, partition).iter().any(ends_it)
-    {
+    } else if phase(state) != Some(TransactionPhase::Ongoing) && run.markers(*producer, partition).iter().any(ends_it) {
         "appends a batch behind the marker of its transaction".to_owned()
     } else {
         return None;
     };
-    Some(Wrong::new(line.clone(), why, Some(state)))
+    Some(WrongStep::new(line.clone(), why, Some(state)))
 }
 
 /// The marker behind a batch if the coordinator has not decided so, or else the cleaning that removes it too early.
-fn late_marker(scene: &Scene<'_>, states: &[&Written], append: &Append<'_>) -> Option<Wrong> {
+fn late_marker(run: &RunIndex<'_>, states: &[&Written], append: &Append<'_>) -> Option<WrongStep> {
     let last = *append.offsets.end();
-    let marker = scene.marker(append.producer, (append.partition, last), END)?;
+    let marker = run.marker(append.producer, (append.partition, last), END)?;
     let state = state_at(states, marker.at)?;
     if phase(state).and_then(TransactionPhase::outcome) != marker.marker && marker.at > append.line.at {
         let why = format!("ends the batch at offset {last} with a marker while the state is {}", state_name(state));
-        return Some(Wrong::new(Line::of_written(marker, Class::Pinned), why, Some(state)));
+        return Some(WrongStep::new(Line::of_written(marker, Class::Pinned), why, Some(state)));
     }
-    compaction::of_marker(scene, marker, append.offsets.clone())
+    compaction::of_marker(run, marker, append.offsets.clone())
 }

@@ -10,8 +10,8 @@ use runtime::Observation;
 use transcript::{Exchange, Moment};
 
 use super::line::{Class, Line};
-use super::scene::{SECOND, Scene, moment};
-use super::wrong::step::Wrong;
+use super::run_index::{RunIndex, SECOND, moment};
+use super::wrong_step::step::WrongStep;
 use crate::focus::{Focus, metadata_log};
 
 /// The most lines about waiting parties.
@@ -21,13 +21,13 @@ const LONG: u64 = 2 * SECOND;
 
 /// Where things have stopped.
 #[derive(Default)]
-pub struct Standstill {
+pub struct Stall {
     pub evidence: Vec<(String, String)>,
     pub lines: Vec<Line>,
     /// The step after which a stuck party never went on, the one nearest to the cause first.
-    pub stops: Vec<Wrong>,
+    pub stops: Vec<WrongStep>,
     /// The first host that does not follow a log, with that log. Other things may only wait for it.
-    pub laggard: Option<(String, TopicPartition)>,
+    pub lagging: Option<(String, TopicPartition)>,
 }
 
 /// The last requests of a kind from one host to another, which all had one outcome.
@@ -46,21 +46,21 @@ impl Streak<'_> {
     }
 }
 
-impl Standstill {
+impl Stall {
     /// `focuses` are the things that are stuck.
-    pub fn of(scene: &Scene<'_>, focuses: &[&Focus], at: Moment) -> Self {
+    pub fn of(run: &RunIndex<'_>, focuses: &[&Focus], at: Moment) -> Self {
         let mut found = Self::default();
-        let past = &scene.events[..scene.events.partition_point(|it| moment(it) <= at)];
+        let past = &run.events[..run.events.partition_point(|it| moment(it) <= at)];
         let logs: Vec<&TopicPartition> = focuses.iter().flat_map(|it| &it.logs).collect();
-        found.nodes(scene, past, at);
+        found.nodes(run, past, at);
         for log in &logs {
             let known = found.evidence.len();
             // A coordinator's log in good health explains nothing.
-            if !found.replicas(scene, past, log, at) && focuses.iter().any(|it| it.only().is_empty()) {
+            if !found.replicas(run, past, log, at) && focuses.iter().any(|it| it.only().is_empty()) {
                 found.evidence.truncate(known);
             }
         }
-        let mut streaks = streaks(scene, past, at);
+        let mut streaks = streaks(run, past, at);
         let is_own = |it: &Streak<'_>| {
             let has =
                 |focus: &&Focus| (it.partition.is_none() || focus.only().is_empty()) && focus.has_exchange(it.last);
@@ -71,7 +71,7 @@ impl Standstill {
         streaks.iter().enumerate().for_each(|(index, streak)| found.wait(streak, &streaks, index));
         if let Some(streak @ Streak { first, error: Some(error), .. }) = streaks.first().filter(|it| is_own(it)) {
             let why = format!("begins to answer {} of {} with {error}, and never stops", first.api, first.from);
-            found.stops.push(Wrong::new(Line::of_exchange(first, &streak.only(), Class::Pinned), why, None));
+            found.stops.push(WrongStep::new(Line::of_exchange(first, &streak.only(), Class::Pinned), why, None));
         }
         if streaks.is_empty() {
             found.add("waits", "no request is unanswered or keeps failing".to_owned());
@@ -106,8 +106,8 @@ impl Standstill {
     }
 
     /// When a partition last moved, and what its leader and those that lag last did. Returns whether one lags.
-    fn replicas(&mut self, scene: &Scene<'_>, past: &[&Stamped], partition: &TopicPartition, at: Moment) -> bool {
-        let events = || scene.events_of(partition).iter().copied().filter(|it| moment(it) <= at);
+    fn replicas(&mut self, run: &RunIndex<'_>, past: &[&Stamped], partition: &TopicPartition, at: Moment) -> bool {
+        let events = || run.events_of(partition).iter().copied().filter(|it| moment(it) <= at);
         let moved = events()
             .rfind(|it| matches!(it.what, Observation::HighWatermark { .. } | Observation::QuorumHighWatermark { .. }));
         if let Some(event) = moved {
@@ -147,12 +147,12 @@ impl Standstill {
             }
             if let Some(start) = start.filter(|_| role.is_none()) {
                 let why = format!("starts, and never opens its replica of {partition}");
-                self.stops.push(Wrong::new(Line::of_event(start, Class::Pinned), why, None));
+                self.stops.push(WrongStep::new(Line::of_event(start, Class::Pinned), why, None));
             }
             if !isr.contains(node) || role.is_none() {
-                self.laggard.get_or_insert((host.clone(), partition.clone()));
+                self.lagging.get_or_insert((host.clone(), partition.clone()));
                 self.lines.extend(role.map(|it| Line::of_event(it, Class::Pinned)));
-                text += &self.last_fetch(scene, &host, partition, at);
+                text += &self.last_fetch(run, &host, partition, at);
             } else if node != leader && isr.len() < replicas.len() {
                 continue;
             }
@@ -162,8 +162,8 @@ impl Standstill {
     }
 
     /// What a host that lags has last asked for a partition, as the end of a sentence.
-    fn last_fetch(&mut self, scene: &Scene<'_>, host: &str, partition: &TopicPartition, at: Moment) -> String {
-        let fetches = scene.transcript.exchanges.iter().filter(|it| it.api == ApiKey::Fetch && *it.from == *host);
+    fn last_fetch(&mut self, run: &RunIndex<'_>, host: &str, partition: &TopicPartition, at: Moment) -> String {
+        let fetches = run.transcript.exchanges.iter().filter(|it| it.api == ApiKey::Fetch && *it.from == *host);
         let fetches: Vec<&Exchange> = fetches.filter(|it| it.request.sent <= at).collect();
         let Some(index) = fetches.iter().rposition(|it| it.contents().any(|it| it.part(partition).is_some())) else {
             return "; no Fetch has named the partition".to_owned();
@@ -177,7 +177,7 @@ impl Standstill {
         let (to, since) = (&fetch.to, story_time(fetch.request.sent.at_ns));
         if has_stopped && at.at_ns - fetch.request.sent.at_ns >= LONG {
             let why = format!("has the last Fetch of {partition}, which {host} never fetches again");
-            self.stops.push(Wrong::new(line, why, None));
+            self.stops.push(WrongStep::new(line, why, None));
             return format!("; it has not fetched the partition since {since}");
         }
         self.lines.push(line);
@@ -189,13 +189,13 @@ impl Standstill {
             && last.request.sent.at_ns - first.request.sent.at_ns >= LONG
         {
             let why = format!("has a Fetch of {partition} at offset {offset}, which {host} repeats until the end");
-            self.stops.push(Wrong::new(Line::of_exchange(first, only, Class::Pinned), why, None));
+            self.stops.push(WrongStep::new(Line::of_exchange(first, only, Class::Pinned), why, None));
         }
         format!("; it still fetches from {to}, at offset {offset}")
     }
 
     /// The nodes that are down, fenced, or have long been behind the metadata log.
-    fn nodes(&mut self, scene: &Scene<'_>, past: &[&Stamped], at: Moment) {
+    fn nodes(&mut self, run: &RunIndex<'_>, past: &[&Stamped], at: Moment) {
         let mut last: BTreeMap<(String, &str), &Stamped> = BTreeMap::new();
         for event in past {
             let (host, aspect) = match &event.what {
@@ -219,13 +219,13 @@ impl Standstill {
                 _ if is_down(host) || (at.at_ns - event.at_ns < LONG && *aspect != "quorum") => continue,
                 Observation::BrokerCommitted { fenced: true, .. } => "is fenced".to_owned(),
                 Observation::QuorumState { leader, .. } if leader.is_none() => {
-                    self.laggard.get_or_insert((host.clone(), metadata_log()));
+                    self.lagging.get_or_insert((host.clone(), metadata_log()));
                     format!("is {}", describe(&event.what))
                 }
                 _ if *aspect == "image" && image(event) < newest => {
-                    self.laggard.get_or_insert((host.clone(), metadata_log()));
+                    self.lagging.get_or_insert((host.clone(), metadata_log()));
                     self.lines.push(Line::of_event(event, Class::Pinned));
-                    let fetch = self.last_fetch(scene, host, &metadata_log(), at);
+                    let fetch = self.last_fetch(run, host, &metadata_log(), at);
                     format!("has the metadata only up to offset {} of {newest}{fetch}", image(event))
                 }
                 _ => continue,
@@ -236,10 +236,10 @@ impl Standstill {
 }
 
 /// The requests that get no response or an error, and have done so for long.
-fn streaks<'a>(scene: &Scene<'a>, past: &[&Stamped], at: Moment) -> Vec<Streak<'a>> {
+fn streaks<'a>(run: &RunIndex<'a>, past: &[&Stamped], at: Moment) -> Vec<Streak<'a>> {
     let mut open: BTreeMap<(&str, &str, ApiKey, Option<&TopicPartition>), Streak<'a>> = BTreeMap::new();
     let mut last_sent: BTreeMap<(&str, ApiKey), Moment> = BTreeMap::new();
-    for exchange in scene.transcript.exchanges.iter().take_while(|it| it.request.sent <= at) {
+    for exchange in run.transcript.exchanges.iter().take_while(|it| it.request.sent <= at) {
         let response = exchange.response.as_ref().filter(|it| it.read.is_some_and(|read| read <= at));
         last_sent.insert((&exchange.from, exchange.api), exchange.request.sent);
         // A young request may still get its response, and one with acks=0 gets none.
