@@ -7,12 +7,30 @@ use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 
 use computer::folder;
-use program_host::{Outside, Recording, Replay, check_journal};
+use program_host::{JournalError, Outside, Recording, Replay, check_journal};
 
 const FILE: &str = "journal.bin";
 
 #[derive(Clone)]
 pub struct Journal(PathBuf);
+
+/// A journal that cannot stand for the programs of a run.
+#[derive(Debug, thiserror::Error)]
+#[error("the journal {} cannot be used: {defect}; `simctl test` makes a new run", path.display())]
+pub struct UnusableJournal {
+    path: PathBuf,
+    defect: Defect,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum Defect {
+    #[error(transparent)]
+    CannotOpen(io::Error),
+    #[error(transparent)]
+    Content(JournalError),
+    #[error("it is that of another run ({}), not of this one ({expected})", found.escape_debug())]
+    OtherRun { found: String, expected: String },
+}
 
 /// What a journal calls its run. `plan` is the digest of the plan.
 pub fn run_name(build: &str, seed: u64, plan: &str) -> String {
@@ -30,21 +48,23 @@ impl Journal {
     }
 
     /// `Err` says why this is not the whole journal of that run.
-    pub fn check(&self, run: &str) -> Result<(), String> {
-        self.read(|file| match check_journal(file).map_err(|error| error.to_string())? {
-            own if own == run => Ok(()),
-            own => Err(format!("it is that of another run ({}), not of this one ({run})", own.escape_debug())),
-        })
+    pub fn check(&self, run: &str) -> Result<(), UnusableJournal> {
+        let found = check_journal(self.open()?).map_err(|error| self.unusable(Defect::Content(error)))?;
+        if found != run {
+            return Err(self.unusable(Defect::OtherRun { found, expected: run.to_owned() }));
+        }
+        Ok(())
     }
 
-    pub fn replay(&self) -> Result<Replay<impl Read + use<>>, String> {
-        self.read(|file| Replay::new(file).map_err(|error| error.to_string()))
+    pub fn replay(&self) -> Result<Replay<impl Read + use<>>, UnusableJournal> {
+        Replay::new(self.open()?).map_err(|error| self.unusable(Defect::Content(error)))
     }
 
-    fn read<T>(&self, read: impl FnOnce(BufReader<File>) -> Result<T, String>) -> Result<T, String> {
-        let file = File::open(&self.0).map_err(|error| error.to_string());
-        file.map(BufReader::new).and_then(read).map_err(|why| {
-            format!("the journal {} cannot be used: {why}; `simctl test` makes a new run", self.0.display())
-        })
+    fn open(&self) -> Result<BufReader<File>, UnusableJournal> {
+        File::open(&self.0).map(BufReader::new).map_err(|error| self.unusable(Defect::CannotOpen(error)))
+    }
+
+    fn unusable(&self, defect: Defect) -> UnusableJournal {
+        UnusableJournal { path: self.0.clone(), defect }
     }
 }

@@ -4,19 +4,30 @@ use std::ops::Range;
 
 use audit::event::Stamped;
 use program_host::Outside;
+use protocol::run_time::MILLISECOND;
 use report::RunResult;
 use scenario::Scenario;
 use sim::{Detail, Evidence, Extras, Options, Trace};
 use transcript::{Recorder, Transcript};
 
-use crate::journal::Journal;
+use crate::journal::{Journal, UnusableJournal};
 
 /// What a run with a report keeps of its traffic. That is all of most runs, and some megabytes.
 pub const USUAL: Detail = Detail { most: 1 << 16, until_ns: u64::MAX };
 /// What a run with a transcript keeps.
 pub const WHOLE: Detail = Detail { most: 1 << 18, until_ns: u64::MAX };
 /// The time before and after an instant that is shown with it, in ns.
-pub const AROUND: u64 = 250_000_000;
+pub const AROUND: u64 = 250 * MILLISECOND;
+
+/// Why a run has no result.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum PlayError {
+    #[error("the run of {scenario} with seed {seed} did not end: {why}")]
+    DidNotEnd { scenario: String, seed: u64, why: Box<sim::RunError> },
+    #[error(transparent)]
+    Journal(#[from] UnusableJournal),
+}
 
 /// A run that has ended.
 pub struct Played {
@@ -36,16 +47,20 @@ pub struct Played {
 }
 
 impl Played {
-    /// Runs a scenario. `Err` says why the run did not end.
+    /// Runs a scenario.
     pub fn run(
         scenario: &Scenario,
         options: Options,
         extras: Extras<'_>,
         progress: &mut dyn FnMut(u64),
-    ) -> Result<Self, String> {
+    ) -> Result<Self, PlayError> {
         let detail = extras.detail;
         let sim::Finished { plan, result, trace, evidence, history, .. } =
-            sim::run(scenario, &options, extras, progress).map_err(|why| did_not_end(scenario, &options, &why))?;
+            sim::run(scenario, &options, extras, progress).map_err(|why| PlayError::DidNotEnd {
+                scenario: scenario.name.clone(),
+                seed: options.seed,
+                why: Box::new(why),
+            })?;
         Ok(Self {
             plan,
             result,
@@ -83,7 +98,7 @@ impl Played {
         journal: Option<&Journal>,
         detail: Detail,
         transcribes: bool,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, PlayError> {
         let recorder = transcribes.then(|| Recorder::new(detail.most, detail.until_ns));
         let mut replay = journal.map(Journal::replay).transpose()?;
         let mut extras = Extras::default();
@@ -98,7 +113,7 @@ impl Played {
     fn once_more(&self, detail: Detail, transcribes: bool) -> Option<Self> {
         let options = Options { trace: None, record: None, ..self.options.clone() };
         let again = Self::again(&self.plan, options, self.journal.as_ref(), detail, transcribes).ok()?;
-        (again.result.trace_hash == self.result.trace_hash).then_some(again)
+        if again.result.trace_hash == self.result.trace_hash { Some(again) } else { None }
     }
 
     /// Runs it once more for its transcript, unless it has that. Of a long run it keeps what led up to `until_ns`.
@@ -109,16 +124,27 @@ impl Played {
             return;
         }
         if let Some(again) = self.once_more(detail, true) {
-            (self.evidence, self.transcript, self.detail) = (again.evidence, again.transcript, detail);
+            self.evidence = again.evidence;
+            self.transcript = again.transcript;
+            self.detail = detail;
         }
     }
 
     /// The time from which on the evidence has all traffic.
     pub fn complete_from(&self) -> u64 {
         let Evidence { traffic, messages, .. } = &self.evidence;
-        let events = traffic.first().filter(|_| traffic.len() == self.detail.most).map(|event| event.at_ns);
-        let messages = messages.first().filter(|_| messages.len() == self.detail.most).map(|it| it.at_ns);
-        events.max(messages).unwrap_or(0)
+        let mut from_ns = 0;
+        if traffic.len() == self.detail.most
+            && let Some(event) = traffic.first()
+        {
+            from_ns = event.at_ns;
+        }
+        if messages.len() == self.detail.most
+            && let Some(message) = messages.first()
+        {
+            from_ns = from_ns.max(message.at_ns);
+        }
+        from_ns
     }
 
     /// Whether the evidence has all traffic of this time.
@@ -143,7 +169,9 @@ impl Played {
         let mut events = Vec::new();
         let mut milestones = self.evidence.milestones.iter().peekable();
         for event in &self.evidence.traffic {
-            events.extend(std::iter::from_fn(|| milestones.next_if(|milestone| milestone.id < event.id)));
+            while let Some(milestone) = milestones.next_if(|milestone| milestone.id < event.id) {
+                events.push(milestone);
+            }
             events.push(event);
         }
         events.extend(milestones);
@@ -170,8 +198,4 @@ pub struct Message<'a> {
     pub from: &'a str,
     pub to: &'a str,
     pub frame: runtime::Frame,
-}
-
-fn did_not_end(scenario: &Scenario, options: &Options, why: &sim::RunError) -> String {
-    format!("the run of {} with seed {} did not end: {why}", scenario.name, options.seed)
 }

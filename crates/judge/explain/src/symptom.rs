@@ -46,7 +46,11 @@ impl Symptom {
 
     fn of_violation(slug: &str, violation: &ViolationRow) -> Self {
         let step = violation.story.iter().find(|line| line.first_wrong);
-        let at_ns = step.map(|line| line.at_ns).or(violation.at_ns.filter(|_| OF_RESPONSES.contains(&slug)));
+        let at_ns = match step {
+            Some(line) => Some(line.at_ns),
+            None if OF_RESPONSES.contains(&slug) => violation.at_ns,
+            None => None,
+        };
         let site = violation.site.clone();
         let claim = violation.claim.clone();
         Self { check: slug.to_owned(), site, claim, at_ns }

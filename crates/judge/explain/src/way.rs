@@ -6,6 +6,7 @@ use audit::event::{Stamped, describe, nodes, partition_of};
 use history::hosts::node_name;
 use history::topics::named;
 use history::{Read, Send, SendOutcome};
+use protocol::run_time::Time;
 use protocol::{ApiKey, ErrorCode, NodeId, Offset};
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
@@ -21,6 +22,7 @@ pub struct Wait {
 
 /// The waits of a record. They follow each other without a gap, from the intended send to `end_ns`.
 pub fn waits(played: &Played, send: &Send, read: Option<&Read>, end_ns: u64) -> Vec<Wait> {
+    let end = Time(end_ns);
     let history = &played.evidence.history;
     let client = history.member(send.load, send.client);
     let offset = match (read, send.outcome) {
@@ -48,25 +50,33 @@ pub fn waits(played: &Played, send: &Send, read: Option<&Read>, end_ns: u64) -> 
         leaders: Vec::new(),
         isr: &[],
         last_offset: Offset::NONE,
-        stored_ns: None,
+        stored_at: None,
         is_committed: false,
     };
     let mut steps = Vec::new();
     if send.sent_ns > send.intended_ns {
-        steps.push((send.sent_ns, format!("{client} sends its batch for the first time")));
+        steps.push((Time(send.sent_ns), format!("{client} sends its batch for the first time")));
     }
-    steps.extend(events.iter().filter_map(|event| Some((event.at_ns, way.step(event)?))));
+    for event in &events {
+        if let Some(text) = way.step(event) {
+            steps.push((Time(event.at_ns), text));
+        }
+    }
     // The world does not see which records a request has, so the first request to each new leader is named.
-    for (index, (since_ns, leader)) in way.leaders.iter().enumerate().filter(|(_, (at_ns, _))| *at_ns > send.sent_ns) {
-        let until_ns =
-            way.leaders.get(index + 1).map_or(end_ns, |(at_ns, _)| *at_ns).min(way.stored_ns.unwrap_or(end_ns));
-        let leader = node_name(*leader);
-        let mut sent = played.messages(*since_ns..until_ns);
-        let request = sent.find(|it| it.frame.api == ApiKey::Produce && it.from == client && it.to == leader);
-        steps.extend(request.map(|it| (it.at_ns, format!("{client} sends its next Produce request to {leader}"))));
+    for (index, &(since, leader)) in way.leaders.iter().enumerate() {
+        if since <= Time(send.sent_ns) {
+            continue;
+        }
+        let replaced_at = way.leaders.get(index + 1).map_or(end, |(at, _)| *at);
+        let until = replaced_at.min(way.stored_at.unwrap_or(end));
+        let leader = node_name(leader);
+        let mut sent = played.messages(since.0..until.0);
+        if let Some(request) = sent.find(|it| it.frame.api == ApiKey::Produce && it.from == client && it.to == leader) {
+            steps.push((Time(request.at_ns), format!("{client} sends its next Produce request to {leader}")));
+        }
     }
-    steps.retain(|(at_ns, _)| (send.intended_ns..=end_ns).contains(at_ns));
-    steps.sort_by_key(|(at_ns, _)| *at_ns);
+    steps.retain(|(at, _)| (Time(send.intended_ns)..=end).contains(at));
+    steps.sort_by_key(|(at, _)| *at);
     steps.dedup();
     let last = match (reader, send.outcome) {
         (Some(load), _) => format!("a consumer of {} returns it", load.name),
@@ -78,12 +88,14 @@ pub fn waits(played: &Played, send: &Send, read: Option<&Read>, end_ns: u64) -> 
         }
         (None, SendOutcome::Unresolved) => "the run ends".to_owned(),
     };
-    steps.push((end_ns, last));
-    let mut from_ns = send.intended_ns;
-    steps
-        .into_iter()
-        .map(|(at_ns, until)| Wait { time: std::mem::replace(&mut from_ns, at_ns)..at_ns, until })
-        .collect()
+    steps.push((end, last));
+    let mut waits = Vec::new();
+    let mut from = Time(send.intended_ns);
+    for (at, until) in steps {
+        waits.push(Wait { time: from.0..at.0, until });
+        from = at;
+    }
+    waits
 }
 
 /// How far a record has come.
@@ -94,18 +106,19 @@ struct Way<'a> {
     /// Whether the way ends at a consumer.
     is_read: bool,
     /// The partition's leaders so far, each with the time of its election.
-    leaders: Vec<(u64, NodeId)>,
+    leaders: Vec<(Time, NodeId)>,
     isr: &'a [NodeId],
     /// The offset of the last metadata record about the partition. A controller that restarts reports the past again.
     last_offset: Offset,
     /// When the first replica appended it.
-    stored_ns: Option<u64>,
+    stored_at: Option<Time>,
     is_committed: bool,
 }
 
 impl<'a> Way<'a> {
     /// Takes an event of the partition. Returns a text if the record has waited for it.
     fn step(&mut self, event: &'a Stamped) -> Option<String> {
+        let at = Time(event.at_ns);
         let host = &event.host;
         let offset = self.offset;
         Some(match &event.what {
@@ -115,11 +128,12 @@ impl<'a> Way<'a> {
                 self.last_offset = *record;
                 let old = std::mem::replace(&mut self.isr, isr);
                 if self.leaders.last().is_some_and(|(_, known)| known == leader) {
-                    let matters = old != &isr[..] && !self.is_committed;
-                    return matters
-                        .then(|| format!("the controller changes the ISR from {} to {}", nodes(old), nodes(isr)));
+                    if old == &isr[..] || self.is_committed {
+                        return None;
+                    }
+                    return Some(format!("the controller changes the ISR from {} to {}", nodes(old), nodes(isr)));
                 }
-                self.leaders.push((event.at_ns, *leader));
+                self.leaders.push((at, *leader));
                 if leader.is_none() {
                     return Some("the controller leaves the partition without a leader".to_owned());
                 }
@@ -128,14 +142,14 @@ impl<'a> Way<'a> {
             Observation::Appended { base, last, crc, .. }
                 if (*base..=*last).contains(&offset) && Some(*crc) == self.crc && !self.is_committed =>
             {
-                let is_first = *self.stored_ns.get_or_insert(event.at_ns) == event.at_ns;
+                let is_first = *self.stored_at.get_or_insert(at) == at;
                 if is_first { format!("the leader {host} has appended it") } else { format!("{host} has a copy") }
             }
-            Observation::Truncated { from, to, .. } if (*to..*from).contains(&offset) && self.stored_ns.is_some() => {
+            Observation::Truncated { from, to, .. } if (*to..*from).contains(&offset) && self.stored_at.is_some() => {
                 format!("{host} truncates its copy")
             }
             Observation::HighWatermark { role: ReplicaRole::Leader, from, to, maximal_isr, .. }
-                if (*from..*to).contains(&offset) && self.stored_ns.is_some() =>
+                if (*from..*to).contains(&offset) && self.stored_at.is_some() =>
             {
                 self.is_committed = true;
                 format!("the high watermark of {host} passes it, with ISR {}", nodes(maximal_isr))

@@ -1,13 +1,15 @@
 //! Follows the thing that broke: finds its first wrong step, and the lines of its history that lead there.
 
+use std::time::Duration;
+
 use report::story_time;
 use transcript::Moment;
 
 use super::candidates::Candidates;
 use super::line::{self, Class, Line};
-use super::run_index::{RunIndex, SECOND};
+use super::run_index::{RunIndex, end_of, time};
 use super::stall::Stall;
-use super::subject::{Kind, Subject};
+use super::subject::{Kind, ROUNDING, Subject};
 use super::wrong_step;
 use super::wrong_step::step::WrongStep;
 use crate::focus::{Focus, GROUP, TRANSACTION};
@@ -16,6 +18,8 @@ use crate::focus::{Focus, GROUP, TRANSACTION};
 const HISTORY_LINES: usize = 16;
 /// Those that it has of the messages before a step that a check has named.
 const STEP_LINES: usize = 5;
+/// The time of a client's failure may be that of its request, whose response comes up to so much later.
+const RESPONSE_TIME: Duration = Duration::from_secs(1);
 
 pub struct Analysis<'a> {
     run: &'a RunIndex<'a>,
@@ -39,7 +43,8 @@ pub struct Findings {
 impl<'a> Analysis<'a> {
     pub fn new(run: &'a RunIndex<'a>, subject: Subject, shown: Option<Moment>) -> Self {
         let focus = |label, name: &Option<String>| Some(Focus::named(label, name.as_ref()?, run.transcript));
-        let (group, transaction) = (focus(GROUP, &subject.group), focus(TRANSACTION, &subject.transaction));
+        let group = focus(GROUP, &subject.group);
+        let transaction = focus(TRANSACTION, &subject.transaction);
         Self { run, subject, group, transaction, shown, stall: Stall::default() }
     }
 
@@ -52,24 +57,31 @@ impl<'a> Analysis<'a> {
         let partition = self.subject.partition.clone().map(Focus::partition);
         let stuck: Vec<&Focus> = self.group.iter().chain(&self.transaction).chain(&partition).collect();
         self.stall = Stall::of(self.run, &stuck, self.end());
-        if let Some((host, log)) = self.stall.lagging.take().filter(|_| follows_lagging) {
-            (self.subject.hosts, self.subject.partition) = (vec![host], Some(log));
+        if follows_lagging && let Some((host, log)) = self.stall.lagging.take() {
+            self.subject.hosts = vec![host];
+            self.subject.partition = Some(log);
         }
     }
 
     pub fn findings(&mut self) -> Findings {
         let Stall { evidence: waits, lines, stops, .. } = std::mem::take(&mut self.stall);
-        let (run, subject, end) = (self.run, &self.subject, self.end());
-        let (group, transaction) = (self.group.as_ref(), self.transaction.as_ref());
-        // The time of a client's failure may be that of its request.
-        let until = if end.id() > 0 { end } else { Moment::end_of(end.at_ns + SECOND) };
-        let wrong = (subject.kind != Kind::Step).then(|| wrong_step::first(run, subject, group, transaction, until));
-        let wrong = wrong.flatten().or(stops.into_iter().next());
-        let mut anchors: Vec<Moment> =
-            wrong.iter().map(|it| &it.line).chain(lines.iter().take(2)).map(|it| it.at).collect();
-        // Times in evidence are rounded.
-        anchors
-            .extend(self.shown.into_iter().chain(subject.times.iter().map(|at_ns| Moment::end_of(at_ns + 1_000_000))));
+        let run = self.run;
+        let subject = &self.subject;
+        let group = self.group.as_ref();
+        let transaction = self.transaction.as_ref();
+        let end = self.end();
+        let until = if end.id() > 0 { end } else { end_of(time(end) + RESPONSE_TIME) };
+        let wrong =
+            if subject.kind == Kind::Step { None } else { wrong_step::first(run, subject, group, transaction, until) };
+        let wrong = wrong.or(stops.into_iter().next());
+
+        let mut anchors = Vec::new();
+        if let Some(step) = &wrong {
+            anchors.push(step.line.at);
+        }
+        anchors.extend(lines.iter().take(2).map(|line| line.at));
+        anchors.extend(self.shown);
+        anchors.extend(subject.times.iter().map(|at| end_of(*at + ROUNDING)));
         let mut candidates = Candidates { run, subject, lines };
         candidates.gather(group, transaction);
         let mut lines = candidates.lines;
@@ -77,13 +89,19 @@ impl<'a> Analysis<'a> {
             anchors.extend(lines.iter().filter(|line| line.class == Class::Pinned).map(|line| line.at).take(3));
             anchors.push(end);
         }
-        lines.retain(|line| line.at.at_ns <= until.at_ns || line.class == Class::Pinned);
-        lines.extend(wrong.iter().flat_map(|it| [&it.line].into_iter().chain(&it.against)).cloned());
+        lines.retain(|line| time(line.at) <= time(until) || line.class == Class::Pinned);
+        if let Some(step) = &wrong {
+            lines.push(step.line.clone());
+            lines.extend(step.against.clone());
+        }
+
         let mut evidence = Vec::new();
         for (label, name, focus) in [(GROUP, &subject.group, group), (TRANSACTION, &subject.transaction, transaction)] {
-            let Some((name, focus)) = name.as_ref().zip(focus) else { continue };
+            let (Some(name), Some(focus)) = (name, focus) else { continue };
             let field = format!("{label} {name}");
-            lines.iter_mut().for_each(|line| line.omit(&field));
+            for line in &mut lines {
+                line.omit(&field);
+            }
             let log = focus.logs.first().map_or(String::new(), |log| format!(", whose records are in {log}"));
             evidence.push(("about".to_owned(), field + &log));
         }

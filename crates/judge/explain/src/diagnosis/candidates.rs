@@ -1,14 +1,14 @@
 //! Everything that a story may tell of a group, a transactional id, a key, a record or a partition.
 
 use audit::event::{Stamped, is_milestone};
-use history::Send;
 use history::hosts::node_id;
+use history::{Send, Transaction};
 use protocol::{ApiKey, TopicPartition};
 use runtime::Observation;
 use runtime::observation::{ProcessEnd, ReplicaRole};
 use transcript::{Exchange, LogLine, Moment};
 
-use super::line::{Class, Line};
+use super::line::{Class, Line, Series};
 use super::run_index::{END, RunIndex};
 use super::subject::{Kind, Subject};
 use crate::focus::Focus;
@@ -48,14 +48,19 @@ impl<'a> Candidates<'a> {
     /// Gathers the lines of everything that the subject names.
     pub fn gather(&mut self, group: Option<&Focus>, transaction: Option<&Focus>) {
         let Self { run, subject, .. } = *self;
-        group.into_iter().chain(transaction).for_each(|focus| self.coordinated(focus));
-        let of_key = if subject.kind == Kind::Result { subject.of_key(run) } else { Vec::new() };
+        for focus in group.into_iter().chain(transaction) {
+            self.coordinated(focus);
+        }
         let is_removed =
             |(partition, offset): &(TopicPartition, i64)| run.cleanings(partition).any(|it| it.removes(*offset));
-        let of_key = if transaction.is_none() || subject.places.iter().any(is_removed) { of_key } else { Vec::new() };
+        let is_of_key =
+            subject.kind == Kind::Result && (transaction.is_none() || subject.places.iter().any(is_removed));
+        let of_key = if is_of_key { subject.of_key(run) } else { Vec::new() };
         self.key(&of_key);
         if subject.kind != Kind::Step && subject.kind != Kind::Crash {
-            subject.places.iter().take(PLACES_MAX).for_each(|(partition, offset)| self.record(partition, *offset));
+            for (partition, offset) in subject.places.iter().take(PLACES_MAX) {
+                self.record(partition, *offset);
+            }
         }
         match &subject.partition {
             Some(partition) if group.or(transaction).is_none() && of_key.is_empty() => self.partition(partition),
@@ -150,7 +155,7 @@ impl<'a> Candidates<'a> {
                 Observation::Served { .. } if self.subject.kind == Kind::Waiting => continue,
                 Observation::Isr { .. } => {
                     let line = line(Class::Transition);
-                    Line { series: Some((line.text.clone(), String::new())), ..line }
+                    Line { series: Some(Series { name: line.text.clone(), outcome: String::new() }), ..line }
                 }
                 Observation::PartitionCommitted { leader_epoch, isr, .. } => {
                     line(Class::Transition).in_series(format!("{leader_epoch} {isr:?}"), "")
@@ -201,19 +206,23 @@ impl<'a> Candidates<'a> {
         for exchange in &run.transcript.exchanges {
             let Some(answer) = exchange.response.as_ref().and_then(|it| it.content.part(partition)) else { continue };
             let asked = exchange.request.content.part(partition);
-            let class = match (exchange.api, asked.map(|it| it.batches()), answer.batches()) {
+            match (exchange.api, asked.map(|it| it.batches()), answer.batches()) {
                 (ApiKey::Produce, Some([batch]), _) if answer.error().is_none() => {
                     let base = answer.number("offset").unwrap_or(-1);
-                    (base..base + i64::from(batch.records)).contains(&offset).then_some(Class::Pinned)
+                    if (base..base + i64::from(batch.records)).contains(&offset) {
+                        self.lines.push(Line::of_exchange(exchange, only, Class::Pinned));
+                    }
                 }
                 (ApiKey::Fetch, _, batches @ [.., last]) if self.is_new_reader(exchange, &readers) => {
                     let from = asked.and_then(|it| it.number("offset")).unwrap_or(batches[0].base);
-                    let class = if *exchange.from == *READER { Class::Message } else { Class::Pinned };
-                    (from..=last.last).contains(&offset).then_some(class).inspect(|_| readers.push(&*exchange.from))
+                    if (from..=last.last).contains(&offset) {
+                        let class = if *exchange.from == *READER { Class::Message } else { Class::Pinned };
+                        self.lines.push(Line::of_exchange(exchange, only, class));
+                        readers.push(&*exchange.from);
+                    }
                 }
-                _ => None,
-            };
-            self.lines.extend(class.map(|class| Line::of_exchange(exchange, only, class)));
+                _ => {}
+            }
         }
         let written = run.transcript.written.iter().filter(|it| it.partition == *partition && it.offset == offset);
         self.lines.extend(written.map(|it| Line::of_written(it, Class::Pinned)));
@@ -241,17 +250,15 @@ impl<'a> Candidates<'a> {
         let transactions = run.history.transaction_of_sends();
         for (offset, send) in records {
             let transaction = transactions[send.id as usize].map(|index| &run.history.transactions[index]);
-            let marker = transaction.and_then(|it| run.marker(it.producer.0, (partition, *offset), END));
-            let within = transaction.map_or(String::new(), |it| {
-                let end = marker.map_or("has no marker".to_owned(), |marker| {
-                    format!(
-                        "{} at offset {}",
-                        if marker.marker == Some(true) { "commits" } else { "aborts" },
-                        marker.offset
-                    )
-                });
-                format!(", in a transaction of {} (producer {}) that {end}", it.id, it.producer.0)
-            });
+            let mut within = String::new();
+            if let Some(Transaction { id, producer: (producer, _), .. }) = transaction {
+                let end = match run.marker(*producer, (partition, *offset), END) {
+                    Some(marker) if marker.marker == Some(true) => format!("commits at offset {}", marker.offset),
+                    Some(marker) => format!("aborts at offset {}", marker.offset),
+                    None => "has no marker".to_owned(),
+                };
+                within = format!(", in a transaction of {id} (producer {producer}) that {end}");
+            }
             let what = if send.is_tombstone { "a tombstone" } else { "a value" };
             let text = format!("has written {what} of key {key} at {partition} offset {offset}{within}");
             let class =
@@ -261,7 +268,11 @@ impl<'a> Candidates<'a> {
             // An earlier abort of the producer is what a cleaner may mistake for this transaction's end.
             let markers = transaction.map_or(&[][..], |it| run.markers(it.producer.0, partition));
             let abort = markers.iter().rfind(|it| it.marker == Some(false) && it.offset < *offset);
-            self.lines.extend(abort.filter(|_| class == Class::Pinned).map(|it| Line::of_written(it, Class::Record)));
+            if class == Class::Pinned
+                && let Some(abort) = abort
+            {
+                self.lines.push(Line::of_written(abort, Class::Record));
+            }
         }
         let offsets: Vec<i64> = records.iter().map(|(offset, _)| *offset).collect();
         for cleaning in run.cleanings(partition).filter(|it| subject.may_involve(&it.host)) {
@@ -288,19 +299,22 @@ impl<'a> Candidates<'a> {
                 }
                 _ => false,
             };
-            lines.extend((is_shown && subject.needs_history()).then(|| Line::of_event(event, Class::Transition)));
+            if is_shown && subject.needs_history() {
+                lines.push(Line::of_event(event, Class::Transition));
+            }
         }
         if subject.kind == Kind::Crash && subject.partition.is_none() && subject.group.is_none() {
-            let exchanges = run
-                .transcript
-                .exchanges
-                .iter()
-                .filter(|it| !IRRELEVANT_TO_CRASHES.contains(&it.api) && self.is_named(&it.to));
-            lines.extend(exchanges.map(|it| {
-                let line = Line::of_exchange(it, &[], Class::Message);
-                let outcome = it.response.as_ref().map(|it| it.content.text(&[])).unwrap_or_default();
-                if it.api == ApiKey::BrokerHeartbeat { line.in_series(&*it.from, &outcome) } else { line }
-            }));
+            for exchange in &run.transcript.exchanges {
+                if IRRELEVANT_TO_CRASHES.contains(&exchange.api) || !self.is_named(&exchange.to) {
+                    continue;
+                }
+                let mut line = Line::of_exchange(exchange, &[], Class::Message);
+                if exchange.api == ApiKey::BrokerHeartbeat {
+                    let outcome = exchange.response.as_ref().map(|it| it.content.text(&[])).unwrap_or_default();
+                    line = line.in_series(&*exchange.from, &outcome);
+                }
+                lines.push(line);
+            }
         }
         self.lines.extend(lines);
     }

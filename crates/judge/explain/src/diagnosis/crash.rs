@@ -49,15 +49,23 @@ impl<'a> CrashContext<'a> {
         let mut found = Self { at: panic.map(|it| it.at), ..Self::default() };
         if let Some(it) = read {
             found.more.push(("read".to_owned(), format!("at that instant, from {}: {}", it.from, it.text(&[]))));
-            found.request = Some(&it.exchange.request.content).filter(|_| !it.is_response);
+            if !it.is_response {
+                found.request = Some(&it.exchange.request.content);
+            }
         }
         let Some(panic) = panic else { return found };
-        found.work.extend((!panic.work.is_empty()).then(|| ("work".to_owned(), panic.work.join(", within "))));
+        if !panic.work.is_empty() {
+            found.work.push(("work".to_owned(), panic.work.join(", within ")));
+        }
         let mut frames = panic.frames();
         frames.truncate(FRAMES_MAX);
-        frames.extend(frames.is_empty().then(|| NO_SYMBOLS.to_owned()));
-        let labels = ["stack"].into_iter().chain(std::iter::repeat(""));
-        found.more.extend(labels.map(str::to_owned).zip(frames));
+        if frames.is_empty() {
+            frames.push(NO_SYMBOLS.to_owned());
+        }
+        for (index, frame) in frames.into_iter().enumerate() {
+            let label = if index == 0 { "stack" } else { "" };
+            found.more.push((label.to_owned(), frame));
+        }
         found
     }
 }

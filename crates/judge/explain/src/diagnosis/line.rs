@@ -2,13 +2,18 @@
 //! nearest to the moments that matter.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use audit::event::{Stamped, describe};
+use protocol::run_time::SECOND;
 use protocol::{ApiKey, TopicPartition};
 use report::{StoryRow, story_time};
 use transcript::{Cleaning, Exchange, LogLine, Moment, Written};
 
-use super::run_index::{SECOND, moment};
+use super::run_index::{moment, time};
+
+/// The line of a response that took longer says when its request was sent.
+const SLOW: Duration = Duration::from_millis(100);
 
 /// Lines compete with those of their own class. Its number says how fast they lose with their distance.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,15 +29,21 @@ pub enum Class {
     Routine = 8,
 }
 
+/// Lines of one series that follow each other with one outcome become one line.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Series {
+    pub name: String,
+    pub outcome: String,
+}
+
 #[derive(Clone)]
 pub struct Line {
     pub at: Moment,
     pub host: String,
     pub text: String,
     pub class: Class,
-    /// Lines of one series that follow each other with one outcome become one line.
-    pub series: Option<(String, String)>,
-    /// Whether the first of these stays, and not the last.
+    pub series: Option<Series>,
+    /// Whether the first of its repetitions stays, and not the last.
     pub shows_first: bool,
 }
 
@@ -62,20 +73,21 @@ impl Line {
     /// A request with its response, at the time of that. Other partitions than `only` are left out.
     pub fn of_exchange(exchange: &Exchange, only: &[TopicPartition], class: Class) -> Self {
         let Exchange { api, from, to, request, response, .. } = exchange;
-        let asked = Some(request.content.brief(only)).filter(|it| !it.is_empty());
-        let asked = asked.map_or(String::new(), |text| format!(" ({text})"));
+        let asked = request.content.brief(only);
+        let asked = if asked.is_empty() { asked } else { format!(" ({asked})") };
         let series = format!("{api} {from} {to}");
         let Some(response) = response else {
-            let fate = if request.read.is_some() { "no response" } else { "never read" };
-            let line = Self::new(request.sent, from, format!("{api} to {to}{asked}: {fate}"), class);
+            let delivery = if request.read.is_some() { "no response" } else { "never read" };
+            let line = Self::new(request.sent, from, format!("{api} to {to}{asked}: {delivery}"), class);
             return Self { shows_first: true, ..line.in_series(series, "") };
         };
         let error = response.content.error(only);
-        let answer = Some(response.content.brief(only)).filter(|it| !it.is_empty()).unwrap_or_else(|| "ok".to_owned());
-        let is_old = response.sent.at_ns - request.sent.at_ns > SECOND / 10 && *api != ApiKey::Fetch;
+        let answer = response.content.brief(only);
+        let answer = if answer.is_empty() { "ok".to_owned() } else { answer };
+        let is_old = time(response.sent) - time(request.sent) > SLOW && *api != ApiKey::Fetch;
         let sent = if is_old { format!(", sent at {}", story_time(request.sent.at_ns)) } else { String::new() };
-        let fate = if response.read.is_none() { "; the response is never read" } else { "" };
-        let line = Self::new(response.sent, to, format!("{api} of {from}{sent}{asked}: {answer}{fate}"), class);
+        let delivery = if response.read.is_none() { "; the response is never read" } else { "" };
+        let line = Self::new(response.sent, to, format!("{api} of {from}{sent}{asked}: {answer}{delivery}"), class);
         let outcome = match api {
             _ if error.is_some() => format!("{error:?}"),
             ApiKey::Fetch => response.content.has("diverging").to_string(),
@@ -87,7 +99,8 @@ impl Line {
     }
 
     pub fn in_series(self, series: impl AsRef<str>, outcome: &str) -> Self {
-        Self { series: Some((format!("{} {}", self.host, series.as_ref()), outcome.to_owned())), ..self }
+        let name = format!("{} {}", self.host, series.as_ref());
+        Self { series: Some(Series { name, outcome: outcome.to_owned() }), ..self }
     }
 
     /// Leaves out a field with which other fields begin.
@@ -112,19 +125,29 @@ pub fn choose(mut lines: Vec<Line>, anchors: &[Moment], most: usize) -> Vec<Line
     lines.dedup_by(|line, known| line.at == known.at && line.host == known.host);
     let lines = fold(lines, anchors);
     let mut classes: BTreeMap<Class, Vec<&Line>> = BTreeMap::new();
-    lines.iter().for_each(|line| classes.entry(line.class).or_default().push(line));
+    for line in &lines {
+        classes.entry(line.class).or_default().push(line);
+    }
     let mut chosen = classes.remove(&Class::Pinned).unwrap_or_default();
     let mut priced: Vec<(usize, &Line)> = Vec::new();
     for (class, lines) in classes {
         let places: Vec<usize> = anchors.iter().map(|at| lines.partition_point(|line| line.at <= *at)).collect();
         for (index, line) in lines.iter().enumerate() {
-            let distance = |(rank, (place, anchor)): (usize, (&usize, &Moment))| {
+            let mut least = None;
+            for (rank, (&place, anchor)) in places.iter().zip(anchors).enumerate() {
+                let seconds = (anchor.at_ns.abs_diff(line.at.at_ns) / SECOND) as usize;
                 // What follows a moment explains less than what leads to it.
-                let steps = if index < *place { 2 * (place - index) } else { 5 * (index - place + 1) };
-                let age = (anchor.at_ns.abs_diff(line.at.at_ns) / SECOND).min(if index < *place { 2 } else { 30 });
-                (steps + age as usize) * if rank == 0 { 2 } else { 3 }
-            };
-            let distance = places.iter().zip(anchors).enumerate().map(distance).min().unwrap_or(0);
+                let distance = if index < place {
+                    2 * (place - index) + seconds.min(2)
+                } else {
+                    5 * (index - place + 1) + seconds.min(30)
+                };
+                let weight = if rank == 0 { 2 } else { 3 };
+                if least.is_none_or(|least| distance * weight < least) {
+                    least = Some(distance * weight);
+                }
+            }
+            let distance = least.unwrap_or(0);
             priced.push((distance * class as usize, line));
         }
     }
@@ -138,9 +161,12 @@ fn fold(lines: Vec<Line>, anchors: &[Moment]) -> Vec<Line> {
     let mut runs: Vec<Vec<Line>> = Vec::new();
     let mut open: BTreeMap<String, usize> = BTreeMap::new();
     for line in lines {
-        let Some((series, _)) = line.series.clone().filter(|_| line.class != Class::Pinned) else {
-            runs.push(vec![line]);
-            continue;
+        let series = match &line.series {
+            Some(series) if line.class != Class::Pinned => series.name.clone(),
+            _ => {
+                runs.push(vec![line]);
+                continue;
+            }
         };
         let goes_on =
             |last: &Line| last.series == line.series && !anchors.iter().any(|at| (last.at..line.at).contains(at));

@@ -15,6 +15,9 @@ mod story;
 mod subject;
 mod wrong_step;
 
+use std::time::Duration;
+
+use protocol::run_time::Time;
 use report::{CheckOutcome, RunResult, StoryRow, Style, ViolationRow, failure_text, shell_word, story_time};
 use serde::{Deserialize, Serialize};
 use transcript::Moment;
@@ -24,9 +27,11 @@ use crate::symptom::{CRASH, LOSS, PROGRESS, symptoms};
 use analysis::{Analysis, Findings};
 use crash::CrashContext;
 use line::{Class, Line};
-use run_index::{RunIndex, SECOND};
+use run_index::{RunIndex, time};
 use subject::{Kind, Subject};
 
+/// How long a transcript goes on after the failure.
+const AFTER_FAILURE: Duration = Duration::from_secs(10);
 /// The checks, beside that of progress, which find that something has not happened.
 const OF_WAITING: &[&str] = &["all-owned", "rebalance-ends", "lso-advances"];
 /// The checks whose offsets are those of the metadata log.
@@ -51,8 +56,8 @@ impl Diagnosis {
     /// `None` if no promise was broken and no process crashed.
     pub fn of(played: &mut Played) -> Option<Self> {
         let result = &played.result;
-        if let Some((check, violation)) =
-            result.violation().filter(|_| result.blames_program() || result.real.is_some())
+        if let Some((check, violation)) = result.violation()
+            && (result.blames_program() || result.real.is_some())
         {
             // The judge of programs has told the story, and a run on real brokers cannot be played again.
             return Some(Self {
@@ -73,7 +78,9 @@ impl Diagnosis {
             }
         };
         let mut root = violation_of(result, &first.check).unwrap_or(&failure).clone();
-        if let Some(at_ns) = first.at_ns.filter(|_| root.story.iter().all(|line| !line.first_wrong)) {
+        if let Some(at_ns) = first.at_ns
+            && root.story.iter().all(|line| !line.first_wrong)
+        {
             let host = "client".to_owned();
             let text = first.claim.clone();
             root.story.push(StoryRow { at_ns, host, text, first_wrong: true, id: 0, by_check: true });
@@ -86,7 +93,8 @@ impl Diagnosis {
                 .extend(root.evidence.iter().map(|(label, text)| (String::new(), format!("{label}: {text}"))));
         }
         root.at_ns = first.at_ns.or(root.at_ns);
-        played.transcribe(root.at_ns.map_or(u64::MAX, |at_ns| at_ns.saturating_add(10 * SECOND)));
+        let until = root.at_ns.map_or(Time::NEVER, Time) + AFTER_FAILURE;
+        played.transcribe(until.0);
         let command_places = played.result.command_places.clone().unwrap_or_default();
         let mut diagnosis = Self { check, failure, replay: String::new(), command_places };
         diagnosis.tell(&RunIndex::of(played), &first.check, root);
@@ -99,11 +107,15 @@ impl Diagnosis {
 
     /// Adds the story of `root`, the earliest failure, which `check` has found.
     fn tell(&mut self, run: &RunIndex<'_>, check: &str, mut root: ViolationRow) {
-        let crash = run.result.crashes.first().filter(|_| check == CRASH);
-        let context = crash.map(|crash| CrashContext::of(run, crash)).unwrap_or_default();
+        let context = match run.result.crashes.first() {
+            Some(crash) if check == CRASH => CrashContext::of(run, crash),
+            _ => CrashContext::default(),
+        };
         root.evidence.extend(context.work.clone());
         let mut subject = subject_of(run, check, &root, &context);
-        if let Some(event) = subject.metadata_record(run).filter(|_| OF_METADATA.contains(&check)) {
+        if OF_METADATA.contains(&check)
+            && let Some(event) = subject.metadata_record(run)
+        {
             root.story.push(StoryRow {
                 first_wrong: true,
                 by_check: true,
@@ -120,15 +132,15 @@ impl Diagnosis {
             analysis.look_at_stall(check == PROGRESS);
         }
         let Findings { evidence, lines, wrong, at } = analysis.findings();
-        let frame = story::select(run, &root, &self.failure, at.at_ns, &analysis.subject);
+        let frame = story::select(run, &root, &self.failure, time(at), &analysis.subject);
         let failure = &mut self.failure;
         failure.evidence.extend(context.work.into_iter().chain(context.more).chain(evidence));
         failure.story = merge(frame, lines, wrong);
         failure.first_wrong = wrong.map_or(root.first_wrong, |at| Some(at.id()).filter(|id| *id > 0));
         failure.partition = failure.partition.take().or(analysis.subject.partition.as_ref().map(ToString::to_string));
-        let at_ns = wrong.or(shown).unwrap_or(at).at_ns;
-        failure.at_ns = Some(at_ns);
-        self.replay = replay_options(&analysis.subject, at_ns);
+        let failed_at = time(wrong.or(shown).unwrap_or(at));
+        failure.at_ns = Some(failed_at.0);
+        self.replay = replay_options(&analysis.subject, failed_at);
     }
 
     /// The lines for a terminal.
@@ -159,8 +171,11 @@ fn subject_of(run: &RunIndex<'_>, check: &str, root: &ViolationRow, crash: &Cras
     };
     let id = run.result.checks.iter().find(|row| row.slug == check).map_or("", |row| &row.id);
     let mut subject = Subject::of(run, id, root, kind, crash.request);
-    if let Some(at_ns) = root.at_ns.filter(|_| kind == Kind::Crash && crash.work.is_empty()) {
-        subject.guess_partition(run, at_ns);
+    if kind == Kind::Crash
+        && crash.work.is_empty()
+        && let Some(at_ns) = root.at_ns
+    {
+        subject.guess_partition(run, Time(at_ns));
     }
     subject
 }
@@ -175,17 +190,24 @@ fn merge(frame: Vec<StoryRow>, lines: Vec<Line>, wrong: Option<Moment>) -> Vec<S
     let is_known = |line: &Line| frame.iter().any(|row| row.id > 0 && row.id == line.at.id());
     let is_fault =
         |line: &Line| line.at.id() > 0 && frame.iter().any(|row| row.host == "world" && row.at_ns == line.at.at_ns);
-    let lines = lines.into_iter().filter(|line| !is_known(line) && !is_fault(line));
-    let mut rows: Vec<(Moment, StoryRow)> = lines.map(|line| (line.at, line.row())).collect();
+    let mut rows: Vec<(Moment, StoryRow)> = Vec::new();
+    for line in lines {
+        if !is_known(&line) && !is_fault(&line) {
+            rows.push((line.at, line.row()));
+        }
+    }
     rows.extend(frame.into_iter().map(|row| (moment_of(&row), row)));
     rows.sort_by_key(|(at, _)| *at);
-    let marked =
-        |(at, row): (Moment, StoryRow)| StoryRow { first_wrong: wrong.map_or(row.first_wrong, |it| it == at), ..row };
-    rows.into_iter().map(marked).collect()
+    if let Some(wrong) = wrong {
+        for (at, row) in &mut rows {
+            row.first_wrong = *at == wrong;
+        }
+    }
+    rows.into_iter().map(|(_, row)| row).collect()
 }
 
-fn replay_options(subject: &Subject, at_ns: u64) -> String {
-    let around = format!(" --around {}", story_time(at_ns));
+fn replay_options(subject: &Subject, at: Time) -> String {
+    let around = format!(" --around {}", story_time(at.0));
     match (&subject.transaction, &subject.group, &subject.partition) {
         (Some(id), ..) => format!(" --transaction {}", shell_word(id)),
         (_, Some(group), _) => format!(" --group {}", shell_word(group)),

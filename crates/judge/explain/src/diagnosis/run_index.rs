@@ -6,6 +6,7 @@ use audit::event::Stamped;
 use history::History;
 use history::topics::name_of;
 use protocol::TopicPartition;
+use protocol::run_time::Time;
 use report::RunResult;
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
@@ -14,7 +15,6 @@ use transcript::{Cleaning, Moment, Transcript, Written};
 use crate::focus::{Focus, log_of};
 use crate::played::Played;
 
-pub const SECOND: u64 = 1_000_000_000;
 /// Behind everything.
 pub const END: Moment = Moment::end_of(u64::MAX);
 
@@ -35,6 +35,16 @@ pub struct RunIndex<'a> {
 
 pub const fn moment(event: &Stamped) -> Moment {
     Moment::of_event(event.at_ns, event.id)
+}
+
+/// The instant of a moment.
+pub const fn time(moment: Moment) -> Time {
+    Time(moment.at_ns)
+}
+
+/// The moment behind everything that happens at an instant.
+pub const fn end_of(at: Time) -> Moment {
+    Moment::end_of(at.0)
 }
 
 impl<'a> RunIndex<'a> {
@@ -69,12 +79,16 @@ impl<'a> RunIndex<'a> {
             let Some(partition) = log_of(&event.what) else { continue };
             if epoch(event).is_some() {
                 let leaders = run.leaders.entry(partition.clone()).or_default();
-                leaders.extend((leaders.last().and_then(|it| epoch(it)) < epoch(event)).then_some(event));
+                if leaders.last().and_then(|it| epoch(it)) < epoch(event) {
+                    leaders.push(event);
+                }
             }
             run.logs.entry(partition).or_default().push(event);
         }
         for record in &played.transcript.written {
-            if let (Some(_), Some((producer, _))) = (record.marker, record.producer) {
+            if record.marker.is_some()
+                && let Some((producer, _)) = record.producer
+            {
                 run.markers.entry((producer, &record.partition)).or_default().push(record);
             }
         }

@@ -1,6 +1,7 @@
 //! Who waits for what at the end of a run without progress, and what state the replicas and the nodes are in.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use audit::event::{Stamped, describe};
 use history::hosts::{host_of, node_id};
@@ -10,14 +11,16 @@ use runtime::Observation;
 use transcript::{Exchange, Moment};
 
 use super::line::{Class, Line};
-use super::run_index::{RunIndex, SECOND, moment};
+use super::run_index::{RunIndex, moment, time};
 use super::wrong_step::step::WrongStep;
 use crate::focus::{Focus, metadata_log};
 
 /// The most lines about waiting parties.
 const WAITS_MAX: usize = 6;
-/// What lasts shorter is no wait, and what was not tried for five times as long is over.
-const LONG: u64 = 2 * SECOND;
+/// What lasts shorter is no wait.
+const LONG: Duration = Duration::from_secs(2);
+/// What was not tried for so long is over.
+const RECENT: Duration = Duration::from_secs(10);
 
 /// Where things have stopped.
 #[derive(Default)]
@@ -38,6 +41,15 @@ struct Streak<'a> {
     error: Option<ErrorCode>,
     partition: Option<&'a TopicPartition>,
     times: usize,
+}
+
+/// What the requests of a streak have in common.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct StreakKey<'a> {
+    from: &'a str,
+    to: &'a str,
+    api: ApiKey,
+    partition: Option<&'a TopicPartition>,
 }
 
 impl Streak<'_> {
@@ -66,9 +78,11 @@ impl Stall {
                 |focus: &&Focus| (it.partition.is_none() || focus.only().is_empty()) && focus.has_exchange(it.last);
             it.partition.is_some_and(|it| logs.contains(&it)) || focuses.iter().any(has)
         };
-        streaks.retain(|it| is_own(it) || at.at_ns - it.last.request.sent.at_ns < 5 * LONG);
+        streaks.retain(|it| is_own(it) || time(at) - time(it.last.request.sent) < RECENT);
         streaks.sort_by_cached_key(|it| (!is_own(it), node_id(&it.last.from).is_none(), it.first.request.sent));
-        streaks.iter().enumerate().for_each(|(index, streak)| found.wait(streak, &streaks, index));
+        for (index, streak) in streaks.iter().enumerate() {
+            found.wait(streak, &streaks, index);
+        }
         if let Some(streak @ Streak { first, error: Some(error), .. }) = streaks.first().filter(|it| is_own(it)) {
             let why = format!("begins to answer {} of {} with {error}, and never stops", first.api, first.from);
             found.stops.push(WrongStep::new(Line::of_exchange(first, &streak.only(), Class::Pinned), why, None));
@@ -99,9 +113,10 @@ impl Stall {
         others.dedup();
         let others = if others.is_empty() { String::new() } else { format!("; so do {}", others.join(", ")) };
         let outcome = error.map_or("no response".to_owned(), |error| error.to_string());
-        let (asked, since) = (last.request.content.brief(&only), story_time(first.request.sent.at_ns));
+        let asked = last.request.content.brief(&only);
+        let since = story_time(first.request.sent.at_ns);
         let times = if *times > 1 { format!(", {times} times") } else { String::new() };
-        let (from, to, api) = (&last.from, &last.to, last.api);
+        let Exchange { from, to, api, .. } = last;
         self.add("waits", format!("{from} gets {outcome} for {api} ({asked}) from {to}{times} since {since}{others}"));
     }
 
@@ -122,7 +137,7 @@ impl Stall {
         }) else {
             return false;
         };
-        let is_recent = |it: &&Stamped| at.at_ns - it.at_ns < 5 * LONG;
+        let is_recent = |it: &&Stamped| time(at) - time(moment(it)) < RECENT;
         let changes = events().filter(is_recent).filter(|it| matches!(it.what, Observation::PartitionCommitted { .. }));
         if let changes @ 3.. = changes.count() {
             self.add("flaps", format!("leader or ISR of {partition} changed {changes} times in the last ten seconds"));
@@ -145,7 +160,9 @@ impl Stall {
             if let Some(it) = change.filter(|it| role.is_none_or(|role| it.id > role.id)) {
                 text += &format!("; at {}: {}", story_time(it.at_ns), describe(&it.what));
             }
-            if let Some(start) = start.filter(|_| role.is_none()) {
+            if let Some(start) = start
+                && role.is_none()
+            {
                 let why = format!("starts, and never opens its replica of {partition}");
                 self.stops.push(WrongStep::new(Line::of_event(start, Class::Pinned), why, None));
             }
@@ -168,14 +185,16 @@ impl Stall {
         let Some(index) = fetches.iter().rposition(|it| it.contents().any(|it| it.part(partition).is_some())) else {
             return "; no Fetch has named the partition".to_owned();
         };
-        let (fetch, only) = (fetches[index], std::slice::from_ref(partition));
+        let fetch = fetches[index];
+        let only = std::slice::from_ref(partition);
         // A session goes on fetching a partition without naming it, until it forgets the partition.
         let later: Vec<_> = fetches[index + 1..].iter().filter(|it| it.to == fetch.to).collect();
-        let has_stopped = later.last().is_none_or(|it| at.at_ns - it.request.sent.at_ns >= LONG)
+        let has_stopped = later.last().is_none_or(|it| time(at) - time(it.request.sent) >= LONG)
             || later.iter().any(|it| it.request.content.partitions().any(|it| it == partition));
         let line = Line::of_exchange(fetch, only, Class::Pinned);
-        let (to, since) = (&fetch.to, story_time(fetch.request.sent.at_ns));
-        if has_stopped && at.at_ns - fetch.request.sent.at_ns >= LONG {
+        let to = &fetch.to;
+        let since = story_time(fetch.request.sent.at_ns);
+        if has_stopped && time(at) - time(fetch.request.sent) >= LONG {
             let why = format!("has the last Fetch of {partition}, which {host} never fetches again");
             self.stops.push(WrongStep::new(line, why, None));
             return format!("; it has not fetched the partition since {since}");
@@ -186,7 +205,7 @@ impl Stall {
         let offset = asked.clone().next().map_or(-1, |(_, offset)| offset);
         let repeated: Vec<_> = asked.take_while(|(it, own)| *own == offset && it.to == fetch.to).collect();
         if let [(last, _), _, .., (first, _)] = repeated[..]
-            && last.request.sent.at_ns - first.request.sent.at_ns >= LONG
+            && time(last.request.sent) - time(first.request.sent) >= LONG
         {
             let why = format!("has a Fetch of {partition} at offset {offset}, which {host} repeats until the end");
             self.stops.push(WrongStep::new(Line::of_exchange(first, only, Class::Pinned), why, None));
@@ -216,7 +235,7 @@ impl Stall {
         for ((host, aspect), event) in last.iter().filter(|((host, _), _)| !node_id(host).is_none()) {
             let text = match &event.what {
                 Observation::ProcessEnded { .. } => format!("is down: {}", describe(&event.what)),
-                _ if is_down(host) || (at.at_ns - event.at_ns < LONG && *aspect != "quorum") => continue,
+                _ if is_down(host) || (time(at) - time(moment(event)) < LONG && *aspect != "quorum") => continue,
                 Observation::BrokerCommitted { fenced: true, .. } => "is fenced".to_owned(),
                 Observation::QuorumState { leader, .. } if leader.is_none() => {
                     self.lagging.get_or_insert((host.clone(), metadata_log()));
@@ -237,24 +256,27 @@ impl Stall {
 
 /// The requests that get no response or an error, and have done so for long.
 fn streaks<'a>(run: &RunIndex<'a>, past: &[&Stamped], at: Moment) -> Vec<Streak<'a>> {
-    let mut open: BTreeMap<(&str, &str, ApiKey, Option<&TopicPartition>), Streak<'a>> = BTreeMap::new();
+    let mut open: BTreeMap<StreakKey<'a>, Streak<'a>> = BTreeMap::new();
     let mut last_sent: BTreeMap<(&str, ApiKey), Moment> = BTreeMap::new();
     for exchange in run.transcript.exchanges.iter().take_while(|it| it.request.sent <= at) {
         let response = exchange.response.as_ref().filter(|it| it.read.is_some_and(|read| read <= at));
         last_sent.insert((&exchange.from, exchange.api), exchange.request.sent);
         // A young request may still get its response, and one with acks=0 gets none.
         if response.is_none()
-            && (at.at_ns - exchange.request.sent.at_ns < LONG || exchange.request.content.number("acks") == Some(0))
+            && (time(at) - time(exchange.request.sent) < LONG || exchange.request.content.number("acks") == Some(0))
         {
             continue;
         }
         let partitions = response.into_iter().flat_map(|it| it.content.partitions().map(Some));
         for partition in [None].into_iter().chain(partitions) {
-            let key = (&*exchange.from, &*exchange.to, exchange.api, partition);
+            let key = StreakKey { from: &exchange.from, to: &exchange.to, api: exchange.api, partition };
             let error = response.and_then(|it| it.content.error_of(partition));
             match open.get_mut(&key) {
                 _ if response.is_some() && error.is_none() => drop(open.remove(&key)),
-                Some(streak) if streak.error == error => (streak.last, streak.times) = (exchange, streak.times + 1),
+                Some(streak) if streak.error == error => {
+                    streak.last = exchange;
+                    streak.times += 1;
+                }
                 _ => drop(open.insert(key, Streak { first: exchange, last: exchange, error, partition, times: 1 })),
             }
         }
@@ -264,7 +286,7 @@ fn streaks<'a>(run: &RunIndex<'a>, past: &[&Stamped], at: Moment) -> Vec<Streak<
         let sent = last.request.sent;
         let has_ended = |host: &str| ends.iter().any(|end| *end.host == *host && moment(end) > sent);
         let is_newest = last_sent.get(&(&last.from, last.api)) == Some(&sent);
-        let is_repeated = at.at_ns - sent.at_ns < 5 * LONG && sent.at_ns - first.request.sent.at_ns >= LONG;
+        let is_repeated = time(at) - time(sent) < RECENT && time(sent) - time(first.request.sent) >= LONG;
         let is_kept = is_newest && last.request.read.is_some() && last.response.is_none() && !has_ended(&last.to);
         !has_ended(&last.from) && (is_repeated || is_kept)
     };

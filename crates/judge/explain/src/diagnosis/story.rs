@@ -2,10 +2,13 @@
 //!
 //! The choice follows rules and proves no cause. The story of a shrunk scenario has only faults that the failure needs.
 
+use std::time::Duration;
+
 use audit::event::{Stamped, describe, is_milestone, partition_of};
 use history::hosts::partition_of_file;
 use history::topics::named;
 use protocol::TopicPartition;
+use protocol::run_time::Time;
 use protocol::topics::METADATA_TOPIC;
 use report::measure::FaultSpan;
 use report::{CoreRow, StoryRow, ViolationRow, duration};
@@ -20,47 +23,50 @@ use super::subject::Subject;
 /// The fewest lines of a story, if so much has happened.
 const FEWEST: usize = 5;
 const MOST: usize = 8;
-/// For so many ns a message that was struck, or a fault that has ended, may explain a step.
-const RECENT: u64 = 10_000_000_000;
+/// For so long a message that was struck, or a fault that has ended, may explain a step.
+const RECENT: Duration = Duration::from_secs(10);
 
-/// The story of `root`, the earliest failure, which happened at `at_ns`. `shown` is the failure that heads the report;
+/// The story of `root`, the earliest failure, which happened at `at`. `shown` is the failure that heads the report;
 /// it may be the same. The lines are in no order.
 pub fn select(
     run: &RunIndex<'_>,
     root: &ViolationRow,
     shown: &ViolationRow,
-    at_ns: u64,
+    at: Time,
     subject: &Subject,
 ) -> Vec<StoryRow> {
     let RunIndex { result, events, .. } = run;
     let event = |id: Option<u64>| events.iter().copied().find(|event| Some(event.id) == id);
-    let recent_ns = at_ns.saturating_sub(RECENT);
-    let before = |it: &&Stamped| root.first_wrong.map_or(it.at_ns <= at_ns, |id| it.id < id);
+    let before = |it: &&Stamped| root.first_wrong.map_or(Time(it.at_ns) <= at, |id| it.id < id);
     let past = &events[..events.partition_point(before)];
     let faults = result.measured.faults.iter().map(|row| &row.span);
     let mut story = Story {
         past,
         ends: past.iter().copied().filter(|event| matches!(event.what, Observation::ProcessEnded { .. })).collect(),
-        at_ns,
-        recent_ns,
+        at,
+        recent: at - RECENT,
         partition: subject.partition.clone(),
         hosts: subject.hosts.iter().map(String::as_str).collect(),
-        faults: faults.filter(|fault| fault.start_ns <= at_ns && fault.hits > 0).collect(),
+        faults: faults.filter(|fault| Time(fault.start_ns) <= at && fault.hits > 0).collect(),
         lines: Vec::new(),
     };
     // The order of these calls is that of their importance: lines are added while there is room.
-    root.story.iter().filter(|line| line.first_wrong).for_each(|line| story.add(line.clone()));
+    for line in root.story.iter().filter(|line| line.first_wrong) {
+        story.add(line.clone());
+    }
     for line in shown.story.iter().filter(|line| line.first_wrong) {
         story.add(StoryRow { first_wrong: false, ..line.clone() });
     }
-    root.story.iter().rev().filter(|line| line.by_check).take(3).for_each(|line| story.add(line.clone()));
+    for line in root.story.iter().rev().filter(|line| line.by_check).take(3) {
+        story.add(line.clone());
+    }
     let mut steps = [root.first_wrong, shown.first_wrong].into_iter().filter_map(event);
     if let Some((ack, text)) = steps.find_map(|step| acknowledgement::broken_by(events, step)) {
         story.add(StoryRow { text, ..row(ack) });
     }
     story.last_failures();
     if let Some(core) = result.core.as_ref().filter(|core| !core.rest.is_empty()) {
-        story.freeze(core, result.windows.last().map_or(0, |last| last.end_ns));
+        story.freeze(core, result.windows.last().map_or(Time::ZERO, |last| Time(last.end_ns)));
     }
     story.fault();
     match &subject.partition {
@@ -85,8 +91,8 @@ fn row(event: &Stamped) -> StoryRow {
     StoryRow { at_ns: event.at_ns, host, text, first_wrong: false, id: event.id, by_check: false }
 }
 
-fn of_world(at_ns: u64, text: String) -> StoryRow {
-    StoryRow { at_ns, host: "world".to_owned(), text, first_wrong: false, id: 0, by_check: false }
+fn of_world(at: Time, text: String) -> StoryRow {
+    StoryRow { at_ns: at.0, host: "world".to_owned(), text, first_wrong: false, id: 0, by_check: false }
 }
 
 struct Story<'a> {
@@ -94,9 +100,9 @@ struct Story<'a> {
     past: &'a [&'a Stamped],
     /// The ends of processes among them.
     ends: Vec<&'a Stamped>,
-    at_ns: u64,
+    at: Time,
     /// What is older hardly explains the wrong step.
-    recent_ns: u64,
+    recent: Time,
     partition: Option<TopicPartition>,
     hosts: Vec<&'a str>,
     /// The faults that began before the wrong step, had an effect, and are not in the story yet.
@@ -120,7 +126,9 @@ impl<'a> Story<'a> {
     }
 
     fn add_last(&mut self, is_it: &dyn Fn(&Self, &Stamped) -> bool) {
-        self.last(is_it).into_iter().for_each(|event| self.add(row(event)));
+        if let Some(event) = self.last(is_it) {
+            self.add(row(event));
+        }
     }
 
     fn is_involved(&self, host: &str) -> bool {
@@ -129,11 +137,10 @@ impl<'a> Story<'a> {
 
     /// Whether an event is of the failure's partition, if both have one.
     fn is_of_partition(&self, event: &Stamped) -> bool {
-        self.partition
-            .as_ref()
-            .filter(|own| own.topic != METADATA_TOPIC)
-            .zip(partition_of(&event.what))
-            .is_none_or(|(own, other)| *own == named(other))
+        match (&self.partition, partition_of(&event.what)) {
+            (Some(own), Some(other)) if own.topic != METADATA_TOPIC => *own == named(other),
+            _ => true,
+        }
     }
 
     /// Whether a log is opened by a process that is not the first of its host.
@@ -160,7 +167,7 @@ impl<'a> Story<'a> {
         }
         let message = self.last(&|story, event| match &event.what {
             Observation::FaultStruck { what, .. } => {
-                event.at_ns >= story.recent_ns && words(what).any(|word| story.is_involved(word))
+                Time(event.at_ns) >= story.recent && words(what).any(|word| story.is_involved(word))
             }
             _ => false,
         });
@@ -188,10 +195,10 @@ impl<'a> Story<'a> {
     /// The fault that is nearest to the wrong step. Those of other hosts count as further away, and those of other
     /// topics even more.
     fn fault(&mut self) {
-        let is_near = |index: &usize| self.lines.len() < FEWEST || self.faults[*index].end_ns >= self.recent_ns;
+        let is_near = |index: &usize| self.lines.len() < FEWEST || Time(self.faults[*index].end_ns) >= self.recent;
         let distance = |span: &FaultSpan| {
-            let age = self.at_ns - span.start_ns + 2 * self.at_ns.saturating_sub(span.end_ns);
-            let factor = match &self.partition {
+            let age = (self.at - Time(span.start_ns)) + 2 * (self.at - Time(span.end_ns));
+            let factor: u32 = match &self.partition {
                 Some(own) if span.hosts.is_empty() && !span.what.ends_with(own.topic.as_str()) => 30,
                 _ if span.hosts.iter().any(|host| self.is_involved(host)) => 1,
                 _ => 3,
@@ -205,18 +212,18 @@ impl<'a> Story<'a> {
 
     fn add_fault(&mut self, index: usize) {
         let FaultSpan { what, start_ns, end_ns, .. } = self.faults.remove(index);
-        let has_ended = (start_ns + 1..=self.at_ns).contains(end_ns);
+        let has_ended = start_ns < end_ns && Time(*end_ns) <= self.at;
         let text = if has_ended { format!("{what}, for {}", duration(end_ns - start_ns)) } else { what.clone() };
-        self.add(of_world(*start_ns, text));
+        self.add(of_world(Time(*start_ns), text));
         self.faults.retain(|span| span.what != *what);
     }
 
-    /// The hosts that were frozen at `since_ns`, so that the core had to recover without them.
-    fn freeze(&mut self, core: &CoreRow, since_ns: u64) {
-        let until_ns = core.healed_ns + core.took_ns.unwrap_or(core.bound.total_ns);
-        if (since_ns..=until_ns + RECENT / 5).contains(&self.at_ns) {
+    /// The hosts that were frozen at `since`, so that the core had to recover without them.
+    fn freeze(&mut self, core: &CoreRow, since: Time) {
+        let until = Time(core.healed_ns + core.took_ns.unwrap_or(core.bound.total_ns));
+        if (since..=until + RECENT / 5).contains(&self.at) {
             let rest: Vec<String> = core.rest.iter().map(|(host, how)| format!("{host}: {how}")).collect();
-            self.add(of_world(since_ns, format!("only {} are healed ({})", core.hosts.join(", "), rest.join(", "))));
+            self.add(of_world(since, format!("only {} are healed ({})", core.hosts.join(", "), rest.join(", "))));
         }
     }
 
@@ -232,7 +239,10 @@ impl<'a> Story<'a> {
         });
         let Some(leads) = leads else { return };
         let end = later[..leads].iter().rfind(|event| matches!(event.what, Observation::ProcessEnded { .. }));
-        [&later[leads]].into_iter().chain(end).for_each(|event| self.add(row(event)));
+        self.add(row(later[leads]));
+        if let Some(end) = end {
+            self.add(row(end));
+        }
     }
 
     fn quorum(&mut self) {

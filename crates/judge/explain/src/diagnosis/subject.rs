@@ -7,6 +7,7 @@ use std::time::Duration;
 use audit::event::Stamped;
 use history::hosts::{host_of, node_id, original_of};
 use history::{SendOutcome, Transaction};
+use protocol::run_time::Time;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{NodeId, Offset, TopicPartition};
 use report::ViolationRow;
@@ -45,7 +46,7 @@ pub struct Subject {
     pub transaction: Option<String>,
     /// That of the wrong step is the first.
     pub hosts: Vec<String>,
-    pub times: Vec<u64>,
+    pub times: Vec<Time>,
 }
 
 impl Subject {
@@ -53,56 +54,69 @@ impl Subject {
     pub fn of(run: &RunIndex<'_>, id: &str, failure: &ViolationRow, kind: Kind, request: Option<&Content>) -> Self {
         let mut lines: Vec<_> = failure.story.iter().filter(|line| line.by_check).collect();
         lines.sort_by_key(|line| !line.first_wrong);
-        let evidence = failure.evidence.iter().filter(|(label, _)| label != "bound");
-        let mut text: String = evidence.flat_map(|(label, text)| [label, " ", text, " ; "]).collect();
-        text.extend(lines.iter().flat_map(|line| [&line.text, " ; "]));
-        let text = format!("{} ; {text}", failure.claim);
+        let mut text = format!("{} ; ", failure.claim);
+        for (label, evidence) in failure.evidence.iter().filter(|(label, _)| label != "bound") {
+            text += &format!("{label} {evidence} ; ");
+        }
+        for line in &lines {
+            text += &format!("{} ; ", line.text);
+        }
         let words: Vec<&str> = words(&text).collect();
         let mut subject =
             Self { kind, partition: failure.partition.as_deref().and_then(parse_partition), ..Self::default() };
         subject.hosts = lines.iter().map(|line| line.host.clone()).filter(|host| host != "client").collect();
         subject.read(run, &words);
+
         let says = |any: &[&str]| words.iter().any(|word| any.contains(word));
         subject.is_of_offsets = id == "C-EOS" || says(&["offset", "offsets", "commit"]);
-        let home = subject.partition.as_ref().map(|it| it.topic.to_string()).filter(|_| kind == Kind::Crash);
-        let is_coordinator = |topic: &str| home.as_deref() == Some(topic) && says(&["coordinator"]);
-        let in_request = |label| Some(request?.name(label)?.to_owned()).filter(|_| says(&["coordinator"]));
-        let hosts = subject.hosts.clone();
-        let named = |label| {
-            let all = names(run.transcript, label);
-            // A client's host may have the name of its transactional id.
-            let is_meant = |index: usize| {
-                !hosts.iter().any(|it| it == words[index])
-                    || words[index.saturating_sub(2)..index].iter().any(|word| word.starts_with(label))
-            };
-            (0..words.len())
-                .find(|index| all.contains(words[*index]) && is_meant(*index))
-                .map(|index| words[index].to_owned())
+        let names_coordinator = says(&["coordinator"]);
+        let crashed_in = |subject: &Self, topic: &str| {
+            kind == Kind::Crash && names_coordinator && subject.partition.as_ref().is_some_and(|it| it.topic == topic)
         };
+        let in_request = |label| if names_coordinator { request?.name(label).map(str::to_owned) } else { None };
         if id.contains("TXN")
             || id == "C-EOS"
             || says(&["transaction", "marker"])
             || subject.is_disputed(run)
-            || is_coordinator(TRANSACTIONS_TOPIC)
+            || crashed_in(&subject, TRANSACTIONS_TOPIC)
         {
-            subject.transaction = named(TRANSACTION).or_else(|| in_request(TRANSACTION));
+            subject.transaction = subject.name_in(run, &words, TRANSACTION).or_else(|| in_request(TRANSACTION));
             subject.find_transaction(run, &words);
         }
         if id.contains("GRP")
             || id == "C-EOS"
             || says(&["group", "generation"])
-            || (says(&["member"]) && named(GROUP).is_some())
-            || is_coordinator(OFFSETS_TOPIC)
+            || (says(&["member"]) && subject.name_in(run, &words, GROUP).is_some())
+            || crashed_in(&subject, OFFSETS_TOPIC)
         {
-            subject.group = named(GROUP).or_else(|| in_request(GROUP)).or_else(|| subject.find_group(run));
+            subject.group =
+                subject.name_in(run, &words, GROUP).or_else(|| in_request(GROUP)).or_else(|| subject.find_group(run));
         }
-        subject.partition = subject
-            .partition
-            .or_else(|| request?.partitions().next().filter(|_| says(&["controller"]) && says(&["Request"])).cloned());
+        if subject.partition.is_none()
+            && says(&["controller"])
+            && says(&["Request"])
+            && let Some(request) = request
+        {
+            subject.partition = request.partitions().next().cloned();
+        }
         if subject.partition.is_none() && (id.contains("RAFT") || id == "C-META" || says(&["quorum"])) {
             subject.partition = Some(metadata_log());
         }
         subject
+    }
+
+    /// The first of these words that is the name of a group or a transactional id, as `label` says.
+    fn name_in(&self, run: &RunIndex<'_>, words: &[&str], label: &'static str) -> Option<String> {
+        let all = names(run.transcript, label);
+        for (index, &word) in words.iter().enumerate() {
+            // A client's host may have the name of its transactional id.
+            let is_host = self.hosts.iter().any(|host| host == word);
+            let has_label = words[index.saturating_sub(2)..index].iter().any(|before| before.starts_with(label));
+            if all.contains(word) && (!is_host || has_label) {
+                return Some(word.to_owned());
+            }
+        }
+        None
     }
 
     /// Whether the story tells the subject's whole history, and not only what led to one event.
@@ -127,16 +141,23 @@ impl Subject {
                 self.hosts.push((*word).to_owned());
             } else if let Some(named) = named.filter(|it| !run.events_of(it).is_empty()) {
                 self.partition.get_or_insert_with(|| named.clone());
-                let after = words[index..].iter().take(6).position(|word| *word == "after");
-                let gap = after
-                    .and_then(|after| Some(number(&words[index + after + 1..])? + 1..number(&words[index + 1..])?));
-                self.places.extend(gap.and_then(|gap| missed(run, &named, gap)).map(|offset| (named.clone(), offset)));
+                if let Some(gap) = gap(&words[index..])
+                    && let Some(offset) = missed(run, &named, gap)
+                {
+                    self.places.push((named.clone(), offset));
+                }
                 partition = Some(named);
             } else if ["node", "broker"].contains(word) {
                 self.hosts.extend(words.get(index + 1).and_then(|id| Some(host_of(NodeId(id.parse().ok()?)))));
             } else if *word == "offset" {
-                let place = partition.clone().zip(number(&words[index + 1..]));
-                self.places.extend(place.filter(|place| !self.places.contains(place)));
+                if let Some(partition) = &partition
+                    && let Some(offset) = number(&words[index + 1..])
+                {
+                    let place = (partition.clone(), offset);
+                    if !self.places.contains(&place) {
+                        self.places.push(place);
+                    }
+                }
             } else if ["at", "since", "from", "until"].contains(word) {
                 self.times.extend(words.get(index + 1).and_then(|word| time(word)));
             }
@@ -145,35 +166,20 @@ impl Subject {
 
     /// The transactional id of a record or of a producer, and when the transaction of that record was at work.
     fn find_transaction(&mut self, run: &RunIndex<'_>, words: &[&str]) {
-        let written = &run.transcript.written;
-        let of_producer = |producer: i64| {
-            let record = written.iter().find(|it| it.content.number("producer") == Some(producer));
-            record?.content.name(TRANSACTION)
-        };
-        let of_place = |(partition, offset): &(TopicPartition, i64)| {
-            if let Some(record) = written.iter().rfind(|it| it.partition == *partition && it.offset == *offset) {
-                let id = record.content.name(TRANSACTION).or_else(|| of_producer(record.producer?.0));
-                return Some((id?, record.at.at_ns));
+        for (partition, offset) in &self.places {
+            if let Some((id, at)) = writer_of(run, partition, *offset)
+                && self.transaction.as_deref().is_none_or(|own| own == id)
+            {
+                self.transaction = Some(id.to_owned());
+                self.times.push(at);
+                return;
             }
-            let mut appends = run.events_of(partition).iter().filter_map(|event| match event.what {
-                Observation::Appended { base, last, producer, leader_epoch, .. }
-                    if (base.0..=last.0).contains(offset) =>
-                {
-                    Some((std::cmp::Reverse(leader_epoch), event.at_ns, producer))
-                }
-                _ => None,
-            });
-            let (_, at_ns, producer) = appends.by_ref().min()?;
-            Some((of_producer(producer?.id)?, at_ns))
-        };
-        let mut found = self.places.iter().filter_map(of_place);
-        if let Some((id, at_ns)) = found.find(|(id, _)| self.transaction.as_deref().is_none_or(|own| own == *id)) {
-            self.transaction = Some(id.to_owned());
-            self.times.push(at_ns);
         }
-        let producer = words.windows(2).filter(|pair| pair[0] == "producer").find_map(|pair| pair[1].parse().ok());
-        let id = producer.and_then(of_producer).or_else(|| self.last_written(run, TRANSACTION));
-        self.transaction = self.transaction.take().or(id.map(str::to_owned));
+        if self.transaction.is_none() {
+            let producer = words.windows(2).filter(|pair| pair[0] == "producer").find_map(|pair| pair[1].parse().ok());
+            let id = producer.and_then(|producer| transactional_id(run, producer));
+            self.transaction = id.or_else(|| self.last_written(run, TRANSACTION)).map(str::to_owned);
+        }
     }
 
     /// The group of a transaction, of a client or of a record.
@@ -181,7 +187,7 @@ impl Subject {
         let history = run.history;
         let is_named = |it: &&Transaction| {
             self.transaction.as_deref() == Some(&it.id)
-                && self.times.iter().any(|at| at.abs_diff(it.began_ns) < 1_000_000)
+                && self.times.iter().any(|at| Duration::from_nanos(at.0.abs_diff(it.began_ns)) < ROUNDING)
         };
         if let Some(bookmark) = history.transactions.iter().find(is_named).and_then(|it| it.bookmark.as_ref()) {
             self.partition.get_or_insert_with(|| history::topics::named(&bookmark.partition));
@@ -197,28 +203,35 @@ impl Subject {
 
     /// The name in the record of a place, or in the last one of the partition before the failure.
     fn last_written<'a>(&self, run: &RunIndex<'a>, label: &'static str) -> Option<&'a str> {
-        let until = self.times.iter().max().copied().unwrap_or(u64::MAX);
+        if self.kind == Kind::Step {
+            return None;
+        }
+        let until = self.times.iter().max().copied().unwrap_or(Time::NEVER);
         let records = run.transcript.written.iter().filter(|it| Some(&it.partition) == self.partition.as_ref());
-        let records = records.filter(|it| it.at.at_ns <= until && it.content.has(label) && self.kind != Kind::Step);
+        let records = records.filter(|it| Time(it.at.at_ns) <= until && it.content.has(label));
         records.max_by_key(|it| self.places.contains(&(it.partition.clone(), it.offset)))?.content.name(label)
     }
 
     /// Whether the marker behind a record of a place says something else than its producer was told.
     fn is_disputed(&self, run: &RunIndex<'_>) -> bool {
-        run.history.transactions.iter().any(|transaction| {
-            let told = transaction.committed_ns.map(|_| true).or(transaction.asked_ns.is_none().then_some(false));
-            transaction.sends.iter().map(|id| &run.history.sends[*id as usize]).any(|send| {
-                let is_own = |it: &&(TopicPartition, i64)| {
-                    it.0 == send.partition && send.outcome == SendOutcome::Ok(Offset(it.1))
-                };
-                let marker = self
-                    .places
-                    .iter()
-                    .find(is_own)
-                    .and_then(|it| run.marker(transaction.producer.0, (&it.0, it.1), END));
-                marker.is_some_and(|it| told.is_some() && it.marker != told)
-            })
-        })
+        for transaction in &run.history.transactions {
+            let told_commit = match (transaction.committed_ns, transaction.asked_ns) {
+                (Some(_), _) => true,
+                (None, None) => false,
+                (None, Some(_)) => continue,
+            };
+            for id in &transaction.sends {
+                let send = &run.history.sends[*id as usize];
+                if let SendOutcome::Ok(Offset(offset)) = send.outcome
+                    && self.places.iter().any(|(partition, place)| *partition == send.partition && *place == offset)
+                    && let Some(marker) = run.marker(transaction.producer.0, (&send.partition, offset), END)
+                    && marker.marker != Some(told_commit)
+                {
+                    return true;
+                }
+            }
+        }
+        false
     }
 
     /// The acknowledged records that have the key of a place in a compacted log, by their offsets.
@@ -227,10 +240,10 @@ impl Subject {
             SendOutcome::Ok(offset) if offset != Offset::NONE && send.key.is_some() => Some((offset.0, send)),
             _ => None,
         });
-        let own =
-            self.places.iter().filter(|(partition, _)| run.cleanings(partition).next().is_some()).find_map(|place| {
-                acknowledged.clone().rfind(|(offset, send)| (&send.partition, offset) == (&place.0, &place.1))
-            });
+        let mut compacted = self.places.iter().filter(|(partition, _)| run.cleanings(partition).next().is_some());
+        let own = compacted.find_map(|(partition, place)| {
+            acknowledged.clone().rfind(|(offset, send)| send.partition == *partition && offset == place)
+        });
         let Some((_, own)) = own else { return Vec::new() };
         let mut records: Vec<_> =
             acknowledged.filter(|(_, it)| it.key == own.key && it.partition == own.partition).collect();
@@ -240,18 +253,59 @@ impl Subject {
 
     /// The commit of the partition's state at the metadata offset of the first place, unless the wrong step is known.
     pub fn metadata_record<'a>(&self, run: &RunIndex<'a>) -> Option<&'a Stamped> {
-        let (partition, own) = self.places.first().filter(|_| self.kind == Kind::Result)?;
+        if self.kind != Kind::Result {
+            return None;
+        }
+        let (partition, own) = self.places.first()?;
         let is_it =
             |event: &&Stamped| matches!(event.what, Observation::PartitionCommitted { offset, .. } if offset.0 <= *own);
         run.events_of(partition).iter().copied().rfind(is_it)
     }
 
     /// If nothing names a partition: the one of which a host reported last at an instant.
-    pub fn guess_partition(&mut self, run: &RunIndex<'_>, at_ns: u64) {
-        let instant = run.events.iter().rev().skip_while(|it| it.at_ns > at_ns).take_while(|it| it.at_ns == at_ns);
-        let mut own = instant.filter(|it| self.hosts.first().is_some_and(|host| **host == *it.host));
-        self.partition = self.partition.take().or_else(|| own.find_map(|it| log_of(&it.what)));
+    pub fn guess_partition(&mut self, run: &RunIndex<'_>, at: Time) {
+        if self.partition.is_none()
+            && let Some(host) = self.hosts.first()
+        {
+            let earlier = run.events.iter().rev().skip_while(|it| Time(it.at_ns) > at);
+            let instant = earlier.take_while(|it| Time(it.at_ns) == at);
+            self.partition = instant.filter(|it| *it.host == **host).find_map(|it| log_of(&it.what));
+        }
     }
+}
+
+/// The transactional id that has had a producer id.
+fn transactional_id<'a>(run: &RunIndex<'a>, producer: i64) -> Option<&'a str> {
+    let record = run.transcript.written.iter().find(|it| it.content.number("producer") == Some(producer))?;
+    record.content.name(TRANSACTION)
+}
+
+/// The transactional id of the record at an offset, and when that record was written.
+fn writer_of<'a>(run: &RunIndex<'a>, partition: &TopicPartition, offset: i64) -> Option<(&'a str, Time)> {
+    if let Some(record) = run.transcript.written.iter().rfind(|it| it.partition == *partition && it.offset == offset) {
+        let id = record.content.name(TRANSACTION).or_else(|| transactional_id(run, record.producer?.0))?;
+        return Some((id, Time(record.at.at_ns)));
+    }
+    // The first append in the newest epoch is that of the last leader that wrote there.
+    let mut newest_epoch = None;
+    let mut writer = None;
+    for event in run.events_of(partition) {
+        if let Observation::Appended { base, last, producer, leader_epoch, .. } = event.what
+            && (base.0..=last.0).contains(&offset)
+            && Some(leader_epoch) > newest_epoch
+        {
+            newest_epoch = Some(leader_epoch);
+            writer = producer.map(|producer| (producer.id, Time(event.at_ns)));
+        }
+    }
+    let (producer, at) = writer?;
+    Some((transactional_id(run, producer)?, at))
+}
+
+/// The offsets between the two with which these words begin: `orders/0: 9 after 5`.
+fn gap(words: &[&str]) -> Option<Range<i64>> {
+    let after = words.iter().take(6).position(|word| *word == "after")?;
+    Some(number(&words[after + 1..])? + 1..number(&words[1..])?)
 }
 
 /// The record of a gap whose key was written again last or never, so that compaction is least likely to explain it.
@@ -282,10 +336,10 @@ fn number(words: &[&str]) -> Option<i64> {
     words.first()?.parse().ok()
 }
 
-/// `20.114s` in ns.
-fn time(word: &str) -> Option<u64> {
+/// Reads `20.114s`.
+fn time(word: &str) -> Option<Time> {
     let (seconds, millis) = word.strip_suffix('s')?.split_once('.').filter(|(_, millis)| millis.len() == 3)?;
-    format!("{seconds}{millis}000000").parse().ok()
+    format!("{seconds}{millis}000000").parse().ok().map(Time)
 }
 
 #[cfg(test)]
@@ -296,6 +350,6 @@ mod tests {
     fn offsets_and_times_are_read_as_evidence_writes_them() {
         let of = |text: &str| number(&words(text).collect::<Vec<_>>());
         assert_eq!((of("18204, acked"), of("18204 of 7"), of("holds 7")), (Some(18_204), Some(18_204), None));
-        assert_eq!((time("20.114s"), time("11.7s")), (Some(20_114_000_000), None));
+        assert_eq!((time("20.114s"), time("11.7s")), (Some(Time(20_114_000_000)), None));
     }
 }

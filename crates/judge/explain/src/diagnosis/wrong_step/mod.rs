@@ -10,7 +10,7 @@ pub mod step;
 use protocol::run_time::Time;
 use transcript::Moment;
 
-use super::run_index::RunIndex;
+use super::run_index::{RunIndex, time};
 use super::subject::{ROUNDING, Subject};
 use crate::focus::Focus;
 use step::WrongStep;
@@ -27,7 +27,7 @@ pub fn first(
     steps.extend(hints::steps(run, subject, group, transaction));
     steps.retain(|step| step.line.at <= until);
     steps.sort_by_key(|step| step.line.at);
-    let since = subject.times.iter().min().map_or(Time::ZERO, |earliest| Time(*earliest) - ROUNDING);
-    let earlier = steps.partition_point(|step| Time(step.line.at.at_ns) < since);
+    let since = subject.times.iter().min().map_or(Time::ZERO, |earliest| *earliest - ROUNDING);
+    let earlier = steps.partition_point(|step| time(step.line.at) < since);
     if earlier < steps.len() { Some(steps.swap_remove(earlier)) } else { steps.pop() }
 }
