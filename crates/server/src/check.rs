@@ -26,7 +26,7 @@ const GUARDS: &[&str] = &["alter.config.policy.class.name", "authorizer.class.na
 
 /// What happens to a property.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Fate {
+pub enum PropertyUse {
     /// A node acts on it.
     Acted,
     /// It is only in [`Config::given`], where DescribeConfigs and the quotas find it.
@@ -47,7 +47,7 @@ pub fn is_needed(property: &Property) -> bool {
 }
 
 /// Checks one of the properties that were `given`.
-pub fn check_property(property: &Property, given: &BTreeMap<String, Property>, problems: &mut Problems) -> Fate {
+pub fn check_property(property: &Property, given: &BTreeMap<String, Property>, problems: &mut Problems) -> PropertyUse {
     let name = property.name.as_str();
     let value_at = || Some(property.value_at.clone());
     if let Some(known) = broker_config(name)
@@ -55,7 +55,7 @@ pub fn check_property(property: &Property, given: &BTreeMap<String, Property>, p
     {
         let title = format!("property `{name}` cannot be `{}`", property.value);
         problems.error(value_at(), title).label(problem);
-        return Fate::Dropped;
+        return PropertyUse::Dropped;
     }
     if GUARDS.contains(&name)
         && !property.value.is_empty()
@@ -65,30 +65,30 @@ pub fn check_property(property: &Property, given: &BTreeMap<String, Property>, p
         let problem = problems.error(value_at(), title);
         problem.label("requests that it refuses would be accepted; leave it out if that is intended");
         problem.notes.extend(secure::acts_on(name).then(|| format!("{AUTHORIZER} is built in")));
-        return Fate::Dropped;
+        return PropertyUse::Dropped;
     }
     if name == "remote.log.storage.system.enable" && is_true(&property.value) {
         let problem = problems.error(value_at(), "there is no tiered storage here");
         problem.label("leave it out, or `false`: topics keep all their records in `log.dirs`");
-        return Fate::Dropped;
+        return PropertyUse::Dropped;
     }
     if is_of_providers(name) {
-        return Fate::Reported;
+        return PropertyUse::Reported;
     }
     if is_used(name) {
         if !DIRECTORIES.contains(&name) {
             doubt(property, problems);
         }
-        return Fate::Acted;
+        return PropertyUse::Acted;
     }
     if secure::acts_on(name) {
-        return Fate::Reported;
+        return PropertyUse::Reported;
     }
     let name_at = Some(property.name_at.clone());
     match names::of_node(name) {
         Standing::Acted | Standing::Idle => {
             problems.warning(name_at, format!("property `{name}` is Kafka's, and this version does not act on it"));
-            return Fate::Reported;
+            return PropertyUse::Reported;
         }
         Standing::Removed(removed) => gone(property, removed, given, problems),
         Standing::PlugIn if is_of_image(name) => {
@@ -99,7 +99,7 @@ pub fn check_property(property: &Property, given: &BTreeMap<String, Property>, p
         }
         Standing::Unknown => unknown(property, given, problems),
     }
-    Fate::Dropped
+    PropertyUse::Dropped
 }
 
 /// Reports a value that may not mean what its author intended.

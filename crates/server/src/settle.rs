@@ -15,7 +15,7 @@ use problem::{Decoded, Place, Severity, decode_text};
 use runtime::{Address, os};
 
 use crate::arguments::Arguments;
-use crate::check::{Fate, check_property, is_needed};
+use crate::check::{PropertyUse, check_property, is_needed};
 use crate::problems::{Problems, Source};
 use crate::properties::java::spelt;
 use crate::properties::placeholders::Providers;
@@ -247,9 +247,9 @@ impl Settling {
         let given = std::mem::take(&mut self.given);
         for (name, property) in &given {
             match check_property(property, &given, &mut self.problems) {
-                Fate::Acted => drop(self.given.insert(name.clone(), property.clone())),
-                Fate::Reported => self.reported.push((name.clone(), property.value.clone())),
-                Fate::Dropped => {}
+                PropertyUse::Acted => drop(self.given.insert(name.clone(), property.clone())),
+                PropertyUse::Reported => self.reported.push((name.clone(), property.value.clone())),
+                PropertyUse::Dropped => {}
             }
         }
         self.listener_names();

@@ -21,16 +21,18 @@ fn mirror<T: Default, F>(to: &mut Vec<T>, from: impl IntoIterator<Item = F>, fil
 }
 
 pub fn reply(context: &RequestContext, body: Chunks, code: ErrorCode) -> Reply {
-    Refusal { body, version: context.api_version, code }.of(context.api_key).map_or(Reply::Close, Reply::Response)
+    RefusedRequest { body, version: context.api_version, code }
+        .of(context.api_key)
+        .map_or(Reply::Close, Reply::Response)
 }
 
-struct Refusal {
+struct RefusedRequest {
     body: Chunks,
     version: i16,
     code: ErrorCode,
 }
 
-impl Refusal {
+impl RefusedRequest {
     /// `fill` gives the response its entries, and the encoder puts the code into each.
     fn with<R: protocol::Request>(self, fill: impl FnOnce(&mut R::Response, R)) -> Option<Chunks> {
         let mut response = R::Response::default();

@@ -9,7 +9,7 @@ use crate::broker::{BrokerRegistration, ControllerRegistration};
 use crate::configs::Inherited;
 use crate::delta::{Change, Changed, Delta};
 use crate::feature::{KRAFT_VERSION, METADATA_VERSION};
-use crate::kept::{Access, Kept};
+use crate::kept::{Access, RetainedRecords};
 use crate::level::MetadataVersion;
 use crate::partition::PartitionRegistration;
 use crate::resource::{ConfigResource, Configs, ResourceKind};
@@ -37,7 +37,7 @@ pub struct Image {
     features: Arc<BTreeMap<Str, i16>>,
     /// The first producer id that was not given to a broker.
     next_producer_id: i64,
-    kept: Arc<Kept>,
+    kept: Arc<RetainedRecords>,
     /// The records of an open metadata transaction (KIP-868), which take effect when it ends.
     transaction: Option<Arc<Vec<Record>>>,
 }
@@ -365,7 +365,7 @@ impl Image {
         self.kept.has_quotas()
     }
 
-    pub(crate) fn kept(&self) -> &Kept {
+    pub(crate) fn kept(&self) -> &RetainedRecords {
         &self.kept
     }
 

@@ -57,20 +57,20 @@ pub struct Access {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Kept {
+pub(crate) struct RetainedRecords {
     /// The newest record for each subject.
     records: BTreeMap<Subject, Arc<Record>>,
     /// Made when it is first needed, so that a replay does not make it for each batch.
     access: OnceLock<Arc<Access>>,
 }
 
-impl PartialEq for Kept {
+impl PartialEq for RetainedRecords {
     fn eq(&self, other: &Self) -> bool {
         self.records == other.records
     }
 }
 
-impl Kept {
+impl RetainedRecords {
     /// Stores a record if it is one of these kinds.
     pub(crate) fn replay(&mut self, record: &Record) {
         self.access.take();

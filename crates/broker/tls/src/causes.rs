@@ -13,19 +13,22 @@ pub const SIGNATURES: &str = "issue it anew with SHA-256 or SHA-384, and for RSA
 
 /// The cause and the cure of a refusal for which rustls has no name.
 #[derive(Debug)]
-struct Refusal(String);
+struct CertificateRejection(String);
 
-impl fmt::Display for Refusal {
+impl fmt::Display for CertificateRejection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
 }
 
-impl std::error::Error for Refusal {}
+impl std::error::Error for CertificateRejection {}
 
 /// `cause` goes on from "the certificate".
 pub fn refusal(certificate: &X509Certificate<'_>, cause: &str, cure: &str) -> Bad {
-    Bad::Other(OtherError(Arc::new(Refusal(format!("the certificate {:?} {cause}; {cure}", subject(certificate))))))
+    Bad::Other(OtherError(Arc::new(CertificateRejection(format!(
+        "the certificate {:?} {cause}; {cure}",
+        subject(certificate)
+    )))))
 }
 
 pub fn explained(error: &Error) -> io::Error {

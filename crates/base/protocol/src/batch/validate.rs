@@ -194,7 +194,7 @@ fn check_records(batch: &Batch, rules: &Rules, limit: u64) -> Result<Result<Batc
         check_expansion(codec, batch.body(), limit)?;
         return Ok(Ok(restamped(batch, rules, header.max_timestamp)));
     }
-    let mut seen = Seen::default();
+    let mut seen = RecordSummary::default();
     walk_within(batch, limit, |facts| seen.record(&facts))?;
     Ok(match other {
         _ if rules.walk_records && seen.breaks(rules, header.timestamp_type()) => Err(blame(batch, rules)),
@@ -248,7 +248,7 @@ fn recompress(batch: &Batch, codec: Codec, rules: &Rules) -> Result<Batch, Batch
 }
 
 /// Facts about all records of a walk: enough to tell whether one of them breaks a rule.
-struct Seen {
+struct RecordSummary {
     largest: Timestamp,
     /// The smallest timestamp of the records that have one; `i64::MAX` if none has.
     smallest: Timestamp,
@@ -258,13 +258,13 @@ struct Seen {
     unkeyed: bool,
 }
 
-impl Default for Seen {
+impl Default for RecordSummary {
     fn default() -> Self {
         Self { largest: Timestamp(i64::MIN), smallest: Timestamp(i64::MAX), gap: false, unkeyed: false }
     }
 }
 
-impl Seen {
+impl RecordSummary {
     #[inline]
     fn record(&mut self, facts: &RecordFacts) {
         self.largest = self.largest.max(facts.timestamp);

@@ -255,9 +255,9 @@ impl Inner {
         let state = &mut self.hosts[host.index()];
         if let Some(device) = state.devices.get_mut(&device)
             && device.boot == boot
-            && let Some((what, fate)) = syncs
+            && let Some((what, effect)) = syncs
         {
-            device.complete_sync(what, fate);
+            device.complete_sync(what, effect);
         }
         if !state.devices.get(&device).is_none_or(|device| device.hits.is_empty()) {
             self.count_hits(host);

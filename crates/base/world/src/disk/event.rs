@@ -13,7 +13,7 @@ pub(crate) struct DiskEvent {
     pub device: Arc<str>,
     pub boot: u32,
     /// For an fsync, what it covers and whether that becomes durable.
-    pub syncs: Option<(Synced, Fate)>,
+    pub syncs: Option<(Synced, SyncEffect)>,
     /// The operation's code in the trace.
     pub code: u8,
     pub bytes: u64,
@@ -47,7 +47,7 @@ pub(crate) enum Synced {
 
 /// The effect of an fsync on what it covers.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum SyncEffect {
     Durable,
     /// `fsync_lie`: the fsync succeeds and makes nothing durable.
     Lied(FaultId),

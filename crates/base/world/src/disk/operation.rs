@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use runtime::{Chunks, DiskOp, DiskOutput, DiskResult, OpenFile, OpenMode};
 
 use crate::disk::device::Device;
-use crate::disk::event::{Fate, Synced};
+use crate::disk::event::{SyncEffect, Synced};
 use crate::disk::handle::SimFile;
 use crate::disk::profile::Cost;
 use crate::ids::HostId;
@@ -24,7 +24,7 @@ pub(super) struct HeldFile {
 pub(super) struct Touched {
     pub file: Option<HeldFile>,
     /// For an fsync, what it covers and whether that becomes durable.
-    pub syncs: Option<(Synced, Fate)>,
+    pub syncs: Option<(Synced, SyncEffect)>,
     /// Where the bytes that were read or written begin, and their number.
     pub position: u64,
     pub bytes: u64,
@@ -148,16 +148,16 @@ impl Operation<'_> {
         let id = self.hold(open).file;
         let ticket = self.take_ticket();
         self.device.file(id).seal(ticket);
-        let (fate, result) = self.device.sync();
-        self.touched.syncs = Some((Synced::File(id, ticket), fate));
+        let (effect, result) = self.device.sync();
+        self.touched.syncs = Some((Synced::File(id, ticket), effect));
         result
     }
 
     fn sync_dir(&mut self, path: &str) -> DiskResult {
         let ticket = self.take_ticket();
         self.device.names.seal(path, ticket)?;
-        let (fate, result) = self.device.sync();
-        self.touched.syncs = Some((Synced::Names(ticket), fate));
+        let (effect, result) = self.device.sync();
+        self.touched.syncs = Some((Synced::Names(ticket), effect));
         result
     }
 

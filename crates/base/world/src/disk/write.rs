@@ -7,7 +7,7 @@ use rand_chacha::ChaCha8Rng;
 use runtime::{DiskOutput, DiskResult};
 
 use crate::disk::device::Device;
-use crate::disk::event::{Fate, Synced};
+use crate::disk::event::{SyncEffect, Synced};
 use crate::disk::glob::Glob;
 use crate::disk::profile::Cost;
 use crate::disk::trouble::Misdirection;
@@ -112,35 +112,35 @@ impl Device {
     }
 
     /// Submits an fsync. Returns its result and the effect that it will have on completion.
-    pub fn sync(&mut self) -> (Fate, DiskResult) {
+    pub fn sync(&mut self) -> (SyncEffect, DiskResult) {
         if let Err(error) = self.check_faults(Cost::Sync) {
             let evicted = below(&mut self.rng, 2) == 0;
-            return (Fate::Failed { evicted }, Err(error));
+            return (SyncEffect::Failed { evicted }, Err(error));
         }
-        let fate = self.troubles.lies().map_or(Fate::Durable, Fate::Lied);
-        (fate, Ok(DiskOutput::Done))
+        let effect = self.troubles.lies().map_or(SyncEffect::Durable, SyncEffect::Lied);
+        (effect, Ok(DiskOutput::Done))
     }
 
     /// Applies the effect of a completed fsync.
-    pub fn complete_sync(&mut self, what: Synced, fate: Fate) {
-        match (what, fate) {
-            (Synced::File(id, ticket), fate) => {
+    pub fn complete_sync(&mut self, what: Synced, effect: SyncEffect) {
+        match (what, effect) {
+            (Synced::File(id, ticket), effect) => {
                 let Some(file) = self.files.get_mut(&id) else { return };
-                match fate {
-                    Fate::Durable => file.complete_sync(ticket),
-                    Fate::Lied(fault) => self.hits.extend(file.complete_lying_sync(ticket).then_some(fault)),
-                    Fate::Failed { evicted } => drop(file.fail_sync(ticket, evicted)),
+                match effect {
+                    SyncEffect::Durable => file.complete_sync(ticket),
+                    SyncEffect::Lied(fault) => self.hits.extend(file.complete_lying_sync(ticket).then_some(fault)),
+                    SyncEffect::Failed { evicted } => drop(file.fail_sync(ticket, evicted)),
                 }
             }
-            (Synced::Names(ticket), Fate::Durable) => {
+            (Synced::Names(ticket), SyncEffect::Durable) => {
                 let old = self.names.complete_sync(ticket);
                 self.forget(old);
             }
-            (Synced::Names(ticket), Fate::Lied(fault)) => {
+            (Synced::Names(ticket), SyncEffect::Lied(fault)) => {
                 self.hits.extend(self.names.complete_lying_sync(ticket).then_some(fault))
             }
             // The next fsync writes the journal.
-            (Synced::Names(_), Fate::Failed { .. }) => {}
+            (Synced::Names(_), SyncEffect::Failed { .. }) => {}
         }
     }
 }

@@ -31,10 +31,10 @@ pub fn acls(access: &Access, request: DescribeAclsRequest) -> DescribeAclsRespon
     };
     let found: Vec<&Acl> = match Filter::new(&fields) {
         Ok(filter) => access.acls.all().filter(|acl| filter.finds(acl)).collect(),
-        Err(why) => {
+        Err(error) => {
             return DescribeAclsResponse {
                 error_code: ErrorCode::InvalidRequest.code(),
-                error_message: Some(why.into()),
+                error_message: Some(error.message().into()),
                 ..Default::default()
             };
         }

@@ -14,7 +14,7 @@ use super::current::{Current, MemberState, Owned};
 use super::group::Group;
 use super::groups::Groups;
 use super::index::{regex, sorted};
-use super::refusal::Refusal;
+use super::refusal::ApiError;
 use super::valid::{LEAVES, PAUSES, check};
 use super::{settings, upgrade};
 use crate::classic::{self, Phase};
@@ -86,7 +86,7 @@ impl Groups {
         caller: &Caller,
         request: &Request,
         compiled: &mut Option<(Str, Pattern)>,
-    ) -> Result<(Response, bool), Refusal> {
+    ) -> Result<(Response, bool), ApiError> {
         let name = &request.group_id;
         let joins = request.member_epoch == JOINS;
         let group = self.all.get(name);
@@ -94,7 +94,7 @@ impl Groups {
         let mut converted = Vec::new();
         let (size, is_member) = match (group, old) {
             (Some(group), _) => (group.index.members, group.clocks.contains_key(&request.member_id)),
-            (None, _) if !joins => return Err(Refusal::no_group(name)),
+            (None, _) if !joins => return Err(ApiError::no_group(name)),
             (None, Some(old)) => {
                 converted = upgrade::converted(core, old)?;
                 (old.members.len(), old.members.contains_key(&request.member_id))
@@ -104,7 +104,7 @@ impl Groups {
         let max = core.config.consumer.size_max;
         if size >= max && !is_member {
             let message = format!("Group {name} has {size} members, the most that this cluster allows.");
-            return Err(Refusal::new(ErrorCode::GroupMaxSizeReached, message));
+            return Err(ApiError::new(ErrorCode::GroupMaxSizeReached, message));
         }
         if let Some(group) = group {
             check_member(core, group, request)?;
@@ -114,7 +114,7 @@ impl Groups {
         {
             let pattern = Pattern::new(regex, &Alphabet::of_topics()).map_err(|why| {
                 let message = format!("SubscribedTopicRegex `{:.200}` is no valid expression of RE2: {why}.", &**regex);
-                Refusal::new(ErrorCode::InvalidRegularExpression, message)
+                ApiError::new(ErrorCode::InvalidRegularExpression, message)
             })?;
             *compiled = Some((regex.detached(), pattern));
         }
@@ -181,7 +181,7 @@ impl Groups {
 }
 
 /// Checks that the request comes from the member that it names, in its present epoch.
-fn check_member(core: &Core, group: &Group, request: &Request) -> Result<(), Refusal> {
+fn check_member(core: &Core, group: &Group, request: &Request) -> Result<(), ApiError> {
     let name = &request.group_id;
     let id = &request.member_id;
     let joins = request.member_epoch == JOINS;
@@ -193,19 +193,19 @@ fn check_member(core: &Core, group: &Group, request: &Request) -> Result<(), Ref
                 let is_away = group.assignment(core, owner).is_some_and(|it| it.member_epoch == PAUSES);
                 if !is_away && member.classic_member_metadata.is_none() {
                     let message = format!("{owner} of group {name} has the instance id {instance}.");
-                    return Err(Refusal::new(ErrorCode::UnreleasedInstanceId, message));
+                    return Err(ApiError::new(ErrorCode::UnreleasedInstanceId, message));
                 }
                 Some(owner)
             }
             Some(owner) if owner != id => {
                 let message = format!("{owner} has taken the instance id {instance} of group {name}.");
-                return Err(Refusal::new(ErrorCode::FencedInstanceId, message));
+                return Err(ApiError::new(ErrorCode::FencedInstanceId, message));
             }
             owner => owner,
         },
     };
     let Some(owner) = owner else {
-        return if joins { Ok(()) } else { Err(Refusal::no_member(name, id)) };
+        return if joins { Ok(()) } else { Err(ApiError::no_member(name, id)) };
     };
     let checked = match group.assignment(core, owner) {
         Some(current) if !group.is_outdated(core, owner) => check_epoch(current, request),
@@ -214,7 +214,7 @@ fn check_member(core: &Core, group: &Group, request: &Request) -> Result<(), Ref
     };
     checked.map_err(|why| {
         let message = format!("{owner} of group {name} must give up its partitions and join again: {why}.");
-        Refusal::new(ErrorCode::FencedMemberEpoch, message)
+        ApiError::new(ErrorCode::FencedMemberEpoch, message)
     })
 }
 

@@ -10,7 +10,7 @@ use protocol::{ErrorCode, Monotonic, Str};
 
 use super::groups::Groups;
 use super::index::regex;
-use super::refusal::Refusal;
+use super::refusal::ApiError;
 use super::valid::PAUSES;
 use crate::classic;
 use crate::core::Core;
@@ -22,18 +22,18 @@ impl Groups {
         core: &mut Core,
         classic: &mut BTreeMap<Str, classic::Group>,
         request: &Request,
-    ) -> Result<Response, Refusal> {
+    ) -> Result<Response, ApiError> {
         let name = &request.group_id;
         let id = &request.member_id;
-        let group = self.all.get_mut(name).ok_or_else(|| Refusal::no_group(name))?;
+        let group = self.all.get_mut(name).ok_or_else(|| ApiError::no_group(name))?;
         let owner = match &request.instance_id {
             None => group.clocks.get_key_value(id).map(|(id, _)| id),
             Some(instance) => group.index.statics.get(instance),
         };
-        let owner = owner.cloned().ok_or_else(|| Refusal::no_member(name, id))?;
+        let owner = owner.cloned().ok_or_else(|| ApiError::no_member(name, id))?;
         if owner != *id {
             let message = format!("{owner} has taken the instance id of {id} in group {name}.");
-            return Err(Refusal::new(ErrorCode::FencedInstanceId, message));
+            return Err(ApiError::new(ErrorCode::FencedInstanceId, message));
         }
         if request.member_epoch == PAUSES {
             group.pause(core, &owner);

@@ -5,12 +5,12 @@ use protocol::{ErrorCode, Str};
 
 /// An error with a message for the client.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Refusal {
+pub struct ApiError {
     pub error: ErrorCode,
     pub message: String,
 }
 
-impl Refusal {
+impl ApiError {
     pub fn new(error: ErrorCode, message: impl Into<String>) -> Self {
         Self { error, message: message.into() }
     }

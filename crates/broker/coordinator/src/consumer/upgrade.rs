@@ -16,7 +16,7 @@ use super::current::{Current, MemberState, Owned};
 use super::group::Group;
 use super::groups::Groups;
 use super::index::sorted;
-use super::refusal::Refusal;
+use super::refusal::ApiError;
 use crate::classic::embedded::{read_assignment, read_subscription};
 use crate::classic::{self, CONSUMER};
 use crate::core::Core;
@@ -31,13 +31,13 @@ pub struct Converted {
 
 /// The members for the consumer group, or why the classic group must stay what it is. One without members can always
 /// change.
-pub fn converted(core: &Core, group: &classic::Group) -> Result<Vec<Converted>, Refusal> {
+pub fn converted(core: &Core, group: &classic::Group) -> Result<Vec<Converted>, ApiError> {
     if group.members.is_empty() {
         return Ok(Vec::new());
     }
     let refuse = |why: &str| {
         let message = format!("Group {} cannot change to the consumer protocol: {why}.", group.name);
-        Err(Refusal::new(ErrorCode::GroupIdNotFound, message))
+        Err(ApiError::new(ErrorCode::GroupIdNotFound, message))
     };
     let config = &core.config.consumer;
     if !config.migration.allows_upgrade() {

@@ -3,7 +3,7 @@
 use protocol::messages::ConsumerGroupHeartbeatRequest;
 use protocol::{ErrorCode, Str};
 
-use super::refusal::Refusal;
+use super::refusal::ApiError;
 use crate::config::Assignor;
 use crate::core::Core;
 
@@ -15,19 +15,19 @@ pub const PAUSES: i32 = -2;
 const CLIENT_NAMES_FROM: i16 = 1;
 
 /// Checks the fields of a request of this version.
-pub fn check(core: &Core, version: i16, request: &ConsumerGroupHeartbeatRequest) -> Result<(), Refusal> {
+pub fn check(core: &Core, version: i16, request: &ConsumerGroupHeartbeatRequest) -> Result<(), ApiError> {
     if !core.config.consumer.enabled {
         let message = "This cluster does not serve the consumer group protocol.";
-        return Err(Refusal::new(ErrorCode::UnsupportedVersion, message));
+        return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
     }
-    check_fields(version, request).map_err(|error| Refusal::new(ErrorCode::InvalidRequest, error.to_string()))?;
+    check_fields(version, request).map_err(|error| ApiError::new(ErrorCode::InvalidRequest, error.to_string()))?;
     let assignors = &core.config.consumer.assignors;
     let is_known = |name: &Str| Assignor::named(name).is_some_and(|assignor| assignors.contains(&assignor));
     match &request.server_assignor {
         Some(name) if !is_known(name) => {
             let known: Vec<&str> = assignors.iter().map(|assignor| assignor.name()).collect();
             let message = format!("There is no assignor {name} here. ServerAssignor may be {}.", known.join(" or "));
-            Err(Refusal::new(ErrorCode::UnsupportedAssignor, message))
+            Err(ApiError::new(ErrorCode::UnsupportedAssignor, message))
         }
         _ => Ok(()),
     }

@@ -15,7 +15,7 @@ use protocol::messages::{
 };
 use protocol::{ErrorCode, NodeId, Str};
 
-use super::topics::{Refusal, check_topic_name};
+use super::topics::{ApiError, check_topic_name};
 use super::{BATCH_RECORDS_MAX, Work};
 use crate::configs::group_keys::validate_group;
 use crate::configs::{self, Operation};
@@ -86,7 +86,7 @@ impl Work<'_> {
         response
     }
 
-    fn resource(&self, kind: i8, name: &Str, twice: &BTreeSet<(i8, Str)>) -> Result<ConfigResource, Refusal> {
+    fn resource(&self, kind: i8, name: &Str, twice: &BTreeSet<(i8, Str)>) -> Result<ConfigResource, ApiError> {
         if twice.contains(&(kind, name.clone())) {
             return Err((ErrorCode::InvalidRequest, "the resource is named twice".to_owned()));
         }
@@ -106,7 +106,7 @@ impl Work<'_> {
         key: &Str,
         operation: i8,
         value: Option<&Str>,
-    ) -> Result<Option<Str>, Refusal> {
+    ) -> Result<Option<Str>, ApiError> {
         let invalid = |why: String| (ErrorCode::InvalidRequest, why);
         let operation =
             Operation::from_code(operation).ok_or_else(|| invalid(format!("unknown operation {operation}")))?;
@@ -131,7 +131,7 @@ impl Work<'_> {
     }
 
     /// Checks a change and adds its records.
-    fn alter(&mut self, resource: &ConfigResource, changes: Changes, validate_only: bool) -> Result<(), Refusal> {
+    fn alter(&mut self, resource: &ConfigResource, changes: Changes, validate_only: bool) -> Result<(), ApiError> {
         let present = self.state.configs.get(resource).map(|configs| configs.as_ref().clone()).unwrap_or_default();
         let is_broker = resource.kind == ResourceKind::Broker;
         // Values of brokers are written even if they stay the same, because brokers then read them again (KAFKA-14136).
@@ -211,7 +211,7 @@ impl Work<'_> {
         }
     }
 
-    fn check_topic(&self, resource: &ConfigResource, whole: &Configs) -> Result<(), Refusal> {
+    fn check_topic(&self, resource: &ConfigResource, whole: &Configs) -> Result<(), ApiError> {
         if resource.name.is_empty() {
             return Err((ErrorCode::InvalidRequest, "there is no configuration of all topics".to_owned()));
         }
@@ -226,7 +226,7 @@ impl Work<'_> {
         Ok(())
     }
 
-    fn check_broker(&self, resource: &ConfigResource) -> Result<(), Refusal> {
+    fn check_broker(&self, resource: &ConfigResource) -> Result<(), ApiError> {
         if resource.name.is_empty() {
             return Ok(());
         }
@@ -246,7 +246,7 @@ fn twice<'a>(resources: impl Iterator<Item = (i8, &'a Str)>) -> BTreeSet<(i8, St
     resources.map(|(kind, name)| (kind, name.clone())).filter(|it| !seen.insert(it.clone())).collect()
 }
 
-fn outcome(result: Result<(), Refusal>) -> (i16, Option<Str>) {
+fn outcome(result: Result<(), ApiError>) -> (i16, Option<Str>) {
     match result {
         Ok(()) => (0, None),
         Err((code, why)) => (code.code(), Some(Str::from(why))),

@@ -8,7 +8,7 @@ use protocol::messages::create_partitions_response::{CreatePartitionsResponse, C
 use protocol::{ErrorCode, MetadataRecord as Record, NodeId, Str};
 
 use super::room::Room;
-use super::topics::Refusal;
+use super::topics::ApiError;
 use super::{BATCH_RECORDS_MAX, Work, placement};
 
 impl Work<'_> {
@@ -43,7 +43,7 @@ impl Work<'_> {
         topic: &CreatePartitionsTopic,
         room: &mut Room,
         records: &mut Vec<Record>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         let unknown = || (ErrorCode::UnknownTopicOrPartition, format!("no topic has the name '{}'", topic.name));
         let topic_id = *self.state.ids.get(&topic.name).ok_or_else(unknown)?;
         let present = self.state.partitions_of(topic_id);
@@ -91,7 +91,7 @@ impl Work<'_> {
     }
 }
 
-fn refused(name: &Str, (code, why): Refusal) -> CreatePartitionsTopicResult {
+fn refused(name: &Str, (code, why): ApiError) -> CreatePartitionsTopicResult {
     CreatePartitionsTopicResult {
         name: name.clone(),
         error_code: code.code(),

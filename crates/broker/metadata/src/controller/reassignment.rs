@@ -18,7 +18,7 @@ use protocol::{ErrorCode, NodeId, Str, TopicIdPartition};
 
 use super::elections::{Election, PartitionChange};
 use super::room::Room;
-use super::topics::Refusal;
+use super::topics::ApiError;
 use super::{BATCH_RECORDS_MAX, Work};
 use crate::partition::ids;
 
@@ -54,7 +54,7 @@ impl Work<'_> {
         requested: &ReassignablePartition,
         allow_factor: bool,
         room: &mut Room,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ApiError> {
         let unknown = || {
             let why = format!("there is no partition {} of a topic '{topic}'", requested.partition_index);
             (ErrorCode::UnknownTopicOrPartition, why)
@@ -84,7 +84,7 @@ impl Work<'_> {
         change: PartitionChange<'a>,
         target: Vec<NodeId>,
         allow_factor: bool,
-    ) -> Result<PartitionChange<'a>, Refusal> {
+    ) -> Result<PartitionChange<'a>, ApiError> {
         self.check_replicas(change.id.partition, &target, target.len())?;
         let now = &change.assignment;
         let factor = now.replicas.len() - now.removing.len();
@@ -139,7 +139,7 @@ impl Work<'_> {
 }
 
 /// Returns to the replicas before the reassignment.
-fn call_off(change: PartitionChange<'_>) -> Result<PartitionChange<'_>, Refusal> {
+fn call_off(change: PartitionChange<'_>) -> Result<PartitionChange<'_>, ApiError> {
     let now = &change.assignment;
     if !now.is_moving() {
         return Err((ErrorCode::NoReassignmentInProgress, "the partition keeps its replicas".to_owned()));

@@ -19,7 +19,7 @@ use crate::partition::ids;
 use crate::resource::{ConfigResource, Configs};
 
 /// Why a topic is not created: the error code and the message.
-pub(super) type Refusal = (ErrorCode, String);
+pub(super) type ApiError = (ErrorCode, String);
 
 /// The most partitions in one request.
 const PARTITIONS_MAX: i64 = 10_000;
@@ -86,7 +86,7 @@ impl Work<'_> {
         topic: &CreatableTopic,
         room: &mut Room,
         records: &mut Vec<Record>,
-    ) -> Result<CreatableTopicResult, Refusal> {
+    ) -> Result<CreatableTopicResult, ApiError> {
         self.check_name(&topic.name)?;
         let set: Vec<_> = topic.configs.iter().map(|config| (config.name.clone(), config.value.clone())).collect();
         let inherited = self.state.inherited(&self.config.topic_defaults);
@@ -130,7 +130,7 @@ impl Work<'_> {
         record.into()
     }
 
-    fn check_name(&self, name: &Str) -> Result<(), Refusal> {
+    fn check_name(&self, name: &Str) -> Result<(), ApiError> {
         if let Err(why) = check_topic_name(name) {
             return Err((ErrorCode::InvalidTopicException, why.to_string()));
         }
@@ -152,7 +152,7 @@ impl Work<'_> {
     }
 
     /// The controller places the replicas.
-    fn place(&mut self, topic: &CreatableTopic) -> Result<Vec<Vec<NodeId>>, Refusal> {
+    fn place(&mut self, topic: &CreatableTopic) -> Result<Vec<Vec<NodeId>>, ApiError> {
         let factor = match topic.replication_factor {
             -1 => self.config.default_replication_factor,
             factor => factor,
@@ -183,7 +183,7 @@ impl Work<'_> {
     }
 
     /// The client places the replicas: the brokers of each partition, in the order of partitions.
-    fn check_assignment(&self, topic: &CreatableTopic) -> Result<Vec<Vec<NodeId>>, Refusal> {
+    fn check_assignment(&self, topic: &CreatableTopic) -> Result<Vec<Vec<NodeId>>, ApiError> {
         if topic.replication_factor != -1 || topic.num_partitions != -1 {
             let why = "with an assignment, replication factor and number of partitions must both be -1".to_owned();
             return Err((ErrorCode::InvalidRequest, why));
@@ -210,7 +210,7 @@ impl Work<'_> {
     }
 
     /// Checks the brokers that a client chose for a partition: `factor` different brokers, all registered.
-    pub(super) fn check_replicas(&self, partition: i32, brokers: &[NodeId], factor: usize) -> Result<(), Refusal> {
+    pub(super) fn check_replicas(&self, partition: i32, brokers: &[NodeId], factor: usize) -> Result<(), ApiError> {
         let refused = |why: String| Err((ErrorCode::InvalidReplicaAssignment, why));
         if brokers.is_empty() {
             return refused(format!("the assignment of partition {partition} is empty"));
@@ -231,7 +231,7 @@ impl Work<'_> {
     }
 
     /// Checks that one of the brokers is active, because a new partition needs a leader.
-    pub(super) fn check_leader(&self, partition: i32, brokers: &[NodeId]) -> Result<(), Refusal> {
+    pub(super) fn check_leader(&self, partition: i32, brokers: &[NodeId]) -> Result<(), ApiError> {
         if brokers.iter().any(|id| self.state.is_active(*id)) {
             return Ok(());
         }

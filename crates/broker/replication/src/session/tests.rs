@@ -209,7 +209,7 @@ fn full_caches_evict_in_kafkas_order() {
 
 /// What happens to a Fetch.
 #[derive(Clone, Copy, Debug)]
-enum Fate {
+enum Delivery {
     Answered,
     RequestLost,
     ResponseLost,
@@ -219,7 +219,7 @@ enum Fate {
 enum Op {
     Append(usize),
     Commit(usize),
-    Exchange(Fate),
+    Exchange(Delivery),
     LeaderRestarts,
     SessionEvicted,
     Unfollow(usize),
@@ -231,8 +231,8 @@ fn ops() -> impl Strategy<Value = Op> {
     prop_oneof![
         6 => (0..PARTITIONS).prop_map(Op::Append),
         6 => (0..PARTITIONS).prop_map(Op::Commit),
-        12 => Just(Op::Exchange(Fate::Answered)),
-        2 => prop_oneof![Just(Op::Exchange(Fate::RequestLost)), Just(Op::Exchange(Fate::ResponseLost))],
+        12 => Just(Op::Exchange(Delivery::Answered)),
+        2 => prop_oneof![Just(Op::Exchange(Delivery::RequestLost)), Just(Op::Exchange(Delivery::ResponseLost))],
         1 => Just(Op::LeaderRestarts),
         1 => Just(Op::SessionEvicted),
         1 => (0..PARTITIONS).prop_map(Op::Unfollow),
@@ -342,7 +342,7 @@ impl Both {
                 truth.high_watermark = truth.end;
                 self.changed(partition);
             }
-            Op::Exchange(fate) => self.exchange(fate),
+            Op::Exchange(delivery) => self.exchange(delivery),
             Op::LeaderRestarts => {
                 self.leader = Leader { drawn: self.leader.drawn, ..Leader::new(self.slots) };
                 for truth in &mut self.truth {
@@ -368,13 +368,13 @@ impl Both {
         self.leader.cache.check_invariants();
     }
 
-    fn exchange(&mut self, fate: Fate) {
+    fn exchange(&mut self, delivery: Delivery) {
         let Some(order) = self.waiting.take() else { return };
-        if let Fate::RequestLost = fate {
+        if let Delivery::RequestLost = delivery {
             return self.step(FetcherEvent::Failed);
         }
         let (event, learnt) = self.serve(&order);
-        if let Fate::ResponseLost = fate {
+        if let Delivery::ResponseLost = delivery {
             return self.step(FetcherEvent::Failed);
         }
         for (partition, high_watermark) in learnt {
@@ -488,7 +488,7 @@ proptest! {
         let behind = both.truth.iter().map(|truth| truth.end).max().unwrap_or(0);
         for _ in 0..behind + 10 {
             both.op(Op::TimePasses(2));
-            both.op(Op::Exchange(Fate::Answered));
+            both.op(Op::Exchange(Delivery::Answered));
         }
         for (truth, copy) in both.truth.iter().zip(&both.copies) {
             prop_assert_eq!((truth.end, truth.high_watermark), (copy.end, copy.high_watermark));

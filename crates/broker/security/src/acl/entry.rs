@@ -85,12 +85,25 @@ pub fn problem_of(acl: &Acl) -> Option<&'static str> {
     demands.into_iter().find(|(holds, _)| !holds).map(|(_, why)| why)
 }
 
+/// A number of a filter has no meaning.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("{}", self.message())]
+#[non_exhaustive]
+pub struct UnknownNumber;
+
+impl UnknownNumber {
+    /// The error message of the response.
+    pub const fn message(self) -> &'static str {
+        "the filter has an unknown type, pattern, operation or permission"
+    }
+}
+
 /// A filter whose numbers all have a meaning.
 #[derive(Clone, Copy, Debug)]
 pub struct Filter<'a>(&'a DeleteAclsFilter);
 
 impl<'a> Filter<'a> {
-    pub fn new(it: &'a DeleteAclsFilter) -> Result<Self, &'static str> {
+    pub fn new(it: &'a DeleteAclsFilter) -> Result<Self, UnknownNumber> {
         let numbers = [
             (it.resource_type_filter, LAST_RESOURCE),
             (it.pattern_type_filter, PREFIXED),
@@ -98,7 +111,7 @@ impl<'a> Filter<'a> {
             (it.permission_type, ALLOW),
         ];
         let is_known = numbers.into_iter().all(|(number, last)| (ANY..=last).contains(&number));
-        if is_known { Ok(Self(it)) } else { Err("the filter has an unknown type, pattern, operation or permission") }
+        if is_known { Ok(Self(it)) } else { Err(UnknownNumber) }
     }
 
     pub fn finds(self, acl: &Acl) -> bool {

@@ -3,5 +3,5 @@
 mod entry;
 mod table;
 
-pub use entry::{ALLOW, Acl, CLUSTER, DENY, Filter, LITERAL, Operation, PREFIXED, Resource, problem_of};
+pub use entry::{ALLOW, Acl, CLUSTER, DENY, Filter, LITERAL, Operation, PREFIXED, Resource, UnknownNumber, problem_of};
 pub use table::{Acls, Identity};

@@ -273,7 +273,7 @@ async fn clean_on(dir: &LogDir, name: &str, how: OpenHow, what: &str) -> u64 {
 
 /// What happens to the files of aborted transactions before a log is opened.
 #[derive(Clone, Copy, Debug)]
-enum Fate {
+enum IndexState {
     Whole,
     /// They are deleted, as an operator would do to have the indexes written again.
     Lost,
@@ -287,15 +287,17 @@ enum Fate {
 fn aborted_transactions_survive_lost_index_files() {
     let mut files = 0;
     for (case, nodes) in kafka::clusters() {
-        for (node, fate) in
-            nodes.iter().flat_map(|node| [Fate::Whole, Fate::Lost, Fate::Torn, Fate::Unclean].map(|fate| (node, fate)))
-        {
+        for (node, index_state) in nodes.iter().flat_map(|node| {
+            [IndexState::Whole, IndexState::Lost, IndexState::Torn, IndexState::Unclean]
+                .map(|index_state| (node, index_state))
+        }) {
             let fill = |to: &Path| kafka::copy(&node.data, to);
             files += on_disk(fill, async |dir, startup: Startup| {
                 let mut files = 0;
                 for found in &startup.partitions {
-                    let what = format!("{case}/{}, {fate:?}", found.dir);
-                    files += aborted_transactions(&dir, &found.dir, startup.how(&found.partition), fate, &what).await;
+                    let what = format!("{case}/{}, {index_state:?}", found.dir);
+                    files +=
+                        aborted_transactions(&dir, &found.dir, startup.how(&found.partition), index_state, &what).await;
                 }
                 files
             });
@@ -304,24 +306,34 @@ fn aborted_transactions_survive_lost_index_files() {
     assert!(files > 0, "no transaction was aborted");
 }
 
-async fn aborted_transactions(dir: &LogDir, partition: &str, how: OpenHow, fate: Fate, what: &str) -> usize {
+async fn aborted_transactions(
+    dir: &LogDir,
+    partition: &str,
+    how: OpenHow,
+    index_state: IndexState,
+    what: &str,
+) -> usize {
     let kafkas = txn_indexes(dir, partition).await;
     if kafkas.is_empty() {
         return 0;
     }
     for file in dir.disk().list(partition).await.expect("a directory") {
         let path = format!("{partition}/{}", file.name);
-        match fate {
-            Fate::Lost if file.name.ends_with("index") => dir.disk().remove(&path).await.expect("removed"),
-            Fate::Torn if file.name.ends_with(".txnindex") => {
+        match index_state {
+            IndexState::Lost if file.name.ends_with("index") => dir.disk().remove(&path).await.expect("removed"),
+            IndexState::Torn if file.name.ends_with(".txnindex") => {
                 dir.disk().replace(&path, Chunks::from(vec![0; 33])).await.expect("written");
             }
             _ => {}
         }
     }
-    let how = if matches!(fate, Fate::Unclean) { OpenHow::UNKNOWN } else { how };
+    let how = if matches!(index_state, IndexState::Unclean) { OpenHow::UNKNOWN } else { how };
     let mut opened = Opened::log(dir, partition, how).await.unwrap_or_else(|error| panic!("{what}: {error}"));
-    assert_eq!(opened.recovery.indexes_rebuilt.is_empty(), matches!(fate, Fate::Whole | Fate::Unclean), "{what}");
+    assert_eq!(
+        opened.recovery.indexes_rebuilt.is_empty(),
+        matches!(index_state, IndexState::Whole | IndexState::Unclean),
+        "{what}"
+    );
     opened.log.close();
     while !matches!(opened.event().await, LogEvent::Closed { .. }) {}
     assert_eq!(txn_indexes(dir, partition).await, kafkas, "{what}");

@@ -18,7 +18,7 @@ use protocol::messages::{
 use protocol::{ErrorCode, Request, Str};
 use transport::server::{RequestContext, ServiceResponse};
 
-use super::{BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, Refusal, TOPIC, own_id};
+use super::{ApiError, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, own_id};
 use crate::controller_link;
 
 /// The type and the name of a resource.
@@ -45,12 +45,12 @@ pub trait Alter: Request + Clone {
     fn put(&mut self, resources: Vec<Self::Resource>);
     fn id(resource: &Self::Resource) -> ResourceId;
     /// Checks what a broker can check of the changes.
-    fn check(values: &BrokerValues<'_>, resource: &Self::Resource) -> Result<(), Refusal> {
+    fn check(values: &BrokerValues<'_>, resource: &Self::Resource) -> Result<(), ApiError> {
         Self::judge(values.config, resource)
     }
     /// The released form of `check`, which knows only the node's file. An impl must define one of the two.
     #[doc(hidden)]
-    fn judge(config: &config::Config, resource: &Self::Resource) -> Result<(), Refusal> {
+    fn judge(config: &config::Config, resource: &Self::Resource) -> Result<(), ApiError> {
         Self::check(&BrokerValues::new(&metadata::Image::new(), config), resource)
     }
     /// The values of a resource after the request, as far as it sets and deletes them.
@@ -82,7 +82,7 @@ macro_rules! alter {
                 (resource.resource_type, resource.resource_name.clone())
             }
 
-            fn check(values: &BrokerValues<'_>, resource: &Self::Resource) -> Result<(), Refusal> {
+            fn check(values: &BrokerValues<'_>, resource: &Self::Resource) -> Result<(), ApiError> {
                 let changes = resource.configs.iter().map(|$config| Change {
                     name: &$config.name,
                     operation: $operation,
@@ -205,7 +205,7 @@ pub(crate) fn call_with<R: Alter>(
 }
 
 /// Whether each listener could take the stores that it has with these values.
-fn check_stores(security: &NodeSecurity, set: &Configs) -> Result<(), Refusal> {
+fn check_stores(security: &NodeSecurity, set: &Configs) -> Result<(), ApiError> {
     let has_own =
         |listener: &&str| set.keys().any(|name| listener_of(name).is_some_and(|it| it.eq_ignore_ascii_case(listener)));
     let checked = security
@@ -230,12 +230,12 @@ fn twice(ids: &[ResourceId]) -> BTreeMap<ResourceId, Outcome> {
     times.into_iter().filter(|(_, times)| *times > 1).map(|(id, _)| (id.clone(), refusal())).collect()
 }
 
-fn outcome((code, why): Refusal) -> Outcome {
+fn outcome((code, why): ApiError) -> Outcome {
     (code.code(), Some(Str::from(why)))
 }
 
 /// Checks what a broker can check of the changes of a resource.
-fn check(values: &BrokerValues<'_>, kind: i8, name: &str, changes: &[Change<'_>]) -> Result<(), Refusal> {
+fn check(values: &BrokerValues<'_>, kind: i8, name: &str, changes: &[Change<'_>]) -> Result<(), ApiError> {
     let invalid = |why: String| Err((ErrorCode::InvalidRequest, why));
     let mut seen = BTreeSet::new();
     for change in changes {
@@ -265,7 +265,7 @@ fn check(values: &BrokerValues<'_>, kind: i8, name: &str, changes: &[Change<'_>]
 }
 
 /// Invalid values for brokers get INVALID_REQUEST, not INVALID_CONFIG (KAFKA-13609). Unknown keys are accepted.
-fn check_broker_key(values: &BrokerValues<'_>, for_all: bool, change: &Change<'_>) -> Result<(), Refusal> {
+fn check_broker_key(values: &BrokerValues<'_>, for_all: bool, change: &Change<'_>) -> Result<(), ApiError> {
     let invalid = |why: String| Err((ErrorCode::InvalidRequest, why));
     let Some(operation) = change.operation else { return invalid("unknown operation on a key".to_owned()) };
     let name = change.name;

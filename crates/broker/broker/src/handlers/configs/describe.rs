@@ -20,7 +20,7 @@ use protocol::messages::{
 };
 use protocol::{ErrorCode, Str};
 
-use super::{BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, Refusal, TOPIC, own_id, type_code};
+use super::{ApiError, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, own_id, type_code};
 use crate::handlers::metadata::is_topic_name;
 
 /// The message for configurations of client metrics.
@@ -70,7 +70,7 @@ struct Describe<'a> {
 }
 
 impl Describe<'_> {
-    fn resource(&self, requested: &DescribeConfigsResource) -> Result<Vec<DescribeConfigsResourceResult>, Refusal> {
+    fn resource(&self, requested: &DescribeConfigsResource) -> Result<Vec<DescribeConfigsResourceResult>, ApiError> {
         let keys: BTreeSet<&str> = requested.configuration_keys.iter().flatten().map(Str::as_str).collect();
         let wanted = |name: &str| keys.is_empty() || keys.contains(name);
         let name = &requested.resource_name;
@@ -91,7 +91,7 @@ impl Describe<'_> {
         }
     }
 
-    fn topic(&self, name: &Str, wanted: &dyn Fn(&str) -> bool) -> Result<Vec<DescribeConfigsResourceResult>, Refusal> {
+    fn topic(&self, name: &Str, wanted: &dyn Fn(&str) -> bool) -> Result<Vec<DescribeConfigsResourceResult>, ApiError> {
         if !is_topic_name(name) {
             return Err((ErrorCode::InvalidTopicException, format!("'{name}' is not a valid name of a topic")));
         }

@@ -13,7 +13,7 @@ use protocol::{ErrorCode, NodeId};
 use crate::image::Subscriber;
 
 /// Why something is refused: an error code and a message.
-type Refusal = (ErrorCode, String);
+type ApiError = (ErrorCode, String);
 
 /// `ConfigResource.Type` of a topic.
 const TOPIC: i8 = 2;
@@ -67,7 +67,7 @@ const fn type_code(kind: ConfigType) -> i8 {
 }
 
 /// Checks that a resource names this broker.
-fn own_id(name: &str, config: &Config) -> Result<(), Refusal> {
+fn own_id(name: &str, config: &Config) -> Result<(), ApiError> {
     let invalid = |why| Err((ErrorCode::InvalidRequest, why));
     match name.parse::<i32>() {
         Err(_) => invalid(format!("'{name}' is not the id of a broker")),

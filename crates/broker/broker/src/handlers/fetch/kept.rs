@@ -13,7 +13,7 @@ use super::Fetching;
 use super::hold::KeptHold;
 use crate::shard::requests::fetch::{Fetch, FetchEvent, FetchReply, FetchTicket, KeptFetch, PartData, Reads, ReplyTo};
 
-struct Kept {
+struct PendingFetch {
     fetching: Box<Fetching>,
     gather: FetchGather,
     /// The number of crowded-out partitions that are being read again. The gather has ended then.
@@ -21,7 +21,7 @@ struct Kept {
     connection: oneshot::Sender<Box<Fetching>>,
 }
 
-impl KeptFetch for Kept {
+impl KeptFetch for PendingFetch {
     fn step(&mut self, now: Now, event: FetchEvent, reads: &mut Reads) -> bool {
         let fetching = &mut *self.fetching;
         let event = match event {
@@ -62,7 +62,7 @@ impl KeptFetch for Kept {
     }
 }
 
-impl Kept {
+impl PendingFetch {
     /// Returns whether the wait is over and all partitions are read.
     fn gather(&mut self, now: Now, event: FetchGatherEvent, reads: &mut Reads) -> bool {
         let Self { fetching, gather, .. } = self;
@@ -102,7 +102,7 @@ impl Fetching {
         let shards = self.broker.shards.clone();
         let gather = FetchGather::new(self.sent.len(), self.min_bytes, ticket.deadline);
         let (connection, due) = oneshot::channel();
-        shards.keep(ticket, Box::new(Kept { fetching: self, gather, crowded_out: 0, connection }));
+        shards.keep(ticket, Box::new(PendingFetch { fetching: self, gather, crowded_out: 0, connection }));
         let hold = KeptHold::new(shards, ticket);
         ServiceResponse::later(async move {
             let due = due.await;

@@ -66,7 +66,8 @@ impl AccessChange for DeleteAclsRequest {
         let mut listed = 0;
         let results = self.filters.iter().map(|filter| {
             let mut matching_acls = Vec::new();
-            let (error_code, error_message) = outcome(Filter::new(filter).map_err(invalid).and_then(|filter| {
+            let filter = Filter::new(filter).map_err(|error| invalid(error.message()));
+            let (error_code, error_message) = outcome(filter.and_then(|filter| {
                 if listed > LISTED_MAX {
                     return Err(invalid("the filters before it have found too many ACLs"));
                 }

@@ -17,7 +17,7 @@ pub struct Draft<'a> {
     pub(in crate::controller) records: Vec<Record>,
 }
 
-pub(super) type Refusal = (ErrorCode, &'static str);
+pub(super) type ApiError = (ErrorCode, &'static str);
 
 impl<'a> Draft<'a> {
     pub(in crate::controller) const fn new(state: &'a State, rng: &'a mut ChaCha8Rng) -> Self {
@@ -25,7 +25,7 @@ impl<'a> Draft<'a> {
     }
 
     /// Adds all of these records, or none. A request has at most one batch.
-    pub(super) fn add(&mut self, records: Vec<Record>) -> Result<(), Refusal> {
+    pub(super) fn add(&mut self, records: Vec<Record>) -> Result<(), ApiError> {
         if self.records.len() + records.len() > 10_000 {
             return Err((ErrorCode::PolicyViolation, "a request may make 10000 changes at most"));
         }
@@ -34,10 +34,10 @@ impl<'a> Draft<'a> {
     }
 }
 
-pub(super) fn outcome(result: Result<(), Refusal>) -> (i16, Option<Str>) {
+pub(super) fn outcome(result: Result<(), ApiError>) -> (i16, Option<Str>) {
     result.err().map_or((0, None), |(code, why)| (code.code(), Some(Str::from_static(why))))
 }
 
-pub(super) const fn invalid(why: &'static str) -> Refusal {
+pub(super) const fn invalid(why: &'static str) -> ApiError {
     (ErrorCode::InvalidRequest, why)
 }

@@ -9,7 +9,7 @@ use protocol::messages::client_quota_record::{self, ClientQuotaRecord};
 use protocol::messages::{AlterClientQuotasRequest, AlterClientQuotasResponse};
 use security::quota::{CLIENT_ID, Entity, IP, Key, USER, address_of};
 
-use super::draft::{AccessChange, Draft, Refusal, invalid, outcome};
+use super::draft::{AccessChange, ApiError, Draft, invalid, outcome};
 use crate::kept::{Subject, entity};
 
 impl AccessChange for AlterClientQuotasRequest {
@@ -41,7 +41,7 @@ impl AccessChange for AlterClientQuotasRequest {
     }
 }
 
-fn records(draft: &Draft<'_>, entity: &Entity, changes: &[OpData]) -> Result<Vec<Record>, Refusal> {
+fn records(draft: &Draft<'_>, entity: &Entity, changes: &[OpData]) -> Result<Vec<Record>, ApiError> {
     let is_address = match entity.iter().map(|(kind, _)| kind.as_str()).collect::<Vec<_>>()[..] {
         [IP] => true,
         [USER | CLIENT_ID] | [CLIENT_ID, USER] => false,
@@ -73,7 +73,7 @@ fn records(draft: &Draft<'_>, entity: &Entity, changes: &[OpData]) -> Result<Vec
     Ok(records)
 }
 
-fn check(key: Key, value: f64, entity: &Entity) -> Result<(), Refusal> {
+fn check(key: Key, value: f64, entity: &Entity) -> Result<(), ApiError> {
     let mut names = entity.iter().filter_map(|(_, name)| name.as_ref());
     let most = if key == Key::Connections { f64::from(i32::MAX) } else { i64::MAX as f64 };
     match key {

@@ -9,7 +9,7 @@ use protocol::messages::{AlterUserScramCredentialsRequest, AlterUserScramCredent
 use protocol::{ErrorCode, MetadataRecord as Record};
 use security::sasl::scram::{Hash, ITERATIONS};
 
-use super::draft::{AccessChange, Draft, Refusal, outcome};
+use super::draft::{AccessChange, ApiError, Draft, outcome};
 use crate::kept::Subject;
 
 impl AccessChange for AlterUserScramCredentialsRequest {
@@ -28,7 +28,7 @@ impl AccessChange for AlterUserScramCredentialsRequest {
     }
 }
 
-fn hash_of(draft: &Draft<'_>, user: &str, mechanism: i8) -> Result<Hash, Refusal> {
+fn hash_of(draft: &Draft<'_>, user: &str, mechanism: i8) -> Result<Hash, ApiError> {
     if !draft.state.version().has_scram() {
         return Err((ErrorCode::UnsupportedVersion, "SCRAM needs metadata.version 3.5-IV2"));
     }
@@ -38,7 +38,7 @@ fn hash_of(draft: &Draft<'_>, user: &str, mechanism: i8) -> Result<Hash, Refusal
     Hash::from_code(mechanism).ok_or((ErrorCode::UnsupportedSaslMechanism, "unknown SCRAM mechanism"))
 }
 
-fn deletion(draft: &Draft<'_>, it: &ScramCredentialDeletion) -> Result<Record, Refusal> {
+fn deletion(draft: &Draft<'_>, it: &ScramCredentialDeletion) -> Result<Record, ApiError> {
     hash_of(draft, &it.name, it.mechanism)?;
     if !draft.state.kept.contains_key(&Subject::Scram(it.name.clone(), it.mechanism)) {
         return Err((ErrorCode::ResourceNotFound, "the user has no credential of this mechanism"));
@@ -46,7 +46,7 @@ fn deletion(draft: &Draft<'_>, it: &ScramCredentialDeletion) -> Result<Record, R
     Ok(RemoveUserScramCredentialRecord { name: it.name.clone(), mechanism: it.mechanism, ..Default::default() }.into())
 }
 
-fn upsertion(draft: &Draft<'_>, it: &ScramCredentialUpsertion) -> Result<Record, Refusal> {
+fn upsertion(draft: &Draft<'_>, it: &ScramCredentialUpsertion) -> Result<Record, ApiError> {
     let hash = hash_of(draft, &it.name, it.mechanism)?;
     if !ITERATIONS.contains(&it.iterations) || it.salt.len() > 1_024 {
         return Err((

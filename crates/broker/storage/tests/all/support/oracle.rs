@@ -4,14 +4,14 @@ use super::disk::MemDisk;
 use super::driver::DIR;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Seen {
+pub struct ParsedBatch {
     pub base: i64,
     pub last: i64,
     pub epoch: i32,
     pub bytes: Vec<u8>,
 }
 
-impl Seen {
+impl ParsedBatch {
     /// The largest timestamp in the header.
     pub fn newest(&self) -> i64 {
         i64::from_be_bytes(self.bytes[35..43].try_into().unwrap())
@@ -19,7 +19,7 @@ impl Seen {
 }
 
 /// The base of the first segment, and the batches.
-pub fn longest_prefix(disk: &MemDisk) -> Option<(i64, Vec<Seen>)> {
+pub fn longest_prefix(disk: &MemDisk) -> Option<(i64, Vec<ParsedBatch>)> {
     let prefix = format!("{DIR}/");
     let mut bases: Vec<i64> = (disk.names().iter())
         .filter_map(|name| name.strip_prefix(&prefix)?.strip_suffix(".log")?.parse().ok())
@@ -72,7 +72,7 @@ fn next_base(bytes: &[u8]) -> Option<i64> {
     (bytes[16] == 2 && number(8) >= 49 && number(23) >= 0 && base >= 0).then_some(base)
 }
 
-fn batch(bytes: &[u8]) -> Option<Seen> {
+fn batch(bytes: &[u8]) -> Option<ParsedBatch> {
     let number = |at: usize| i32::from_be_bytes(bytes[at..at + 4].try_into().unwrap());
     if bytes.len() < 61 {
         return None;
@@ -82,7 +82,7 @@ fn batch(bytes: &[u8]) -> Option<Seen> {
         return None;
     }
     let base = i64::from_be_bytes(bytes[..8].try_into().unwrap());
-    Some(Seen { base, last: base + i64::from(number(23)), epoch: number(12), bytes: bytes[..size].to_vec() })
+    Some(ParsedBatch { base, last: base + i64::from(number(23)), epoch: number(12), bytes: bytes[..size].to_vec() })
 }
 
 /// CRC-32C, computed byte by byte with a table.

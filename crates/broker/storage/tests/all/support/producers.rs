@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::oracle::Seen;
+use super::oracle::ParsedBatch;
 
 /// The epoch of a producer, and its last five batches.
 pub type Known = (i16, Vec<Window>);
@@ -11,7 +11,7 @@ pub type Known = (i16, Vec<Window>);
 type Window = (i32, i32, i64, i64);
 
 /// All producers of these batches, by id.
-pub fn fold(batches: &[Seen]) -> BTreeMap<i64, Known> {
+pub fn fold(batches: &[ParsedBatch]) -> BTreeMap<i64, Known> {
     // A marker does not count as one of the five batches but may begin a new epoch.
     let mut all: BTreeMap<i64, Vec<(i16, Option<Window>)>> = BTreeMap::new();
     for batch in batches {

@@ -7,7 +7,7 @@ use protocol::batch::{Batch, BatchBuilder, Codec, ControlRecord};
 use protocol::messages::EndTxnMarker;
 use protocol::{LeaderEpoch, Offset, Timestamp};
 
-use super::oracle::Seen;
+use super::oracle::ParsedBatch;
 use super::{NOW, Random};
 
 /// An aborted transaction: its producer, its first offset, and that of its marker.
@@ -21,7 +21,7 @@ pub struct Transactions {
 }
 
 /// The transactions of these batches.
-pub fn fold(batches: &[Seen]) -> Transactions {
+pub fn fold(batches: &[ParsedBatch]) -> Transactions {
     const TRANSACTIONAL: u8 = 0x10;
     const CONTROL: u8 = 0x20;
     let mut found = Transactions::default();

@@ -30,7 +30,7 @@ impl Model {
         let reported = transactions::reported_by(&self.driver.log);
         let all: Vec<_> = self.forgotten.iter().chain(&self.batches).cloned().collect();
         let first = self.driver.log.first_segment().0;
-        let expected = |batches: &[Seen]| {
+        let expected = |batches: &[ParsedBatch]| {
             let mut found = transactions::fold(batches);
             found.aborted.retain(|(_, _, marker)| *marker >= first);
             found

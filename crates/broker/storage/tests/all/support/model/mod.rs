@@ -11,7 +11,7 @@ use storage::{AppendError, Descriptors, LogConfig, LogError, LogEvent, Newest, O
 
 use super::disk::{MemDisk, sent};
 use super::driver::Driver;
-use super::oracle::{Seen, longest_prefix};
+use super::oracle::{ParsedBatch, longest_prefix};
 use super::{NOW, Random, batch, producers, transactions};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,15 +32,15 @@ pub struct Model {
     /// Whether the open files of the log are limited.
     has_few_files: bool,
     /// The assigned batches. The log has reported those below `completed` as written.
-    batches: Vec<Seen>,
+    batches: Vec<ParsedBatch>,
     /// Batches whose append has failed, until the log reports its repair.
-    ghosts: Vec<Seen>,
+    ghosts: Vec<ParsedBatch>,
     /// The base of the first segment.
     first: i64,
     /// Segments that were removed at the start. A crash may restore the last ones.
-    trimmed: Vec<Seen>,
+    trimmed: Vec<ParsedBatch>,
     /// All batches that were removed at the start, oldest first. Their producers are still known.
-    forgotten: Vec<Seen>,
+    forgotten: Vec<ParsedBatch>,
     /// Whether a crash happened while segments were being removed, or while the log was being emptied. The log may then
     /// begin with a segment that has no snapshot, because there was no space for it or because it was removed first.
     /// Producers that have written only below are then unknown.
@@ -154,7 +154,7 @@ impl Model {
             let make = if self.transactional { transactions::batch } else { batch };
             let batch = make(base, epoch, count, bytes, seed);
             let last = batch.header.last_offset().0;
-            seen.push(Seen { base, last, epoch, bytes: batch.bytes.to_vec() });
+            seen.push(ParsedBatch { base, last, epoch, bytes: batch.bytes.to_vec() });
             records.append(batch.bytes.clone());
             // Clients number their batches from 0, in an epoch of their own.
             list.push(batch.assign(Offset(0), LeaderEpoch(-1)));
@@ -223,7 +223,7 @@ impl Model {
             // The record may lie below the log's start, in the same segment.
             (_, None) => {}
         }
-        let newest = self.batches.iter().map(Seen::newest).max().filter(|newest| *newest >= 0);
+        let newest = self.batches.iter().map(ParsedBatch::newest).max().filter(|newest| *newest >= 0);
         let expected = newest.and_then(|newest| self.batches.iter().find(|batch| batch.newest() == newest));
         match self.driver.log.newest() {
             Newest::Nowhere => assert_eq!(expected, None),

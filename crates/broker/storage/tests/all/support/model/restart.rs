@@ -78,7 +78,7 @@ impl Model {
                 assert!(time > last, "{path} rises");
                 last = time;
             }
-            assert_eq!(batches().map(Seen::newest).max().unwrap_or(-1), last, "{path} ends with the newest");
+            assert_eq!(batches().map(ParsedBatch::newest).max().unwrap_or(-1), last, "{path} ends with the newest");
         }
     }
 
