@@ -4,8 +4,9 @@
 use history::topics::name_of;
 use history::{Run, Seconds, Send, SendOutcome, Value};
 use protocol::Offset;
+use protocol::run_time::Time;
 
-use crate::fate::{Fate, Fates};
+use crate::fate::{RecordOutcome, RecordOutcomes};
 use crate::judgement::{Judgement, Violation};
 use crate::tally::Tally;
 
@@ -19,15 +20,15 @@ pub fn judge_and_explain(
     tally: &mut Tally,
     explain: impl Fn(Violation, &Send, Offset) -> Violation,
 ) -> Judgement {
-    let fates = Fates::new(run);
+    let outcomes = RecordOutcomes::new(run);
     for send in run.history.sends.iter().filter(|send| send.acks == -1) {
         let SendOutcome::Ok(offset) = send.outcome else { continue };
         tally.judged += 1;
-        match fates.of(send, offset) {
-            Fate::There => {}
-            Fate::Excused(why) => tally.excuse_judged(why),
-            Fate::DeletedEarly(at_ns) => tally.breach(|| deleted_early(run, send, offset, at_ns)),
-            Fate::Gone(found) => tally.breach(|| explain(gone(run, send, offset, found), send, offset)),
+        match outcomes.of(send, offset) {
+            RecordOutcome::There => {}
+            RecordOutcome::Excused(why) => tally.excuse_judged(why),
+            RecordOutcome::DeletedEarly(at) => tally.breach(|| deleted_early(run, send, offset, at)),
+            RecordOutcome::Gone(found) => tally.breach(|| explain(gone(run, send, offset, found), send, offset)),
         }
     }
     tally.verdict("no record was acknowledged with acks=all and read back")
@@ -58,16 +59,16 @@ fn gone(run: &Run<'_>, send: &Send, offset: Offset, found: Option<Value>) -> Vio
     violation
 }
 
-fn deleted_early(run: &Run<'_>, send: &Send, offset: Offset, at_ns: u64) -> Violation {
+fn deleted_early(run: &Run<'_>, send: &Send, offset: Offset, at: Time) -> Violation {
     let kept = run.setup.kept.get(name_of(&send.partition.topic)).copied().unwrap_or_default();
     let limits = [("retention.ms", kept.ms), ("retention.bytes", kept.bytes)].into_iter();
     let limits: Vec<String> = limits.filter_map(|(name, limit)| Some(format!("{name}={}", limit?))).collect();
     let mut violation = Violation::new("an acknowledged record was deleted within the retention of its topic")
         .with("record", format!("{} offset {}, sent at {}", send.partition, offset.0, Seconds(send.sent_ns)))
-        .with("deleted", format!("by {}", Seconds(at_ns)))
+        .with("deleted", format!("by {}", Seconds(at.0)))
         .with("kept", if limits.is_empty() { "for the whole run".to_owned() } else { limits.join(", ") });
     violation.partition = Some(send.partition.clone());
-    violation.at_ns = Some(at_ns);
+    violation.at_ns = Some(at.0);
     violation
 }
 
@@ -75,6 +76,7 @@ fn deleted_early(run: &Run<'_>, send: &Send, offset: Offset, at_ns: u64) -> Viol
 mod tests {
     use history::sample::orders;
     use history::{Deletion, Keep, LogStart, PartitionRead, Retention};
+    use protocol::run_time::SECOND;
     use protocol::{NodeId, TopicPartition};
 
     use super::*;
@@ -82,7 +84,6 @@ mod tests {
 
     #[test]
     fn records_within_retention_are_not_deleted() {
-        let second = 1_000_000_000;
         let judge = |kept: Option<Retention>, ended_ns: u64, more: u64| {
             let mut fixture = Fixture::new(Keep::Committed);
             fixture.run.setup.kept.extend(kept.map(|kept| ("orders".to_owned(), kept)));
@@ -99,11 +100,11 @@ mod tests {
         let early = Some("an acknowledged record was deleted within the retention of its topic");
         let ms = |ms| Some(Retention { ms: Some(ms), bytes: None });
         let bytes = |bytes| Some(Retention { ms: None, bytes: Some(bytes) });
-        assert_eq!(judge(None, 100 * second, 3).as_deref(), early, "seven days have not passed");
-        assert_eq!(judge(ms(4_000), 3 * second, 3).as_deref(), early);
-        assert_eq!(judge(ms(4_000), 5 * second, 3), None);
-        assert_eq!(judge(bytes(10_000), second, 3).as_deref(), early, "three records are not so many bytes");
-        assert_eq!(judge(bytes(500), second, 3), None);
+        assert_eq!(judge(None, 100 * SECOND, 3).as_deref(), early, "seven days have not passed");
+        assert_eq!(judge(ms(4_000), 3 * SECOND, 3).as_deref(), early);
+        assert_eq!(judge(ms(4_000), 5 * SECOND, 3), None);
+        assert_eq!(judge(bytes(10_000), SECOND, 3).as_deref(), early, "three records are not so many bytes");
+        assert_eq!(judge(bytes(500), SECOND, 3), None);
     }
 
     #[test]

@@ -9,6 +9,7 @@
 use std::collections::BTreeMap;
 
 use history::{Run, Seconds, Send, Value};
+use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
 use crate::age::{Due, WRONG_CLOCK};
@@ -97,7 +98,7 @@ impl<'a> Judge<'a> {
             }
             let replaced = keyed.may_be_replaced_by_program(partition, offset).then_some(REPLACED_BY_PROGRAM);
             let lost = keyed.lost(send, offset).or(replaced);
-            let (claim, excuse) = match keyed.deleted(send, offset, run.ended_ns) {
+            let (claim, excuse) = match keyed.deleted(send, offset, Time(run.ended_ns)) {
                 None if send.is_tombstone => ("a tombstone is gone before its time", lost),
                 None => ("the last record of a key is gone", lost),
                 Some(_) if there.is_some() && send.is_tombstone => {

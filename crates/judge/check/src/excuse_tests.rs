@@ -203,15 +203,13 @@ fn without_facts_a_producer_expires_only_before_the_second_copy_is_seen() {
 }
 
 /// Node 1 deletes the only record at this time. The topic keeps records for 4 s.
-fn deleted(at_ns: u64, found: Option<u64>, clock: Option<(i32, u64, i64)>) -> Outcome {
+fn deleted(at_ns: u64, found: Option<u64>, clock: Option<WrongClock>) -> Outcome {
     let mut fixture = Fixture::watched(Keep::Committed, 1);
     fixture.run.setup.kept.insert("orders".to_owned(), Retention { ms: Some(4_000), bytes: None });
     fixture.run.setup.clocks_lie = true;
     fixture.left(1, 1, &[]);
     fixture.facts().starts.push(LogStart::new(NodeId(1), Offset(1), at_ns));
     fixture.facts().deleted.extend(found.map(|id| (Offset(0), Value::Of(id))));
-    let clock =
-        clock.map(|(node, until_ns, ahead)| WrongClock::new(NodeId(node), 0..=until_ns, ahead * S.cast_signed()));
     fixture.run.log_facts.to_mut().clocks.extend(clock);
     fixture.outcome("C-ACK")
 }
@@ -226,12 +224,14 @@ fn a_deleted_record_is_judged_by_what_its_log_held_and_when() {
 
 #[test]
 fn a_wrong_clock_excuses_no_more_than_its_error() {
-    let early = |clock| deleted(2 * S, Some(0), Some(clock));
-    assert_eq!(early((1, 2 * S, 2)), excused(0, WRONG_CLOCK));
-    assert_eq!(early((2, S, -2)), excused(0, WRONG_CLOCK), "it may have stamped the record");
-    assert_eq!(early((1, 2 * S, 1)), None);
-    assert_eq!(early((2, 2 * S, 2)), None, "another node deleted it");
-    assert_eq!(early((1, S, 2)), None, "it was right again");
+    let early = |node, until_ns, ahead_s: i64| {
+        deleted(2 * S, Some(0), Some(WrongClock::new(NodeId(node), 0..=until_ns, ahead_s * S.cast_signed())))
+    };
+    assert_eq!(early(1, 2 * S, 2), excused(0, WRONG_CLOCK));
+    assert_eq!(early(2, S, -2), excused(0, WRONG_CLOCK), "it may have stamped the record");
+    assert_eq!(early(1, 2 * S, 1), None);
+    assert_eq!(early(2, 2 * S, 2), None, "another node deleted it");
+    assert_eq!(early(1, S, 2), None, "it was right again");
 }
 
 /// Two records of one key in a topic that keeps tombstones for 10 s, with one compaction.

@@ -9,6 +9,7 @@ use std::cell::OnceCell;
 use history::topics::{name_of, named};
 use history::{PartitionRead, Run, Send, SendOutcome, Value};
 use protocol::Offset;
+use protocol::run_time::Time;
 
 use crate::age::{Due, WRONG_CLOCK, is_due};
 use crate::keyed::{COMPACTED, Keyed};
@@ -21,17 +22,17 @@ pub(crate) const UNREAD: &str = "its partition could not be read back that far";
 pub(crate) const UNSEEN: &str = "it was deleted when it was due, and nobody saw it then";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Fate {
+pub enum RecordOutcome {
     /// It is at its offset, or was there until it was due.
     There,
     Excused(&'static str),
     /// It was deleted by this time, before it was due.
-    DeletedEarly(u64),
+    DeletedEarly(Time),
     /// Its offset has this other record, or none.
     Gone(Option<Value>),
 }
 
-pub struct Fates<'a> {
+pub struct RecordOutcomes<'a> {
     run: &'a Run<'a>,
     keyed: Keyed<'a>,
     sizes: OnceCell<Sizes<'a>>,
@@ -39,57 +40,59 @@ pub struct Fates<'a> {
     consumed: OnceCell<Vec<bool>>,
 }
 
-impl<'a> Fates<'a> {
+impl<'a> RecordOutcomes<'a> {
     pub fn new(run: &'a Run<'a>) -> Self {
         Self { run, keyed: Keyed::new(run), sizes: OnceCell::new(), consumed: OnceCell::new() }
     }
 
-    /// The fate of a record that was acknowledged at this offset.
-    pub fn of(&self, send: &Send, offset: Offset) -> Fate {
+    /// What became of a record that was acknowledged at this offset.
+    pub fn of(&self, send: &Send, offset: Offset) -> RecordOutcome {
         let run = self.run;
         let Some(read) = run.read_back.partitions.get(&send.partition) else {
             let exists = run.setup.topics.iter().any(|topic| send.partition.topic == *topic.name);
-            return Fate::Excused(if exists { UNREAD } else { TOPIC_DELETED });
+            return RecordOutcome::Excused(if exists { UNREAD } else { TOPIC_DELETED });
         };
         if is_beyond(read, offset) {
-            return Fate::Excused(UNREAD);
+            return RecordOutcome::Excused(UNREAD);
         }
         let is_deleted = offset < read.start;
         let found = if is_deleted { run.log_facts.of(&send.partition).deleted_at(offset) } else { read.at(offset) };
         if found != Some(Value::Of(send.id)) {
             if let Some(why) = taken_acknowledged(run, send, offset) {
-                return Fate::Excused(why);
+                return RecordOutcome::Excused(why);
             }
             if self.keyed.mistaken.contains(&send.id) {
-                return Fate::Excused(MISTAKEN);
+                return RecordOutcome::Excused(MISTAKEN);
             }
-            if found.is_none() && self.keyed.may_be_gone(send, offset, run.ended_ns) {
-                return Fate::Excused(COMPACTED);
+            if found.is_none() && self.keyed.may_be_gone(send, offset, Time(run.ended_ns)) {
+                return RecordOutcome::Excused(COMPACTED);
             }
             if found.is_some() || !is_deleted {
-                return Fate::Gone(found);
+                return RecordOutcome::Gone(found);
             }
         }
-        if is_deleted { self.of_deleted(send, offset, found.is_some()) } else { Fate::There }
+        if is_deleted { self.of_deleted(send, offset, found.is_some()) } else { RecordOutcome::There }
     }
 
-    fn of_deleted(&self, send: &Send, offset: Offset, is_seen: bool) -> Fate {
+    fn of_deleted(&self, send: &Send, offset: Offset, is_seen: bool) -> RecordOutcome {
         let run = self.run;
         let start = run.log_facts.of(&send.partition).deletion_of(offset).filter(|start| start.at_ns >= send.sent_ns);
-        let at_ns = start.map_or(run.ended_ns, |start| start.at_ns);
+        let at = Time(start.map_or(run.ended_ns, |start| start.at_ns));
         let kept = run.setup.kept.get(name_of(&send.partition.topic)).copied().unwrap_or_default();
         let node = start.map(|start| start.node);
-        let due = kept.ms.and_then(|ms| is_due(run, node, send.intended_ns..=send.done_ns, at_ns, ms));
+        let due = kept.ms.and_then(|ms| is_due(run, node, send.intended_ns..=send.done_ns, at.0, ms));
         let is_wanted = || {
             let named_so = named(&send.partition);
             run.history.deletions.iter().any(|deletion| deletion.partition == named_so && offset < deletion.below)
         };
         let is_full =
-            |bytes| self.sizes.get_or_init(|| Sizes::of(run)).behind(run, &send.partition, offset, at_ns) >= bytes;
+            |bytes| self.sizes.get_or_init(|| Sizes::of(run)).behind(run, &send.partition, offset, at) >= bytes;
         if due == Some(Due::ByAge) || is_wanted() || kept.bytes.is_some_and(is_full) {
-            if is_seen || self.was_consumed(send) { Fate::There } else { Fate::Excused(UNSEEN) }
+            if is_seen || self.was_consumed(send) { RecordOutcome::There } else { RecordOutcome::Excused(UNSEEN) }
+        } else if due.is_some() {
+            RecordOutcome::Excused(WRONG_CLOCK)
         } else {
-            due.map_or(Fate::DeletedEarly(at_ns), |_| Fate::Excused(WRONG_CLOCK))
+            RecordOutcome::DeletedEarly(at)
         }
     }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use history::topics::is_first_of_its_name;
 use history::{Forgetting, ForgottenProducer, Run, Send, SendOutcome};
+use protocol::run_time::Time;
 use protocol::{ErrorCode, Offset, TopicPartition};
 
 use crate::age::is_due;
@@ -64,7 +65,7 @@ impl<'a> Forgotten<'a> {
     /// Why a record at `offset` may lie behind one that its producer sent later.
     pub(crate) fn before(&self, send: &Send, partition: &TopicPartition, offset: Offset) -> Option<&'static str> {
         let seen = self.seen(send, partition, offset).next().map(|it| it.cause);
-        let is_lost = copies(self.run, partition, 0).any(|lost| lost.offsets.start <= offset);
+        let is_lost = copies(self.run, partition, Time::ZERO).any(|lost| lost.offsets.start <= offset);
         let is_new = !is_first_of_its_name(&partition.topic);
         let other = is_lost.then_some(Forgetting::Loss).or(is_new.then_some(Forgetting::NewTopic));
         seen.or_else(|| self.possible(send, partition, offset, other)).map(reason)

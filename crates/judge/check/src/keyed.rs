@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use history::topics::named;
 use history::{Run, Send, SendOutcome, Transaction, Upset, UpsetBy, Value};
+use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
 use crate::age::{Due, is_due};
@@ -88,32 +89,32 @@ impl<'a> Keyed<'a> {
     }
 
     /// Whether compaction may have removed the record of `send` at this offset by a time.
-    pub fn may_be_gone(&self, send: &Send, offset: Offset, by_ns: u64) -> bool {
-        self.cleaned_ns(&send.partition, offset, by_ns).is_some_and(|at_ns| {
+    pub fn may_be_gone(&self, send: &Send, offset: Offset, by: Time) -> bool {
+        self.cleaned_at(&send.partition, offset, by).is_some_and(|at| {
             self.may_be_aborted(send)
                 || self.may_be_replaced_by_program(&send.partition, offset)
                 || self
                     .of_key(send)
-                    .any(|other| other.sent_ns < at_ns && self.may_follow(other, &send.partition, offset))
-                || self.deleted(send, offset, by_ns).is_some()
+                    .any(|other| Time(other.sent_ns) < at && self.may_follow(other, &send.partition, offset))
+                || self.deleted(send, offset, by).is_some()
         })
     }
 
     /// Whether compaction has passed this offset, and a program has written there or behind it. Its keys are not known.
     pub(crate) fn may_be_replaced_by_program(&self, partition: &TopicPartition, offset: Offset) -> bool {
         self.run.log_facts.of(partition).of_programs.last().is_some_and(|offsets| offset < offsets.end)
-            && self.cleaned_ns(partition, offset, self.run.ended_ns).is_some()
+            && self.cleaned_at(partition, offset, Time(self.run.ended_ns)).is_some()
     }
 
-    /// The last time up to `by_ns` at which a compaction may have passed this offset.
-    pub(crate) fn cleaned_ns(&self, partition: &TopicPartition, offset: Offset, by_ns: u64) -> Option<u64> {
+    /// The last time up to `by` at which a compaction may have passed this offset.
+    pub(crate) fn cleaned_at(&self, partition: &TopicPartition, offset: Offset, by: Time) -> Option<Time> {
         self.run.setup.compacted(partition)?;
         if !self.run.log_facts.are_complete {
-            return Some(by_ns);
+            return Some(by);
         }
         let cleanings = &self.run.log_facts.of(&named(partition)).cleanings;
-        let (at_ns, end) = cleanings[..cleanings.partition_point(|(at_ns, _)| *at_ns <= by_ns)].last()?;
-        (offset < *end).then_some(*at_ns)
+        let (at_ns, end) = cleanings[..cleanings.partition_point(|(at_ns, _)| Time(*at_ns) <= by)].last()?;
+        (offset < *end).then_some(Time(*at_ns))
     }
 
     /// Why this record may have been lost, or a later one of its key or the commit of that, after compaction had
@@ -121,7 +122,7 @@ impl<'a> Keyed<'a> {
     pub(crate) fn lost(&self, send: &Send, offset: Offset) -> Option<&'static str> {
         let partition = &send.partition;
         taken(self.run, partition, offset..=offset, send.sent_ns).or_else(|| {
-            self.cleaned_ns(partition, offset, self.run.ended_ns)?;
+            self.cleaned_at(partition, offset, Time(self.run.ended_ns))?;
             self.of_key(send).filter(|other| self.may_follow(other, partition, offset)).find_map(|other| {
                 let offsets = match other.outcome {
                     SendOutcome::Ok(at) if at > offset => at..=at,
@@ -146,21 +147,22 @@ impl<'a> Keyed<'a> {
         let mut markers = self.run.log_facts.of(partition).lost_markers.iter();
         let (marker, _) = markers.find(|(marker, upset)| from < *marker && is_own(upset))?;
         taken(self.run, partition, *marker..=*marker, asked_ns)?;
-        (asked_ns <= self.cleaned_ns(partition, from, self.run.ended_ns)?).then_some(COMMIT_LOST)
+        (Time(asked_ns) <= self.cleaned_at(partition, from, Time(self.run.ended_ns))?).then_some(COMMIT_LOST)
     }
 
     /// Whether a record of the final read-back may have been gone from the replica that a consumer read before.
     pub(crate) fn may_be_gone_elsewhere(&self, value: Value, offset: Offset) -> bool {
-        self.run.history.send_of(value).is_some_and(|send| self.may_be_gone(send, offset, self.run.ended_ns))
+        self.run.history.send_of(value).is_some_and(|send| self.may_be_gone(send, offset, Time(self.run.ended_ns)))
     }
 
     /// Why a tombstone at this offset or behind it may have been removed, too, so that nothing is left of the key.
-    pub(crate) fn deleted(&self, send: &Send, offset: Offset, by_ns: u64) -> Option<Due> {
+    pub(crate) fn deleted(&self, send: &Send, offset: Offset, by: Time) -> Option<Due> {
         let kept_ms = self.run.setup.compacted(&send.partition)?;
-        let at_ns = self.cleaned_ns(&send.partition, offset, by_ns)?;
+        let at = self.cleaned_at(&send.partition, offset, by)?;
         let follows = |other: &&Send| other.id == send.id || self.may_follow(other, &send.partition, offset);
-        let tombstones = self.of_key(send).filter(|other| other.is_tombstone && other.sent_ns <= at_ns).filter(follows);
-        tombstones.filter_map(|tombstone| is_due(self.run, None, tombstone.sent_ns..=at_ns, at_ns, kept_ms)).min()
+        let tombstones =
+            self.of_key(send).filter(|other| other.is_tombstone && Time(other.sent_ns) <= at).filter(follows);
+        tombstones.filter_map(|tombstone| is_due(self.run, None, tombstone.sent_ns..=at.0, at.0, kept_ms)).min()
     }
 
     /// Whether a record of `other` may lie behind an offset. A producer that is not idempotent may write it again
@@ -177,14 +179,13 @@ impl<'a> Keyed<'a> {
     }
 
     /// Whether a consumer may have found no record between two others.
-    pub(crate) fn may_skip(&self, partition: &TopicPartition, before: Offset, next: Offset, by_ns: u64) -> bool {
-        if next <= before || self.cleaned_ns(partition, next.plus(-1), by_ns).is_none() {
+    pub(crate) fn may_skip(&self, partition: &TopicPartition, before: Offset, next: Offset, by: Time) -> bool {
+        if next <= before || self.cleaned_at(partition, next.plus(-1), by).is_none() {
             return false;
         }
         let between = self.acknowledged.get(partition).map(|known| known.range(before.plus(1)..next));
         between.into_iter().flatten().all(|(offset, send)| {
-            self.may_be_gone(send, *offset, by_ns)
-                || taken(self.run, partition, *offset..=*offset, send.sent_ns).is_some()
+            self.may_be_gone(send, *offset, by) || taken(self.run, partition, *offset..=*offset, send.sent_ns).is_some()
         })
     }
 }

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use history::{Run, Seconds};
+use protocol::run_time::Time;
 use protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use crate::judgement::{Judgement, Violation};
@@ -34,22 +35,22 @@ pub fn judge_with<'a>(
         let now = response.leader_epoch;
         let above = |since: LeaderEpoch| {
             let shown = [Some(&*returned), also(partition)].into_iter().flatten();
-            let highest = shown.filter_map(|it| it.highest(since.min(now)..=now, response.asked_ns));
+            let highest = shown.filter_map(|it| it.highest(since.min(now)..=now, Time(response.asked_ns)));
             highest.max_by_key(|it| it.end).filter(|it| response.offset < it.end)
         };
         let higher = above(LeaderEpoch(i32::MIN));
-        let excuse = higher.and_then(|ShownEnd { at_ns, end, .. }| {
+        let excuse = higher.and_then(|ShownEnd { at, end, .. }| {
             // The last election that took the offset of the response excuses the ends of the epochs before it.
             let took = |lost: &Range<Offset>| lost.start <= response.offset && response.offset < lost.end.min(end);
             let election = elections(run, partition).filter(|it| it.leader_epoch <= now && took(&it.offsets)).last();
-            let copy = || copies(run, partition, 0).find(|lost| lost.offsets.start < end && at_ns <= lost.at_ns);
+            let copy = || copies(run, partition, Time::ZERO).find(|lost| lost.offsets.start < end && at <= lost.at);
             election.filter(|it| above(it.leader_epoch).is_none()).map(reason).or_else(|| Some(copy()?.why))
         });
         returned.note(now, response.at_ns, response.offset);
-        let Some(ShownEnd { epoch, at_ns, end }) = higher else { continue };
+        let Some(ShownEnd { epoch, at, end }) = higher else { continue };
         tally.breach_unless(excuse, || {
             let mut violation = Violation::new("the end of a partition went back for clients")
-                .with("shown", format!("{} at {} in epoch {epoch}", end.0, Seconds(at_ns)))
+                .with("shown", format!("{} at {} in epoch {epoch}", end.0, Seconds(at.0)))
                 .with(
                     "then",
                     format!(

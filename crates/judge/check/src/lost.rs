@@ -8,6 +8,7 @@
 use std::ops::{Range, RangeInclusive};
 
 use history::{Keep, Loss, LossyElection, Run, Send};
+use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
 pub const UNCLEAN: &str = "an unclean election took the offset";
@@ -26,21 +27,23 @@ pub fn taken(
     offsets: RangeInclusive<Offset>,
     sent_ns: u64,
 ) -> Option<&'static str> {
-    first(losses(run, partition, sent_ns), &offsets, sent_ns)
+    let sent_at = Time(sent_ns);
+    first(losses(run, partition, sent_at), &offsets, sent_at)
 }
 
 /// Why a record may have been lost from the offset of its acknowledgement. What the elected leader has acknowledged is
 /// not excused by a later commit of a former leader at the same offset.
 pub(crate) fn taken_acknowledged(run: &Run<'_>, send: &Send, offset: Offset) -> Option<&'static str> {
     // Without acks=all the outcome comes before the commit.
-    let in_flight_ns = send.sent_ns..=if send.acks == -1 { send.done_ns } else { u64::MAX };
+    let in_flight_ns = send.sent_ns..=if send.acks == -1 { send.done_ns } else { Time::NEVER.0 };
     let election = elections(run, &send.partition).find(|it| it.may_have_taken(offset, &in_flight_ns));
-    election.map(reason).or_else(|| first(copies(run, &send.partition, send.sent_ns), &(offset..=offset), send.sent_ns))
+    let sent_at = Time(send.sent_ns);
+    election.map(reason).or_else(|| first(copies(run, &send.partition, sent_at), &(offset..=offset), sent_at))
 }
 
 /// Whether this offset may have had two records, of which one was sent at `sent_ns`.
 pub fn legally_lost(run: &Run<'_>, partition: &TopicPartition, offset: Offset, sent_ns: u64) -> bool {
-    losses(run, partition, sent_ns).any(|lost| lost.offsets.contains(&offset))
+    losses(run, partition, Time(sent_ns)).any(|lost| lost.offsets.contains(&offset))
 }
 
 /// The elections that may lose records in this run.
@@ -51,36 +54,37 @@ pub(crate) fn elections<'a>(run: &'a Run<'_>, partition: &TopicPartition) -> imp
 /// Offsets that a log was allowed to lose.
 pub(crate) struct LegalLoss {
     pub offsets: Range<Offset>,
-    pub at_ns: u64,
+    pub at: Time,
     pub why: &'static str,
 }
 
-/// The losses of copies that stand for elections, for a record that was sent at `sent_ns`.
+/// The losses of copies that stand for elections, for a record that was sent at `sent_at`.
 pub(crate) fn copies<'a>(
     run: &'a Run<'_>,
     partition: &'a TopicPartition,
-    sent_ns: u64,
+    sent_at: Time,
 ) -> impl Iterator<Item = LegalLoss> {
-    let counts =
-        move |loss: &&Loss| loss.partition == *partition && run.setup.may_vanish(partition, run.crashed_since(sent_ns));
+    let counts = move |loss: &&Loss| {
+        loss.partition == *partition && run.setup.may_vanish(partition, run.crashed_since(sent_at.0))
+    };
     let stand_for_elections = !run.log_facts.are_complete && run.setup.keep == Keep::Nothing;
     let losses = if stand_for_elections { &run.losses[..] } else { &[] };
-    losses.iter().filter(counts).map(|loss| LegalLoss { offsets: loss.from..loss.to, at_ns: loss.at_ns, why: COPY })
+    losses.iter().filter(counts).map(|loss| LegalLoss { offsets: loss.from..loss.to, at: Time(loss.at_ns), why: COPY })
 }
 
 /// The losses by elections, and then those of copies.
-fn losses<'a>(run: &'a Run<'_>, partition: &'a TopicPartition, sent_ns: u64) -> impl Iterator<Item = LegalLoss> {
+fn losses<'a>(run: &'a Run<'_>, partition: &'a TopicPartition, sent_at: Time) -> impl Iterator<Item = LegalLoss> {
     elections(run, partition)
-        .map(|it| LegalLoss { offsets: it.offsets.clone(), at_ns: it.at_ns, why: reason(it) })
-        .chain(copies(run, partition, sent_ns))
+        .map(|it| LegalLoss { offsets: it.offsets.clone(), at: Time(it.at_ns), why: reason(it) })
+        .chain(copies(run, partition, sent_at))
 }
 
 fn first(
     mut losses: impl Iterator<Item = LegalLoss>,
     offsets: &RangeInclusive<Offset>,
-    sent_ns: u64,
+    sent_at: Time,
 ) -> Option<&'static str> {
-    losses.find(|lost| sent_ns <= lost.at_ns && meets(&lost.offsets, offsets)).map(|lost| lost.why)
+    losses.find(|lost| sent_at <= lost.at && meets(&lost.offsets, offsets)).map(|lost| lost.why)
 }
 
 fn meets(lost: &Range<Offset>, offsets: &RangeInclusive<Offset>) -> bool {

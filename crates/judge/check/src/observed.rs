@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use history::topics::{name_of, named};
 use history::{ClientId, PartitionIndex, PartitionRead, Run, Seconds, SendOutcome, Value};
+use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
 use crate::judgement::{Judgement, Violation};
@@ -16,7 +17,7 @@ use crate::tally::Tally;
 #[derive(Clone, Copy)]
 enum Sighting {
     Acknowledged,
-    Read { at_ns: u64 },
+    Read { at: Time },
     ReadBack,
 }
 
@@ -24,7 +25,7 @@ impl Sighting {
     fn shown(self) -> String {
         match self {
             Self::Acknowledged => "an acknowledgement".to_owned(),
-            Self::Read { at_ns } => format!("a read at {}", Seconds(at_ns)),
+            Self::Read { at } => format!("a read at {}", Seconds(at.0)),
             Self::ReadBack => "a reading of the log".to_owned(),
         }
     }
@@ -46,7 +47,7 @@ fn sightings<'a>(run: &'a Run<'_>, mut visit: impl FnMut(&'a TopicPartition, Off
         }
     }
     for read in &run.history.reads {
-        visit(run.history.partition_of(read), read.offset, read.value, Sighting::Read { at_ns: read.at_ns });
+        visit(run.history.partition_of(read), read.offset, read.value, Sighting::Read { at: Time(read.at_ns) });
     }
     for (partition, records) in logs(run) {
         for (offset, value) in records {
@@ -138,7 +139,7 @@ pub fn no_gap_no_step_back(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         }
         // An election that lost records may move a reader back to the cut, or past it.
         let around = before.min(read.offset)..=before.max(read.offset).plus(1);
-        let compacted = keyed.may_skip(partition, before, read.offset, read.at_ns).then_some(COMPACTED);
+        let compacted = keyed.may_skip(partition, before, read.offset, Time(read.at_ns)).then_some(COMPACTED);
         let excuse = compacted.or_else(|| taken(run, partition, around, run.history.sent_ns(value)));
         tally.breach_unless(excuse, || {
             let step = if read.offset <= before { "stepped back" } else { "left a gap" };
@@ -177,7 +178,7 @@ fn read_back_in_order(partition: &TopicPartition, read: &PartitionRead, is_whole
 
 /// C-PHANTOM: consumers read no record that was never sent or whose send certainly failed.
 pub fn no_phantom(run: &Run<'_>, tally: &mut Tally) -> Judgement {
-    let mut look = |partition: &TopicPartition, offset: Offset, value: Value, at_ns: Option<u64>| {
+    let mut look = |partition: &TopicPartition, offset: Offset, value: Value, read_at: Option<Time>| {
         tally.judged += 1;
         let wrong = match run.history.send_of(value) {
             None => Some("no load sent these bytes".to_owned()),
@@ -185,7 +186,7 @@ pub fn no_phantom(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             Some(send) if send.partition != *partition && named(&send.partition) != named(partition) => {
                 Some(format!("it was sent to {}", send.partition))
             }
-            Some(send) if at_ns.is_some_and(|at| at < send.sent_ns) => {
+            Some(send) if read_at.is_some_and(|at| at < Time(send.sent_ns)) => {
                 Some("it was read before it was sent".to_owned())
             }
             Some(send) => match send.outcome {
@@ -200,13 +201,13 @@ pub fn no_phantom(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                     .with("record", format!("{partition} offset {}: {}", offset.0, run.show(value)))
                     .with("why", why);
                 violation.partition = Some(partition.clone());
-                violation.at_ns = at_ns;
+                violation.at_ns = read_at.map(|at| at.0);
                 violation
             });
         }
     };
     for read in &run.history.reads {
-        look(run.history.partition_of(read), read.offset, read.value, Some(read.at_ns));
+        look(run.history.partition_of(read), read.offset, read.value, Some(Time(read.at_ns)));
     }
     for (partition, records) in logs(run) {
         for (offset, value) in records {

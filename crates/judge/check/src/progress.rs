@@ -6,9 +6,11 @@
 //! every send with acks=all is acknowledged within the bound.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use history::{CoreEnd, Keep, Recovery, Run, Seconds, Send, SendOutcome, Stuck, StuckClass};
 use protocol::TopicPartition;
+use protocol::run_time::{Time, nanos};
 
 use crate::forgotten;
 use crate::judgement::{Judgement, Violation};
@@ -35,7 +37,7 @@ pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicParti
         (is_reached && loaded.contains(partition)).then_some(OVERLOAD)
     };
     let class = |partition: &TopicPartition| run.stuck.iter().find(|it| it.partition.as_ref() == Some(partition));
-    service(run, tally, recovery.service_bound_ns, &overload);
+    service(run, tally, Duration::from_nanos(recovery.service_bound_ns), &overload);
     if let Some(core) = &run.core {
         judge_core(core, tally, &overload);
     }
@@ -102,23 +104,23 @@ fn not_recovered(
 type Overload<'a> = &'a dyn Fn(&TopicPartition) -> Option<&'static str>;
 
 /// Judges the sends that had to be acknowledged in time because the service was to stay up.
-fn service(run: &Run<'_>, tally: &mut Tally, bound_ns: u64, overload: Overload<'_>) {
+fn service(run: &Run<'_>, tally: &mut Tally, bound: Duration, overload: Overload<'_>) {
     if run.setup.keep != Keep::Service {
         return;
     }
-    let due = |send: &Send| send.intended_ns + bound_ns;
+    let due = |send: &Send| Time(send.intended_ns) + bound;
     // A record of a transaction also fails with its transaction, or because no transaction could take it.
     let transactions = run.history.transaction_of_sends();
     let is_plain = |send: &Send| {
         transactions.get(send.id as usize).is_none_or(Option::is_none) && send.outcome != SendOutcome::NOT_TAKEN
     };
-    let owed = |send: &&Send| send.acks == -1 && is_plain(send) && due(send) <= run.loads_ended_ns;
+    let owed = |send: &&Send| send.acks == -1 && is_plain(send) && due(send) <= Time(run.loads_ended_ns);
     for send in run.history.sends.iter().filter(owed) {
         tally.judged += 1;
-        if matches!(send.outcome, SendOutcome::Ok(_)) && send.done_ns <= due(send) {
+        if matches!(send.outcome, SendOutcome::Ok(_)) && Time(send.done_ns) <= due(send) {
             continue;
         }
-        let expired = || if send.done_ns <= due(send) { forgotten::given_up(run, send) } else { None };
+        let expired = || if Time(send.done_ns) <= due(send) { forgotten::given_up(run, send) } else { None };
         tally.breach_unless(overload(&send.partition).or_else(expired), || {
             let became = match send.outcome {
                 SendOutcome::Ok(_) => format!("acknowledged at {}", Seconds(send.done_ns)),
@@ -130,9 +132,9 @@ fn service(run: &Run<'_>, tally: &mut Tally, bound_ns: u64, overload: Overload<'
                         "record",
                         format!("{}, to be sent at {}: {became}", send.partition, Seconds(send.intended_ns)),
                     )
-                    .with("bound", format!("{:.1}", Seconds(bound_ns)));
+                    .with("bound", format!("{:.1}", Seconds(nanos(bound))));
             violation.partition = Some(send.partition.clone());
-            violation.at_ns = Some(due(send));
+            violation.at_ns = Some(due(send).0);
             violation
         });
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use history::topics::named;
 use history::{Run, SendOutcome};
+use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
 /// The most bytes that a record takes besides its value: those of its batch and its key.
@@ -19,7 +20,7 @@ pub(crate) struct Sizes<'a> {
     /// The same for sends with an unknown outcome, by the name that clients use.
     unknown: BTreeMap<TopicPartition, (i64, u64)>,
     /// The times at which the acknowledged records were to be sent in order, each with the bytes from there on.
-    intended: BTreeMap<&'a TopicPartition, Vec<(u64, u64)>>,
+    intended: BTreeMap<&'a TopicPartition, Vec<(Time, u64)>>,
     largest: u64,
 }
 
@@ -34,7 +35,7 @@ impl<'a> Sizes<'a> {
                 SendOutcome::Ok(Offset::NONE) => sizes.unplaced.entry(&send.partition).or_default(),
                 SendOutcome::Ok(offset) => {
                     sizes.placed.entry(&send.partition).or_default().push((offset, bytes));
-                    sizes.intended.entry(&send.partition).or_default().push((send.intended_ns, bytes));
+                    sizes.intended.entry(&send.partition).or_default().push((Time(send.intended_ns), bytes));
                     continue;
                 }
                 SendOutcome::Unknown(_) | SendOutcome::Unresolved => {
@@ -54,11 +55,11 @@ impl<'a> Sizes<'a> {
     }
 
     /// The most bytes that may have lain behind an offset at a time.
-    pub(crate) fn behind(&self, run: &Run<'_>, partition: &TopicPartition, offset: Offset, at_ns: u64) -> u64 {
+    pub(crate) fn behind(&self, run: &Run<'_>, partition: &TopicPartition, offset: Offset, at: Time) -> u64 {
         let (mut count, mut sum) = after(self.placed.get(partition), &offset);
         // After an election that lost records, later ones may have lower offsets.
         if run.log_facts.of(partition).elections.is_empty() {
-            sum = sum.saturating_sub(after(self.intended.get(partition), &at_ns).1);
+            sum = sum.saturating_sub(after(self.intended.get(partition), &at).1);
         }
         for (sends, bytes) in self.unplaced.get(partition).into_iter().chain(self.unknown.get(&named(partition))) {
             count += sends;

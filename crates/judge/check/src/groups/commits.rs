@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use history::{CommitOutcome, GroupAct, GroupStep, PartitionIndex, Run, Seconds};
+use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
 use crate::groups::expiry::{EXPIRED, has_expired};
@@ -13,19 +14,19 @@ use crate::tally::Tally;
 /// A commit that may have been written.
 #[derive(Clone, Copy, Debug)]
 struct Write {
-    sent_ns: u64,
-    /// `u64::MAX` if it is unknown when it was written, or whether.
-    done_ns: u64,
+    sent_at: Time,
+    /// [`Time::NEVER`] if it is unknown when it was written, or whether.
+    done_at: Time,
     offset: Offset,
     /// From when on its outcome does not count, and why.
-    doubt: Option<(u64, &'static str)>,
+    doubt: Option<(Time, &'static str)>,
 }
 
 /// A response to OffsetFetch.
 #[derive(Clone, Copy, Debug)]
 struct Response {
-    asked_ns: u64,
-    at_ns: u64,
+    asked_at: Time,
+    at: Time,
     offset: Option<Offset>,
 }
 
@@ -42,30 +43,35 @@ struct Register {
 /// The orders in which commits can have been written.
 struct Orders {
     /// In the order of their ends: each end, and the commit that was sent last up to there.
-    last_sent: Vec<(u64, Write)>,
+    last_sent: Vec<(Time, Write)>,
     /// By offset: when each commit was sent, and the latest end up to there.
-    of_offset: BTreeMap<Offset, Vec<(u64, u64)>>,
+    of_offset: BTreeMap<Offset, Vec<(Time, Time)>>,
 }
 
 impl Orders {
     fn new(mut writes: Vec<Write>) -> Self {
-        writes.sort_by_key(|write| write.done_ns);
-        let last_sent = writes.iter().scan(None::<Write>, |last, write| {
-            Some((write.done_ns, *last.insert(last.filter(|last| last.sent_ns > write.sent_ns).unwrap_or(*write))))
-        });
-        let last_sent = last_sent.collect();
-        let mut of_offset: BTreeMap<Offset, Vec<(u64, u64)>> = BTreeMap::new();
-        writes.sort_by_key(|write| write.sent_ns);
+        writes.sort_by_key(|write| write.done_at);
+        let mut last_sent: Vec<(Time, Write)> = Vec::with_capacity(writes.len());
+        for write in &writes {
+            let last = match last_sent.last() {
+                Some((_, last)) if last.sent_at > write.sent_at => *last,
+                _ => *write,
+            };
+            last_sent.push((write.done_at, last));
+        }
+        let mut of_offset: BTreeMap<Offset, Vec<(Time, Time)>> = BTreeMap::new();
+        writes.sort_by_key(|write| write.sent_at);
         for write in writes {
             let list = of_offset.entry(write.offset).or_default();
-            list.push((write.sent_ns, list.last().map_or(0, |(_, done_ns)| *done_ns).max(write.done_ns)));
+            let latest_end = list.last().map_or(Time::ZERO, |(_, done_at)| *done_at).max(write.done_at);
+            list.push((write.sent_at, latest_end));
         }
         Self { last_sent, of_offset }
     }
 
     /// The last commit before a request. Everything that ended before this one began is overwritten.
     fn last(&self, response: &Response) -> Option<Write> {
-        let done = &self.last_sent[..self.last_sent.partition_point(|(done_ns, _)| *done_ns < response.asked_ns)];
+        let done = &self.last_sent[..self.last_sent.partition_point(|(done_at, _)| *done_at < response.asked_at)];
         done.last().map(|(_, write)| *write)
     }
 
@@ -73,8 +79,8 @@ impl Orders {
         let last = self.last(response);
         let Some(offset) = response.offset else { return last.is_none() };
         let list = self.of_offset.get(&offset).map_or(&[][..], Vec::as_slice);
-        let before = &list[..list.partition_point(|(sent_ns, _)| *sent_ns < response.at_ns)];
-        before.last().is_some_and(|(_, done_ns)| last.is_none_or(|last| *done_ns >= last.sent_ns))
+        let before = &list[..list.partition_point(|(sent_at, _)| *sent_at < response.at)];
+        before.last().is_some_and(|(_, done_at)| last.is_none_or(|last| *done_at >= last.sent_at))
     }
 }
 
@@ -87,23 +93,28 @@ fn registers(run: &Run<'_>, group: &str, steps: &[&GroupStep]) -> BTreeMap<u32, 
         match &step.what {
             GroupAct::Assigned { partitions, asked_ns } => {
                 for (partition, offset) in partitions {
-                    let response = Response { asked_ns: *asked_ns, at_ns: step.at_ns, offset: *offset };
+                    let response = Response { asked_at: Time(*asked_ns), at: Time(step.at_ns), offset: *offset };
                     registers.entry(*partition).or_default().responses.push(response);
                 }
             }
             GroupAct::Committed { offsets, sent_ns, outcome } => {
                 let is_refused = matches!(outcome, CommitOutcome::Refused(_));
-                let done_ns = if *outcome == CommitOutcome::Done { step.at_ns } else { u64::MAX };
+                let done_at = if *outcome == CommitOutcome::Done { Time(step.at_ns) } else { Time::NEVER };
                 let transaction = upsets.range((step.client_id(), 0)..=(step.client_id(), *sent_ns)).next_back();
-                let upset = transaction.and_then(|(_, upset)| Some((0, upset.as_ref()?.reason())));
+                let upset = transaction.and_then(|(_, upset)| Some((Time::ZERO, upset.as_ref()?.reason())));
                 let rollback = rollbacks.iter().find(|it| !is_refused && it.took(*sent_ns, step.at_ns));
-                let doubt = upset.or(rollback.map(|it| (it.elected_ns, ROLLED_BACK)));
+                let doubt = upset.or(rollback.map(|it| (Time(it.elected_ns), ROLLED_BACK)));
                 for (partition, offset) in offsets {
                     let register = registers.entry(*partition).or_default();
-                    let write = Write { sent_ns: *sent_ns, done_ns, offset: *offset, doubt };
-                    register.writes.extend((!is_refused).then_some(write));
-                    let doubted = doubt.map(|_| Write { done_ns: u64::MAX, ..write });
-                    register.doubted.extend(doubted.or((!is_refused).then_some(write)));
+                    let write = Write { sent_at: Time(*sent_ns), done_at, offset: *offset, doubt };
+                    if !is_refused {
+                        register.writes.push(write);
+                    }
+                    if doubt.is_some() {
+                        register.doubted.push(Write { done_at: Time::NEVER, ..write });
+                    } else if !is_refused {
+                        register.doubted.push(write);
+                    }
                 }
             }
             _ => {}
@@ -116,7 +127,7 @@ fn registers(run: &Run<'_>, group: &str, steps: &[&GroupStep]) -> BTreeMap<u32, 
             let partition = PartitionIndex(*partition);
             if !run.history.is_gone(partition) {
                 let offset = known.get(run.history.partition(partition)).map(|(offset, _)| *offset);
-                register.responses.push(Response { asked_ns: end.asked_ns, at_ns: u64::MAX, offset });
+                register.responses.push(Response { asked_at: Time(end.asked_ns), at: Time::NEVER, offset });
             }
         }
     }
@@ -144,17 +155,17 @@ fn judge(run: &Run<'_>, group: &str, partition: &TopicPartition, register: Regis
         }
         let last = heard.last(response);
         let is_expired = |last: Option<Write>| {
-            let expired = |last: Write| has_expired(run, group, partition, &(last.sent_ns..=response.at_ns));
+            let expired = |last: Write| has_expired(run, group, partition, &(last.sent_at..=response.at));
             response.offset.is_none() && last.is_some_and(expired)
         };
         // The commit that it contradicts is in doubt, or the one that it returns.
         let doubt = last.and_then(|last| last.doubt).or_else(|| doubts.get(&response.offset?).copied());
-        let doubt = doubt.filter(|(from_ns, _)| {
-            *from_ns <= response.at_ns && (doubted.explain(response) || is_expired(doubted.last(response)))
+        let doubt = doubt.filter(|(from, _)| {
+            *from <= response.at && (doubted.explain(response) || is_expired(doubted.last(response)))
         });
         // After an unclean election the former coordinator may go on with what it has.
         let mut rollbacks = facts_of(run, group).rollbacks.iter();
-        let is_former = rollbacks.any(|it| it.elected_ns <= response.at_ns && response.asked_ns <= it.lost_ns);
+        let is_former = rollbacks.any(|it| Time(it.elected_ns) <= response.at && response.asked_at <= Time(it.lost_ns));
         let excuse = is_expired(last).then_some(EXPIRED).or(doubt.map(|(_, why)| why));
         tally.count_breach(excuse.or(is_former.then_some(ROLLED_BACK)), || {
             let mut violation = if response.offset > last.map(|last| last.offset) {
@@ -163,13 +174,13 @@ fn judge(run: &Run<'_>, group: &str, partition: &TopicPartition, register: Regis
                 Violation::new("a committed offset is gone")
             };
             violation.partition = Some(partition.clone());
-            violation.at_ns = Some(response.asked_ns);
-            let committed = last.map(|last| format!("{} at {}", last.offset.0, Seconds(last.done_ns)));
+            violation.at_ns = Some(response.asked_at.0);
+            let committed = last.map(|last| format!("{} at {}", last.offset.0, Seconds(last.done_at.0)));
             let returned = response.offset.map_or("no offset".to_owned(), |offset| offset.0.to_string());
             violation
                 .with("partition", format!("{partition} of group {group}"))
                 .with("committed", committed.unwrap_or("nothing".to_owned()))
-                .with("returned", format!("{returned}, asked at {}", Seconds(response.asked_ns)))
+                .with("returned", format!("{returned}, asked at {}", Seconds(response.asked_at.0)))
         });
     }
 }

@@ -2,6 +2,7 @@
 
 use history::{CommitOutcome, GroupAct, GroupStep, History, Run, Seconds};
 use protocol::Offset;
+use protocol::run_time::Time;
 
 use crate::groups::expiry::removals;
 use crate::groups::steps::{ROLLED_BACK, by_group, facts_of};
@@ -14,13 +15,13 @@ struct Generations<'a> {
     /// Each assignment since the last new beginning, with the highest generation up to there.
     assigned: Vec<(&'a GroupStep, i32)>,
     /// The last new beginning, with its reason.
-    began: Option<(u64, &'static str)>,
+    began: Option<(Time, &'static str)>,
     /// The highest generation before it.
     former: Option<i32>,
 }
 
 impl<'a> Generations<'a> {
-    fn begin_again(&mut self, beginning: (u64, &'static str)) {
+    fn begin_again(&mut self, beginning: (Time, &'static str)) {
         self.former = self.former.max(self.assigned.last().map(|(_, highest)| *highest));
         self.assigned.clear();
         self.began = Some(beginning);
@@ -28,7 +29,7 @@ impl<'a> Generations<'a> {
 
     /// A member may hear of an assignment long after the group made it.
     fn assign(&mut self, step: &'a GroupStep) {
-        if self.began.is_some_and(|(at_ns, _)| step.heard_ns <= at_ns) {
+        if self.began.is_some_and(|(at, _)| Time(step.heard_ns) <= at) {
             self.former = self.former.max(Some(step.epoch));
         } else {
             self.assigned
@@ -41,14 +42,15 @@ impl<'a> Generations<'a> {
 pub(crate) fn zombie_commit_rejected(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let history = &run.history;
     for (group, steps) in by_group(history) {
-        let rollbacks = facts_of(run, group).rollbacks.iter().map(|it| (it.lost_ns.max(it.elected_ns), ROLLED_BACK));
-        let removals = removals(run, group, &steps).into_iter().map(|at_ns| (at_ns, "the group had expired"));
+        let rollbacks =
+            facts_of(run, group).rollbacks.iter().map(|it| (Time(it.lost_ns.max(it.elected_ns)), ROLLED_BACK));
+        let removals = removals(run, group, &steps).into_iter().map(|at| (at, "the group had expired"));
         let mut beginnings: Vec<_> = removals.chain(rollbacks).collect();
         beginnings.sort_unstable();
         let mut beginnings = beginnings.into_iter().peekable();
         let mut generations = Generations::default();
         for step in steps {
-            while let Some(beginning) = beginnings.next_if(|(at_ns, _)| *at_ns <= step.at_ns) {
+            while let Some(beginning) = beginnings.next_if(|(at, _)| *at <= Time(step.at_ns)) {
                 generations.begin_again(beginning);
             }
             match &step.what {
@@ -57,7 +59,7 @@ pub(crate) fn zombie_commit_rejected(run: &Run<'_>, tally: &mut Tally) -> Judgem
                     tally.excuse(1, "the commit was recorded without its generation");
                 }
                 GroupAct::Committed { offsets, sent_ns, outcome: CommitOutcome::Done } => {
-                    let commit = Commit { step, offsets, sent_ns: *sent_ns };
+                    let commit = Commit { step, offsets, sent_at: Time(*sent_ns) };
                     let mut later = generations.assigned.iter().rev().take_while(|(_, highest)| *highest > step.epoch);
                     if let Some((newer, _)) = later.find(|(newer, _)| commit.is_fenced_by(history, newer)) {
                         tally.count_breach(None, || commit.violation(history, group, newer));
@@ -80,7 +82,7 @@ pub(crate) fn zombie_commit_rejected(run: &Run<'_>, tally: &mut Tally) -> Judgem
 struct Commit<'a> {
     step: &'a GroupStep,
     offsets: &'a [(u32, Offset)],
-    sent_ns: u64,
+    sent_at: Time,
 }
 
 impl Commit<'_> {
@@ -93,7 +95,7 @@ impl Commit<'_> {
     fn is_fenced_by(&self, history: &History, newer: &GroupStep) -> bool {
         let GroupAct::Assigned { partitions, .. } = &newer.what else { return false };
         let is_later = newer.epoch > self.step.epoch;
-        let was_known = newer.at_ns < self.sent_ns;
+        let was_known = Time(newer.at_ns) < self.sent_at;
         let is_classic = history.group_of(self.step.load).is_none_or(|group| !group.is_modern);
         let has_moved = || {
             let is_committed = |partition: u32| self.offsets.iter().any(|(own, _)| *own == partition);
@@ -107,12 +109,12 @@ impl Commit<'_> {
         let other = history.host(newer.client_id());
         let mut violation = Violation::new("a group took a commit of a generation that was over")
             .with("group", group)
-            .with("commit", format!("by {by} in generation {}, sent at {}", self.step.epoch, Seconds(self.sent_ns)))
+            .with("commit", format!("by {by} in generation {}, sent at {}", self.step.epoch, Seconds(self.sent_at.0)))
             .with(
                 "newer",
                 format!("{other} was assigned partitions in generation {} at {}", newer.epoch, Seconds(newer.at_ns)),
             );
-        violation.at_ns = Some(self.sent_ns);
+        violation.at_ns = Some(self.sent_at.0);
         violation
     }
 }

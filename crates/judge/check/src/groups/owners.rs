@@ -2,11 +2,13 @@
 //! one.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use history::topics::is_first_of_its_name;
 use history::{
     ClientId, CommitOutcome, GroupAct, GroupFacts, GroupStep, History, Rollback, Run, Seconds, UpsetBy, counted,
 };
+use protocol::run_time::Time;
 
 use crate::groups::ownership::{Membership, Overlap, Ownership, Ownerships};
 use crate::groups::steps::{NO_GROUP, ROLLED_BACK, by_group, facts_of, nothing_in_the_end, obstacle_of, transacts};
@@ -14,19 +16,20 @@ use crate::judgement::{Judgement, Violation};
 use crate::tally::Tally;
 
 /// The session on which a member of a group can rely.
-fn session_ns(run: &Run<'_>, steps: &[&GroupStep]) -> u64 {
-    steps.first().and_then(|step| run.history.group_of(step.load)).map_or(0, |group| group.session_ns)
+fn session_of(run: &Run<'_>, steps: &[&GroupStep]) -> Duration {
+    let group = steps.first().and_then(|step| run.history.group_of(step.load));
+    group.map_or(Duration::ZERO, |group| Duration::from_nanos(group.session_ns))
 }
 
-/// Whether the owner got more partitions or had a commit accepted between `since_ns` and the end of its ownership.
-fn was_confirmed(steps: &[&GroupStep], ownership: &Ownership, since_ns: u64) -> bool {
-    let later = &steps[steps.partition_point(|step| step.at_ns <= since_ns.max(ownership.from_ns))..];
-    let mut own = later.iter().take_while(|step| step.at_ns < ownership.until_ns);
+/// Whether the owner got more partitions or had a commit accepted between `since` and the end of its ownership.
+fn was_confirmed(steps: &[&GroupStep], ownership: &Ownership, since: Time) -> bool {
+    let later = &steps[steps.partition_point(|step| Time(step.at_ns) <= since.max(ownership.from))..];
+    let mut own = later.iter().take_while(|step| Time(step.at_ns) < ownership.until);
     own.any(|step| {
         step.client_id() == ownership.owner
             && match step.what {
-                GroupAct::Assigned { .. } => since_ns < step.heard_ns,
-                GroupAct::Committed { sent_ns, outcome: CommitOutcome::Done, .. } => since_ns < sent_ns,
+                GroupAct::Assigned { .. } => since < Time(step.heard_ns),
+                GroupAct::Committed { sent_ns, outcome: CommitOutcome::Done, .. } => since < Time(sent_ns),
                 _ => false,
             }
     })
@@ -36,48 +39,49 @@ fn was_confirmed(steps: &[&GroupStep], ownership: &Ownership, since_ns: u64) -> 
 fn excuse(
     facts: &GroupFacts,
     steps: &[&GroupStep],
-    session_ns: u64,
+    session: Duration,
     one: &Ownership,
     two: &Ownership,
 ) -> Option<&'static str> {
     // With KIP-848 a heartbeat says which partitions its member has. A late one releases those that it has got since.
-    let since = one.from_ns.saturating_sub(session_ns)..=two.from_ns;
-    if facts.late_heartbeats.iter().any(|(at_ns, client)| *client == one.owner && since.contains(at_ns)) {
+    let since = one.from - session..=two.from;
+    if facts.late_heartbeats.iter().any(|(at_ns, client)| *client == one.owner && since.contains(&Time(*at_ns))) {
         return Some("a heartbeat of the first owner arrived behind a later one");
     }
-    let owned = one.granted_ns..=two.from_ns;
-    if facts.missed_revocations.iter().any(|(at_ns, client)| *client == one.owner && owned.contains(at_ns)) {
+    let owned = one.granted_at..=two.from;
+    if facts.missed_revocations.iter().any(|(at_ns, client)| *client == one.owner && owned.contains(&Time(*at_ns))) {
         return Some("the first owner was removed, since it had not given up partitions in time");
     }
-    let fast = facts.fast_clocks.iter().filter(|(time, _)| one.heard_ns < time.end && time.start < two.from_ns);
-    let gained_ns = fast.fold(0, |sum: u64, (_, gained_ns)| sum.saturating_add(*gained_ns));
-    if one.heard_ns + session_ns <= two.from_ns.saturating_add(gained_ns) {
+    let fast =
+        facts.fast_clocks.iter().filter(|(time, _)| one.heard_at < Time(time.end) && Time(time.start) < two.from);
+    let by_coordinator = fast.fold(two.from, |at, (_, gained_ns)| at + Duration::from_nanos(*gained_ns));
+    if one.heard_at + session <= by_coordinator {
         return Some("the coordinator's clock had gained the rest of the session");
     }
     // A member that does not hear of a rebalance is removed when that times out, which may be before its session ends.
-    let timeout = facts.rebalance_timeout.filter(|(_, named_ns)| *named_ns <= two.from_ns);
-    if timeout.is_some_and(|(it, _)| one.heard_ns.saturating_add(it) <= two.from_ns.saturating_add(gained_ns)) {
+    let timeout = facts.rebalance_timeout.filter(|(_, named_ns)| Time(*named_ns) <= two.from);
+    if timeout.is_some_and(|(it, _)| one.heard_at + Duration::from_nanos(it) <= by_coordinator) {
         return Some("the rebalance timeout had passed since the first owner was heard");
     }
     // A coordinator that lacks an assignment does not know what the member owns, until that member has reached it.
     let forgets = |rollback: &Rollback, ownership: &Ownership| {
-        rollback.took(ownership.granted_ns, ownership.from_ns)
-            && rollback.seen_ns <= two.from_ns
-            && !was_confirmed(steps, ownership, last_loss_ns(facts, rollback))
+        rollback.took(ownership.granted_at.0, ownership.from.0)
+            && Time(rollback.seen_ns) <= two.from
+            && !was_confirmed(steps, ownership, last_loss(facts, rollback))
     };
     facts.rollbacks.iter().any(|it| forgets(it, one) || forgets(it, two)).then_some(ROLLED_BACK)
 }
 
 /// A former coordinator may go on after an unclean election, and all that it writes is lost.
-fn last_loss_ns(facts: &GroupFacts, rollback: &Rollback) -> u64 {
+fn last_loss(facts: &GroupFacts, rollback: &Rollback) -> Time {
     let same = facts.rollbacks.iter().filter(|it| it.elected_ns == rollback.elected_ns);
-    same.map(|it| it.lost_ns).fold(rollback.elected_ns, u64::max)
+    Time(same.map(|it| it.lost_ns).fold(rollback.elected_ns, u64::max))
 }
 
 fn shown(history: &History, ownership: &Ownership) -> String {
     let until =
-        if ownership.until_ns == u64::MAX { "the end".to_owned() } else { Seconds(ownership.until_ns).to_string() };
-    let from = Seconds(ownership.from_ns);
+        if ownership.until == Time::NEVER { "the end".to_owned() } else { Seconds(ownership.until.0).to_string() };
+    let from = Seconds(ownership.from.0);
     let generation = match ownership.epoch {
         GroupStep::NO_EPOCH => String::new(),
         epoch => format!(", generation {epoch}"),
@@ -89,20 +93,20 @@ fn shown(history: &History, ownership: &Ownership) -> String {
 pub(crate) fn one_owner(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     for (group, steps) in by_group(&run.history) {
         let facts = facts_of(run, group);
-        let session_ns = session_ns(run, &steps);
+        let session = session_of(run, &steps);
         let commits_prove = !transacts(&run.history, group);
         let overlaps = |facts| {
-            Ownerships::of(&steps, session_ns, run.groups_ended_ns, Membership::new(facts, commits_prove)).overlaps()
+            Ownerships::of(&steps, session, Time(run.groups_ended_ns), Membership::new(facts, commits_prove)).overlaps()
         };
         let certain = overlaps(facts);
         // By the assignment that made the second owner.
-        let second = |overlap: &Overlap| (overlap.second.owner, overlap.second.from_ns);
+        let second = |overlap: &Overlap| (overlap.second.owner, overlap.second.from);
         let former = "a former or a loading coordinator may have answered the heartbeats";
         let mut excused: BTreeMap<_, _> =
             overlaps(&GroupFacts::default()).iter().map(|it| (second(it), former)).collect();
         for overlap in &certain {
             let Overlap { partition, first: one, second: two } = overlap;
-            if let Some(why) = excuse(facts, &steps, session_ns, one, two) {
+            if let Some(why) = excuse(facts, &steps, session, one, two) {
                 excused.insert(second(overlap), why);
                 continue;
             }
@@ -114,7 +118,7 @@ pub(crate) fn one_owner(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                     .with("first", shown(&run.history, one))
                     .with("second", shown(&run.history, two));
                 violation.partition = Some(partition);
-                violation.at_ns = Some(two.from_ns);
+                violation.at_ns = Some(two.from.0);
                 violation
             });
         }
@@ -141,14 +145,14 @@ fn reads_have_owners(history: &History, group: &str, steps: &[&GroupStep], tally
         .map(|(it, gone)| !gone && is_first_of_its_name(&it.topic))
         .collect();
     // By partition: its owners, and when one last gave it up.
-    let mut owners: Vec<(BTreeSet<ClientId>, Option<u64>)> = vec![Default::default(); history.partitions.len()];
+    let mut owners: Vec<(BTreeSet<ClientId>, Option<Time>)> = vec![Default::default(); history.partitions.len()];
     let mut steps = steps.iter().peekable();
     let reads = history.reads.iter();
     for read in reads.filter(|read| is_of_group[usize::from(read.load)] && is_named[read.partition as usize]) {
         while let Some(step) = steps.next_if(|step| step.at_ns <= read.at_ns) {
-            let give_up = |(owners, ended_ns): &mut (BTreeSet<ClientId>, Option<u64>)| {
+            let give_up = |(owners, ended_at): &mut (BTreeSet<ClientId>, Option<Time>)| {
                 if owners.remove(&step.client_id()) {
-                    *ended_ns = Some(step.at_ns);
+                    *ended_at = Some(Time(step.at_ns));
                 }
             };
             match &step.what {
@@ -170,8 +174,8 @@ fn reads_have_owners(history: &History, group: &str, steps: &[&GroupStep], tally
                 _ => {}
             }
         }
-        let (owners, ended_ns) = &owners[read.partition as usize];
-        if owners.is_empty() && *ended_ns != Some(read.at_ns) {
+        let (owners, ended_at) = &owners[read.partition as usize];
+        if owners.is_empty() && *ended_at != Some(Time(read.at_ns)) {
             tally.breach(|| {
                 let violation = Violation::new("a group read a partition that no member owned")
                     .with_place("read", (history.partition_of(read), read.offset))
@@ -197,7 +201,7 @@ pub(crate) fn all_owned(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let no_facts = GroupFacts::default();
     for (group, steps) in by_group(history) {
         let after = |steps: &[&GroupStep]| {
-            Ownerships::of(steps, session_ns(run, steps), run.groups_ended_ns, Membership::new(&no_facts, true))
+            Ownerships::of(steps, session_of(run, steps), Time(run.groups_ended_ns), Membership::new(&no_facts, true))
         };
         let ownerships = after(&steps[..steps.partition_point(|step| step.at_ns <= run.groups_ended_ns)]);
         let kept: BTreeSet<u32> = after(&steps).present.keys().map(|(partition, _)| *partition).collect();

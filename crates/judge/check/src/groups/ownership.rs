@@ -9,18 +9,20 @@
 //! it, or if there was no other coordinator.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use history::{ClientId, CommitOutcome, GroupAct, GroupFacts, GroupStep};
+use protocol::run_time::Time;
 
 /// The time in which a member certainly owned a partition.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Ownership {
     /// When the owner sent the request that proved its membership at the beginning.
-    pub granted_ns: u64,
-    pub from_ns: u64,
-    pub until_ns: u64,
+    pub granted_at: Time,
+    pub from: Time,
+    pub until: Time,
     /// When the owner's last session began.
-    pub heard_ns: u64,
+    pub heard_at: Time,
     pub owner: ClientId,
     pub epoch: i32,
 }
@@ -31,10 +33,10 @@ pub(super) struct Membership<'a> {
     /// Whether commits go where heartbeats go. Those of a transaction have a connection of their own.
     commits_prove: bool,
     /// By client: the first time that the group's log proves under the latest coordinator of which it proves any.
-    proven: BTreeMap<ClientId, u64>,
+    proven: BTreeMap<ClientId, Time>,
     /// By client: the last heartbeat of a member. A commit only proves which coordinator hears them: with KIP-848
     /// it does not prolong the session.
-    heard: BTreeMap<ClientId, u64>,
+    heard: BTreeMap<ClientId, Time>,
 }
 
 impl<'a> Membership<'a> {
@@ -43,31 +45,32 @@ impl<'a> Membership<'a> {
     }
 
     /// The last time at which the client of this step was a member for certain.
-    fn until(&mut self, step: &GroupStep) -> u64 {
+    fn until(&mut self, step: &GroupStep) -> Time {
         let client = step.client_id();
+        let heard_at = Time(step.heard_ns);
         let proven = self.proven.entry(client).or_default();
         let sole = &self.facts.sole_coordinator;
         let sole = sole[..sole.partition_point(|time| time.start <= step.heard_ns)].last();
         let is_sole = sole.is_some_and(|time| step.at_ns < time.end);
         let proof = match &step.what {
-            GroupAct::Assigned { .. } => step.heard_ns,
-            GroupAct::Committed { sent_ns, outcome: CommitOutcome::Done, .. } if self.commits_prove => *sent_ns,
-            _ if is_sole => step.heard_ns,
-            _ => 0,
+            GroupAct::Assigned { .. } => heard_at,
+            GroupAct::Committed { sent_ns, outcome: CommitOutcome::Done, .. } if self.commits_prove => Time(*sent_ns),
+            _ if is_sole => heard_at,
+            _ => Time::ZERO,
         };
-        let changes = &self.facts.new_coordinators;
-        if changes.iter().any(|at_ns| *proven < *at_ns && *at_ns <= proof) {
+        let changes = || self.facts.new_coordinators.iter().copied().map(Time);
+        if changes().any(|at| *proven < at && at <= proof) {
             *proven = proof;
         }
         // Later heartbeats may have been answered by the coordinator that was replaced then, or by one that was still
         // loading, which accepts those of any member, as in Kafka.
-        let replaced = changes.iter().copied().find(|at_ns| at_ns > proven).unwrap_or(u64::MAX);
+        let replaced = changes().find(|at| at > proven).unwrap_or(Time::NEVER);
         let heard = self.heard.entry(client).or_default();
         // A member may also return to a former coordinator after it has reached the present one.
         let is_doubtful =
-            proof != step.heard_ns && self.facts.two_coordinators.iter().any(|time| time.contains(&step.heard_ns));
-        if (*proven..=replaced).contains(&step.heard_ns) && !is_doubtful {
-            *heard = (*heard).max(step.heard_ns);
+            proof != heard_at && self.facts.two_coordinators.iter().any(|time| time.contains(&step.heard_ns));
+        if (*proven..=replaced).contains(&heard_at) && !is_doubtful {
+            *heard = (*heard).max(heard_at);
         }
         *heard
     }
@@ -81,29 +84,29 @@ pub(super) struct Ownerships {
 }
 
 impl Ownerships {
-    pub fn of(steps: &[&GroupStep], session_ns: u64, end_ns: u64, mut membership: Membership<'_>) -> Self {
+    pub fn of(steps: &[&GroupStep], session: Duration, ended_at: Time, mut membership: Membership<'_>) -> Self {
         let mut ownerships = Self::default();
         for step in steps {
             let owner = step.client_id();
             // What an earlier process had ends before this one is heard.
-            let heard_ns = membership.until(step);
-            let end = (heard_ns, step.at_ns.min(heard_ns + session_ns));
+            let heard_at = membership.until(step);
+            let until = Time(step.at_ns).min(heard_at + session);
             match &step.what {
                 GroupAct::Started | GroupAct::Left => {
                     let had = ownerships.present.keys().filter(|(_, it)| *it == owner).map(|(partition, _)| *partition);
                     for partition in had.collect::<Vec<_>>() {
-                        ownerships.end(partition, owner, end);
+                        ownerships.end(partition, owner, heard_at, until);
                     }
                 }
                 GroupAct::Assigned { partitions, .. } => {
                     for (partition, _) in partitions {
                         // It may have come back to the same member.
-                        ownerships.end(*partition, owner, end);
+                        ownerships.end(*partition, owner, heard_at, until);
                         let ownership = Ownership {
-                            granted_ns: step.heard_ns,
-                            from_ns: step.at_ns,
-                            until_ns: u64::MAX,
-                            heard_ns,
+                            granted_at: Time(step.heard_ns),
+                            from: Time(step.at_ns),
+                            until: Time::NEVER,
+                            heard_at,
                             owner,
                             epoch: step.epoch,
                         };
@@ -112,22 +115,22 @@ impl Ownerships {
                 }
                 GroupAct::Revoked(list) | GroupAct::Lost(list) => {
                     for partition in list {
-                        ownerships.end(*partition, owner, end);
+                        ownerships.end(*partition, owner, heard_at, until);
                     }
                 }
                 GroupAct::Committed { .. } | GroupAct::Heard | GroupAct::Failed(_) => {}
             }
         }
         for ((_, owner), ownership) in &mut ownerships.present {
-            ownership.heard_ns = membership.heard[owner];
-            ownership.until_ns = end_ns.min(ownership.heard_ns + session_ns);
+            ownership.heard_at = membership.heard[owner];
+            ownership.until = ended_at.min(ownership.heard_at + session);
         }
         ownerships
     }
 
-    fn end(&mut self, partition: u32, owner: ClientId, (heard_ns, until_ns): (u64, u64)) {
+    fn end(&mut self, partition: u32, owner: ClientId, heard_at: Time, until: Time) {
         if let Some(ownership) = self.present.remove(&(partition, owner)) {
-            self.ended.entry(partition).or_default().push(Ownership { until_ns, heard_ns, ..ownership });
+            self.ended.entry(partition).or_default().push(Ownership { until, heard_at, ..ownership });
         }
     }
 
@@ -139,17 +142,17 @@ impl Ownerships {
         let mut found = Vec::new();
         for (partition, mut list) in self.ended {
             // A member that hears of a partition only after its session never owned it for certain.
-            list.retain(|ownership| ownership.from_ns <= ownership.until_ns);
-            list.sort_by_key(|ownership| ownership.from_ns);
+            list.retain(|ownership| ownership.from <= ownership.until);
+            list.sort_by_key(|ownership| ownership.from);
             let mut longest: Option<Ownership> = None;
             for ownership in list {
                 if let Some(before) = longest
                     && before.owner != ownership.owner
-                    && ownership.from_ns < before.until_ns
+                    && ownership.from < before.until
                 {
                     found.push(Overlap { partition, first: before, second: ownership });
                 }
-                if longest.is_none_or(|longest| ownership.until_ns >= longest.until_ns) {
+                if longest.is_none_or(|longest| ownership.until >= longest.until) {
                     longest = Some(ownership);
                 }
             }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use history::topics::{is_first_of_its_name, named};
 use history::{CommitOutcome, GroupAct, GroupStep, Run, Seconds, UpsetBy};
+use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
 use crate::groups::steps::{NO_GROUP, by_group};
@@ -20,7 +21,7 @@ pub(crate) const REPLACED: &str = "the log had lost the records at this offset";
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Position {
     /// When the commit was sent, or the record returned.
-    at_ns: u64,
+    at: Time,
     partition: u32,
     offset: Offset,
 }
@@ -28,15 +29,11 @@ struct Position {
 /// The commits that succeeded, for each partition.
 fn commits<'a>(steps: &'a [&GroupStep]) -> impl Iterator<Item = Position> + 'a {
     let done = steps.iter().filter_map(|step| match &step.what {
-        GroupAct::Committed { offsets, sent_ns, outcome: CommitOutcome::Done } => Some((*sent_ns, offsets)),
+        GroupAct::Committed { offsets, sent_ns, outcome: CommitOutcome::Done } => Some((Time(*sent_ns), offsets)),
         _ => None,
     });
-    done.flat_map(|(sent_ns, offsets)| {
-        offsets.iter().map(move |(partition, offset)| Position {
-            at_ns: sent_ns,
-            partition: *partition,
-            offset: *offset,
-        })
+    done.flat_map(|(at, offsets)| {
+        offsets.iter().map(move |(partition, offset)| Position { at, partition: *partition, offset: *offset })
     })
 }
 
@@ -86,7 +83,7 @@ pub(crate) fn deleted_first(run: &Run<'_>, group: &str, partition: u32) -> impl 
         let is_of_group = |load: u16| history.group_of(load).is_some_and(|info| info.name == group);
         let steps = Vec::from_iter(history.groups.iter().filter(|step| is_of_group(step.load)));
         let reads = history.reads.iter().filter(|it| is_of_group(it.load)).map(|it| Position {
-            at_ns: it.at_ns,
+            at: Time(it.at_ns),
             partition: it.partition,
             offset: it.offset,
         });
@@ -99,7 +96,7 @@ pub(crate) fn deleted_first(run: &Run<'_>, group: &str, partition: u32) -> impl 
         let start = facts.deletion_of(offset)?;
         let passed = advances.get(advances.partition_point(|it| it.offset <= offset));
         passed
-            .is_none_or(|it| it.at_ns >= start.at_ns)
+            .is_none_or(|it| it.at >= Time(start.at_ns))
             .then_some("the log's start had passed the record before the group did")
     }
 }
@@ -159,8 +156,8 @@ pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
 
 /// A group with an offset beyond the end of a log would pass over the next records.
 fn within_logs(run: &Run<'_>, group: &str, steps: &[&GroupStep], tally: &mut Tally) {
-    let read_back_ns = run.read_back.began_ns.unwrap_or(u64::MAX);
-    for Position { at_ns: sent_ns, partition: index, offset } in commits(steps).filter(|it| it.at_ns <= read_back_ns) {
+    let read_back_at = run.read_back.began_ns.map_or(Time::NEVER, Time);
+    for Position { at: sent_at, partition: index, offset } in commits(steps).filter(|it| it.at <= read_back_at) {
         let partition = &run.history.partitions[index as usize];
         let Some(back) = run.read_back.partitions.get(partition) else { continue };
         if run.history.gone[index as usize] || back.incomplete.is_some() || offset <= back.end {
@@ -169,9 +166,9 @@ fn within_logs(run: &Run<'_>, group: &str, steps: &[&GroupStep], tally: &mut Tal
         tally.count_breach(legally_lost(run, partition, offset.plus(-1), 0).then_some(REPLACED), || {
             let violation = Violation::new("a group committed an offset beyond the end of the log")
                 .with_place("committed", (partition, offset))
-                .with("group", format!("{group}, at {}", Seconds(sent_ns)))
+                .with("group", format!("{group}, at {}", Seconds(sent_at.0)))
                 .with("end", back.end.0.to_string());
-            Violation { at_ns: Some(sent_ns), ..violation }
+            Violation { at_ns: Some(sent_at.0), ..violation }
         });
     }
 }

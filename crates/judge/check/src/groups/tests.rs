@@ -4,6 +4,7 @@ use history::sample::{self, assigned, committed, orders};
 use history::{
     ClientId, CommitOutcome, GroupAct, GroupFacts, Keep, Loss, Retention, Rollback, Transaction, Upset, UpsetBy,
 };
+use protocol::run_time::MILLISECOND as MS;
 use protocol::topics::OFFSETS_TOPIC;
 use protocol::{NodeId, Offset, TopicPartition};
 
@@ -150,7 +151,6 @@ fn an_offset_is_gone_only_after_its_own_expiry() {
 
 #[test]
 fn without_expiries_a_group_must_be_away_for_the_retention() {
-    const MS: u64 = 1_000_000;
     let judge = |is_modern: bool, back_ms: u64| {
         let back = (back_ms * MS + 2, 0, assigned(None, back_ms * MS + 1));
         let mut fixture = group(vec![(10 * MS + 1, 0, committed(7, 10 * MS)), back]);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use history::{Run, Seconds, Send, SendOutcome, Transaction, UpsetBy, Value};
+use protocol::run_time::Time;
 use protocol::topics::TRANSACTIONS_TOPIC;
 use protocol::{Offset, TopicPartition};
 
@@ -103,7 +104,7 @@ impl<'a> Facts<'a> {
                 && view.incomplete.is_none()
                 && (later.start.max(view.start)..view.end).contains(&offset)
                 && view.at(offset).is_none()
-                && !facts.keyed.may_be_gone(send, offset, run.ended_ns)
+                && !facts.keyed.may_be_gone(send, offset, Time(run.ended_ns))
             {
                 facts.seen[index].hidden.get_or_insert((&send.partition, offset));
             }

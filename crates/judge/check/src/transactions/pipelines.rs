@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use history::topics::is_first_of_its_name;
 use history::{CommitOutcome, GroupAct, Input, Run, Seconds};
+use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
 use super::facts::{Check, Facts, Tallies};
@@ -75,17 +76,17 @@ impl Pipeline<'_> {
         copied
     }
 
-    /// Why the offset behind a record may have been gone by `until_ns`, although a transaction committed it.
-    fn excuse(&self, place: (&TopicPartition, Offset), by: usize, until_ns: u64) -> Option<&'static str> {
+    /// Why the offset behind a record may have been gone by `until`, although a transaction committed it.
+    fn excuse(&self, place: (&TopicPartition, Offset), by: usize, until: Time) -> Option<&'static str> {
         let run = self.facts.run;
         let by = &run.history.transactions[by];
         let name = self.group;
         // A coordinator that went back does not fence the members that it has forgotten.
         let mut rollbacks = facts_of(run, name).rollbacks.iter();
-        (has_expired(run, name, place.0, &(by.began_ns..=until_ns)).then_some(EXPIRED))
+        (has_expired(run, name, place.0, &(Time(by.began_ns)..=until)).then_some(EXPIRED))
             .or_else(|| legally_lost(run, place.0, place.1, 0).then_some(REPLACED))
             .or_else(|| {
-                rollbacks.any(|it| it.took(by.began_ns, by.committed_ns.unwrap_or(until_ns))).then_some(ROLLED_BACK)
+                rollbacks.any(|it| it.took(by.began_ns, by.committed_ns.unwrap_or(until.0))).then_some(ROLLED_BACK)
             })
     }
 
@@ -97,7 +98,7 @@ impl Pipeline<'_> {
         // Offsets are deleted with their topic, and a coordinator may do that after the next topic has begun.
         let is_deleted =
             history.gone[index] && self.named_until[index] < again.began_ns || !is_first_of_its_name(&place.0.topic);
-        let excuse = self.excuse(place, first, again.began_ns);
+        let excuse = self.excuse(place, first, Time(again.began_ns));
         if let Some(why) = excuse.or(is_deleted.then_some("a topic of this name was deleted with its offsets")) {
             return tallies.of(Check::Once).excuse(1, why);
         }
@@ -121,7 +122,7 @@ impl Pipeline<'_> {
         let end = offsets.get(partition).map_or(Offset::ZERO, |(offset, _)| *offset);
         let place = format!("{} is at offset {end}", self.group);
         for (offset, by) in copied.range(end..).filter_map(|(offset, by)| Some((*offset, (*by)?))) {
-            if let Some(why) = self.excuse((partition, offset), by, u64::MAX) {
+            if let Some(why) = self.excuse((partition, offset), by, Time::NEVER) {
                 tallies.of(Check::Once).excuse(1, why);
             } else {
                 let violation =

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use history::{ClientId, PartitionIndex, Read, Seconds, Value};
 use protocol::Offset;
+use protocol::run_time::Time;
 
 use super::facts::{Check, Facts, Tallies};
 use crate::groups::reads::REPLACED;
@@ -53,7 +54,7 @@ fn plain_records(facts: &Facts<'_>, tallies: &mut Tallies) {
         for (offset, send) in sends.iter().filter(|(_, send)| facts.writer(Value::Of(send.id)).is_none()) {
             let is_there = later.at(*offset) == Some(Value::Of(send.id));
             if is_there && view.lacks(*offset) {
-                let excuse = facts.keyed.may_be_gone(send, *offset, run.ended_ns).then_some(COMPACTED);
+                let excuse = facts.keyed.may_be_gone(send, *offset, Time(run.ended_ns)).then_some(COMPACTED);
                 tallies.of(Check::Isolation).count_breach(excuse, || {
                     Violation::new("read_committed hides a record that is in no transaction")
                         .with_place("hidden", (partition, *offset))
@@ -97,7 +98,7 @@ fn skipped(facts: &Facts<'_>, before: Offset, read: &Read) -> Option<(Blame, Vio
         let writer = if reads_committed { facts.writer(Value::Of(send.id)).map(|(index, _)| index) } else { None };
         let is_owed = writer.is_none_or(|index| facts.is_committed(index) == Some(true));
         is_owed.then(|| {
-            let excuse = (facts.keyed.may_be_gone(send, *offset, read.at_ns).then_some(COMPACTED))
+            let excuse = (facts.keyed.may_be_gone(send, *offset, Time(read.at_ns)).then_some(COMPACTED))
                 .or_else(|| facts.keyed.lost(send, *offset))
                 .or_else(|| legally_lost(facts.run, partition, *offset, send.sent_ns).then_some(REPLACED));
             match writer {

@@ -5,6 +5,7 @@ use history::{
     Bookmark, GroupAnswer, GroupEnd, GroupFacts, GroupInfo, Input, Keep, Loss, Retention, Takeover, Transaction, Upset,
     UpsetBy, Value,
 };
+use protocol::run_time::MILLISECOND as MS;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 
@@ -136,7 +137,6 @@ fn a_pipeline_copies_each_record_below_its_offset_once() {
 
 #[test]
 fn a_pipeline_may_copy_again_only_after_its_group_was_away_for_the_retention() {
-    const MS: u64 = 1_000_000;
     // The first transaction copies offset 0. The group is empty from 50 ms on, and its offsets are kept for 100 ms.
     let excused = |back_ms: u64, second: u64, end: i64| {
         let mut run = fixture(ALL).run;
