@@ -28,7 +28,7 @@ pub struct Ending<'a> {
     pub faults: &'a [FaultSpan],
     pub keep: Keep,
     /// The session timeout that the cluster gives to groups of KIP-848.
-    pub consumer_session_ns: u64,
+    pub consumer_session: Duration,
     /// Whether the run was ended early, so that programs could not finish what they had begun.
     pub is_cut_short: bool,
 }
@@ -61,6 +61,16 @@ pub(crate) struct ProgramView<'a> {
     pub outcomes: &'a [Vec<BatchOutcome>],
     /// The index of the program.
     pub index: usize,
+}
+
+/// How far an incident is from a story. The least comes first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    names_no_host: bool,
+    /// Whether it came before the story's first line.
+    is_earlier: bool,
+    /// From that line.
+    distance: Duration,
 }
 
 impl std::ops::Deref for ProgramView<'_> {
@@ -130,9 +140,14 @@ impl<'a> ProgramView<'a> {
 
     /// A partition of these topics or of the coordinators that has lost committed records.
     pub fn lossy_partition(self, topics: &[&str]) -> Option<String> {
-        let topics = topics.iter().chain(&[OFFSETS_TOPIC, TRANSACTIONS_TOPIC]);
-        let log = topics.flat_map(|topic| self.traffic.logs.of_topic(topic)).find(|log| self.has_lost(*log))?;
-        Some(self.logs[log].name())
+        for topic in topics.iter().chain(&[OFFSETS_TOPIC, TRANSACTIONS_TOPIC]) {
+            for log in self.traffic.logs.of_topic(topic) {
+                if self.has_lost(log) {
+                    return Some(self.logs[log].name());
+                }
+            }
+        }
+        None
     }
 
     /// The commits of a share that are in the log and not aborted, in order.
@@ -148,11 +163,7 @@ impl<'a> ProgramView<'a> {
     }
 
     pub fn session(self, group: &Group) -> Duration {
-        if group.protocol == GroupProtocol::Consumer {
-            Duration::from_nanos(self.ending.consumer_session_ns)
-        } else {
-            group.session
-        }
+        if group.protocol == GroupProtocol::Consumer { self.ending.consumer_session } else { group.session }
     }
 
     /// 0 without groups.
@@ -183,11 +194,17 @@ impl<'a> ProgramView<'a> {
         let times = || story.iter().map(|line| Time(line.at_ns));
         let first_at = times().min().unwrap_or(Time::ZERO);
         let last_at = times().max().unwrap_or(Time::ZERO);
-        let all = &self.traffic.instances.incidents;
         let mut near = BTreeMap::new();
-        for incident in all.iter().filter(|it| Time(it.at_ns) + REACH >= first_at && Time(it.at_ns) <= last_at) {
-            let names = |line: &StoryLine| is_about(incident, &line.host);
-            let rank = (!story.iter().any(names), Time(incident.at_ns) < first_at, incident.at_ns.abs_diff(first_at.0));
+        for incident in &self.traffic.instances.incidents {
+            let at = Time(incident.at_ns);
+            if at + REACH < first_at || at > last_at {
+                continue;
+            }
+            let rank = Rank {
+                names_no_host: !story.iter().any(|line| is_about(incident, &line.host)),
+                is_earlier: at < first_at,
+                distance: at.max(first_at) - at.min(first_at),
+            };
             // A fault may strike many messages alike.
             let best = near.entry((&incident.host, &incident.text)).or_insert((rank, incident));
             if rank < best.0 {
@@ -196,8 +213,13 @@ impl<'a> ProgramView<'a> {
         }
         let mut near: Vec<_> = near.into_values().collect();
         near.sort_by_key(|(rank, _)| *rank);
-        let near = near.into_iter().map(|(_, incident)| incident).filter(|incident| !story.contains(incident));
-        story.extend(near.take(MOST).cloned().collect::<Vec<_>>());
+        let mut added = Vec::new();
+        for (_, incident) in near {
+            if added.len() < MOST && !story.contains(incident) {
+                added.push(incident.clone());
+            }
+        }
+        story.extend(added);
         story.sort_by_key(|line| line.at_ns);
         story
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::{Admin, AdminError, NewTopic, OffsetSpec};
+use protocol::run_time::Time;
 use protocol::{ErrorCode, NodeId, Offset, Str, TopicPartition, Uuid};
 
 use crate::access::Change;
@@ -82,7 +83,7 @@ async fn delete_records(
     let below: Vec<(TopicPartition, Offset)> = below.filter(|(_, below)| *below > Offset::ZERO).collect();
     recorder.deleting(&below);
     admin.delete_records(&below).await?;
-    recorder.deleted(&below, admin.cluster().env().mono().0);
+    recorder.deleted(&below, Time(admin.cluster().env().mono().0));
     Ok(())
 }
 

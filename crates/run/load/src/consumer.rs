@@ -8,6 +8,7 @@ use client::{ClientConfig, Consumer, ConsumerEvent, Start};
 use history::SEND_HEADER;
 use protocol::TopicPartition;
 use protocol::batch::Record;
+use protocol::run_time::Time;
 use runtime::Env;
 use scenario::{Conduct, LoadOptions};
 
@@ -112,7 +113,7 @@ impl Consuming {
                             env.sleep_until(done_at).await;
                             now = env.mono();
                         }
-                        recorder.read(self.load, client, index, record.offset, &written(&record), now.0);
+                        recorder.read(self.load, client, index, record.offset, &written(&record), Time(now.0));
                     }
                 }
                 ConsumerEvent::OutOfRange { partition, .. } | ConsumerEvent::Truncated { partition, .. } => {

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use history::{Send, SendOutcome};
+use protocol::run_time::Time;
 use protocol::{Offset, Timestamp, TopicPartition};
 use runtime::{Address, Connection, Env};
 use scenario::Pace;
@@ -64,7 +65,7 @@ impl Echo {
                 is_tombstone: false,
                 intended_ns: intended.0,
                 sent_ns: env.mono().0,
-                done_ns: u64::MAX,
+                done_ns: Time::NEVER.0,
                 acks: 1,
                 connection: None,
                 size: u32::try_from(self.pace.record).unwrap_or(u32::MAX),
@@ -80,7 +81,7 @@ impl Echo {
             if !matches!(outcome, SendOutcome::Ok(_)) {
                 connection = None;
             }
-            recorder.done(id, env.mono().0, outcome);
+            recorder.done(id, Time(env.mono().0), outcome);
         }
     }
 

@@ -190,7 +190,7 @@ impl Member {
         if self.worker.handling.members.is_empty() {
             return false;
         }
-        let is_absent = !self.worker.has_member(self.client, recorder.ended_ns().unwrap_or(env.mono().0));
+        let is_absent = !self.worker.has_member(self.client, recorder.ended_at().unwrap_or(Time(env.mono().0)));
         recorder.set_absent(ClientId::new(self.load, self.client), is_absent);
         is_absent
     }
@@ -303,7 +303,7 @@ impl Member {
     ) -> GroupAct {
         let offsets =
             offsets.iter().filter_map(|(partition, offset)| Some((*self.partitions.get(partition)?, *offset)));
-        let offsets = offsets.filter(|(index, _)| !recorder.was_gone(*index, sent.0)).collect();
+        let offsets = offsets.filter(|(index, _)| !recorder.was_gone(*index, Time(sent.0))).collect();
         GroupAct::Committed { offsets, sent_ns: sent.0, outcome }
     }
 
@@ -366,7 +366,7 @@ impl Member {
         let index = recorder.index_of(*first, topic_id);
         let copied_below = if index == *first { self.reset_at.get(partition).copied() } else { None };
         for record in records {
-            recorder.read(self.load, *client, index, record.offset, &written(record), now.0);
+            recorder.read(self.load, *client, index, record.offset, &written(record), Time(now.0));
             if self.is_pipeline && copied_below <= Some(record.offset) {
                 let value = recorder.value_of(&written(record));
                 let input = Input { partition: index, offset: record.offset, value };

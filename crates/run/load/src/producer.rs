@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 use client::{ClientConfig, Producer, ProducerCounters};
 use history::SendOutcome;
 use protocol::Str;
+use protocol::run_time::Time;
 use runtime::{Env, lock};
 use scenario::Conduct;
 
@@ -64,7 +65,7 @@ impl Producing {
                 let sticky = |topic: &Str, size, count| producer.sticky_partition(topic, size, count);
                 let (record, id) = records.next(&env, &recorder, intended, sticky);
                 if let Err(error) = producer.submit(record, id) {
-                    recorder.done(id, env.mono().0, SendOutcome::Failed(code(&error)));
+                    recorder.done(id, Time(env.mono().0), SendOutcome::Failed(code(&error)));
                 }
             }
             if rhythm.keep_silence(&env, || recorder.is_ended()).await {

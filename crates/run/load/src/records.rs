@@ -186,9 +186,9 @@ impl Records {
             };
             if let Some(first) = delivered.first_sent {
                 let connection = delivered.connection.map(|(node, opened)| (node, opened.0));
-                recorder.sent(delivered.tag, first.0, connection);
+                recorder.sent(delivered.tag, Time(first.0), connection);
             }
-            recorder.done(delivered.tag, delivered.done.0, outcome);
+            recorder.done(delivered.tag, Time(delivered.done.0), outcome);
         })
     }
 
@@ -259,7 +259,7 @@ impl Records {
             is_tombstone,
             intended_ns: intended.0,
             sent_ns: now.mono.0,
-            done_ns: u64::MAX,
+            done_ns: Time::NEVER.0,
             acks: self.acks,
             connection: None,
             size: u32::try_from(size).unwrap_or(u32::MAX),

@@ -56,7 +56,7 @@ struct Open {
 impl Transacting {
     /// A process starts.
     pub fn start(&self, env: &Env) -> Transactor {
-        self.recorder.transactor_started(self.load, self.client, self.records.load, env.mono().0);
+        self.recorder.transactor_started(self.load, self.client, self.records.load, Time(env.mono().0));
         let mut own = self.clone();
         own.config.transactional_id = Some(own.config.client_id.clone());
         Transactor { own, env: env.clone(), producer: None, last: None, rng: env.rng("transactions") }
@@ -120,14 +120,14 @@ impl Transactor {
     /// Counts as errors the records that were due while the client was stuck in its last transaction.
     fn give_up(&mut self, schedule: &mut Schedule) {
         let Transacting { records, recorder, load, client, .. } = &mut self.own;
-        let Some(end) = recorder.ended_ns().map(Time) else { return };
+        let Some(end) = recorder.ended_at() else { return };
         if recorder.is_paused(*load, *client) {
             return;
         }
         for intended in schedule.overdue(end) {
             for _ in 0..records.options.burst {
                 let (_, id) = records.next(&self.env, recorder, intended, |_, _, _| 0);
-                recorder.done(id, self.env.mono().0, SendOutcome::NOT_TAKEN);
+                recorder.done(id, Time(self.env.mono().0), SendOutcome::NOT_TAKEN);
             }
         }
     }
@@ -212,7 +212,7 @@ impl Transactor {
         recorder.amend(open.index, |transaction| transaction.sends.push(id));
         let is_sent = open.producer.submit(record, id).await.is_ok();
         if !is_sent {
-            recorder.done(id, self.env.mono().0, SendOutcome::NOT_TAKEN);
+            recorder.done(id, Time(self.env.mono().0), SendOutcome::NOT_TAKEN);
         }
         is_sent
     }
@@ -226,7 +226,7 @@ impl Transactor {
             recorder.amend(index, |transaction| transaction.asked_ns = Some(self.env.mono().0));
             match producer.commit().await {
                 Ok(()) => {
-                    recorder.committed(index, self.env.mono().0);
+                    recorder.committed(index, Time(self.env.mono().0));
                     outcome = CommitOutcome::Done;
                 }
                 // No request to commit has left.

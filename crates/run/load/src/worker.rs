@@ -3,6 +3,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use protocol::run_time::{Time, nanos};
 use protocol::{Monotonic, Offset, TopicPartition};
 use rand_chacha::ChaCha8Rng;
 use scenario::{Handling, Shape, SlowRecord};
@@ -44,7 +45,7 @@ impl Worker {
     }
 
     /// Whether `members` has a client at this time.
-    pub fn has_member(&self, client: u16, at_ns: u64) -> bool {
-        self.handling.has_member(client, at_ns.saturating_sub(self.origin))
+    pub fn has_member(&self, client: u16, at: Time) -> bool {
+        self.handling.has_member(client, nanos(at - Time(self.origin)))
     }
 }

@@ -16,6 +16,7 @@ use std::time::Duration;
 use history::hosts::{host_of, is_broker};
 use history::{CoreEnd, Setup};
 use load::record::Recorder;
+use protocol::run_time::{Time, nanos};
 use protocol::{NodeId, TopicPartition};
 use report::CoreRow;
 use runtime::lock;
@@ -47,20 +48,21 @@ pub(super) async fn phase(
     let hosts = |core: &BTreeSet<NodeId>| core.iter().map(|id| host_of(*id)).collect::<BTreeSet<String>>();
     let mut rest = driver.heal_core(&hosts(&core), &mut rng);
     let bound = timers::progress_bound(scenario, recorder.written(world.now().0));
+    let allowed = Duration::from_nanos(bound.total_ns);
     let mut replaced = Vec::new();
-    let mut healed_ns = world.now().0;
+    let mut healed_at = world.now();
     // A topic may appear at any time if its creation has not succeeded yet.
     let busy = driver.busy_topics();
     let partitions: Vec<TopicPartition> = setup.partitions().filter(|it| !busy.contains(&*it.topic)).collect();
     let load = u16::try_from(scenario.loads.len()).expect("fewer loads than that");
-    let mut fresh = FreshSends::new(&env, scenario, recorder, load, Duration::from_nanos(bound.total_ns));
-    let mut took_ns = None;
-    while world.now().0 <= healed_ns + bound.total_ns {
+    let mut fresh = FreshSends::new(&env, scenario, recorder, load, allowed);
+    let mut took = None;
+    while world.now() <= healed_at + allowed {
         for partition in &partitions {
             fresh.send(partition);
         }
         if is_well(&watched(), &core, &partitions, &fresh) {
-            took_ns = Some(world.now().0 - healed_ns);
+            took = Some(world.now() - healed_at);
             break;
         }
         // If several members of an ISR were down together, the last one to be fenced stays in it, and which one that
@@ -71,9 +73,9 @@ pub(super) async fn phase(
             core.insert(more);
             driver.thaw(&host_of(more));
             rest.retain(|(host, _)| *host != host_of(more));
-            healed_ns = world.now().0;
+            healed_at = world.now();
         }
-        let node = replaceable(&mut watched(), world.now().0, &core);
+        let node = replaceable(&mut watched(), world.now(), &core);
         if let Some(node) = node {
             let leads = watched().cluster.controller.is_some_and(|(_, leader)| leader == node);
             if leads && setup.voters() > 1 && driver.up().contains(&host_of(node)) {
@@ -82,14 +84,14 @@ pub(super) async fn phase(
             } else if !leads || setup.voters() == 1 {
                 driver.replace_disk(&host_of(node));
                 replaced.push(host_of(node));
-                healed_ns = world.now().0;
+                healed_at = world.now();
             }
         }
         world.sleep(TICK).await;
         driver.report_progress();
     }
     let mut stuck = Vec::new();
-    if took_ns.is_none() {
+    if took.is_none() {
         let watch = watched();
         let nodes = hosts(&core);
         let scene = StuckFacts { scenario, setup, watch: &watch, within: &nodes, up: &driver.up() };
@@ -108,6 +110,8 @@ pub(super) async fn phase(
             stuck.push(scene.not_counted_in(HealPhase::Core));
         }
     }
+    let healed_ns = healed_at.0;
+    let took_ns = took.map(nanos);
     let row = CoreRow {
         hosts: hosts(&core).into_iter().collect(),
         rest: rest.into_iter().map(|(host, how)| (host, how.to_owned())).collect(),
@@ -131,9 +135,9 @@ fn is_well(watch: &Watch, core: &BTreeSet<NodeId>, partitions: &[TopicPartition]
 }
 
 /// A member of the core whose disk must be replaced and may be replaced now.
-fn replaceable(watch: &mut Watch, now: u64, core: &BTreeSet<NodeId>) -> Option<NodeId> {
+fn replaceable(watch: &mut Watch, now: Time, core: &BTreeSet<NodeId>) -> Option<NodeId> {
     let corrupt = watch.budget.corrupt_nodes();
-    corrupt.into_iter().find(|node| core.contains(node) && watch.budget.may_replace(now, *node))
+    corrupt.into_iter().find(|node| core.contains(node) && watch.budget.may_replace(now.0, *node))
 }
 
 /// A node that a partition needs, or that the replacement of a member's disk needs.

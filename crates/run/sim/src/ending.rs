@@ -8,15 +8,21 @@ use history::Setup;
 use history::hosts::host_of;
 use load::record::Recorder;
 use player::ending::RECOVERY_MAX;
+use protocol::run_time::Time;
 use protocol::{ApiKey, NodeId};
 use report::gauges::PartitionState;
 use runtime::lock;
 use scenario::Scenario;
-use scenario::timers::{self, Bound, SECOND};
+use scenario::timers::{self, Bound};
 use world::World;
 
 use crate::timeline;
 use crate::watch::Watch;
+
+/// The time between two looks at whether a disk may be replaced.
+const DISK_LOOK: Duration = Duration::from_millis(100);
+/// The time between two looks at whether the cluster is whole.
+const WHOLE_LOOK: Duration = Duration::from_millis(200);
 
 /// Replaces every disk with damaged data, one after the other, each as soon as the other nodes can do without it.
 /// Otherwise the damage could stay unnoticed, since replicas do not read old data again.
@@ -29,19 +35,19 @@ pub(super) async fn replace_disks(
 ) {
     let watched = || lock(watch);
     let corrupt = watched().budget.corrupt_nodes();
-    let due = world.now().0 + (1 + corrupt.len() as u64) * bound.total_ns;
+    let due = world.now() + Duration::from_nanos((1 + corrupt.len() as u64) * bound.total_ns);
     let mut left = corrupt;
     let several = setup.voters() > 1;
-    let mut since = world.now().0;
-    while !left.is_empty() && world.now().0 < due {
-        let now = world.now().0;
-        let next = left.iter().position(|node| watched().budget.may_replace(now, *node));
+    let mut since = world.now();
+    while !left.is_empty() && world.now() < due {
+        let now = world.now();
+        let next = left.iter().position(|node| watched().budget.may_replace(now.0, *node));
         // The other nodes must not believe that a node leads which has lost its log.
         let leads = |node: NodeId| watched().cluster.controller.is_some_and(|(_, leader)| leader == node);
         match next {
             Some(index) if several && leads(left[index]) => {
                 driver.take_down(&host_of(left[index]));
-                driver.wait_until(now + SECOND / 10).await;
+                driver.wait_until((now + DISK_LOOK).0).await;
             }
             Some(index) => {
                 driver.replace_disk(&host_of(left.remove(index)));
@@ -51,11 +57,12 @@ pub(super) async fn replace_disks(
                 // If the quorum's leader cannot read a part of its own log, no voter can copy that part, so a voter
                 // that needs it never recovers. But its disk may not be replaced before that voter has recovered.
                 // Therefore the leader is stopped, and the others elect a node that can read the log.
-                let unread = left.iter().find(|node| several && leads(**node) && since + bound.total_ns <= now);
+                let is_overdue = since + Duration::from_nanos(bound.total_ns) <= now;
+                let unread = left.iter().find(|node| several && leads(**node) && is_overdue);
                 if let Some(node) = unread {
                     driver.take_down(&host_of(*node));
                 }
-                driver.wait_until(now + SECOND / 10).await;
+                driver.wait_until((now + DISK_LOOK).0).await;
             }
         }
     }
@@ -71,35 +78,38 @@ pub(super) async fn await_whole(
     world: &World,
     watch: &Arc<Mutex<Watch>>,
     driver: &mut timeline::Driver<'_>,
-    due: u64,
+    due: Time,
 ) -> bool {
     let is_whole = || is_whole(&lock(watch));
     let is_all_copied = |watch: &Watch| watch.ends.is_all_copied(&watch.cluster);
     let mut was_whole = false;
-    while world.now().0 < due {
+    while world.now() < due {
         // The second look leaves the brokers time to hear of the last change.
         match (was_whole, is_whole() && is_all_copied(&lock(watch))) {
             (true, true) => return true,
             (_, is_whole) => was_whole = is_whole,
         }
-        driver.wait_until(due.min(world.now().0 + SECOND / 5)).await;
+        driver.wait_until(due.min(world.now() + WHOLE_LOOK).0).await;
     }
     is_whole()
 }
 
 /// Waits until every send has an outcome, or had the time for one.
-pub(super) async fn settle(world: &World, scenario: &Scenario, recorder: &Recorder, healed_ns: u64) {
-    let due = healed_ns + timers::outcome_bound(scenario);
-    while recorder.pending() > 0 && world.now().0 < due {
+pub(super) async fn settle(world: &World, scenario: &Scenario, recorder: &Recorder, healed_at: Time) {
+    let due = healed_at + Duration::from_nanos(timers::outcome_bound(scenario));
+    while recorder.pending() > 0 && world.now() < due {
         world.sleep(Duration::from_millis(100)).await;
     }
 }
 
 /// Waits until quotas hold no Produce request back. One that its producer has given up may still be carried out.
 pub(super) async fn await_unmuted(world: &World, watch: &Mutex<Watch>, driver: &mut timeline::Driver<'_>) {
-    let latest = (world.now() + RECOVERY_MAX).0;
-    let due = || lock(watch).muted_until.get(&ApiKey::Produce).map_or(0, |until| (until + 2 * SECOND).min(latest));
-    while world.now().0 < due() {
-        driver.wait_until(due()).await;
+    let latest = world.now() + RECOVERY_MAX;
+    let due = || match lock(watch).muted_until.get(&ApiKey::Produce) {
+        Some(until) => latest.min(*until + Duration::from_secs(2)),
+        None => Time::ZERO,
+    };
+    while world.now() < due() {
+        driver.wait_until(due().0).await;
     }
 }

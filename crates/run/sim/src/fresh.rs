@@ -9,6 +9,7 @@ use client::{Acks, Outcome, Producer, ProducerRecord};
 use history::{Send, SendOutcome};
 use load::record::Recorder;
 use load::value;
+use protocol::run_time::Time;
 use protocol::{Timestamp, TopicPartition};
 use runtime::{Env, lock};
 use scenario::{Scenario, Topic};
@@ -69,8 +70,9 @@ impl FreshSends {
                         (SendOutcome::Unknown(load::records::code(error)), SendState::Failed(error.to_string()))
                     }
                 };
-                recorder.done(delivered.tag, delivered.done.0, outcome);
-                lock(&states).insert(delivered.tag, state);
+                recorder.done(delivered.tag, Time(delivered.done.0), outcome);
+                let before = lock(&states).insert(delivered.tag, state);
+                assert!(before == Some(SendState::Waiting), "a send waits until its one outcome");
             }
         });
         let key = scenario.topics.iter().any(Topic::is_compacted).then_some(KEY);
@@ -109,7 +111,7 @@ impl FreshSends {
             is_tombstone: false,
             intended_ns: now,
             sent_ns: now,
-            done_ns: u64::MAX,
+            done_ns: Time::NEVER.0,
             acks: -1,
             connection: None,
             size: SIZE as u32,
@@ -124,7 +126,7 @@ impl FreshSends {
         };
         lock(&self.states).insert(id, SendState::Waiting);
         if let Err(error) = self.producer.submit(record, id) {
-            self.recorder.done(id, now, SendOutcome::Failed(load::records::code(&error)));
+            self.recorder.done(id, Time(now), SendOutcome::Failed(load::records::code(&error)));
             lock(&self.states).insert(id, SendState::Failed(error.to_string()));
         }
     }

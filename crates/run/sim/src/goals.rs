@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use protocol::TopicPartition;
+use protocol::run_time::Time;
 use scenario::reach::is_about;
 use scenario::{Reach, ReachKind};
 
@@ -10,7 +11,7 @@ use scenario::{Reach, ReachKind};
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Reached {
     pub times: u64,
-    pub first_ns: Option<u64>,
+    pub first_at: Option<Time>,
 }
 
 pub struct Goals {
@@ -18,7 +19,7 @@ pub struct Goals {
     /// How often each kind of event has happened, by its word.
     pub happened: BTreeMap<&'static str, u64>,
     /// From when on goals count. Nothing counts while the cluster forms.
-    counts_from_ns: u64,
+    counts_from: Time,
     /// How often each probe had been reached when the counting began.
     probes_before: BTreeMap<&'static str, u64>,
 }
@@ -27,12 +28,13 @@ impl Goals {
     /// The goals in the scenario's order. Nothing counts yet.
     pub fn new(reach: &[Reach]) -> Self {
         let reach = reach.iter().map(|reach| (reach.clone(), Reached::default())).collect();
-        Self { reach, happened: BTreeMap::new(), counts_from_ns: u64::MAX, probes_before: BTreeMap::new() }
+        Self { reach, happened: BTreeMap::new(), counts_from: Time::NEVER, probes_before: BTreeMap::new() }
     }
 
-    /// Counts from `at_ns` on.
-    pub fn count_from(&mut self, at_ns: u64) {
-        self.counts_from_ns = at_ns;
+    /// Counts from `at` on.
+    pub fn count_from(&mut self, at: Time) {
+        assert_eq!(self.counts_from, Time::NEVER, "the counting begins once");
+        self.counts_from = at;
         self.probes_before = probe::reached();
     }
 
@@ -42,22 +44,22 @@ impl Goals {
             ReachKind::Probe(name) => {
                 let before = self.probes_before.get(name).copied().unwrap_or(0);
                 let times = probe::times(name).unwrap_or(0) - before;
-                (reach, Reached { times, first_ns: None })
+                (reach, Reached { times, first_at: None })
             }
             _ => (reach, *reached),
         })
     }
 
     /// Takes something that happened, with its partition if it has one.
-    pub fn hit(&mut self, kind: ReachKind, partition: Option<&TopicPartition>, at_ns: u64) {
-        if at_ns < self.counts_from_ns {
+    pub fn hit(&mut self, kind: ReachKind, partition: Option<&TopicPartition>, at: Time) {
+        if at < self.counts_from {
             return;
         }
         *self.happened.entry(kind.word()).or_default() += 1;
         for (reach, reached) in &mut self.reach {
             if reach.kind == kind && is_about(reach.topic.as_deref(), reach.partition, partition) {
                 reached.times += 1;
-                reached.first_ns.get_or_insert(at_ns);
+                reached.first_at.get_or_insert(at);
             }
         }
     }

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use audit::event::Stamped;
 use history::hosts::node_id;
+use protocol::run_time::Time;
 use protocol::{NodeId, Str, TopicPartition};
 use runtime::observation::{Observation, QuorumRole};
 use runtime::{Fact, WireMessage};
@@ -36,7 +38,7 @@ pub struct Held {
     pub message: Arc<WireMessage>,
     pub until: Until,
     /// When it arrives in any case.
-    latest_ns: u64,
+    deadline: Time,
     /// The term to which it belongs, if it waits for a later one.
     term: Option<(Subject, Term)>,
 }
@@ -63,8 +65,8 @@ impl Held {
 
 #[derive(Default)]
 pub struct Holds {
-    /// By the label of a fault: until when it holds messages, and for how many ns at most.
-    faults: BTreeMap<String, (Until, u64)>,
+    /// By the label of a fault: until when it holds messages, and for how long at most.
+    faults: BTreeMap<String, (Until, Duration)>,
     /// The present term of each subject but producers.
     terms: BTreeMap<Subject, Term>,
     /// The partition of each group.
@@ -74,9 +76,9 @@ pub struct Holds {
 }
 
 impl Holds {
-    /// The fault with this label holds messages from now on, each for at most `longest_ns`.
-    pub fn expect(&mut self, label: &str, until: &Until, longest_ns: u64) {
-        self.faults.insert(label.to_owned(), (until.clone(), longest_ns));
+    /// The fault with this label holds messages from now on, each for at most `longest`.
+    pub fn expect(&mut self, label: &str, until: &Until, longest: Duration) {
+        self.faults.insert(label.to_owned(), (until.clone(), longest));
     }
 
     pub fn has_due(&self) -> bool {
@@ -93,26 +95,25 @@ impl Holds {
         std::mem::take(&mut self.waiting)
     }
 
-    pub fn fact(&mut self, fact: &Fact, at_ns: u64) {
+    pub fn fact(&mut self, fact: &Fact, at: Time) {
         match fact {
             Fact::MessageHeld { label, message } => {
-                let Some((until, longest_ns)) = self.faults.get(label).cloned() else { return };
-                let latest_ns = at_ns.saturating_add(longest_ns);
-                let mut held =
-                    Held { label: label.clone(), message: Arc::clone(message), until, latest_ns, term: None };
+                let Some((until, longest)) = self.faults.get(label).cloned() else { return };
+                let deadline = at + longest;
+                let mut held = Held { label: label.clone(), message: Arc::clone(message), until, deadline, term: None };
                 held.term = self.term_of(&held);
                 self.waiting.push(held);
             }
             Fact::MessageRead(message) if message.frame.is_answer => {
-                self.release(at_ns, |held| held.until.state == Awaited::Retried && held.is_retried_by(message));
+                self.release(at, |held| held.until.state == Awaited::Retried && held.is_retried_by(message));
             }
             _ => {}
         }
     }
 
     /// An event has happened, with its partition if it has one.
-    pub fn hit(&mut self, kind: ReachKind, partition: Option<&TopicPartition>, at_ns: u64) {
-        self.release(at_ns, |held| match &held.until.state {
+    pub fn hit(&mut self, kind: ReachKind, partition: Option<&TopicPartition>, at: Time) {
+        self.release(at, |held| match &held.until.state {
             Awaited::Event(event) => event.kind == kind && is_about(event.topic.as_deref(), event.partition, partition),
             _ => false,
         });
@@ -132,21 +133,22 @@ impl Holds {
             Observation::BrokerCommitted { broker, epoch, .. } => (Subject::Broker(*broker), here(epoch.0)),
             // Markers have no sequence number.
             Observation::Appended { producer: Some(batch), .. } if batch.base_sequence >= 0 => {
-                return self.begins(&Subject::Producer(batch.id), here(batch.epoch.into()), event.at_ns);
+                return self.begins(&Subject::Producer(batch.id), here(batch.epoch.into()), Time(event.at_ns));
             }
             Observation::ProcessStarted => {
                 let is_sender = |held: &Held| held.message.route.from == event.host;
-                return self.release(event.at_ns, |held| held.until.state == Awaited::Restarted && is_sender(held));
+                return self
+                    .release(Time(event.at_ns), |held| held.until.state == Awaited::Restarted && is_sender(held));
             }
             _ => return,
         };
-        self.begins(&subject, term, event.at_ns);
+        self.begins(&subject, term, Time(event.at_ns));
         self.terms.insert(subject, term);
     }
 
     /// A subject is in this term.
-    fn begins(&mut self, subject: &Subject, term: Term, at_ns: u64) {
-        self.release(at_ns, |held| {
+    fn begins(&mut self, subject: &Subject, term: Term, at: Time) {
+        self.release(at, |held| {
             let Some((_, own)) = held.term.as_ref().filter(|(known, _)| known == subject) else { return false };
             let is_node = match held.until.state {
                 Awaited::Returned(_) => term.node == own.node,
@@ -176,8 +178,8 @@ impl Holds {
         Some((subject, term))
     }
 
-    fn release(&mut self, at_ns: u64, has_come: impl Fn(&Held) -> bool) {
-        self.waiting.retain(|held| at_ns < held.latest_ns);
+    fn release(&mut self, at: Time, has_come: impl Fn(&Held) -> bool) {
+        self.waiting.retain(|held| at < held.deadline);
         self.due.extend(self.waiting.extract_if(.., |held| has_come(held)));
     }
 }

@@ -110,7 +110,7 @@ pub fn run(
         World::run_paced(options.seed, config, pace.as_mut().map(|pace| pace as Pace<'_>), |world| {
             // The cluster forms in no time. It begins so much earlier, that its clocks never have to go back.
             if let Some(date_ms) = date_ms {
-                world.set_date(date_ms - (start::FORM_NS / 1_000_000).cast_signed());
+                world.set_date(date_ms - start::FORM_MAX.as_secs().cast_signed() * 1_000);
             }
             let retain = stages::Retain { detail, history: keeps_history, transcript };
             let participants = stages::Participants { bridge, commands, function, judges_loads };

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use history::hosts::host_of;
 use history::{ClientId, History, SendOutcome};
 use protocol::TopicPartition;
+use protocol::run_time::Time;
 use report::OverloadRow;
 use report::meters::Meters;
 use runtime::Observation;
@@ -20,7 +21,7 @@ use crate::watch::Watch;
 /// How long each link and each part of a machine has been busy up to a time.
 #[derive(Clone, Debug)]
 pub(super) struct Busy {
-    at_ns: u64,
+    at: Time,
     links: BTreeMap<(HostId, HostId), u64>,
     meters: Meters,
 }
@@ -28,12 +29,12 @@ pub(super) struct Busy {
 impl Busy {
     /// Up to now.
     pub(super) fn now(world: &World, scenario: &Scenario) -> Self {
-        Self { at_ns: world.now().0, links: world.busy_links(), meters: Meters::read(world, scenario) }
+        Self { at: world.now(), links: world.busy_links(), meters: Meters::read(world, scenario) }
     }
 
     /// Each link with the share of the time since `before` in which it was busy, in hundredths of a percent.
     fn links_since<'a>(&'a self, before: &'a Self) -> impl Iterator<Item = (u64, (HostId, HostId))> + 'a {
-        let whole = u128::from(self.at_ns.saturating_sub(before.at_ns)).max(1);
+        let whole = (self.at - before.at).as_nanos().max(1);
         self.links.iter().map(move |(link, busy_ns)| {
             let busy_ns = busy_ns.saturating_sub(before.links.get(link).copied().unwrap_or(0));
             ((u128::from(busy_ns) * 10_000 / whole) as u64, *link)
@@ -50,15 +51,15 @@ pub(super) fn find(
     (from, to): (&Busy, &Busy),
     struck: bool,
 ) -> Option<OverloadRow> {
-    let whole = to.at_ns.saturating_sub(from.at_ns);
-    let from_ns = from.at_ns + whole / 4;
-    let to_ns = to.at_ns;
-    let within = |at: u64| (from_ns..to_ns).contains(&at);
-    let offered = history.sends.iter().filter(|send| within(send.intended_ns)).count() as u64;
+    let counted = from.at + (to.at - from.at) / 4..to.at;
+    let offered = history.sends.iter().filter(|send| counted.contains(&Time(send.intended_ns))).count() as u64;
     let is_acknowledged = |outcome: SendOutcome| matches!(outcome, SendOutcome::Ok(_));
-    let acked =
-        history.sends.iter().filter(|send| is_acknowledged(send.outcome) && within(send.done_ns)).count() as u64;
-    let row = OverloadRow::of(from_ns, to_ns, offered, acked)?;
+    let acked = history
+        .sends
+        .iter()
+        .filter(|send| is_acknowledged(send.outcome) && counted.contains(&Time(send.done_ns)))
+        .count() as u64;
+    let row = OverloadRow::of(counted.start.0, counted.end.0, offered, acked)?;
     let busiest = to.links_since(from).max();
     let row = OverloadRow {
         link: busiest.map(|(_, (from, to))| format!("{} -> {}", world.name(from), world.name(to))),

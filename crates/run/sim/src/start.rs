@@ -8,9 +8,9 @@ use history::hosts::original_of;
 use load::access::Change;
 use load::start::READER;
 use load::topics::create_topics;
+use protocol::run_time::Time;
 use runtime::lock;
 use scenario::Scenario;
-use scenario::timers::SECOND;
 use world::World;
 
 use crate::watch::{TraceOf, Watch};
@@ -82,7 +82,7 @@ pub(super) async fn form(
     let brokers = usize::try_from(scenario.cluster.brokers).unwrap_or(0);
     let serving = || watched().cluster.unfenced.values().filter(|unfenced| **unfenced).count();
     while serving() < brokers {
-        if world.now().0 > FORM_NS {
+        if world.now() > Time::ZERO + FORM_MAX {
             return Err(NotFormed::Brokers { serving: serving(), brokers });
         }
         world.sleep(Duration::from_millis(10)).await;
@@ -101,7 +101,7 @@ pub(super) async fn form(
         create_topics(scenario, &env, brokers::bootstrap(scenario)).await?;
     }
     while !watched().cluster.is_whole(setup) {
-        if world.now().0 > FORM_NS {
+        if world.now() > Time::ZERO + FORM_MAX {
             return Err(NotFormed::Replicas);
         }
         world.sleep(Duration::from_millis(10)).await;
@@ -111,7 +111,7 @@ pub(super) async fn form(
 }
 
 /// How long the cluster may take to form.
-pub(super) const FORM_NS: u64 = 60 * SECOND;
+pub(super) const FORM_MAX: Duration = Duration::from_secs(60);
 
 #[cfg(test)]
 mod tests {

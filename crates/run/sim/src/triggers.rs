@@ -1,6 +1,7 @@
 //! Faults and held messages that wait for an event, and the events that have come.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use audit::event::Stamped;
 use history::hosts::host_of;
@@ -20,7 +21,7 @@ struct Waiting {
     /// The index of its line.
     line: usize,
     trigger: Trigger,
-    since_ns: u64,
+    since: Time,
     /// How many events have come.
     seen: u32,
     /// The row of its probe, and how often that was reached so far.
@@ -43,7 +44,7 @@ impl Triggers {
     }
 
     /// The fault of this line waits from now on.
-    pub fn wait(&mut self, line: usize, trigger: &Trigger, now: u64) {
+    pub fn wait(&mut self, line: usize, trigger: &Trigger, now_ns: u64) {
         let probe = match &trigger.event.value {
             TriggerEvent::Reached(event) => match event.kind {
                 ReachKind::Probe(name) => {
@@ -53,19 +54,19 @@ impl Triggers {
             },
             TriggerEvent::Struck(_) => None,
         };
-        self.waiting.push(Waiting { line, trigger: trigger.clone(), since_ns: now, seen: 0, probe });
+        self.waiting.push(Waiting { line, trigger: trigger.clone(), since: Time(now_ns), seen: 0, probe });
     }
 
     /// Something happened on this node, with its partition if it has one.
-    pub fn hit(&mut self, kind: ReachKind, partition: Option<&TopicPartition>, node: NodeId, at_ns: u64) {
+    pub fn hit(&mut self, kind: ReachKind, partition: Option<&TopicPartition>, node: NodeId, at: Time) {
         let is = |waiting: &mut Waiting| match &waiting.trigger.event.value {
             TriggerEvent::Reached(event) => {
                 event.kind == kind && is_about(event.topic.as_deref(), event.partition, partition)
             }
             TriggerEvent::Struck(_) => false,
         };
-        self.come(at_ns, (!node.is_none()).then(|| host_of(node)), is);
-        self.holds.hit(kind, partition, at_ns);
+        self.come(at, (!node.is_none()).then(|| host_of(node)), is);
+        self.holds.hit(kind, partition, at);
         self.wake_for_holds();
     }
 
@@ -76,8 +77,8 @@ impl Triggers {
     }
 
     /// The same for a fact.
-    pub fn fact(&mut self, fact: &Fact, at_ns: u64) {
-        self.holds.fact(fact, at_ns);
+    pub fn fact(&mut self, fact: &Fact, at: Time) {
+        self.holds.fact(fact, at);
         self.wake_for_holds();
     }
 
@@ -88,32 +89,32 @@ impl Triggers {
     }
 
     /// The fault with this label has struck a message.
-    pub fn struck(&mut self, label: &str, at_ns: u64) {
-        self.come(at_ns, None, |waiting| waiting.trigger.event.value == TriggerEvent::Struck(label.to_owned()));
+    pub fn struck(&mut self, label: &str, at: Time) {
+        self.come(at, None, |waiting| waiting.trigger.event.value == TriggerEvent::Struck(label.to_owned()));
     }
 
     /// Looks which probes were reached since the last call.
-    pub fn examine_probes(&mut self, at_ns: u64) {
+    pub fn examine_probes(&mut self, at: Time) {
         if self.waiting.iter().all(|waiting| waiting.probe.is_none()) {
             return;
         }
-        self.come(at_ns, None, |waiting| {
+        self.come(at, None, |waiting| {
             let Some((row, known)) = &mut waiting.probe else { return false };
             let now = probe::probes::times_of_row(*row);
             std::mem::replace(known, now) < now
         });
     }
 
-    fn come(&mut self, at_ns: u64, there: Option<String>, mut is: impl FnMut(&mut Waiting) -> bool) {
+    fn come(&mut self, at: Time, there: Option<String>, mut is: impl FnMut(&mut Waiting) -> bool) {
         for waiting in &mut self.waiting {
             let Trigger { skip, times, wait, .. } = waiting.trigger;
-            let over = wait.is_some_and(|wait| at_ns > waiting.since_ns.saturating_add(wait));
-            if over || waiting.seen >= skip + times || !is(waiting) {
+            let is_over = wait.is_some_and(|wait| at > waiting.since + Duration::from_nanos(wait));
+            if is_over || waiting.seen >= skip + times || !is(waiting) {
                 continue;
             }
             waiting.seen += 1;
             if let Some(before) = waiting.seen.checked_sub(skip + 1) {
-                self.come.push(Cue { line: waiting.line, before, at: Time(at_ns), there: there.clone() });
+                self.come.push(Cue { line: waiting.line, before, at, there: there.clone() });
                 self.wake.notify_one();
             }
         }
@@ -168,11 +169,10 @@ pub fn event_of(event: &Stamped) -> Option<NamedEvent<'_>> {
 
 #[cfg(test)]
 mod tests {
+    use protocol::run_time::MILLISECOND as MS;
     use scenario::{EventTerm, Spanned};
 
     use super::*;
-
-    const MS: u64 = 1_000_000;
 
     fn trigger(skip: u32, times: u32, wait: Option<u64>) -> Trigger {
         let event = EventTerm { kind: ReachKind::Truncated, topic: Some("orders".to_owned()), partition: Some(0) };
@@ -180,18 +180,19 @@ mod tests {
         Trigger { event, delay: 0, skip, times, wait }
     }
 
-    /// Replicas of orders/0 truncate their logs every 10 ms, and of another partition between. Returns the lines that
-    /// follow, with the number of events before and the time in ms.
-    fn follow(triggers: &mut Triggers) -> Vec<(usize, u32, u64)> {
+    fn cue(line: usize, before: u32, at_ms: u64) -> Cue {
+        Cue { line, before, at_ns: at_ms * MS, there: Some("b2".to_owned()) }
+    }
+
+    /// Replicas of orders/0 truncate their logs every 10 ms, and of another partition between. Returns the cues.
+    fn follow(triggers: &mut Triggers) -> Vec<Cue> {
         for number in 1..=5 {
             let partition = |index| TopicPartition::new("orders", index);
-            triggers.hit(ReachKind::Truncated, Some(&partition(0)), NodeId(2), number * 10 * MS);
-            triggers.hit(ReachKind::Truncated, Some(&partition(1)), NodeId(2), number * 10 * MS + 1);
-            triggers.hit(ReachKind::IsrShrunk, Some(&partition(0)), NodeId(2), number * 10 * MS + 2);
+            triggers.hit(ReachKind::Truncated, Some(&partition(0)), NodeId(2), Time(number * 10 * MS));
+            triggers.hit(ReachKind::Truncated, Some(&partition(1)), NodeId(2), Time(number * 10 * MS + 1));
+            triggers.hit(ReachKind::IsrShrunk, Some(&partition(0)), NodeId(2), Time(number * 10 * MS + 2));
         }
-        let come = triggers.take();
-        assert!(come.iter().all(|cue| cue.there.as_deref() == Some("b2")));
-        come.iter().map(|cue| (cue.line, cue.before, cue.at_ns / MS)).collect()
+        triggers.take()
     }
 
     #[test]
@@ -200,7 +201,7 @@ mod tests {
         triggers.wait(7, &trigger(1, 2, None), 0);
         triggers.wait(8, &trigger(0, 9, Some(15 * MS)), 10 * MS);
         triggers.wait(9, &trigger(5, 1, None), 0);
-        assert_eq!(follow(&mut triggers), [(8, 0, 10), (7, 0, 20), (8, 1, 20), (7, 1, 30)]);
+        assert_eq!(follow(&mut triggers), [cue(8, 0, 10), cue(7, 0, 20), cue(8, 1, 20), cue(7, 1, 30)]);
         assert_eq!(triggers.forget(|_| true), [9], "only this one has waited in vain");
         assert_eq!(follow(&mut triggers), []);
     }
@@ -210,9 +211,9 @@ mod tests {
         let mut triggers = Triggers::default();
         let event = Spanned::new(TriggerEvent::Struck("late".to_owned()), 0..0);
         triggers.wait(3, &Trigger { event, ..trigger(0, 1, None) }, 0);
-        triggers.struck("other", 1);
+        triggers.struck("other", Time(1));
         assert_eq!(triggers.take(), []);
-        triggers.struck("late", 2);
+        triggers.struck("late", Time(2));
         assert_eq!(triggers.take(), [Cue { line: 3, before: 0, at: Time(2), there: None }]);
     }
 }

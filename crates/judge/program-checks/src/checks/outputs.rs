@@ -106,10 +106,6 @@ impl<'a> Surplus<'a> {
     fn of(copies: &Copies<'a>, inputs: &[Stored<'a>], outputs: &[Output<'a>]) -> Self {
         assert!(!inputs.is_empty() && inputs.len() < outputs.len(), "a surplus has inputs, and more outputs");
         let view = copies.view;
-        // One batch, or one transaction, may have several outputs for an input.
-        let is_together = |one: &Send, other: &Send| {
-            std::ptr::eq(one, other) || one.transaction.is_some() && one.transaction == other.transaction
-        };
         let mut rounds = vec![outputs[0]];
         for pair in outputs.windows(2) {
             let one = pair[0].send;
@@ -135,6 +131,11 @@ impl<'a> Surplus<'a> {
     }
 }
 
+/// One batch, or one transaction, may have several outputs for an input.
+fn is_together(one: &Send, other: &Send) -> bool {
+    std::ptr::eq(one, other) || one.transaction.is_some() && one.transaction == other.transaction
+}
+
 /// The last time between two sends at which the program began to fetch offsets that include an input.
 fn last_fetch<'a>(view: ProgramView<'a>, input: &Stored<'_>, one: &Send, next: &Send) -> Option<&'a Stretch> {
     view.fetched(input.log)?.between(one.at, next.at).rfind(|stretch| stretch.offsets.contains(&input.offset))
@@ -145,31 +146,35 @@ pub(crate) fn twice(copies: &Copies<'_>, findings: &mut Findings) {
     let mut judged = 0;
     let mut surplus = Vec::new();
     for family in copies.outputs.families() {
-        let inputs = || visible(copies.inputs.with(family[0].0));
-        let given = inputs().count();
+        let inputs = copies.inputs.with(family[0].0);
+        let given = visible(inputs).count();
         let made = copies.own(family).count();
         judged += given.min(made);
         if made > given && given > 0 {
             let mut outputs: Vec<Output<'_>> =
                 copies.own(family).map(|(record, send)| Output { record: *record, send }).collect();
             outputs.sort_by_key(|output| output.record.id);
-            surplus.push(Surplus::of(copies, &inputs().copied().collect::<Vec<_>>(), &outputs));
+            surplus.push(Surplus::of(copies, &Vec::from_iter(visible(inputs).copied()), &outputs));
         }
     }
     // If a program makes several outputs of an input that it handles once, only equal outputs are duplicates.
     let fans_out = surplus.iter().any(|it| it.rounds.len() <= it.inputs && it.equal.len() <= it.inputs);
     let mut repeated = Vec::new();
+    let mut further = 0;
+    let mut duplicates = 0;
     for it in &surplus {
+        further += it.outputs - it.inputs;
         let outputs = if fans_out || it.equal.len() > it.inputs { &it.equal } else { &it.rounds };
         if outputs.len() > it.inputs {
+            duplicates += outputs.len() - it.inputs;
             repeated.push((it, outputs));
         }
     }
     if fans_out {
-        findings.count("further outputs of an input", surplus.iter().map(|it| it.outputs - it.inputs).sum());
+        findings.count("further outputs of an input", further);
     }
     if !copies.pipeline.promises.contains(&Promise::ExactlyOnce) {
-        return findings.count("duplicates", repeated.iter().map(|(it, outputs)| outputs.len() - it.inputs).sum());
+        return findings.count("duplicates", duplicates);
     }
     findings.judged("output-twice", judged);
     let Some((first, outputs)) = repeated.iter().min_by_key(|(it, outputs)| outputs[it.inputs].record.id) else {
@@ -270,21 +275,39 @@ pub(crate) fn order(copies: &Copies<'_>, findings: &mut Findings) {
     findings.report("reordered", violation);
 }
 
+/// Whether each output has the value of an input with its identity.
+fn keeps_values(copies: &Copies<'_>) -> bool {
+    let records = &copies.view.records;
+    for family in copies.outputs.families() {
+        let mut values = BTreeSet::new();
+        for (_, input) in copies.inputs.with(family[0].0) {
+            values.insert(records[input.id].value);
+        }
+        for (output, _) in copies.own(family) {
+            if !values.contains(&records[output.id].value) {
+                return false;
+            }
+        }
+    }
+    true
+}
+
 /// Each input that can be told from all others, with its first output. If the program leaves values as they are,
 /// these tell inputs of one identity apart.
 fn pairs<'a>(copies: &Copies<'a>) -> Vec<Pair<'a>> {
-    let value = |record: &Stored<'_>| copies.view.records[record.id].value;
-    let keeps_values = copies.outputs.families().all(|family| {
-        let values: BTreeSet<_> = copies.inputs.with(family[0].0).iter().map(|(_, input)| value(input)).collect();
-        copies.own(family).all(|(output, _)| values.contains(&value(output)))
-    });
-    let mark = |record: &Stored<'_>| if keeps_values { value(record) } else { None };
+    let keeps_values = keeps_values(copies);
+    let mark = |record: &Stored<'_>| if keeps_values { copies.view.records[record.id].value } else { None };
     let mut pairs = Vec::new();
     for family in copies.outputs.families() {
-        // An aborted input may have been read, too.
+        // `None` for a mark that several inputs have.
         let mut inputs: BTreeMap<Option<u64>, Option<Stored<'a>>> = BTreeMap::new();
-        for (_, input) in copies.inputs.with(family[0].0).iter().filter(|(_, input)| !input.outcome.is_gone()) {
-            inputs.entry(mark(input)).and_modify(|known| *known = None).or_insert(Some(*input));
+        for (_, input) in copies.inputs.with(family[0].0) {
+            // An aborted input may have been read, too.
+            if !input.outcome.is_gone() {
+                let mark = mark(input);
+                let unique = if inputs.contains_key(&mark) { None } else { Some(*input) };
+                inputs.insert(mark, unique);
+            }
         }
         for (output, send) in copies.own(family) {
             if let Some(Some(input)) = inputs.remove(&mark(output)) {

@@ -71,7 +71,10 @@ impl<'a> Reading<'a> {
 pub(crate) fn readings<'a>(view: ProgramView<'a>, findings: &mut Findings) -> Vec<Reading<'a>> {
     let mut readings = Vec::new();
     for (name, group) in view.traffic.groups.of(view.index) {
-        for (log, share) in group.shares.iter().filter(|(_, share)| !share.commits.is_empty()) {
+        for (log, share) in &group.shares {
+            if share.commits.is_empty() {
+                continue;
+            }
             if group.has_others {
                 findings.unjudged("skipped", format!("the group {} has members that are no programs", shown(name)));
             } else if view.has_lost(*log) {
@@ -86,6 +89,13 @@ pub(crate) fn readings<'a>(view: ProgramView<'a>, findings: &mut Findings) -> Ve
     readings
 }
 
+/// The group begins anew when its offset is deleted, or set by an administrator.
+fn begins_anew(group: &Group, commit: &Effective<'_>) -> bool {
+    let Some(committer) = commit.committer else { return true };
+    let is_own = committer.member.is_some() || committer.is_transactional || group.protocol == GroupProtocol::Manual;
+    commit.offset < 0 || !is_own
+}
+
 /// `None` if the group has no commit of its own, or if it has only set offsets without reading.
 fn reading<'a>(
     view: ProgramView<'a>,
@@ -95,14 +105,7 @@ fn reading<'a>(
     share: &'a Share,
 ) -> Option<Reading<'a>> {
     let all = view.effective(share);
-    // The group begins anew when its offset is deleted, or set by an administrator.
-    let is_break = |commit: &Effective<'_>| {
-        let is_own = commit
-            .committer
-            .is_some_and(|it| it.member.is_some() || it.is_transactional || group.protocol == GroupProtocol::Manual);
-        commit.offset < 0 || !is_own
-    };
-    let commits = all.rsplit(is_break).find(|commits| !commits.is_empty())?;
+    let commits = all.rsplit(|commit| begins_anew(group, commit)).find(|commits| !commits.is_empty())?;
     let first = commits[0];
     let last = commits[commits.len() - 1];
     let mut stretches: Vec<&Stretch> = Vec::new();
@@ -114,8 +117,13 @@ fn reading<'a>(
     stretches.sort_by_key(|stretch| stretch.at);
     let earliest = *stretches.first()?;
     // A consumer may seek before its first commit, so what it has fetched elsewhere does not count.
-    let leads_to = |it: &&&Stretch| it.at <= first.at && (it.offsets.start..=it.offsets.end).contains(&first.offset);
-    let reset_to = stretches.iter().filter(leads_to).map(|stretch| stretch.offsets.start).max().unwrap_or(first.offset);
+    let mut reached_from = None;
+    for Stretch { at, offsets, .. } in &stretches {
+        if *at <= first.at && (offsets.start..=offsets.end).contains(&first.offset) {
+            reached_from = reached_from.max(Some(offsets.start));
+        }
+    }
+    let reset_to = reached_from.unwrap_or(first.offset);
     let was_reset = commits.len() == all.len() && share.unset_at.iter().any(|it| (earliest.at..first.at).contains(it));
     let span = if was_reset { earliest.offsets.start.min(reset_to) } else { reset_to }..last.offset;
     let mut peaks: Vec<Effective<'a>> = Vec::new();
@@ -124,6 +132,7 @@ fn reading<'a>(
             peaks.push(*commit);
         }
     }
+    assert!(peaks.last().is_some_and(|peak| peak.offset >= span.end), "a commit passes each offset of the span");
     let gaps = gaps(&mut stretches, &span);
     let mut reading = Reading { name, group, log, span, reset_to, peaks, gaps, records: Vec::new() };
     reading.records = required(view, findings, &reading);
@@ -134,13 +143,15 @@ fn gaps(stretches: &mut [&Stretch], span: &Range<i64>) -> Vec<Range<i64>> {
     stretches.sort_by_key(|stretch| stretch.offsets.start);
     let mut gaps = Vec::new();
     let mut next = span.start;
-    for Range { start, end } in stretches.iter().map(|it| it.offsets.clone()).chain(std::iter::once(span.end..span.end))
-    {
-        let gap = next..start.min(span.end);
+    for Stretch { offsets, .. } in stretches.iter() {
+        let gap = next..offsets.start.min(span.end);
         if !gap.is_empty() {
             gaps.push(gap);
         }
-        next = next.max(end);
+        next = next.max(offsets.end);
+    }
+    if next < span.end {
+        gaps.push(next..span.end);
     }
     gaps
 }

@@ -99,6 +99,13 @@ fn is_retry(first: &Send, next: &Send) -> bool {
     has_failed && first.acks != 0 && !waited.is_zero() && (first.log == next.log || waited >= BACKOFF_MIN)
 }
 
+/// Whether a send has no acknowledgement at this time, or has lately got one that came late.
+fn may_be_retried_at(send: &Send, at: Time) -> bool {
+    let Some(acked_at) = send.acked_at() else { return true };
+    let was_late = acked_at - send.at >= TIMEOUT_MIN;
+    acked_at > at || was_late && at < acked_at + BACKOFF_MAX
+}
+
 impl<'a> Repeats<'a> {
     fn of(view: ProgramView<'a>, sends: &[&'a Send], with_timestamps: bool) -> Self {
         let key = |Attempt { id, send }: &Attempt<'_>| {
@@ -121,10 +128,7 @@ impl<'a> Repeats<'a> {
             let mut originals = 0;
             for sent in attempts.chunk_by(|one, next| std::ptr::eq(one.send, next.send)) {
                 let send = sent[0].send;
-                let is_late = |earlier: &Send, acked_at: Time| {
-                    acked_at - earlier.at >= TIMEOUT_MIN && send.at < acked_at + BACKOFF_MAX
-                };
-                open.retain(|earlier| earlier.acked_at().is_none_or(|it| it > send.at || is_late(earlier, it)));
+                open.retain(|earlier| may_be_retried_at(earlier, send.at));
                 let retried = open.extract_if(.., |earlier| is_retry(earlier, send)).take(sent.len()).count();
                 originals += sent.len() - retried;
                 if send.acks != 0 {
@@ -178,7 +182,8 @@ fn duplicates(view: ProgramView<'_>, findings: &mut Findings, topic: &str, sends
         ));
     }
     let Some((first, again)) = twice.iter().min_by_key(|(first, _)| first.id) else { return };
-    let [one, other] = [first, again].map(|attempt| offset_of(view, *attempt).unwrap_or_default());
+    let one = offset_of(view, *first).expect("a copy is stored");
+    let other = offset_of(view, *again).expect("a copy is stored");
     let claim = format!(
         "{} stored {} twice, the first is {} offset {one}{}",
         view.name(),

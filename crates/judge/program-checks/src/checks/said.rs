@@ -104,10 +104,9 @@ pub(crate) fn accepted(view: ProgramView<'_>, findings: &mut Findings) {
         let topic = view.traffic.logs[send.log].topic();
         let stored_at = match written {
             Some((_, BatchOutcome::Truncated)) => None,
-            Some((_, BatchOutcome::Aborted(_)))
-                if !*has_losses.entry(topic).or_insert_with(|| view.lossy_partition(&[topic]).is_some()) =>
-            {
-                None
+            Some((write, BatchOutcome::Aborted(_))) => {
+                let is_lossy = has_losses.entry(topic).or_insert_with(|| view.lossy_partition(&[topic]).is_some());
+                if *is_lossy { Some(write.at) } else { None }
             }
             Some((write, _)) => Some(write.at),
             None if send.transaction.is_some() => None,
@@ -228,9 +227,13 @@ pub(crate) fn done(view: ProgramView<'_>, findings: &mut Findings, readings: &[R
             findings.inconclusive(SLUG, why)
         };
     }
-    let all = || read.values().flatten();
     // If lines name keys, a record without a key cannot be named.
-    let by_keys = all().any(|it| view.records[it.record.id].key.is_some_and(|key| said.contains(&Name::Text(key))));
+    let mut by_keys = false;
+    for committed in read.values().flatten() {
+        if let Some(key) = view.records[committed.record.id].key {
+            by_keys |= said.contains(&Name::Text(key));
+        }
+    }
     let can_be_named = |record: &Stored<'_>| match said.first() {
         Some(Name::Text(_)) if by_keys => view.records[record.id].key.is_some(),
         Some(Name::Text(_)) => view.records[record.id].value.is_some(),
@@ -238,7 +241,7 @@ pub(crate) fn done(view: ProgramView<'_>, findings: &mut Findings, readings: &[R
     };
     let mut judged = 0;
     let mut lost = Vec::new();
-    for committed in all() {
+    for committed in read.values().flatten() {
         if committed.is_done {
             judged += 1;
         } else if can_be_named(committed.record) {

@@ -110,6 +110,10 @@ impl Fetched {
         }
     }
 
+    pub fn contains(&self, offset: i64) -> bool {
+        self.stretches.iter().any(|stretch| stretch.offsets.contains(&offset))
+    }
+
     /// The stretches that began in this time.
     pub fn between(&self, from: Time, to: Time) -> impl DoubleEndedIterator<Item = &Stretch> {
         let after = &self.stretches[self.stretches.partition_point(|it| it.at < from)..];

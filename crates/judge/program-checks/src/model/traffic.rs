@@ -52,12 +52,11 @@ impl Traffic {
     }
 
     /// Something has happened outside the world.
-    pub fn note(&mut self, at_ns: u64, host: &str, what: &Happening) {
-        self.instances.note(Time(at_ns), host, what);
+    pub fn note(&mut self, at: Time, host: &str, what: &Happening) {
+        self.instances.note(at, host, what);
     }
 
-    pub fn event(&mut self, at_ns: u64, host: &Arc<str>, node: NodeId, what: &Observation) {
-        let at = Time(at_ns);
+    pub fn event(&mut self, at: Time, host: &Arc<str>, node: NodeId, what: &Observation) {
         match what {
             Observation::ProcessStarted => self.instances.advance_process(host),
             Observation::ProcessEnded { .. } => {
@@ -73,8 +72,7 @@ impl Traffic {
         }
     }
 
-    pub fn fact(&mut self, at_ns: u64, host: &Arc<str>, node: NodeId, what: &Fact) {
-        let at = Time(at_ns);
+    pub fn fact(&mut self, at: Time, host: &Arc<str>, node: NodeId, what: &Fact) {
         match what {
             Fact::MessageWritten(message) if message.frame.is_answer => self.response_written(at, message),
             Fact::MessageWritten(message) => self.request_written(message),

@@ -12,7 +12,7 @@ use crate::model::groups::Group;
 use crate::model::log::BatchOutcome;
 use crate::model::logs::LogId;
 use crate::model::sends::Send;
-use crate::progress::watched::{State, Watched};
+use crate::progress::watched::{State, Wait, Watched};
 use crate::view::ProgramView;
 use crate::words::{duration, line, shown};
 
@@ -80,42 +80,58 @@ impl Backlog {
             reached = reached.or(Some(fetched.farthest.1));
             begun = fetched.stretches.last().map(|stretch| stretch.offsets.start);
         }
-        let position = reached.unwrap_or(0).max(log.start_at(wait.now()));
+        let position = reached.unwrap_or(0).max(log.start_at(wait.now));
         let is_to_commit = has_promised || group.commits != Commits::Never;
         let done = match peak.or(begun) {
-            Some(offset) if is_to_commit => offset.max(log.start_at(wait.now())),
+            Some(offset) if is_to_commit => offset.max(log.start_at(wait.now)),
             _ => position,
         };
-        let mut block = |written_at: Time, outcome| match outcome {
-            _ if written_at >= wait.since() => {}
-            BatchOutcome::Open => self.blocked_until = wait.now(),
-            BatchOutcome::Aborted(at) | BatchOutcome::Visible(at) => self.blocked_until = self.blocked_until.max(at),
-            _ => {}
-        };
-        for (home, index) in share.iter().flat_map(|share| &share.commits).map(|commit| commit.write) {
-            block(view.logs[home].writes[index].at, view.outcomes[home][index]);
+        if let Some(share) = share {
+            for commit in &share.commits {
+                let (home, index) = commit.write;
+                self.note_blocking(wait, view.logs[home].writes[index].at, view.outcomes[home][index]);
+            }
         }
         for (index, outcome) in log.tail(done) {
             let write = &log.writes[index];
-            block(write.at, outcome);
-            if outcome.is_visible() && write.at < wait.since() {
-                let above = |from: i64| (write.offsets.end - write.offsets.start.max(from)).max(0);
-                self.unfetched += above(position);
-                self.uncommitted += above(done);
+            self.note_blocking(wait, write.at, outcome);
+            if outcome.is_visible() && write.at < wait.since {
                 let first = write.offsets.start.max(done);
+                self.unfetched += (write.offsets.end - write.offsets.start.max(position)).max(0);
+                self.uncommitted += (write.offsets.end - first).max(0);
                 // The first record is the one that a consumer gets if it goes on at the committed offset.
-                let was_fetched = || fetched.iter().flat_map(|it| &it.stretches).any(|it| it.offsets.contains(&first));
                 if !self.firsts.contains_key(&id)
                     && peak.is_some()
                     && log.cleaned <= first
                     && first < position
-                    && !was_fetched()
+                    && !fetched.is_some_and(|fetched| fetched.contains(first))
                 {
                     self.jump = Some(Jump { log: id, committed: done, position });
                 }
                 self.firsts.entry(id).or_insert(first);
             }
         }
+    }
+
+    /// A batch from before the wait holds the group up until it has its outcome.
+    fn note_blocking(&mut self, wait: Wait, written_at: Time, outcome: BatchOutcome) {
+        if written_at >= wait.since {
+            return;
+        }
+        match outcome {
+            BatchOutcome::Open => self.blocked_until = wait.now,
+            BatchOutcome::Aborted(at) | BatchOutcome::Visible(at) => self.blocked_until = self.blocked_until.max(at),
+            _ => {}
+        }
+    }
+
+    /// The usual time between two commits.
+    fn commit_interval(&self) -> Duration {
+        let mut intervals = Vec::new();
+        for (one, next) in self.commit_times.iter().zip(self.commit_times.iter().skip(1)) {
+            intervals.push(*next - *one);
+        }
+        median(intervals)
     }
 
     /// When it last got on.
@@ -160,20 +176,57 @@ fn partitions_to_read(view: ProgramView<'_>, group: &Group) -> Vec<LogId> {
 /// How often the program has fetched an offset during the wait.
 fn times_fetched(Watched { view, wait, .. }: Watched<'_>, log: LogId, offset: i64) -> usize {
     let Some(fetched) = view.fetched(log) else { return 0 };
-    fetched.between(wait.since(), wait.now()).filter(|stretch| stretch.offsets.contains(&offset)).count()
+    fetched.between(wait.since, wait.now).filter(|stretch| stretch.offsets.contains(&offset)).count()
+}
+
+/// Whether the program reads one of these partitions in a later group. It may take a new group at each start.
+fn is_replaced(view: ProgramView<'_>, group: &Group, logs: &[LogId]) -> bool {
+    for (_, other) in view.traffic.groups.of(view.index) {
+        if other.last_request > group.last_request
+            && partitions_to_read(view, other).iter().any(|log| logs.contains(log))
+        {
+            return true;
+        }
+    }
+    false
+}
+
+/// Whether the program has another group, which it has not left.
+fn is_in_another_group(view: ProgramView<'_>, group: &Group) -> bool {
+    for (_, other) in view.traffic.groups.of(view.index) {
+        let (_, has_left) = other.last_request;
+        if !has_left && !std::ptr::eq(other, group) {
+            return true;
+        }
+    }
+    false
+}
+
+/// Whether a present process has asked to join the group, and no present one owns a partition of the backlog.
+fn awaits_assignment(view: ProgramView<'_>, group: &Group, backlog: &Backlog) -> bool {
+    let (_, has_left) = group.last_request;
+    let Some(joiner) = group.joiner else { return false };
+    if has_left || !view.instances.is_present(joiner) {
+        return false;
+    }
+    for log in backlog.firsts.keys() {
+        if let Some(share) = group.shares.get(log)
+            && let Some(owner) = &share.owner
+            && let Some(process) = owner.process
+            && view.instances.is_present(process)
+        {
+            return false;
+        }
+    }
+    true
 }
 
 /// `None` if the group has nothing to read, or is not the program's alone.
 pub(super) fn state<'a>(watched: Watched<'a>, name: &str, group: &'a Group) -> Option<State> {
     let Watched { view, wait, is_due } = watched;
     let logs = partitions_to_read(view, group);
-    let others = || view.traffic.groups.of(view.index).map(|(_, other)| other).filter(|it| !std::ptr::eq(*it, group));
-    // A program may take a new group at each start.
-    let replaces = |other: &Group| {
-        other.last_request > group.last_request && partitions_to_read(view, other).iter().any(|log| logs.contains(log))
-    };
-    let is_replaced = view.subject().group.as_deref() != Some(name) && others().any(replaces);
-    if logs.is_empty() || group.has_others || group.programs.len() > 1 || is_replaced {
+    let is_former = view.subject().group.as_deref() != Some(name) && is_replaced(view, group, &logs);
+    if logs.is_empty() || group.has_others || group.programs.len() > 1 || is_former {
         return None;
     }
     let has_promised = logs.iter().any(|log| view.subject().must_handle(view.logs[*log].topic()));
@@ -188,12 +241,12 @@ pub(super) fn state<'a>(watched: Watched<'a>, name: &str, group: &'a Group) -> O
     let left = backlog.size();
     let (request_at, has_left) = group.last_request;
     let was_calm = view.ending.faults.iter().all(|fault| Time(fault.start_ns) > request_at);
-    if has_left && !has_promised && (was_calm || others().any(|other| !other.last_request.1)) {
+    if has_left && !has_promised && (was_calm || is_in_another_group(view, group)) {
         return Some(State::Unclear(format!("it left the group {name} before {left}; it may have finished")));
     }
     let times = &backlog.commit_times;
-    let interval = median(times.iter().zip(times.iter().skip(1)).map(|(one, next)| *next - *one).collect());
-    let quiet = wait.now() - backlog.moved_at().max(backlog.blocked_until).max(wait.since());
+    let interval = backlog.commit_interval();
+    let quiet = wait.now - backlog.moved_at().max(backlog.blocked_until).max(wait.since);
     let commits_regularly = times.len() >= COMMITS_MIN;
     let circle = backlog.firsts.iter().find(|(log, offset)| times_fetched(watched, **log, **offset) >= CIRCLE);
     let crash = watched.crash_loop();
@@ -224,12 +277,9 @@ pub(super) fn state<'a>(watched: Watched<'a>, name: &str, group: &'a Group) -> O
     }
     let half = wait.length() / 2;
     let sent_at = view.own_sends().next_back().and_then(Send::done_at);
-    let works = sent_at.max(view.program().said.last().map(|said| said.at)) > Some(wait.now() - half);
+    let works = sent_at.max(view.program().said.last().map(|said| said.at)) > Some(wait.now - half);
     // A member that was killed in a rebalance can hold its group up for two sessions.
-    let is_present = |process: Option<_>| process.is_some_and(|process| view.instances.is_present(process));
-    let is_owned = |log: &LogId| is_present(group.shares.get(log).and_then(|share| share.owner.as_ref()?.process));
-    let awaits_assignment = is_present(group.joiner) && !has_left && !backlog.firsts.keys().any(is_owned);
-    let has_excuse = (works || awaits_assignment) && crash.is_none() && circle.is_none();
+    let has_excuse = (works || awaits_assignment(view, group, &backlog)) && crash.is_none() && circle.is_none();
     if quiet < half.max(2 * interval) || has_excuse {
         return Some(State::Unclear(format!("the group {name} was still {left} behind, and at work; see `patience`")));
     }
@@ -248,7 +298,7 @@ fn violation(
     let claim = format!(
         "the group {name} of {} has not moved for {}, and is {} behind from {} offset {offset} on",
         view.name(),
-        duration(wait.now() - backlog.moved_at().max(wait.since())),
+        duration(wait.now - backlog.moved_at().max(wait.since)),
         backlog.size(),
         view.logs[*log].name()
     );

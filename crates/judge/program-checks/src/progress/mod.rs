@@ -23,9 +23,11 @@ pub struct Standing(Vec<(Wait, Vec<State>)>);
 
 impl Standing {
     pub fn of(traffic: &Traffic, ending: Ending<'_>, wait: Wait) -> Self {
-        let outcomes =
-            traffic.logs.all.iter().map(|log| if log.topic() == OFFSETS_TOPIC { log.outcomes() } else { Vec::new() });
-        let outcomes: Vec<_> = outcomes.collect();
+        assert!(wait.since <= wait.now, "the wait has begun");
+        let mut outcomes = Vec::new();
+        for log in &traffic.logs.all {
+            outcomes.push(if log.topic() == OFFSETS_TOPIC { log.outcomes() } else { Vec::new() });
+        }
         let mut programs = Vec::new();
         for index in 0..traffic.instances.programs.len() {
             let view = ProgramView { traffic, ending, outcomes: &outcomes, index };
@@ -50,7 +52,7 @@ impl Standing {
 
     pub(crate) fn judge(&self, view: ProgramView<'_>, findings: &mut Findings) {
         let Some((wait, states)) = self.0.get(view.index) else { return };
-        let time_behind = view.instances.time_behind(wait.since(), wait.now());
+        let time_behind = view.instances.time_behind(wait.since, wait.now);
         for state in states {
             match state {
                 State::Waiting => {}
@@ -77,16 +79,16 @@ impl Standing {
 
 /// Whether the world kept pace with the wall clock for a third of the wait at a stretch, after a stall had begun.
 fn has_kept_pace(view: ProgramView<'_>, wait: Wait, stalled_at: Time) -> bool {
-    let from = stalled_at.clamp(wait.since(), wait.since() + wait.length() / 2);
+    let from = stalled_at.clamp(wait.since, wait.since + wait.length() / 2);
     let is_long = |from: Time, to: Time| 3 * (to - from) >= wait.length();
     let mut last_at = from;
     for &(at, _) in &view.instances.behind {
-        if (from..wait.now()).contains(&at) {
+        if (from..wait.now).contains(&at) {
             if is_long(last_at, at) {
                 return true;
             }
             last_at = at;
         }
     }
-    is_long(last_at, wait.now())
+    is_long(last_at, wait.now)
 }

@@ -11,21 +11,13 @@ use crate::words::{Evidence, last_words, line, shown};
 /// The time since all faults have ended and the cluster is whole.
 #[derive(Clone, Copy)]
 pub struct Wait {
-    pub since_ns: u64,
-    pub now_ns: u64,
+    pub since: Time,
+    pub now: Time,
 }
 
 impl Wait {
-    pub(super) const fn since(self) -> Time {
-        Time(self.since_ns)
-    }
-
-    pub(super) const fn now(self) -> Time {
-        Time(self.now_ns)
-    }
-
     pub(super) fn length(self) -> Duration {
-        self.now() - self.since()
+        self.now - self.since
     }
 }
 
@@ -52,7 +44,7 @@ impl Watched<'_> {
     /// The last exit of a program that has failed again and again during the wait.
     pub fn crash_loop(self) -> Option<StoryLine> {
         let exits =
-            || self.view.program().exits.iter().filter(|it| !it.is_success && Time(it.at_ns) >= self.wait.since());
+            || self.view.program().exits.iter().filter(|it| !it.is_success && Time(it.at_ns) >= self.wait.since);
         if exits().count() < 2 {
             return None;
         }
@@ -67,12 +59,12 @@ impl Watched<'_> {
     }
 
     pub fn evidence(self, claim: String, story: Vec<StoryLine>) -> Evidence {
-        let at = story.iter().map(|line| Time(line.at_ns)).max().unwrap_or(self.wait.since());
+        let at = story.iter().map(|line| Time(line.at_ns)).max().unwrap_or(self.wait.since);
         let next =
-            self.view.instances.incidents.iter().find(|it| Time(it.at_ns) > at && Time(it.at_ns) < self.wait.since());
+            self.view.instances.incidents.iter().find(|it| Time(it.at_ns) > at && Time(it.at_ns) < self.wait.since);
         let mut story = self.view.with_incidents(story);
         story.extend(next.cloned());
-        story.push(line(self.wait.since(), "", "all faults have ended, and the cluster is whole"));
+        story.push(line(self.wait.since, "", "all faults have ended, and the cluster is whole"));
         Evidence { claim, count: 1, at, story }
     }
 }

@@ -24,7 +24,7 @@ pub(super) fn state(watched: Watched<'_>) -> Option<State> {
         return None;
     }
     let last = view.own_sends().next_back()?;
-    if view.own_sends().rev().any(|send| send.done_at() >= Some(wait.since())) {
+    if view.own_sends().rev().any(|send| send.done_at() >= Some(wait.since)) {
         return Some(of_partitions(watched));
     }
     let crash = watched.crash_loop();
@@ -36,9 +36,17 @@ pub(super) fn state(watched: Watched<'_>) -> Option<State> {
     let last_at = *done.iter().max()?;
     let pace = Duration::from_nanos(nanos(last_at - first_at) / done.len() as u64);
     let next_at = last.at + 2 * pace + Duration::from_millis(100);
-    let fault =
-        view.ending.faults.iter().rfind(|fault| Time(fault.start_ns) <= next_at && Time(fault.end_ns) >= last_at);
-    let had_fault = view.ending.faults.iter().any(|fault| Time(fault.start_ns) <= next_at);
+    let mut had_fault = false;
+    // The last one during which it fell silent.
+    let mut fault = None;
+    for span in view.ending.faults {
+        if Time(span.start_ns) <= next_at {
+            had_fault = true;
+            if Time(span.end_ns) >= last_at {
+                fault = Some(span);
+            }
+        }
+    }
     let failed = if had_fault { stopped_by(view, last) } else { None };
     if crash.is_none() && failed.is_none() && fault.is_none() {
         return Some(State::CaughtUp(None));
@@ -46,12 +54,12 @@ pub(super) fn state(watched: Watched<'_>) -> Option<State> {
     if !is_due {
         return Some(State::Waiting);
     }
-    let silent = duration(wait.now() - last_at);
+    let silent = duration(wait.now - last_at);
     let claim = format!("{} has written nothing for {silent}", view.name());
     let mut story = vec![line(last_at, view.name(), "gets its last acknowledgement")];
     let violation = match (crash, failed) {
         (Some(crash), _) => watched.crashing(claim, story, crash),
-        (None, Some(send)) if wait.now() - last_at > 10 * pace => {
+        (None, Some(send)) if wait.now - last_at > 10 * pace => {
             let text = format!("sends to {}, but {}", view.logs[send.log].name(), why_failed(send));
             story.push(view.by(send.at, send.by, text));
             watched.evidence(claim, story).cure(
@@ -73,7 +81,10 @@ pub(super) fn state(watched: Watched<'_>) -> Option<State> {
 fn of_partitions(Watched { view, wait, is_due }: Watched<'_>) -> State {
     // For each partition: how many sends have been refused since its last acknowledgement, and the last of them.
     let mut refused = BTreeMap::new();
-    for send in view.own_sends().filter(|send| send.response.is_some() && view.instances.is_present(send.by)) {
+    for send in view.own_sends() {
+        if send.response.is_none() || !view.instances.is_present(send.by) {
+            continue;
+        }
         let before = refused.remove(&send.log).map_or(0, |(times, _)| times);
         if send.acked_at().is_none() {
             refused.insert(send.log, (before + 1, send));
@@ -81,7 +92,7 @@ fn of_partitions(Watched { view, wait, is_due }: Watched<'_>) -> State {
     }
     match refused.values().find(|(times, _)| *times >= STEADY) {
         None => State::CaughtUp(None),
-        Some((_, send)) if !is_due && send.at < wait.since() + Duration::from_secs(1) => State::Waiting,
+        Some((_, send)) if !is_due && send.at < wait.since + Duration::from_secs(1) => State::Waiting,
         Some((times, send)) => State::Unclear(format!(
             "{} has refused its last {times} sends: {}",
             view.logs[send.log].name(),
@@ -95,7 +106,8 @@ fn stopped_by<'a>(view: ProgramView<'a>, last: &Send) -> Option<&'a Send> {
     let sends = || view.own_sends().filter(|send| send.by == last.by);
     let mut given_up = BTreeMap::new();
     for send in sends() {
-        for content in send.records.clone().map(|id| view.records[id].content) {
+        for id in send.records.clone() {
+            let content = view.records[id].content;
             match send.done_at() {
                 Some(_) => given_up.remove(&content),
                 None => given_up.insert(content, send),
@@ -105,9 +117,11 @@ fn stopped_by<'a>(view: ProgramView<'a>, last: &Send) -> Option<&'a Send> {
     let first = given_up.into_values().min_by_key(|send| send.at)?;
     // Other partitions get records until the client reports the failure. It may try again for a while first.
     let is_final = first.response.is_some_and(|(_, code)| !ErrorCode::from_code(code).is_retriable());
-    let goes_on = |send: &Send| {
+    for send in sends() {
         let reported_after = if is_final || send.log == first.log { Duration::from_secs(1) } else { REQUEST_TIMEOUT };
-        send.at > first.at + reported_after && send.done_at().is_some()
-    };
-    (!sends().any(goes_on)).then_some(first)
+        if send.at > first.at + reported_after && send.done_at().is_some() {
+            return None;
+        }
+    }
+    Some(first)
 }

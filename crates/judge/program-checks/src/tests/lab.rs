@@ -12,7 +12,7 @@ use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, Of
 use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use protocol::messages::*;
-use protocol::run_time::{MILLISECOND, SECOND};
+use protocol::run_time::{MILLISECOND, SECOND, Time};
 use protocol::topics::OFFSETS_TOPIC;
 use protocol::{
     Bytes, ErrorCode, LeaderEpoch, NodeId, Offset, PartitionEpoch, Timestamp, TopicPartition, Uuid, versioned,
@@ -102,13 +102,13 @@ impl Lab {
 
     pub fn event(&mut self, topic: &str, what: &Observation) {
         let (host, node) = self.leader(topic);
-        self.traffic.event(self.now, &host, node, what);
+        self.traffic.event(Time(self.now), &host, node, what);
     }
 
     fn fact(&mut self, topic: &str, what: &Fact) {
         self.pass(1);
         let (host, node) = self.leader(topic);
-        self.traffic.fact(self.now, &host, node, what);
+        self.traffic.fact(Time(self.now), &host, node, what);
     }
 
     /// The next broker leads, with a log that ends at `end`.
@@ -340,7 +340,7 @@ impl Lab {
 
     pub fn note(&mut self, what: &Happening) {
         self.pass(1);
-        self.traffic.note(self.now, self.host, what);
+        self.traffic.note(Time(self.now), self.host, what);
     }
 
     pub fn say(&mut self, line: &str) {
@@ -368,12 +368,12 @@ impl Lab {
     /// Waits like a run after its faults, in which `meanwhile` is called each second. Returns the seconds that took.
     pub fn wait(&mut self, mut meanwhile: impl FnMut(&mut Self)) -> u64 {
         self.pass(2_000);
-        let since_ns = self.now;
+        let since = Time(self.now);
         loop {
-            let standing = Standing::of(&self.traffic, self.ending(), Wait { since_ns, now_ns: self.now });
+            let standing = Standing::of(&self.traffic, self.ending(), Wait { since, now: Time(self.now) });
             if standing.is_final() {
                 self.standing = Some(standing);
-                return (self.now - since_ns) / SECOND;
+                return (Time(self.now) - since).as_secs();
             }
             self.pass(1_000);
             meanwhile(self);

@@ -175,24 +175,24 @@ fn a_reader_may_leave_its_group_while_all_is_calm() {
 }
 
 /// In ms.
-fn recovery(lab: &Lab, limit_ns: u64) -> Result<u128, RecoveryError> {
+fn recovery(lab: &Lab, limit_s: u64) -> Result<u128, RecoveryError> {
     let outcomes: Vec<_> = lab.traffic.logs.all.iter().map(Log::outcomes).collect();
     let view = ProgramView { traffic: &lab.traffic, ending: lab.ending(), outcomes: &outcomes, index: 0 };
-    after(view, "f", Duration::from_nanos(limit_ns)).map(|took| took.as_millis())
+    after(view, "f", Duration::from_secs(limit_s)).map(|took| took.as_millis())
 }
 
 #[test]
 fn a_writer_has_recovered_when_its_pause_ends() {
     let mut lab = writer();
-    assert!(recovery(&lab, SECOND).is_err());
+    assert!(recovery(&lab, 1).is_err());
     lab.pass(3_000);
     lab.note(&Happening::Behind(SECOND));
     lab.write_steadily(5);
-    assert_eq!(recovery(&lab, 5 * SECOND), Ok(3_106));
-    assert!(matches!(recovery(&lab, 4 * SECOND), Err(RecoveryError::BusyMachine { .. })));
+    assert_eq!(recovery(&lab, 5), Ok(3_106));
+    assert!(matches!(recovery(&lab, 4), Err(RecoveryError::BusyMachine { .. })));
     let mut lab = writer();
     lab.write_steadily(30);
-    assert_eq!(recovery(&lab, SECOND), Ok(0));
+    assert_eq!(recovery(&lab, 1), Ok(0));
 }
 
 #[test]
@@ -201,12 +201,12 @@ fn a_reader_has_recovered_when_it_has_committed_the_late_records() {
     lab.pass(1);
     lab.fault();
     lab.load("a b");
-    assert!(recovery(&lab, SECOND).is_err());
+    assert!(recovery(&lab, 1).is_err());
     for offset in [6, 7] {
         lab.pass(2_000);
         lab.commit(offset);
     }
-    assert_eq!(recovery(&lab, SECOND), Ok(4_008));
+    assert_eq!(recovery(&lab, 1), Ok(4_008));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use history::ClientId;
+use protocol::run_time::Time;
 
 use crate::record::state::Recorder;
 
@@ -26,32 +27,36 @@ impl Recorder {
     pub(crate) fn is_draining(&self, topic: &str) -> bool {
         self.with(|state| {
             let writer = state.history.loads.iter().position(|load| load.produces && load.topic == topic);
-            state.ended_ns.is_some() || writer.is_some_and(|writer| state.paused[writer])
+            state.ended_at.is_some() || writer.is_some_and(|writer| state.paused[writer])
         })
     }
 
     /// Ends the loads: none starts another operation.
     pub fn end(&self, now_ns: u64) {
-        self.with(|state| state.ended_ns = Some(now_ns));
+        self.with(|state| state.ended_at = Some(Time(now_ns)));
     }
 
     /// When the loads ended, if they have.
     pub fn ended_ns(&self) -> Option<u64> {
-        self.with(|state| state.ended_ns)
+        self.ended_at().map(|at| at.0)
+    }
+
+    pub(crate) fn ended_at(&self) -> Option<Time> {
+        self.with(|state| state.ended_at)
     }
 
     pub(crate) fn is_ended(&self) -> bool {
-        self.ended_ns().is_some()
+        self.ended_at().is_some()
     }
 
     /// The members of all groups end their work at once, and take no more records for it. So none is evicted any more.
     pub fn stop_work(&self, now_ns: u64) {
-        self.with(|state| state.work_stopped_ns = Some(now_ns));
+        self.with(|state| state.work_stopped_at = Some(Time(now_ns)));
     }
 
     /// From this time on, a read of the history may be of a record whose work was cut short.
     pub fn work_stopped_ns(&self) -> Option<u64> {
-        self.with(|state| state.work_stopped_ns)
+        self.with(|state| state.work_stopped_at).map(|at| at.0)
     }
 
     pub(crate) fn is_work_stopped(&self) -> bool {

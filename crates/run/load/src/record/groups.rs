@@ -1,6 +1,9 @@
 //! What the members of groups do, and whether their groups are whole.
 
+use std::time::Duration;
+
 use history::{ClientId, GroupAct, GroupStep, History, PartitionIndex};
+use protocol::run_time::Time;
 
 use crate::record::state::{Ownership, Recorder};
 
@@ -20,7 +23,7 @@ impl Recorder {
                 GroupAct::Left => state.owned.retain(|it| it.owner != step.client_id()),
                 GroupAct::Started => {
                     state.owned.retain(|it| it.owner != step.client_id());
-                    state.give_up_commit(step.client_id(), step.at_ns);
+                    state.give_up_commit(step.client_id(), Time(step.at_ns));
                 }
                 GroupAct::Committed { sent_ns, .. } => {
                     if let Some((_, GroupAct::Committed { sent_ns: last_ns, .. })) =
@@ -40,7 +43,7 @@ impl Recorder {
                 }
                 _ => {}
             }
-            state.heard.insert(step.client_id(), step.heard_ns);
+            state.heard.insert(step.client_id(), Time(step.heard_ns));
             state.history.groups.push(step);
         });
     }
@@ -49,10 +52,10 @@ impl Recorder {
     pub fn are_groups_whole(&self, now_ns: u64) -> bool {
         self.with(|state| {
             let History { loads, partitions, .. } = &state.history;
-            for (member, heard_ns) in &state.heard {
+            for (member, heard_at) in &state.heard {
                 let load = usize::from(member.load);
-                let session_ns = loads[load].group.as_ref().map_or(0, |group| group.session_ns);
-                if !state.paused[load] && !state.absent.contains(member) && heard_ns + session_ns / 2 <= now_ns {
+                let session = Duration::from_nanos(loads[load].group.as_ref().map_or(0, |group| group.session_ns));
+                if !state.paused[load] && !state.absent.contains(member) && *heard_at + session / 2 <= Time(now_ns) {
                     return false;
                 }
             }

@@ -1,6 +1,7 @@
 //! Sends and reads.
 
 use history::{Read, Send, SendOutcome, Value};
+use protocol::run_time::Time;
 use protocol::{NodeId, Offset, Timestamp};
 use scenario::timers::Written;
 
@@ -34,11 +35,11 @@ impl Recorder {
         });
     }
 
-    /// A send left its client at `at_ns`; with acks=0, over this connection ([`Send::connection`]).
-    pub fn sent(&self, id: u64, at_ns: u64, connection: Option<(NodeId, u64)>) {
+    /// A send left its client at `at`; with acks=0, over this connection ([`Send::connection`]).
+    pub fn sent(&self, id: u64, at: Time, connection: Option<(NodeId, u64)>) {
         self.with(|state| {
             let send = &mut state.history.sends[id as usize];
-            send.sent_ns = at_ns;
+            send.sent_ns = at.0;
             send.connection = connection;
         });
     }
@@ -49,11 +50,11 @@ impl Recorder {
     }
 
     /// A send ended.
-    pub fn done(&self, id: u64, at_ns: u64, outcome: Outcome) {
+    pub fn done(&self, id: u64, at: Time, outcome: Outcome) {
         self.with(|state| {
             let send = &mut state.history.sends[id as usize];
             assert_eq!(send.outcome, SendOutcome::Unresolved, "send {id} ended twice");
-            send.done_ns = at_ns;
+            send.done_ns = at.0;
             send.outcome = outcome;
             state.pending -= 1;
             if !state.in_transactions.contains(&send.load) {
@@ -63,10 +64,10 @@ impl Recorder {
     }
 
     /// A consumer returned a record.
-    pub fn read(&self, load: u16, client: u16, partition: u32, offset: Offset, bytes: &[u8], at_ns: u64) {
+    pub fn read(&self, load: u16, client: u16, partition: u32, offset: Offset, bytes: &[u8], at: Time) {
         self.with(|state| {
             let value = state.value_of(bytes);
-            push(&mut state.history.reads, Read { load, client, partition, offset, value, at_ns });
+            push(&mut state.history.reads, Read { load, client, partition, offset, value, at_ns: at.0 });
             let position = &mut state.positions[state.reads_as[usize::from(load)]][partition as usize];
             *position = (*position).max(offset.0 + 1);
         });

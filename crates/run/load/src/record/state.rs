@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use history::topics::TopicNames;
 use history::{ClientId, GroupAct, GroupStep, History, LoadInfo, PartitionIndex, SendOutcome};
+use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 use runtime::lock;
 
@@ -16,7 +17,7 @@ pub(super) struct RecorderState {
     pub history: History,
     pub topics: Option<Box<dyn TopicNames>>,
     /// By partition index: since when the topic is deleted, or is about to be. Its records no longer count as lag.
-    pub gone: Vec<Option<u64>>,
+    pub gone: Vec<Option<Time>>,
     /// By send: the checksum of a value that does not follow from its number.
     pub checksums: Vec<Option<u32>>,
     /// Sends without an outcome.
@@ -41,9 +42,9 @@ pub(super) struct RecorderState {
     pub resting: BTreeSet<ClientId>,
     /// Clients that their group is not to have at present.
     pub absent: BTreeSet<ClientId>,
-    pub ended_ns: Option<u64>,
+    pub ended_at: Option<Time>,
     /// Since when the members of groups take no more records to work on.
-    pub work_stopped_ns: Option<u64>,
+    pub work_stopped_at: Option<Time>,
     /// By load: the last number that a reader of a group got.
     pub readers: Vec<u16>,
     /// The loads whose sends are in transactions. Readers lag behind these only after their commit.
@@ -53,7 +54,7 @@ pub(super) struct RecorderState {
     /// The members of groups stop without a word.
     pub groups_ended: bool,
     /// When each member was last certainly in its group.
-    pub heard: BTreeMap<ClientId, u64>,
+    pub heard: BTreeMap<ClientId, Time>,
     /// By member: the commit that has no outcome yet, with its generation.
     pub committing: BTreeMap<ClientId, (i32, GroupAct)>,
     pub owned: BTreeSet<Ownership>,
@@ -77,10 +78,10 @@ impl RecorderState {
     }
 
     /// A member will never learn the outcome of its last commit.
-    pub(super) fn give_up_commit(&mut self, member: ClientId, at_ns: u64) {
+    pub(super) fn give_up_commit(&mut self, member: ClientId, at: Time) {
         if let Some((epoch, what)) = self.committing.remove(&member) {
-            let heard_ns = self.heard.get(&member).copied().unwrap_or(0);
-            let step = GroupStep { load: member.load, client: member.client, at_ns, heard_ns, epoch, what };
+            let heard_ns = self.heard.get(&member).map_or(0, |heard_at| heard_at.0);
+            let step = GroupStep { load: member.load, client: member.client, at_ns: at.0, heard_ns, epoch, what };
             self.history.groups.push(step);
         }
     }
@@ -137,7 +138,7 @@ impl Recorder {
         self.with(|state| {
             while let Some((&member, (_, GroupAct::Committed { sent_ns, .. }))) = state.committing.first_key_value() {
                 let last_ns = state.history.groups.last().map_or(0, |step| step.at_ns);
-                state.give_up_commit(member, last_ns.max(*sent_ns));
+                state.give_up_commit(member, Time(last_ns.max(*sent_ns)));
             }
             let paused = state.paused.clone();
             let gone = state.gone.iter().map(Option::is_some).collect();

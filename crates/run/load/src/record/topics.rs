@@ -2,6 +2,7 @@
 
 use history::topics::name_of;
 use history::{Deletion, History};
+use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition, Uuid};
 
 use crate::record::state::{Recorder, RecorderState};
@@ -32,7 +33,7 @@ impl Recorder {
         self.with(|state| {
             let partitions = state.gone.iter_mut().zip(&state.history.partitions);
             for (gone, _) in partitions.filter(|(_, it)| name_of(&it.topic) == topic) {
-                gone.get_or_insert(at_ns);
+                gone.get_or_insert(Time(at_ns));
             }
         });
     }
@@ -43,8 +44,8 @@ impl Recorder {
     }
 
     /// The same at an earlier time.
-    pub(crate) fn was_gone(&self, partition: u32, at_ns: u64) -> bool {
-        self.with(|state| state.gone[partition as usize].is_some_and(|since| since <= at_ns))
+    pub(crate) fn was_gone(&self, partition: u32, at: Time) -> bool {
+        self.with(|state| state.gone[partition as usize].is_some_and(|since| since <= at))
     }
 
     /// Whether the topic of a send is gone. A response without a topic id does not say then where the record is.
@@ -57,7 +58,7 @@ impl Recorder {
 
     /// By partition index: since when its topic is deleted.
     pub fn deleted_ns(&self) -> Vec<Option<u64>> {
-        self.with(|state| state.gone.clone())
+        self.with(|state| state.gone.iter().map(|since| since.map(|at| at.0)).collect())
     }
 
     /// Records below these offsets are about to be deleted.
@@ -70,7 +71,7 @@ impl Recorder {
     }
 
     /// The cluster has confirmed a deletion.
-    pub fn deleted(&self, below: &[(TopicPartition, Offset)], at_ns: u64) {
+    pub fn deleted(&self, below: &[(TopicPartition, Offset)], at: Time) {
         self.with(|state| {
             let RecorderState { history, gone, .. } = state;
             for (partition, below) in below {
@@ -79,7 +80,7 @@ impl Recorder {
                 let certain = index.is_some_and(|index| gone[index].is_none());
                 let asked = history.deletions.iter_mut().rev().find(|it| it.partition == *partition);
                 if let Some(asked) = asked.filter(|asked| certain && asked.below == *below) {
-                    asked.answered_ns = Some(at_ns);
+                    asked.answered_ns = Some(at.0);
                 }
             }
         });

@@ -1,6 +1,7 @@
 //! Transactions and their clients.
 
 use history::{Bookmark, ClientId, History, SendOutcome, Takeover, Transaction};
+use protocol::run_time::Time;
 
 use crate::record::state::Recorder;
 
@@ -12,7 +13,7 @@ impl Recorder {
 
     /// The process of a transactional client starts, whose sends count for the load `writes_as`. What its last process
     /// has sent will get no response.
-    pub(crate) fn transactor_started(&self, load: u16, client: u16, writes_as: u16, at_ns: u64) {
+    pub(crate) fn transactor_started(&self, load: u16, client: u16, writes_as: u16, at: Time) {
         self.with(|state| {
             state.transacting.insert(ClientId::new(load, client));
             if !state.in_transactions.contains(&writes_as) {
@@ -23,7 +24,7 @@ impl Recorder {
             for id in last.iter().flat_map(|it| &it.sends) {
                 let send = &mut sends[*id as usize];
                 if send.outcome == SendOutcome::Unresolved {
-                    send.done_ns = at_ns;
+                    send.done_ns = at.0;
                     send.outcome = SendOutcome::Unknown(-1);
                     state.pending -= 1;
                 }
@@ -72,10 +73,10 @@ impl Recorder {
     }
 
     /// The producer has heard that its transaction is committed.
-    pub fn committed(&self, transaction: usize, at_ns: u64) {
+    pub fn committed(&self, transaction: usize, at: Time) {
         self.with(|state| {
             let transaction = &mut state.history.transactions[transaction];
-            transaction.committed_ns = Some(at_ns);
+            transaction.committed_ns = Some(at.0);
             for id in transaction.sends.clone() {
                 state.readable(id);
             }

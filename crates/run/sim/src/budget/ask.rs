@@ -5,6 +5,7 @@ use std::fmt;
 
 use history::Keep;
 use history::hosts::host_of;
+use protocol::run_time::Time;
 use protocol::{NodeId, Offset, TopicPartition};
 use runtime::observation::QuorumRole;
 
@@ -79,7 +80,8 @@ impl fmt::Display for BudgetRefusal {
 
 impl Budget {
     /// Whether a fault may fire now.
-    pub fn ask(&mut self, now: u64, impact: &Impact) -> Result<(), BudgetRefusal> {
+    pub fn ask(&mut self, now_ns: u64, impact: &Impact) -> Result<(), BudgetRefusal> {
+        let now = Time(now_ns);
         self.settle(now);
         // A quorum that forgets breaks rules that hold for every budget, and then nothing could be predicted.
         self.check_quorum(impact)?;
@@ -131,7 +133,7 @@ impl Budget {
 
     pub(super) fn check_partition(
         &self,
-        now: u64,
+        now: Time,
         name: &TopicPartition,
         partition: &BudgetPartition,
         impact: &Impact,
@@ -161,7 +163,7 @@ impl Budget {
         }
         let disturbs = |id: &NodeId| impact.away.contains(id) || impact.disturbed.contains(id);
         // A leader that does not serve its followers removes them from the ISR, even if they are well.
-        let settling = |until: u64| until.saturating_add(self.settle_ns) > now;
+        let settling = |until: Time| until + self.settle_time > now;
         let grey = partition.leader.filter(|leader| {
             impact.grey.contains(leader)
                 || self
@@ -292,7 +294,8 @@ impl Budget {
 
     /// Whether a node's disk may be replaced by an empty one now: each of its partitions has another replica to rely
     /// on.
-    pub fn may_replace(&mut self, now: u64, node: NodeId) -> bool {
+    pub fn may_replace(&mut self, now_ns: u64, node: NodeId) -> bool {
+        let now = Time(now_ns);
         self.settle(now);
         let wiped = Impact { away: [node].into(), harm: [(node, Harm::Wiped)].into(), ..Impact::default() };
         let sound = |partition: &BudgetPartition, id: &NodeId| {
@@ -308,7 +311,7 @@ impl Budget {
     }
 
     /// Whether the controller receives nothing, or may not have dealt with what it missed.
-    fn is_deaf(&self, now: u64) -> bool {
-        self.deaf || self.deaf_until.is_some_and(|until| until.saturating_add(self.settle_ns) > now)
+    fn is_deaf(&self, now: Time) -> bool {
+        self.deaf || self.deaf_until.is_some_and(|until| until + self.settle_time > now)
     }
 }

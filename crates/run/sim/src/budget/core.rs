@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 
 use history::Keep;
+use protocol::run_time::Time;
 use protocol::{NodeId, TopicPartition};
 use rand::{Rng, RngExt};
 
@@ -15,7 +16,8 @@ use crate::budget::state::{Budget, BudgetPartition};
 
 impl Budget {
     /// Draws a core. With [`Keep::Nothing`] there may be no complete core; then the result is as good as possible.
-    pub fn draw_core(&mut self, now: u64, rng: &mut impl Rng) -> BTreeSet<NodeId> {
+    pub fn draw_core(&mut self, now_ns: u64, rng: &mut impl Rng) -> BTreeSet<NodeId> {
+        let now = Time(now_ns);
         self.settle(now);
         let mut core = BTreeSet::new();
         let (sound, unsound): (Vec<NodeId>, Vec<NodeId>) =

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use audit::event::Stamped;
 use history::hosts::node_id;
+use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset};
 use runtime::Observation;
 use runtime::observation::QuorumRole;
@@ -30,7 +31,7 @@ impl Budget {
                 }
             }
             Observation::PartitionCommitted { .. } => {
-                self.settle(event.at_ns);
+                self.settle(Time(event.at_ns));
                 self.partition_committed(event);
             }
             Observation::Isr { partition, leader_epoch, committed, maximal, .. } => {
@@ -41,7 +42,7 @@ impl Budget {
                 }
             }
             Observation::QuorumState { role, epoch, leader, .. } => {
-                self.quorum_state(event.at_ns, node, *role, *epoch, *leader);
+                self.quorum_state(Time(event.at_ns), node, *role, *epoch, *leader);
             }
             Observation::QuorumOpened { end, .. } => {
                 if let Some(voter) = self.voters.get_mut(&node) {
@@ -75,7 +76,7 @@ impl Budget {
     }
 
     fn process(&mut self, event: &Stamped) {
-        self.settle(event.at_ns);
+        self.settle(Time(event.at_ns));
         if let Observation::BrokerCommitted { broker, offset, .. } = &event.what {
             // A restarted leader of the quorum reports the past again.
             let known = self.broker_offsets.entry(*broker).or_insert(Offset::NONE);
@@ -112,7 +113,7 @@ impl Budget {
             }
             _ => return,
         }
-        self.recalm(event.at_ns);
+        self.recalm(Time(event.at_ns));
     }
 
     fn partition_committed(&mut self, event: &Stamped) {
@@ -177,7 +178,7 @@ impl Budget {
         }
     }
 
-    fn quorum_state(&mut self, at_ns: u64, node: NodeId, role: QuorumRole, epoch: LeaderEpoch, leader: NodeId) {
+    fn quorum_state(&mut self, at: Time, node: NodeId, role: QuorumRole, epoch: LeaderEpoch, leader: NodeId) {
         if let Some(voter) = self.voters.get_mut(&node) {
             voter.role = role;
             voter.epoch = epoch;
@@ -186,13 +187,13 @@ impl Budget {
         let newer = self.controller.is_none_or(|(known, _)| epoch > known);
         let lost = self.controller == Some((epoch, node)) && role != QuorumRole::Leader;
         if (role == QuorumRole::Leader && newer) || lost {
-            self.settle(at_ns);
+            self.settle(at);
             if !lost {
                 self.controller = Some((epoch, node));
             }
             self.led_since = None;
             if !lost {
-                self.recalm(at_ns);
+                self.recalm(at);
             }
         }
     }

@@ -1,8 +1,10 @@
 //! The state of the budget: what it knows about every node, voter and partition.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use history::{Keep, Setup};
+use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::observation::QuorumRole;
 
@@ -36,11 +38,11 @@ pub(super) struct BudgetNode {
     /// Faults that may make it remove others from the ISRs that it leads.
     pub(super) grey: BTreeSet<FaultKey>,
     /// When the last such fault ended.
-    pub(super) grey_until: Option<u64>,
+    pub(super) grey_until: Option<Time>,
     /// Faults that may damage its data again and again.
     pub(super) losing: BTreeSet<FaultKey>,
     /// Since when nothing is wrong with it.
-    pub(super) calm_since: Option<u64>,
+    pub(super) calm_since: Option<Time>,
     /// Whether it has been calm for long enough. Invariant: `calm_since` is set.
     pub(super) steady: bool,
     /// Faults that changed bytes on its disk.
@@ -142,7 +144,7 @@ pub struct Budget {
     pub(super) keep: Keep,
     /// Whether the cluster keeps eligible leader replicas.
     pub(super) has_elr: bool,
-    pub(super) settle_ns: u64,
+    pub(super) settle_time: Duration,
     pub(super) min_isr: BTreeMap<String, usize>,
     pub(super) nodes: BTreeMap<NodeId, BudgetNode>,
     pub(super) voters: BTreeMap<NodeId, Voter>,
@@ -152,12 +154,12 @@ pub struct Budget {
     /// The leader of the quorum with the highest epoch.
     pub(super) controller: Option<(LeaderEpoch, NodeId)>,
     /// Since when it leads undisturbed.
-    pub(super) led_since: Option<u64>,
+    pub(super) led_since: Option<Time>,
     /// Whether the controller runs but may receive nothing. When it can receive again, it may find every session
     /// expired and fence all brokers in some order.
     pub(super) deaf: bool,
     /// When that ended last.
-    pub(super) deaf_until: Option<u64>,
+    pub(super) deaf_until: Option<Time>,
     pub(super) partitions: BTreeMap<TopicPartition, BudgetPartition>,
     /// The offset of the last metadata record about each broker.
     pub(super) broker_offsets: BTreeMap<NodeId, Offset>,
@@ -180,7 +182,7 @@ impl Budget {
         Self {
             keep: setup.keep,
             has_elr: setup.elr,
-            settle_ns: config.settle_ns,
+            settle_time: Duration::from_nanos(config.settle_ns),
             min_isr: min_isr.collect(),
             nodes,
             voters,
@@ -196,7 +198,8 @@ impl Budget {
     }
 
     /// A fault has begun. `key` is new.
-    pub fn begin(&mut self, now: u64, key: FaultKey, impact: &Impact) {
+    pub fn begin(&mut self, now_ns: u64, key: FaultKey, impact: &Impact) {
+        let now = Time(now_ns);
         self.settle(now);
         let forgetful: Vec<NodeId> = self.would_forget(impact).collect();
         let owes =
@@ -259,7 +262,8 @@ impl Budget {
     }
 
     /// A fault is over. If it did not matter, because it had no effect, it has harmed nothing.
-    pub fn end(&mut self, now: u64, key: FaultKey, mattered: bool) {
+    pub fn end(&mut self, now_ns: u64, key: FaultKey, mattered: bool) {
+        let now = Time(now_ns);
         self.settle(now);
         for node in self.nodes.values_mut() {
             node.away.remove(&key);
@@ -338,7 +342,7 @@ impl Budget {
     }
 
     /// Updates since when each node and the controller are undisturbed, as far as processes report.
-    pub(super) fn recalm(&mut self, now: u64) {
+    pub(super) fn recalm(&mut self, now: Time) {
         for node in self.nodes.values_mut() {
             let calm = node.reachable() && node.disturbed.is_empty();
             if !calm {
@@ -361,11 +365,11 @@ impl Budget {
     }
 
     /// Marks nodes as steady that have been calm for long enough. This is called before anything changes.
-    pub(super) fn settle(&mut self, now: u64) {
+    pub(super) fn settle(&mut self, now: Time) {
         let Some(led_since) = self.led_since else { return };
         for node in self.nodes.values_mut() {
             if let Some(calm_since) = node.calm_since
-                && calm_since.max(led_since).saturating_add(self.settle_ns) <= now
+                && calm_since.max(led_since) + self.settle_time <= now
             {
                 node.steady = true;
             }

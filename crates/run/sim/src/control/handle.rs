@@ -5,6 +5,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use protocol::run_time::nanos;
 use runtime::{Address, Env, lock};
 use tokio::sync::{Notify, oneshot};
 
@@ -99,7 +100,7 @@ impl Control {
 
     /// Waits for an event that `on` takes, for `whole` or for `phases_ended`.
     pub async fn wait(&self, event: &str, since: Since, timeout: Duration) -> Result<Event, Error> {
-        let timeout_ns = u64::try_from(timeout.as_nanos()).unwrap_or(u64::MAX);
+        let timeout_ns = nanos(timeout);
         ask!(self, Request::Wait { event: event.to_owned(), since, timeout_ns }, Event)
     }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use audit::event::{Stamped, describe, is_milestone};
 use history::hosts::host_of;
+use protocol::run_time::Time;
 use protocol::{NodeId, Str, TopicPartition};
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
@@ -54,8 +55,14 @@ pub(crate) struct Log {
 impl Log {
     /// `wake` is notified of each event.
     pub fn new(wake: Arc<Notify>) -> Self {
-        let (began, traffic, groups, offsets) = Default::default();
-        Self { events: Vec::new(), wake, began, traffic, groups, offsets }
+        Self {
+            events: Vec::new(),
+            wake,
+            began: BTreeMap::new(),
+            traffic: BTreeMap::new(),
+            groups: BTreeMap::new(),
+            offsets: Offsets::default(),
+        }
     }
 
     /// The number of the last event.
@@ -73,17 +80,17 @@ impl Log {
         self.began.entry(label.to_owned()).or_insert(mark);
     }
 
-    fn push(&mut self, at_ns: u64, host: String, text: String, kind: Kind) {
-        self.events.push((Event { number: self.last() + 1, at_ns, host, text }, kind));
+    fn push(&mut self, at: Time, host: String, text: String, kind: Kind) {
+        self.events.push((Event { number: self.last() + 1, at_ns: at.0, host, text }, kind));
         self.wake.notify_one();
     }
 
     /// Takes an event that a scenario can name.
-    pub fn hit(&mut self, kind: ReachKind, partition: Option<&TopicPartition>, node: NodeId, at_ns: u64) {
+    pub fn hit(&mut self, kind: ReachKind, partition: Option<&TopicPartition>, node: NodeId, at: Time) {
         let topic = partition.map(|it| it.topic.to_string());
         let text = EventTerm { kind, topic, partition: partition.map(|it| it.partition) }.to_string();
         let host = if node.is_none() { WORLD.to_owned() } else { host_of(node) };
-        self.push(at_ns, host, text, Kind::Reached(kind, partition.cloned()));
+        self.push(at, host, text, Kind::Reached(kind, partition.cloned()));
     }
 
     pub fn observe(&mut self, event: &Stamped) {
@@ -109,7 +116,7 @@ impl Log {
             _ => {}
         }
         if is_milestone(&event.what) || !matches!(kind, Kind::Other) {
-            self.push(event.at_ns, event.host.to_string(), describe(&event.what), kind);
+            self.push(Time(event.at_ns), event.host.to_string(), describe(&event.what), kind);
         }
     }
 

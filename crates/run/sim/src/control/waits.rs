@@ -1,7 +1,9 @@
 //! Commands that wait for an event, or for a state of the cluster.
 
 use std::task::Poll;
+use std::time::Duration;
 
+use protocol::run_time::{Time, nanos};
 use scenario::units::show_duration;
 use scenario::{EventTerm, ReachKind, Scenario, TriggerEvent, closest};
 
@@ -10,17 +12,17 @@ use crate::control::messages::{Error, ErrorKind, Event, Response, Since};
 
 const WHOLE: &str = "whole";
 const PHASES_ENDED: &str = "phases_ended";
-/// States and probes are looked at so often, in ns.
-const LOOK_EVERY: u64 = 10_000_000;
-/// The cluster must be whole for so many ns, so that the brokers have heard of the last change.
-const SETTLE: u64 = 100_000_000;
+/// States and probes are looked at so often.
+const LOOK_EVERY: Duration = Duration::from_millis(10);
+/// The cluster must be whole for so long, so that the brokers have heard of the last change.
+const SETTLE: Duration = Duration::from_millis(100);
 /// The most events of one response.
 const EVENTS_MAX: usize = 1_000;
 
 /// What a wait needs to know of the run.
 #[derive(Clone, Copy)]
 pub(crate) struct Moment<'a> {
-    pub now: u64,
+    pub now: Time,
     pub log: &'a Log,
     pub is_whole: &'a dyn Fn() -> bool,
     pub have_phases_ended: bool,
@@ -28,8 +30,8 @@ pub(crate) struct Moment<'a> {
 
 enum Awaited {
     AnyEvent,
-    /// With the ns that are to pass after it.
-    Event(TriggerEvent, u64),
+    /// With the time that is to pass after it.
+    Event(TriggerEvent, Duration),
     Whole,
     PhasesEnded,
 }
@@ -46,14 +48,20 @@ pub(crate) struct Wait {
     awaited: Awaited,
     from: Start,
     /// What it has found, and when it is over.
-    found: Option<(Event, u64)>,
-    timeout_ns: u64,
-    due: u64,
+    found: Option<(Event, Time)>,
+    timeout: Duration,
+    due: Time,
 }
 
 impl Wait {
     /// A wait for an event or a state. A fault that `since` names must exist.
-    pub fn new(text: &str, since: Since, timeout_ns: u64, scenario: &Scenario, at: Moment<'_>) -> Result<Self, Error> {
+    pub fn new(
+        text: &str,
+        since: Since,
+        timeout: Duration,
+        scenario: &Scenario,
+        at: Moment<'_>,
+    ) -> Result<Self, Error> {
         let awaited = match text {
             WHOLE => Awaited::Whole,
             PHASES_ENDED => Awaited::PhasesEnded,
@@ -63,7 +71,7 @@ impl Wait {
                     let hint = state.map(|state| format!("there is no event `{text}`: did you mean `{state}`?"));
                     ErrorKind::Invalid.because(hint.unwrap_or_else(|| error.to_string()))
                 })?;
-                Awaited::Event(event, delay)
+                Awaited::Event(event, Duration::from_nanos(delay))
             }
         };
         let from = match since {
@@ -74,28 +82,21 @@ impl Wait {
             }
             Since::Event(after) => Start::At(Mark { after, ..at.log.mark() }),
         };
-        Ok(Self {
-            text: text.to_owned(),
-            awaited,
-            from,
-            found: None,
-            timeout_ns,
-            due: at.now.saturating_add(timeout_ns),
-        })
+        Ok(Self { text: text.to_owned(), awaited, from, found: None, timeout, due: at.now + timeout })
     }
 
     /// A wait for the events after the one with this number. It never fails.
-    pub fn for_any(after: u64, timeout_ns: u64, at: Moment<'_>) -> Self {
+    pub fn for_any(after: u64, timeout: Duration, at: Moment<'_>) -> Self {
         let from = Start::At(Mark { after, ..at.log.mark() });
-        let due = at.now.saturating_add(timeout_ns);
-        Self { text: String::new(), awaited: Awaited::AnyEvent, from, found: None, timeout_ns, due }
+        let due = at.now + timeout;
+        Self { text: String::new(), awaited: Awaited::AnyEvent, from, found: None, timeout, due }
     }
 
     /// When [`Self::examine`] must be called at the latest, if no event comes.
-    pub fn deadline(&self, now: u64) -> u64 {
+    pub fn deadline(&self, now: Time) -> Time {
         let looks = matches!(self.awaited, Awaited::Whole) || probe_of(&self.awaited).is_some();
-        let over = self.found.as_ref().map_or(u64::MAX, |(_, over)| *over);
-        self.due.min(over).min(if looks { now + LOOK_EVERY } else { u64::MAX })
+        let over = self.found.as_ref().map_or(Time::NEVER, |(_, over)| *over);
+        self.due.min(over).min(if looks { now + LOOK_EVERY } else { Time::NEVER })
     }
 
     /// The response, once the wait is over.
@@ -123,30 +124,34 @@ impl Wait {
         if at.now < self.due {
             return Poll::Pending;
         }
-        let mut why = format!("no `{}` within {}", self.text, show_duration(self.timeout_ns));
+        let mut why = format!("no `{}` within {}", self.text, show_duration(nanos(self.timeout)));
         if let Start::WithFault(label) = &self.from {
             why.push_str(&format!(": the fault {label} has not begun"));
         }
         Poll::Ready(Err(ErrorKind::Timeout.because(why)))
     }
 
-    fn search(&mut self, at: Moment<'_>) -> Option<(Event, u64)> {
+    fn search(&mut self, at: Moment<'_>) -> Option<(Event, Time)> {
         let Start::At(from) = &mut self.from else { return None };
-        let now = Event { number: at.log.last(), at_ns: at.now, host: WORLD.to_owned(), text: self.text.clone() };
+        let now = Event { number: at.log.last(), at_ns: at.now.0, host: WORLD.to_owned(), text: self.text.clone() };
         let (event, delay) = match (&self.awaited, probe_of(&self.awaited)) {
             (Awaited::Event(_, delay), Some(name)) => {
                 let before = from.probes.get(name).copied().unwrap_or(0);
-                (probe::times(name).filter(|times| *times > before).map(|_| now)?, *delay)
+                if probe::times(name)? <= before {
+                    return None;
+                }
+                (now, *delay)
             }
             (Awaited::Event(meant, delay), None) => {
                 let found = at.log.find(from.after, meant);
                 from.after = from.after.max(at.log.last());
                 (found?.clone(), *delay)
             }
-            (Awaited::Whole, _) => (now, SETTLE.min(self.due.saturating_sub(at.now))),
-            (Awaited::PhasesEnded | Awaited::AnyEvent, _) => (at.have_phases_ended.then_some(now)?, 0),
+            (Awaited::Whole, _) => (now, SETTLE.min(self.due - at.now)),
+            (Awaited::PhasesEnded | Awaited::AnyEvent, _) if at.have_phases_ended => (now, Duration::ZERO),
+            (Awaited::PhasesEnded | Awaited::AnyEvent, _) => return None,
         };
-        let over = event.at_ns.saturating_add(delay);
+        let over = Time(event.at_ns) + delay;
         Some((event, over))
     }
 }

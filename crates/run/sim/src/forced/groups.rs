@@ -3,10 +3,10 @@
 use protocol::messages::*;
 use protocol::{ApiKey, Chunks, ErrorCode};
 
-use crate::forced::refusal::{Refusal, each};
+use crate::forced::refusal::{ForcedError, each};
 
 /// The response to a request of this family.
-pub fn response(refusal: &Refusal<'_>) -> Option<Chunks> {
+pub fn response(refusal: &ForcedError<'_>) -> Option<Chunks> {
     match refusal.request.frame.api {
         ApiKey::FindCoordinator => refusal.of(|request, code| find_coordinator(request, code, refusal.version())),
         ApiKey::JoinGroup => refusal.of(|request, code| join_group(request, code, refusal.version())),

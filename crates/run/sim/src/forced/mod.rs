@@ -21,11 +21,11 @@ use protocol::{ApiKey, Chunks, ErrorCode};
 use runtime::WireMessage;
 use world::StandIn;
 
-use self::refusal::Refusal;
+use self::refusal::ForcedError;
 
 /// `None` if the request is malformed, or if its response has no place for the error.
 pub fn stand_in(request: &WireMessage, error: ErrorCode) -> Option<StandIn> {
-    let refusal = Refusal::new(request, error)?;
+    let refusal = ForcedError::new(request, error)?;
     if request.frame.api == ApiKey::Metadata {
         return partitions::metadata(&refusal);
     }

@@ -4,10 +4,10 @@ use protocol::messages::*;
 use protocol::{ApiKey, Chunks, ErrorCode, Message};
 use world::StandIn;
 
-use crate::forced::refusal::{Refusal, each};
+use crate::forced::refusal::{ForcedError, each};
 
 /// The response to a request of this family.
-pub fn response(refusal: &Refusal<'_>) -> Option<Chunks> {
+pub fn response(refusal: &ForcedError<'_>) -> Option<Chunks> {
     match refusal.request.frame.api {
         ApiKey::Produce => refusal.of(produce),
         ApiKey::Fetch => refusal.unless(fetch),
@@ -97,7 +97,7 @@ fn fetch(request: &FetchRequest, error_code: i16) -> Option<FetchResponse> {
 }
 
 /// The response has the true brokers. Its stand-in asks for all topics, which creates none.
-pub fn metadata(refusal: &Refusal<'_>) -> Option<StandIn> {
+pub fn metadata(refusal: &ForcedError<'_>) -> Option<StandIn> {
     let version = refusal.version();
     let error_code = refusal.error.code();
     let all = (version == 0).then(Default::default);

@@ -3,12 +3,12 @@
 use protocol::{ApiKey, Chunks, ErrorCode, Message, Request};
 use runtime::WireMessage;
 
-pub struct Refusal<'a> {
+pub struct ForcedError<'a> {
     pub request: &'a WireMessage,
     pub error: ErrorCode,
 }
 
-impl<'a> Refusal<'a> {
+impl<'a> ForcedError<'a> {
     /// A version that is older than an error gets the one that Kafka gives instead. `None` if there is none.
     pub fn new(request: &'a WireMessage, error: ErrorCode) -> Option<Self> {
         use {ApiKey as A, ErrorCode as E};

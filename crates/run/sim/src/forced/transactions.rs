@@ -3,10 +3,10 @@
 use protocol::messages::*;
 use protocol::{ApiKey, Chunks};
 
-use crate::forced::refusal::{Refusal, each};
+use crate::forced::refusal::{ForcedError, each};
 
 /// The response to a request of this family.
-pub fn response(refusal: &Refusal<'_>) -> Option<Chunks> {
+pub fn response(refusal: &ForcedError<'_>) -> Option<Chunks> {
     match refusal.request.frame.api {
         ApiKey::InitProducerId => refusal
             .of(|_: &InitProducerIdRequest, error_code| m!(InitProducerIdResponse { error_code, producer_epoch: -1 })),

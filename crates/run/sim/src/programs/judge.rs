@@ -1,6 +1,7 @@
 //! Connects the judge of programs to a run. It needs no outside: any host can be followed.
 
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use check::{Finding, Judgement};
 use program_checks::{Ending, Standing, Subject, Traffic, Verdict, Wait};
@@ -18,7 +19,7 @@ use crate::timeline::Driver;
 use crate::watch::Watch;
 
 /// The time between two looks at how far the programs have come.
-const LOOK_EVERY: u64 = SECOND / 10;
+const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// The least time that the cluster gets to become whole, and the patience with a load that is judged like a program.
 const PATIENCE: u64 = 60 * SECOND;
@@ -55,7 +56,7 @@ pub(crate) fn traffic(scenario: &Scenario, bridge: Option<&Bridge>, with_loads: 
     let traffic = Arc::new(Mutex::new(traffic));
     if let Some(bridge) = bridge {
         let traffic = Arc::clone(&traffic);
-        bridge.subscribe(Box::new(move |Note { at, host, what, .. }| lock(&traffic).note(at.0, &host, &what)));
+        bridge.subscribe(Box::new(move |Note { at, host, what, .. }| lock(&traffic).note(at, &host, &what)));
     }
     Some(traffic)
 }
@@ -75,7 +76,7 @@ fn ending_of<'a>(scenario: &Scenario, faults: &'a [FaultSpan]) -> Ending<'a> {
     let mut ending = Ending::default();
     ending.faults = faults;
     ending.keep = scenario.expect.keep;
-    ending.consumer_session_ns = timers::ms(scenario, "group.consumer.session.timeout.ms");
+    ending.consumer_session = Duration::from_nanos(timers::ms(scenario, "group.consumer.session.timeout.ms"));
     ending
 }
 
@@ -89,19 +90,19 @@ pub(crate) async fn await_caught_up(
 ) {
     let Some(traffic) = lock(watch).programs.traffic.clone() else { return };
     let patience = scenario.programs().iter().map(|program| program.patience).fold(PATIENCE, u64::max);
-    if !ending::await_whole(world, watch, driver, world.now().0.saturating_add(patience)).await {
+    if !ending::await_whole(world, watch, driver, world.now() + Duration::from_nanos(patience)).await {
         return;
     }
-    let since_ns = world.now().0;
+    let since = world.now();
     let faults = Vec::from_iter(driver.timeline.faults.iter().map(|fault| fault.span.clone()));
     while !is_interrupted() {
-        let wait = Wait { since_ns, now_ns: world.now().0 };
+        let wait = Wait { since, now: world.now() };
         let standing = Standing::of(&lock(&traffic), ending_of(scenario, &faults), wait);
         if standing.is_final() {
             lock(watch).programs.standing = Some(standing);
             return;
         }
-        driver.wait_until(wait.now_ns + LOOK_EVERY).await;
+        driver.wait_until((wait.now + LOOK_EVERY).0).await;
     }
 }
 

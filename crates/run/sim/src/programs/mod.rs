@@ -7,6 +7,7 @@ pub(crate) mod observed;
 
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use futures_util::future::select;
 use program_host::{Bridge, Exit, Instance};
@@ -48,14 +49,14 @@ impl<'a> Programs<'a> {
     /// Starts the programs, and waits for the first request of each instance.
     pub async fn start(&self, cluster: &mut SimulatedCluster) {
         self.bridge.begin();
-        let began = self.world.now().0;
+        let began = self.world.now();
         let starting = || self.of(&[Life::Service, Life::Once]);
         for (_, instance) in starting() {
             cluster.run_instance(instance);
         }
         for (program, instance) in starting() {
             let has_begun = || instance.status().has_sent_request || self.is_over();
-            self.until(began.saturating_add(program.startup), has_begun).await;
+            self.until(began + Duration::from_nanos(program.startup), has_begun).await;
         }
     }
 
@@ -120,10 +121,10 @@ impl<'a> Programs<'a> {
 
     /// Waits until these programs have ended by themselves, each at most for its patience.
     async fn await_ends(&self, lives: &'static [Life]) {
-        let began = self.world.now().0;
+        let began = self.world.now();
         for (program, instance) in self.of(lives) {
             let has_ended = || instance.status().ended.is_some() || self.obstacle().is_some();
-            self.until(began.saturating_add(program.patience), has_ended).await;
+            self.until(began + Duration::from_nanos(program.patience), has_ended).await;
         }
     }
 
@@ -131,13 +132,13 @@ impl<'a> Programs<'a> {
         for (_, instance) in self.of(lives) {
             instance.stop();
         }
-        self.until(u64::MAX, || self.of(lives).all(|(_, instance)| instance.has_stopped())).await;
+        self.until(Time::NEVER, || self.of(lives).all(|(_, instance)| instance.has_stopped())).await;
     }
 
     /// Waits until something is so, at most until `due`.
-    async fn until(&self, due: u64, is_so: impl Fn() -> bool) {
-        while !is_so() && self.world.now().0 < due {
-            select(pin!(self.bridge.changed()), pin!(self.world.sleep_until(Time(due)))).await;
+    async fn until(&self, due: Time, is_so: impl Fn() -> bool) {
+        while !is_so() && self.world.now() < due {
+            select(pin!(self.bridge.changed()), pin!(self.world.sleep_until(due))).await;
         }
     }
 }
@@ -145,7 +146,7 @@ impl<'a> Programs<'a> {
 /// Lets the phases pass, unless the programs end the run sooner.
 pub(crate) async fn until_over(programs: Option<&Programs<'_>>, phases: impl Future) {
     match programs {
-        Some(programs) => drop(select(pin!(phases), pin!(programs.until(u64::MAX, || programs.is_over()))).await),
+        Some(programs) => drop(select(pin!(phases), pin!(programs.until(Time::NEVER, || programs.is_over()))).await),
         None => drop(phases.await),
     }
 }

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 use audit::ProgramRecords;
 use audit::event::{Stamped, StampedFact};
 use program_checks::{Standing, Traffic};
+use protocol::run_time::Time;
 use runtime::lock;
 
 /// It stays empty in a run without programs.
@@ -22,7 +23,7 @@ impl Observed {
     /// Takes an event of a node.
     pub fn event(&self, event: &Stamped) {
         if let Some(traffic) = &self.traffic {
-            lock(traffic).event(event.at_ns, &event.host, event.node, &event.what);
+            lock(traffic).event(Time(event.at_ns), &event.host, event.node, &event.what);
         }
     }
 
@@ -31,7 +32,7 @@ impl Observed {
             records.observe(&fact.what);
         }
         if let Some(traffic) = &self.traffic {
-            lock(traffic).fact(fact.at_ns, &fact.host, fact.node, &fact.what);
+            lock(traffic).fact(Time(fact.at_ns), &fact.host, fact.node, &fact.what);
         }
     }
 }

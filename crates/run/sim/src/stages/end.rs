@@ -9,7 +9,7 @@ use load::read_back::read_back;
 use load::record::Recorder;
 use load::start::READER;
 use player::ending::{Ended, Ending, Healed, RECOVERY_MAX, Reading};
-use protocol::run_time::{SECOND, Time};
+use protocol::run_time::Time;
 use protocol::{ApiKey, LeaderEpoch, TopicPartition};
 use report::CoreRow;
 use runtime::{Env, lock};
@@ -117,14 +117,14 @@ impl Ending for Recovering<'_, '_> {
             await_caught_up(world, scenario, watch, driver, &|| false).await;
         }
         if scenario.needs_cluster() && (scenario.early_end || healed.bound > RECOVERY_MAX) {
-            if !ending::await_whole(world, watch, driver, healed.due().0).await {
+            if !ending::await_whole(world, watch, driver, healed.due()).await {
                 // A partition that has not recovered in all that time will not be read.
                 self.read_timeout = Duration::from_secs(2);
             }
         } else if scenario.needs_cluster() {
             driver.wait_until(healed.due().0).await;
         }
-        ending::settle(world, scenario, recorder, healed.at.0).await;
+        ending::settle(world, scenario, recorder, healed.at).await;
         ending::await_unmuted(world, watch, driver).await;
         Ok(())
     }
@@ -146,12 +146,12 @@ impl Ending for Recovering<'_, '_> {
     async fn await_groups(&mut self) -> Result<(), Infallible> {
         let Stage { world, scenario, driver, recorder, watch, .. } = &mut *self.stage;
         let began = world.now();
-        let bound = timers::group_bound(scenario);
+        let bound = Duration::from_nanos(timers::group_bound(scenario));
         // The search for a coordinator may wait behind a Fetch that is throttled.
-        let unmuted = || lock(watch).muted_until.get(&ApiKey::Fetch).copied().unwrap_or(0);
-        let due = || unmuted().clamp(began.0, (began + RECOVERY_MAX).0) + bound;
-        while world.now().0 < due() && !recorder.are_groups_whole(world.now().0) {
-            driver.wait_until(due().min(world.now().0 + SECOND / 2)).await;
+        let unmuted = || lock(watch).muted_until.get(&ApiKey::Fetch).copied().unwrap_or(Time::ZERO);
+        let due = || unmuted().clamp(began, began + RECOVERY_MAX) + bound;
+        while world.now() < due() && !recorder.are_groups_whole(world.now().0) {
+            driver.wait_until(due().min(world.now() + Duration::from_millis(500)).0).await;
         }
         Ok(())
     }

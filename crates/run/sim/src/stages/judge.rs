@@ -165,7 +165,7 @@ impl Stage<'_> {
         result.stops.clone_from(&watch.processes.stops);
         for (reach, reached) in watch.goals.reached() {
             let what = reach.text.value.clone();
-            result.reached.push(ReachRow { what, times: reached.times, first_ns: reached.first_ns });
+            result.reached.push(ReachRow { what, times: reached.times, first_ns: reached.first_at.map(|at| at.0) });
         }
     }
 

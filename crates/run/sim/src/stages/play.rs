@@ -57,7 +57,8 @@ impl Stage<'_> {
         }
         let origin = (self.world.now().0 / SECOND + 1) * SECOND;
         self.world.sleep_until(Time(origin)).await;
-        lock(&self.watch).goals.count_from(origin);
+        lock(&self.watch).goals.count_from(Time(origin));
+        assert!(self.driver.timeline.windows.is_empty(), "the first window is that of the setup");
         self.driver.timeline.windows.push(Window {
             name: "setup".to_owned(),
             start_ns: 0,

@@ -121,20 +121,18 @@ impl Facts {
         StuckFacts { scenario, setup, watch, within, up }
     }
 
-    fn partition(&self) -> (StuckClass, bool, String) {
-        let Stuck { class, allowed, why, .. } = self.scene().classify(HealPhase::Core, &orders());
-        (class, allowed, why)
+    fn partition(&self) -> Stuck {
+        self.scene().classify(HealPhase::Core, &orders())
     }
 
-    fn cluster(&self) -> (StuckClass, bool, String) {
-        let Stuck { class, allowed, why, .. } = self.scene().not_counted_in(HealPhase::Core);
-        (class, allowed, why)
+    fn cluster(&self) -> Stuck {
+        self.scene().not_counted_in(HealPhase::Core)
     }
 }
 
-fn is(stuck: &(StuckClass, bool, String), class: StuckClass, allowed: bool, word: &str) {
-    assert_eq!((stuck.0, stuck.1), (class, allowed), "{}", stuck.2);
-    assert!(stuck.2.contains(word), "{}", stuck.2);
+fn is(stuck: &Stuck, class: StuckClass, allowed: bool, word: &str) {
+    assert_eq!((stuck.class, stuck.allowed), (class, allowed), "{}", stuck.why);
+    assert!(stuck.why.contains(word), "{}", stuck.why);
 }
 
 #[test]

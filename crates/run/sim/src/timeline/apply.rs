@@ -67,7 +67,7 @@ impl Driver<'_> {
         refinement.files = details.files.as_deref().map(Glob::new);
         if let (Some(until), Action::Network(NetworkAction::LateMessage { by, .. })) = (&details.until, &line.action) {
             refinement.holds = true;
-            self.with_watch(|watch| watch.triggers.holds.expect(&line.label, &until.value, *by));
+            self.with_watch(|watch| watch.triggers.holds.expect(&line.label, &until.value, Duration::from_nanos(*by)));
         }
         refinement
     }
@@ -164,12 +164,12 @@ impl Driver<'_> {
                 vec![ProcessFault::PowerOff { hosts: self.ids(hosts), lose: *lose, torn_write: *torn_write }]
             }
             ProcessAction::Roll { pause, .. } => {
-                self.roll(index, hosts, *pause);
+                self.roll(index, hosts, Duration::from_nanos(*pause));
                 vec![ProcessFault::Roll(self.ids(hosts))]
             }
             ProcessAction::CrashAt { effect, side, nth, .. } => {
                 for host in hosts.iter() {
-                    self.arm(index, host, line.restart_after);
+                    self.arm(index, host, line.restart_after.map(Duration::from_nanos));
                 }
                 let of = |host| ProcessFault::CrashAt { host, effect: *effect, side: *side, nth: *nth };
                 self.ids(hosts).into_iter().map(of).collect()

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::task::Poll;
+use std::time::Duration;
 
 use player::faults;
 use program_checks::Subject;
 use program_host::Instance;
 use protocol::NodeId;
-use protocol::run_time::MILLISECOND;
+use protocol::run_time::{MILLISECOND, Time, nanos};
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use runtime::lock;
 use scenario::{Action, Life, Scenario, Spanned, Topic, quoted, setup};
@@ -37,6 +38,7 @@ enum Done {
 impl Driver<'_> {
     /// From now on the run takes commands.
     pub(crate) fn take_commands(&mut self, queue: CommandQueue) {
+        assert!(self.queue.is_none(), "a run has one queue of commands");
         self.with_watch(|watch| watch.log = Some(Log::new(queue.wake.clone())));
         self.queue = Some(queue);
     }
@@ -73,9 +75,7 @@ impl Driver<'_> {
             Request::Heal(label) => Response::Fault(self.heal(&label).await?),
             Request::Hits(label) => Response::Fault(self.fault_status(&label)?),
             Request::Client(name) => Response::Client { host: self.add_instance(&name, queue)? },
-            Request::Export => {
-                Response::Scenario(export(&self.timeline.current_plan, queue.own_phases, self.played_ns()))
-            }
+            Request::Export => Response::Scenario(export(&self.timeline.current_plan, queue.own_phases, self.played())),
             Request::Verdict => {
                 let ends_itself = || ErrorKind::Refused.because("this run ends by itself, and then gives its verdict");
                 queue.verdict.as_ref().ok_or_else(ends_itself)?.notify_one();
@@ -87,7 +87,8 @@ impl Driver<'_> {
                 Response::Ending
             }
             Request::Events { after, timeout_ns } => {
-                return Ok(Done::Later(self.at_moment(queue, |moment| Wait::for_any(after, timeout_ns, moment))));
+                let timeout = Duration::from_nanos(timeout_ns);
+                return Ok(Done::Later(self.at_moment(queue, |moment| Wait::for_any(after, timeout, moment))));
             }
             Request::Wait { event, since, timeout_ns } => {
                 if queue.waits.len() >= WAITS_MAX {
@@ -97,8 +98,8 @@ impl Driver<'_> {
                     self.fault_status(label)?;
                 }
                 self.learn_topics();
-                let new =
-                    |moment: Moment<'_>| Wait::new(&event, since, timeout_ns, &self.timeline.current_plan, moment);
+                let timeout = Duration::from_nanos(timeout_ns);
+                let new = |moment: Moment<'_>| Wait::new(&event, since, timeout, &self.timeline.current_plan, moment);
                 return self.at_moment(queue, new).map(Done::Later);
             }
         }))
@@ -109,19 +110,19 @@ impl Driver<'_> {
         let have_phases_ended = self.timeline.windows.len() > queue.own_phases + 1;
         self.with_watch(|watch| {
             let log = watch.log.as_ref().expect("a run with a queue has a log");
-            look(Moment { now: self.now(), log, is_whole: &|| self.is_whole(watch), have_phases_ended })
+            look(Moment { now: self.world.now(), log, is_whole: &|| self.is_whole(watch), have_phases_ended })
         })
     }
 
     /// The time since the first phase began.
-    fn played_ns(&self) -> u64 {
-        self.now() - self.timeline.windows.first().map_or(0, |setup| setup.end_ns)
+    fn played(&self) -> Duration {
+        self.world.now() - self.timeline.windows.first().map_or(Time::ZERO, |setup| Time(setup.end_ns))
     }
 
     async fn add_fault(&mut self, keys: &str) -> Result<Fault, Error> {
         self.learn_topics();
         // The times of faults in an exported scenario are whole milliseconds.
-        let at_ns = self.played_ns() / MILLISECOND * MILLISECOND;
+        let at_ns = nanos(self.played()) / MILLISECOND * MILLISECOND;
         let current_plan = self.timeline.current_plan.to_mut();
         let index = current_plan.faults.len();
         if index >= FAULTS_MAX {

@@ -98,8 +98,8 @@ impl<'a> Driver<'a> {
         let failed = pin!(failures.notified());
         let come = pin!(events.notified());
         let waits = self.queue.iter().flat_map(|queue| &queue.waits);
-        let at = waits.map(|(wait, _)| wait.deadline(self.now())).fold(at, u64::min);
-        let slept = pin!(self.world.sleep_until(Time(at)));
+        let at = waits.map(|(wait, _)| wait.deadline(self.world.now())).fold(Time(at), Time::min);
+        let slept = pin!(self.world.sleep_until(at));
         let rest = select(select(failed, come), slept);
         match &self.queue {
             Some(queue) => _ = select(pin!(queue.called()), rest).await,

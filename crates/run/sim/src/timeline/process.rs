@@ -2,6 +2,8 @@
 //!
 //! The driver examines them as often as hosts that are stopping.
 
+use std::time::Duration;
+
 use history::hosts::{is_broker, node_id, twin_of};
 use world::{FaultId, Stop};
 
@@ -10,13 +12,13 @@ use crate::timeline::state::{Armed, Roll, RollStep, Twin};
 
 impl Driver<'_> {
     /// Begins a rolling restart.
-    pub(super) fn roll(&mut self, index: usize, hosts: &[String], pause: u64) {
-        let step = RollStep::Resting(self.now());
+    pub(super) fn roll(&mut self, index: usize, hosts: &[String], pause: Duration) {
+        let step = RollStep::Resting(self.world.now());
         self.processes.rolls.push(Roll { index, rest: hosts.iter().cloned().collect(), pause, step });
     }
 
     /// Lets a host crash at an effect.
-    pub(super) fn arm(&mut self, index: usize, host: &str, restart_after: Option<u64>) {
+    pub(super) fn arm(&mut self, index: usize, host: &str, restart_after: Option<Duration>) {
         // `processes_begin` sets the id of the fault.
         let id = FaultId(u32::MAX);
         self.processes.armed.push(Armed { index, id, host: host.to_owned(), restart_after, down: None });
@@ -61,7 +63,7 @@ impl Driver<'_> {
 
     /// Continues the crashes at an effect. Returns the faults that are over.
     pub(super) fn crashes_go_on(&mut self) -> Vec<usize> {
-        let now = self.now();
+        let now = self.world.now();
         let mut over = Vec::new();
         for mut armed in std::mem::take(&mut self.processes.armed) {
             let index = armed.index;
@@ -70,11 +72,11 @@ impl Driver<'_> {
                     armed.down = Some(now);
                     let fault = &mut self.timeline.faults[index];
                     if fault.down.is_empty() {
-                        fault.span.start_ns = now;
+                        fault.span.start_ns = now.0;
                     }
                     fault.down.push(armed.host.clone());
                 }
-                Some(since) if armed.restart_after.is_some_and(|after| since.saturating_add(after) <= now) => {
+                Some(since) if armed.restart_after.is_some_and(|after| since + after <= now) => {
                     self.cluster.start(&armed.host);
                     self.timeline.faults[index].down.retain(|host| *host != armed.host);
                     over.push(index);
@@ -90,7 +92,7 @@ impl Driver<'_> {
 
     /// Continues a rolling restart. Returns `false` if it is over.
     pub(super) fn rolls_on(&mut self, roll: &mut Roll) -> bool {
-        let now = self.now();
+        let now = self.world.now();
         match &roll.step {
             RollStep::Stopping(host) if !self.stopping.iter().any(|(of, index)| of == host && *index == roll.index) => {
                 let host = host.clone();
@@ -106,7 +108,7 @@ impl Driver<'_> {
             RollStep::Starting(host, _) if !self.cluster.is_up(host) => roll.step = RollStep::Resting(now),
             RollStep::Starting(host, since) => {
                 if self.with_watch(|watch| watch.cluster.serves_since(node_id(host), is_broker(host), *since)) {
-                    roll.step = RollStep::Resting(now.saturating_add(roll.pause));
+                    roll.step = RollStep::Resting(now + roll.pause);
                 }
             }
             RollStep::Resting(until) if *until <= now => {

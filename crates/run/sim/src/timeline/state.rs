@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use client::Admin;
 use history::ClientId;
+use protocol::run_time::Time;
 use world::FaultId;
 
 /// What a fault has done to the world. It has the same index as in the timeline.
@@ -41,8 +43,8 @@ pub(super) struct Roll {
     pub(super) index: usize,
     /// The hosts that are still to be restarted.
     pub(super) rest: VecDeque<String>,
-    /// The time in ns between a host that serves again and the next one.
-    pub(super) pause: u64,
+    /// The time between a host that serves again and the next one.
+    pub(super) pause: Duration,
     pub(super) step: RollStep,
 }
 
@@ -50,9 +52,9 @@ pub(super) enum RollStep {
     /// This host has been asked to stop.
     Stopping(String),
     /// This host was started again at this time.
-    Starting(String, u64),
+    Starting(String, Time),
     /// The next host is due at this time.
-    Resting(u64),
+    Resting(Time),
 }
 
 /// A host that will crash at an effect.
@@ -60,9 +62,9 @@ pub(super) struct Armed {
     pub(super) index: usize,
     pub(super) id: FaultId,
     pub(super) host: String,
-    pub(super) restart_after: Option<u64>,
+    pub(super) restart_after: Option<Duration>,
     /// Since when the host is down.
-    pub(super) down: Option<u64>,
+    pub(super) down: Option<Time>,
 }
 
 /// A second process with the id of a host.
@@ -105,7 +107,7 @@ pub(super) enum JobKind {
     },
     Reassign {
         replicas: Option<u32>,
-        cancel_after: Option<u64>,
+        cancel_after: Option<Duration>,
     },
     AddPartitions(u32),
     /// To this level.

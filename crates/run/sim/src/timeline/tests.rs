@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use load::record::Recorder;
 use protocol::NodeId;
+use protocol::run_time::SECOND;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 use report::measure::Window;
@@ -18,10 +19,15 @@ use crate::cluster::{EchoServers, SimulatedCluster};
 use crate::timeline::driver::Driver;
 use crate::watch::Watch;
 
-const SECOND: u64 = 1_000_000_000;
+/// What the world has reported of a host.
+struct WorldReport {
+    /// Since the phases began.
+    at_ms: u64,
+    host: String,
+    what: &'static str,
+}
 
-/// The world's reports: ms since the phases began, host, and kind.
-type WorldReports = Arc<Mutex<Vec<(u64, String, &'static str)>>>;
+type WorldReports = Arc<Mutex<Vec<WorldReport>>>;
 
 /// Runs `then` on a driver of five brokers after its phases: `first` takes two seconds, `second` three.
 fn driven<R>(seed: u64, faults: &[&str], then: impl AsyncFnOnce(&mut Driver<'_>, &WorldReports) -> R) -> R {
@@ -75,7 +81,7 @@ allow = [{{ what = "quorum-loss", why = "there is none" }}]
                     _ => return,
                 };
                 let host = event.host.and_then(|host| names.get(&host).cloned()).unwrap_or_default();
-                lock(&reports).push((event.at.0 / 1_000_000, host, what));
+                lock(&reports).push(WorldReport { at_ms: event.at.0 / 1_000_000, host, what });
             }
         }));
         for host in scenario.cluster.hosts() {
@@ -91,7 +97,7 @@ allow = [{{ what = "quorum-loss", why = "there is none" }}]
 
 fn events(reports: &WorldReports, of: &str) -> Vec<(u64, &'static str)> {
     let reports = lock(reports);
-    reports.iter().filter(|(_, host, _)| host == of).map(|(at, _, what)| (*at, *what)).collect()
+    reports.iter().filter(|report| report.host == of).map(|report| (report.at_ms, report.what)).collect()
 }
 
 #[test]

@@ -52,7 +52,7 @@ impl Driver<'_> {
             TopicOrder::ElectLeaders => (JobKind::Elect { unclean: line.details.unclean }, None),
             TopicOrder::Reassign => (JobKind::Reassign { replicas: None, cancel_after: None }, None),
             &TopicOrder::ReassignWith { replicas, cancel_after } => {
-                (JobKind::Reassign { replicas, cancel_after }, None)
+                (JobKind::Reassign { replicas, cancel_after: cancel_after.map(Duration::from_nanos) }, None)
             }
             TopicOrder::AddPartitions(more) => (JobKind::AddPartitions(*more), None),
         };
@@ -201,12 +201,8 @@ impl Driver<'_> {
                 if replicas.is_empty() {
                     return refused(JobRefusal::TooFewBrokers);
                 }
-                let cancel = cancel_after.map(|after| {
-                    [
-                        TopicRequest::Wait(Duration::from_nanos(after)),
-                        TopicRequest::Cancel(replicas.keys().copied().collect()),
-                    ]
-                });
+                let cancel = cancel_after
+                    .map(|after| [TopicRequest::Wait(after), TopicRequest::Cancel(replicas.keys().copied().collect())]);
                 [TopicRequest::Reassign(replicas)].into_iter().chain(cancel.into_iter().flatten()).collect()
             }
         };

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use audit::event::Stamped;
 use history::Setup;
 use player::{Placement, Roles};
+use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset, Str, TopicPartition};
 use report::controllers::ActiveControllers;
 use report::gauges::{Gauges, PartitionState};
@@ -23,7 +24,7 @@ pub struct ClusterState {
     /// Whether each broker is unfenced, as committed last.
     pub unfenced: BTreeMap<NodeId, bool>,
     /// When each broker was last unfenced, and when each node of the quorum last found a leader or became one.
-    serves: BTreeMap<(NodeId, bool), u64>,
+    serves: BTreeMap<(NodeId, bool), Time>,
     /// The offset of the last metadata record about each broker.
     broker_offsets: BTreeMap<NodeId, Offset>,
     /// The time of each election in the quorum.
@@ -46,15 +47,15 @@ impl ClusterState {
     }
 
     /// Whether a node has begun to serve since then: a broker was unfenced, another node has a leader of the quorum.
-    pub fn serves_since(&self, node: NodeId, broker: bool, since_ns: u64) -> bool {
-        let since = self.serves.get(&(node, broker)).is_some_and(|at| *at >= since_ns);
-        since && (!broker || self.unfenced.get(&node).copied().unwrap_or(false))
+    pub fn serves_since(&self, node: NodeId, broker: bool, since: Time) -> bool {
+        let has_begun = self.serves.get(&(node, broker)).is_some_and(|at| *at >= since);
+        has_begun && (!broker || self.unfenced.get(&node).copied().unwrap_or(false))
     }
 
     /// Adds what the event has changed to `changes`, each with its node.
     pub fn observe(&mut self, event: &Stamped, changes: &mut Vec<(ReachKind, NodeId)>) {
         self.active_controllers.observe(event);
-        let at_ns = event.at_ns;
+        let at = Time(event.at_ns);
         match &event.what {
             Observation::PartitionCommitted {
                 partition, leader, leader_epoch, partition_epoch, isr, replicas, ..
@@ -66,7 +67,7 @@ impl ClusterState {
                     isr: isr.clone(),
                     replicas: replicas.clone(),
                 };
-                self.partition_committed(partition, state, at_ns, changes);
+                self.partition_committed(partition, state, at, changes);
             }
             Observation::BrokerCommitted { broker, fenced, offset, .. } => {
                 // A restarted leader of the quorum reports the past again.
@@ -85,10 +86,10 @@ impl ClusterState {
                 if self.broker_offsets.get(&event.node) == Some(&Offset(epoch.0)) {
                     self.unfenced.insert(event.node, true);
                 }
-                self.serves.insert((event.node, true), at_ns);
+                self.serves.insert((event.node, true), at);
             }
             Observation::QuorumState { role: QuorumRole::Follower, .. } => {
-                self.serves.insert((event.node, false), at_ns);
+                self.serves.insert((event.node, false), at);
             }
             Observation::QuorumState { role, epoch, .. } => match role {
                 QuorumRole::Leader if self.controller.is_none_or(|(known, _)| *epoch > known) => {
@@ -96,10 +97,10 @@ impl ClusterState {
                         changes.push((ReachKind::ControllerChanged, event.node));
                     }
                     self.controller = Some((*epoch, event.node));
-                    self.serves.insert((event.node, false), at_ns);
-                    self.elections.push(at_ns);
+                    self.serves.insert((event.node, false), at);
+                    self.elections.push(at.0);
                 }
-                QuorumRole::Candidate => self.candidacies.push(at_ns),
+                QuorumRole::Candidate => self.candidacies.push(at.0),
                 _ => {}
             },
             Observation::GroupState { partition, group, .. } if !self.groups.contains_key(group) => {
@@ -113,36 +114,32 @@ impl ClusterState {
         &mut self,
         partition: &TopicPartition,
         state: PartitionState,
-        at_ns: u64,
+        at: Time,
         changes: &mut Vec<(ReachKind, NodeId)>,
     ) {
         let old = self.partitions.get(partition);
         if old.is_some_and(|old| old.partition_epoch >= state.partition_epoch) {
             return;
         }
-        let (changed, shrunk, expanded) = match old {
-            None => (None, None, None),
-            Some(old) => (
-                Some(state.leader).filter(|leader| old.leader != *leader && !leader.is_none()),
-                old.isr.iter().find(|node| !state.isr.contains(node)).copied(),
-                state.isr.iter().find(|node| !old.isr.contains(node)).copied(),
-            ),
-        };
-        for (kind, node) in
-            [(ReachKind::LeaderChanged, changed), (ReachKind::IsrShrunk, shrunk), (ReachKind::IsrExpanded, expanded)]
-        {
-            if let Some(node) = node {
-                changes.push((kind, node));
+        if let Some(old) = old {
+            if old.leader != state.leader && !state.leader.is_none() {
+                changes.push((ReachKind::LeaderChanged, state.leader));
+            }
+            if let Some(removed) = old.isr.iter().find(|node| !state.isr.contains(node)) {
+                changes.push((ReachKind::IsrShrunk, *removed));
+            }
+            if let Some(added) = state.isr.iter().find(|node| !old.isr.contains(node)) {
+                changes.push((ReachKind::IsrExpanded, *added));
             }
         }
-        self.gauges.change(at_ns, self.partitions.get(partition), Some(&state));
+        self.gauges.change(at.0, self.partitions.get(partition), Some(&state));
         self.partitions.insert(partition.clone(), state);
     }
 
-    pub fn forget(&mut self, topic: &str, at_ns: u64) {
+    pub fn forget(&mut self, topic: &str, at: Time) {
         for (partition, state) in &self.partitions {
             if partition.topic == topic {
-                self.gauges.change(at_ns, Some(state), None);
+                self.gauges.change(at.0, Some(state), None);
             }
         }
         self.partitions.retain(|partition, _| partition.topic != topic);

@@ -1,5 +1,5 @@
-//! [`Watch`] receives every event of the world, gives it a number, and passes it on: to the checkers, and to
-//! what faults, reports and stories need. It never looks into a process.
+//! [`Watch`] receives every event of the world and passes it on: to the checkers, and to what faults, reports and
+//! stories need. It never looks into a process.
 
 mod cluster;
 mod logs;
@@ -15,6 +15,7 @@ use audit::event::{Stamped, StampedFact, is_milestone, is_of_records, partition_
 use audit::topics::{PresentEvent, Topics};
 use audit::{Checker, Crashes, HostDisk};
 use history::hosts::twin_of;
+use protocol::run_time::Time;
 use protocol::{ApiKey, Chunks, NodeId, TopicPartition};
 use report::removals::Removals;
 use report::trace_line;
@@ -42,8 +43,6 @@ pub enum TraceOf {
 }
 
 pub struct Watch {
-    /// The number of the next event.
-    next_id: u64,
     /// Names and node ids of hosts, by the world's number.
     pub hosts: BTreeMap<u32, (Arc<str>, NodeId)>,
     world_name: Arc<str>,
@@ -74,7 +73,7 @@ pub struct Watch {
     pub transcript: Option<transcript::Recorder>,
     pub(crate) programs: Observed,
     /// By API: when the last wait for a quota ends.
-    pub(crate) muted_until: BTreeMap<ApiKey, u64>,
+    pub(crate) muted_until: BTreeMap<ApiKey, Time>,
     /// Nodes that did not stop cleanly.
     pub fallen: Crashes,
     /// The lines of the trace, if one is wanted.
@@ -85,7 +84,6 @@ impl Watch {
     /// A watch without hosts.
     pub fn new(checkers: Vec<Box<dyn Checker>>, budget: Budget, reach: &[Reach], trace: Option<TraceOf>) -> Self {
         Self {
-            next_id: 0,
             muted_until: BTreeMap::new(),
             hosts: BTreeMap::new(),
             world_name: Arc::from("world"),
@@ -214,9 +212,8 @@ impl Watch {
 
     /// Takes an event of the world.
     pub fn event(&mut self, event: &world::Event) {
-        self.next_id += 1;
         delayed_plants::observe(&event.what);
-        self.triggers.examine_probes(event.at.0);
+        self.triggers.examine_probes(event.at);
         let (host, node) = match event.host.and_then(|host| self.hosts.get(&host.0)) {
             Some((name, node)) => (Arc::clone(name), *node),
             None => (Arc::clone(&self.world_name), NodeId::NONE),
@@ -224,7 +221,7 @@ impl Watch {
         let Cause(cause) = event.cause;
         let mut stamped = Stamped { id: event.id, at_ns: event.at.0, host, node, cause, what: event.what.clone() };
         if let Some(topic) = self.topics.rename(&mut stamped) {
-            self.forget(&topic, stamped.at_ns);
+            self.forget(&topic, event.at);
         }
         let is_node = match self.twins.voice(&stamped.host, node, &stamped.what) {
             Origin::Node(node) => {
@@ -280,13 +277,13 @@ impl Watch {
 
     /// Takes a fact of the world.
     pub fn fact(&mut self, fact: world::FactEvent) {
-        self.triggers.fact(&fact.what, fact.at.0);
+        self.triggers.fact(&fact.what, fact.at);
         if let (Some(log), Fact::MessageWritten(message)) = (&mut self.log, &fact.what) {
             log.offsets.written(message);
         }
         if let Fact::Muted { api, wait, .. } = fact.what {
             let until = self.muted_until.entry(api).or_default();
-            *until = (*until).max((fact.at + wait).0);
+            *until = (*until).max(fact.at + wait);
         }
         let Some((host, node)) = self.hosts.get(&fact.host.0).cloned() else { return };
         if let Some(recorder) = &self.transcript {
@@ -311,8 +308,8 @@ impl Watch {
     }
 
     /// The name of a topic now belongs to another one, or to none.
-    fn forget(&mut self, topic: &str, at_ns: u64) {
-        self.cluster.forget(topic, at_ns);
+    fn forget(&mut self, topic: &str, at: Time) {
+        self.cluster.forget(topic, at);
         self.ends.forget(topic);
         self.budget.forget(topic);
         if let Some(log) = &mut self.log {
@@ -320,11 +317,11 @@ impl Watch {
         }
     }
 
-    fn hit(&mut self, kind: ReachKind, partition: Option<&TopicPartition>, node: NodeId, at_ns: u64) {
-        self.goals.hit(kind, partition, at_ns);
-        self.triggers.hit(kind, partition, node, at_ns);
+    fn hit(&mut self, kind: ReachKind, partition: Option<&TopicPartition>, node: NodeId, at: Time) {
+        self.goals.hit(kind, partition, at);
+        self.triggers.hit(kind, partition, node, at);
         if let Some(log) = &mut self.log {
-            log.hit(kind, partition, node, at_ns);
+            log.hit(kind, partition, node, at);
         }
     }
 
@@ -333,24 +330,25 @@ impl Watch {
     }
 
     fn follow(&mut self, event: &Stamped) {
+        let at = Time(event.at_ns);
         self.triggers.observe(event);
         if let Some(log) = &mut self.log {
             log.observe(event);
         }
         if let Some(NamedEvent { kind, partition, node }) = event_of(event) {
-            self.hit(kind, partition, node, event.at_ns);
+            self.hit(kind, partition, node, at);
         }
         let mut changes = Vec::new();
         self.cluster.observe(event, &mut changes);
         match &event.what {
             Observation::Truncated { from, to, .. } if to < from => changes.push((ReachKind::Truncated, event.node)),
-            Observation::FaultStruck { label, .. } => self.triggers.struck(label, event.at_ns),
+            Observation::FaultStruck { label, .. } => self.triggers.struck(label, at),
             _ => {}
         }
         self.processes.registrations.observe(event);
         self.follow_process(event);
         for (kind, node) in changes {
-            self.hit(kind, partition_of(&event.what), node, event.at_ns);
+            self.hit(kind, partition_of(&event.what), node, at);
         }
         self.ends.observe(event, &self.processes, &self.topics);
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use audit::event::Stamped;
 use history::hosts::{host_of, node_id, partition_of_file};
 use history::topics::name_of;
+use protocol::run_time::Time;
 use protocol::topics::METADATA_TOPIC;
 use protocol::{NodeId, TopicPartition};
 use report::Crash;
@@ -109,7 +110,7 @@ impl Processes {
             // The process itself and the process's end both report this.
         } else if has_rival && is_of_registration(why) {
             self.stops.push(crash);
-        } else if let Some(excuse) = self.registrations.excuse(event.node, event.at_ns, why) {
+        } else if let Some(excuse) = self.registrations.excuse(event.node, Time(event.at_ns), why) {
             self.unregistered.insert(event.node);
             self.stops.push(Crash { message: format!("{} ({excuse})", crash.message), ..crash });
         } else if self.disk_explains(event, why) {

@@ -1,17 +1,17 @@
 //! Which exits of a process are crashes.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use audit::event::{Stamped, StampedFact};
 use protocol::messages::BrokerRegistrationResponse;
+use protocol::run_time::MILLISECOND as MS;
 use protocol::{ApiKey, BrokerEpoch, ErrorCode, LeaderEpoch, Message, NodeId, Offset};
 use runtime::observation::QuorumRole;
 use runtime::{Fact, Frame, Observation, Outgoing, Route, WireMessage};
 
 use super::processes::Processes;
 use super::registrations::{SUPERSEDED, TIMED_OUT};
-
-const MS: u64 = 1_000_000;
 
 fn event(ms: u64, node: i32, what: Observation) -> Stamped {
     Stamped { id: 0, at_ns: ms * MS, host: format!("b{node}").into(), node: NodeId(node), cause: 0, what }
@@ -99,9 +99,9 @@ struct Scene(Processes);
 impl Scene {
     fn new() -> Self {
         let mut processes = Processes::default();
-        processes.registrations.timeout_ns = 60_000 * MS;
-        processes.registrations.session_ns = 9_000 * MS;
-        processes.registrations.heartbeat_ns = 2_000 * MS;
+        processes.registrations.timeout = Duration::from_secs(60);
+        processes.registrations.session = Duration::from_secs(9);
+        processes.registrations.heartbeat = Duration::from_secs(2);
         Self(processes).commits(0, 5, false).sees(1_000, 2, Observation::ProcessStarted)
     }
 

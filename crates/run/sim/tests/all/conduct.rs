@@ -1,5 +1,6 @@
 //! `conduct` of `[cluster]`: the same scenario with Wavetank's conduct and with Kafka's.
 
+use protocol::run_time::MILLISECOND as MS;
 use report::measure::PhaseRow;
 use report::{Build, RunResult, Verdict};
 use scenario::{Reading, Rejection, Scenario, Work};
@@ -15,8 +16,6 @@ load.writers = { produce = "orders", rate = "50/s", record = "100B" }
 timeline.phases = [{ name = "warmup", for = "1s", measure = false }, { name = "steady", for = "3s" }]
 expect = {}
 "#;
-
-const MS: u64 = 1_000_000;
 
 fn read(sets: &[&str]) -> Result<Reading, Box<Rejection>> {
     scenario::read("conduct.toml", BASE.as_bytes(), &sets.iter().map(|set| (*set).to_owned()).collect::<Vec<_>>())

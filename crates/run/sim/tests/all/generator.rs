@@ -11,6 +11,7 @@ use load::producer::RunningProducers;
 use load::record::Recorder;
 use load::start::{Loads, load_infos};
 use protocol::Str;
+use protocol::run_time::SECOND;
 use report::measure::counts::{Counted, measure};
 use report::measure::{FaultSpan, Window};
 use runtime::Address;
@@ -18,8 +19,6 @@ use scenario::Scenario;
 use world::{Stop, World};
 
 use crate::three_brokers::run;
-
-const SECOND: u64 = 1_000_000_000;
 
 fn scenario(loads: &str) -> Scenario {
     scenario::good(&format!(
@@ -29,8 +28,14 @@ fn scenario(loads: &str) -> Scenario {
     ))
 }
 
+struct Played {
+    counts: Counts,
+    findings: Findings,
+    counted: Counted,
+}
+
 /// Two steps of 2 s at 500 and 1000 records a second, then 12 s in which a leader is killed after 2 s.
-fn play(loads: &'static str) -> (Counts, Findings, Counted) {
+fn play(loads: &'static str) -> Played {
     World::run(3, |world| async move {
         let scenario = scenario(loads);
         assert_eq!(obstacle(&scenario), None);
@@ -87,7 +92,7 @@ fn play(loads: &'static str) -> (Counts, Findings, Counted) {
         let fault =
             FaultSpan { label, kind, what, start_ns: at(6), end_ns: at(16), hosts: vec![], partitions: 1, hits: 1 };
         let counted = measure(&counts, &windows, &[fault], &[]);
-        (counts, findings, counted)
+        Played { counts, findings, counted }
     })
 }
 
@@ -100,7 +105,7 @@ fn no_record_is_missed_when_a_leader_is_killed() {
         "[load.w]\nproduce = \"orders\"\nrate = \"phase\"\nkeys = \"uniform(50)\"\nin_flight = 1\n\
          [load.r]\nconsume = \"orders\"\ngroup = \"g\"\nclients = 2",
     ] {
-        let (counts, findings, Counted { measured, delivery, limited, .. }) = play(loads);
+        let Played { counts, findings, counted: Counted { measured, delivery, limited, .. } } = play(loads);
         assert!(findings.passed(), "{findings:#?}");
         assert!(findings.checks.iter().all(|it| matches!(it.judgement, Judgement::Held { .. })), "{findings:#?}");
         assert_eq!((counts.lost, limited), (0, None));

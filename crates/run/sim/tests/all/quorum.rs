@@ -24,7 +24,7 @@ fn every_image_gets_what_the_leader_writes() {
         let sizes: Vec<usize> = cluster.seen.lock().unwrap().images.values().map(|image| image.len()).collect();
         assert_eq!(sizes.len(), 4);
         assert!(sizes.iter().all(|size| *size > 100), "an image lags: {sizes:?}");
-        assert_eq!(cluster.images_agree(), Ok(()));
+        assert_eq!(cluster.disagreement(), None);
         assert_eq!(cluster.violations(), Vec::<String>::new());
     });
 }
@@ -45,7 +45,7 @@ fn a_killed_leader_is_replaced_within_two_rounds() {
         world.sleep(seconds(3)).await;
         assert_eq!(cluster.leader(), Some(second), "the old leader disturbs no other node");
         assert!(cluster.acknowledged() > before + 50);
-        assert_eq!(cluster.images_agree(), Ok(()));
+        assert_eq!(cluster.disagreement(), None);
         assert_eq!(cluster.violations(), Vec::<String>::new());
     });
 }
@@ -68,7 +68,7 @@ fn a_power_failure_of_all_loses_no_committed_record() {
         cluster.wait_for_leader().await;
         world.sleep(seconds(2)).await;
         assert!(cluster.acknowledged() > before);
-        assert_eq!(cluster.images_agree(), Ok(()));
+        assert_eq!(cluster.disagreement(), None);
         assert_eq!(cluster.violations(), Vec::<String>::new());
     });
 }
@@ -83,7 +83,7 @@ fn promises_hold_during_random_faults() {
             let before = cluster.acknowledged();
             world.sleep(seconds(15)).await;
             let mut found = cluster.violations();
-            found.extend(cluster.images_agree().err());
+            found.extend(cluster.disagreement());
             if cluster.leader().is_none() || cluster.acknowledged() <= before {
                 found.push("no progress after healing".to_owned());
             }
@@ -102,7 +102,7 @@ fn leaders_that_restart_after_a_power_failure_are_safe() {
             cluster.lose_leaders_with_slow_disks().await;
             world.sleep(seconds(3)).await;
             assert_eq!(cluster.violations(), Vec::<String>::new(), "seed {seed}");
-            assert_eq!(cluster.images_agree(), Ok(()), "seed {seed}");
+            assert_eq!(cluster.disagreement(), None, "seed {seed}");
         });
     }
 }

@@ -6,11 +6,11 @@ use program_host::{Exit, Input, Output, Outside, Signal, Time};
 use protocol::batch::{BatchBuilder, Codec};
 use protocol::messages::ProduceRequest;
 use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use protocol::run_time::MILLISECOND as MS;
 use protocol::{Message, Timestamp};
 use report::{Build, CheckOutcome, RunResult};
 use sim::{Extras, Options};
 
-const MS: u64 = 1_000_000;
 const DATE_MS: i64 = 1_900_000_000_000;
 
 /// Each of its processes sends one record, and ends when it is told to.

@@ -59,7 +59,7 @@ const ACTS: &[Act] = &[
 pub async fn run(mut caller: Caller) {
     let Some(topic) = topics::create(&mut caller, "transactions", 2, &[]).await else { return };
     let (recorder, id) = caller.recorder();
-    recorder.transactor_started(id.load, id.client, id.load, caller.now().0);
+    recorder.transactor_started(id.load, id.client, id.load, Time(caller.now().0));
     let acts = caller.acts(&[Act::Write, Act::Read], ACTS);
     caller.subject.partitions = vec![topic.partition(0), topic.partition(1)];
     let mut transactor = Transactor {

@@ -83,6 +83,12 @@ struct IsrRequest {
     until: u64,
 }
 
+struct ActiveFault {
+    key: FaultKey,
+    kind: FaultKind,
+    nodes: Vec<i32>,
+}
+
 struct World {
     fixture: BudgetFixture,
     replicas: BTreeMap<i32, Replica>,
@@ -101,7 +107,7 @@ struct World {
     incarnation: BTreeMap<i32, u64>,
     next: u64,
     committed: BTreeSet<u64>,
-    faults: Vec<(FaultKey, FaultKind, Vec<i32>)>,
+    faults: Vec<ActiveFault>,
     allowed: usize,
 }
 
@@ -361,7 +367,7 @@ impl World {
                 self.fixture.ended(*id, ProcessEnd::Killed);
             }
         }
-        self.faults.push((key, kind, nodes));
+        self.faults.push(ActiveFault { key, kind, nodes });
         self.sound();
     }
 
@@ -369,7 +375,7 @@ impl World {
         if self.faults.is_empty() {
             return;
         }
-        let (key, kind, nodes) = self.faults.remove(0);
+        let ActiveFault { key, kind, nodes } = self.faults.remove(0);
         let now = self.fixture.now;
         self.fixture.budget.end(now, key, true);
         for id in nodes {

@@ -195,11 +195,17 @@ fn changed(line: &Table, key: &str, value: Option<&str>) -> Table {
     line
 }
 
-/// The rows of a section's table of keys: the keys, the values, the default.
-fn key_rows<'a>(page: &'a [Section], title: &str) -> Vec<(Vec<&'a str>, &'a str, &'a str)> {
+struct KeyRow<'a> {
+    keys: Vec<&'a str>,
+    values: &'a str,
+    default: &'a str,
+}
+
+/// The rows of a section's table of keys.
+fn key_rows<'a>(page: &'a [Section], title: &str) -> Vec<KeyRow<'a>> {
     let table = section(page, title).tables.iter().find(|table| table.head == ["key", "value", "default", "meaning"]);
     let table = table.unwrap_or_else(|| panic!("no table of keys below `{title}`"));
-    table.rows.iter().map(|row| (codes(&row[0]), row[1].as_str(), row[2].as_str())).collect()
+    table.rows.iter().map(|row| KeyRow { keys: codes(&row[0]), values: &row[1], default: &row[2] }).collect()
 }
 
 /// A default that is a value, not a sentence.
@@ -267,7 +273,7 @@ fn tables_have_the_keys_that_the_reader_takes() {
         let known = named(&part(place, IMPOSSIBLE, "1"), "keys here").expect("the reader names the keys");
         let rows = key_rows(&page, title);
         // Keys that are named after a host are read, as the examples show, and not listed.
-        let listed = rows.iter().flat_map(|(keys, ..)| keys).filter(|key| !key.ends_with("b3"));
+        let listed = rows.iter().flat_map(|row| &row.keys).filter(|key| !key.ends_with("b3"));
         assert_same(title, listed.copied(), known.iter().map(String::as_str));
     }
 }
@@ -276,13 +282,13 @@ fn tables_have_the_keys_that_the_reader_takes() {
 fn words_and_defaults_of_keys_are_the_readers() {
     let page = sections(PAGE);
     for (title, place) in KEYS {
-        for (keys, values, default) in key_rows(&page, title) {
+        for KeyRow { keys, values, default } in key_rows(&page, title) {
             let with = |value: Option<&str>| part(place, value.map_or("", |_| keys[0]), value.unwrap_or_default());
             assert_row(keys[0], values, default, &with);
         }
     }
     let lines = fault_lines(&page);
-    for (keys, values, default) in KEYS_OF_FAULTS.iter().flat_map(|title| key_rows(&page, title)) {
+    for KeyRow { keys, values, default } in KEYS_OF_FAULTS.iter().flat_map(|title| key_rows(&page, title)) {
         for key in keys {
             let has_key = |line: &&Table| line.contains_key(key) && word_of(line) != key;
             let line = lines.iter().find(has_key).unwrap_or_else(|| panic!("no example with `{key}`"));
@@ -315,7 +321,7 @@ fn every_key_stands_in_an_example() {
         collect(&example.into(), &mut found);
     }
     for (title, _) in KEYS {
-        for key in key_rows(&page, title).iter().flat_map(|(keys, ..)| keys) {
+        for key in key_rows(&page, title).iter().flat_map(|row| &row.keys) {
             assert!(found.contains(*key), "{title}: no example with `{key}`");
         }
     }
@@ -341,7 +347,7 @@ fn every_fault_has_a_row_with_its_keys_and_an_example() {
         of_some.extend(codes(&row[2]));
     }
     let explained = KEYS_OF_FAULTS.iter().flat_map(|title| key_rows(&page, title));
-    let explained: Vec<&str> = explained.flat_map(|(keys, ..)| keys).collect();
+    let explained: Vec<&str> = explained.flat_map(|row| row.keys).collect();
     assert_same("keys of faults", explained, of_some.into_iter().chain(OF_EVERY_FAULT.iter().copied()));
 }
 

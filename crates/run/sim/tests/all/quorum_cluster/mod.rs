@@ -33,7 +33,7 @@ const OBSERVER: i32 = 9;
 type Image = BTreeMap<Offset, Bytes>;
 
 #[derive(Default)]
-pub struct Seen {
+pub struct QuorumView {
     pub images: BTreeMap<NodeId, Image>,
     pub status: BTreeMap<NodeId, quorum::Status>,
     /// Values that a leading node reported as committed.
@@ -47,7 +47,7 @@ pub struct Seen {
 pub struct Cluster {
     pub world: World,
     pub hosts: Vec<(NodeId, HostId)>,
-    pub seen: Arc<Mutex<Seen>>,
+    pub seen: Arc<Mutex<QuorumView>>,
     events: Arc<Mutex<Vec<Stamped>>>,
     setup: Setup,
 }
@@ -89,7 +89,7 @@ fn config(id: i32) -> Config {
 }
 
 /// One process: a quorum, its listener if it votes, and a machine that writes while the node leads.
-async fn node(env: Env, id: i32, seen: Arc<Mutex<Seen>>) {
+async fn node(env: Env, id: i32, seen: Arc<Mutex<QuorumView>>) {
     let config = config(id);
     let (log_dir, startup) = LogDir::open(env.disk("data")).await.expect("a log directory");
     let properties = match startup.properties {
@@ -145,7 +145,13 @@ fn record(name: String) -> Bytes {
 }
 
 /// The hosted machine. It applies everything in order and at most once, and writes while the node leads.
-async fn host(env: Env, id: i32, mut inbox: runtime::Inbox<HostEvent>, handle: quorum::Handle, seen: Arc<Mutex<Seen>>) {
+async fn host(
+    env: Env,
+    id: i32,
+    mut inbox: runtime::Inbox<HostEvent>,
+    handle: quorum::Handle,
+    seen: Arc<Mutex<QuorumView>>,
+) {
     let mut random = env.rng("host");
     let mut leads: Option<LeaderEpoch> = None;
     // Everything below `applied` is applied. Pending values were proposed and have no response yet.
@@ -352,22 +358,20 @@ impl Cluster {
         found
     }
 
-    /// Checks that all images agree as far as they go, and have everything that was acknowledged.
-    pub fn images_agree(&self) -> Result<(), String> {
+    /// `None` if all images agree as far as they go, and have everything that was acknowledged.
+    pub fn disagreement(&self) -> Option<String> {
         let seen = self.seen.lock().unwrap();
         let longest = seen.images.values().max_by_key(|image| image.len()).expect("nodes are up");
         for (id, image) in &seen.images {
             for (offset, value) in image {
                 if longest.get(offset) != Some(value) {
-                    return Err(format!("node {id} has {value:?} at {offset}, another {:?}", longest.get(offset)));
+                    return Some(format!("node {id} has {value:?} at {offset}, another {:?}", longest.get(offset)));
                 }
             }
         }
         let values: std::collections::BTreeSet<&Bytes> = longest.values().collect();
-        match seen.acknowledged.iter().find(|value| !values.contains(value)) {
-            Some(lost) => Err(format!("{lost:?} was acknowledged and is gone")),
-            None => Ok(()),
-        }
+        let lost = seen.acknowledged.iter().find(|value| !values.contains(value))?;
+        Some(format!("{lost:?} was acknowledged and is gone"))
     }
 
     /// Causes random faults for `duration`, then heals everything and starts every node.
