@@ -5,6 +5,7 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use protocol::run_time::nanos;
 use report::count;
 use scenario::units::{show_duration, show_size};
 use scenario::{Load, Pace, PhaseRate, RateSource, RateStep, Reading, Rejection, Scenario, Spanned, Work, code};
@@ -23,20 +24,23 @@ const GIB: f64 = (1u64 << 30) as f64;
 
 /// Memory in bytes, and CPU time in seconds.
 #[derive(Clone, Copy)]
-struct Price(f64, f64);
+struct Price {
+    bytes: f64,
+    cpu_s: f64,
+}
 
-const RUN: Price = Price(50e6, 0.02);
-const HOST_SECOND: Price = Price(5e3, 4e-4);
-const REPLICA: Price = Price(18e3, 1e-4);
-const REPLICA_SECOND: Price = Price(0.0, 4e-6);
-const BATCH: Price = Price(1_200.0, 1e-4);
+const RUN: Price = Price { bytes: 50e6, cpu_s: 0.02 };
+const HOST_SECOND: Price = Price { bytes: 5e3, cpu_s: 4e-4 };
+const REPLICA: Price = Price { bytes: 18e3, cpu_s: 1e-4 };
+const REPLICA_SECOND: Price = Price { bytes: 0.0, cpu_s: 4e-6 };
+const BATCH: Price = Price { bytes: 1_200.0, cpu_s: 1e-4 };
 /// Each batch wakes fetches that name the other partitions of its topic, too.
-const BATCH_PARTITION: Price = Price(0.0, 2e-6);
-const RECORD: Price = Price(350.0, 2e-6);
-const RECORD_READ: Price = Price(100.0, 1.3e-6);
-const BYTE: Price = Price(1.1, 1.5e-9);
+const BATCH_PARTITION: Price = Price { bytes: 0.0, cpu_s: 2e-6 };
+const RECORD: Price = Price { bytes: 350.0, cpu_s: 2e-6 };
+const RECORD_READ: Price = Price { bytes: 100.0, cpu_s: 1.3e-6 };
+const BYTE: Price = Price { bytes: 1.1, cpu_s: 1.5e-9 };
 /// A byte of a random value, which disks pack once a run has written much.
-const PACKED_BYTE: Price = Price(0.05, 3e-9);
+const PACKED_BYTE: Price = Price { bytes: 0.05, cpu_s: 3e-9 };
 const PACKED_FROM: f64 = 400e6;
 
 /// The limits of this process. Without any, every scenario is taken.
@@ -49,7 +53,13 @@ pub struct Estimate {
     cpu_s: f64,
 }
 
-type Measure = fn(&Estimate) -> f64;
+/// One of the [`Limits`].
+struct Limit {
+    option: &'static str,
+    most: f64,
+    /// The figure that it limits.
+    of: fn(&Estimate) -> f64,
+}
 
 /// Which way phases are taken to go that end by what happens in the run.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -105,7 +115,8 @@ fn stretches(scenario: &Scenario, course: Course) -> Vec<Stretch<'_>> {
 /// The records that the loads of a plan offer, and the bytes of their values: at least, and at most.
 pub fn offered(plan: &Scenario) -> [(f64, f64); 2] {
     [Course::Shortest, Course::Longest].map(|course| {
-        let mut sum = (0.0, 0.0);
+        let mut all_records = 0.0;
+        let mut all_bytes = 0.0;
         let sharing = plan.loads.iter().filter(|load| load.habits.shape.rate == RateSource::Phases).count().max(1);
         for load in &plan.loads {
             let Work::Produce(produce) = &load.work else { continue };
@@ -120,11 +131,12 @@ pub fn offered(plan: &Scenario) -> [(f64, f64); 2] {
                 for (step, end) in steps.iter().zip(ends) {
                     let time = seconds(end.min(stretch.until).saturating_sub(step.from.max(stretch.from)));
                     let records = time * step.rate as f64 / 1e3;
-                    sum = (sum.0 + records, sum.1 + records * step.record.unwrap_or(produce.pace.record) as f64);
+                    all_records += records;
+                    all_bytes += records * step.record.unwrap_or(produce.pace.record) as f64;
                 }
             }
         }
-        sum
+        (all_records, all_bytes)
     })
 }
 
@@ -162,7 +174,7 @@ impl Estimate {
         (parts.iter().fold(Self::default(), |sum, (_, part)| sum.plus(*part)), parts)
     }
 
-    fn with(self, Price(bytes, cpu_s): Price, times: f64) -> Self {
+    fn with(self, Price { bytes, cpu_s }: Price, times: f64) -> Self {
         self.plus(Self { records: 0.0, bytes, cpu_s }.times(times))
     }
 
@@ -197,7 +209,10 @@ fn readers<'a>(plan: &'a Scenario, name: Option<&'a str>) -> impl Iterator<Item 
 
 /// How many copies pipelines make of a record of this topic, in so many steps.
 fn copies(plan: &Scenario, topic: Option<&str>, steps: usize) -> f64 {
-    let targets = readers(plan, topic).filter_map(Load::written).filter(|_| steps > 0).take(4);
+    if steps == 0 {
+        return 0.0;
+    }
+    let targets = readers(plan, topic).filter_map(Load::written).take(4);
     targets.map(|target| 1.0 + copies(plan, Some(&target.value), steps - 1)).sum()
 }
 
@@ -256,15 +271,21 @@ pub fn limit(limits: Limits) {
 
 /// Refuses a scenario that is past a limit however it goes, and warns of one that may get there.
 pub fn within_limits(mut reading: Reading) -> Result<Reading, Box<Rejection>> {
-    let Some(limits) = LIMITS.get().filter(|_| !sim::control::is_open(&reading.scenario)) else { return Ok(reading) };
-    let measures: [(&str, f64, Measure); 2] = [
-        ("--max-run-memory", limits.max_run_memory as f64, |it| it.bytes),
-        ("--max-run-cpu", limits.max_run_cpu.as_secs_f64(), |it| it.cpu_s),
+    let Some(limits) = LIMITS.get() else { return Ok(reading) };
+    if sim::control::is_open(&reading.scenario) {
+        return Ok(reading);
+    }
+    let each = [
+        Limit { option: "--max-run-memory", most: limits.max_run_memory as f64, of: |it| it.bytes },
+        Limit { option: "--max-run-cpu", most: limits.max_run_cpu.as_secs_f64(), of: |it| it.cpu_s },
     ];
     for course in [Course::Shortest, Course::Longest] {
         let (whole, parts) = Estimate::parts(&reading.scenario, course);
-        let Some((option, _, of)) = measures.into_iter().find(|(_, limit, of)| of(&whole) > *limit) else { continue };
-        let (largest, _) = parts.into_iter().max_by(|a, b| of(&a.1).total_cmp(&of(&b.1))).expect("there is a phase");
+        let Some(Limit { option, of, .. }) = each.iter().find(|limit| (limit.of)(&whole) > limit.most) else {
+            continue;
+        };
+        let (largest, _) =
+            parts.into_iter().max_by(|(_, a), (_, b)| of(a).total_cmp(&of(b))).expect("there is a phase");
         let problem = match course {
             Course::Shortest => {
                 let title = format!("this run is too large: {}", whole.text());
@@ -277,7 +298,7 @@ pub fn within_limits(mut reading: Reading) -> Result<Reading, Box<Rejection>> {
         };
         problem.label(format!("{} has the largest part", largest.value));
         let memory = show_size(limits.max_run_memory);
-        let cpu = show_duration(times::nanos(limits.max_run_cpu));
+        let cpu = show_duration(nanos(limits.max_run_cpu));
         problem.note(format!("make it smaller, or raise {option}; the limits are {memory} and {cpu}"));
         break;
     }

@@ -58,7 +58,9 @@ pub fn write_as(out: &Path, scenario: &str, name: &str, files: &[(&str, Vec<u8>)
         saved.map_err(|error| at(&folder.join(name), &error))
     };
     let all = || {
-        files.iter().try_for_each(|(name, bytes)| save(name, bytes))?;
+        for (name, bytes) in files {
+            save(name, bytes)?;
+        }
         // A complete folder replaces the old one.
         match std::fs::remove_dir_all(&folder) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(at(&folder, &error)),
@@ -93,10 +95,25 @@ pub fn save_as(path: &Path, plain: &str, bytes: &[u8]) -> io::Result<()> {
     Ok(())
 }
 
-/// Reads a file of a report. The error names it.
+/// A file that cannot be read.
+#[derive(Debug, thiserror::Error)]
+#[error("failed to read {}: {error}", path.display())]
+#[non_exhaustive]
+pub struct ReadError {
+    pub path: PathBuf,
+    pub error: io::Error,
+}
+
+impl From<ReadError> for String {
+    fn from(error: ReadError) -> Self {
+        error.to_string()
+    }
+}
+
+/// Reads a file of a report.
 #[expect(clippy::disallowed_methods, reason = "the command line reads its own files")]
-pub fn read(path: &Path) -> Result<String, String> {
-    let bytes = std::fs::read(path).map_err(|error| format!("failed to read {}: {error}", path.display()))?;
+pub fn read(path: &Path) -> Result<String, ReadError> {
+    let bytes = std::fs::read(path).map_err(|error| ReadError { path: path.to_owned(), error })?;
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 

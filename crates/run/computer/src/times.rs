@@ -1,11 +1,8 @@
-//! Times as text for people, and as the nanoseconds that a run counts in.
+//! Times as text for people.
 
 use std::time::Duration;
 
-/// The nanoseconds of a time, at most `u64::MAX`.
-pub fn nanos(time: Duration) -> u64 {
-    u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
-}
+pub use protocol::run_time::nanos;
 
 /// A time with three digits and a unit: `250ms`, `2.31s`.
 pub fn short(time: Duration) -> String {

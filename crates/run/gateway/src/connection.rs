@@ -45,7 +45,8 @@ impl Connection {
     }
 
     pub fn secure(&mut self, tls: Option<Session>) {
-        (self.tls, self.passwords) = (tls, Some(Filter::new()));
+        self.tls = tls;
+        self.passwords = Some(Filter::new());
     }
 
     pub fn host(&self) -> Rc<str> {
@@ -92,7 +93,9 @@ impl Connection {
             Ok(length @ 1..) => {
                 let bytes = self.plain(&buffer[..length]).inspect_err(|_| inputs.push(Input::Closed { connection }))?;
                 self.untaken += bytes.len();
-                inputs.extend((!bytes.is_empty()).then_some(Input::Bytes { connection, bytes }));
+                if !bytes.is_empty() {
+                    inputs.push(Input::Bytes { connection, bytes });
+                }
             }
             Err(error) if is_for_now(&error) => {}
             Ok(0) | Err(_) => {
@@ -105,7 +108,10 @@ impl Connection {
 
     /// What the world gets of these bytes.
     fn plain(&mut self, received: &[u8]) -> io::Result<Bytes> {
-        let plain = self.tls.as_mut().map_or_else(|| Ok(received.to_vec()), |tls| tls.decrypt(received));
+        let plain = match &mut self.tls {
+            Some(tls) => tls.decrypt(received),
+            None => Ok(received.to_vec()),
+        };
         // TLS may have to answer.
         self.send(Chunks::new());
         let plain = Bytes::from(plain?);

@@ -8,13 +8,13 @@
 
 mod connection;
 pub mod control;
-pub mod keeper;
 mod limits;
 mod log;
 mod passwords;
 mod port;
 mod process;
 mod secure;
+pub mod supervisor;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -23,13 +23,14 @@ use std::time::{Duration, Instant, SystemTime};
 
 use computer::interrupt;
 use program_host::{Exit, Input, Output, Outside, Signal, Time};
+use protocol::run_time::nanos;
 use runtime::Address;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use connection::Connection;
 use control::link::Link;
 pub use limits::ADDRESS_IN_USE;
-use limits::{CONNECTIONS_MAX, Limits};
+use limits::{CONNECTIONS_MAX, GatewayError, Limits};
 pub use log::Log;
 use port::Port;
 pub use process::Launch;
@@ -37,11 +38,11 @@ use process::Process;
 pub use secure::Secure;
 
 /// Ctrl-C is noticed within this time.
-const LONGEST_SLEEP: u64 = 50_000_000;
-/// While the world has events that are due, sockets are looked at so often, in ns.
-const LOOK_EVERY: u64 = 200_000;
-/// A world that is so many ns behind the wall clock is told so.
-const BEHIND: u64 = 100_000_000;
+const LONGEST_SLEEP: Duration = Duration::from_millis(50);
+/// While the world has events that are due, sockets are looked at so often.
+const LOOK_EVERY: Duration = Duration::from_micros(200);
+/// A world that is so far behind the wall clock is told so.
+const BEHIND: Duration = Duration::from_millis(100);
 
 /// What a descriptor in the `poll` belongs to.
 enum Source {
@@ -51,6 +52,13 @@ enum Source {
     /// The index of the process, and that of the descriptor within it.
     Process(usize, usize),
     Control,
+}
+
+/// A descriptor in the `poll`.
+struct Interest<'a> {
+    source: Source,
+    descriptor: BorrowedFd<'a>,
+    flags: PollFlags,
 }
 
 pub struct Gateway {
@@ -69,7 +77,7 @@ pub struct Gateway {
     origin: Option<(Instant, Time)>,
     looked: Time,
     /// The most that the world was behind since it last kept pace.
-    behind_ns: u64,
+    behind: Duration,
     limits: Limits,
     is_interrupted: bool,
     /// Whether it takes nothing more from the programs but their ends.
@@ -88,8 +96,8 @@ impl Gateway {
             secure,
             inputs: VecDeque::new(),
             origin: None,
-            looked: Time(0),
-            behind_ns: 0,
+            looked: Time::ZERO,
+            behind: Duration::ZERO,
             limits: Limits::new(u64::MAX),
             is_interrupted: false,
             has_given_up: false,
@@ -114,7 +122,7 @@ impl Gateway {
 
     /// The wall clock, as a time of the world.
     fn clock(&self) -> Time {
-        self.origin.map_or(Time(0), |(instant, time)| time + instant.elapsed())
+        self.origin.map_or(Time::ZERO, |(instant, time)| time + instant.elapsed())
     }
 
     fn push(&mut self, input: Input) {
@@ -128,8 +136,8 @@ impl Gateway {
     }
 
     /// Ends a run that cannot go on. Its processes get no time to finish.
-    fn give_up(&mut self, why: String) {
-        self.interrupt(why);
+    fn give_up(&mut self, error: &GatewayError) {
+        self.interrupt(error.to_string());
         self.has_given_up = true;
     }
 
@@ -143,50 +151,72 @@ impl Gateway {
     }
 
     fn address(&mut self, host: &str, server: &str) -> Option<Address> {
-        let address = self.port(host, server).map(|port| port.address());
-        address.map_err(|error| self.give_up(format!("failed to open a port: {error}"))).ok()
+        match self.port(host, server) {
+            Ok(port) => Some(port.address()),
+            Err(error) => {
+                self.give_up(&GatewayError::OpenPort(error));
+                None
+            }
+        }
+    }
+
+    /// What is to be polled. After it has given up, that is only the ends of processes.
+    fn interests(&self) -> Vec<Interest<'_>> {
+        let mut wanted = Vec::new();
+        if !self.has_given_up {
+            for (index, port) in self.ports.values().enumerate() {
+                if port.is_listening() {
+                    wanted.push(Interest {
+                        source: Source::Port(index),
+                        descriptor: port.as_fd(),
+                        flags: PollFlags::IN,
+                    });
+                }
+            }
+            for (id, connection) in &self.connections {
+                let flags = connection.wants();
+                if !flags.is_empty() {
+                    wanted.push(Interest { source: Source::Connection(*id), descriptor: connection.as_fd(), flags });
+                }
+            }
+            if let Some(link) = &self.control {
+                wanted.push(Interest { source: Source::Control, descriptor: link.as_fd(), flags: PollFlags::IN });
+            }
+        }
+        for (index, process) in self.processes.iter().enumerate() {
+            for (which, descriptor) in process.descriptors(!self.has_given_up) {
+                wanted.push(Interest { source: Source::Process(index, which), descriptor, flags: PollFlags::IN });
+            }
+        }
+        wanted
     }
 
     /// Sleeps until there is something to read or room to write, at most for `timeout`.
     fn ready(&self, timeout: Duration) -> io::Result<Vec<Source>> {
-        let mut wanted: Vec<(Source, BorrowedFd<'_>, PollFlags)> = Vec::new();
-        let ports = self.ports.values().enumerate().filter(|(_, port)| port.is_listening());
-        wanted.extend(ports.map(|(index, port)| (Source::Port(index), port.as_fd(), PollFlags::IN)));
-        let connections = self.connections.iter().filter(|(_, it)| !it.wants().is_empty());
-        wanted.extend(connections.map(|(id, it)| (Source::Connection(*id), it.as_fd(), it.wants())));
-        wanted.extend(self.control.iter().map(|link| (Source::Control, link.as_fd(), PollFlags::IN)));
-        if self.has_given_up {
-            wanted.clear();
-        }
-        for (index, process) in self.processes.iter().enumerate() {
-            let descriptors = process.descriptors(!self.has_given_up);
-            wanted.extend(descriptors.map(|(which, it)| (Source::Process(index, which), it, PollFlags::IN)));
-        }
+        let wanted = self.interests();
         let mut descriptors: Vec<_> =
-            wanted.iter().map(|(_, it, flags)| PollFd::from_borrowed_fd(*it, *flags)).collect();
+            wanted.iter().map(|it| PollFd::from_borrowed_fd(it.descriptor, it.flags)).collect();
         match poll(&mut descriptors, Timespec::try_from(timeout).ok().as_ref()) {
             Ok(_) | Err(rustix::io::Errno::INTR) => {}
             Err(error) => return Err(error.into()),
         }
         let ready = wanted.into_iter().zip(descriptors).filter(|(_, polled)| !polled.revents().is_empty());
-        Ok(ready.map(|((source, ..), _)| source).collect())
+        Ok(ready.map(|(interest, _)| interest.source).collect())
     }
 
-    /// Takes a connection from a port. `Err` says why the run cannot go on.
-    fn accept(&mut self, index: usize) -> Result<Option<Input>, String> {
+    /// Takes a connection from a port.
+    fn accept(&mut self, index: usize) -> Result<Option<Input>, GatewayError> {
         let ((host, server), port) = self.ports.iter().nth(index).expect("a port that was polled");
-        let accepted = port.accept().map_err(|error| format!("failed to accept a connection of {host}: {error}"))?;
+        let accepted = port.accept().map_err(|error| GatewayError::Accept { host: host.clone(), error })?;
         let Some(socket) = accepted else { return Ok(None) };
         if self.connections.len() >= CONNECTIONS_MAX {
-            return Err(format!(
-                "{host} opens a connection beyond the limit of {CONNECTIONS_MAX} for all instances: does it close its clients?"
-            ));
+            return Err(GatewayError::TooManyConnections { host: host.clone() });
         }
         self.last_connection += 1;
         let connection = self.last_connection;
         let mut new = Connection::new(socket, host);
         if let Some(secure) = &self.secure {
-            new.secure(secure.accept(server).map_err(|error| format!("failed to begin TLS: {error}"))?);
+            new.secure(secure.accept(server).map_err(GatewayError::Tls)?);
         }
         self.connections.insert(connection, new);
         Ok(Some(Input::Connected { connection, host: host.clone(), server: server.clone() }))
@@ -210,18 +240,24 @@ impl Gateway {
             match source {
                 Source::Port(index) => match self.accept(index) {
                     Ok(input) => inputs.extend(input),
-                    Err(why) => self.give_up(why),
+                    Err(error) => self.give_up(&error),
                 },
                 Source::Connection(id) => self.serve(id, &mut inputs),
-                Source::Control => self.control.iter_mut().for_each(|link| link.read(&mut inputs)),
+                Source::Control => {
+                    if let Some(link) = &mut self.control {
+                        link.read(&mut inputs);
+                    }
+                }
                 Source::Process(index, which) => self.processes[index].read(which, &mut inputs),
             }
         }
         self.processes.retain(|process| !process.has_ended());
         self.looked = self.clock();
-        let verdict = self.limits.admit(&inputs, self.looked);
+        let admitted = self.limits.admit(&inputs, self.looked);
         self.inputs.extend(inputs.into_iter().map(|input| (self.looked, input)));
-        verdict.unwrap_or_else(|why| self.give_up(why));
+        if let Err(error) = admitted {
+            self.give_up(&error);
+        }
         if interrupt::is_requested() {
             self.interrupt("interrupted".to_owned());
         }
@@ -229,12 +265,12 @@ impl Gateway {
     }
 
     /// Tells the world if it has fallen behind, and again whenever that has doubled.
-    fn note_pace(&mut self, now: Time, behind_ns: u64) {
-        if behind_ns < BEHIND {
-            self.behind_ns = 0;
-        } else if behind_ns >= 2 * self.behind_ns {
-            self.behind_ns = behind_ns;
-            self.inputs.push_front((now, Input::Behind { ns: behind_ns }));
+    fn note_pace(&mut self, now: Time, behind: Duration) {
+        if behind < BEHIND {
+            self.behind = Duration::ZERO;
+        } else if behind >= 2 * self.behind {
+            self.behind = behind;
+            self.inputs.push_front((now, Input::Behind { ns: nanos(behind) }));
         }
     }
 
@@ -263,19 +299,23 @@ impl Outside for Gateway {
 
     fn wait(&mut self, now: Time, next: Option<Time>) -> Option<(Time, Input)> {
         self.origin.get_or_insert_with(|| (Instant::now(), now));
-        let next = next.unwrap_or(Time(u64::MAX));
+        let next = next.unwrap_or(Time::NEVER);
         loop {
             let clock = self.clock();
-            self.note_pace(now, clock.0.saturating_sub(next.0));
+            self.note_pace(now, clock - next);
             if let Some((at, _)) = self.inputs.front() {
                 let at = now.max(*at);
-                return (at < next).then(|| self.inputs.pop_front())?.map(|(_, input)| (at, input));
+                if at >= next {
+                    return None;
+                }
+                let (_, input) = self.inputs.pop_front()?;
+                return Some((at, input));
             }
-            if next <= clock && clock.0 < self.looked.0 + LOOK_EVERY {
+            if next <= clock && clock < self.looked + LOOK_EVERY {
                 return None;
             }
-            if let Err(error) = self.look(Duration::from_nanos(next.0.saturating_sub(clock.0).min(LONGEST_SLEEP))) {
-                self.give_up(format!("failed to serve the ports: {error}"));
+            if let Err(error) = self.look((next - clock).min(LONGEST_SLEEP)) {
+                self.give_up(&GatewayError::Poll(error));
             }
             if self.inputs.is_empty() && next <= self.looked {
                 return None;
@@ -287,13 +327,17 @@ impl Outside for Gateway {
         match output {
             Output::Port { host, server, state } => {
                 if let Err(error) = self.port(&host, &server).and_then(|port| port.set(state)) {
-                    self.give_up(format!("the port of {host} for {server} failed: {error}"));
+                    self.give_up(&GatewayError::SetPort { host, server, error });
                 }
             }
             Output::Start { host, start } => self.start(host, start),
             Output::Signal { host, start, signal } if self.launches.contains_key(&host) => {
                 let signal = if self.has_given_up && signal == Signal::Terminate { Signal::Kill } else { signal };
-                self.processes.iter_mut().filter(|process| process.is(&host, start)).for_each(|it| it.signal(signal));
+                for process in &mut self.processes {
+                    if process.is(&host, start) {
+                        process.signal(signal);
+                    }
+                }
             }
             Output::Signal { host, start, signal: Signal::Terminate | Signal::Kill } => {
                 self.push(Input::Exited { host, start, exit: Exit::Code(0), last_lines: String::new() });
@@ -306,7 +350,11 @@ impl Outside for Gateway {
             Output::Taken { connection, bytes } => {
                 self.connections.entry(connection).and_modify(|it| it.taken(bytes));
             }
-            Output::Expired { hosts } => self.secure.iter_mut().for_each(|it| it.expired.clone_from(&hosts)),
+            Output::Expired { hosts } => {
+                if let Some(secure) = &mut self.secure {
+                    secure.expired.clone_from(&hosts);
+                }
+            }
             Output::Close { connection, reset } => self.close(connection, reset),
             Output::Reply { id, text, .. } => {
                 let bootstraps = self.ports.keys().map(|(host, _)| (host.clone(), self.bootstrap(host))).collect();

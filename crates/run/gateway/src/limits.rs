@@ -1,4 +1,8 @@
-//! When a run with programs cannot go on: it needs too much memory, or a program cannot run beside another.
+//! When a run with programs cannot go on: it needs too much memory, a port fails, or a program cannot run beside
+//! another.
+
+use std::io;
+use std::time::Duration;
 
 use computer::machine;
 use program_host::{Exit, Input, Time};
@@ -8,10 +12,38 @@ use scenario::units::show_size;
 pub const CONNECTIONS_MAX: usize = 900;
 /// A part of the message about a program that needs a port for itself.
 pub const ADDRESS_IN_USE: &str = "needs a port that is in use";
-/// The memory of this process is looked at after so many ns.
-const MEASURE_EVERY: u64 = 50_000_000;
+/// The memory of this process is looked at so often.
+const MEASURE_EVERY: Duration = Duration::from_millis(50);
 /// An input takes no more bytes of a journal, beside its own.
 const ENTRY_BYTES: usize = 64;
+
+/// Why a run with programs cannot go on.
+#[derive(Debug, thiserror::Error)]
+pub enum GatewayError {
+    #[error(
+        "{host} {ADDRESS_IN_USE}: run one at a time (--jobs 1), and give each instance its own port \
+         ({{instance}} in `env`)"
+    )]
+    AddressInUse { host: String },
+    #[error("the programs have sent and claimed more than {}: let it write less, or raise --memory", show_size(*most))]
+    TooMuchInput { most: u64 },
+    #[error("the run takes more than {}: let it write less, or raise --memory", show_size(*most))]
+    TooMuchMemory { most: u64 },
+    #[error(
+        "{host} opens a connection beyond the limit of {CONNECTIONS_MAX} for all instances: does it close its clients?"
+    )]
+    TooManyConnections { host: String },
+    #[error("failed to accept a connection of {host}: {error}")]
+    Accept { host: String, error: io::Error },
+    #[error("failed to begin TLS: {0}")]
+    Tls(io::Error),
+    #[error("failed to open a port: {0}")]
+    OpenPort(io::Error),
+    #[error("the port of {host} for {server} failed: {error}")]
+    SetPort { host: String, server: String, error: io::Error },
+    #[error("failed to serve the ports: {0}")]
+    Poll(io::Error),
+}
 
 pub struct Limits {
     bytes_max: u64,
@@ -22,35 +54,34 @@ pub struct Limits {
 
 impl Limits {
     pub const fn new(bytes_max: u64) -> Self {
-        Self { bytes_max, received: 0, measured: Time(0) }
+        Self { bytes_max, received: 0, measured: Time::ZERO }
     }
 
     /// `Err` says why the run ends after these inputs.
-    pub fn admit(&mut self, inputs: &[Input], now: Time) -> Result<(), String> {
+    pub fn admit(&mut self, inputs: &[Input], now: Time) -> Result<(), GatewayError> {
         for input in inputs {
             let bytes = match input {
                 Input::Bytes { bytes, .. } => bytes.len(),
                 Input::Line { text, .. } => text.len(),
                 Input::Exited { host, exit: Exit::Code(1..), last_lines, .. } if is_about_address(last_lines) => {
-                    return Err(format!(
-                        "{host} {ADDRESS_IN_USE}: run one at a time (--jobs 1), and give each instance its own port \
-                         ({{instance}} in `env`)"
-                    ));
+                    return Err(GatewayError::AddressInUse { host: host.clone() });
                 }
                 _ => 0,
             };
             self.received += (ENTRY_BYTES + bytes) as u64;
         }
-        let is_due = now.0 >= self.measured.0 + MEASURE_EVERY;
+        let is_due = now >= self.measured + MEASURE_EVERY;
         if is_due {
             self.measured = now;
         }
-        let what = match self.bytes_max {
-            most if self.received > most => "the programs have sent and claimed",
-            most if is_due && machine::resident_bytes() > most => "the run takes",
-            _ => return Ok(()),
-        };
-        Err(format!("{what} more than {}: let it write less, or raise --memory", show_size(self.bytes_max)))
+        let most = self.bytes_max;
+        if self.received > most {
+            return Err(GatewayError::TooMuchInput { most });
+        }
+        if is_due && machine::resident_bytes() > most {
+            return Err(GatewayError::TooMuchMemory { most });
+        }
+        Ok(())
     }
 }
 

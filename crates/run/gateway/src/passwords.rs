@@ -66,7 +66,8 @@ mod tests {
         for header in [&[0, 36, 0, 1, 0, 0, 0, 7, 0, 0][..], &[]] {
             for (sent, passed) in [(Security::PASSWORD, Security::PASSWORD), ("hunter2", "*******")] {
                 for size in [1, 5, 100] {
-                    let (mut filter, bytes) = (Filter::new(), frame(header, sent));
+                    let mut filter = Filter::new();
+                    let bytes = frame(header, sent);
                     let pieces = bytes.chunks(size).flat_map(|it| filter.pass(Bytes::copy_from_slice(it)));
                     assert_eq!(Vec::from_iter(pieces), frame(header, passed));
                 }

@@ -1,4 +1,4 @@
-//! One process of an instance, under its [`keeper`], and the lines that it prints.
+//! One process of an instance, under its [`supervisor`], and the lines that it prints.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -14,15 +14,16 @@ use std::rc::Rc;
 use program_host::{Input, Signal};
 use scenario::Says;
 
-use crate::keeper;
 use crate::log::Log;
+use crate::supervisor;
 
 /// The rest of a longer line is dropped. No more is read at a time, so that the world is not held up.
 const LINE_MAX: usize = 16 << 10;
 /// A pipe holds no more than so many reads take.
 const PIPE_READS: usize = 65;
 /// So many lines, each with so many characters, are kept for the message about the end of a process.
-const LAST_LINES: (usize, usize) = (5, 300);
+const LAST_LINES: usize = 5;
+const LAST_LINE_CHARS: usize = 300;
 
 /// How the processes of an instance are started.
 pub struct Launch {
@@ -48,7 +49,7 @@ pub struct Process {
     says: Says,
     secret: String,
     log: Rc<RefCell<Log>>,
-    keeper: Child,
+    supervisor: Child,
     socket: UnixStream,
     /// `None` after its end.
     streams: [Option<Stream>; 2],
@@ -61,9 +62,9 @@ impl Process {
     pub fn start(launch: &Launch, host: &str, start: u32, bootstrap: &str) -> io::Result<Self> {
         let fill = |value: &String| program_host::fill(value, host, bootstrap);
         let (socket, theirs) = UnixStream::pair()?;
-        let mut keeper = Command::new(std::env::current_exe()?)
-            .arg0(keeper::NAME)
-            .arg(keeper::ARGUMENT)
+        let mut supervisor = Command::new(std::env::current_exe()?)
+            .arg0(supervisor::NAME)
+            .arg(supervisor::ARGUMENT)
             .args(&launch.command)
             .env("KAFKA_BOOTSTRAP_SERVERS", bootstrap)
             .env("WAVETANK_INSTANCE", program_host::number(host))
@@ -76,15 +77,24 @@ impl Process {
             // Ctrl-C is for `simctl`, which then stops the programs.
             .process_group(0)
             .spawn()?;
-        let pipes = [keeper.stdout.take().map(OwnedFd::from), keeper.stderr.take().map(OwnedFd::from)];
+        let pipes = [supervisor.stdout.take().map(OwnedFd::from), supervisor.stderr.take().map(OwnedFd::from)];
         for pipe in pipes.iter().flatten() {
             rustix::io::ioctl_fionbio(pipe, true)?;
         }
         let streams = pipes.map(|pipe| Some(Stream { pipe: pipe?.into(), line: Vec::new() }));
-        let (host, says, log) = (host.to_owned(), launch.says.clone(), Rc::clone(&launch.log));
-        log.borrow_mut().add(format!("[simctl] process {start} starts\n").as_bytes());
-        let secret = launch.secret.clone();
-        Ok(Self { host, start, says, secret, log, keeper, socket, streams, last_lines: Vec::new(), has_ended: false })
+        launch.log.borrow_mut().add(format!("[simctl] process {start} starts\n").as_bytes());
+        Ok(Self {
+            host: host.to_owned(),
+            start,
+            says: launch.says.clone(),
+            secret: launch.secret.clone(),
+            log: Rc::clone(&launch.log),
+            supervisor,
+            socket,
+            streams,
+            last_lines: Vec::new(),
+            has_ended: false,
+        })
     }
 
     pub fn is(&self, host: &str, start: u32) -> bool {
@@ -103,15 +113,15 @@ impl Process {
             Signal::Resume => Posix::CONT,
             _ => Posix::KILL,
         };
-        // If the keeper has ended, its report is on the way.
+        // If the supervisor has ended, its report is on the way.
         drop(self.socket.write_all(&[signal.as_raw() as u8]));
     }
 
-    /// What is to be polled, each with its number for [`Self::read`]: the streams, and then the keeper's socket.
+    /// What is to be polled, each with its number for [`Self::read`]: the streams, and then the supervisor's socket.
     pub fn descriptors(&self, with_streams: bool) -> impl Iterator<Item = (usize, BorrowedFd<'_>)> {
-        let streams =
-            self.streams.iter().map(move |stream| Some(stream.as_ref().filter(|_| with_streams)?.pipe.as_fd()));
-        streams.chain([Some(self.socket.as_fd())]).enumerate().filter_map(|(which, it)| Some((which, it?)))
+        let polled: &[Option<Stream>] = if with_streams { &self.streams } else { &[] };
+        let open = polled.iter().enumerate().filter_map(|(which, stream)| Some((which, stream.as_ref()?.pipe.as_fd())));
+        open.chain([(self.streams.len(), self.socket.as_fd())])
     }
 
     pub fn read(&mut self, which: usize, inputs: &mut Vec<Input>) {
@@ -119,18 +129,20 @@ impl Process {
             self.read_lines(which, inputs);
             return;
         }
-        // The keeper closes its socket right after its report, or resets it if a signal was left unread.
+        // The supervisor closes its socket right after its report, or resets it if a signal was left unread.
         let mut report = Vec::new();
         drop(self.socket.read_to_end(&mut report));
-        drop(self.keeper.wait());
+        drop(self.supervisor.wait());
         for which in 0..self.streams.len() {
-            (0..PIPE_READS).for_each(|_| self.read_lines(which, inputs));
+            for _ in 0..PIPE_READS {
+                self.read_lines(which, inputs);
+            }
         }
-        let (host, exit) = (self.host.clone(), keeper::exit_of(&String::from_utf8_lossy(&report)));
+        let exit = supervisor::exit_of(&String::from_utf8_lossy(&report));
         self.log.borrow_mut().add(format!("[simctl] process {} {exit}\n", self.start).as_bytes());
         self.last_lines.reverse();
         let last_lines = self.last_lines.join("\n");
-        inputs.push(Input::Exited { host, start: self.start, exit, last_lines });
+        inputs.push(Input::Exited { host: self.host.clone(), start: self.start, exit, last_lines });
         self.has_ended = true;
     }
 
@@ -175,16 +187,16 @@ impl Process {
     fn remember(&mut self, lines: &[u8]) {
         self.log.borrow_mut().add(lines);
         let lines = String::from_utf8_lossy(lines);
-        let shown = |line: &str| line.chars().take(LAST_LINES.1).collect::<String>().replace(char::is_control, " ");
-        let latest = lines.lines().rev().filter(|line| !line.trim().is_empty()).take(LAST_LINES.0);
+        let shown = |line: &str| line.chars().take(LAST_LINE_CHARS).collect::<String>().replace(char::is_control, " ");
+        let latest = lines.lines().rev().filter(|line| !line.trim().is_empty()).take(LAST_LINES);
         self.last_lines.splice(..0, latest.map(shown));
-        self.last_lines.truncate(LAST_LINES.0);
+        self.last_lines.truncate(LAST_LINES);
     }
 }
 
 impl Drop for Process {
     fn drop(&mut self) {
         self.signal(Signal::Kill);
-        drop(self.keeper.wait());
+        drop(self.supervisor.wait());
     }
 }

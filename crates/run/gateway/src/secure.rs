@@ -16,9 +16,9 @@ pub struct Secure {
     security: Security,
     /// It is not that of the report, since it has a private key.
     folder: TempDir,
-    /// With a valid certificate, and with one that has expired.
-    acceptors: [Acceptor; 2],
-    /// The hosts that have the latter.
+    with_valid_certificate: Acceptor,
+    with_expired_certificate: Acceptor,
+    /// The hosts whose certificate has expired.
     pub expired: BTreeSet<String>,
 }
 
@@ -36,16 +36,19 @@ impl Secure {
                 .prefix("wavetank-")
                 .permissions(PermissionsExt::from_mode(0o700))
                 .tempdir()?,
-            acceptors: [valid?, expired?],
+            with_valid_certificate: valid?,
+            with_expired_certificate: expired?,
             expired: BTreeSet::new(),
         };
         let key = authority.issue("client", Vec::new()).map_err(io::Error::other)?;
         let mut files = vec![(secure.path(AUTHORITY), trusted), (secure.path(KEY), key)];
-        for user in scenario.programs().iter().map(|program| security.user_of(&program.name.value)) {
+        for user in scenario.programs.iter().map(|program| security.user_of(&program.name.value)) {
             files.extend(secure.files_of(user).into_iter().zip(secure.properties(user)));
         }
         #[expect(clippy::disallowed_methods, reason = "programs outside the world read them")]
-        files.into_iter().try_for_each(|(path, text)| std::fs::write(path, text))?;
+        for (path, text) in files {
+            std::fs::write(path, text)?;
+        }
         Ok(secure)
     }
 
@@ -63,7 +66,9 @@ impl Secure {
 
     /// Those of Java's clients, and those of librdkafka.
     fn properties(&self, user: &str) -> [String; 2] {
-        let (authority, key, password) = (self.path(AUTHORITY), self.path(KEY), Security::PASSWORD);
+        let authority = self.path(AUTHORITY);
+        let key = self.path(KEY);
+        let password = Security::PASSWORD;
         let mut java = format!("security.protocol={}\n", self.security.protocol.name());
         java.extend(self.security.sasl().map(|mechanism| format!("sasl.mechanism={}\n", mechanism.name())));
         let mut native = java.clone();
@@ -96,14 +101,20 @@ impl Secure {
             ("KAFKA_LIBRDKAFKA_PROPERTIES", "{librdkafka_properties}", &native),
         ];
         for (variable, placeholder, setting) in settings {
-            env.values_mut().for_each(|value| *value = value.replace(placeholder, setting));
+            for value in env.values_mut() {
+                *value = value.replace(placeholder, setting);
+            }
             env.entry(variable.to_owned()).or_insert_with(|| setting.to_owned());
         }
     }
 
     /// TLS for a new connection to this broker, if the protocol has it.
     pub fn accept(&self, server: &str) -> io::Result<Option<Session>> {
-        let acceptor = &self.acceptors[usize::from(self.expired.contains(server))];
-        self.security.protocol.has_tls().then(|| acceptor.accept()).transpose()
+        if !self.security.protocol.has_tls() {
+            return Ok(None);
+        }
+        let acceptor =
+            if self.expired.contains(server) { &self.with_expired_certificate } else { &self.with_valid_certificate };
+        acceptor.accept().map(Some)
     }
 }

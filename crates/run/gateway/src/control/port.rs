@@ -9,14 +9,14 @@ use serde_json::Value;
 use server::http;
 
 use super::api::Api;
-use super::link::{self, Asker, Link};
+use super::link::{self, CommandSender, Link};
 
 /// The environment variable with the URL.
 pub const VARIABLE: &str = "WAVETANK_CONTROL";
 /// The most connections at a time. A wait and a stream hold one each.
 const CONNECTIONS_MAX: usize = 100;
 /// How long a client may take to read the verdict.
-const PATIENCE: Duration = Duration::from_secs(10);
+const VERDICT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// An open control port. It stays open until the process ends.
 #[derive(Clone)]
@@ -29,15 +29,19 @@ pub struct Port {
 impl Port {
     /// The link is for the gateway.
     pub fn open() -> io::Result<(Self, Link)> {
-        let (link, asker) = link::pair()?;
+        let (link, commands) = link::pair()?;
         let token = token()?;
         let (opened, port) = mpsc::channel();
         std::thread::Builder::new().name("control".to_owned()).spawn(move || {
             runtime::os::run(".", None, async |env| match env.listen(Address::new("127.0.0.1", 0)).await {
                 Err(error) => drop(opened.send(Err(error))),
                 Ok(listener) => {
-                    let api =
-                        Arc::new(Api { token, port: listener.local().port, asker, awaiting_verdict: Mutex::default() });
+                    let api = Arc::new(Api {
+                        token,
+                        port: listener.local().port,
+                        commands,
+                        awaiting_verdict: Mutex::default(),
+                    });
                     drop(opened.send(Ok(Self { api: Arc::clone(&api), env: env.clone() })));
                     let handle = move |request, responder| {
                         let api = Arc::clone(&api);
@@ -58,16 +62,16 @@ impl Port {
         &self.api.token
     }
 
-    pub fn asker(&self) -> &Asker {
-        &self.api.asker
+    pub fn commands(&self) -> &CommandSender {
+        &self.api.commands
     }
 
     /// Gives the verdict to the clients that have asked for it, and waits until they have it.
     pub fn conclude(&self, verdict: &Value) {
         let awaiting = std::mem::take(&mut *lock(&self.api.awaiting_verdict));
-        for (sender, sent) in awaiting {
-            drop(sender.send(verdict.clone()));
-            _ = sent.recv_timeout(PATIENCE);
+        for waiter in awaiting {
+            drop(waiter.verdict.send(verdict.clone()));
+            _ = waiter.sent.recv_timeout(VERDICT_TIMEOUT);
         }
     }
 }

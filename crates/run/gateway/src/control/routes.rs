@@ -1,14 +1,16 @@
 //! What an HTTP request to the control port means.
 
+use std::time::Duration;
+
 use percent_encoding::percent_decode_str;
-use scenario::timers::SECOND;
+use protocol::run_time::nanos;
 use scenario::{closest, quoted, units};
 use serde_json::{Map, Value};
 use sim::control::{Request, Since};
 
 /// The time that a wait takes at most, if the request names none, and the longest that it may name.
-const TIMEOUT: u64 = 60 * SECOND;
-const TIMEOUT_MAX: u64 = 3_600 * SECOND;
+const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT_MAX: Duration = Duration::from_secs(3_600);
 
 /// Each path with its methods.
 const ROUTES: &[(&str, &str)] = &[
@@ -31,30 +33,63 @@ pub enum Route {
     Command(Request),
 }
 
-/// `path` is what follows the token. `Err` says what is wrong with the request.
-pub fn route(method: &str, path: &str, query: &str, body: &[u8]) -> Result<Route, String> {
+/// What is wrong with a request.
+#[derive(Debug, thiserror::Error)]
+pub enum RouteError {
+    #[error("{}", unknown("path", path, &ROUTES.iter().map(|(known, _)| *known).collect::<Vec<_>>()))]
+    UnknownPath { path: String },
+    #[error("{path} takes {methods}, not {method}")]
+    WrongMethod { path: String, methods: &'static str, method: String },
+    #[error("{path} takes no query")]
+    UnexpectedQuery { path: String },
+    #[error("the query is like `since=17`, with the number of an event")]
+    BadQuery,
+    #[error("the body must be a JSON object like {example}: {error}")]
+    BadBody { example: &'static str, error: serde_json::Error },
+    #[error("{}", unknown("key", key, known))]
+    UnknownKey { key: String, known: &'static [&'static str] },
+    #[error("`{key}` must be a string, not {value}")]
+    NotText { key: &'static str, value: Value },
+    #[error("a client needs a `name`")]
+    NoName,
+    #[error("a wait needs an `event`, like `leader_changed(orders/0)` or `whole`")]
+    NoEvent,
+    #[error("`timeout` is at most 1h")]
+    LongTimeout,
+    #[error("`timeout`: {}; a time is like 30s", error.title)]
+    BadTimeout { error: units::ParseError },
+    #[error("no key of a fault takes null: leave it out")]
+    Null,
+}
+
+/// `path` is what follows the token.
+pub fn route(method: &str, path: &str, query: &str, body: &[u8]) -> Result<Route, RouteError> {
     let label =
         path.strip_prefix("/v1/faults/").map(|label| percent_decode_str(label).decode_utf8_lossy().into_owned());
-    let path = if label.is_some() { "/v1/faults/LABEL" } else { Some(path).filter(|it| !it.is_empty()).unwrap_or("/") };
+    let path = match path {
+        _ if label.is_some() => "/v1/faults/LABEL",
+        "" => "/",
+        _ => path,
+    };
     let Some((_, methods)) = ROUTES.iter().find(|(known, _)| *known == path) else {
-        return Err(unknown("path", path, &ROUTES.iter().map(|(known, _)| *known).collect::<Vec<_>>()));
+        return Err(RouteError::UnknownPath { path: path.to_owned() });
     };
     if !methods.split(", ").any(|known| known == method) {
-        return Err(format!("{path} takes {methods}, not {method}"));
+        return Err(RouteError::WrongMethod { path: path.to_owned(), methods, method: method.to_owned() });
     }
     Ok(Route::Command(match (path, label) {
         (_, Some(label)) if method == "GET" => Request::Hits(label),
         (_, Some(label)) => Request::Heal(label),
         ("/", _) => return Ok(Route::Page),
         ("/v1/events", _) => return since(query).map(Route::Events),
-        _ if !query.is_empty() => return Err(format!("{path} takes no query")),
+        _ if !query.is_empty() => return Err(RouteError::UnexpectedQuery { path: path.to_owned() }),
         ("/v1/cluster", _) => Request::Status,
         ("/v1/faults", _) => Request::Fault(toml(&Value::Object(object(body, r#"{"kill": "b1"}"#)?))?),
         ("/v1/wait", _) => wait(&object(body, r#"{"event": "whole"}"#)?)?,
         ("/v1/clients", _) => {
             let fields = object(body, r#"{"name": "billing"}"#)?;
             only(&fields, &["name"])?;
-            Request::Client(text(&fields, "name")?.ok_or("a client needs a `name`")?.to_owned())
+            Request::Client(text(&fields, "name")?.ok_or(RouteError::NoName)?.to_owned())
         }
         ("/v1/verdict", _) => Request::Verdict,
         _ => Request::Export,
@@ -66,53 +101,65 @@ fn unknown(what: &str, word: &str, known: &[&str]) -> String {
     format!("unknown {what} `{word}`: {meant}There are {}", known.join(", "))
 }
 
-fn since(query: &str) -> Result<u64, String> {
-    let number = if query.is_empty() { Some(0) } else { query.strip_prefix("since=").and_then(|it| it.parse().ok()) };
-    number.ok_or_else(|| "the query is like `since=17`, with the number of an event".to_owned())
+fn since(query: &str) -> Result<u64, RouteError> {
+    if query.is_empty() {
+        return Ok(0);
+    }
+    let number = query.strip_prefix("since=").ok_or(RouteError::BadQuery)?;
+    number.parse().map_err(|_| RouteError::BadQuery)
 }
 
-fn object(body: &[u8], example: &str) -> Result<Map<String, Value>, String> {
-    serde_json::from_slice(body).map_err(|error| format!("the body must be a JSON object like {example}: {error}"))
+fn object(body: &[u8], example: &'static str) -> Result<Map<String, Value>, RouteError> {
+    serde_json::from_slice(body).map_err(|error| RouteError::BadBody { example, error })
 }
 
-fn only(fields: &Map<String, Value>, known: &[&str]) -> Result<(), String> {
-    fields.keys().find(|key| !known.contains(&key.as_str())).map_or(Ok(()), |key| Err(unknown("key", key, known)))
+fn only(fields: &Map<String, Value>, known: &'static [&'static str]) -> Result<(), RouteError> {
+    match fields.keys().find(|key| !known.contains(&key.as_str())) {
+        Some(key) => Err(RouteError::UnknownKey { key: key.clone(), known }),
+        None => Ok(()),
+    }
 }
 
-fn text<'a>(fields: &'a Map<String, Value>, key: &str) -> Result<Option<&'a str>, String> {
-    let value = fields.get(key).filter(|value| !value.is_null());
-    value.map(|value| value.as_str().ok_or_else(|| format!("`{key}` must be a string, not {value}"))).transpose()
+fn text<'a>(fields: &'a Map<String, Value>, key: &'static str) -> Result<Option<&'a str>, RouteError> {
+    match fields.get(key) {
+        None | Some(Value::Null) => Ok(None),
+        Some(Value::String(text)) => Ok(Some(text)),
+        Some(value) => Err(RouteError::NotText { key, value: value.clone() }),
+    }
 }
 
-fn wait(fields: &Map<String, Value>) -> Result<Request, String> {
+fn wait(fields: &Map<String, Value>) -> Result<Request, RouteError> {
     only(fields, &["event", "since", "timeout"])?;
-    let event = text(fields, "event")?.ok_or("a wait needs an `event`, like `leader_changed(orders/0)` or `whole`")?;
+    let event = text(fields, "event")?.ok_or(RouteError::NoEvent)?;
     let since = match fields.get("since").and_then(Value::as_u64) {
         Some(number) => Since::Event(number),
         None => text(fields, "since")?.map_or(Since::Now, |label| Since::Fault(label.to_owned())),
     };
-    let timeout_ns = match text(fields, "timeout")?.map(units::duration) {
+    let timeout = match text(fields, "timeout")? {
+        Some(text) => Duration::from_nanos(units::duration(text).map_err(|error| RouteError::BadTimeout { error })?),
         None => TIMEOUT,
-        Some(Ok(nanos)) if nanos <= TIMEOUT_MAX => nanos,
-        Some(Ok(_)) => return Err("`timeout` is at most 1h".to_owned()),
-        Some(Err(refusal)) => return Err(format!("`timeout`: {}; a time is like 30s", refusal.title)),
     };
-    Ok(Request::Wait { event: event.to_owned(), since, timeout_ns })
+    if timeout > TIMEOUT_MAX {
+        return Err(RouteError::LongTimeout);
+    }
+    Ok(Request::Wait { event: event.to_owned(), since, timeout_ns: nanos(timeout) })
 }
 
 /// The same value in TOML, on one line and with its keys in their order.
-fn toml(value: &Value) -> Result<String, String> {
+fn toml(value: &Value) -> Result<String, RouteError> {
     let is_bare = |key: &str| !key.is_empty() && key.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
     Ok(match value {
-        Value::Null => return Err("no key of a fault takes null: leave it out".to_owned()),
+        Value::Null => return Err(RouteError::Null),
         Value::Bool(_) | Value::Number(_) => value.to_string(),
         Value::String(text) => quoted(text),
         Value::Array(list) => format!("[{}]", list.iter().map(toml).collect::<Result<Vec<_>, _>>()?.join(", ")),
         Value::Object(fields) => {
-            let field = |(key, value): (&String, _)| {
-                Ok(format!("{} = {}", if is_bare(key) { key.clone() } else { quoted(key) }, toml(value)?))
-            };
-            format!("{{ {} }}", fields.iter().map(field).collect::<Result<Vec<_>, String>>()?.join(", "))
+            let mut written = Vec::new();
+            for (key, value) in fields {
+                let key = if is_bare(key) { key.clone() } else { quoted(key) };
+                written.push(format!("{key} = {}", toml(value)?));
+            }
+            format!("{{ {} }}", written.join(", "))
         }
     })
 }
@@ -125,9 +172,9 @@ mod tests {
     fn a_fault_keeps_its_keys_and_its_texts() {
         let body = br#"{"kill": ["b1", "a\"\n"], "nth": 2, "config": {"a.b": true}}"#;
         let keys = r#"{ kill = ["b1", "a\"\n"], nth = 2, config = { "a.b" = true } }"#;
-        assert_eq!(route("POST", "/v1/faults", "", body), Ok(Route::Command(Request::Fault(keys.to_owned()))));
+        assert_eq!(route("POST", "/v1/faults", "", body).unwrap(), Route::Command(Request::Fault(keys.to_owned())));
         let heal = Request::Heal("b1 | b2".to_owned());
-        assert_eq!(route("DELETE", "/v1/faults/b1%20%7C%20b2", "", b""), Ok(Route::Command(heal)));
+        assert_eq!(route("DELETE", "/v1/faults/b1%20%7C%20b2", "", b"").unwrap(), Route::Command(heal));
     }
 
     #[test]
@@ -142,7 +189,7 @@ mod tests {
             ("POST", "/v1/wait", r#"{"event": "whole", "since": -1}"#, "must be a string"),
             ("POST", "/v1/clients", "{}", "needs a `name`"),
         ] {
-            let error = route(method, path, "", body.as_bytes()).expect_err(body);
+            let error = route(method, path, "", body.as_bytes()).expect_err(body).to_string();
             assert!(error.contains(said), "{method} {path} {body}: {error}");
         }
     }

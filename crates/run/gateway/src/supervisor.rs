@@ -2,7 +2,7 @@
 //! even if `simctl` is killed.
 //!
 //! Its standard input is a socket to `simctl`. Each byte on it is the number of a signal, and its end means SIGKILL. At
-//! its own end the keeper writes there how the process ended.
+//! its own end the supervisor writes there how the process ended.
 
 use std::ffi::OsString;
 use std::io::{self, Read, Write};
@@ -17,13 +17,13 @@ use std::sync::atomic::Ordering::Relaxed;
 use program_host::Exit;
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, kill_process_group, test_kill_process_group, wait};
 
-/// The first argument that makes this program a keeper. The command follows.
+/// The first argument that makes this program a supervisor. The command follows.
 pub const ARGUMENT: &str = "--keep-process";
 /// Its name in the list of processes, so that `pkill -9 simctl` does not hit it.
 pub const NAME: &str = "wavetank-keeper";
 
 /// Runs a command until it and all its descendants have ended.
-pub fn keep(command: &[OsString]) -> io::Result<()> {
+pub fn supervise(command: &[OsString]) -> io::Result<()> {
     let mut socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     let report = match run(command, socket.try_clone()?) {
         Ok(report) => report,
@@ -32,12 +32,12 @@ pub fn keep(command: &[OsString]) -> io::Result<()> {
     socket.write_all(report.as_bytes())
 }
 
-/// What [`keep`] has written.
+/// What [`supervise`] has written.
 pub fn exit_of(report: &str) -> Exit {
     match report.split_once(' ').map(|(word, number)| (word, number.parse())) {
         Some(("code", Ok(code))) => Exit::Code(code),
         Some(("signal", Ok(signal))) => Exit::Signal(signal),
-        // The keeper itself was killed.
+        // The supervisor itself was killed.
         _ if report.is_empty() => Exit::Signal(Signal::KILL.as_raw()),
         _ => Exit::NotStarted(report.to_owned()),
     }
@@ -87,7 +87,7 @@ fn pass_signals(mut socket: &UnixStream, group: Pid, is_stopping: &AtomicBool) {
     kill_all(group);
 }
 
-/// Kills a group, and the processes that have left it and become children of the keeper.
+/// Kills a group, and the processes that have left it and become children of the supervisor.
 #[expect(clippy::disallowed_methods, reason = "the kernel's list of processes")]
 fn kill_all(group: Pid) {
     kill_process_group(group, Signal::KILL).ok();
