@@ -107,21 +107,30 @@ fn of_run(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Result<u
         return replay::replay(&window, terminal).map(|code| if matches!(code, 1 | 3 | 4) { 0 } else { code });
     }
     let style = terminal.style(false);
-    let explained = if file.is_dir() {
+    let (diagnosis, summary) = if file.is_dir() {
         let diagnosis = folder::read(&file.join("failure.json")).ok().and_then(|text| serde_json::from_str(&text).ok());
-        folder::read(&file.join("summary.txt")).map(|summary| (diagnosis, summary))
+        match folder::read(&file.join("summary.txt")) {
+            Ok(summary) => (diagnosis, summary),
+            Err(error) => return Ok(terminal.refuse(&error)),
+        }
     } else {
-        Subject::to_play(&subject, false).and_then(|subject| {
-            let mut played = subject.play(USUAL).map_err(|error| error.to_string())?;
-            subject.other_trace(&played).map_or(Ok(()), Err)?;
-            Ok((Diagnosis::of(&mut played), run_report::summary(&played.result, None, style, false)))
-        })
+        let subject = match Subject::to_play(&subject, false) {
+            Ok(subject) => subject,
+            Err(error) => return Ok(terminal.refuse(&error)),
+        };
+        let mut played = match subject.play(USUAL) {
+            Ok(played) => played,
+            Err(error) => return Ok(terminal.refuse(&error)),
+        };
+        if let Some(why) = subject.other_trace(&played) {
+            return Ok(terminal.refuse(&why));
+        }
+        (Diagnosis::of(&mut played), run_report::summary(&played.result, None, style, false))
     };
     let run = shell_word(&file.display().to_string());
-    let text = match explained {
-        Err(why) => return Ok(terminal.refuse(&why)),
-        Ok((None, summary)) => format!("{summary}next   simctl why {run}"),
-        Ok((Some(diagnosis), _)) => diagnosis.text(style) + &diagnosis.next(&run),
+    let text = match diagnosis {
+        Some(diagnosis) => diagnosis.text(style) + &diagnosis.next(&run),
+        None => format!("{summary}next   simctl why {run}"),
     };
     terminal.print(&text).map(|()| 0)
 }
@@ -138,7 +147,7 @@ fn head(scenario: &Scenario, plan: &Plan, seed: u64, arguments: &ExplainArgument
     let sets = command_options(&arguments.sets, None);
     let [first, again] =
         [format!("{file} --seed {seed}{sets}"), format!("{own} --seed {seed}")].map(|it| command(scenario, &it));
-    let same = if scenario.programs().is_empty() { "the trace is" } else { "the faults are" };
+    let same = if scenario.programs.is_empty() { "the trace is" } else { "the faults are" };
     let mut text = format!("# The plan of seed {seed}: what `{first}` carries out.\n");
     text.push_str(&format!("# Run it with the same seed and {same} the same: {again}\n"));
     if !scenario.is_drawn() {
@@ -179,13 +188,22 @@ fn wrapped(name: &str, list: &str) -> String {
     lines.into_iter().map(|line| format!("#{line}\n")).collect()
 }
 
+/// Why a plan was not written.
+#[derive(Debug, thiserror::Error)]
+enum WriteError {
+    #[error("that is the scenario itself")]
+    SameFile,
+    #[error(transparent)]
+    Io(#[from] io::Error),
+}
+
 /// Writes a plan, but refuses to replace the scenario from which it was made.
 #[expect(clippy::disallowed_methods, reason = "the command line writes its own files")]
-fn write(out: &Path, file: &Path, text: &str) -> Result<(), String> {
+fn write(out: &Path, file: &Path, text: &str) -> Result<(), WriteError> {
     if let (Ok(out), Ok(file)) = (out.canonicalize(), file.canonicalize())
         && out == file
     {
-        return Err("that is the scenario itself".to_owned());
+        return Err(WriteError::SameFile);
     }
-    std::fs::write(out, text).map_err(|error| error.to_string())
+    Ok(std::fs::write(out, text)?)
 }

@@ -59,8 +59,8 @@ pub fn main(
     scenarios: &'static [(&'static str, &'static str)],
 ) -> ExitCode {
     let words: Vec<_> = std::env::args_os().collect();
-    if words.get(1).is_some_and(|word| word == gateway::keeper::ARGUMENT) {
-        return gateway::keeper::keep(&words[2..]).map_or(ExitCode::from(BUG), |()| ExitCode::SUCCESS);
+    if words.get(1).is_some_and(|word| word == gateway::supervisor::ARGUMENT) {
+        return gateway::supervisor::supervise(&words[2..]).map_or(ExitCode::from(BUG), |()| ExitCode::SUCCESS);
     }
     Program { commit, profile, scenarios }.install();
     let mut cli = match server::parse_arguments::<Cli>() {
@@ -83,43 +83,7 @@ pub fn main(
         _ => estimate::limit(cli.limits.options()),
     }
     let mut terminal = Terminal::new();
-    let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| match cli.command {
-        Command::Run(arguments) if run::real::is_real(&arguments) => run::real::run(&arguments, &mut terminal),
-        Command::Clean(arguments) => clean::clean(&arguments, &mut terminal),
-        Command::Run(arguments) => run::run(&arguments, &mut terminal),
-        Command::Sweep(arguments) if sweep::values::has_values(&arguments) => {
-            answers::run(sweep::values::values, &arguments, &mut terminal)
-        }
-        Command::Sweep(arguments) => sweep::sweep(&arguments, &mut terminal),
-        Command::Test(arguments) => test::test(&arguments, &mut terminal),
-        Command::Compare(arguments) => answers::run(compare::compare, &arguments, &mut terminal),
-        Command::Whatif(arguments) => answers::run(whatif::whatif, &arguments, &mut terminal),
-        Command::Survive(arguments) => answers::run(survive::survive, &arguments, &mut terminal),
-        Command::Size(arguments) => answers::run(size::size, &arguments, &mut terminal),
-        Command::Bench(arguments) => answers::run(bench::bench, &arguments, &mut terminal),
-        Command::Calibrate(arguments) => answers::run(calibrate::calibrate, &arguments, &mut terminal),
-
-        Command::Hunt(arguments) => hunt::hunt(&arguments, &mut terminal),
-        Command::Report(ReportCommand::Merge(arguments)) if !run::shards::files(&arguments.folders).is_empty() => {
-            run::shards::merge(&arguments, &mut terminal)
-        }
-        Command::Report(ReportCommand::Merge(arguments)) => report::merge(&arguments, &mut terminal),
-        Command::Shrink(arguments) => shrink::shrink(&arguments, &mut terminal),
-        Command::Replay(arguments) => replay::replay(&arguments, &mut terminal),
-        Command::Why(arguments) => why::why(&arguments, &mut terminal),
-        Command::Judge(arguments) => judge::judge(&arguments, &mut terminal),
-        Command::Check(arguments) => check::check(&arguments, &mut terminal),
-        Command::Explain(arguments) => explain::explain(&arguments, &mut terminal),
-        Command::List(arguments) => list::list(&arguments, &mut terminal),
-        Command::Init(arguments) => init::init(&arguments, &mut terminal),
-        Command::Schema => schema::schema(&mut terminal),
-        Command::Completions(arguments) => completions::completions(&arguments, Cli::command(), &mut terminal),
-        Command::Serve(arguments) => {
-            let file = arguments.control.as_deref().expect("real brokers are served above");
-            serve::serve(&arguments, file, &mut terminal)
-        }
-        Command::Ctl(arguments) => ctl::ctl(&arguments, &mut terminal),
-    }));
+    let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| dispatch(cli.command, &mut terminal)));
     let code = match outcome {
         Ok(Ok(code)) => code,
         Ok(Err(error)) if error.kind() == std::io::ErrorKind::BrokenPipe => 0,
@@ -133,4 +97,44 @@ pub fn main(
         }
     };
     ExitCode::from(code)
+}
+
+/// Runs a command, and returns its exit code.
+fn dispatch(command: Command, terminal: &mut Terminal) -> std::io::Result<u8> {
+    match command {
+        Command::Run(arguments) if run::real::is_real(&arguments) => run::real::run(&arguments, terminal),
+        Command::Clean(arguments) => clean::clean(&arguments, terminal),
+        Command::Run(arguments) => run::run(&arguments, terminal),
+        Command::Sweep(arguments) if sweep::values::has_values(&arguments) => {
+            answers::run(sweep::values::values, &arguments, terminal)
+        }
+        Command::Sweep(arguments) => sweep::sweep(&arguments, terminal),
+        Command::Test(arguments) => test::test(&arguments, terminal),
+        Command::Compare(arguments) => answers::run(compare::compare, &arguments, terminal),
+        Command::Whatif(arguments) => answers::run(whatif::whatif, &arguments, terminal),
+        Command::Survive(arguments) => answers::run(survive::survive, &arguments, terminal),
+        Command::Size(arguments) => answers::run(size::size, &arguments, terminal),
+        Command::Bench(arguments) => answers::run(bench::bench, &arguments, terminal),
+        Command::Calibrate(arguments) => answers::run(calibrate::calibrate, &arguments, terminal),
+        Command::Hunt(arguments) => hunt::hunt(&arguments, terminal),
+        Command::Report(ReportCommand::Merge(arguments)) if !run::shards::files(&arguments.folders).is_empty() => {
+            run::shards::merge(&arguments, terminal)
+        }
+        Command::Report(ReportCommand::Merge(arguments)) => report::merge(&arguments, terminal),
+        Command::Shrink(arguments) => shrink::shrink(&arguments, terminal),
+        Command::Replay(arguments) => replay::replay(&arguments, terminal),
+        Command::Why(arguments) => why::why(&arguments, terminal),
+        Command::Judge(arguments) => judge::judge(&arguments, terminal),
+        Command::Check(arguments) => check::check(&arguments, terminal),
+        Command::Explain(arguments) => explain::explain(&arguments, terminal),
+        Command::List(arguments) => list::list(&arguments, terminal),
+        Command::Init(arguments) => init::init(&arguments, terminal),
+        Command::Schema => schema::schema(terminal),
+        Command::Completions(arguments) => completions::completions(&arguments, Cli::command(), terminal),
+        Command::Serve(arguments) => {
+            let file = arguments.control.as_deref().expect("real brokers are served above");
+            serve::serve(&arguments, file, terminal)
+        }
+        Command::Ctl(arguments) => ctl::ctl(&arguments, terminal),
+    }
 }

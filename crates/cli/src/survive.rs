@@ -5,6 +5,7 @@ use std::path::Path;
 use clap::Args;
 use computer::folder::marked;
 use pages::sheet::{Cell, Sheet, Table};
+use protocol::run_time::MILLISECOND;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use scenario::{Effective, Scenario, Work, quoted, timers};
 use search::figures::Unit;
@@ -57,26 +58,25 @@ struct Failure {
 
 fn failures(scenario: &Scenario) -> Vec<Failure> {
     let hosts = scenario.cluster.hosts();
-    let ones = hosts.iter().map(|host| vec![host.clone()]);
-    let twos = hosts
-        .iter()
-        .enumerate()
-        .flat_map(|(index, one)| hosts[index + 1..].iter().map(move |other| vec![one.clone(), other.clone()]));
-    let of_hosts = ones.chain(twos).map(|hosts| Failure {
+    let of_hosts = |hosts: Vec<String>| Failure {
         kind: KINDS[hosts.len() - 1],
         name: hosts.join(" + "),
         file: hosts.join("-"),
         hosts,
-    });
-    let racks = scenario.cluster.racks().into_iter();
-    of_hosts
-        .chain(racks.map(|(name, hosts)| Failure {
-            kind: KINDS[2],
-            name,
-            file: format!("rack-of-{}", hosts[0]),
-            hosts,
-        }))
-        .collect()
+    };
+    let mut failures = Vec::new();
+    for host in &hosts {
+        failures.push(of_hosts(vec![host.clone()]));
+    }
+    for (index, one) in hosts.iter().enumerate() {
+        for other in &hosts[index + 1..] {
+            failures.push(of_hosts(vec![one.clone(), other.clone()]));
+        }
+    }
+    for (name, hosts) in scenario.cluster.racks() {
+        failures.push(Failure { kind: KINDS[2], name, file: format!("rack-of-{}", hosts[0]), hosts });
+    }
+    failures
 }
 
 /// The cluster with a light load for every partition, in which hosts fail for longer than any failover takes.
@@ -102,7 +102,7 @@ fn plan(scenario: &Scenario, failure: &Failure, fault: &str) -> Result<Scenario,
     let silent = if matches!(fault, "kill" | "stop") { 1 } else { failure.hosts.len() as u64 + 1 };
     staged(
         &plain,
-        timers::bound(scenario, true).total_ns / 1_000_000 * silent + TRIED_MS,
+        timers::bound(scenario, true).total_ns / MILLISECOND * silent + TRIED_MS,
         &faults,
         &probes.chain(coordinated(scenario)).collect::<Vec<_>>(),
     )
@@ -204,6 +204,24 @@ pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<
     batch::publish(sheet, &runs, &out, terminal)
 }
 
+/// The topics of these partitions, in words.
+fn stopped(scenario: &Scenario, unserved: &[String]) -> String {
+    let mut stopped = Vec::new();
+    for topic in &scenario.topics {
+        let name = &topic.name.value;
+        let count = unserved.iter().filter(|it| it.rsplit_once('/').is_some_and(|(of, _)| of == name)).count();
+        if count > 0 {
+            stopped.push(format!("{name} {count} of {}", topic.partitions));
+        }
+    }
+    for (topic, word) in [(OFFSETS_TOPIC, "groups"), (TRANSACTIONS_TOPIC, "transactions")] {
+        if unserved.iter().any(|it| it.split('/').next() == Some(topic)) {
+            stopped.push(word.to_owned());
+        }
+    }
+    stopped.join(", ")
+}
+
 /// Adds the table and the sentence of one kind of failure. Returns whether the cluster survives all of them.
 fn add_kind(sheet: &mut Sheet, scenario: &Scenario, cases: &[(&Failure, &FinishedRun)]) -> Result<bool, CommandError> {
     let columns = [
@@ -223,20 +241,7 @@ fn add_kind(sheet: &mut Sheet, scenario: &Scenario, cases: &[(&Failure, &Finishe
     let mut table = Table { hidden: 1, ..Table::new(&kind.to_lowercase().replace(' ', "-"), kind, 4, &columns) };
     let mut survived = 0;
     for (failure, run) in cases {
-        let stopped = scenario.topics.iter().filter_map(|topic| {
-            let own = run
-                .line
-                .unserved
-                .iter()
-                .filter(|it| it.rsplit_once('/').is_some_and(|(name, _)| name == topic.name.value));
-            Some(own.count())
-                .filter(|count| *count > 0)
-                .map(|count| format!("{} {count} of {}", topic.name.value, topic.partitions))
-        });
-        let internal = [(OFFSETS_TOPIC, "groups"), (TRANSACTIONS_TOPIC, "transactions")].into_iter();
-        let internal =
-            internal.filter(|(topic, _)| run.line.unserved.iter().any(|it| it.split('/').next() == Some(topic)));
-        let stopped = stopped.chain(internal.map(|(_, word)| word.to_owned())).collect::<Vec<_>>().join(", ");
+        let stopped = stopped(scenario, &run.line.unserved);
         let command = run.keep()?;
         let has_quorum = 2 * voters.iter().filter(|voter| !failure.hosts.contains(voter)).count() > voters.len();
         let goes_on = run.line.unserved.is_empty() && !run.is_unsafe();
@@ -247,7 +252,7 @@ fn add_kind(sheet: &mut Sheet, scenario: &Scenario, cases: &[(&Failure, &Finishe
             Cell::text(if run.is_unsafe() { "UNSAFE" } else { "STOP" }).toned("bad")
         };
         let quorum = if has_quorum { Cell::text("holds") } else { Cell::text("LOST").toned("bad") };
-        let outage = Cell::number(outage(run).filter(|_| goes_on), Unit::Micros);
+        let outage = Cell::number(if goes_on { outage(run) } else { None }, Unit::Micros);
         table.rows.push(vec![
             Cell::text(&failure.name),
             writes.of_run(&command),

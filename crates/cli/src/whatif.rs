@@ -87,22 +87,29 @@ enum Case {
     Own,
 }
 
-/// The name of each case, and that of its files.
-const CASES: [(&str, &str, Case); 11] = [
-    ("no fault", "no-fault", Case::Calm),
-    ("leader killed", "leader-killed", Case::Kill),
-    ("long pause", "long-pause", Case::Pause),
-    ("slow disk", "slow-disk", Case::SlowDisk),
-    ("rolling restart", "rolling-restart", Case::Roll),
-    ("rack cut off", "rack-cut-off", Case::Rack),
-    ("last in-sync replica killed", "lone-kill", Case::Alone("kill")),
-    ("last in-sync replica loses power", "lone-power-cut", Case::Alone("power_off")),
-    ("power cut", "power-cut", Case::Dark),
-    ("stuck follower", "stuck-follower", Case::StuckFollower),
-    ("unclean election possible", "unclean-election", Case::Unclean),
+#[derive(Clone, Copy)]
+struct NamedCase {
+    name: &'static str,
+    /// The beginning of the names of its files.
+    file: &'static str,
+    case: Case,
+}
+
+const CASES: [NamedCase; 11] = [
+    NamedCase { name: "no fault", file: "no-fault", case: Case::Calm },
+    NamedCase { name: "leader killed", file: "leader-killed", case: Case::Kill },
+    NamedCase { name: "long pause", file: "long-pause", case: Case::Pause },
+    NamedCase { name: "slow disk", file: "slow-disk", case: Case::SlowDisk },
+    NamedCase { name: "rolling restart", file: "rolling-restart", case: Case::Roll },
+    NamedCase { name: "rack cut off", file: "rack-cut-off", case: Case::Rack },
+    NamedCase { name: "last in-sync replica killed", file: "lone-kill", case: Case::Alone("kill") },
+    NamedCase { name: "last in-sync replica loses power", file: "lone-power-cut", case: Case::Alone("power_off") },
+    NamedCase { name: "power cut", file: "power-cut", case: Case::Dark },
+    NamedCase { name: "stuck follower", file: "stuck-follower", case: Case::StuckFollower },
+    NamedCase { name: "unclean election possible", file: "unclean-election", case: Case::Unclean },
 ];
 
-const OWN: [(&str, &str, Case); 1] = [("own faults", "own-faults", Case::Own)];
+const OWN: [NamedCase; 1] = [NamedCase { name: "own faults", file: "own-faults", case: Case::Own }];
 
 /// What both sides have in common, so that a seed has the same fault in both.
 struct FaultTimes {
@@ -232,7 +239,7 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
     let turns = (seeds.iter().count() / SEEDS_ENOUGH).clamp(1, cases.len());
     let seeds_of = |case: usize| seeds.iter().skip(case % turns).step_by(turns);
     let mut children = Vec::new();
-    for (index, (_, file, case)) in cases.iter().copied().enumerate() {
+    for (index, NamedCase { file, case, .. }) in cases.iter().copied().enumerate() {
         for seed in seeds_of(index) {
             for (side, word) in sides.iter().zip(SIDES) {
                 let name = format!("{file}-{seed}-{word}");
@@ -254,11 +261,14 @@ pub fn whatif(arguments: &WhatifArguments, terminal: &mut Terminal) -> Result<u8
     for (index, case) in cases.iter().copied().enumerate() {
         let own = rest.split_off(..seeds_of(index).count()).expect("each seed has two runs");
         all.push(add_case(&mut sheet, case, own)?);
-        differing.extend(own.iter().any(|[a, b]| a.line.figures != b.line.figures).then_some(case.0));
+        if own.iter().any(|[a, b]| a.line.figures != b.line.figures) {
+            differing.push(case.name);
+        }
     }
     overview::add(&mut sheet, &all, &WORDS);
     conclude(&mut sheet, &all, &differing);
-    add_plots(&mut sheet, &all[usize::from(!own_faults)..]);
+    // The first of the usual cases has no fault.
+    add_plots(&mut sheet, if *own_faults { &all } else { &all[1..] });
     batch::publish(sheet, &runs, &out, terminal)
 }
 
@@ -276,7 +286,7 @@ fn refuse_idle(calm: &[FinishedRun]) -> Result<(), CommandError> {
 /// Compares a case, and adds its table: its main figures, and those that differ.
 fn add_case(
     sheet: &mut Sheet,
-    (name, file, case): (&str, &str, Case),
+    NamedCase { name, file, case }: NamedCase,
     runs: &[[FinishedRun; 2]],
 ) -> Result<Compared, CommandError> {
     let pairs: Vec<Pair<'_>> = runs.iter().map(|[a, b]| [&a.line.figures, &b.line.figures]).collect();
@@ -285,7 +295,9 @@ fn add_case(
         Case::Own => (&["outage", "no-progress", "rebalance-time", "p50", "p99"], COSTS),
         _ => (&["outage", "leader-changes"], &[][..]),
     };
-    runs[0].iter().try_for_each(|run| run.keep().map(drop))?;
+    for run in &runs[0] {
+        run.keep()?;
+    }
     let kinds = figures::some(&[FIGURES, costs].concat()).into_iter();
     let mut differences: Vec<Difference> =
         kinds.filter_map(|kind| Difference::of(kind, &pairs, NOTICED, NOTICED)).collect();

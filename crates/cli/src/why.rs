@@ -9,6 +9,7 @@ use explain::played::{Played, USUAL};
 use explain::way;
 use explain::way::Wait;
 use history::{Read, Send, SendOutcome};
+use protocol::run_time::Time;
 use report::{Verdict, duration, story_time, words_of, wrap};
 
 use crate::arguments::values::record;
@@ -63,7 +64,7 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> io::Result<u8> 
     if let Some(why) = subject.other_trace(&played) {
         terminal.error(&format!("warning: {why}"));
     }
-    let Some((send, read, end_ns)) = choose(&played, arguments) else {
+    let Some(Chosen { send, read, end: Time(end_ns) }) = choose(&played, arguments) else {
         let done = if arguments.slowest == Slowest::E2e { "read" } else { "sent" };
         terminal.error(&format!("no such record was {done} in this run"));
         return Ok(Verdict::Inconclusive.exit_code());
@@ -98,17 +99,29 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> io::Result<u8> 
     Ok(0)
 }
 
-/// The slowest of the records that the arguments mean, its first read if that is asked for, and when its time ended.
-fn choose(played: &Played, arguments: &WhyArguments) -> Option<(Send, Option<Read>, u64)> {
+/// The record whose time is shown.
+struct Chosen {
+    send: Send,
+    /// Its first read, if that is asked for.
+    read: Option<Read>,
+    end: Time,
+}
+
+/// The slowest of the records that the arguments mean.
+fn choose(played: &Played, arguments: &WhyArguments) -> Option<Chosen> {
     let history = &played.evidence.history;
     let result = &played.result;
     // By send: the first read of the reader that came last.
     let mut arrivals: Vec<Option<&Read>> = vec![None; history.sends.len()];
     let mut seen = BTreeSet::new();
-    for read in history.reads.iter().filter(|_| arguments.slowest == Slowest::E2e) {
-        let reader = history.group_of(read.load).map(|group| &group.name).ok_or(read.load);
-        if let Some(send) = history.send_of(read.value).filter(|send| seen.insert((send.id, reader))) {
-            arrivals[send.id as usize] = Some(read);
+    if arguments.slowest == Slowest::E2e {
+        for read in &history.reads {
+            let reader = history.group_of(read.load).map(|group| &group.name).ok_or(read.load);
+            if let Some(send) = history.send_of(read.value)
+                && seen.insert((send.id, reader))
+            {
+                arrivals[send.id as usize] = Some(read);
+            }
         }
     }
     let is_meant = |send: &Send| match (&arguments.record, send.outcome) {
@@ -125,7 +138,7 @@ fn choose(played: &Played, arguments: &WhyArguments) -> Option<(Send, Option<Rea
         Slowest::E2e => Some((send, read, read?.at_ns)),
     });
     let (send, read, end_ns) = ended.max_by_key(|(send, _, end_ns)| end_ns - send.intended_ns)?;
-    Some((send.clone(), read.cloned(), end_ns))
+    Some(Chosen { send: send.clone(), read: read.cloned(), end: Time(end_ns) })
 }
 
 /// A row of the table. A wait of a tenth of the time or more also names the faults that acted meanwhile.

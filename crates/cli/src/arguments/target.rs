@@ -10,7 +10,7 @@ use runtime::Address;
 use search::seeds::Shard;
 use server::paths::typed;
 
-use super::values::size;
+use super::values::{ValueError, size};
 
 const HEADING: &str = "Real brokers";
 
@@ -23,8 +23,7 @@ pub enum On {
 }
 
 impl On {
-    fn read(text: &str) -> Result<Self, String> {
-        const FORM: &str = "a target is sim, local or kafka:HOST:PORT, like kafka:localhost:9092";
+    fn read(text: &str) -> Result<Self, ValueError> {
         let address = |text: &str| {
             let is_plain = |address: &Address| !address.host.is_empty() && !address.host.contains(['/', '@']);
             Address::parse(text.trim()).filter(|address| address.port > 0 && is_plain(address))
@@ -33,9 +32,9 @@ impl On {
             ("sim", _) => Ok(Self::Sim),
             ("local", _) => Ok(Self::Local),
             (_, Some(list)) => {
-                list.split(',').map(address).collect::<Option<_>>().map(Self::Kafka).ok_or(FORM.to_owned())
+                list.split(',').map(address).collect::<Option<_>>().map(Self::Kafka).ok_or(ValueError::Target)
             }
-            _ => Err(FORM.to_owned()),
+            _ => Err(ValueError::Target),
         }
     }
 
@@ -139,13 +138,15 @@ impl RealArguments {
     }
 }
 
-fn run_id(text: &str) -> Result<String, String> {
+fn run_id(text: &str) -> Result<String, ValueError> {
     let is_good = (1..=40).contains(&text.len()) && text.chars().all(|it| it.is_ascii_alphanumeric());
-    is_good.then(|| text.to_owned()).ok_or("an id has 1 to 40 letters and digits, like night7".to_owned())
+    if is_good { Ok(text.to_owned()) } else { Err(ValueError::RunId) }
 }
 
-fn date(text: &str) -> Result<Timestamp, String> {
-    let seconds = text.parse::<u32>().ok().map(|seconds| i64::from(seconds) * 1_000);
-    let ms = seconds.or_else(|| Some(chrono::DateTime::parse_from_rfc3339(text).ok()?.timestamp_millis()));
-    ms.map(Timestamp).ok_or("a time is like 2027-01-05T09:30:00Z, or what `date +%s` prints".to_owned())
+fn date(text: &str) -> Result<Timestamp, ValueError> {
+    if let Ok(seconds) = text.parse::<u32>() {
+        return Ok(Timestamp(i64::from(seconds) * 1_000));
+    }
+    let date = chrono::DateTime::parse_from_rfc3339(text).map_err(|_| ValueError::Date)?;
+    Ok(Timestamp(date.timestamp_millis()))
 }

@@ -2,31 +2,73 @@
 
 use std::time::Duration;
 
+use scenario::units::ParseError;
+
+/// Why the value of an option cannot be read.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ValueError {
+    #[error("a share is from 0% to 100%, like 5%")]
+    Share,
+    #[error("there is no figure `{key}`; figures: {}", known.join(", "))]
+    UnknownFigure { key: String, known: Vec<String> },
+    #[error("the form is 5%, FIGURE=5% or FIGURE=any")]
+    Allowance,
+    #[error("a number from 1 on, or `all`")]
+    AtMost,
+    #[error("a number from 1 on")]
+    AtLeastOne,
+    #[error("a time longer than 0, like 90s")]
+    ZeroTime,
+    #[error("{}", .0.title)]
+    Time(ParseError),
+    #[error("{}; a time is like 20.114s", .0.title)]
+    Instant(ParseError),
+    #[error("{}; a size is like 64GiB", .0.title)]
+    Size(ParseError),
+    #[error("the form is TOPIC/PARTITION@OFFSET, like orders/0@1500")]
+    Record,
+    #[error("the form is A..B")]
+    Window,
+    #[error(transparent)]
+    Number(#[from] std::num::ParseIntError),
+    #[error("the form is trace:HASH, 8 to 32 hexadecimal digits")]
+    Trace,
+    #[error("the form is KEY=VALUE, like load.writers.rate=4k/s")]
+    Set,
+    #[error("a target is sim, local or kafka:HOST:PORT, like kafka:localhost:9092")]
+    Target,
+    #[error("an id has 1 to 40 letters and digits, like night7")]
+    RunId,
+    #[error("a time is like 2027-01-05T09:30:00Z, or what `date +%s` prints")]
+    Date,
+}
+
 /// A share in millionths: `5%` or `0.05`.
-pub fn share(text: &str) -> Result<u32, String> {
+pub fn share(text: &str) -> Result<u32, ValueError> {
     let (number, scale) = match text.trim().strip_suffix('%') {
         Some(number) => (number.trim(), 10_000.0),
         None => (text.trim(), 1_000_000.0),
     };
     match number.parse::<f64>() {
         Ok(value) if (0.0..=1_000_000.0).contains(&(value * scale)) => Ok((value * scale).round() as u32),
-        _ => Err("a share is from 0% to 100%, like 5%".to_owned()),
+        _ => Err(ValueError::Share),
     }
 }
 
 /// `5%`, `p99=10%` or `events=any`: a figure or all of them, and the share by which it may get worse.
-pub fn allowance(text: &str) -> Result<(Option<String>, f64), String> {
-    let (key, amount) = text
-        .split_once('=')
-        .map_or((None, text), |(key, amount)| (Some(search::figures::key_of(key.trim()).to_owned()), amount));
+pub fn allowance(text: &str) -> Result<(Option<String>, f64), ValueError> {
+    let (key, amount) = match text.split_once('=') {
+        Some((key, amount)) => (Some(search::figures::key_of(key.trim()).to_owned()), amount),
+        None => (None, text),
+    };
     let known: Vec<String> = search::figures::kinds().map(|kind| kind.key).collect();
     if let Some(key) = key.as_ref().filter(|key| !known.contains(key)) {
-        return Err(format!("there is no figure `{key}`; figures: {}", known.join(", ")));
+        return Err(ValueError::UnknownFigure { key: key.clone(), known });
     }
     match (amount.trim(), scenario::units::percent(amount.trim())) {
         ("any", _) => Ok((key, f64::INFINITY)),
         (_, Some(hundredths)) => Ok((key, hundredths as f64 / 1e4)),
-        _ => Err("the form is 5%, FIGURE=5% or FIGURE=any".to_owned()),
+        _ => Err(ValueError::Allowance),
     }
 }
 
@@ -34,65 +76,66 @@ pub fn allowance(text: &str) -> Result<(Option<String>, f64), String> {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct AtMost(pub Option<usize>);
 
-pub fn at_most(text: &str) -> Result<AtMost, String> {
+pub fn at_most(text: &str) -> Result<AtMost, ValueError> {
     match (text, text.parse::<usize>()) {
         ("all", _) => Ok(AtMost(None)),
         (_, Ok(number)) if number > 0 => Ok(AtMost(Some(number))),
-        _ => Err("a number from 1 on, or `all`".to_owned()),
+        _ => Err(ValueError::AtMost),
     }
 }
 
 /// A time: `90s`, `2m`.
-pub fn time(text: &str) -> Result<Duration, String> {
+pub fn time(text: &str) -> Result<Duration, ValueError> {
     match scenario::units::duration(text) {
         Ok(nanos) if nanos > 0 => Ok(Duration::from_nanos(nanos)),
-        Ok(_) => Err("a time longer than 0, like 90s".to_owned()),
-        Err(why) => Err(why.title),
+        Ok(_) => Err(ValueError::ZeroTime),
+        Err(error) => Err(ValueError::Time(error)),
     }
 }
 
 /// A time of a run in ns: `20.114s`.
-pub fn instant(text: &str) -> Result<u64, String> {
-    scenario::units::duration(text).map_err(|why| format!("{}; a time is like 20.114s", why.title))
+pub fn instant(text: &str) -> Result<u64, ValueError> {
+    scenario::units::duration(text).map_err(ValueError::Instant)
 }
 
 /// A partition and an offset: `orders/0@1500`.
-pub fn record(text: &str) -> Result<(String, i64), String> {
-    let place = text.rsplit_once('@').filter(|(partition, _)| partition.contains('/'));
-    let place = place
-        .and_then(|(partition, offset)| Some((partition.to_owned(), offset.replace([' ', '_'], "").parse().ok()?)));
-    place.ok_or_else(|| "the form is TOPIC/PARTITION@OFFSET, like orders/0@1500".to_owned())
+pub fn record(text: &str) -> Result<(String, i64), ValueError> {
+    let (partition, offset) = text.rsplit_once('@').ok_or(ValueError::Record)?;
+    if !partition.contains('/') {
+        return Err(ValueError::Record);
+    }
+    let offset = offset.replace([' ', '_'], "").parse().map_err(|_| ValueError::Record)?;
+    Ok((partition.to_owned(), offset))
 }
 
 /// A range of event numbers.
-pub fn window(text: &str) -> Result<std::ops::Range<u64>, String> {
-    let (from, to) = text.split_once("..").ok_or("the form is A..B")?;
-    let number = |text: &str| text.parse::<u64>().map_err(|error| error.to_string());
-    Ok(number(from)?..number(to)?)
+pub fn window(text: &str) -> Result<std::ops::Range<u64>, ValueError> {
+    let (from, to) = text.split_once("..").ok_or(ValueError::Window)?;
+    Ok(from.parse()?..to.parse()?)
 }
 
-pub fn trace_prefix(text: &str) -> Result<String, String> {
+pub fn trace_prefix(text: &str) -> Result<String, ValueError> {
     let digits = text.strip_prefix("trace:").unwrap_or(text).to_lowercase();
     if digits.len() < 8 || digits.len() > 32 || !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-        return Err("the form is trace:HASH, 8 to 32 hexadecimal digits".to_owned());
+        return Err(ValueError::Trace);
     }
     Ok(digits)
 }
 
 /// A simulated cluster uses no secret, so one is dropped here, before reports, tokens and child processes get it.
-pub fn set(text: &str) -> Result<String, String> {
+pub fn set(text: &str) -> Result<String, ValueError> {
     match text.split_once('=') {
         Some((key, _)) if !key.trim().is_empty() => Ok(server::secret::hide_setting(text)),
-        _ => Err("the form is KEY=VALUE, like load.writers.rate=4k/s".to_owned()),
+        _ => Err(ValueError::Set),
     }
 }
 
-pub fn at_least_one(text: &str) -> Result<usize, String> {
-    text.parse::<usize>().ok().filter(|number| *number > 0).ok_or_else(|| "a number from 1 on".to_owned())
+pub fn at_least_one(text: &str) -> Result<usize, ValueError> {
+    text.parse::<usize>().ok().filter(|number| *number > 0).ok_or(ValueError::AtLeastOne)
 }
 
-pub fn size(text: &str) -> Result<u64, String> {
-    scenario::units::size(text).map_err(|why| format!("{}; a size is like 64GiB", why.title))
+pub fn size(text: &str) -> Result<u64, ValueError> {
+    scenario::units::size(text).map_err(ValueError::Size)
 }
 
 #[cfg(test)]

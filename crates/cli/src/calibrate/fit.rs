@@ -133,18 +133,31 @@ mod tests {
 
     const USUAL: Prices = [Price { each: 1_000, per_record: 0, per_kib: 1_000 }; Work::WORDS.len()];
 
-    /// Each kind of work with its times and its true price.
-    fn sample(work: &[(Work, f64, f64)]) -> Sample {
+    /// A kind of work with its true price.
+    struct Done {
+        work: Work,
+        times: f64,
+        price: f64,
+    }
+
+    const fn done(work: Work, times: f64, price: f64) -> Done {
+        Done { work, times, price }
+    }
+
+    fn sample(all: &[Done]) -> Sample {
         let mut amounts = vec![[0.0; 3]; Work::WORDS.len()];
-        work.iter().for_each(|(kind, times, _)| amounts[*kind as usize][0] = *times);
-        Sample { amounts, cpu_ns: work.iter().map(|(_, times, price)| times * price).sum(), weight: 1.0 }
+        for done in all {
+            amounts[done.work as usize][0] = done.times;
+        }
+        Sample { amounts, cpu_ns: all.iter().map(|it| it.times * it.price).sum(), weight: 1.0 }
     }
 
     #[test]
     fn the_prices_behind_the_samples_are_found() {
         let sample = |(wakes, kib): (f64, f64)| {
             let mut amounts = vec![[0.0; 3]; Work::WORDS.len()];
-            (amounts[Work::Wake as usize][0], amounts[Work::File as usize][2]) = (wakes, kib);
+            amounts[Work::Wake as usize][0] = wakes;
+            amounts[Work::File as usize][2] = kib;
             Sample { amounts, cpu_ns: wakes * 3_000.0 + kib * 500.0, weight: 1.0 }
         };
         let samples = [(100.0, 10.0), (10.0, 900.0), (50.0, 50.0), (70.0, 5.0)].map(sample);
@@ -156,9 +169,13 @@ mod tests {
     #[test]
     fn kafkas_code_is_dear_and_the_clients_stay_cheap_also_in_work_that_no_load_had() {
         let node = |(requests, appends)| {
-            sample(&[(Work::Request, requests, 40e3), (Work::Append, appends, 20e3), (Work::Poll, requests, 1e3)])
+            sample(&[
+                done(Work::Request, requests, 40e3),
+                done(Work::Append, appends, 20e3),
+                done(Work::Poll, requests, 1e3),
+            ])
         };
-        let client = |(polls, batches)| sample(&[(Work::Poll, polls, 1e3), (Work::Batch, batches, 1e3)]);
+        let client = |(polls, batches)| sample(&[done(Work::Poll, polls, 1e3), done(Work::Batch, batches, 1e3)]);
         let amounts = [(10.0, 10.0), (10.0, 300.0), (50.0, 100.0)];
         let samples = Vec::from_iter(amounts.map(node).into_iter().chain(amounts.map(client)));
         let prices = fit(&USUAL, &samples, Broker::Kafka).0.map(|price| price.each);
@@ -173,7 +190,7 @@ mod tests {
     #[test]
     fn a_tight_loop_of_requests_does_not_make_all_requests_cheap() {
         let request = |weight| {
-            let of = |appends, price| sample(&[(Work::Request, 10.0, price), (Work::Append, appends, 1e3)]);
+            let of = |appends, price| sample(&[done(Work::Request, 10.0, price), done(Work::Append, appends, 1e3)]);
             let mut samples = Vec::from([20.0, 20.0, 40.0, 80.0, 320.0].map(|appends| of(appends, 2e3)));
             samples.push(Sample { weight, ..of(10.0, 0.0) });
             fit(&USUAL, &samples, Broker::Own).0[Work::Request as usize].each

@@ -4,6 +4,8 @@
 //! from the speed of the machine. Ramps show what work costs when the machine is full, and two steady loads show each
 //! pause of a broker.
 
+use std::time::Duration;
+
 const READS: &str = "load.readers.consume = \"work\"";
 const SYNCS: &str = "topics.work.config = { \"flush.messages\" = 1 }";
 const PACKS: &str = "load.writers.compression = \"lz4\"";
@@ -59,9 +61,9 @@ const RAMPS: &[RampRow] = &[
 /// cheaper than requests are otherwise.
 pub const OF_TIGHT_LOOP: f64 = 0.05;
 /// A steady load lasts so many times as long as the others,
-const STEADY: u64 = 12;
-/// but at most so many ns, in which it writes 800 MB.
-const STEADY_MAX: u64 = 20_000_000_000;
+const STEADY: u32 = 12;
+/// but at most so long, in which it writes 800 MB.
+const STEADY_MAX: Duration = Duration::from_secs(20);
 
 /// A scenario without its hardware.
 pub struct Load {
@@ -86,19 +88,19 @@ pub struct Loads {
     /// The number of brokers, if they are Kafka's.
     pub kafka: Option<u32>,
     /// For how long a load is measured.
-    pub each_ns: u64,
+    pub each: Duration,
 }
 
 impl Loads {
     /// Those whose CPU time is measured.
     pub fn bursts(self) -> Vec<Load> {
         let fitting = LOADS.iter().filter(|row| self.kafka.is_none_or(|brokers| row.0 <= brokers));
-        let loads = fitting.map(|&(replicas, partitions, bursts, every, record, batch, more)| {
-            let burst = bursts[usize::from(self.kafka.is_some())];
+        let loads = fitting.map(|&(replicas, partitions, [of_own, of_kafka], every, record, batch, more)| {
+            let burst = if self.kafka.is_some() { of_kafka } else { of_own };
             let arrivals = format!("burst({burst}, {every}ms)");
             let keys = [("arrivals", &*arrivals), ("record", record), ("batch", batch)];
             let is_tight = partitions == 1 && batch == SINGLE && burst > 1;
-            let text = self.text(replicas, partitions, &keys, more, self.each_ns);
+            let text = self.text(replicas, partitions, &keys, more, self.each);
             Load { text, weight: if is_tight { OF_TIGHT_LOOP } else { 1.0 } }
         });
         loads.collect()
@@ -108,7 +110,7 @@ impl Loads {
     pub fn steady(self) -> [String; 2] {
         [("10k/s", "4KiB", ""), ("2k/s", "2KiB", SYNCS)].map(|(rate, record, more)| {
             let keys = [("rate", rate), ("record", record), ("batch", "256KiB"), ("linger", "1ms")];
-            self.text(1, 1, &keys, more, (STEADY * self.each_ns).min(STEADY_MAX))
+            self.text(1, 1, &keys, more, (STEADY * self.each).min(STEADY_MAX))
         })
     }
 
@@ -127,8 +129,9 @@ impl Loads {
         })
     }
 
-    fn text(self, replicas: u32, partitions: u32, keys: &[(&str, &str)], more: &str, length_ns: u64) -> String {
-        let warmup_ns = self.each_ns * 2 / 3;
+    fn text(self, replicas: u32, partitions: u32, keys: &[(&str, &str)], more: &str, length: Duration) -> String {
+        let warmup_ns = (self.each * 2 / 3).as_nanos();
+        let length_ns = length.as_nanos();
         format!(
             r#"{}
 load.writers.partitioner = "round-robin"
@@ -164,7 +167,7 @@ mod tests {
     #[test]
     fn kafka_gets_valid_loads_that_fit_its_brokers() {
         for (brokers, count) in [(1, 13), (2, 13), (5, 19)] {
-            let loads = Loads { kafka: Some(brokers), each_ns: 600_000_000 };
+            let loads = Loads { kafka: Some(brokers), each: Duration::from_millis(600) };
             assert_eq!(loads.bursts().len(), count);
             for text in loads.bursts().into_iter().map(|load| load.text).chain(loads.steady()) {
                 let cluster = search::plan::valid(&text).unwrap_or_else(|| panic!("{text}")).cluster;

@@ -9,14 +9,13 @@ pub mod arguments;
 mod devices;
 mod fit;
 mod loads;
+mod measurements;
 mod ramps;
 mod runs;
-mod seen;
 mod tails;
 
 use std::time::Duration;
 
-use computer::times::nanos;
 use computer::{folder, machine};
 use real_cluster::local::{self, Scratch};
 use real_cluster::measure::brokers;
@@ -30,10 +29,10 @@ use crate::shared::terminal::Terminal;
 use arguments::CalibrateArguments;
 use fit::{Broker, Prices};
 use loads::Loads;
+use measurements::Measurements;
 use ramps::Measured;
 use runs::{Real, Run, median};
-use seen::Seen;
-use tails::Hiccups;
+use tails::Stalls;
 
 const HEAD: &str = "# A hardware profile, written by `simctl calibrate`";
 /// How often the work is counted. It depends a little on the prices, since slower brokers get larger batches.
@@ -48,18 +47,20 @@ const STEADY: f64 = 0.1;
 pub fn calibrate(arguments: &CalibrateArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
     let CalibrateArguments { out, each, on, .. } = arguments;
     let scratch = prepare(arguments)?;
-    let loads = Loads { kafka: brokers(&on.cluster()).map_err(|error| CommandError::Unfit(error.to_string()))?, each_ns: nanos(*each) };
+    let loads = Loads { kafka: brokers(&on.cluster()).map_err(|error| CommandError::Unfit(error.to_string()))?, each: *each };
     let broker = if loads.kafka.is_some() { Broker::Kafka } else { Broker::Own };
     let mut warnings = Vec::from_iter(local::slow_build());
-    warnings.iter().for_each(|warning| terminal.error(&format!("warning: {warning}")));
+    for warning in warnings.iter() {
+        terminal.error(&format!("warning: {warning}"));
+    }
 
     terminal.progress("  the disk");
     let devices = devices::measure(&scratch.0, *each)
         .map_err(|error| CommandError::Unfit(format!("failed to measure: {error}")))?;
     let real =
         Real { on: TargetArguments { max_bytes: on.max_bytes.or(Some(MAX_BYTES)), ..on.clone() }, dir: &scratch.0 };
-    let seen = Seen::play(loads, *each < TRIAL, &real, terminal)?;
-    let spread = median(seen.ramps.iter().map(Measured::spread));
+    let measured = Measurements::play(loads, *each < TRIAL, &real, terminal)?;
+    let spread = median(measured.ramps.iter().map(Measured::spread));
     if spread > STEADY {
         warnings.push(format!("the machine is unsteady: the capacity of one load varies by {:.0} %", spread * 100.0));
     }
@@ -67,26 +68,26 @@ pub fn calibrate(arguments: &CalibrateArguments, terminal: &mut Terminal) -> Res
     let steady = loads.steady();
     let usual = scenario::prices(&runs::plan(&steady[0], "")?);
     let mut prices = usual;
-    let mut misses = Vec::new();
+    let mut residuals = Vec::new();
     for round in 1..=ROUNDS {
         terminal.progress(&format!("  the same loads simulated, round {round} of {}", ROUNDS + 1));
         // With the usual prices a ramp may be far from its capacity.
-        let samples = seen.samples(&profile(&devices, &prices, broker), round > 1)?;
-        (prices, misses) = fit::fit(&usual, &samples, broker);
+        let samples = measured.samples(&profile(&devices, &prices, broker), round > 1)?;
+        (prices, residuals) = fit::fit(&usual, &samples, broker);
     }
     terminal.progress(&format!("  the same loads simulated, round {0} of {0}", ROUNDS + 1));
     let mut model = profile(&devices, &prices, broker);
-    model += &hiccups(&steady, &seen.steady, &seen.ramps, &model)?;
-    let ramps = runs::simulated(seen.ramps.iter().map(Measured::text), &model)?;
-    let halves = runs::simulated(seen.ramps.iter().map(Measured::half), &model)?;
-    model += &errors(&seen.pairs(|it| &it.runs, &ramps), &seen.pairs(|it| &it.halves, &halves));
+    model += &stalls(&steady, &measured.steady, &measured.ramps, &model)?;
+    let ramps = runs::simulated(measured.ramps.iter().map(Measured::text), &model)?;
+    let halves = runs::simulated(measured.ramps.iter().map(Measured::half), &model)?;
+    model += &errors(&measured.pairs(|it| &it.runs, &ramps), &measured.pairs(|it| &it.halves, &halves));
 
-    let median = misses[misses.len() / 2] * 100.0;
-    let worst = misses[misses.len() - 1] * 100.0;
+    let median = residuals[residuals.len() / 2] * 100.0;
+    let worst = residuals[residuals.len() - 1] * 100.0;
     let mut text = format!("{HEAD}, {}.\n# {}\n", machine::now_utc(), devices.about);
     text.push_str(&format!(
         "# The prices miss the CPU time of {} loads by {median:.0} % (median), {worst:.0} % (worst).\n",
-        seen.bursts.len() + seen.ramps.len()
+        measured.bursts.len() + measured.ramps.len()
     ));
     text.extend(warnings.iter().map(|warning| format!("# Warning: {warning}.\n")));
     text.push_str(&model);
@@ -126,20 +127,20 @@ fn prepare(CalibrateArguments { out, dir, each, on }: &CalibrateArguments) -> Re
 }
 
 /// The lines of the pauses and stalls in the real runs of the steady loads, and at half of each capacity.
-fn hiccups(steady: &[String; 2], real: &[Run], ramps: &[Measured], model: &str) -> Result<String, CommandError> {
+fn stalls(steady: &[String; 2], real: &[Run], ramps: &[Measured], model: &str) -> Result<String, CommandError> {
     let counted = runs::simulated(steady.iter(), model)?;
     let fsync = machine_of(&runs::plan(&steady[1], model)?, "").drive.expect("a profile has a drive").sync;
     let mean_ns = (0..1_000).map(|step| fsync.at(step * 1_000 + 500)).sum::<u64>() / 1_000;
-    let mut pauses = Hiccups::of(&real[0].gaps, real[0].p50, 0);
+    let mut pauses = Stalls::of(&real[0].gaps, real[0].p50, 0);
     let mut of_tasks = counted[0].of_tasks_ns();
     let unsynced = || ramps.iter().filter(|ramp| !ramp.syncs());
     for (ramp, counted) in unsynced().zip(runs::simulated(unsynced().map(Measured::half), model)?) {
         for run in &ramp.halves {
-            pauses.add(Hiccups::of(&run.gaps, run.p50, 0));
+            pauses.add(Stalls::of(&run.gaps, run.p50, 0));
             of_tasks += counted.of_tasks_ns();
         }
     }
-    let stalls = Hiccups::of(&real[1].gaps, real[1].p50, pauses.longest().max(fsync.at(999_000)));
+    let stalls = Stalls::of(&real[1].gaps, real[1].p50, pauses.longest().max(fsync.at(999_000)));
     let of_fsyncs = counted[1].work[Work::Sync as usize].times * mean_ns;
     Ok(format!("\n{}{}", pauses.lines("cpu.pause", of_tasks), stalls.lines("disk.stall", of_fsyncs)))
 }
@@ -158,7 +159,9 @@ fn profile(devices: &devices::Devices, prices: &Prices, broker: Broker) -> Strin
     let mut text =
         "\n# Links and network cards are not measured. They are those of this preset:\nprofile = \"nvme-plp\"\n\n"
             .to_owned();
-    text.extend((broker == Broker::Kafka).then_some("prices_of = \"kafka\"\n\n"));
+    if broker == Broker::Kafka {
+        text.push_str("prices_of = \"kafka\"\n\n");
+    }
     text.push_str(&devices.lines(prices[Work::Wake as usize].each + prices[Work::Switch as usize].each));
     text.push_str("cpu.client_threads = 1\n");
     text.extend(
@@ -169,17 +172,19 @@ fn profile(devices: &devices::Devices, prices: &Prices, broker: Broker) -> Strin
 
 #[cfg(test)]
 mod tests {
+    use protocol::run_time::MILLISECOND as MS;
     use scenario::hardware::{pauses_of, stalls_of};
 
     use super::*;
 
     #[test]
     fn what_the_runs_show_becomes_a_profile_that_reads_back() {
-        const MS: u64 = 1_000_000;
-        let steady = Loads { kafka: Some(1), each_ns: 20 * MS }.steady();
+        let steady = Loads { kafka: Some(1), each: Duration::from_millis(20) }.steady();
         let model = "prices_of = \"kafka\"\ndisk.fsync = \"quantiles(p0=1ms, p100=1ms)\"\n";
         let mut simulated = runs::simulated(steady.iter(), model).unwrap();
-        simulated.iter_mut().for_each(|run| run.capacity = 4_000.0);
+        for run in simulated.iter_mut() {
+            run.capacity = 4_000.0;
+        }
         let real = |of: &Run, gaps: &[u64]| Run {
             acked: of.acked,
             p50: of.p50,
@@ -191,7 +196,7 @@ mod tests {
         };
         let real = [real(&simulated[0], &[1, 30]), real(&simulated[1], &[30, 200, 200])];
         let pairs = Vec::from_iter(real.iter().zip(&simulated));
-        let tails = hiccups(&steady, &real, &[], model).unwrap() + &errors(&pairs, &pairs);
+        let tails = stalls(&steady, &real, &[], model).unwrap() + &errors(&pairs, &pairs);
         let plan = runs::plan(&steady[0], &format!("{model}{tails}")).unwrap();
 
         let (pause, every) = pauses_of(&plan, "b1").unwrap();

@@ -1,5 +1,9 @@
 //! The ramps of a calibration: their real capacities, and what those say about the prices.
 
+use std::time::Duration;
+
+use protocol::run_time::nanos;
+
 use super::fit::Sample;
 use super::loads::Ramp;
 use super::runs::{Real, Run, median};
@@ -9,8 +13,8 @@ use crate::shared::answers::batch::CommandError;
 const FROM: f64 = 0.7;
 /// and ends at so many times its beginning.
 const REACH: f64 = 3.0;
-/// The shortest step that a scenario may have, in ns.
-const STEP_MIN: u64 = 100_000_000;
+/// The shortest step that a scenario may have.
+const STEP_MIN: Duration = Duration::from_millis(100);
 /// The most memory that is warmed for a run.
 const WARM_MAX: u64 = 3 << 29;
 /// From this utilisation on, a machine or a thread is what limits a ramp.
@@ -20,7 +24,7 @@ const OF_CAPACITY: f64 = 8.0;
 
 pub struct Measured {
     ramp: Ramp,
-    each_ns: u64,
+    each: Duration,
     /// The first rate of the fine ramp.
     from: f64,
     pub runs: Vec<Run>,
@@ -30,10 +34,10 @@ pub struct Measured {
 
 impl Measured {
     /// Plays a coarse ramp, which also gives a JVM the time to compile its code.
-    pub fn new(ramp: Ramp, each_ns: u64, real: &Real<'_>) -> Result<Self, CommandError> {
-        let text = text(&ramp, ramp.first_rate, 500.0, 50, each_ns / 4);
-        let from = (FROM * real.run(&text, each_ns.min(WARM_MAX))?.capacity).max(100.0);
-        Ok(Self { ramp, each_ns, from, runs: Vec::new(), halves: Vec::new() })
+    pub fn new(ramp: Ramp, each: Duration, real: &Real<'_>) -> Result<Self, CommandError> {
+        let text = text(&ramp, ramp.first_rate, 500.0, 50, each / 4);
+        let from = (FROM * real.run(&text, nanos(each).min(WARM_MAX))?.capacity).max(100.0);
+        Ok(Self { ramp, each, from, runs: Vec::new(), halves: Vec::new() })
     }
 
     /// Plays the fine ramp.
@@ -50,17 +54,17 @@ impl Measured {
 
     /// The memory that the first rate takes in so many times `--each`.
     fn bytes_of(&self, times: f64) -> u64 {
-        ((times * self.from * self.each_ns as f64 / 1e9) as u64 * self.ramp.record_bytes).min(WARM_MAX)
+        ((times * self.from * nanos(self.each) as f64 / 1e9) as u64 * self.ramp.record_bytes).min(WARM_MAX)
     }
 
     /// The scenario of the fine ramp.
     pub fn text(&self) -> String {
-        text(&self.ramp, self.from, REACH, 9, self.each_ns / 2)
+        text(&self.ramp, self.from, REACH, 9, self.each / 2)
     }
 
     /// The scenario with half of the real capacity.
     pub fn half(&self) -> String {
-        with_phases(&self.ramp, (self.capacity() / 2.0).max(1.0), self.each_ns / 2, 2 * self.each_ns, "")
+        with_phases(&self.ramp, (self.capacity() / 2.0).max(1.0), self.each / 2, 2 * self.each, "")
     }
 
     pub const fn syncs(&self) -> bool {
@@ -81,11 +85,13 @@ impl Measured {
     /// than the kernel counts, since no scheduler keeps all cores busy.
     pub fn sample(&self, simulated: &Run, cores: usize) -> Option<Sample> {
         let too_fast = simulated.capacity / self.capacity();
-        let [nodes, clients] = simulated.cpu_per_record().map(|nanos| nanos * simulated.capacity / 1e9);
-        let sides = match () {
-            () if nodes + clients >= FULL * cores as f64 => 0..2,
-            () if clients >= nodes.min(FULL) => 1..2,
-            () => 0..1,
+        let [nodes, clients] = simulated.cpu_per_record().map(|cpu_ns| cpu_ns * simulated.capacity / 1e9);
+        let sides = if nodes + clients >= FULL * cores as f64 {
+            0..2
+        } else if clients >= nodes.min(FULL) {
+            1..2
+        } else {
+            0..1
         };
         let cpu_ns = simulated.cpu_ns[sides.clone()].iter().sum::<u64>() as f64 * too_fast;
         (too_fast.is_normal() && !self.ramp.syncs).then(|| Sample::of(simulated.work_of(sides), cpu_ns, OF_CAPACITY))
@@ -93,15 +99,18 @@ impl Measured {
 }
 
 /// A scenario whose rate rises by `percent` at each step, up to `reach` times the first one.
-fn text(ramp: &Ramp, from: f64, reach: f64, percent: u32, step_ns: u64) -> String {
-    let step_ns = step_ns.max(STEP_MIN);
-    let length_ns = step_ns * (1 + reach.log(1.0 + f64::from(percent) / 100.0) as u64);
+fn text(ramp: &Ramp, from: f64, reach: f64, percent: u32, step: Duration) -> String {
+    let step = step.max(STEP_MIN);
+    let step_ns = step.as_nanos();
+    let length = step * (1 + reach.log(1.0 + f64::from(percent) / 100.0) as u32);
     let rates = format!("{from:.0}/s .. {:.0}/s step {percent}% every {step_ns}ns", (from * reach).min(9e6));
-    with_phases(ramp, from, step_ns, length_ns, &format!(r#", rate = "{rates}", stop_when = "saturated""#))
+    with_phases(ramp, from, step, length, &format!(r#", rate = "{rates}", stop_when = "saturated""#))
 }
 
 /// `more` are further keys of the measured phase.
-fn with_phases(ramp: &Ramp, rate: f64, warmup_ns: u64, length_ns: u64, more: &str) -> String {
+fn with_phases(ramp: &Ramp, rate: f64, warmup: Duration, length: Duration, more: &str) -> String {
+    let warmup_ns = warmup.as_nanos();
+    let length_ns = length.as_nanos();
     format!(
         r#"{}
 timeline.phases = [

@@ -4,18 +4,18 @@ use report::duration;
 
 use super::devices::quantiles;
 
-/// A gap in the acknowledgements is a hiccup if it is so many times the median latency of its run,
+/// A gap in the acknowledgements is a stall if it is so many times the median latency of its run,
 const UNUSUAL: u64 = 3;
 /// and longer than what timers and the scheduler explain, in ns.
 const SHORTEST: u64 = 5_000_000;
 
 /// The times in which a broker or its disk stood still during a steady load.
-pub struct Hiccups {
+pub struct Stalls {
     /// In ns, sorted.
     lengths: Vec<u64>,
 }
 
-impl Hiccups {
+impl Stalls {
     /// Of the lengths of a run's gaps, whose median latency is `usual`. The model has gaps of `explained` ns already.
     pub fn of(gaps: &[u64], usual: u64, explained: u64) -> Self {
         let least = (UNUSUAL * usual).max(SHORTEST).max(explained + usual);
@@ -62,17 +62,17 @@ pub fn errors(figure: &str, ratios: impl Iterator<Item = f64>) -> String {
 
 #[cfg(test)]
 mod tests {
+    use protocol::run_time::MILLISECOND as MS;
+
     use super::*;
 
-    const MS: u64 = 1_000_000;
-
     #[test]
-    fn only_unusual_gaps_that_the_model_lacks_are_hiccups() {
+    fn only_unusual_gaps_that_the_model_lacks_are_stalls() {
         let gaps = [2, 9, 10, 33, 203].map(|ms| ms * MS);
-        assert_eq!(Hiccups::of(&gaps, 3 * MS, 0).lengths, [7 * MS, 30 * MS, 200 * MS]);
-        let stalls = Hiccups::of(&gaps, 3 * MS, 30 * MS).lines("disk.stall", 900 * MS);
+        assert_eq!(Stalls::of(&gaps, 3 * MS, 0).lengths, [7 * MS, 30 * MS, 200 * MS]);
+        let stalls = Stalls::of(&gaps, 3 * MS, 30 * MS).lines("disk.stall", 900 * MS);
         assert!(stalls.contains("p0=200000us") && stalls.ends_with("disk.stall_every = \"900ms\"\n"), "{stalls}");
-        assert_eq!(Hiccups::of(&gaps, 70 * MS, 0).lines("cpu.pause", MS), "# No cpu.pause was seen.\n");
+        assert_eq!(Stalls::of(&gaps, 70 * MS, 0).lines("cpu.pause", MS), "# No cpu.pause was seen.\n");
     }
 
     #[test]

@@ -1,5 +1,7 @@
 //! What paired and unpaired comparisons share: the names of the sides, the limits, and the lines of scenarios.
 
+use std::collections::BTreeSet;
+
 use pages::sheet::Table;
 
 use super::arguments::CompareArguments;
@@ -16,21 +18,33 @@ pub fn allowed(arguments: &CompareArguments, key: &str) -> Option<f64> {
     of(Some(key)).or(of(None))
 }
 
+/// The lines of a scenario, each with the heading of its table.
+fn placed_lines(plan: &str) -> BTreeSet<(&str, &str)> {
+    let mut placed = BTreeSet::new();
+    let mut table = "";
+    for line in plan.lines() {
+        if line.starts_with('[') {
+            table = line;
+        }
+        let line = line.trim();
+        if line != table && !line.is_empty() {
+            placed.insert((table, line));
+        }
+    }
+    placed
+}
+
 /// The first lines that only one of two scenarios has, each with its table.
 pub fn changed_lines(plans: [&str; 2]) -> Option<Table> {
-    let lines = plans.map(|plan| {
-        let placed = plan.lines().scan("", |table, line| {
-            *table = if line.starts_with('[') { line } else { *table };
-            Some((*table, line.trim()))
-        });
-        placed.filter(|(table, line)| table != line && !line.is_empty()).collect::<std::collections::BTreeSet<_>>()
-    });
-    let only = |side: usize| {
-        lines[side]
-            .difference(&lines[1 - side])
-            .take(20)
-            .map(move |(table, line)| format!("{}  {table} {line}", SIDES[side]))
-    };
-    let below: Vec<String> = (0..2).flat_map(only).collect();
-    (!below.is_empty()).then(|| Table { below, ..Table::new("", "What the scenarios differ in", 0, &[]) })
+    let lines = plans.map(placed_lines);
+    let mut below = Vec::new();
+    for (side, word) in SIDES.iter().enumerate() {
+        for (table, line) in lines[side].difference(&lines[1 - side]).take(20) {
+            below.push(format!("{word}  {table} {line}"));
+        }
+    }
+    if below.is_empty() {
+        return None;
+    }
+    Some(Table { below, ..Table::new("", "What the scenarios differ in", 0, &[]) })
 }

@@ -24,15 +24,15 @@ use side::{Run, Side};
 const WORDS: Words = Words { subject: "scenario", sides: SIDES, when: ["in A", "in B"] };
 
 pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
-    let a = Side::read(&arguments.a).map_err(CommandError::Usage)?;
-    let b = Side::read(&arguments.b).map_err(CommandError::Usage)?;
+    let a = Side::read(&arguments.a).map_err(CommandError::usage)?;
+    let b = Side::read(&arguments.b).map_err(CommandError::usage)?;
     let mut sheet = Sheet {
         title: format!("compare {} with {}", arguments.a.display(), arguments.b.display()),
         notes: vec![format!("A: {}", a.about), format!("B: {}", b.about)],
         ..Sheet::default()
     };
     if !(a.is_simulated() && b.is_simulated()) {
-        let code = unpaired::compare([&a, &b], arguments, &mut sheet).map_err(CommandError::Usage)?;
+        let code = unpaired::compare([&a, &b], arguments, &mut sheet).map_err(CommandError::usage)?;
         batch::publish_sheet(&sheet, &batch::folder_of(&arguments.out, "compare")?, terminal)?;
         return Ok(if arguments.gate { code } else { 0 });
     }
@@ -49,18 +49,23 @@ pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<
     sheet.answer.extend(scenarios().flat_map(one_sided));
     let has_begun_to_fail = |[a, b]: &&[&Run; 2]| a.has_passed && !b.has_passed || !a.has_failed && b.has_failed;
     let failing: Vec<&Run> = pairs.iter().filter(has_begun_to_fail).map(|[_, b]| *b).collect();
-    sheet.answer.extend(failing.first().map(|first| {
-        format!("Runs with a worse verdict in B than in A: {}, first {}", failing.len(), first.child.command())
-    }));
+    if let Some(first) = failing.first() {
+        let command = first.child.command();
+        sheet.answer.push(format!("Runs with a worse verdict in B than in A: {}, first {command}", failing.len()));
+    }
     let failing_before = pairs.iter().filter(|[a, b]| !a.has_passed && !b.has_passed).count();
-    sheet.answer.extend((failing_before > 0).then(|| format!("Runs that pass on neither side: {failing_before}.")));
+    if failing_before > 0 {
+        sheet.answer.push(format!("Runs that pass on neither side: {failing_before}."));
+    }
     let gaps = gaps([&a, &b], &pairs, arguments);
     let is_incomplete = !gaps.is_empty();
     sheet.answer.extend(gaps);
 
     sheet.tables.extend(a.plan.as_deref().zip(b.plan.as_deref()).and_then(|(a, b)| changed_lines([a, b])));
     let differing = pairs.iter().find(|[a, b]| a.trace != b.trace);
-    if let Some(pair) = differing.filter(|_| !arguments.no_event) {
+    if !arguments.no_event
+        && let Some(pair) = differing
+    {
         terminal.progress("  both runs are repeated, to find the first event that differs");
         sheet.tables.push(first_event(*pair, arguments)?);
     }
@@ -92,16 +97,21 @@ fn gaps(sides: [&Side; 2], pairs: &[[&Run; 2]], arguments: &CompareArguments) ->
         let other = SIDES[1 - index];
         gaps.extend(side.gaps.iter().map(|gap| format!("In {own}, {gap}.")));
         let unpaired = side.runs.len() - pairs.len();
-        gaps.extend((unpaired > 0).then(|| format!("Runs of {own} that {other} lacks: {unpaired}.")));
+        if unpaired > 0 {
+            gaps.push(format!("Runs of {own} that {other} lacks: {unpaired}."));
+        }
     }
     let without = pairs.iter().filter(|pair| pair.iter().any(|run| run.figures.is_empty())).count();
-    gaps.extend((without > 0).then(|| format!("Pairs with a run that has no figures: {without}.")));
+    if without > 0 {
+        gaps.push(format!("Pairs with a run that has no figures: {without}."));
+    }
     for runs in pairs.chunk_by(|one, other| one[0].scenario == other[0].scenario) {
         let is_judged = |key: &String| !is_cost(key) && allowed(arguments, key).is_none_or(f64::is_finite);
         let gone: Vec<String> = only_in(0, runs).into_iter().filter(is_judged).collect();
-        gaps.extend((!gone.is_empty()).then(|| {
-            format!("In {}, B lacks: {}; --allow FIGURE=any accepts that.", runs[0][0].scenario, gone.join(", "))
-        }));
+        if !gone.is_empty() {
+            let name = &runs[0][0].scenario;
+            gaps.push(format!("In {name}, B lacks: {}; --allow FIGURE=any accepts that.", gone.join(", ")));
+        }
     }
     gaps
 }
@@ -118,11 +128,15 @@ fn only_in(side: usize, runs: &[[&Run; 2]]) -> Vec<String> {
 }
 
 /// The figures of a scenario that only one side has, in sentences.
-fn one_sided(runs: &[[&Run; 2]]) -> impl Iterator<Item = String> {
-    SIDES.iter().enumerate().filter_map(|(side, word)| {
+fn one_sided(runs: &[[&Run; 2]]) -> Vec<String> {
+    let mut sentences = Vec::new();
+    for (side, word) in SIDES.iter().enumerate() {
         let only = only_in(side, runs);
-        (!only.is_empty()).then(|| format!("In {} only {word} has: {}.", runs[0][0].scenario, only.join(", ")))
-    })
+        if !only.is_empty() {
+            sentences.push(format!("In {} only {word} has: {}.", runs[0][0].scenario, only.join(", ")));
+        }
+    }
+    sentences
 }
 
 /// Compares one scenario. Adds its table, and the plot of the first.

@@ -13,9 +13,32 @@ use search::token;
 
 /// The CPU time in which a run must be repeated.
 const LIMIT: Duration = Duration::from_secs(1_800);
+const OWN_OUT: &str = "give each side an --out of its own";
 const SIMULATED: &str = "sim";
 /// How many levels below a folder its runs may be: `OUT/SCENARIO/SEED`.
 const DEPTH: usize = 2;
+
+/// Why a path is no side of a comparison.
+#[derive(Debug, thiserror::Error)]
+pub enum SideError {
+    #[error("{0}\n  a side is the folder of a run (OUT/SCENARIO/SEED) or of a sweep, or one with runs")]
+    NoJournals(Box<dyn std::error::Error>),
+    #[error("{} has sweeps with different options; name one of its sweep*.jsonl", path.display())]
+    MixedSweeps { path: PathBuf },
+    #[error("{} has no runs with figures; sweep again with this release", path.display())]
+    NoFigures { path: PathBuf },
+    #[error(
+        "{} and {} have different targets, {} and {}\n  {OWN_OUT}",
+        folders[0].display(), folders[1].display(), targets[0], targets[1]
+    )]
+    MixedTargets { folders: [PathBuf; 2], targets: [String; 2] },
+    #[error("{} and {} have different options\n  {OWN_OUT}", folders[0].display(), folders[1].display())]
+    MixedOptions { folders: [PathBuf; 2] },
+    #[error(transparent)]
+    File(#[from] folder::ReadError),
+    #[error(transparent)]
+    Result(#[from] report::ReadError),
+}
 
 pub struct Run {
     pub scenario: String,
@@ -72,8 +95,8 @@ fn find_runs(folder: &Path, depth: usize, found: &mut Vec<PathBuf>) {
 }
 
 impl Side {
-    pub fn read(path: &Path) -> Result<Self, String> {
-        let folder = path.parent().filter(|_| path.ends_with("result.json")).unwrap_or(path);
+    pub fn read(path: &Path) -> Result<Self, SideError> {
+        let folder = if path.ends_with("result.json") { path.parent().unwrap_or(path) } else { path };
         if folder.join("result.json").is_file() {
             return Self::of_run(folder);
         }
@@ -82,16 +105,15 @@ impl Side {
         if !folders.is_empty() && !has_journal(path) {
             return Self::of_runs(folders);
         }
-        let (parts, absent) = journals(path).map_err(|why| {
-            format!("{why}\n  a side is the folder of a run (OUT/SCENARIO/SEED) or of a sweep, or one with runs")
-        })?;
+        Self::of_sweep(path)
+    }
+
+    fn of_sweep(path: &Path) -> Result<Self, SideError> {
+        let (parts, absent) = journals(path).map_err(|error| SideError::NoJournals(error.into()))?;
         let mut runs = Vec::new();
         for Part { head, records } in &parts {
             if head.order.options() != parts[0].head.order.options() {
-                return Err(format!(
-                    "{} has sweeps with different options; name one of its sweep*.jsonl",
-                    path.display()
-                ));
+                return Err(SideError::MixedSweeps { path: path.to_owned() });
             }
             let file = Path::new(head.order.files.get(head.index).unwrap_or(&head.scenario));
             for record in records {
@@ -112,7 +134,7 @@ impl Side {
             }
         }
         if runs.iter().all(|run| run.figures.is_empty()) {
-            return Err(format!("{} has no runs with figures; sweep again with this release", path.display()));
+            return Err(SideError::NoFigures { path: path.to_owned() });
         }
         runs.sort_by(|one, other| one.key().cmp(&other.key()));
         let head = &parts[0].head;
@@ -124,22 +146,22 @@ impl Side {
     }
 
     /// `folders` is not empty.
-    fn of_runs(mut folders: Vec<PathBuf>) -> Result<Self, String> {
+    fn of_runs(mut folders: Vec<PathBuf>) -> Result<Self, SideError> {
         folders.sort();
         let mut all = Self::of_run(&folders[0])?;
         for folder in &folders[1..] {
             let one = Self::of_run(folder)?;
-            let mixed = if one.target != all.target {
-                format!("targets, {} and {}", all.target, one.target)
-            } else if one.options != all.options {
-                "options".to_owned()
-            } else {
-                all.plan = all.plan.filter(|plan| one.plan.as_ref() == Some(plan));
-                all.runs.extend(one.runs);
-                continue;
-            };
-            let [first, other] = [&folders[0], folder].map(|it| it.display());
-            return Err(format!("{first} and {other} have different {mixed}\n  give each side an --out of its own"));
+            let both = || [folders[0].clone(), folder.clone()];
+            if one.target != all.target {
+                return Err(SideError::MixedTargets { folders: both(), targets: [all.target, one.target] });
+            }
+            if one.options != all.options {
+                return Err(SideError::MixedOptions { folders: both() });
+            }
+            if one.plan != all.plan {
+                all.plan = None;
+            }
+            all.runs.extend(one.runs);
         }
         all.runs.sort_by(|one, other| one.key().cmp(&other.key()));
         if all.is_simulated() {
@@ -149,11 +171,11 @@ impl Side {
         Ok(all)
     }
 
-    fn of_run(folder: &Path) -> Result<Self, String> {
+    fn of_run(folder: &Path) -> Result<Self, SideError> {
         let path = folder.join("result.json");
         let plan = folder.join("scenario.resolved.toml");
         let text = folder::read(&path)?;
-        let result = read_result(&path, text.trim_start_matches('\u{feff}')).map_err(|error| error.to_string())?;
+        let result = read_result(&path, text.trim_start_matches('\u{feff}'))?;
         let StoredResult { build, target, plant, usage, .. } = &result;
         let options = report::command_options(&result.sets, plant.as_deref());
         let about = if target == SIMULATED {

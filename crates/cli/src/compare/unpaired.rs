@@ -117,7 +117,9 @@ impl Findings {
             self.gaps.push(format!("In {name}, B lacks: {}; --allow FIGURE=any accepts that.", gone.join(", ")));
         }
         let without = runs.into_iter().flatten().filter(|run| run.figures.is_empty()).count();
-        self.gaps.extend((without > 0).then(|| format!("Runs of {name} that have no figures: {without}.")));
+        if without > 0 {
+            self.gaps.push(format!("Runs of {name} that have no figures: {without}."));
+        }
 
         let is_single = runs.iter().any(|runs| runs.len() == 1);
         self.has_single_runs |= is_single || differences.iter().any(|it| it.call.is_none());
@@ -145,25 +147,38 @@ impl Findings {
         };
         sheet.set_verdict(verdict, tone);
         for (word, called) in [("Worse", self.worse), ("Better", self.better)] {
-            sheet.answer.extend((!called.is_empty()).then(|| format!("{word}: {}.", called.join("; "))));
+            if !called.is_empty() {
+                sheet.answer.push(format!("{word}: {}.", called.join("; ")));
+            }
         }
         let single = "Single runs allow no judgement, since real runs differ by chance. Give each side a folder with \
                       several runs of each scenario.";
         let chance = "Chance may explain an inconclusive figure; more runs may decide it.";
-        sheet.answer.extend(self.has_single_runs.then(|| single.to_owned()));
-        sheet.answer.extend(self.is_inconclusive.then(|| chance.to_owned()));
+        if self.has_single_runs {
+            sheet.answer.push(single.to_owned());
+        }
+        if self.is_inconclusive {
+            sheet.answer.push(chance.to_owned());
+        }
         sheet.answer.extend(self.gaps);
         code
     }
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("the sides have no scenario in common: A begins with {a}, B with {b}")]
+pub struct NoCommonScenario {
+    a: String,
+    b: String,
+}
+
 /// Fills the sheet, and returns the exit code of `--gate`.
-pub fn compare(sides: [&Side; 2], arguments: &CompareArguments, sheet: &mut Sheet) -> Result<u8, String> {
+pub fn compare(sides: [&Side; 2], arguments: &CompareArguments, sheet: &mut Sheet) -> Result<u8, NoCommonScenario> {
     let [a, b] = sides;
     let scenarios = a.scenarios_with(b);
     if scenarios.is_empty() {
-        let [a, b] = sides.map(|side| &side.runs[0].scenario);
-        return Err(format!("the sides have no scenario in common: A begins with {a}, B with {b}"));
+        let [a, b] = sides.map(|side| side.runs[0].scenario.clone());
+        return Err(NoCommonScenario { a, b });
     }
     let mut findings = Findings::default();
     let mut table =
@@ -179,14 +194,16 @@ pub fn compare(sides: [&Side; 2], arguments: &CompareArguments, sheet: &mut Shee
     for (index, (side, own)) in sides.into_iter().zip(SIDES).enumerate() {
         findings.gaps.extend(side.gaps.iter().map(|gap| format!("In {own}, {gap}.")));
         let alone = side.runs.len() - scenarios.iter().map(|runs| runs[index].len()).sum::<usize>();
-        findings.gaps.extend((alone > 0).then(|| format!("Runs of scenarios that only {own} has: {alone}.")));
+        if alone > 0 {
+            findings.gaps.push(format!("Runs of scenarios that only {own} has: {alone}."));
+        }
     }
     let code = findings.conclude(sheet);
     for (side, own) in sides.into_iter().zip(SIDES) {
         let failing = side.runs.iter().filter(|run| !run.has_passed).count();
-        sheet.answer.extend(
-            (failing > 0).then(|| format!("Runs of {own} that do not pass: {failing} of {}.", side.runs.len())),
-        );
+        if failing > 0 {
+            sheet.answer.push(format!("Runs of {own} that do not pass: {failing} of {}.", side.runs.len()));
+        }
     }
     sheet.notes.push(format!("interval: o{}", &INTERVAL[1..]));
     sheet.tables.push(table);

@@ -10,7 +10,8 @@ pub fn mean(values: &[f64]) -> f64 {
 /// The standard error of the difference of the means, and its degrees of freedom (Welch-Satterthwaite).
 fn error_and_freedom(samples: [&[f64]; 2]) -> (f64, f64) {
     let [(a, free_a), (b, free_b)] = samples.map(|values| {
-        let (mean, count) = (mean(values), values.len() as f64);
+        let mean = mean(values);
+        let count = values.len() as f64;
         (values.iter().map(|value| (value - mean).powi(2)).sum::<f64>() / (count - 1.0) / count, count - 1.0)
     });
     ((a + b).sqrt(), (a + b).powi(2) / (a * a / free_a + b * b / free_b))

@@ -1,20 +1,19 @@
 //! `simctl ctl`: sends one request to a control port.
 
-#![expect(clippy::disallowed_types, reason = "the command line talks to another process")]
-
+mod client;
+mod error;
 mod status;
 
-use std::io::{self, BufRead, BufReader, Read, Write};
-use std::net::{Ipv4Addr, TcpStream};
+use std::io::{self, BufRead};
 
 use clap::{Args, Subcommand};
-use computer::exit::{UNFIT, USAGE};
 use gateway::control::port::VARIABLE;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use report::Verdict;
 use serde_json::{Map, Value, json};
 
 use crate::shared::terminal::Terminal;
+use client::Client;
+use error::CtlError;
 
 /// `simctl ctl`.
 #[derive(Args, Debug)]
@@ -86,24 +85,6 @@ pub enum CtlCommand {
     Fault(Vec<String>),
 }
 
-/// The most bytes of a response's head.
-const HEAD_MAX: u64 = 8 * 1024;
-
-/// Why a command has failed, with its exit code.
-struct Failure(u8, String);
-
-impl From<io::Error> for Failure {
-    fn from(error: io::Error) -> Self {
-        Self(UNFIT, format!("no response from the control port ({error}): does `simctl serve --control` still run?"))
-    }
-}
-
-/// A control port.
-struct Remote {
-    port: u16,
-    token: String,
-}
-
 /// Runs the command.
 pub fn ctl(arguments: &CtlArguments, terminal: &mut Terminal) -> io::Result<u8> {
     let mut printed = Ok(());
@@ -112,18 +93,20 @@ pub fn ctl(arguments: &CtlArguments, terminal: &mut Terminal) -> io::Result<u8> 
         printed.is_ok()
     });
     printed?;
-    Ok(done.unwrap_or_else(|Failure(code, why)| {
-        let why = why.replace(|letter: char| letter.is_control() && letter != '\n', "\u{fffd}");
-        // The errors of the scenario's reader come with their heading.
-        terminal.error(&if why.starts_with("error") { why } else { format!("error: {why}") });
-        code
-    }))
+    let error = match done {
+        Ok(code) => return Ok(code),
+        Err(error) => error,
+    };
+    let why = error.to_string().replace(|letter: char| letter.is_control() && letter != '\n', "\u{fffd}");
+    // The errors of the scenario's reader come with their heading.
+    terminal.error(&if why.starts_with("error") { why } else { format!("error: {why}") });
+    Ok(error.exit_code())
 }
 
 /// `print` returns whether it has worked.
-fn carry_out(arguments: &CtlArguments, print: &mut dyn FnMut(&str) -> bool) -> Result<u8, Failure> {
+fn carry_out(arguments: &CtlArguments, print: &mut dyn FnMut(&str) -> bool) -> Result<u8, CtlError> {
     let url = arguments.control.clone().or_else(|| std::env::var_os(VARIABLE)?.into_string().ok());
-    let remote = Remote::at(url.as_deref())?;
+    let remote = Client::at(&url.ok_or(CtlError::BadUrl)?)?;
     let of_fault = |label: &str| format!("faults/{}", utf8_percent_encode(label, NON_ALPHANUMERIC));
     let text = |value: &Value, show: fn(&Value) -> String| if arguments.json { value.to_string() } else { show(value) };
     let (response, show): (Value, fn(&Value) -> String) = match &arguments.command {
@@ -147,8 +130,10 @@ fn carry_out(arguments: &CtlArguments, print: &mut dyn FnMut(&str) -> bool) -> R
             return Ok(0);
         }
         CtlCommand::Watch { after } => {
-            let now = || remote.json("GET", "cluster", None).map(|mut status| status["last_event"].take());
-            let after = after.map_or_else(now, |after| Ok(after.into()))?;
+            let after = match after {
+                Some(after) => Value::from(*after),
+                None => remote.json("GET", "cluster", None)?["last_event"].take(),
+            };
             for line in remote.send("GET", &format!("events?since={after}"), None)?.lines() {
                 if !print(&text(&serde_json::from_str(&line?).map_err(io::Error::from)?, status::event)) {
                     break;
@@ -162,7 +147,7 @@ fn carry_out(arguments: &CtlArguments, print: &mut dyn FnMut(&str) -> bool) -> R
 }
 
 /// A fault as JSON, from words like `kill b1 b2 --restart-after 5s`.
-fn fault(words: &[String]) -> Result<Value, Failure> {
+fn fault(words: &[String]) -> Result<Value, CtlError> {
     let mut keys: Vec<(String, Vec<&str>)> = Vec::new();
     for word in words {
         match (word.strip_prefix("--"), keys.last_mut()) {
@@ -178,58 +163,18 @@ fn fault(words: &[String]) -> Result<Value, Failure> {
         let is_text = index == 0 || key == "label";
         let value = match values[..] {
             _ if index > 0 && ["json", "control", "help"].contains(&key.as_str()) => {
-                return Err(Failure(USAGE, format!("--{key} must stand before the fault")));
+                return Err(CtlError::LateOption { key });
             }
             [] => Value::Bool(true),
-            [one] => serde_json::from_str(one).ok().filter(|_| !is_text).unwrap_or_else(|| one.into()),
+            [one] if is_text => one.into(),
+            [one] => serde_json::from_str(one).unwrap_or_else(|_| one.into()),
             _ => values.into(),
         };
         if fields.insert(key.clone(), value).is_some() {
-            return Err(Failure(USAGE, format!("`{key}` is given twice")));
+            return Err(CtlError::RepeatedKey { key });
         }
     }
     Ok(fields.into())
-}
-
-impl Remote {
-    fn at(url: Option<&str>) -> Result<Self, Failure> {
-        let rest =
-            url.and_then(|url| url.strip_prefix("http://127.0.0.1:").or_else(|| url.strip_prefix("http://localhost:")));
-        let remote = rest.and_then(|rest| rest.trim_end_matches('/').split_once('/')).and_then(|(port, token)| {
-            let is_token = token.bytes().all(|byte| byte.is_ascii_alphanumeric());
-            Some(Self { port: port.parse().ok().filter(|_| is_token)?, token: token.to_owned() })
-        });
-        let what = "the URL that `simctl serve --control` has printed, like http://127.0.0.1:40123/TOKEN";
-        remote.ok_or_else(|| Failure(USAGE, format!("{VARIABLE} or --control must be {what}")))
-    }
-
-    fn json(&self, method: &str, path: &str, body: Option<Value>) -> Result<Value, Failure> {
-        Ok(serde_json::from_reader(self.send(method, path, body)?).map_err(io::Error::from)?)
-    }
-
-    /// Returns the body of the response.
-    fn send(&self, method: &str, path: &str, body: Option<Value>) -> Result<impl BufRead + use<>, Failure> {
-        let Self { port, token } = self;
-        let body = body.map(|body| body.to_string()).unwrap_or_default();
-        let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, *port))?;
-        let headers = format!("Host: 127.0.0.1:{port}\r\nContent-Length: {}\r\n", body.len());
-        stream.write_all(format!("{method} /{token}/v1/{path} HTTP/1.1\r\n{headers}\r\n{body}").as_bytes())?;
-        let mut reader = BufReader::new(stream);
-        let mut head = Vec::new();
-        let mut limited = reader.by_ref().take(HEAD_MAX);
-        while !head.ends_with(b"\r\n\r\n") && limited.read_until(b'\n', &mut head)? > 0 {}
-        let mut headers = [httparse::EMPTY_HEADER; 32];
-        let mut response = httparse::Response::new(&mut headers);
-        response.parse(&head).map_err(io::Error::other)?;
-        let code = match response.code.ok_or_else(|| io::Error::from(io::ErrorKind::UnexpectedEof))? {
-            200 => return Ok(reader),
-            409 | 410 | 504 => Verdict::Inconclusive.exit_code(),
-            _ => USAGE,
-        };
-        let body = io::read_to_string(reader)?;
-        let error = serde_json::from_str::<Value>(&body).ok().and_then(|it| Some(it["error"].as_str()?.to_owned()));
-        Err(Failure(code, error.unwrap_or(body)))
-    }
 }
 
 #[cfg(test)]
@@ -238,7 +183,8 @@ mod tests {
 
     #[test]
     fn words_become_the_keys_of_a_fault() {
-        let read = |line: &str| fault(&line.split(' ').map(str::to_owned).collect::<Vec<_>>()).map_err(|it| it.1);
+        let read =
+            |line: &str| fault(&line.split(' ').map(str::to_owned).collect::<Vec<_>>()).map_err(|it| it.to_string());
         let kill = json!({ "kill": ["b1", "b2"], "restart_after": "5s", "label": "7" });
         assert_eq!(read("kill b1 b2 --restart-after=5s --label 7"), Ok(kill));
         let other = json!({ "clock_drift": "b1", "ppm": -5, "within_budget": true });

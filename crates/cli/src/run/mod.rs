@@ -15,7 +15,7 @@ use computer::program::build;
 use computer::{folder, interrupt, times};
 use explain::diagnosis::Diagnosis;
 use explain::played::{Played, USUAL};
-use report::{Cost, Verdict, closing, shell_word};
+use report::{Cost, RunResult, Verdict, closing, shell_word};
 use scenario::{Reading, Scenario, timers};
 use search::child;
 use search::divergence::{self, Divergence};
@@ -58,10 +58,12 @@ pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> io::Result<u8> 
     }
     // A folder that cannot be written is reported before the run.
     let name = seeds.only().map(|seed| folder::marked(&seed.to_string(), &arguments.sets, arguments.plant.as_deref()));
-    for reading in readings.iter().filter(|_| !arguments.no_report) {
-        if let Err(error) = folder::prepare(&arguments.out, &reading.scenario.name, name.as_deref()) {
-            terminal.error(&format!("error: cannot write reports to {}: {error}", arguments.out.display()));
-            return Ok(USAGE);
+    if !arguments.no_report {
+        for reading in &readings {
+            if let Err(error) = folder::prepare(&arguments.out, &reading.scenario.name, name.as_deref()) {
+                terminal.error(&format!("error: cannot write reports to {}: {error}", arguments.out.display()));
+                return Ok(USAGE);
+            }
         }
     }
     match (seeds.only(), readings.as_slice(), arguments.files.as_slice()) {
@@ -107,8 +109,65 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
         build: build(),
         record: arguments.window.clone(),
     };
+    let (mut played, cost) = play(arguments, scenario, options, loud, terminal)?;
+    if arguments.one_of_many {
+        return one_of_many(arguments, played, &cost, terminal);
+    }
+    let mut failed = false;
+    if let Some((run, file)) = played.history.take().zip(history_file)
+        && let Err(error) = history::file::write(&run, file)
+    {
+        terminal.error(&format!("error: failed to write the history: {error}"));
+        failed = true;
+    }
+    let mut second = SecondRun::None;
+    if arguments.twice {
+        match run_again(arguments, file, seed, &played, &cost) {
+            Ok(outcome) => second = outcome,
+            Err(error) => {
+                terminal.error(&format!("error: failed to start the second run: {error}"));
+                failed = true;
+            }
+        }
+    }
+    let diagnosis = Diagnosis::of(&mut played);
+    judge_determinism(arguments, &second, &mut played.result);
+    // The result is printed before the report is written, since that may fail.
+    let result = &played.result;
+    print_summary(arguments, result, diagnosis.as_ref(), &second, terminal);
+    let report = match run_report::write(arguments, &played, diagnosis.as_ref(), &cost) {
+        Ok(folder) => {
+            if let Some(diagnosis) = &diagnosis {
+                terminal.print_result(&diagnosis.next(&shell_word(&folder.display().to_string())));
+            }
+            terminal.print_result(&format!("page   {}", folder.join("report.html").display()));
+            Some(folder.join("summary.txt").display().to_string())
+        }
+        Err(error) => {
+            terminal.error(&format!("error: failed to write the report of this run: {error}"));
+            failed = true;
+            None
+        }
+    };
+    terminal.print_result(&closing(result, report.as_deref(), Some(&cost), terminal.style(arguments.verbose)));
+    Ok(match result.verdict.exit_code() {
+        _ if interrupt::is_requested() => INTERRUPTED,
+        0 if failed => BUG,
+        code => code,
+    })
+}
+
+/// Makes the run, and shows its progress if it is `loud`.
+fn play(
+    arguments: &RunArguments,
+    scenario: &Scenario,
+    options: Options,
+    loud: bool,
+    terminal: &mut Terminal,
+) -> io::Result<(Played, Cost)> {
+    let seed = options.seed;
     let show = loud && terminal.is_live();
-    let total = if show { Duration::from_nanos(longest_ns(&scenario.derive(seed))).as_secs_f64() } else { 0.0 };
+    let total = if show { longest(&scenario.derive(seed)).as_secs_f64() } else { 0.0 };
     let meter = Meter::start();
     let played = {
         let terminal = &mut *terminal;
@@ -126,30 +185,24 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
         };
         let mut extras = Extras::default();
         extras.detail = if arguments.no_report { Detail::default() } else { USUAL };
-        extras.keeps_history = history_file.is_some();
+        extras.keeps_history = arguments.history.is_some();
         Played::run(scenario, options, extras, &mut progress)
     };
     terminal.clear();
     let cost = meter.cost();
-    let mut played = played.map_err(io::Error::other)?;
-    if arguments.one_of_many {
-        return one_of_many(arguments, played, &cost, terminal);
-    }
-    let mut failed = false;
-    if let Some((run, file)) = played.history.take().zip(history_file)
-        && let Err(error) = history::file::write(&run, file)
-    {
-        terminal.error(&format!("error: failed to write the history: {error}"));
-        failed = true;
-    }
-    let twice = arguments.twice.then(|| run_again(arguments, file, seed, &played, &cost)).transpose();
-    let twice = twice.unwrap_or_else(|error| {
-        terminal.error(&format!("error: failed to start the second run: {error}"));
-        failed = true;
-        None
-    });
-    let diagnosis = Diagnosis::of(&mut played);
-    let result = &mut played.result;
+    Ok((played.map_err(io::Error::other)?, cost))
+}
+
+/// What `--twice` has shown.
+enum SecondRun {
+    /// None was asked for, or it could not be started.
+    None,
+    SameTrace,
+    Diverged(Box<Divergence>),
+}
+
+/// Replaces the verdict if the trace is not that of `--expect`, or that of the second run.
+fn judge_determinism(arguments: &RunArguments, second: &SecondRun, result: &mut RunResult) {
     if let Some(wanted) = &arguments.expect
         && !result.trace_hash.starts_with(wanted.as_str())
     {
@@ -157,71 +210,52 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
         let have = &result.trace_hash[..wanted.len().min(result.trace_hash.len())];
         result.why = vec![format!("the trace is {have}…, {wanted}… was expected: another build, or not deterministic")];
     }
-    if let Some(Some(divergence)) = &twice {
+    if let SecondRun::Diverged(divergence) = second {
         result.verdict = Verdict::Nondeterminism;
         result.why = vec![divergence.short()];
     }
-    // The result is printed before the report is written, since that may fail.
-    let result = &played.result;
+}
+
+fn print_summary(
+    arguments: &RunArguments,
+    result: &RunResult,
+    diagnosis: Option<&Diagnosis>,
+    second: &SecondRun,
+    terminal: &mut Terminal,
+) {
     let style = terminal.style(arguments.verbose);
     if arguments.quiet {
         let word = result.verdict.word();
         let why = result.why.join(" ");
-        terminal.print_result(&format!("{word}   {}  seed {seed}  {why}", result.scenario));
+        terminal.print_result(&format!("{word}   {}  seed {}  {why}", result.scenario, result.seed));
     } else {
-        terminal.print_result(&run_report::summary(result, diagnosis.as_ref(), style, style.verbose));
+        terminal.print_result(&run_report::summary(result, diagnosis, style, style.verbose));
     }
-    match &twice {
-        Some(Some(divergence)) => terminal.print_result(&divergence.story().join("\n")),
-        Some(None) => terminal.print_result("twice  the second run, in another process, has the same trace"),
-        None => {}
+    match second {
+        SecondRun::Diverged(divergence) => terminal.print_result(&divergence.story().join("\n")),
+        SecondRun::SameTrace => terminal.print_result("twice  the second run, in another process, has the same trace"),
+        SecondRun::None => {}
     }
-    let report = match run_report::write(arguments, &played, diagnosis.as_ref(), &cost) {
-        Ok(folder) => {
-            if let Some(diagnosis) = &diagnosis {
-                terminal.print_result(&diagnosis.next(&shell_word(&folder.display().to_string())));
-            }
-            terminal.print_result(&format!("page   {}", folder.join("report.html").display()));
-            Some(folder.join("summary.txt").display().to_string())
-        }
-        Err(error) => {
-            terminal.error(&format!("error: failed to write the report of this run: {error}"));
-            failed = true;
-            None
-        }
-    };
-    terminal.print_result(&closing(result, report.as_deref(), Some(&cost), style));
-    Ok(match result.verdict.exit_code() {
-        _ if interrupt::is_requested() => INTERRUPTED,
-        0 if failed => BUG,
-        code => code,
-    })
 }
 
-/// The most simulated time that a run may take, in ns: its phases, and the time that the cluster may need afterwards.
-fn longest_ns(scenario: &Scenario) -> u64 {
+/// The most simulated time that a run may take: its phases, and the time that the cluster may need afterwards.
+fn longest(scenario: &Scenario) -> Duration {
     let phases = scenario.phase_starts().last().copied().unwrap_or(0);
     let after = timers::progress_bound(scenario, timers::Written::default()).total_ns;
-    if scenario.needs_cluster() { phases.saturating_add(after) } else { phases }
+    Duration::from_nanos(if scenario.needs_cluster() { phases.saturating_add(after) } else { phases })
 }
 
-/// Repeats the run in another process. Returns the first difference, if there is one.
-fn run_again(
-    arguments: &RunArguments,
-    file: &Path,
-    seed: u64,
-    played: &Played,
-    cost: &Cost,
-) -> io::Result<Option<Divergence>> {
+/// Repeats the run in another process.
+fn run_again(arguments: &RunArguments, file: &Path, seed: u64, played: &Played, cost: &Cost) -> io::Result<SecondRun> {
     let child = arguments.child(file, seed);
     let other = child.again().recording(0..0).run()?;
     match other.line {
-        Some(other) if other.trace == played.result.trace_hash => Ok(None),
+        Some(other) if other.trace == played.result.trace_hash => Ok(SecondRun::SameTrace),
         Some(other) => {
             let line = Line::of(&played.result, cost).with_trace_of(&played.trace);
-            divergence::find(&child, &line, &other).map(Some)
+            Ok(SecondRun::Diverged(Box::new(divergence::find(&child, &line, &other)?)))
         }
-        None => Ok(Some(Divergence::Ended { last_line: other.last_line })),
+        None => Ok(SecondRun::Diverged(Box::new(Divergence::Ended { last_line: other.last_line }))),
     }
 }
 

@@ -56,10 +56,13 @@ pub fn run(arguments: &RunArguments, terminal: &mut Terminal) -> io::Result<u8> 
     }
     // A workload names no cluster. One that cannot be reached is reported when the run is planned.
     let are_workloads = arguments.files.iter().all(|file| scenario::is_workload(&file.to_string_lossy()));
-    let brokers = are_workloads.then(|| brokers(&arguments.real.target.cluster()).ok()?).flatten();
-    let brokers = brokers.filter(|_| arguments.sets.iter().all(|set| !set.starts_with("cluster.brokers")));
-    let sets =
-        Vec::from_iter(brokers.map(|it| format!("cluster.brokers={it}")).into_iter().chain(arguments.sets.clone()));
+    let mut sets = arguments.sets.clone();
+    if are_workloads
+        && let Ok(Some(brokers)) = brokers(&arguments.real.target.cluster())
+        && sets.iter().all(|set| !set.starts_with("cluster.brokers"))
+    {
+        sets.insert(0, format!("cluster.brokers={brokers}"));
+    }
     let Some(readings) = read_all_with(load, &arguments.files, &sets, terminal) else { return Ok(USAGE) };
     interrupt::listen_for_signals();
     let result = all(arguments, readings, terminal);
@@ -81,15 +84,22 @@ fn all(arguments: &RunArguments, readings: Vec<Reading>, terminal: &mut Terminal
         if !arguments.real.dry_run {
             folder_of(&arguments.out, &scenario.name)?;
         }
-        for seed in seeds.iter().take_while(|_| !interrupt::is_requested()) {
+        for seed in seeds.iter() {
+            if interrupt::is_requested() {
+                break;
+            }
             let code = one(arguments, &scenario.derive(seed), file, seed, terminal)?;
-            failed.extend((code != 0).then(|| format!("  {}  seed {seed}  exit {code}", scenario.name)));
+            if code != 0 {
+                failed.push(format!("  {}  seed {seed}  exit {code}", scenario.name));
+            }
             codes.push(code);
         }
     }
     if codes.len() > 1 && !arguments.real.dry_run {
         terminal.print_result(&format!("\n{} runs: {} passed", codes.len(), codes.len() - failed.len()));
-        failed.iter().for_each(|line| terminal.print_result(line));
+        for line in failed.iter() {
+            terminal.print_result(line);
+        }
     }
     let order = [INTERRUPTED, 70, 1, UNFIT, 4, 3];
     Ok(order.into_iter().find(|code| codes.contains(code)).unwrap_or(0))
@@ -97,7 +107,7 @@ fn all(arguments: &RunArguments, readings: Vec<Reading>, terminal: &mut Terminal
 
 /// The scenario, unless it has faults that the target cannot do.
 fn possible(mut reading: Reading, seed: u64, arguments: &RealArguments) -> Result<Scenario, CommandError> {
-    let (abilities, _) = abilities(&arguments.options())?;
+    let (abilities, _) = abilities(&arguments.options()).map_err(CommandError::usage)?;
     let Reading { scenario, problems, .. } = &mut reading;
     if scenario.chaos.is_some() && !arguments.skip_faults {
         return Err(Usage(format!(
@@ -106,12 +116,12 @@ fn possible(mut reading: Reading, seed: u64, arguments: &RealArguments) -> Resul
         )));
     }
     problems.list.clear();
-    for (index, why) in
-        impossible(scenario, &abilities, &arguments.options()).into_iter().filter(|_| !arguments.skip_faults)
-    {
-        let fault = &scenario.faults[index];
-        let title = format!("the fault {} is not possible on this target", fault.label);
-        problems.error(code::CANNOT_WORK, fault.span.clone(), title).label(why.to_string()).note("--skip-faults leaves it out");
+    if !arguments.skip_faults {
+        for (index, why) in impossible(scenario, &abilities, &arguments.options()) {
+            let fault = &scenario.faults[index];
+            let title = format!("the fault {} is not possible on this target", fault.label);
+            problems.error(code::CANNOT_WORK, fault.span.clone(), title).label(why.to_string()).note("--skip-faults leaves it out");
+        }
     }
     let Reading { scenario, problems, source } = reading;
     if problems.has_errors() { Err(Rejected(Box::new(scenario::Rejection { problems, source }))) } else { Ok(scenario) }
@@ -125,10 +135,26 @@ fn options(arguments: &RealArguments) -> String {
         words.extend(file.as_ref().map(|file| format!(" --{option} {}", shell_word(&file.display().to_string()))));
     }
     words.extend(target.max_bytes.map(|most| format!(" --max-bytes {}", show_size(most))));
-    words.extend(arguments.skip_faults.then(|| " --skip-faults".to_owned()));
+    if arguments.skip_faults {
+        words.push(" --skip-faults".to_owned());
+    }
     words.extend(arguments.generator.map(|it| format!(" --generator {it:?}").to_lowercase()));
     words.extend(arguments.shard.map(|it| format!(" --shard {}/{} --run ID --start-at TIME", it.number, it.of)));
     words.concat()
+}
+
+/// What the report says about the target.
+fn real_target(real: &RealArguments, order: &Order, clean_up: String) -> RealTarget {
+    let mut target = RealTarget::default();
+    target.notes = order.notes.clone();
+    target.notes.push(("clean-up".to_owned(), clean_up));
+    target.options = options(real);
+    target.is_shard = real.shard.is_some_and(|shard| shard.of > 1);
+    if target.is_shard {
+        let objectives = "shard 1 has the faults, and `simctl report merge` judges the objectives";
+        target.notes.push(("shard".to_owned(), objectives.to_owned()));
+    }
+    target
 }
 
 fn one(
@@ -140,8 +166,12 @@ fn one(
 ) -> Result<u8, CommandError> {
     let real = &arguments.real;
     let meter = Meter::start_for_threads();
-    let history_file = arguments.history.as_deref().filter(|_| !real.dry_run).map(crate::run::create).transpose();
-    let history_file = history_file.map_err(|error| Usage(format!("--history: {error}")))?;
+    let history_file = match &arguments.history {
+        Some(path) if !real.dry_run => {
+            Some(crate::run::create(path).map_err(|error| Usage(format!("--history: {error}")))?)
+        }
+        _ => None,
+    };
     let order = runtime::os::run(".", None, async |env| Order::new(&env, &real.options(), plan).await)?;
     if order.is_generated && history_file.is_some() {
         return Err(Usage("the generator keeps no history; --history needs --generator off".to_owned()));
@@ -165,29 +195,25 @@ fn one(
     let finished = finished.map_err(|why| Unfit(format!("{why}{}", after.unwrap_or_default())))?;
 
     let mut result = blank(&order.plan, &file.display().to_string(), &arguments.sets, seed, &build());
-    let mut target = RealTarget::default();
-    target.notes = order.notes.clone();
-    target.notes.push(("clean-up".to_owned(), cleaned.as_ref().map_or_else(|why| format!("failed: {why}"), String::clone)));
-    target.options = options(real);
-    let objectives = "shard 1 has the faults, and `simctl report merge` judges the objectives".to_owned();
-    target.notes.extend(real.shard.filter(|shard| shard.of > 1).map(|_| ("shard".to_owned(), objectives)));
-    target.is_shard = real.shard.is_some_and(|shard| shard.of > 1);
+    let clean_up = match &cleaned { Ok(done) => done.clone(), Err(why) => format!("failed: {why}") };
+    let target = real_target(real, &order, clean_up);
     on_target(&mut result, real.target.on.as_ref().map_or("local", On::word), target);
     let evidence = finished.conclude(&order.plan, &mut result);
     let (run, _) = evidence.judged.unwrap_or_default();
-    history_file.map(|file| history::file::write(&run, file)).transpose()?;
+    if let Some(file) = history_file {
+        history::file::write(&run, file)?;
+    }
 
     let mut name = folder::marked(&seed.to_string(), &arguments.sets, None);
     let mut more = Vec::new();
     if let (Some(shard), Some(share), Some(run), Some(start)) = (real.shard, evidence.share, &real.run, real.start_at) {
         name.clone_from(&order.name);
         let head = Head { run: run.clone(), start_ms: start.0, shards: shard.of, plan: order.whole.resolved() };
-        let (path, sets) = (result.path.clone(), result.sets.clone());
         let file = ShardFile {
             head,
             shard: shard.number,
-            path,
-            sets,
+            path: result.path.clone(),
+            sets: result.sets.clone(),
             seed,
             options: options(real),
             notes: order.notes,

@@ -49,36 +49,63 @@ pub struct ShardFile {
 pub fn files(paths: &[PathBuf]) -> BTreeSet<PathBuf> {
     fn search(path: &Path, depth: usize, found: &mut BTreeSet<PathBuf>) {
         found.extend(path.canonicalize().ok().filter(|path| path.ends_with(FILE)));
-        let entries = std::fs::read_dir(path).into_iter().flatten().flatten().filter(|_| depth > 0);
-        entries.filter(|entry| !entry.path().is_symlink()).for_each(|entry| search(&entry.path(), depth - 1, found));
+        if depth == 0 {
+            return;
+        }
+        for entry in std::fs::read_dir(path).into_iter().flatten().flatten() {
+            if !entry.path().is_symlink() {
+                search(&entry.path(), depth - 1, found);
+            }
+        }
     }
     let mut found = BTreeSet::new();
-    paths.iter().for_each(|path| search(path, DEPTH, &mut found));
+    for path in paths.iter() {
+        search(path, DEPTH, &mut found);
+    }
     found
 }
 
+/// Why some folders are not the shards of one run.
+#[derive(Debug, thiserror::Error)]
+enum ShardError {
+    #[error("{} has no {FILE}; name the folders of the shards' --out", folder.display())]
+    NoFile { folder: PathBuf },
+    #[error(transparent)]
+    Unreadable(#[from] folder::ReadError),
+    #[error("{} is damaged: {error}", path.display())]
+    Damaged { path: PathBuf, error: serde_json::Error },
+    #[error("{} and {} are the same shard; name the folders of one run", first.display(), second.display())]
+    SameShard { first: PathBuf, second: PathBuf },
+    #[error(
+        "{} and {} differ in --run, --start-at, N or the scenario; name the folders of one run",
+        first.display(), second.display()
+    )]
+    OtherRun { first: PathBuf, second: PathBuf },
+}
+
 /// The shards of one run, in their order.
-fn read(arguments: &MergeArguments) -> Result<Vec<ShardFile>, String> {
+fn read(arguments: &MergeArguments) -> Result<Vec<ShardFile>, ShardError> {
     let mut shards: Vec<(PathBuf, ShardFile)> = Vec::new();
     let mut paths = Vec::new();
     for folder in &arguments.folders {
         let found = files(std::slice::from_ref(folder));
         if found.is_empty() {
-            return Err(format!("{} has no {FILE}; name the folders of the shards' --out", folder.display()));
+            return Err(ShardError::NoFile { folder: folder.clone() });
         }
         paths.extend(found);
     }
     for path in paths {
-        let name = path.display();
-        let shard: ShardFile =
-            serde_json::from_str(&folder::read(&path)?).map_err(|error| format!("{name} is damaged: {error}"))?;
-        if let Some((other, known)) = shards.iter().find(|(_, it)| it.head != shard.head || it.shard == shard.shard) {
-            let why = if known.head == shard.head {
-                "are the same shard"
-            } else {
-                "differ in --run, --start-at, N or the scenario"
-            };
-            return Err(format!("{} and {name} {why}; name the folders of one run", other.display()));
+        let shard: ShardFile = match serde_json::from_str(&folder::read(&path)?) {
+            Ok(shard) => shard,
+            Err(error) => return Err(ShardError::Damaged { path, error }),
+        };
+        for (first, known) in &shards {
+            if known.head != shard.head {
+                return Err(ShardError::OtherRun { first: first.clone(), second: path });
+            }
+            if known.shard == shard.shard {
+                return Err(ShardError::SameShard { first: first.clone(), second: path });
+            }
         }
         shards.push((path, shard));
     }
@@ -100,24 +127,29 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<
     let Some(mut plan) = valid(&head.plan) else {
         return Ok(terminal.refuse("this build cannot read the shards' scenario"));
     };
-    shards.for_each(|file| share.add(file.share));
+    for file in shards {
+        share.add(file.share);
+    }
     let missing: Vec<String> =
         (1..=head.shards).filter(|it| !there.contains(it)).map(|it| format!("{it}/{}", head.shards)).collect();
-    let mut misses = Vec::new();
+    let mut inconclusive_reasons = Vec::new();
     if !missing.is_empty() {
         plan.expect.slo.clear();
-        misses.push(format!("no objective was judged, since the shard {} is missing", missing.join(", ")));
+        inconclusive_reasons
+            .push(format!("no objective was judged, since the shard {} is missing", missing.join(", ")));
     }
     let mut result = blank(&plan, &path, &sets, seed, &build());
     let mut target = RealTarget::default();
-    (target.notes, target.options) = (notes, options.replace("--shard 1/", "--shard K/"));
+    target.notes = notes;
+    target.options = options.replace("--shard 1/", "--shard K/");
     target.notes.push((
         "shards".to_owned(),
         format!("{} of {} are added; the notes above are of the first", there.len(), head.shards),
     ));
     target.is_shard = !there.contains(&1);
     on_target(&mut result, "kafka", target);
-    let evidence = sim::Evidence { milestones: share.conclude(&plan, &mut result, misses), ..Default::default() };
+    let evidence =
+        sim::Evidence { milestones: share.conclude(&plan, &mut result, inconclusive_reasons), ..Default::default() };
     let name = format!("{}-kafka", head.run);
     let shown = Shown { out: &arguments.out, name: &name, is_quiet: false, is_verbose: arguments.verbose };
     shown.report(Played::of_real(plan, result, evidence), &meter, Vec::new(), terminal)

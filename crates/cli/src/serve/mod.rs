@@ -75,7 +75,7 @@ pub fn serve(arguments: &ServeArguments, file: &Path, terminal: &mut Terminal) -
         return Ok(terminal.refuse(&format!("cannot write reports to {}: {error}", out.display())));
     }
     let (port, link) = Port::open()?;
-    announce(&port, scenario.programs()[0].name.value.clone());
+    announce(&port, scenario.programs[0].name.value.clone());
     end_at_ctrl_c(port.clone());
     if until_stdin_ends {
         end_with_stdin(out.is_some().then(|| port.clone()))?;
@@ -83,7 +83,8 @@ pub fn serve(arguments: &ServeArguments, file: &Path, terminal: &mut Terminal) -
     // Standard output has only the line that says where the cluster is.
     terminal.use_json_lines();
     let commands = CommandArguments { memory, ..CommandArguments::default() };
-    let (no_report, out) = (out.is_none(), out.clone().unwrap_or_default());
+    let no_report = out.is_none();
+    let out = out.clone().unwrap_or_default();
     let arguments = &TestArguments { seed, sets, out, no_report, commands, ..TestArguments::default() };
     let test = Test { arguments, file, scenario, commands: Default::default() };
     let tested = test.run_with(&port, link, terminal)?;
@@ -100,7 +101,7 @@ fn read(file: &Path, sets: &[String], terminal: &mut Terminal) -> Option<Scenari
     for program in &mut scenario.programs {
         program.startup = 0;
     }
-    if scenario.programs().is_empty() {
+    if scenario.programs.is_empty() {
         scenario.add_program(APP, "once = true").map_err(|why| terminal.error(&why.to_string())).ok()?;
     }
     add_open_phase(&mut scenario, true);
@@ -121,7 +122,7 @@ fn load(file: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {
 fn announce(port: &Port, client: String) {
     let own = port.clone();
     port.env.spawn_detached("announce", async move {
-        if let Ok(client) = own.asker().ask(&Request::Client(client)).await {
+        if let Ok(client) = own.commands().ask(&Request::Client(client)).await {
             drop(writeln!(io::stdout(), "{}", json!({ "bootstrap": client["bootstrap"], "control": own.url() })));
         }
     });
@@ -146,8 +147,8 @@ fn end_with_stdin(port: Option<Port>) -> io::Result<()> {
 }
 
 fn ask_for_verdict(port: &Port) {
-    let asker = port.asker().clone();
-    port.env.spawn_detached("verdict", async move { drop(asker.ask(&Request::Verdict).await) });
+    let commands = port.commands().clone();
+    port.env.spawn_detached("verdict", async move { drop(commands.ask(&Request::Verdict).await) });
 }
 
 fn verdict(result: &RunResult, exit_code: u8) -> Value {

@@ -20,7 +20,7 @@ pub fn load_any(path: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>>
 }
 
 fn without_programs(mut reading: Reading) -> Result<Reading, Box<Rejection>> {
-    let Some(program) = reading.scenario.programs().first() else { return Ok(reading) };
+    let Some(program) = reading.scenario.programs.first() else { return Ok(reading) };
     reading
         .problems
         .error(code::NOT_TOGETHER, program.name.span.clone(), "this command cannot run a scenario with a program")

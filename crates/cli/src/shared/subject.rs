@@ -1,5 +1,6 @@
 //! The run that a command is about, named by its folder, by its token, or by a scenario and a seed.
 
+use std::error::Error;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -9,7 +10,7 @@ use computer::program::build;
 use explain::journal::{Journal, run_name};
 use explain::played::Played;
 use report::{command_options, shell_word};
-use scenario::Scenario;
+use scenario::{Rejection, Scenario};
 use search::token::{PREFIX, Token, build_name, digest};
 use server::paths::typed;
 use sim::{Detail, Options};
@@ -37,8 +38,37 @@ pub struct SubjectArguments {
     pub plant: Option<String>,
 }
 
-const NEEDS_FOLDER: &str = "a run with a program is repeated from its journal, so name it by its folder; \
-                            `simctl test` makes a new run";
+/// Why a run cannot be found, or not be made again.
+#[derive(Debug, thiserror::Error)]
+pub enum SubjectError {
+    #[error("`{name}` is no run's folder (results/runs/SCENARIO/SEED) and no token; a scenario needs --seed N")]
+    NoSeed { name: String },
+    #[error("the scenario cannot be read\n{}", .0.problems.render(&.0.source, false))]
+    Scenario(Box<Rejection>),
+    #[error(
+        "{name} ran on real brokers, and only a simulated run can be made again; its summary.txt has what is known"
+    )]
+    Real { name: String },
+    #[error("{0}; name the run by its scenario and --seed N, or run it again")]
+    NoToken(folder::ReadError),
+    #[error("{0}")]
+    Token(Box<dyn Error>),
+    #[error("the seed differs: the run has {own}, not {given}")]
+    OtherSeed { own: u64, given: u64 },
+    #[error("the options differ: the run has{}, not{given}", if own.is_empty() { " none" } else { own })]
+    OtherOptions { own: String, given: String },
+    #[error(
+        "a run with a program is repeated from its journal, so name it by its folder; \
+         `simctl test` makes a new run"
+    )]
+    NeedsFolder,
+    #[error("{0}")]
+    Journal(Box<dyn Error>),
+    #[error("{}\n       nothing was run; --force runs it nevertheless", differences.join("\n       "))]
+    Differs { differences: Vec<String> },
+    #[error("{0}")]
+    Plant(Box<dyn Error>),
+}
 
 /// A run that can be made again.
 pub struct Subject {
@@ -71,23 +101,22 @@ fn is_real(folder: &Path) -> bool {
     report::read_result(&file, &text).is_ok_and(|result| result.real().is_some())
 }
 
-fn plan_of(path: &Path, sets: &[String], seed: u64) -> Result<Scenario, String> {
-    let reading = load_any(path, sets)
-        .map_err(|it| format!("the scenario cannot be read\n{}", it.problems.render(&it.source, false)));
-    Ok(reading?.scenario.derive(seed))
+fn plan_of(path: &Path, sets: &[String], seed: u64) -> Result<Scenario, SubjectError> {
+    Ok(load_any(path, sets).map_err(SubjectError::Scenario)?.scenario.derive(seed))
 }
 
 impl Subject {
-    /// Finds the run. `Err` says why there is none.
+    /// [`Self::locate`], with the error as its message.
     pub fn find(arguments: &SubjectArguments) -> Result<Self, String> {
+        Self::locate(arguments).map_err(|error| error.to_string())
+    }
+
+    /// Finds the run.
+    pub fn locate(arguments: &SubjectArguments) -> Result<Self, SubjectError> {
         let SubjectArguments { run, seed, sets, plant, .. } = arguments.clone();
         let name = run.display().to_string();
         if !is_run(&run) {
-            let seed = seed.ok_or_else(|| {
-                format!(
-                    "`{name}` is no run's folder (results/runs/SCENARIO/SEED) and no token; a scenario needs --seed N"
-                )
-            })?;
+            let Some(seed) = seed else { return Err(SubjectError::NoSeed { name }) };
             let plan = plan_of(&run, &sets, seed)?;
             return Ok(Self {
                 path: name,
@@ -103,31 +132,28 @@ impl Subject {
         }
         let folder = (!name.starts_with(PREFIX)).then_some(run);
         if folder.as_ref().is_some_and(|folder| is_real(folder)) {
-            return Err(format!(
-                "{name} ran on real brokers, and only a simulated run can be made again; its summary.txt has what is known"
-            ));
+            return Err(SubjectError::Real { name });
         }
-        let token = match &folder {
-            Some(folder) => Token::read(
-                &folder::read(&folder.join("token.txt"))
-                    .map_err(|error| format!("{error}; name the run by its scenario and --seed N, or run it again"))?,
-            )?,
-            None => Token::read(&name)?,
+        let text = match &folder {
+            Some(folder) => folder::read(&folder.join("token.txt")).map_err(SubjectError::NoToken)?,
+            None => name,
         };
-        if let Some(seed) = seed.filter(|seed| *seed != token.seed) {
-            return Err(format!("the seed differs: the run has {}, not {seed}", token.seed));
+        let token = Token::read(&text).map_err(|error| SubjectError::Token(error.into()))?;
+        if let Some(given) = seed
+            && given != token.seed
+        {
+            return Err(SubjectError::OtherSeed { own: token.seed, given });
         }
-        let options = command_options(&sets, plant.as_deref());
-        if !options.is_empty() && options != token.options() {
-            let own = Some(token.options()).filter(|own| !own.is_empty()).unwrap_or(" none".to_owned());
-            return Err(format!("the options differ: the run has{own}, not{options}"));
+        let given = command_options(&sets, plant.as_deref());
+        if !given.is_empty() && given != token.options() {
+            return Err(SubjectError::OtherOptions { own: token.options(), given });
         }
         Self::of_token(token, folder)
     }
 
-    fn of_token(token: Token, folder: Option<PathBuf>) -> Result<Self, String> {
+    fn of_token(token: Token, folder: Option<PathBuf>) -> Result<Self, SubjectError> {
         if token.has_programs && folder.is_none() {
-            return Err(NEEDS_FOLDER.to_owned());
+            return Err(SubjectError::NeedsFolder);
         }
         let Token { path, seed, sets, plant, .. } = token;
         let (file, unapplied) = match &folder {
@@ -156,23 +182,29 @@ impl Subject {
 
     /// Finds the run and plants its bug in this process. Unless `force` is set, a run is refused if it would not be the
     /// same.
-    pub fn to_play(arguments: &SubjectArguments, force: bool) -> Result<Self, String> {
-        let subject = Self::find(arguments)?;
-        if subject.folder.is_none() && !subject.plan.programs().is_empty() {
-            return Err(NEEDS_FOLDER.to_owned());
+    pub fn to_play(arguments: &SubjectArguments, force: bool) -> Result<Self, SubjectError> {
+        let subject = Self::locate(arguments)?;
+        if subject.folder.is_none() && !subject.plan.programs.is_empty() {
+            return Err(SubjectError::NeedsFolder);
         }
-        subject.journal().map_or(Ok(()), |journal| journal.check(&subject.journal_name))?;
+        if let Some(journal) = subject.journal() {
+            journal.check(&subject.journal_name).map_err(|error| SubjectError::Journal(error.into()))?;
+        }
         if !force && !subject.differences.is_empty() {
-            let list = subject.differences.join("\n       ");
-            return Err(format!("{list}\n       nothing was run; --force runs it nevertheless"));
+            return Err(SubjectError::Differs { differences: subject.differences });
         }
-        subject.plant.as_deref().map_or(Ok(()), probe::plant)?;
+        if let Some(plant) = &subject.plant {
+            probe::plant(plant).map_err(|error| SubjectError::Plant(error.into()))?;
+        }
         Ok(subject)
     }
 
     /// The journal that stands for its programs.
     pub fn journal(&self) -> Option<Journal> {
-        self.folder.as_deref().filter(|_| !self.plan.programs().is_empty()).map(Journal::in_folder)
+        if self.plan.programs.is_empty() {
+            return None;
+        }
+        self.folder.as_deref().map(Journal::in_folder)
     }
 
     /// Makes the run in this process.
@@ -186,7 +218,8 @@ impl Subject {
     }
 
     fn options(&self) -> Options {
-        let (path, sets) = (self.path.clone(), self.sets.clone());
+        let path = self.path.clone();
+        let sets = self.sets.clone();
         Options { path, sets, seed: self.seed, trace: None, build: build(), record: None }
     }
 

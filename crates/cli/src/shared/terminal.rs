@@ -1,5 +1,6 @@
 //! Prints results to standard output, and problems and progress to standard error.
 
+use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
 
 use computer::columns;
@@ -49,7 +50,9 @@ impl Terminal {
 
     /// Prints an object as a line of JSON with this `type`, if such lines were asked for.
     pub fn event(&mut self, kind: &str, fields: serde_json::Value) {
-        if let (true, serde_json::Value::Object(mut fields)) = (self.json_lines, fields) {
+        if self.json_lines
+            && let serde_json::Value::Object(mut fields) = fields
+        {
             fields.shift_insert(0, "type".to_owned(), kind.into());
             self.clear();
             drop(writeln!(self.out, "{}", serde_json::Value::Object(fields)));
@@ -108,7 +111,7 @@ impl Terminal {
     }
 
     /// Prints why a command cannot be carried out, and returns the exit code for that.
-    pub fn refuse(&mut self, why: &str) -> u8 {
+    pub fn refuse(&mut self, why: &(impl Display + ?Sized)) -> u8 {
         self.error(&format!("error: {why}"));
         USAGE
     }

@@ -31,7 +31,9 @@ pub fn add(sheet: &mut Sheet, subject: &Subject, trials: &[Trial], obstacle: Opt
     for trial in enough.into_iter().chain(below.last()).chain(open) {
         sheet.answer.push(sentence(subject, trial)?);
     }
-    if let Some(why) = obstacle.filter(|_| below.is_empty()) {
+    if below.is_empty()
+        && let Some(why) = obstacle
+    {
         sheet.answer.push(format!("Fewer cannot be run: {}.", why.replace('`', "")));
     }
     sheet.answer.extend(partitions(subject, below, enough));
@@ -123,13 +125,17 @@ const fn what_else(subject: &Subject) -> &'static str {
 
 /// The numbers between these trials that were not run.
 fn skipped(subject: &Subject, trials: &[Trial]) -> Option<String> {
-    let gaps = trials.windows(2).filter_map(|pair| {
-        let (from, to) = (pair[0].size.count + 1, pair[1].size.count - 1);
-        (from <= to).then(|| if from == to { from.to_string() } else { format!("{from} to {to}") })
-    });
-    let gaps: Vec<String> = gaps.collect();
-    (!gaps.is_empty()).then(|| {
-        let noun = subject.noun();
-        format!("Not run: {} {noun}s. The search assumes that more {noun}s never do worse.", gaps.join(", "))
-    })
+    let mut gaps = Vec::new();
+    for pair in trials.windows(2) {
+        let from = pair[0].size.count + 1;
+        let to = pair[1].size.count - 1;
+        if from <= to {
+            gaps.push(if from == to { from.to_string() } else { format!("{from} to {to}") });
+        }
+    }
+    if gaps.is_empty() {
+        return None;
+    }
+    let noun = subject.noun();
+    Some(format!("Not run: {} {noun}s. The search assumes that more {noun}s never do worse.", gaps.join(", ")))
 }

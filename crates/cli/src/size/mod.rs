@@ -53,7 +53,9 @@ pub fn size(arguments: &SizeArguments, terminal: &mut Terminal) -> Result<u8, Co
         format!("as written: {}", describe(&scenario)),
         batch::conditions(&scenario),
     ];
-    notes.extend(broker_down.then(|| "one down: each broker in turn shuts down at the start".to_owned()));
+    if *broker_down {
+        notes.push("one down: each broker in turn shuts down at the start".to_owned());
+    }
     let mut sheet =
         Sheet { title: format!("size {} in {}", subject.title(), scenario.name), notes, ..Sheet::default() };
     let code = answer::add(&mut sheet, &subject, &trials, obstacle)?;

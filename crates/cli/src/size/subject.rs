@@ -134,7 +134,9 @@ impl Subject {
     /// The values that give the scenario this size.
     pub fn sets(&self, size: Size) -> Vec<String> {
         let mut sets = vec![format!("{}={}", self.key(), size.count)];
-        if let (Self::Consumers { topic, .. }, true) = (self, size.adds_partitions) {
+        if size.adds_partitions
+            && let Self::Consumers { topic, .. } = self
+        {
             sets.extend(Self::Partitions { topic: topic.clone() }.sets(Size::of(size.count)));
         }
         sets

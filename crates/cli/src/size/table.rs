@@ -42,7 +42,9 @@ fn halves(trial: &Trial) -> [(&'static str, &[FinishedRun]); 2] {
 pub fn add(sheet: &mut Sheet, subject: &Subject, slos: &[Slo], trials: &[Trial]) -> io::Result<()> {
     let head = format!("{}s", subject.noun());
     let mut columns = vec![(head.as_str(), "The number that was tried")];
-    columns.extend(matches!(subject, Subject::Consumers { .. }).then_some(("partitions", "Of the consumers' topic")));
+    if matches!(subject, Subject::Consumers { .. }) {
+        columns.push(("partitions", "Of the consumers' topic"));
+    }
     columns.push(("cluster", "Whether all brokers are up, or one is down"));
     columns.push(("result", "Of the worst run; a click shows its command"));
     columns.push(("passed", "The runs that met every objective, of all"));

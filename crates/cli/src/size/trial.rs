@@ -1,7 +1,9 @@
 //! The runs of a scenario at one size, and what they say together.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
+use protocol::run_time::nanos;
 use report::Verdict;
 use scenario::{Action, At, FaultLine, NodeTerm, ProcessAction, Scenario, Spanned};
 use search::child::ChildRun;
@@ -14,7 +16,7 @@ use crate::shared::load::load;
 
 /// When a broker shuts down. Before that, the first clients make the cluster create the topics of groups and
 /// transactions, which needs a broker for each replica.
-const DOWN_FROM_NS: u64 = 500_000_000;
+const DOWN_FROM: Duration = Duration::from_millis(500);
 
 /// Of several runs the last of these counts: one missed objective decides, whatever other runs leave open.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -93,14 +95,14 @@ impl Planner<'_> {
 fn without(scenario: &Scenario, host: &str) -> Result<Scenario, CommandError> {
     let mut plan = scenario.clone();
     let stop = ProcessAction::Stop(vec![Spanned::new(NodeTerm::Host(host.to_owned()), 0..0)]);
-    plan.faults.push(FaultLine::new(At::Absolute(DOWN_FROM_NS), Action::Process(stop), "with-broker-down".to_owned()));
+    let at = At::Absolute(nanos(DOWN_FROM));
+    plan.faults.push(FaultLine::new(at, Action::Process(stop), "with-broker-down".to_owned()));
     Ok(cluster::made(&plan.name, &plan.resolved(), &[], false)?.scenario)
 }
 
 #[cfg(test)]
 mod tests {
     use std::path::Path;
-    use std::time::Duration;
 
     use super::*;
     use search::line::Line;

@@ -1,9 +1,9 @@
 //! `simctl test`: programs of the user run beside a simulated cluster.
 
 pub mod arguments;
+mod default_cases;
 mod one;
 mod prepare;
-mod tour;
 
 use std::io;
 use std::time::Duration;
@@ -26,8 +26,10 @@ pub fn test(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8
             terminal.refuse("there is no program to test; its command follows `--`: simctl test -- python3 app.py")
         );
     }
-    arguments.parent.map(end_with_parent).transpose()?;
-    let Some(file) = &arguments.file else { return tour::tour(arguments, terminal) };
+    if let Some(parent) = arguments.parent {
+        end_with_parent(parent)?;
+    }
+    let Some(file) = &arguments.file else { return default_cases::run(arguments, terminal) };
     let is_one_run = arguments.seeds.is_none() && repeat.is_none();
     if is_one_run {
         interrupt::listen();

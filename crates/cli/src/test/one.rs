@@ -16,6 +16,7 @@ use explain::played::{Played, USUAL};
 use gateway::control::link::Link;
 use gateway::control::port::{Port, VARIABLE};
 use gateway::{Gateway, Launch, Log, Secure};
+use protocol::run_time::SECOND;
 use report::{Cost, Verdict, closing, duration, shell_word};
 use scenario::{Program, Scenario};
 use search::line::Line;
@@ -66,14 +67,16 @@ impl Test<'_> {
         let &TestArguments { seed, turn, one_of_many, keep, no_report, ref out, ref sets, .. } = self.arguments;
         let name = folder::run_name(seed, turn, sets, None);
         let unfinished = (!no_report).then(|| folder::unfinished(out, &self.scenario.name, &name));
-        unfinished.iter().try_for_each(std::fs::create_dir_all)?;
+        if let Some(unfinished) = &unfinished {
+            std::fs::create_dir_all(unfinished)?;
+        }
         let meter = Meter::start();
         let mut errors = Vec::new();
         let gateway = self.gateway(unfinished.as_deref(), port, link, terminal)?;
         let mut played = self.play(gateway, unfinished.as_deref(), &mut errors, terminal)?;
         let cost = meter.cost();
         let has_folder = !no_report && (keep || !one_of_many || played.result.verdict != Verdict::Pass);
-        let diagnosis = has_folder.then(|| Diagnosis::of(&mut played)).flatten();
+        let diagnosis = if has_folder { Diagnosis::of(&mut played) } else { None };
         let result = &played.result;
         let line = Line { diagnosis: diagnosis.clone(), ..Line::of(result, &cost) };
         let record = Record::of(line, SweepVerdict::of_code(result.verdict.exit_code()), turn, cost.wall_s);
@@ -81,9 +84,12 @@ impl Test<'_> {
         if has_folder {
             let mut files = run_report::contents(&played, diagnosis.as_ref(), &cost);
             files.push(("junit.xml", junit(&result.scenario, [(title(record.key()), &record)], &[], "")));
-            folder = folder::write(out, result, turn, &files).map_err(|error| errors.push(error)).ok();
-        } else {
-            drop(unfinished.map(std::fs::remove_dir_all));
+            match folder::write(out, result, turn, &files) {
+                Ok(written) => folder = Some(written),
+                Err(error) => errors.push(error),
+            }
+        } else if let Some(unfinished) = unfinished {
+            drop(std::fs::remove_dir_all(unfinished));
         }
         Ok(Tested { played, record, diagnosis, cost, folder, errors })
     }
@@ -107,7 +113,7 @@ impl Test<'_> {
         }
         let mut shown = 0;
         let mut progress = |at_ns: u64| {
-            let second = at_ns / 1_000_000_000;
+            let second = at_ns / SECOND;
             if std::mem::replace(&mut shown, second) != second && !show_output {
                 terminal.progress(&format!("  {}  {second}s", plan.name));
             }
@@ -139,20 +145,25 @@ impl Test<'_> {
 
     fn gateway(&self, folder: Option<&Path>, port: &Port, link: Link, terminal: &mut Terminal) -> io::Result<Gateway> {
         let plan = self.scenario.derive(self.arguments.seed);
-        let secure = plan.security().map(|security| Secure::new(&plan, security)).transpose()?;
-        if let Some(secure) = secure.as_ref().filter(|_| self.commands.len() < plan.programs().len()) {
+        let secure = plan.security.as_ref().map(|security| Secure::new(&plan, security)).transpose()?;
+        if let Some(secure) = &secure
+            && self.commands.len() < plan.programs.len()
+        {
             terminal.error(&format!("the settings of clients are in {}", secure.folder().display()));
         }
         let mut launches = BTreeMap::new();
-        for program @ Program { name, env, says, .. } in self.scenario.programs() {
+        for program @ Program { name, env, says, .. } in &self.scenario.programs {
             let Some(command) = self.commands.get(&name.value) else { continue };
             let mut env = env.clone();
             env.insert(VARIABLE.to_owned(), port.url());
-            secure.iter().for_each(|secure| secure.extend(&name.value, &mut env));
+            for secure in secure.iter() {
+                secure.extend(&name.value, &mut env);
+            }
             for host in program.hosts() {
                 let file = folder.map(|folder| folder.join(format!("{host}.log")));
                 let log = Rc::new(RefCell::new(Log::new(&host, file.as_deref(), self.arguments.show_output)?));
-                let (command, secret) = (command.clone(), port.token().to_owned());
+                let command = command.clone();
+                let secret = port.token().to_owned();
                 launches.insert(host, Launch { command, env: env.clone(), says: says.clone(), secret, log });
             }
         }
@@ -166,12 +177,16 @@ impl Test<'_> {
 impl Tested {
     /// Prints the result, and returns the exit code.
     pub fn print(&self, arguments: &TestArguments, terminal: &mut Terminal) -> u8 {
-        if let (true, Some(line)) = (arguments.one_of_many, &self.record.line) {
+        if arguments.one_of_many
+            && let Some(line) = &self.record.line
+        {
             terminal.print_result(&line.to_json());
         } else {
             self.print_summary(arguments.verbose, terminal);
         }
-        self.errors.iter().for_each(|error| terminal.error(&format!("error: the report is incomplete: {error}")));
+        for error in &self.errors {
+            terminal.error(&format!("error: the report is incomplete: {error}"));
+        }
         match self.played.result.verdict.exit_code() {
             _ if interrupt::is_requested() => INTERRUPTED,
             0 if !self.errors.is_empty() => BUG,
@@ -180,11 +195,14 @@ impl Tested {
     }
 
     fn print_summary(&self, verbose: bool, terminal: &mut Terminal) {
-        let (result, style) = (&self.played.result, terminal.style(verbose));
+        let result = &self.played.result;
+        let style = terminal.style(verbose);
         terminal.print_result(&run_report::summary(result, self.diagnosis.as_ref(), style, verbose));
         if let Some(folder) = &self.folder {
             let run = shell_word(&folder.display().to_string());
-            self.diagnosis.iter().for_each(|diagnosis| terminal.print_result(&diagnosis.next(&run)));
+            if let Some(diagnosis) = &self.diagnosis {
+                terminal.print_result(&diagnosis.next(&run));
+            }
             if !result.is_served {
                 terminal.print_result(&format!("output {run}/*.log"));
             }

@@ -10,24 +10,18 @@ use search::child::{ChildRun, Report, limit_with_programs};
 use super::arguments::TestArguments;
 use super::one::Test;
 use crate::check::read_all_with;
-use crate::shared::commands::{additions, assign};
+use crate::shared::commands::{AssignError, additions, assign};
 use crate::shared::load::load_any;
 use crate::shared::terminal::Terminal;
 
 /// Reads the scenario, and checks the commands and the folder for reports. `None` after a problem was reported.
 pub fn prepare<'a>(arguments: &'a TestArguments, file: &'a Path, terminal: &mut Terminal) -> Option<Test<'a>> {
     let load = if arguments.piped { load_piped } else { load_any };
-    // A scenario that cannot be read may name the hosts of a program that it lacks.
-    let written = (!arguments.piped).then(|| load(file, &arguments.sets).map(|reading| reading.scenario));
-    let added = match &written {
-        Some(Ok(scenario)) => additions(&arguments.commands, scenario.programs()),
-        Some(Err(_)) => additions(&arguments.commands, &[]).map(|added| {
-            let helps = load(file, &[&added[..], &arguments.sets].concat()).is_ok();
-            if helps { added } else { Vec::new() }
-        }),
-        None => Ok(Vec::new()),
-    };
-    let sets = [&added.map_err(|why| terminal.refuse(&why)).ok()?[..], &arguments.sets].concat();
+    let mut sets = Vec::new();
+    if !arguments.piped {
+        sets = added_programs(arguments, file).map_err(|error| terminal.refuse(&error)).ok()?;
+    }
+    sets.extend_from_slice(&arguments.sets);
     let scenario = read_all_with(load, &[file.to_owned()], &sets, terminal)?.pop()?.scenario;
     let commands = assign(&arguments.commands, &scenario).map_err(|why| terminal.refuse(&why)).ok()?;
     if !arguments.no_report
@@ -37,6 +31,17 @@ pub fn prepare<'a>(arguments: &'a TestArguments, file: &'a Path, terminal: &mut 
         return None;
     }
     Some(Test { arguments, file, scenario, commands })
+}
+
+/// The `--set` that add the programs which only the command line has.
+fn added_programs(arguments: &TestArguments, file: &Path) -> Result<Vec<String>, AssignError> {
+    if let Ok(reading) = load_any(file, &arguments.sets) {
+        return additions(&arguments.commands, &reading.scenario.programs);
+    }
+    // A scenario that cannot be read may name the hosts of a program that it lacks.
+    let added = additions(&arguments.commands, &[])?;
+    let helps = load_any(file, &[&added[..], &arguments.sets].concat()).is_ok();
+    Ok(if helps { added } else { Vec::new() })
 }
 
 fn load_piped(file: &Path, sets: &[String]) -> Result<Reading, Box<Rejection>> {

@@ -45,6 +45,13 @@ pub enum CommandError {
     Failed(io::Error),
 }
 
+impl CommandError {
+    /// An error in what the user has asked for.
+    pub fn usage(error: impl std::fmt::Display) -> Self {
+        Self::Usage(error.to_string())
+    }
+}
+
 impl From<io::Error> for CommandError {
     fn from(error: io::Error) -> Self {
         Self::Failed(error)
@@ -97,7 +104,9 @@ impl FinishedRun {
 
     /// The command that repeats the run. A scenario that was made for it is written to its file.
     pub fn keep(&self) -> io::Result<String> {
-        self.child.text.iter().try_for_each(|text| folder::save(&self.child.file, text.as_bytes()))?;
+        if let Some(text) = &self.child.text {
+            folder::save(&self.child.file, text.as_bytes())?;
+        }
         Ok(self.child.command())
     }
 }
@@ -174,7 +183,9 @@ impl BatchArguments {
                 why = if outcome.hung { "it took longer than --timeout".to_owned() } else { outcome.last_line };
                 let mut line = outcome.line;
                 // Figures that break a law are no result.
-                if let Some(broken) = line.take_if(|_| outcome.code == Verdict::Bug.exit_code()) {
+                if outcome.code == Verdict::Bug.exit_code()
+                    && let Some(broken) = line.take()
+                {
                     why = broken.why;
                 }
                 runs.extend(line.map(|line| FinishedRun { line, code: outcome.code, child: children[index].clone() }));

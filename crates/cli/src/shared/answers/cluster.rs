@@ -115,7 +115,8 @@ pub fn describe(scenario: &Scenario) -> String {
         0 => "which are the controllers".to_owned(),
         own => counted(own, "controller"),
     };
-    let protocol = scenario.security().map_or(String::new(), |security| format!("; {}", security.protocol.name()));
+    let protocol =
+        scenario.security.as_ref().map_or(String::new(), |security| format!("; {}", security.protocol.name()));
     format!("{}, {controllers}{protocol}{}", counted(cluster.brokers, "broker"), topics.collect::<String>())
 }
 

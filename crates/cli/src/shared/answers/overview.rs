@@ -45,13 +45,17 @@ pub fn add(sheet: &mut Sheet, all: &[Compared], words: &Words) {
     }
     sheet.answer.extend(losses);
     for (call, word) in [(Call::Worse, "Worse"), (Call::Better, "Better")] {
-        let called = all.iter().filter_map(|it| {
+        let mut called = Vec::new();
+        for Compared { name, differences, .. } in all {
             let keys: Vec<&str> =
-                it.differences.iter().filter(|it| it.call == call).map(|it| it.kind.key.as_str()).collect();
-            (!keys.is_empty()).then(|| format!("{} ({})", it.name, keys.join(", ")))
-        });
-        let called: Vec<String> = called.collect();
-        sheet.answer.extend((!called.is_empty()).then(|| format!("{word}: {}.", called.join("; "))));
+                differences.iter().filter(|it| it.call == call).map(|it| it.kind.key.as_str()).collect();
+            if !keys.is_empty() {
+                called.push(format!("{name} ({})", keys.join(", ")));
+            }
+        }
+        if !called.is_empty() {
+            sheet.answer.push(format!("{word}: {}.", called.join("; ")));
+        }
     }
     if has(all, Call::Inconclusive) {
         sheet.answer.push("Chance may explain an inconclusive figure; more seeds may decide it.".to_owned());

@@ -7,38 +7,67 @@ use std::process::{Command, Stdio};
 use report::shell_word;
 use rustix::fs::{Access, access};
 
+/// Why a command cannot be started. `shown` is its first word, quoted for a shell.
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    #[error("the command is empty")]
+    Empty,
+    #[error("the command begins with a variable; write `-- env NAME=VALUE COMMAND`")]
+    BeginsWithVariable,
+    #[error("the command is one word with blanks; leave out its quotes, or write `-- sh -c '...'`")]
+    HasBlanks,
+    #[error("{shown} is a folder, not a program")]
+    Folder { shown: String },
+    #[error("{shown} is not in $PATH; did you mean `./{shown}`?")]
+    NotInPath { shown: String },
+    #[error("{shown} is not executable; put its interpreter before it, or run `chmod +x {shown}`")]
+    NotExecutable { shown: String },
+    #[error("there is no command {shown}; did you mean `{meant}`?")]
+    Misspelt { shown: String, meant: String },
+    #[error("there is no command {shown}")]
+    NotFound { shown: String },
+}
+
 /// Checks the first word of a command. `path` replaces `$PATH`.
-pub fn check(program: &OsStr, path: Option<&str>) -> Result<(), String> {
+pub fn check(program: &OsStr, path: Option<&str>) -> Result<(), StartError> {
     let path = path.map(Into::into).or_else(|| std::env::var_os("PATH")).unwrap_or_default();
     let folders: Vec<PathBuf> = std::env::split_paths(&path).collect();
-    let (file, name) = (Path::new(program), program.to_string_lossy());
+    let file = Path::new(program);
+    let name = program.to_string_lossy();
     let is_path = name.contains('/');
-    if if is_path { is_executable(file) } else { folders.iter().any(|folder| is_executable(&folder.join(file))) } {
+    let is_found =
+        if is_path { is_executable(file) } else { folders.iter().any(|folder| is_executable(&folder.join(file))) };
+    if is_found {
         return Ok(());
     }
     if !file.exists() && name.contains('=') {
-        return Err("the command begins with a variable; write `-- env NAME=VALUE COMMAND`".to_owned());
+        return Err(StartError::BeginsWithVariable);
     }
     if !file.exists() && name.contains(char::is_whitespace) {
-        return Err("the command is one word with blanks; leave out its quotes, or write `-- sh -c '...'`".to_owned());
+        return Err(StartError::HasBlanks);
     }
     let shown = shell_word(&name.escape_debug().to_string());
     Err(if file.is_dir() {
-        format!("{shown} is a folder, not a program")
+        StartError::Folder { shown }
     } else if is_executable(file) {
-        format!("{shown} is not in $PATH; did you mean `./{shown}`?")
+        StartError::NotInPath { shown }
     } else if file.exists() {
-        format!("{shown} is not executable; put its interpreter before it, or run `chmod +x {shown}`")
+        StartError::NotExecutable { shown }
     } else {
-        let near = file.parent().filter(|_| is_path).map(Path::to_owned);
-        let meant = meant(file, &near.map_or(folders, |near| vec![near]));
-        format!("there is no command {shown}{}", meant.map_or(String::new(), |it| format!("; did you mean `{it}`?")))
+        let near = match file.parent() {
+            Some(parent) if is_path => vec![parent.to_owned()],
+            _ => folders,
+        };
+        match meant(file, &near) {
+            Some(meant) => StartError::Misspelt { shown, meant },
+            None => StartError::NotFound { shown },
+        }
     })
 }
 
 /// Checks the first word of a line for `sh`, if that is a plain one.
-pub fn check_line(line: &str, path: Option<&str>) -> Result<(), String> {
-    let first = line.split_whitespace().next().ok_or("the command is empty")?;
+pub fn check_line(line: &str, path: Option<&str>) -> Result<(), StartError> {
+    let first = line.split_whitespace().next().ok_or(StartError::Empty)?;
     if shell_word(first) != first || first.contains('=') {
         return Ok(());
     }

@@ -8,6 +8,7 @@ use std::ffi::OsString;
 use scenario::{Life, Program, Scenario};
 
 use crate::arguments::commands::CommandArguments;
+use executable::StartError;
 
 /// The name of the program that is added for `-- COMMAND`, and that of the one for `--verify`.
 pub const APP: &str = "app";
@@ -16,28 +17,52 @@ const VERIFY: &str = "verify";
 /// The commands by the names of their programs.
 pub type Commands = BTreeMap<String, Vec<OsString>>;
 
+/// Lines for `sh` by the names of their programs.
+type Lines<'a> = BTreeMap<&'a str, &'a str>;
+
+/// Why the commands do not fit the programs.
+#[derive(Debug, thiserror::Error)]
+pub enum AssignError {
+    #[error("--program: the form is NAME=COMMAND, like --program 'mailer=node mail.js'")]
+    BadForm,
+    #[error("--program: `{name}` has two commands")]
+    TwoCommands { name: String },
+    #[error("--program: the scenario has no program `{name}`")]
+    UnknownProgram { name: String },
+    #[error("no program is left for the command after `--`")]
+    NoProgramForCommand,
+    #[error("no program with `at_end = true` is left for --verify")]
+    NoProgramForVerify,
+    #[error("the program `{name}` has no command: add `-- COMMAND` or --program {name}=COMMAND")]
+    NoCommand { name: String },
+    #[error("the program `{name}`: {error}")]
+    BadLine { name: String, error: StartError },
+    #[error(transparent)]
+    BadCommand(#[from] StartError),
+}
+
 /// The lines of `--program` by name.
-fn named(arguments: &CommandArguments) -> Result<BTreeMap<&str, &str>, String> {
+fn named(arguments: &CommandArguments) -> Result<Lines<'_>, AssignError> {
     let is_name =
         |name: &str| !name.is_empty() && name.chars().all(|it| it.is_ascii_alphanumeric() || "-_".contains(it));
     let mut lines = BTreeMap::new();
     for text in &arguments.programs {
         let pair = text.split_once('=').filter(|(name, _)| is_name(name));
-        let (name, line) = pair.ok_or("--program: the form is NAME=COMMAND, like --program 'mailer=node mail.js'")?;
+        let (name, line) = pair.ok_or(AssignError::BadForm)?;
         if lines.insert(name, line).is_some() {
-            return Err(format!("--program: `{name}` has two commands"));
+            return Err(AssignError::TwoCommands { name: name.to_owned() });
         }
     }
     Ok(lines)
 }
 
 /// The first program without a `--program` that is, or is not, a check at the end.
-fn first_free<'a>(programs: &'a [Program], named: &BTreeMap<&str, &str>, at_end: bool) -> Option<&'a Program> {
+fn first_free<'a>(programs: &'a [Program], named: &Lines<'_>, at_end: bool) -> Option<&'a Program> {
     programs.iter().find(|it| (it.life == Life::AtEnd) == at_end && !named.contains_key(&*it.name.value))
 }
 
 /// The `--set` that add a program for each command that has none among these.
-pub fn additions(arguments: &CommandArguments, programs: &[Program]) -> Result<Vec<String>, String> {
+pub fn additions(arguments: &CommandArguments, programs: &[Program]) -> Result<Vec<String>, AssignError> {
     let named = named(arguments)?;
     let has = |name: &str| programs.iter().any(|program| program.name.value == name);
     let mut sets = Vec::new();
@@ -51,37 +76,39 @@ pub fn additions(arguments: &CommandArguments, programs: &[Program]) -> Result<V
     Ok(sets)
 }
 
-/// The command of each program. `Err` says which one is missing, is left over, or cannot be started.
-pub fn assign(arguments: &CommandArguments, scenario: &Scenario) -> Result<Commands, String> {
-    let programs = scenario.programs();
+/// The command of each program.
+pub fn assign(arguments: &CommandArguments, scenario: &Scenario) -> Result<Commands, AssignError> {
+    let programs = &scenario.programs;
     let mut lines = named(arguments)?;
-    let main = first_free(programs, &lines, false).filter(|_| !arguments.command.is_empty());
-    if main.is_none() && !arguments.command.is_empty() {
-        return Err("no program is left for the command after `--`".to_owned());
-    }
+    let main = if arguments.command.is_empty() {
+        None
+    } else {
+        Some(first_free(programs, &lines, false).ok_or(AssignError::NoProgramForCommand)?)
+    };
     if let Some(line) = &arguments.verify {
-        let check = first_free(programs, &lines, true).ok_or("no program with `at_end = true` is left for --verify")?;
+        let check = first_free(programs, &lines, true).ok_or(AssignError::NoProgramForVerify)?;
         lines.insert(&check.name.value, line);
     }
     let mut commands = Commands::new();
     for program in programs {
-        let (name, path) = (&program.name.value, program.env.get("PATH").map(String::as_str));
+        let name = &program.name.value;
+        let path = program.env.get("PATH").map(String::as_str);
         let command = match lines.remove(&**name) {
             Some(line) => {
-                executable::check_line(line, path).map_err(|why| format!("the program `{name}`: {why}"))?;
+                executable::check_line(line, path)
+                    .map_err(|error| AssignError::BadLine { name: name.clone(), error })?;
                 ["sh", "-c", line].map(OsString::from).into()
             }
             None if Some(program) == main => {
                 executable::check(&arguments.command[0], path)?;
                 arguments.command.clone()
             }
-            None => {
-                return Err(format!(
-                    "the program `{name}` has no command: add `-- COMMAND` or --program {name}=COMMAND"
-                ));
-            }
+            None => return Err(AssignError::NoCommand { name: name.clone() }),
         };
         commands.insert(name.clone(), command);
     }
-    lines.keys().next().map_or(Ok(commands), |name| Err(format!("--program: the scenario has no program `{name}`")))
+    match lines.into_keys().next() {
+        Some(name) => Err(AssignError::UnknownProgram { name: name.to_owned() }),
+        None => Ok(commands),
+    }
 }

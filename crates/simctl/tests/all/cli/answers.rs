@@ -1,9 +1,9 @@
 //! `compare`, `whatif`, `survive`, sweeps over values, `bench` and `calibrate`, and the files that scenarios name.
 
-use crate::cli::support::{Desk, folder, words};
+use crate::cli::support::{Workdir, folder, words};
 
-fn desk() -> Desk {
-    let desk = Desk::new();
+fn workdir() -> Workdir {
+    let workdir = Workdir::new();
     let text = r#"schema = 2
 name = "small"
 about = "Three brokers under a light load."
@@ -13,13 +13,13 @@ load.writers = { produce = "orders", rate = "100/s" }
 timeline.phases = [{ name = "warmup", for = "1s", measure = false }, { name = "steady", for = "2s" }]
 expect = {}
 "#;
-    desk.write("small.toml", text);
-    desk
+    workdir.write("small.toml", text);
+    workdir
 }
 
 /// The cells of a figure in the table of all cases or scenarios.
-fn row(desk: &Desk, printed: &str, case: &str, figure: &str) -> Vec<String> {
-    let table = desk.read(&format!("{}/all.figures.csv", folder(printed)));
+fn row(workdir: &Workdir, printed: &str, case: &str, figure: &str) -> Vec<String> {
+    let table = workdir.read(&format!("{}/all.figures.csv", folder(printed)));
     let row = table.lines().find_map(|row| row.strip_prefix(&format!("{case},{figure},")));
     row.unwrap_or_else(|| panic!("no {figure} in {case}\n{printed}")).split(',').map(str::to_owned).collect()
 }
@@ -29,96 +29,100 @@ const VERDICT: usize = 5;
 
 #[test]
 fn compare_finds_nothing_in_a_repetition_and_names_a_sync_and_a_longer_service() {
-    let desk = desk();
+    let workdir = workdir();
     for (out, set) in [
         ("a", ""),
         ("again", ""),
         ("sync", "--set cluster.config.\"log.flush.interval.messages\"=1"),
         ("slow", "--set hardware.cpu.scale=102%"),
     ] {
-        desk.run(
+        workdir.run(
             &format!("sweep small.toml --seeds 2 --keep --out {out} {set}"),
             0,
             "never compared with real brokers",
         );
     }
     for side in ["", "/small/1"] {
-        desk.run(&format!("compare a{side} again{side} --gate --allow 0%"), 0, "the difference is exactly 0");
+        workdir.run(&format!("compare a{side} again{side} --gate --allow 0%"), 0, "the difference is exactly 0");
         assert!(
-            desk.read("results/runs/compare/small.csv").lines().skip(1).all(|row| row.split(',').nth(3) == Some("0"))
+            workdir
+                .read("results/runs/compare/small.csv")
+                .lines()
+                .skip(1)
+                .all(|row| row.split(',').nth(3) == Some("0"))
         );
-        let printed = desk.run(&format!("compare a{side} sync{side} --gate"), 3, "two runs differ at event");
+        let printed = workdir.run(&format!("compare a{side} sync{side} --gate"), 3, "two runs differ at event");
         assert!(printed.lines().any(|line| line.starts_with("    syncs ") && line.contains("WORSE")), "{printed}");
-        let printed = desk.run(&format!("compare a{side} slow{side} --gate --no-event"), 3, "WORSE");
+        let printed = workdir.run(&format!("compare a{side} slow{side} --gate --no-event"), 3, "WORSE");
         assert!(
             printed.lines().any(|line| line.starts_with("    service-append") && line.contains("+2.0%")),
             "{printed}"
         );
     }
-    desk.run("compare a slow --gate --no-event --allow 50%", 0, "SAME");
-    desk.run("compare a/small/1 slow/small/1 --no-event", 0, "B  [hardware] cpu.scale = \"102%\"");
-    desk.run("compare a again/small/1 --gate", 4, "Runs of A that B lacks: 1");
-    desk.run("compare again/small/1 a --gate", 4, "Runs of B that A lacks: 1");
-    let mut result = desk.json("again/small/1/result.json");
+    workdir.run("compare a slow --gate --no-event --allow 50%", 0, "SAME");
+    workdir.run("compare a/small/1 slow/small/1 --no-event", 0, "B  [hardware] cpu.scale = \"102%\"");
+    workdir.run("compare a again/small/1 --gate", 4, "Runs of A that B lacks: 1");
+    workdir.run("compare again/small/1 a --gate", 4, "Runs of B that A lacks: 1");
+    let mut result = workdir.json("again/small/1/result.json");
     result["measured"]["lost"].take();
-    desk.write("again/small/1/result.json", &result.to_string());
-    desk.run("compare a/small/1 again/small/1 --gate", 4, "B lacks: lost");
-    desk.run("compare a/small/1 again/small/1 --gate --allow lost=any", 0, "only A has: lost");
-    desk.run("compare a/small/1 a/small/2", 2, "no seed in common");
-    desk.run("compare a slow --allow p98=3%", 2, "there is no figure `p98`");
+    workdir.write("again/small/1/result.json", &result.to_string());
+    workdir.run("compare a/small/1 again/small/1 --gate", 4, "B lacks: lost");
+    workdir.run("compare a/small/1 again/small/1 --gate --allow lost=any", 0, "only A has: lost");
+    workdir.run("compare a/small/1 a/small/2", 2, "no seed in common");
+    workdir.run("compare a slow --allow p98=3%", 2, "there is no figure `p98`");
 }
 
 #[test]
 fn whatif_shows_both_sides_of_a_shorter_session() {
-    let desk = desk();
-    desk.write("server.properties", "node.id=7\r\nmin.insync.replicas=2\r\nssl.key.password=hidden\r\n");
-    let printed = desk.run(
+    let workdir = workdir();
+    workdir.write("server.properties", "node.id=7\r\nmin.insync.replicas=2\r\nssl.key.password=hidden\r\n");
+    let printed = workdir.run(
         "whatif --config server.properties --set broker.session.timeout.ms=3000 --seeds 1",
         0,
         "BETTER AND WORSE",
     );
-    assert_eq!(row(&desk, &printed, "leader killed", "outage")[VERDICT], "better");
-    let fencings = row(&desk, &printed, "long pause", "fencings");
+    assert_eq!(row(&workdir, &printed, "leader killed", "outage")[VERDICT], "better");
+    let fencings = row(&workdir, &printed, "long pause", "fencings");
     assert_eq!([&fencings[0], &fencings[1], &fencings[VERDICT]], ["0", "1", "WORSE"]);
     assert!(!printed.contains('`'), "{printed}");
     let plan = format!("{}/long-pause-1-after.toml", folder(&printed));
-    assert!(printed.contains(&plan) && !desk.read(&plan).contains("hidden"));
-    desk.run(&format!("run {plan} --seed 1 --set expect.reach=[\"fenced\"]"), 0, "PASS");
-    desk.run("whatif --set broker.sesion.timeout.ms=3000", 2, "did you mean `broker.session.timeout.ms`?");
-    desk.run("whatif --config server.properties --set min.insync.replicas=2", 2, "this changes nothing");
+    assert!(printed.contains(&plan) && !workdir.read(&plan).contains("hidden"));
+    workdir.run(&format!("run {plan} --seed 1 --set expect.reach=[\"fenced\"]"), 0, "PASS");
+    workdir.run("whatif --set broker.sesion.timeout.ms=3000", 2, "did you mean `broker.session.timeout.ms`?");
+    workdir.run("whatif --config server.properties --set min.insync.replicas=2", 2, "this changes nothing");
 }
 
 #[test]
 fn whatif_takes_the_faults_of_a_scenario_and_keeps_both_sides() {
-    let desk = desk();
+    let workdir = workdir();
     let more = r#"load.readers = { consume = "orders", group = "g", clients = 2, config = { "session.timeout.ms" = 10000 } }
 timeline.faults = [{ at = "steady + 5s", kill = "readers-1" }]
 expect = {}"#;
-    desk.write("own.toml", &desk.read("small.toml").replace("\"2s\"", "\"25s\"").replace("expect = {}", more));
-    let printed = desk.run(
+    workdir.write("own.toml", &workdir.read("small.toml").replace("\"2s\"", "\"25s\"").replace("expect = {}", more));
+    let printed = workdir.run(
         "whatif own.toml --own-faults --set load.readers.config={\"session.timeout.ms\"=6000} --seeds 1",
         0,
         "BETTER",
     );
-    assert_eq!(row(&desk, &printed, "own faults", "no-progress")[VERDICT], "better");
-    assert_ne!(row(&desk, &printed, "own faults", "rebalance-time")[0], "0");
+    assert_eq!(row(&workdir, &printed, "own faults", "no-progress")[VERDICT], "better");
+    assert_ne!(row(&workdir, &printed, "own faults", "rebalance-time")[0], "0");
     assert!(!printed.contains("leader killed"), "{printed}");
     for side in ["before", "after"] {
-        assert!(desk.read(&format!("{}/own-faults-1-{side}.toml", folder(&printed))).contains("readers-1"));
+        assert!(workdir.read(&format!("{}/own-faults-1-{side}.toml", folder(&printed))).contains("readers-1"));
     }
-    desk.run("whatif --own-faults --set min.insync.replicas=2", 2, "FILE");
+    workdir.run("whatif --own-faults --set min.insync.replicas=2", 2, "FILE");
 }
 
 #[test]
 fn pauses_of_nodes_make_a_tail_and_errors_make_a_range() {
-    let desk = desk();
+    let workdir = workdir();
     let p99 = |more: &str| {
-        desk.write(
+        workdir.write(
             "tail.toml",
-            &format!("{}[hardware]\nerrors.p99 = \"0% .. +100%\"\n{more}", desk.read("small.toml")),
+            &format!("{}[hardware]\nerrors.p99 = \"0% .. +100%\"\n{more}", workdir.read("small.toml")),
         );
         let table =
-            desk.read(&format!("{}/expected.csv", folder(&desk.run("bench tail.toml --repeat 1", 0, "expect"))));
+            workdir.read(&format!("{}/expected.csv", folder(&workdir.run("bench tail.toml --repeat 1", 0, "expect"))));
         let ends = table.lines().find_map(|row| row.strip_prefix("p99,")?.split_once(',')).expect("p99 has errors");
         let [from, to] = [ends.0, ends.1].map(|end| end.parse::<f64>().unwrap());
         assert!((to - 2.0 * from).abs() < 2.0, "{table}");
@@ -130,24 +134,26 @@ fn pauses_of_nodes_make_a_tail_and_errors_make_a_range() {
 
 #[test]
 fn whatif_has_kafkas_conduct_unless_one_is_named() {
-    let desk = desk();
-    let ask =
-        |file: &str| words(&desk.run(&format!("whatif {file} --set broker.session.timeout.ms=3000 --seeds 1"), 0, ""));
+    let workdir = workdir();
+    let ask = |file: &str| {
+        words(&workdir.run(&format!("whatif {file} --set broker.session.timeout.ms=3000 --seeds 1"), 0, ""))
+    };
     let slows_the_roll =
         |printed: &str| printed.split(". ").any(|it| it.contains("Worse: ") && it.contains("roll-time"));
     let printed = ask("small.toml");
     assert!(printed.contains("conduct: that of Apache Kafka") && slows_the_roll(&printed), "{printed}");
-    desk.write("own.toml", &desk.read("small.toml").replace("brokers = 3", "brokers = 3, conduct = \"wavetank\""));
+    workdir
+        .write("own.toml", &workdir.read("small.toml").replace("brokers = 3", "brokers = 3, conduct = \"wavetank\""));
     let printed = ask("own.toml");
     assert!(printed.contains("conduct: Wavetank's own") && !slows_the_roll(&printed), "{printed}");
 }
 
 #[test]
 fn sweeps_and_their_comparison_say_whose_conduct_they_have() {
-    let desk = desk();
-    desk.run("sweep small.toml --seeds 1 --out a", 0, "Wavetank's own");
-    desk.run("sweep small.toml --seeds 1 --out b --set cluster.conduct=kafka", 0, "that of Apache Kafka");
-    let printed = words(&desk.run("compare a b --no-event", 0, ""));
+    let workdir = workdir();
+    workdir.run("sweep small.toml --seeds 1 --out a", 0, "Wavetank's own");
+    workdir.run("sweep small.toml --seeds 1 --out b --set cluster.conduct=kafka", 0, "that of Apache Kafka");
+    let printed = words(&workdir.run("compare a b --no-event", 0, ""));
     assert!(
         printed.contains("conduct: Wavetank's own") && printed.contains("conduct: that of Apache Kafka"),
         "{printed}"
@@ -156,7 +162,8 @@ fn sweeps_and_their_comparison_say_whose_conduct_they_have() {
 
 #[test]
 fn whatif_shows_what_a_setting_loses() {
-    let printed = desk().run("whatif small.toml --set topics.orders.config.\"min.insync.replicas\"=1 --seeds 1", 0, "");
+    let printed =
+        workdir().run("whatif small.toml --set topics.orders.config.\"min.insync.replicas\"=1 --seeds 1", 0, "");
     let loss = "records are lost in \"last in-sync replica loses power\": none before the change and ";
     assert!(words(&printed).contains(loss), "{printed}");
     assert!(words(&printed).contains("records are lost on both sides in \"power cut\""), "{printed}");
@@ -164,14 +171,14 @@ fn whatif_shows_what_a_setting_loses() {
 
 #[test]
 fn whatif_says_if_no_case_made_a_setting_act() {
-    desk().run("whatif small.toml --set log.retention.hours=100 --seeds 1", 0, "No case made this setting act");
+    workdir().run("whatif small.toml --set log.retention.hours=100 --seeds 1", 0, "No case made this setting act");
 }
 
 #[test]
 fn whatif_shows_how_long_a_stuck_follower_stops_writes() {
-    let desk = desk();
-    let printed = desk.run("whatif small.toml --set replica.lag.time.max.ms=6000 --seeds 1", 0, "");
-    let outage = row(&desk, &printed, "stuck follower", "outage");
+    let workdir = workdir();
+    let printed = workdir.run("whatif small.toml --set replica.lag.time.max.ms=6000 --seeds 1", 0, "");
+    let outage = row(&workdir, &printed, "stuck follower", "outage");
     let [before, after] = [0, 1].map(|side| outage[side].parse::<f64>().unwrap() / 1e6);
     // A leader looks for lagging followers twice in each `replica.lag.time.max.ms`.
     assert!((2.4..4.5).contains(&before) && (5.9..9.7).contains(&after), "{printed}");
@@ -179,27 +186,27 @@ fn whatif_shows_how_long_a_stuck_follower_stops_writes() {
 
 #[test]
 fn whatif_shows_both_sides_of_unclean_elections_with_two_replicas_in_sync() {
-    let desk = desk();
-    let printed = desk.run("whatif small.toml --set unclean.leader.election.enable=true --seeds 1", 0, "");
-    let [lost, outage] = ["lost", "outage"].map(|figure| row(&desk, &printed, "unclean election possible", figure));
+    let workdir = workdir();
+    let printed = workdir.run("whatif small.toml --set unclean.leader.election.enable=true --seeds 1", 0, "");
+    let [lost, outage] = ["lost", "outage"].map(|figure| row(&workdir, &printed, "unclean election possible", figure));
     assert_eq!([&lost[0], &lost[VERDICT], &outage[VERDICT]], ["0", "WORSE", "better"], "{printed}");
 }
 
 #[test]
 fn survive_tells_hosts_from_racks_and_its_report_repeats() {
-    let desk = desk();
-    let printed = desk.run("survive small.toml", 0, "SURVIVES THE LOSS OF ANY ONE HOST, BUT NOT OF EVERY RACK");
+    let workdir = workdir();
+    let printed = workdir.run("survive small.toml", 0, "SURVIVES THE LOSS OF ANY ONE HOST, BUT NOT OF EVERY RACK");
     assert!(words(&printed).contains("=<b> STOP LOST orders 3 of 3, groups 1 west go on holds"), "{printed}");
-    let file = |name: &str| desk.read(&format!("{}/{name}", folder(&printed)));
+    let file = |name: &str| workdir.read(&format!("{}/{name}", folder(&printed)));
     let page = file("report.html");
     assert!(!page.contains("<b>") && file("a-rack.csv").contains("\n'=<b>,STOP"));
-    desk.run("survive small.toml --jobs 1", 0, "");
+    workdir.run("survive small.toml --jobs 1", 0, "");
     assert_eq!(page, file("report.html"));
     let printed =
-        desk.run("survive small.toml --set topics.orders.replicas=2", 0, "no broker of topic `orders` may fail");
+        workdir.run("survive small.toml --set topics.orders.replicas=2", 0, "no broker of topic `orders` may fail");
     assert!(printed.contains("ONE HOST CAN STOP IT") && printed.contains("orders 2 of 3"), "{printed}");
 
-    let printed = desk.run(
+    let printed = workdir.run(
         "survive small.toml --set offsets.topic.replication.factor=1 --set transaction.state.log.replication.factor=1",
         0,
         "",
@@ -215,71 +222,75 @@ fn survive_refuses_a_cluster_that_does_not_serve_without_a_failure() {
         ("offsets.topic.replication.factor=5", "`offsets.topic.replication.factor` is 5"),
         ("log.message.timestamp.before.max.ms=0", "even if no host fails: orders/0 takes no records"),
     ] {
-        desk().run(&format!("survive small.toml --set {set}"), 2, what);
+        workdir().run(&format!("survive small.toml --set {set}"), 2, what);
     }
 }
 
 #[test]
 fn whatif_counts_what_an_allowed_unclean_election_loses() {
-    let desk = desk();
-    desk.write("server.properties", "replica.lag.time.max.ms=2000\nbroker.session.timeout.ms=6000\n");
+    let workdir = workdir();
+    workdir.write("server.properties", "replica.lag.time.max.ms=2000\nbroker.session.timeout.ms=6000\n");
     let printed =
-        desk.run("whatif --config server.properties --set unclean.leader.election.enable=true --seeds 2..3", 0, "");
-    let lost = row(&desk, &printed, "last in-sync replica killed", "lost");
+        workdir.run("whatif --config server.properties --set unclean.leader.election.enable=true --seeds 2..3", 0, "");
+    let lost = row(&workdir, &printed, "last in-sync replica killed", "lost");
     assert_eq!([&lost[0], &lost[VERDICT]], ["0", "WORSE"]);
 }
 
 #[test]
 fn a_fault_takes_the_hosts_of_a_rack() {
-    let desk = desk();
+    let workdir = workdir();
     let kill = |rack: &str| format!(r#"run small.toml --seed 1 --set timeline.faults=[{{at="steady",kill="{rack}"}}]"#);
-    desk.run(&kill("rack(west)"), 0, "kill b3");
-    desk.run(&kill("except(rack(=<b>))"), 0, "kill b3");
-    desk.run(&kill("rack(=<b>)"), 2, "2 of 3 voters");
-    desk.run(&kill("rack(wesst)"), 2, "did you mean `west`");
+    workdir.run(&kill("rack(west)"), 0, "kill b3");
+    workdir.run(&kill("except(rack(=<b>))"), 0, "kill b3");
+    workdir.run(&kill("rack(=<b>)"), 2, "2 of 3 voters");
+    workdir.run(&kill("rack(wesst)"), 2, "did you mean `west`");
 }
 
 #[test]
 fn a_ramp_ends_where_its_client_falls_behind() {
-    let desk = desk();
+    let workdir = workdir();
     let sets = r#"--set hardware.cpu.produce=100us --set load.writers.rate=phase --set load.writers.record=16B"#;
     // A late client sends 25 ms of work at a time, which must be little of a step.
     let ramp = r#""8k/s .. 20k/s step 1500/s every 500ms", stop_when = "saturated""#;
-    desk.write(
+    workdir.write(
         "small.toml",
-        &desk
+        &workdir
             .read("small.toml")
             .replace(r#"for = "2s""#, &format!(r#"for = "3s", rate = {ramp}"#))
             .replace("measure =", r#"rate = "1k/s", measure ="#),
     );
-    let printed = desk.run(&format!("bench small.toml --target sim --repeat 1 {sets}"), 0, "");
+    let printed = workdir.run(&format!("bench small.toml --target sim --repeat 1 {sets}"), 0, "");
     assert!(words(&printed).contains("capacity 9.5k/s"), "one record takes 100 µs\n{printed}");
-    let printed = words(&desk.run(&format!("run small.toml --seed 1 {sets}"), 0, ""));
+    let printed = words(&workdir.run(&format!("run small.toml --seed 1 {sets}"), 0, ""));
     assert!(printed.contains("capacity between 9.5k/s and 11.0k/s (0.15 to 0.18 MB/s)"), "{printed}");
     assert!(printed.contains("limit one core of the CPU (a single task) of the client writers-1"), "{printed}");
     for file in ["result.json", "report.html"] {
-        let text = desk.read(&format!("results/runs/latest/{file}")).replace(": ", ":");
+        let text = workdir.read(&format!("results/runs/latest/{file}")).replace(": ", ":");
         assert!(text.contains(r#""saturated_per_s":11000.0"#) && text.contains(r#""limit":"one core"#), "{file}");
     }
 }
 
 #[test]
 fn a_sweep_over_values_marks_the_knee() {
-    let desk = desk();
-    let printed = desk.run(
+    let workdir = workdir();
+    let printed = workdir.run(
         "sweep small.toml --set hardware.cpu.append=2ms/record --set load.writers.rate=2k/s,100/s,200/s",
         0,
         "KNEE AT 200/s",
     );
-    assert!(desk.read(&format!("{}/latency.svg", folder(&printed))).contains("knee: 200/s"));
-    desk.run("sweep small.toml --seeds 1 --set topics.orders.config.\"cleanup.policy\"=compact,delete", 0, "1 passed");
-    desk.run("sweep small.toml --set load.writers.rate=1/s,fast", 2, "`fast` is no rate");
-    desk.run("sweep small.toml", 2, "--seeds");
+    assert!(workdir.read(&format!("{}/latency.svg", folder(&printed))).contains("knee: 200/s"));
+    workdir.run(
+        "sweep small.toml --seeds 1 --set topics.orders.config.\"cleanup.policy\"=compact,delete",
+        0,
+        "1 passed",
+    );
+    workdir.run("sweep small.toml --set load.writers.rate=1/s,fast", 2, "`fast` is no rate");
+    workdir.run("sweep small.toml", 2, "--seeds");
 }
 
 #[test]
 fn named_files_are_part_of_the_resolved_scenario_and_show_their_own_mistakes() {
-    let desk = desk();
+    let workdir = workdir();
     for (set, good, resolved, bad) in [
         ("hardware.profile=file:", "profile = \"hdd\"\ncpu.cores = 3\n", "cpu.cores = 3", "cpu.cors = 1"),
         ("load.writers.rate=file:", "0,10,1000\n1,20,2000\n", "1s: 20/s of 100B", "2,many"),
@@ -290,28 +301,29 @@ fn named_files_are_part_of_the_resolved_scenario_and_show_their_own_mistakes() {
             "num.partitions=few",
         ),
     ] {
-        desk.write("named", good);
-        desk.run(&format!("explain small.toml --set {set}named"), 0, resolved);
-        desk.write("named", &format!("{good}{bad}\n"));
-        desk.run(&format!("check small.toml --set {set}named"), 2, "named:3:");
-        desk.run(&format!("check small.toml --set {set}missing"), 2, "there is no such file");
+        workdir.write("named", good);
+        workdir.run(&format!("explain small.toml --set {set}named"), 0, resolved);
+        workdir.write("named", &format!("{good}{bad}\n"));
+        workdir.run(&format!("check small.toml --set {set}named"), 2, "named:3:");
+        workdir.run(&format!("check small.toml --set {set}missing"), 2, "there is no such file");
     }
 }
 
 #[test]
 #[cfg(target_os = "linux")]
 fn a_calibrated_profile_is_compared_with_real_brokers() {
-    let desk = desk();
-    desk.run("calibrate --out small.toml", 2, "is no calibrated profile");
-    desk.run("calibrate --on sim", 2, "measures real brokers");
-    let printed = desk.run("calibrate --each 100ms", 0, "cpu.append = ");
+    let workdir = workdir();
+    workdir.run("calibrate --out small.toml", 2, "is no calibrated profile");
+    workdir.run("calibrate --on sim", 2, "measures real brokers");
+    let printed = workdir.run("calibrate --each 100ms", 0, "cpu.append = ");
     assert!(["cpu.pause", "disk.stall", "errors.p99 = "].iter().all(|key| printed.contains(key)), "{printed}");
     let printed =
-        desk.run("bench small.toml --target both --profile hardware.toml --repeat 1", 0, "hardware hardware.toml");
-    let table = desk.read(&format!("{}/bench.csv", folder(&printed)));
+        workdir.run("bench small.toml --target both --profile hardware.toml --repeat 1", 0, "hardware hardware.toml");
+    let table = workdir.read(&format!("{}/bench.csv", folder(&printed)));
     let row = table.lines().find(|row| row.starts_with("p50,")).expect("both have acknowledged records");
     assert!(row.split(',').all(|cell| !cell.is_empty()), "{table}");
-    let mut left = ["", folder(&printed)].into_iter().flat_map(|folder| std::fs::read_dir(desk.path(folder)).unwrap());
+    let mut left =
+        ["", folder(&printed)].into_iter().flat_map(|folder| std::fs::read_dir(workdir.path(folder)).unwrap());
     assert!(left.all(|entry| !entry.unwrap().file_name().to_string_lossy().contains("scratch")));
-    desk.run("bench clock-jump --target local", 2, "real brokers take only `kill`");
+    workdir.run("bench clock-jump --target local", 2, "real brokers take only `kill`");
 }

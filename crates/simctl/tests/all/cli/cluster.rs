@@ -1,6 +1,6 @@
 //! `--config`, `--brokers`, `--profile` and `--set` mean the same in every command.
 
-use crate::cli::support::Desk;
+use crate::cli::support::Workdir;
 
 const BARE: &str = r#"schema = 1
 name = "bare"
@@ -11,11 +11,11 @@ timeline.phases = [{ name = "steady", for = "1s" }]
 expect = {}
 "#;
 
-fn desk(properties: &str) -> Desk {
-    let desk = Desk::new();
-    desk.write("bare.toml", BARE);
-    desk.write("server.properties", properties);
-    desk
+fn workdir(properties: &str) -> Workdir {
+    let workdir = Workdir::new();
+    workdir.write("bare.toml", BARE);
+    workdir.write("server.properties", properties);
+    workdir
 }
 
 #[test]
@@ -33,22 +33,22 @@ fn a_file_gives_its_cluster_and_says_what_is_assumed() {
         ("broker.rack=east".to_owned(), r#"config_b1 = { "broker.rack" = "east" }"#, "3 racks: east (b1), "),
         ("num.partitions=6\ndefault.replication.factor=2".to_owned(), "partitions = 6\nreplicas = 2", ""),
     ] {
-        let printed = desk(&file).run("explain bare.toml --config server.properties", 0, expected);
+        let printed = workdir(&file).run("explain bare.toml --config server.properties", 0, expected);
         assert!(printed.contains(resolved), "{file}\n{printed}");
     }
-    desk(five).run("check bare.toml --config server.properties --brokers 3", 0, "the file has 5 voters");
+    workdir(five).run("check bare.toml --config server.properties --brokers 3", 0, "the file has 5 voters");
 }
 
 #[test]
 fn every_command_takes_the_options_and_the_run_repeats() {
-    let desk = desk("log.retention.ms=5000\nnum.partitions=few\n");
+    let workdir = workdir("log.retention.ms=5000\nnum.partitions=few\n");
     let options = "--config server.properties --profile hdd --set log.retention.hours=2 --set num.partitions=2";
-    let resolved = desk.run(&format!("explain bare.toml {options}"), 0, r#"profile = "hdd""#);
+    let resolved = workdir.run(&format!("explain bare.toml {options}"), 0, r#"profile = "hdd""#);
     assert!(resolved.contains(r#""log.retention.hours" = 2"#) && !resolved.contains("log.retention.ms"), "{resolved}");
-    desk.run(&format!("run bare.toml --seed 1 {options}"), 0, "PASS");
-    let token = desk.read("results/runs/latest/token.txt");
-    desk.run(&format!("replay {token} {options}"), 0, "");
-    desk.run(&format!("replay {token} --profile cloud-ssd"), 2, "the options differ");
+    workdir.run(&format!("run bare.toml --seed 1 {options}"), 0, "PASS");
+    let token = workdir.read("results/runs/latest/token.txt");
+    workdir.run(&format!("replay {token} {options}"), 0, "");
+    workdir.run(&format!("replay {token} --profile cloud-ssd"), 2, "the options differ");
     for (command, code) in [
         ("check bare.toml", 0),
         ("sweep bare.toml --seeds 1", 0),
@@ -57,28 +57,28 @@ fn every_command_takes_the_options_and_the_run_repeats() {
         ("bench bare.toml --repeat 1", 0),
         ("hunt trunc_to_hw --scenario bare.toml --seeds 1", 4),
     ] {
-        desk.run(&format!("{command} {options}"), code, "");
+        workdir.run(&format!("{command} {options}"), code, "");
     }
 }
 
 #[test]
 fn a_profile_replaces_the_machine_of_the_scenario() {
-    let desk = Desk::new();
-    desk.run("explain ramp", 0, "nic.mbit_s = 1000\n");
-    desk.run("explain ramp --profile nvme-plp", 0, "nic.mbit_s = 10000\n");
-    desk.run("explain ramp --set hardware.nic.mbit_s=25 --profile nvme-plp", 0, "nic.mbit_s = 25\n");
+    let workdir = Workdir::new();
+    workdir.run("explain ramp", 0, "nic.mbit_s = 1000\n");
+    workdir.run("explain ramp --profile nvme-plp", 0, "nic.mbit_s = 10000\n");
+    workdir.run("explain ramp --set hardware.nic.mbit_s=25 --profile nvme-plp", 0, "nic.mbit_s = 25\n");
 }
 
 #[test]
 fn questions_refuse_what_they_cannot_answer() {
-    let desk = desk("message.max.bytes=1000\n");
-    desk.run(
+    let workdir = workdir("message.max.bytes=1000\n");
+    workdir.run(
         "whatif --config server.properties --set broker.session.timeout.ms=3000",
         2,
         "`message.max.bytes` is 1000",
     );
     let late = "--set log.message.timestamp.after.max.ms=0 --set load.writers.time_spread=1h";
-    desk.run(&format!("whatif {late} --seeds 1"), 2, "nothing is acknowledged after the change");
-    desk.run("whatif --set expect.keep=nothing", 2, "this command sets that itself");
-    desk.run("survive --set load.writers.rate=1k/s", 2, "this command sets that itself");
+    workdir.run(&format!("whatif {late} --seeds 1"), 2, "nothing is acknowledged after the change");
+    workdir.run("whatif --set expect.keep=nothing", 2, "this command sets that itself");
+    workdir.run("survive --set load.writers.rate=1k/s", 2, "this command sets that itself");
 }

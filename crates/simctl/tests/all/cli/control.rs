@@ -8,27 +8,27 @@ use std::process::{Child, Command, Stdio};
 
 use serde_json::{Value, json};
 
-use crate::cli::support::{Desk, folder};
+use crate::cli::support::{Workdir, folder};
 use crate::cli::text;
 
 const SIMCTL: &str = env!("CARGO_BIN_EXE_simctl");
 
 /// A cluster, which ends with the test.
 struct Served {
-    desk: Desk,
+    workdir: Workdir,
     process: Child,
     ready: Value,
 }
 
 impl Served {
     fn start(options: &str) -> Self {
-        let desk = Desk::new();
+        let workdir = Workdir::new();
         let mut command = Command::new(SIMCTL);
         command.args(["serve", "--control", "--until-stdin-ends", "--set", "topics.orders.replicas=3"]);
-        command.args(options.split_whitespace()).current_dir(desk.path(""));
+        command.args(options.split_whitespace()).current_dir(workdir.path(""));
         let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         let line = BufReader::new(process.stdout.take().unwrap()).lines().next().expect("a line").unwrap();
-        Self { desk, process, ready: serde_json::from_str(&line).unwrap() }
+        Self { workdir, process, ready: serde_json::from_str(&line).unwrap() }
     }
 
     fn url(&self) -> &str {
@@ -42,7 +42,7 @@ impl Served {
 
     #[track_caller]
     fn ctl(&self, command: &str, code: i32, words: &str) -> String {
-        self.desk.run(&format!("ctl --control {} {command}", self.url()), code, words)
+        self.workdir.run(&format!("ctl --control {} {command}", self.url()), code, words)
     }
 
     /// The status and the body of the response. `head` is the request's line and its headers.
@@ -85,14 +85,14 @@ fn a_failover_is_judged_exported_and_replayed() {
     served.ctl("wait truncated(orders) --timeout 1ms --after 1000000", 4, "no `truncated(orders)` within 1ms");
     served.ctl("wait whole", 0, "whole");
     served.ctl("status", 0, "the cluster is whole");
-    served.desk.write("export.toml", &served.ctl("export", 0, "[program.billing]"));
-    served.desk.run("check export.toml", 0, "2 faults");
+    served.workdir.write("export.toml", &served.ctl("export", 0, "[program.billing]"));
+    served.workdir.run("check export.toml", 0, "2 faults");
 
     served.ctl("verdict", 0, "PASS");
     let (code, printed) = served.end();
     assert_eq!(code, Some(0), "{printed}");
     served.ctl("status", 6, "still run?");
-    served.desk.run(&format!("replay {}", folder(&printed)), 0, "as it was");
+    served.workdir.run(&format!("replay {}", folder(&printed)), 0, "as it was");
 }
 
 #[test]
@@ -151,7 +151,7 @@ fn it_ends_with_its_standard_input_or_at_its_limit_of_memory() {
 
 #[test]
 fn a_program_gives_commands_and_no_file_has_the_token() {
-    let desk = Desk::new();
+    let workdir = Workdir::new();
     let scenario = r#"schema = 1
 name = "suite"
 about = "A test suite that brings its own faults."
@@ -159,24 +159,25 @@ cluster = { brokers = 3 }
 program.app = { once = true }
 timeline = { phases = [{ name = "all", for = "5min" }], early_end = true }
 expect = { safety = "all" }"#;
-    desk.write("suite.toml", scenario);
+    workdir.write("suite.toml", scenario);
     let suite = r#"echo "$WAVETANK_CONTROL" | tee url; "$0" ctl kill b2 && "$0" ctl wait fenced --since kill; ! "$0" ctl verdict"#;
     let mut command = Command::new(SIMCTL);
     let output =
-        command.args(["test", "suite.toml", "--", "sh", "-c", suite, SIMCTL]).current_dir(desk.path("")).output();
+        command.args(["test", "suite.toml", "--", "sh", "-c", suite, SIMCTL]).current_dir(workdir.path("")).output();
     let output = output.unwrap();
     let printed = text(&output.stdout);
     let run = folder(&printed);
-    let log = desk.read(&format!("{run}/app-1.log"));
+    let log = workdir.read(&format!("{run}/app-1.log"));
     assert!(log.contains("b2  fenced") && log.contains("ends by itself"), "{log}");
-    let url = desk.read("url");
+    let url = workdir.read("url");
     let token = url.trim().rsplit('/').next().unwrap();
-    for file in std::fs::read_dir(desk.path(run)).unwrap().map(|entry| entry.unwrap().path()).filter(|it| it.is_file())
+    for file in
+        std::fs::read_dir(workdir.path(run)).unwrap().map(|entry| entry.unwrap().path()).filter(|it| it.is_file())
     {
         let mut bytes = Vec::new();
         std::fs::File::open(&file).unwrap().read_to_end(&mut bytes).unwrap();
         assert!(!String::from_utf8_lossy(&bytes).contains(token), "{file:?}");
     }
     assert!(!printed.contains(token), "{printed}");
-    desk.run(&format!("replay {run}"), output.status.code().unwrap(), "as it was");
+    workdir.run(&format!("replay {run}"), output.status.code().unwrap(), "as it was");
 }

@@ -7,7 +7,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
-use crate::cli::support::Desk;
+use crate::cli::support::Workdir;
 use crate::cli::text;
 
 /// Runs the tasks that the file `tasks` lists, or refuses the job if there are none.
@@ -27,20 +27,20 @@ case $1-$2 in
 esac
 "#;
 
-fn desk_with(program: &str, script: &str) -> Desk {
-    let desk = Desk::new();
-    desk.write(program, script);
-    std::fs::set_permissions(desk.path(program), PermissionsExt::from_mode(0o755)).unwrap();
-    desk
+fn workdir_with(program: &str, script: &str) -> Workdir {
+    let workdir = Workdir::new();
+    workdir.write(program, script);
+    std::fs::set_permissions(workdir.path(program), PermissionsExt::from_mode(0o755)).unwrap();
+    workdir
 }
 
 #[track_caller]
-fn script(desk: &Desk, command: &str, code: i32, words: &str) {
+fn script(workdir: &Workdir, command: &str, code: i32, words: &str) {
     let (name, arguments) = command.split_once(' ').unwrap();
     let output = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scripts").join(name))
         .args(arguments.split(' '))
-        .current_dir(desk.path(""))
-        .env("PATH", format!("{}:{}", desk.path("").display(), std::env::var("PATH").unwrap()))
+        .current_dir(workdir.path(""))
+        .env("PATH", format!("{}:{}", workdir.path("").display(), std::env::var("PATH").unwrap()))
         .env("LEAD", "12")
         .env("SIMCTL", env!("CARGO_BIN_EXE_simctl"))
         .output()
@@ -52,37 +52,37 @@ fn script(desk: &Desk, command: &str, code: i32, words: &str) {
 #[test]
 #[cfg(target_os = "linux")]
 fn slurm_never_passes_on_the_results_of_an_earlier_job() {
-    let desk = desk_with("sbatch", SBATCH);
+    let workdir = workdir_with("sbatch", SBATCH);
     let sweep = "sweep-slurm 2 night echo --seeds 2";
-    desk.write("tasks", "1 2");
-    script(&desk, sweep, 0, "2 runs");
-    desk.write("tasks", "");
-    script(&desk, sweep, 2, "the sweep has not run");
-    assert!(!desk.path("night/report/echo/junit.xml").exists());
-    desk.write("tasks", "1");
-    script(&desk, sweep, 4, "no journal of shard 2/2");
+    workdir.write("tasks", "1 2");
+    script(&workdir, sweep, 0, "2 runs");
+    workdir.write("tasks", "");
+    script(&workdir, sweep, 2, "the sweep has not run");
+    assert!(!workdir.path("night/report/echo/junit.xml").exists());
+    workdir.write("tasks", "1");
+    script(&workdir, sweep, 4, "no journal of shard 2/2");
 }
 
 #[test]
 #[ignore = "needs Python; .ci/run runs it"]
 fn kubernetes_ends_at_a_failed_job_and_with_the_code_of_the_merge() {
-    let desk = desk_with("kubectl", KUBECTL);
+    let workdir = workdir_with("kubectl", KUBECTL);
     let sweep = "sweep-kubernetes --image image --claim volume --run night -- echo --seeds 2";
-    desk.write("night", "Failed");
-    script(&desk, sweep, 4, "job/night has failed");
-    assert!(!desk.read("created").contains("night-merge"));
-    desk.write("night", "Complete");
+    workdir.write("night", "Failed");
+    script(&workdir, sweep, 4, "job/night has failed");
+    assert!(!workdir.read("created").contains("night-merge"));
+    workdir.write("night", "Complete");
     for (end, code) in [("Failed", 1), ("Complete", 0)] {
-        desk.write("night-merge", end);
-        script(&desk, sweep, code, "the summary");
+        workdir.write("night-merge", end);
+        script(&workdir, sweep, code, "the summary");
     }
 }
 
 #[test]
 #[cfg(target_os = "linux")]
 fn slurm_shares_a_load_among_its_tasks() {
-    let desk = desk_with("sbatch", &SBATCH.replace(r#"sh "$@"; done"#, r#"sh "$@" & done; wait"#));
-    let (_broker, on) = super::targets::foreign(&desk);
-    desk.write("tasks", "1 3");
-    script(&desk, &format!("sweep-slurm 4 night run probe.toml {on}"), 4, "2 of 4 are added");
+    let workdir = workdir_with("sbatch", &SBATCH.replace(r#"sh "$@"; done"#, r#"sh "$@" & done; wait"#));
+    let (_broker, on) = super::targets::foreign(&workdir);
+    workdir.write("tasks", "1 3");
+    script(&workdir, &format!("sweep-slurm 4 night run probe.toml {on}"), 4, "2 of 4 are added");
 }

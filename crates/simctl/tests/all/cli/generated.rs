@@ -1,20 +1,20 @@
 //! What the program makes of its own definitions: completions, the schema, and the list of scenarios by subject.
 //! `scripts/check/schema` tries the schema with a validator.
 
-use crate::cli::support::Desk;
+use crate::cli::support::Workdir;
 
 #[test]
 fn completions_know_commands_and_options() {
     for shell in ["bash", "zsh", "fish"] {
-        let script = Desk::new().run(&format!("completions {shell}"), 0, "whatif");
+        let script = Workdir::new().run(&format!("completions {shell}"), 0, "whatif");
         assert!(script.contains("broker-down"), "{script}");
     }
-    Desk::new().run("completions bsh", 2, "bash");
+    Workdir::new().run("completions bsh", 2, "bash");
 }
 
 #[test]
 fn the_schema_has_the_keys_of_nested_tables() {
-    let schema: serde_json::Value = serde_json::from_str(&Desk::new().run("schema", 0, "")).unwrap();
+    let schema: serde_json::Value = serde_json::from_str(&Workdir::new().run("schema", 0, "")).unwrap();
     let fault = &schema["properties"]["timeline"]["properties"]["faults"]["items"];
     assert_eq!(fault["properties"]["restart_after"]["type"], "string");
     assert_eq!(fault["additionalProperties"], false);
@@ -22,17 +22,17 @@ fn the_schema_has_the_keys_of_nested_tables() {
 
 #[test]
 fn a_list_begins_with_applications_and_groups_the_rest_by_subject() {
-    let desk = Desk::new();
-    desk.run("check live-analytics", 2, "did you mean `applications/live-analytics`?");
-    let text = desk.run("list --show leader-failover", 0, "");
+    let workdir = Workdir::new();
+    workdir.run("check live-analytics", 2, "did you mean `applications/live-analytics`?");
+    let text = workdir.run("list --show leader-failover", 0, "");
     for folder in ["scenarios/applications", "scenarios/a-team"] {
-        std::fs::create_dir_all(desk.path(folder)).unwrap();
+        std::fs::create_dir_all(workdir.path(folder)).unwrap();
     }
     for name in ["z", "a-team/x", "applications/feed-fails", "applications/feed"] {
-        desk.write(&format!("scenarios/{name}.toml"), &text);
+        workdir.write(&format!("scenarios/{name}.toml"), &text);
     }
-    desk.write("scenarios/a.toml", &text.replace(r#"["failover", "nightly"]"#, "[]"));
-    let printed = desk.run("list", 0, "");
+    workdir.write("scenarios/a.toml", &text.replace(r#"["failover", "nightly"]"#, "[]"));
+    let printed = workdir.run("list", 0, "");
     let heads = printed.lines().filter(|line| !line.is_empty() && !line.starts_with(' '));
     let heads: Vec<&str> =
         heads.filter_map(|line| line.trim_start_matches("scenarios/").split(".toml").next()).collect();

@@ -1,6 +1,6 @@
 //! `judge`, `run --history`, and the checks of real brokers in `bench`.
 
-use crate::cli::support::{Desk, PLANT};
+use crate::cli::support::{PLANT, Workdir};
 
 /// The example of the manual.
 fn example() -> &'static str {
@@ -10,10 +10,10 @@ fn example() -> &'static str {
 
 #[test]
 fn the_verdict_on_a_file_is_the_exit_code() {
-    let desk = Desk::new();
+    let workdir = Workdir::new();
     let judge = |text: &str, code, words| {
-        desk.write("history.jsonl", text);
-        desk.run("judge history.jsonl", code, words)
+        workdir.write("history.jsonl", text);
+        workdir.run("judge history.jsonl", code, words)
     };
     let without = |word: &str| example().lines().filter(|line| !line.contains(word)).collect::<Vec<_>>().join("\n");
     judge(example(), 1, "acked-durable — an acknowledged record is gone");
@@ -24,7 +24,7 @@ fn the_verdict_on_a_file_is_the_exit_code() {
     );
     judge(&without(r#""type": "re"#), 4, "orders/0: no complete `read_back`");
     judge(&without(r#""type": "end""#), 2, "history.jsonl:9:1: the file may be cut off");
-    desk.run("judge nothing.jsonl", 2, "cannot read nothing.jsonl");
+    workdir.run("judge nothing.jsonl", 2, "cannot read nothing.jsonl");
 }
 
 #[test]
@@ -49,12 +49,13 @@ fn the_history_of_a_run_gets_the_judgement_of_the_run() {
         "no-cycle",
         "exactly-once",
     ];
-    let desk = Desk::new();
+    let workdir = Workdir::new();
     let mut held = std::collections::BTreeSet::new();
     for seed in 1..=6 {
-        desk.run(&format!("run swarm --seed {seed} --history history.jsonl --out runs -q"), 0, "PASS");
-        let of_file: serde_json::Value = serde_json::from_str(&desk.run("judge history.jsonl --json", 0, "")).unwrap();
-        for check in desk.json(&format!("runs/swarm/{seed}/result.json"))["checks"].as_array().unwrap() {
+        workdir.run(&format!("run swarm --seed {seed} --history history.jsonl --out runs -q"), 0, "PASS");
+        let of_file: serde_json::Value =
+            serde_json::from_str(&workdir.run("judge history.jsonl --json", 0, "")).unwrap();
+        for check in workdir.json(&format!("runs/swarm/{seed}/result.json"))["checks"].as_array().unwrap() {
             if let Some(slug) = slugs.iter().find(|slug| check["slug"] == **slug && check["outcome"] == "held") {
                 assert!(of_file["checks"].as_array().unwrap().contains(check), "seed {seed}: {check}\n{of_file:#}");
                 held.insert(slug);
@@ -66,15 +67,15 @@ fn the_history_of_a_run_gets_the_judgement_of_the_run() {
 
 #[test]
 fn a_planted_bug_is_found_in_the_history_alone() {
-    let desk = Desk::new();
-    desk.run(&format!("run canary --seed 1 --plant {PLANT} --history history.jsonl"), 1, "acked-durable");
-    desk.run("judge history.jsonl", 1, "an acknowledged record is gone");
-    desk.run("run canary --seed 1..3 --history history.jsonl", 2, "needs exactly one file and one seed");
+    let workdir = Workdir::new();
+    workdir.run(&format!("run canary --seed 1 --plant {PLANT} --history history.jsonl"), 1, "acked-durable");
+    workdir.run("judge history.jsonl", 1, "an acknowledged record is gone");
+    workdir.run("run canary --seed 1..3 --history history.jsonl", 2, "needs exactly one file and one seed");
 }
 
 #[test]
 fn real_brokers_are_judged_after_a_kill() {
-    let desk = Desk::new();
+    let workdir = Workdir::new();
     let text = r#"schema = 2
 name = "killed"
 about = "A real leader is killed under a light load."
@@ -85,8 +86,8 @@ timeline.phases = [{ name = "steady", for = "3s" }]
 timeline.faults = [{ at = "1s", kill = "leader(orders/0)" }]
 expect.safety = "all"
 "#;
-    desk.write("killed.toml", text);
-    let printed = desk.run("bench killed.toml --target local --repeat 1", 0, "PASS   real brokers, run 1");
+    workdir.write("killed.toml", text);
+    let printed = workdir.run("bench killed.toml --target local --repeat 1", 0, "PASS   real brokers, run 1");
     let held = printed.split("\n  idle").next().expect("a first part");
     assert!(held.contains("\n  acked-durable ") && held.contains("\n  no-duplicate "), "{printed}");
 }

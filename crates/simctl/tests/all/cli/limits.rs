@@ -1,6 +1,6 @@
 //! The estimate of a run, and its limits.
 
-use crate::cli::support::Desk;
+use crate::cli::support::Workdir;
 
 const SCENARIO: &str = r#"schema = 2
 name = "large"
@@ -12,21 +12,25 @@ timeline.phases = [{ name = "steady", for = "4s" }]
 expect = {}
 "#;
 
-fn desk_with(scenario: &str) -> Desk {
-    let desk = Desk::new();
-    desk.write("large.toml", scenario);
-    desk
+fn workdir_with(scenario: &str) -> Workdir {
+    let workdir = Workdir::new();
+    workdir.write("large.toml", scenario);
+    workdir
 }
 
 #[test]
 fn check_counts_the_records_of_every_kind_of_rate() {
-    desk_with(SCENARIO).run("check large.toml", 0, " 400 records, about ");
+    workdir_with(SCENARIO).run("check large.toml", 0, " 400 records, about ");
     let with_rate = |rate: &str| SCENARIO.replace("100/s", rate);
-    desk_with(&with_rate("steps(0s: 10/s, 1s: 200/s, 3s: 0/s, 9s: 1k/s)")).run("check large.toml", 0, " 410 records");
+    workdir_with(&with_rate("steps(0s: 10/s, 1s: 200/s, 3s: 0/s, 9s: 1k/s)")).run(
+        "check large.toml",
+        0,
+        " 410 records",
+    );
     let ramp = with_rate("phase").replace("\"4s\"", "\"4s\", rate = \"10/s .. 30/s step 10/s every 1s\"");
-    desk_with(&ramp).run("check large.toml", 0, " 90 records");
+    workdir_with(&ramp).run("check large.toml", 0, " 90 records");
     let paused = SCENARIO.replace("}]", "}, { name = \"rest\", for = \"9s\", pause = [\"writers\"] }]");
-    desk_with(&paused).run("check large.toml", 0, " 400 records");
+    workdir_with(&paused).run("check large.toml", 0, " 400 records");
 }
 
 #[test]
@@ -37,21 +41,21 @@ fn a_run_past_a_limit_is_refused_at_once_unless_the_limit_is_raised() {
         (SCENARIO.replace("100/s", "0.001/s").replace("4s", "8760h"), "the phase `steady`"),
         (SCENARIO.to_owned() + &topics.collect::<String>(), "the topic `t"),
     ] {
-        let desk = desk_with(&scenario);
+        let workdir = workdir_with(&scenario);
         for command in ["check large.toml", "run large.toml", "sweep large.toml --seeds 2", "survive large.toml"] {
-            desk.run(command, 2, part);
+            workdir.run(command, 2, part);
         }
-        desk.run("check large.toml --max-run-memory 1000000GiB --max-run-cpu 100000h", 0, "ok  large.toml");
-        desk.run("explain large.toml", 0, "[load.writers]");
+        workdir.run("check large.toml --max-run-memory 1000000GiB --max-run-cpu 100000h", 0, "ok  large.toml");
+        workdir.run("explain large.toml", 0, "[load.writers]");
     }
-    desk_with(SCENARIO).run("run large.toml --max-run-memory 1MiB", 2, "raise --max-run-memory");
+    workdir_with(SCENARIO).run("run large.toml --max-run-memory 1MiB", 2, "raise --max-run-memory");
 }
 
 #[test]
 fn a_ramp_that_may_saturate_in_time_gets_a_warning() {
     let ramp = r#""10min", rate = "1k/s .. 10000k/s step 50% every 1s", stop_when = "saturated""#;
-    let desk = desk_with(&SCENARIO.replace("100/s", "phase").replace("\"4s\"", ramp));
-    desk.run("check large.toml", 0, "if no phase ends early, this run is too large");
+    let workdir = workdir_with(&SCENARIO.replace("100/s", "phase").replace("\"4s\"", ramp));
+    workdir.run("check large.toml", 0, "if no phase ends early, this run is too large");
 }
 
 #[test]
@@ -59,18 +63,18 @@ fn a_large_run_takes_less_memory_than_its_values_and_has_its_disks_judged() {
     let load = r#"rate = "500/s", record = "256KiB" }
 timeline.faults = [{ at = "steady + 3500ms", power_off = "b2", restart_after = "100ms" }]"#;
     let fast = SCENARIO.replace("brokers = 3", r#"brokers = 3, timers = "fast""#);
-    let desk = desk_with(&fast.replace(r#"rate = "100/s" }"#, load));
-    desk.run("run large.toml --seed 1", 0, "PASS");
-    let result = desk.json("results/runs/latest/result.json");
+    let workdir = workdir_with(&fast.replace(r#"rate = "100/s" }"#, load));
+    workdir.run("run large.toml --seed 1", 0, "PASS");
+    let result = workdir.json("results/runs/latest/result.json");
     assert!(result["checks"].as_array().unwrap().iter().any(|it| it["id"] == "C-DISK" && it["outcome"] == "held"));
-    let peak = desk.json("results/runs/latest/env.json")["peak_bytes"].as_u64().unwrap();
+    let peak = workdir.json("results/runs/latest/env.json")["peak_bytes"].as_u64().unwrap();
     assert!(peak < (2_000 * 256) << 10, "{peak}");
 }
 
 #[test]
 fn a_run_that_ends_early_has_its_recovery_judged() {
-    let desk = desk_with(SCENARIO);
-    desk.run("run large.toml --seed 1 --set timeline.early_end=true", 0, "PASS");
-    let result = desk.json("results/runs/latest/result.json");
+    let workdir = workdir_with(SCENARIO);
+    workdir.run("run large.toml --seed 1 --set timeline.early_end=true", 0, "PASS");
+    let result = workdir.json("results/runs/latest/result.json");
     assert!(result["checks"].as_array().unwrap().iter().any(|it| it["id"] == "C-LIVE" && it["outcome"] == "held"));
 }

@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use crate::cli::support::Desk;
+use crate::cli::support::Workdir;
 use crate::cli::{elsewhere, text};
 
 const SCENARIO: &str = r#"schema = 1
@@ -20,17 +20,17 @@ expect = {}
 const PROVIDER: &str =
     "config.providers=file\nconfig.providers.file.class=org.apache.kafka.common.config.provider.FileConfigProvider\n";
 
-fn desk(properties: &str) -> Desk {
-    let desk = Desk::new();
-    desk.write("light.toml", SCENARIO);
-    desk.write("values", "partitions=4\nword=tulip\n");
-    desk.write("server.properties", &format!("{PROVIDER}{properties}"));
-    desk
+fn workdir(properties: &str) -> Workdir {
+    let workdir = Workdir::new();
+    workdir.write("light.toml", SCENARIO);
+    workdir.write("values", "partitions=4\nword=tulip\n");
+    workdir.write("server.properties", &format!("{PROVIDER}{properties}"));
+    workdir
 }
 
 /// All that a command prints, which must end with this code.
-fn printed(desk: &Desk, command: &str, code: i32) -> String {
-    let output = elsewhere(&desk.path(""), &command.split(' ').collect::<Vec<_>>());
+fn printed(workdir: &Workdir, command: &str, code: i32) -> String {
+    let output = elsewhere(&workdir.path(""), &command.split(' ').collect::<Vec<_>>());
     let all = text(&output.stdout) + &text(&output.stderr);
     assert_eq!(output.status.code(), Some(code), "{all}");
     all
@@ -46,31 +46,31 @@ fn contents(path: &Path) -> String {
 
 #[test]
 fn no_output_and_no_report_has_a_secret() {
-    let desk =
-        desk("ssl.key.password=${file:values:word}\nssl.keystore.key=-----BEGIN K-----\ntulip==\n-----END K-----\n");
+    let workdir =
+        workdir("ssl.key.password=${file:values:word}\nssl.keystore.key=-----BEGIN K-----\ntulip==\n-----END K-----\n");
     let sets = r#"--set cluster.config."ssl.keystore.password"=tulip --set cluster.config={"ssl.key.password"="tulip"} --set topics.password-resets.partitions=2"#;
     let mut all = String::new();
     for command in ["run light.toml --seed 1", "sweep light.toml --seeds 1 --keep", "explain light.toml"] {
-        all += &printed(&desk, &format!("{command} {sets}"), 0);
+        all += &printed(&workdir, &format!("{command} {sets}"), 0);
     }
-    all += &printed(&desk, "check light.toml --set ssl.key.password:tulip", 2);
-    all += &printed(&desk, "check light.toml --set cluster.config.ssl.key.password=tulip", 0);
-    let files = contents(&desk.path("results"));
+    all += &printed(&workdir, "check light.toml --set ssl.key.password:tulip", 2);
+    all += &printed(&workdir, "check light.toml --set cluster.config.ssl.key.password=tulip", 0);
+    let files = contents(&workdir.path("results"));
     assert!(all.contains("[hidden]") && all.contains("partitions = 2") && files.contains("[hidden]"), "{all}");
     assert_eq!((all + &files).lines().find(|line| line.contains("tulip")), None);
 }
 
 #[test]
 fn a_placeholder_needs_a_value_only_if_the_run_does() {
-    let desk =
-        desk("num.partitions=${file:values:partitions}\nnum.io.threads=${file:absent:a}\nlog.dirs=${env:DATA}\n");
-    desk.run("explain light.toml", 0, r#""num.partitions" = 4"#);
+    let workdir =
+        workdir("num.partitions=${file:values:partitions}\nnum.io.threads=${file:absent:a}\nlog.dirs=${env:DATA}\n");
+    workdir.run("explain light.toml", 0, r#""num.partitions" = 4"#);
     for (placeholder, cause) in [("absent:a", "file `absent` cannot be read"), ("values:word", "cannot be `[hidden]`")]
     {
-        desk.write("server.properties", &format!("{PROVIDER}num.partitions=${{file:{placeholder}}}\n"));
-        let refused = printed(&desk, "check light.toml", 2);
+        workdir.write("server.properties", &format!("{PROVIDER}num.partitions=${{file:{placeholder}}}\n"));
+        let refused = printed(&workdir, "check light.toml", 2);
         assert!(refused.contains(cause) && !refused.contains("tulip"), "{refused}");
     }
-    desk.write("server.properties", "num.partitions=${env:N}\n");
-    desk.run(r#"explain light.toml --set cluster.config."num.partitions"=5"#, 0, r#""num.partitions" = 5"#);
+    workdir.write("server.properties", "num.partitions=${env:N}\n");
+    workdir.run(r#"explain light.toml --set cluster.config."num.partitions"=5"#, 0, r#""num.partitions" = 5"#);
 }

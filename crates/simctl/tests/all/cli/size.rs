@@ -1,9 +1,9 @@
 //! `simctl size` finds the numbers that arithmetic gives.
 
-use crate::cli::support::{Desk, folder, words};
+use crate::cli::support::{Workdir, folder, words};
 
-fn desk() -> Desk {
-    let desk = Desk::new();
+fn workdir() -> Workdir {
+    let workdir = Workdir::new();
     let text = r#"schema = 2
 name = "clicks"
 about = "A dashboard reads 1,200 records a second."
@@ -14,14 +14,14 @@ load.dashboard = { consume = "clicks", group = "dash", process = "2ms" }
 timeline.phases = [{ name = "warmup", for = "3s", measure = false }, { name = "steady", for = "4s" }]
 expect.slo = ["e2e.p99 <= 500ms"]
 "#;
-    desk.write("clicks.toml", text);
-    desk
+    workdir.write("clicks.toml", text);
+    workdir
 }
 
 #[test]
 fn three_consumers_take_1200_records_a_second_at_2_ms_each() {
-    let desk = desk();
-    let printed = desk.run("size clicks.toml --seeds 2", 0, "\n3 CONSUMERS\n");
+    let workdir = workdir();
+    let printed = workdir.run("size clicks.toml --seeds 2", 0, "\n3 CONSUMERS\n");
     for claim in [
         "With 3 consumers every objective is met in 2 of 2 runs.",
         "With 2 consumers an objective is missed in 2 of 2 runs: e2e.p99 <= 500ms",
@@ -29,22 +29,22 @@ fn three_consumers_take_1200_records_a_second_at_2_ms_each() {
     ] {
         assert!(words(&printed).contains(claim), "{claim}\n{printed}");
     }
-    let file = |name: &str| desk.read(&format!("{}/{name}", folder(&printed)));
+    let file = |name: &str| workdir.read(&format!("{}/{name}", folder(&printed)));
     assert!(file("sizes.csv").contains("\n3,6,all up,met,2 of 2,") && file("objective-1.svg").contains("enough: 3"));
 }
 
 #[test]
 fn consumers_beyond_the_partitions_do_not_help_but_partitions_do() {
     let command = "size clicks.toml --seeds 1 --set topics.clicks.partitions=2";
-    let printed = words(&desk().run(command, 0, "3 CONSUMERS AND 3 PARTITIONS"));
+    let printed = words(&workdir().run(command, 0, "3 CONSUMERS AND 3 PARTITIONS"));
     assert!(printed.contains("With 3 consumers (1 idle) an objective is missed"), "{printed}");
-    desk().run(&format!("{command} --max 2"), 3, "NO NUMBER OF CONSUMERS THAT WAS TRIED IS ENOUGH");
+    workdir().run(&format!("{command} --max 2"), 3, "NO NUMBER OF CONSUMERS THAT WAS TRIED IS ENOUGH");
 }
 
 #[test]
 fn partitions_are_sized_for_the_consumers_that_there_are() {
     let command = "size clicks.toml --seeds 1 --of partitions --set load.dashboard.clients=8";
-    desk().run(command, 0, "\n3 PARTITIONS\n");
+    workdir().run(command, 0, "\n3 PARTITIONS\n");
 }
 
 #[test]
@@ -53,21 +53,21 @@ fn a_broker_that_is_down_takes_one_more() {
     let command = "size clicks.toml --of brokers --seeds 1 --set hardware.cpu.check=1ms/record \
                    --set hardware.cpu.cores=1 --set topics.clicks.replicas=2 --set cluster.controllers=1 \
                    --set load.dashboard.process=10us";
-    let printed = words(&desk().run(&format!("{command} --broker-down"), 0, "\n3 BROKERS\n"));
+    let printed = words(&workdir().run(&format!("{command} --broker-down"), 0, "\n3 BROKERS\n"));
     assert!(printed.contains("2 of 3 runs, only while one broker is down"), "{printed}");
-    desk().run(command, 0, "Fewer cannot be run: topic clicks has 2 replicas");
+    workdir().run(command, 0, "Fewer cannot be run: topic clicks has 2 replicas");
 }
 
 #[test]
 fn an_inconclusive_run_is_not_taken_for_too_few() {
     let command = r#"size clicks.toml --seeds 1 --max 2 --set load.web.rate=50/s --set expect.reach=["fenced"]"#;
-    let printed = words(&desk().run(command, 4, "INCONCLUSIVE"));
+    let printed = words(&workdir().run(command, 4, "INCONCLUSIVE"));
     assert!(printed.contains("does not mean too few") && !printed.contains("MISSED"), "{printed}");
 }
 
 #[test]
 fn a_question_without_an_answer_is_refused() {
-    let desk = desk();
+    let workdir = workdir();
     let second = r#"--set load.audit.consume=clicks"#;
     for (options, why) in [
         ("--set expect.slo=[]", "has no objectives"),
@@ -78,6 +78,6 @@ fn a_question_without_an_answer_is_refused() {
         ("--of brokers --load dashboard", "--load goes with --of consumers"),
         ("--of brokers --brokers 5", "is what this command varies"),
     ] {
-        desk.run(&format!("size clicks.toml {options}"), 2, why);
+        workdir.run(&format!("size clicks.toml {options}"), 2, why);
     }
 }

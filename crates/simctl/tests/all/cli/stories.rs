@@ -1,12 +1,12 @@
 //! A story follows the thing that broke and names the wrong step; `replay` shows more of that thing.
 
-use crate::cli::support::Desk;
+use crate::cli::support::Workdir;
 
 /// Runs a scenario with a planted bug, whose report must have all these phrases. Lines may break anywhere.
 #[track_caller]
-fn tells(desk: &Desk, run: &str, phrases: &[&str]) {
-    let printed = desk.run(&format!("run {run} --out ."), 1, "");
-    for text in [printed, desk.read("latest/summary.txt")] {
+fn tells(workdir: &Workdir, run: &str, phrases: &[&str]) {
+    let printed = workdir.run(&format!("run {run} --out ."), 1, "");
+    for text in [printed, workdir.read("latest/summary.txt")] {
         let joined = text.split_whitespace().collect::<Vec<_>>().join(" ");
         for phrase in phrases {
             assert!(joined.contains(phrase), "no `{phrase}` in\n{text}");
@@ -17,30 +17,30 @@ fn tells(desk: &Desk, run: &str, phrases: &[&str]) {
 #[test]
 fn a_commit_of_a_former_member_leads_to_its_response_and_the_groups_record() {
     let phrases = ["accepts generation", "OffsetCommit of", "GroupMetadata (generation", "<- first wrong step"];
-    tells(&Desk::new(), "zombie-consumer --seed 1 --plant zombie_commit", &phrases);
+    tells(&Workdir::new(), "zombie-consumer --seed 1 --plant zombie_commit", &phrases);
 }
 
 #[test]
 fn a_hanging_transaction_leads_to_its_unconfirmed_batch() {
     let phrases =
         ["about transaction ", "before the coordinator had confirmed", "TransactionLog (", "first wrong step"];
-    tells(&Desk::new(), "hanging-transaction --seed 1 --plant late_produce_hangs_txn", &phrases);
+    tells(&Workdir::new(), "hanging-transaction --seed 1 --plant late_produce_hangs_txn", &phrases);
 }
 
 #[test]
 fn a_lost_key_leads_to_the_cleaning_that_removed_it() {
     let phrases = ["has written a value of key", "although no later record of its key is committed"];
-    tells(&Desk::new(), "compaction-under-crashes --seed 2 --plant short_key_hash", &phrases);
+    tells(&Workdir::new(), "compaction-under-crashes --seed 2 --plant short_key_hash", &phrases);
 }
 
 #[test]
 fn a_panic_has_its_stack_and_its_group_and_is_told_alike_twice() {
-    let desk = Desk::new();
+    let workdir = Workdir::new();
     let run = "coordinator-failover --seed 1 --plant no_session_after_load";
-    tells(&desk, run, &["work coordinator partition=__consumer_offsets/", "stack coordinator::", "groups loaded"]);
-    let first = desk.read("latest/report.html");
-    tells(&desk, run, &["about group "]);
-    assert_eq!(first, desk.read("latest/report.html"));
+    tells(&workdir, run, &["work coordinator partition=__consumer_offsets/", "stack coordinator::", "groups loaded"]);
+    let first = workdir.read("latest/report.html");
+    tells(&workdir, run, &["about group "]);
+    assert_eq!(first, workdir.read("latest/report.html"));
 }
 
 #[test]
@@ -51,14 +51,14 @@ fn a_stuck_partition_has_its_replicas_its_waits_and_the_brokers_error() {
         "writers-1 gets NOT_ENOUGH_REPLICAS for Produce",
         "b2 log: ERROR offline",
     ];
-    tells(&Desk::new(), &format!("canary --seed 1 --plant stray_log_adopted --set {faults}"), &phrases);
+    tells(&Workdir::new(), &format!("canary --seed 1 --plant stray_log_adopted --set {faults}"), &phrases);
 }
 
 #[test]
 fn replay_shows_the_messages_and_the_log_of_one_thing() {
-    let desk = Desk::new();
+    let workdir = Workdir::new();
     let replay = |options: &str, code, words| {
-        desk.run(
+        workdir.run(
             &format!("replay canary --seed 1 --set load.members={{consume='orders',group='g'}} {options}"),
             code,
             words,

@@ -1,98 +1,103 @@
 //! What can be learnt of one run: its story, its page, its replay, the waits of a record, a smaller scenario.
 
-use crate::cli::support::{Desk, PLANT};
+use crate::cli::support::{PLANT, Workdir};
 
 #[test]
 fn a_failed_run_has_a_story_a_page_and_a_token() {
-    let desk = Desk::new();
-    let scenario = desk.run("list --show canary", 0, "").replace("The last in-sync", "</script><b>");
-    desk.write("own.toml", &scenario.replace("\"200ms\"", "\"200ms\", label = \"</noscript><b>\""));
-    desk.run(&format!("run own.toml --seed 1 --plant {PLANT} --out ."), 1, "next   simctl shrink");
-    let printed = desk.run("explain latest", 0, "an acknowledged record is gone");
+    let workdir = Workdir::new();
+    let scenario = workdir.run("list --show canary", 0, "").replace("The last in-sync", "</script><b>");
+    workdir.write("own.toml", &scenario.replace("\"200ms\"", "\"200ms\", label = \"</noscript><b>\""));
+    workdir.run(&format!("run own.toml --seed 1 --plant {PLANT} --out ."), 1, "next   simctl shrink");
+    let printed = workdir.run("explain latest", 0, "an acknowledged record is gone");
     for words in ["ack orders/0", "power_off b", "<- first wrong step"] {
         assert!(printed.contains(words), "no `{words}` in\n{printed}");
     }
-    assert!((5..=13).contains(&desk.json("latest/failure.json")["failure"]["story"].as_array().unwrap().len()));
+    assert!((5..=13).contains(&workdir.json("latest/failure.json")["failure"]["story"].as_array().unwrap().len()));
 
-    let page = desk.read("latest/report.html");
+    let page = workdir.read("latest/report.html");
     assert!(!page.contains("<b>") && !page.contains("src="));
     let data = page.split_once("id=\"data\">").unwrap().1.split_once("</script>").unwrap().0;
     let data: serde_json::Value = serde_json::from_str(data).unwrap();
-    assert_eq!(data["timeline"], desk.json("latest/timeline.json"));
-    assert_eq!(data["result"]["checks"], desk.json("latest/result.json")["checks"]);
+    assert_eq!(data["timeline"], workdir.json("latest/timeline.json"));
+    assert_eq!(data["result"]["checks"], workdir.json("latest/result.json")["checks"]);
     assert!(data["timeline"]["around"]["messages"][0]["api"].is_string());
 
-    let token = desk.read("latest/token.txt");
+    let token = workdir.read("latest/token.txt");
     let window =
-        desk.run(&format!("replay {token} --from 2s --until 2.9s --trace c1,net"), 1, "BrokerHeartbeat request");
+        workdir.run(&format!("replay {token} --from 2s --until 2.9s --trace c1,net"), 1, "BrokerHeartbeat request");
     let mut lines = window.lines().take_while(|line| !line.is_empty());
     assert!(lines.all(|line| line.trim_start().starts_with("2.") && line.contains(" c1 ")), "{window}");
     let other = |part: usize| token.replacen(token.split(':').nth(part).unwrap(), "00000000", 1);
-    desk.run(&format!("replay {}", other(4)), 2, "the build differs");
-    desk.run(&format!("replay {}", other(5)), 5, "the trace differs");
-    desk.run(&format!("replay {token} --seed 2"), 2, "the seed differs");
-    desk.run(&format!("replay {token} --plant trunc_to_hw"), 2, "the options differ");
-    desk.write("own.toml", &scenario.replace("5/s", "6/s"));
-    desk.run(&format!("replay {token}"), 2, "the scenario differs");
+    workdir.run(&format!("replay {}", other(4)), 2, "the build differs");
+    workdir.run(&format!("replay {}", other(5)), 5, "the trace differs");
+    workdir.run(&format!("replay {token} --seed 2"), 2, "the seed differs");
+    workdir.run(&format!("replay {token} --plant trunc_to_hw"), 2, "the options differ");
+    workdir.write("own.toml", &scenario.replace("5/s", "6/s"));
+    workdir.run(&format!("replay {token}"), 2, "the scenario differs");
 }
 
 #[test]
 fn the_longest_wait_of_a_record_is_the_slow_disk() {
     let slow = "timeline.faults=[{at='1s',slow_disk='follower(orders/0)',write='80ms',for='1s'}]";
     let printed =
-        Desk::new().run(&format!("why canary --seed 1 --slowest produce --set {slow}"), 0, "meanwhile: slow_disk");
+        Workdir::new().run(&format!("why canary --seed 1 --slowest produce --set {slow}"), 0, "meanwhile: slow_disk");
     let share = |line: &&str| line.split_once(" %")?.0.rsplit(' ').next()?.parse::<u32>().ok();
     assert!(printed.lines().max_by_key(share).unwrap().ends_with("has a copy"), "{printed}");
 }
 
 #[test]
 fn shrinking_keeps_the_fault_that_matters() {
-    let desk = Desk::new();
+    let workdir = Workdir::new();
     let faults = "{at='1s',clock_jump='b1',by='1s'},{at='2s',cut='b1|b2',for='400ms'},{at='4s',pause='c1',for='9ms'}";
     let run = format!("canary --seed 1 --set timeline.faults=[{faults}] --set expect.slo=['produce.max<=100ms']");
-    desk.run(&format!("shrink {run} -o small.toml --jobs 1"), 0, "fails twice with the same trace");
-    let small = desk.read("small.toml");
+    workdir.run(&format!("shrink {run} -o small.toml --jobs 1"), 0, "fails twice with the same trace");
+    let small = workdir.read("small.toml");
     let faults: Vec<&str> = small.lines().filter(|line| line.starts_with("  { at")).collect();
     assert!(matches!(faults[..], [only] if only.contains("cut = ")), "{small}");
-    desk.run("shrink small.toml --seed 1 -o small.toml", 2, "the scenario itself");
-    desk.run("shrink canary --seed 1", 4, "nothing to shrink");
+    workdir.run("shrink small.toml --seed 1 -o small.toml", 2, "the scenario itself");
+    workdir.run("shrink canary --seed 1", 4, "nothing to shrink");
 }
 
 #[test]
 fn a_story_names_the_failed_sync_and_the_lost_answer() {
-    let desk = Desk::new();
+    let workdir = Workdir::new();
     let faults = r#"{ at = "0.5s", lost_message = "Produce answers leader(orders/0) -> writers-1" },
                     { at = "1.9s", fsync_error = "leader(orders/0)", for = "1500ms" },
                     { at = "3.5s","#;
-    desk.write("own.toml", &desk.run("list --show canary", 0, "").replace("{ at = \"3.5s\",", faults));
+    workdir.write("own.toml", &workdir.run("list --show canary", 0, "").replace("{ at = \"3.5s\",", faults));
     let set = "cluster.config.'replica.high.watermark.checkpoint.interval.ms'=3000";
-    let printed = desk.run(&format!("run own.toml --seed 1 --plant {PLANT} --set {set}"), 1, "-> writers-1 is lost");
+    let printed = workdir.run(&format!("run own.toml --seed 1 --plant {PLANT} --set {set}"), 1, "-> writers-1 is lost");
     assert!(printed.contains("an fsync of "), "{printed}");
 }
 
 #[test]
 fn a_panic_comes_before_the_promises_that_broke_after_it() {
-    let printed = Desk::new().run("run coordinator-failover --seed 1 --plant no_session_after_load", 1, "  later    ");
+    let printed =
+        Workdir::new().run("run coordinator-failover --seed 1 --plant no_session_after_load", 1, "  later    ");
     assert!(printed.lines().skip(1).find(|line| line.starts_with("FAIL")).unwrap().ends_with("panicked"), "{printed}");
 }
 
 #[test]
 fn a_shrunk_cluster_is_smaller_and_needs_the_planted_bug() {
-    let desk = Desk::new();
+    let workdir = Workdir::new();
     let run = "canary --seed 1 --plant hw_under_min_isr --set cluster.brokers=4 --set load.writers.clients=2";
-    desk.run(&format!("shrink {run} -o small.toml --jobs 1"), 0, "it passes without the planted bug");
-    let small = desk.read("small.toml");
+    workdir.run(&format!("shrink {run} -o small.toml --jobs 1"), 0, "it passes without the planted bug");
+    let small = workdir.read("small.toml");
     assert!(!small.contains("brokers = 4") && small.matches("{ at").count() == 1, "{small}");
     assert!(!small.contains("clients = ") && !small.contains("\"7s\""), "{small}");
-    desk.run(small.lines().find_map(|line| line.strip_prefix("# Fails in: simctl")).unwrap(), 1, "high-watermark-safe");
+    workdir.run(
+        small.lines().find_map(|line| line.strip_prefix("# Fails in: simctl")).unwrap(),
+        1,
+        "high-watermark-safe",
+    );
 }
 
 #[test]
 fn fail_fast_stops_at_the_first_wrong_step_and_leaves_a_sound_run_alone() {
-    let desk = Desk::new();
+    let workdir = Workdir::new();
     let result = |more: &str, code: i32| {
-        desk.run(&format!("run canary --seed 1 --out . {more}"), code, "");
-        desk.json("latest/result.json")
+        workdir.run(&format!("run canary --seed 1 --out . {more}"), code, "");
+        workdir.json("latest/result.json")
     };
     let fast = "--set timeline.fail_fast=true";
     assert_eq!(result(fast, 0)["trace_hash"], result("", 0)["trace_hash"]);
@@ -106,7 +111,7 @@ fn fail_fast_stops_at_the_first_wrong_step_and_leaves_a_sound_run_alone() {
     assert_eq!(step(&stopped), step(&whole));
     assert_eq!(stopped["virtual_ns"], step(&whole));
     assert!(stopped["usage"]["requests"].as_u64() > Some(0), "its only phase has used something");
-    assert!(desk.read("latest/summary.txt").contains("1 promise broken"));
+    assert!(workdir.read("latest/summary.txt").contains("1 promise broken"));
 
     let allowed = "--set expect.allow=[{what='high-watermark-safe',why='test'}]";
     let later = result(&format!("--plant hw_under_min_isr {fast} {allowed}"), 1);

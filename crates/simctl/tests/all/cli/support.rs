@@ -9,9 +9,9 @@ use crate::cli::{elsewhere, text};
 /// The bug that the scenario `canary` finds.
 pub const PLANT: &str = "last_replica_standing";
 
-pub struct Desk(tempfile::TempDir);
+pub struct Workdir(tempfile::TempDir);
 
-impl Desk {
+impl Workdir {
     pub fn new() -> Self {
         Self(tempfile::tempdir().unwrap())
     }

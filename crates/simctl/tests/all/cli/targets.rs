@@ -4,7 +4,7 @@
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use super::support::{Desk, words};
+use super::support::{Workdir, words};
 
 fn scenario(brokers: u32, more: &str) -> String {
     format!(
@@ -26,9 +26,13 @@ const GROUP: &str = r#"load.r = { consume = "orders", group = "billing", clients
 pub(super) struct Process(Child);
 
 impl Process {
-    fn start(desk: &Desk, command: &str) -> Self {
+    fn start(workdir: &Workdir, command: &str) -> Self {
         let mut simctl = Command::new(env!("CARGO_BIN_EXE_simctl"));
-        simctl.args(command.split_whitespace()).current_dir(desk.path("")).stdout(Stdio::null()).stderr(Stdio::null());
+        simctl
+            .args(command.split_whitespace())
+            .current_dir(workdir.path(""))
+            .stdout(Stdio::null())
+            .stderr(Stdio::null());
         Self(simctl.spawn().unwrap())
     }
 
@@ -50,7 +54,7 @@ fn wait_until(holds: impl Fn() -> bool) {
 }
 
 /// A broker, and the option that names it.
-pub(super) fn foreign(desk: &Desk) -> (Process, String) {
+pub(super) fn foreign(workdir: &Workdir) -> (Process, String) {
     let free = [(); 2].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
     let [port, controller] = free.map(|listener| listener.local_addr().unwrap().port());
     let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}");
@@ -59,60 +63,60 @@ pub(super) fn foreign(desk: &Desk) -> (Process, String) {
     let small =
         "offsets.topic.replication.factor=1\noffsets.topic.num.partitions=1\ngroup.initial.rebalance.delay.ms=0";
     let rest = "controller.listener.names=CONTROLLER\nlog.dirs=data\ncluster.id=wavetank-simulated-000";
-    desk.write("server.properties", &[&listeners, &others, small, rest].join("\n"));
-    let broker = Process::start(desk, "serve --config server.properties");
+    workdir.write("server.properties", &[&listeners, &others, small, rest].join("\n"));
+    let broker = Process::start(workdir, "serve --config server.properties");
     let on = format!("--on kafka:127.0.0.1:{port}");
-    desk.write("probe.toml", &scenario(1, SHORT));
-    wait_until(|| Process::start(desk, &format!("run probe.toml {on} --dry-run")).0.wait().unwrap().success());
+    workdir.write("probe.toml", &scenario(1, SHORT));
+    wait_until(|| Process::start(workdir, &format!("run probe.toml {on} --dry-run")).0.wait().unwrap().success());
     (broker, on)
 }
 
 #[test]
 fn a_local_run_has_the_files_and_the_outage_of_a_simulated_one() {
-    let desk = Desk::new();
+    let workdir = Workdir::new();
     let timeline = r#"timeline.phases = [{ name = "calm", for = "2s" }, { name = "hurt", for = "9s" }]
 timeline.faults = [
   { at = "hurt", kill = "leader(orders/0)", restart_after = "4s" },
   { at = "calm + 1s", slow_link = "w-1 | any", latency = "5ms", for = "500ms" },
 ]
 expect.reach = ["leader_changed(orders/0)"]"#;
-    desk.write("t.toml", &scenario(3, &format!("{GROUP}\n{timeline}")));
-    desk.run("run t.toml --seed 1", 0, "PASS");
-    desk.run("run t.toml --seed 1 --on local", 0, "which was down (kill)");
+    workdir.write("t.toml", &scenario(3, &format!("{GROUP}\n{timeline}")));
+    workdir.run("run t.toml --seed 1", 0, "PASS");
+    workdir.run("run t.toml --seed 1 --on local", 0, "which was down (kill)");
     let files = |name: &str| {
-        let entries = std::fs::read_dir(desk.path(&format!("results/runs/t/{name}"))).unwrap();
+        let entries = std::fs::read_dir(workdir.path(&format!("results/runs/t/{name}"))).unwrap();
         entries.map(|entry| entry.unwrap().file_name()).collect::<std::collections::BTreeSet<_>>()
     };
     assert_eq!(files("1").difference(&files("1-local")).collect::<Vec<_>>(), ["resources.csv", "token.txt"]);
-    let result = desk.json("results/runs/t/1-local/result.json");
+    let result = workdir.json("results/runs/t/1-local/result.json");
     assert!(result["measured"]["faults"].as_array().unwrap().iter().all(|fault| fault["hits"] != 0));
     let outcome = |id: &str| &result["checks"].as_array().unwrap().iter().find(|it| it["id"] == id).unwrap()["outcome"];
     assert_eq!(["C-ACK", "C-LIVE", "C-GRP-LOSS", "C-DISK"].map(outcome), ["held", "held", "held", "not-judged"]);
-    desk.run("replay results/runs/t/1-local", 2, "ran on real brokers");
-    desk.run("clean", 0, "nothing to clean");
+    workdir.run("replay results/runs/t/1-local", 2, "ran on real brokers");
+    workdir.run("clean", 0, "nothing to clean");
 }
 
 #[test]
 fn a_loss_on_real_brokers_is_found() {
-    let desk = Desk::new();
+    let workdir = Workdir::new();
     let wipe = r#"timeline.phases = [{ name = "work", for = "3s" }]
 timeline.faults = [{ at = "work + 1s", wipe = "b1", restart_after = "100ms" }]
 expect.keep = "nothing""#;
-    desk.write("t.toml", &scenario(1, wipe).replace("brokers = 1", "brokers = 1, controllers = 1"));
-    desk.run("run t.toml --seed 1 --on local", 1, "an acknowledged record is gone");
+    workdir.write("t.toml", &scenario(1, wipe).replace("brokers = 1", "brokers = 1, controllers = 1"));
+    workdir.run("run t.toml --seed 1 --on local", 1, "an acknowledged record is gone");
 }
 
 #[test]
 fn a_loss_with_acks_one_is_excused_by_the_epoch_of_the_next_leader() {
-    let desk = Desk::new();
+    let workdir = Workdir::new();
     let wipe = r#"timeline.phases = [{ name = "work", for = "3s" }]
 timeline.faults = [{ at = "work + 2s", wipe = "b1", restart_after = "100ms" }]
 expect.keep = "nothing""#;
     let text = scenario(1, wipe).replace("brokers = 1", "brokers = 1, controllers = 1");
-    desk.write("t.toml", &text.replace("record =", "acks = 1, record ="));
+    workdir.write("t.toml", &text.replace("record =", "acks = 1, record ="));
     for generator in ["on", "off"] {
-        Process::start(&desk, &format!("run t.toml --on local --generator {generator}")).0.wait().unwrap();
-        let result = desk.json("results/runs/latest/result.json");
+        Process::start(&workdir, &format!("run t.toml --on local --generator {generator}")).0.wait().unwrap();
+        let result = workdir.json("results/runs/latest/result.json");
         let check = result["checks"].as_array().unwrap().iter().find(|it| it["id"] == "C-ACK1").unwrap();
         assert!(check["outcome"] != "violated" && result["measured"]["lost"] != 0, "{check}");
         assert!(result["usage"]["excused"].to_string().contains("a later leader epoch"), "{}", result["usage"]);
@@ -121,19 +125,20 @@ expect.keep = "nothing""#;
 
 #[test]
 fn the_generator_reports_a_paused_group_whose_records_expire_as_the_usual_clients_do() {
-    let desk = Desk::new();
+    let workdir = Workdir::new();
     let phases = r#"timeline.phases = [
   { name = "away", for = "6s", pause = ["r"] },
   { name = "back", for = "4s", resume = ["r"] },
 ]"#;
     let retention = r#"replicas = 1, config = { "retention.ms" = 1000, "segment.ms" = 300 }"#;
-    desk.write("t.toml", &scenario(1, &format!("{GROUP}\n{phases}")).replace("replicas = 1", retention));
+    workdir.write("t.toml", &scenario(1, &format!("{GROUP}\n{phases}")).replace("replicas = 1", retention));
     let soon = "--set log.retention.check.interval.ms=200 --set log.initial.task.delay.ms=0";
     for generator in ["on", "off"] {
-        let mut run = Process::start(&desk, &format!("run t.toml --on local --generator {generator} {soon}"));
+        let mut run = Process::start(&workdir, &format!("run t.toml --on local --generator {generator} {soon}"));
         assert!(matches!(run.0.wait().unwrap().code(), Some(0 | 4)));
-        let result = desk.json("results/runs/latest/result.json");
-        let (away, group) = (&result["measured"]["phases"][1], &result["measured"]["groups"][0]);
+        let result = workdir.json("results/runs/latest/result.json");
+        let away = &result["measured"]["phases"][1];
+        let group = &result["measured"]["groups"][0];
         let number = |value: &serde_json::Value| value.as_u64().unwrap();
         assert!(number(&away["e2e"]["censored"]) > 0 && number(&away["lag_max"]) < 1_100, "{generator}: {away}");
         assert!(number(&group["stalls"][0]["start_ns"]) < number(&away["end_ns"]), "{generator}: {group}");
@@ -143,8 +148,8 @@ fn the_generator_reports_a_paused_group_whose_records_expire_as_the_usual_client
 
 #[test]
 fn what_a_target_cannot_do_is_refused_before_anything_starts() {
-    let desk = Desk::new();
-    desk.write(
+    let workdir = Workdir::new();
+    workdir.write(
         "t.toml",
         &scenario(
             1,
@@ -154,19 +159,20 @@ timeline.faults = [{{ at = "work", slow_disk = "b1", write = "1ms", for = "1s" }
             ),
         ),
     );
-    desk.run("run t.toml --on local", 2, "`slow_disk` needs the simulation");
-    desk.run("run t.toml --on kafka:127.0.0.1:1", 2, "it needs a table [slow_disk]");
-    desk.run("run t.toml --on local --skip-faults --dry-run", 0, "left out   slow_disk");
-    desk.run("run t.toml --on local --skip-faults --max-bytes 1KiB", 2, "--max-bytes 1MiB allows it");
-    desk.run("run t.toml --on kafka:nowhere", 2, "kafka:HOST:PORT");
-    assert!(!desk.path("results/runs/manifests").exists());
+    workdir.run("run t.toml --on local", 2, "`slow_disk` needs the simulation");
+    workdir.run("run t.toml --on kafka:127.0.0.1:1", 2, "it needs a table [slow_disk]");
+    workdir.run("run t.toml --on local --skip-faults --dry-run", 0, "left out   slow_disk");
+    workdir.run("run t.toml --on local --skip-faults --max-bytes 1KiB", 2, "--max-bytes 1MiB allows it");
+    workdir.run("run t.toml --on kafka:nowhere", 2, "kafka:HOST:PORT");
+    assert!(!workdir.path("results/runs/manifests").exists());
 }
 
 #[test]
 fn a_run_on_a_foreign_cluster_leaves_nothing_however_it_ends() {
-    let desk = Desk::new();
-    let (_broker, on) = foreign(&desk);
-    desk.write("hooks.toml", r#"pause = { begin = "echo begin $WAVETANK_NODE_ID >>calls", end = "echo end >>calls" }"#);
+    let workdir = Workdir::new();
+    let (_broker, on) = foreign(&workdir);
+    workdir
+        .write("hooks.toml", r#"pause = { begin = "echo begin $WAVETANK_NODE_ID >>calls", end = "echo end >>calls" }"#);
     let timeline = |length: &str| {
         format!(
             r#"{GROUP}
@@ -175,87 +181,87 @@ timeline.faults = [{{ at = "work + 2s", pause = "b1" }}]"#
         )
     };
     let run = format!("run t.toml --seed 1 {on} --hooks hooks.toml --run mine");
-    let calls = || std::fs::read_to_string(desk.path("calls")).unwrap_or_default();
+    let calls = || std::fs::read_to_string(workdir.path("calls")).unwrap_or_default();
 
-    desk.write("t.toml", &scenario(1, &timeline("3s")));
-    let printed = desk.run(&run, 0, "PASS");
+    workdir.write("t.toml", &scenario(1, &timeline("3s")));
+    let printed = workdir.run(&run, 0, "PASS");
     assert!(words(&printed).contains("1 topic and 1 group deleted"), "{printed}");
     assert!(words(&printed).contains("b1 is node 7") && printed.contains("billing"), "{printed}");
     assert_eq!(calls(), "begin 7\nend\n");
 
-    desk.write("t.toml", &scenario(1, &timeline("1h")));
-    let mut interrupted = Process::start(&desk, &run);
+    workdir.write("t.toml", &scenario(1, &timeline("1h")));
+    let mut interrupted = Process::start(&workdir, &run);
     wait_until(|| calls().lines().count() == 3);
     interrupted.signal("-TERM");
     assert_eq!((interrupted.0.wait().unwrap().code(), calls().lines().count()), (Some(130), 4));
 
-    let killed = Process::start(&desk, &run);
+    let killed = Process::start(&workdir, &run);
     wait_until(|| calls().lines().count() == 5);
-    desk.run("clean", 0, "its run goes on");
+    workdir.run("clean", 0, "its run goes on");
     drop(killed);
-    desk.run(&format!("{run} --dry-run"), 2, "the cluster has wavetank-mine-orders already");
-    desk.run("clean --dry-run", 0, "would end pause of b1, delete the topic wavetank-mine-orders");
-    desk.run("clean", 0, "1 fault ended, 1 topic and 1 group deleted");
+    workdir.run(&format!("{run} --dry-run"), 2, "the cluster has wavetank-mine-orders already");
+    workdir.run("clean --dry-run", 0, "would end pause of b1, delete the topic wavetank-mine-orders");
+    workdir.run("clean", 0, "1 fault ended, 1 topic and 1 group deleted");
     assert_eq!(calls().lines().last(), Some("end"));
-    desk.run(&format!("{run} --dry-run"), 0, "nothing was changed");
+    workdir.run(&format!("{run} --dry-run"), 0, "nothing was changed");
 }
 
 #[test]
 fn shards_add_up_to_the_whole_run() {
-    let desk = Desk::new();
-    let (broker, on) = foreign(&desk);
+    let workdir = Workdir::new();
+    let (broker, on) = foreign(&workdir);
     let id = broker.0.id();
-    desk.write("hooks.toml", &format!(r#"pause = {{ begin = "kill -STOP {id}", end = "kill -CONT {id}" }}"#));
+    workdir.write("hooks.toml", &format!(r#"pause = {{ begin = "kill -STOP {id}", end = "kill -CONT {id}" }}"#));
     let on = format!("{on} --hooks hooks.toml");
     let timeline = r#"timeline.phases = [{ name = "work", for = "5s" }]
 timeline.faults = [{ at = "work + 2s", pause = "b1", for = "1500ms" }]
 expect.slo = ["errors <= 0"]"#;
-    desk.write("t.toml", &scenario(1, &format!("{GROUP}\n{timeline}")));
+    workdir.write("t.toml", &scenario(1, &format!("{GROUP}\n{timeline}")));
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap().as_secs();
     let shard =
         |number| format!("run t.toml {on} --shard {number}/2 --run both --start-at {} --out s{number}", now + 12);
-    let mut first = Process::start(&desk, &shard(1));
-    let mut second = Process::start(&desk, &shard(2));
+    let mut first = Process::start(&workdir, &shard(1));
+    let mut second = Process::start(&workdir, &shard(2));
     assert!([&mut first, &mut second].map(|it| it.0.wait().unwrap().code()).iter().all(|it| matches!(it, Some(0 | 4))));
     let acked =
-        |folder: &str| desk.json(&format!("{folder}/latest/result.json"))["measured"]["phases"][1]["acked"].as_u64();
-    desk.run("report merge s1 --out half", 4, "the shard 2/2 is missing");
-    Process::start(&desk, "report merge s1 s2 --out whole").0.wait().unwrap();
+        |folder: &str| workdir.json(&format!("{folder}/latest/result.json"))["measured"]["phases"][1]["acked"].as_u64();
+    workdir.run("report merge s1 --out half", 4, "the shard 2/2 is missing");
+    Process::start(&workdir, "report merge s1 s2 --out whole").0.wait().unwrap();
     assert_eq!(acked("whole"), acked("s1").zip(acked("s2")).map(|(one, other)| one + other));
     assert!(acked("whole") >= Some(998), "{:?}", acked("whole"));
-    let whole = desk.json("whole/latest/result.json");
+    let whole = workdir.json("whole/latest/result.json");
     assert_eq!(whole["slo"][0]["verdict"], "met");
     assert!(whole["outages"].to_string().contains("and 1 more: led by b1, which was frozen"), "{}", whole["outages"]);
     let group = &whole["measured"]["groups"][0];
     assert!(group["group"] == "billing" && group["stalls"][3]["partition"] == "orders/3", "{group}");
     assert!(group["rebalances"][0].is_object(), "{group}");
-    desk.run("report merge s1 s2 data", 2, "data has no shard.json");
-    desk.run("report merge s1 s2 s1", 2, "are the same shard");
+    workdir.run("report merge s1 s2 data", 2, "data has no shard.json");
+    workdir.run("report merge s1 s2 s1", 2, "are the same shard");
 }
 
 #[test]
 fn clean_deletes_no_topic_with_another_id() {
-    let desk = Desk::new();
-    let (_broker, on) = foreign(&desk);
-    desk.write("t.toml", &scenario(1, r#"timeline.phases = [{ name = "work", for = "1h" }]"#));
-    let killed = Process::start(&desk, &format!("run t.toml {on} --run mine"));
+    let workdir = Workdir::new();
+    let (_broker, on) = foreign(&workdir);
+    workdir.write("t.toml", &scenario(1, r#"timeline.phases = [{ name = "work", for = "1h" }]"#));
+    let killed = Process::start(&workdir, &format!("run t.toml {on} --run mine"));
     let path = "results/runs/manifests/mine.json";
-    wait_until(|| desk.path(path).exists() && desk.json(path)["topics"]["wavetank-mine-orders"].is_string());
+    wait_until(|| workdir.path(path).exists() && workdir.json(path)["topics"]["wavetank-mine-orders"].is_string());
     drop(killed);
-    let mut manifest = desk.json(path);
+    let mut manifest = workdir.json(path);
     manifest["topics"]["wavetank-mine-orders"] = "AAAAAAAAAAAAAAAAAAAAAg".into();
-    desk.write(path, &manifest.to_string().replace("simulated-000", "simulated-001"));
-    desk.run("clean", 6, "is at its address");
-    desk.write(path, &manifest.to_string());
-    desk.run("clean", 0, "0 topics and 0 groups deleted");
-    desk.run(&format!("run t.toml {on} --run mine --dry-run"), 2, "already");
+    workdir.write(path, &manifest.to_string().replace("simulated-000", "simulated-001"));
+    workdir.run("clean", 6, "is at its address");
+    workdir.write(path, &manifest.to_string());
+    workdir.run("clean", 0, "0 topics and 0 groups deleted");
+    workdir.run(&format!("run t.toml {on} --run mine --dry-run"), 2, "already");
 }
 
 #[test]
 fn sigterm_ends_a_sweep_with_its_runs() {
-    let desk = Desk::new();
-    let mut sweep = Process::start(&desk, "sweep echo --seeds 100000");
-    let journal = || std::fs::read_to_string(desk.path("results/runs/echo/sweep.jsonl")).unwrap_or_default();
+    let workdir = Workdir::new();
+    let mut sweep = Process::start(&workdir, "sweep echo --seeds 100000");
+    let journal = || std::fs::read_to_string(workdir.path("results/runs/echo/sweep.jsonl")).unwrap_or_default();
     wait_until(|| journal().lines().count() > 1);
     sweep.signal("-TERM");
     assert_eq!(sweep.0.wait().unwrap().code(), Some(130));

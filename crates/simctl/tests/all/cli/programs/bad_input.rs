@@ -3,19 +3,19 @@
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use super::desk;
-use crate::cli::support::{Desk, folder};
+use super::workdir;
+use crate::cli::support::{Workdir, folder};
 
-/// A desk whose scenario does not end while a test waits.
-fn endless(program: &str) -> Desk {
-    let desk = desk(program, "");
-    desk.write("s.toml", &desk.read("s.toml").replace("3s", "10m"));
-    desk
+/// A folder whose scenario does not end while a test waits.
+fn endless(program: &str) -> Workdir {
+    let workdir = workdir(program, "");
+    workdir.write("s.toml", &workdir.read("s.toml").replace("3s", "10m"));
+    workdir
 }
 
 #[test]
 fn a_command_that_cannot_start_is_refused_with_a_suggestion() {
-    let desk = desk("", "");
+    let workdir = workdir("", "");
     for (rest, words) in [
         ("-- pyhton3 client.py", "did you mean `python3`?"),
         ("-- ./client.py", "chmod +x ./client.py"),
@@ -29,52 +29,52 @@ fn a_command_that_cannot_start_is_refused_with_a_suggestion() {
         ("--program other=sh", "the program `app` has no command"),
         ("", "there is no program to test"),
     ] {
-        desk.run(&format!("test s.toml {rest}"), 2, words);
+        workdir.run(&format!("test s.toml {rest}"), 2, words);
     }
-    assert!(!desk.path("results").exists());
+    assert!(!workdir.path("results").exists());
 }
 
 #[test]
 fn other_commands_refuse_a_scenario_with_a_program() {
-    let desk = desk("", "");
+    let workdir = workdir("", "");
     for command in ["run s.toml", "sweep s.toml --seeds 2", "size s.toml", "bench s.toml"] {
-        desk.run(command, 2, "simctl test s.toml -- COMMAND");
+        workdir.run(command, 2, "simctl test s.toml -- COMMAND");
     }
-    desk.run("replay s.toml --seed 1", 2, "name it by its folder");
-    desk.run("check s.toml programs/writer programs/reader programs/pipeline programs/random", 0, "ok  s.toml");
+    workdir.run("replay s.toml --seed 1", 2, "name it by its folder");
+    workdir.run("check s.toml programs/writer programs/reader programs/pipeline programs/random", 0, "ok  s.toml");
 }
 
 #[test]
 fn a_program_that_never_connects_and_prints_without_end_leaves_a_bounded_log() {
-    let desk = desk(r#"startup = "1s""#, "");
-    desk.write(
+    let workdir = workdir(r#"startup = "1s""#, "");
+    workdir.write(
         "noisy.sh",
         "trap '' TERM; yes 'a line of some length' | head -c 20000000; head -c 20000000 /dev/zero; echo; echo last",
     );
-    let printed = desk.run("test s.toml -- sh noisy.sh", 4, "app-1 sent no request within");
-    let log = desk.read(&format!("{}/app-1.log", folder(&printed)));
+    let printed = workdir.run("test s.toml -- sh noisy.sh", 4, "app-1 sent no request within");
+    let log = workdir.read(&format!("{}/app-1.log", folder(&printed)));
     assert!(log.len() < 6 << 20 && log.contains("bytes are left out") && log.contains("\nlast\n"), "{}", log.len());
 }
 
 #[test]
 fn endless_claims_end_at_the_limit_of_memory() {
-    let desk = endless(r"says.accepted = 'accepted (\S+)'");
+    let workdir = endless(r"says.accepted = 'accepted (\S+)'");
     let command = format!("test s.toml --memory 100MiB -- yes accepted {}", "x".repeat(1_000));
-    let printed = desk.run(&command, 4, "more than 100MiB");
-    assert!(desk.path(&format!("{}/journal.bin", folder(&printed))).metadata().unwrap().len() < 101 << 20);
+    let printed = workdir.run(&command, 4, "more than 100MiB");
+    assert!(workdir.path(&format!("{}/journal.bin", folder(&printed))).metadata().unwrap().len() < 101 << 20);
 }
 
 #[test]
 fn a_flood_of_requests_is_slowed_down_and_memory_is_limited() {
-    let desk = desk("", "");
-    desk.run("test s.toml --memory 1MiB -- python3 client.py requests", 4, "more than 1MiB");
-    desk.run("test s.toml --verify true --memory 300MiB -- python3 client.py requests", 0, "");
+    let workdir = workdir("", "");
+    workdir.run("test s.toml --memory 1MiB -- python3 client.py requests", 4, "more than 1MiB");
+    workdir.run("test s.toml --verify true --memory 300MiB -- python3 client.py requests", 0, "");
 }
 
 #[test]
 fn too_many_connections_end_the_run() {
-    let desk = endless("");
-    desk.run("test s.toml -- python3 client.py connections", 4, "beyond the limit of 900");
+    let workdir = endless("");
+    workdir.run("test s.toml -- python3 client.py connections", 4, "beyond the limit of 900");
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn a_port_that_is_in_use_is_named() {
 #[test]
 fn what_no_api_allows_is_named() {
     for (mode, words) in [("http", "HTTP"), ("unknown", "Metadata has the versions 0 to")] {
-        desk("once = true", "").run(&format!("test s.toml -- python3 client.py {mode} 1"), 0, words);
+        workdir("once = true", "").run(&format!("test s.toml -- python3 client.py {mode} 1"), 0, words);
     }
 }
 
@@ -106,18 +106,18 @@ fn no_process_outlives_simctl() {
         (sleep 600 & echo $! >>pids)
         echo $$ >>pids; exec python3 client.py write";
     for (signal, options, count) in [("-KILL", &[][..], 4), ("-KILL", &["--seeds=2"], 8), ("-INT", &[], 4)] {
-        let desk = endless("");
-        desk.write("pids", "");
+        let workdir = endless("");
+        workdir.write("pids", "");
         let mut simctl = Command::new(env!("CARGO_BIN_EXE_simctl"));
-        simctl.current_dir(desk.path("")).args(["test", "s.toml"]).args(options).args(["--", "sh", "-c", FAMILY]);
+        simctl.current_dir(workdir.path("")).args(["test", "s.toml"]).args(options).args(["--", "sh", "-c", FAMILY]);
         let mut simctl = simctl.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-        until(|| desk.read("pids").lines().count() == count);
+        until(|| workdir.read("pids").lines().count() == count);
         assert!(Command::new("sh").args(["-c", &format!("kill {signal} {}", simctl.id())]).status().unwrap().success());
         let code = simctl.wait().unwrap().code();
-        until(|| desk.read("pids").lines().all(|pid| !std::path::Path::new("/proc").join(pid).exists()));
+        until(|| workdir.read("pids").lines().all(|pid| !std::path::Path::new("/proc").join(pid).exists()));
         if signal == "-INT" {
             assert_eq!(code, Some(130));
-            assert!(desk.read("results/runs/latest/summary.txt").contains("interrupted"));
+            assert!(workdir.read("results/runs/latest/summary.txt").contains("interrupted"));
         }
     }
 }

@@ -6,15 +6,15 @@ mod bad_input;
 
 use std::collections::BTreeSet;
 
-use crate::cli::support::{Desk, folder};
+use crate::cli::support::{Workdir, folder};
 use crate::cli::{elsewhere, text};
 
 const LOST: &str = r#"{ at = "0s", lost_message = "Produce answers b1 -> app-1" }"#;
 
 /// A folder with `client.py`, and with `s.toml`: one broker, these keys of `[program.app]`, and these faults.
-fn desk(program: &str, faults: &str) -> Desk {
-    let desk = Desk::new();
-    desk.write("client.py", include_str!("client.py"));
+fn workdir(program: &str, faults: &str) -> Workdir {
+    let workdir = Workdir::new();
+    workdir.write("client.py", include_str!("client.py"));
     let scenario = format!(
         r#"schema = 2
 name = "s"
@@ -26,93 +26,94 @@ timeline = {{ phases = [{{ name = "a", for = "3s" }}], faults = [{faults}] }}
 expect.safety = "all"
 "#
     );
-    desk.write("s.toml", &scenario);
-    desk
+    workdir.write("s.toml", &scenario);
+    workdir
 }
 
 #[test]
 fn a_journal_repeats_the_verdict_without_the_program_and_no_file_has_the_command() {
-    let desk = desk("", LOST);
-    let printed = desk.run("test s.toml --verify :;s3cret=1 -- python3 client.py write s3cret", 1, "retry-duplicate");
+    let workdir = workdir("", LOST);
+    let printed =
+        workdir.run("test s.toml --verify :;s3cret=1 -- python3 client.py write s3cret", 1, "retry-duplicate");
     let run = folder(&printed);
     assert!(printed.contains("repro  simctl test s.toml --seed 1 --verify COMMAND -- COMMAND"), "{printed}");
-    assert!(desk.read(&format!("{run}/app-1.log")).contains("wrote 0\n"));
-    assert!(desk.read(&format!("{run}/junit.xml")).contains("<failure message=\"retry-duplicate"));
-    for file in std::fs::read_dir(desk.path(run)).unwrap() {
+    assert!(workdir.read(&format!("{run}/app-1.log")).contains("wrote 0\n"));
+    assert!(workdir.read(&format!("{run}/junit.xml")).contains("<failure message=\"retry-duplicate"));
+    for file in std::fs::read_dir(workdir.path(run)).unwrap() {
         let path = file.unwrap().path();
         assert!(!String::from_utf8_lossy(&std::fs::read(&path).unwrap_or_default()).contains("s3cret"), "{path:?}");
     }
-    std::fs::remove_file(desk.path("client.py")).unwrap();
-    let trace = desk.json(&format!("{run}/result.json"))["trace_hash"].as_str().unwrap()[..8].to_owned();
-    let replayed = desk.run(&format!("replay {run}"), 1, &format!("which did not run; the trace is {trace}"));
+    std::fs::remove_file(workdir.path("client.py")).unwrap();
+    let trace = workdir.json(&format!("{run}/result.json"))["trace_hash"].as_str().unwrap()[..8].to_owned();
+    let replayed = workdir.run(&format!("replay {run}"), 1, &format!("which did not run; the trace is {trace}"));
     assert!(replayed.contains("retry-duplicate"), "{replayed}");
-    desk.run(&format!("replay {run} --trace app-1,net"), 1, "Produce");
-    desk.run(&format!("explain {run}"), 0, "retry-duplicate");
+    workdir.run(&format!("replay {run} --trace app-1,net"), 1, "Produce");
+    workdir.run(&format!("explain {run}"), 0, "retry-duplicate");
 
-    let path = desk.path(&format!("{run}/journal.bin"));
+    let path = workdir.path(&format!("{run}/journal.bin"));
     let whole = std::fs::read(&path).unwrap();
     let flipped = [&whole[..99], &[!whole[99]], &whole[100..]].concat();
     for (bytes, words) in
         [(&whole[..99], "it ends early"), (&flipped, "the journal"), (&[b'x'; 99], "it is no journal")]
     {
         std::fs::write(&path, bytes).unwrap();
-        desk.run(&format!("replay {run}"), 2, words);
+        workdir.run(&format!("replay {run}"), 2, words);
     }
     std::fs::write(&path, whole).unwrap();
-    let token = desk.read(&format!("{run}/token.txt"));
-    desk.run(&format!("replay {token}"), 2, "name it by its folder");
+    let token = workdir.read(&format!("{run}/token.txt"));
+    workdir.run(&format!("replay {token}"), 2, "name it by its folder");
     let build = token.split(':').nth(4).unwrap();
-    desk.write(&format!("{run}/token.txt"), &token.replace(build, "0000000"));
-    desk.run(&format!("replay {run}"), 2, "it is that of another run");
+    workdir.write(&format!("{run}/token.txt"), &token.replace(build, "0000000"));
+    workdir.run(&format!("replay {run}"), 2, "it is that of another run");
 }
 
 #[test]
 fn repeated_runs_are_counted_and_each_has_its_case() {
-    let desk = desk("", LOST);
-    desk.run("test s.toml --seeds 2 --repeat 2 -- python3 client.py write", 1, "failed 4 of 4");
-    assert!(desk.read("results/runs/s/junit.xml").contains(r#"name="seed 2 run 2""#));
-    assert_eq!(desk.read("results/runs/s/sweep.csv").matches(",fail,retry-duplicate,").count(), 4);
-    desk.run("replay results/runs/s/2.1", 1, "retry-duplicate");
+    let workdir = workdir("", LOST);
+    workdir.run("test s.toml --seeds 2 --repeat 2 -- python3 client.py write", 1, "failed 4 of 4");
+    assert!(workdir.read("results/runs/s/junit.xml").contains(r#"name="seed 2 run 2""#));
+    assert_eq!(workdir.read("results/runs/s/sweep.csv").matches(",fail,retry-duplicate,").count(), 4);
+    workdir.run("replay results/runs/s/2.1", 1, "retry-duplicate");
 }
 
 #[test]
 fn shrinking_keeps_the_fault_that_matters() {
     let idle =
         r#"{ at = "1s", slow_disk = "b1", fsync = "1ms", for = "1s" }, { at = "1s", pause = "app-1", for = "100ms" }"#;
-    let desk = desk("", &format!("{LOST}, {idle}"));
-    desk.run("shrink s.toml --seed 1", 2, "the program `app` has no command");
-    desk.run(
+    let workdir = workdir("", &format!("{LOST}, {idle}"));
+    workdir.run("shrink s.toml --seed 1", 2, "the program `app` has no command");
+    workdir.run(
         "shrink s.toml --seed 1 -o small.toml --jobs 5 -- python3 client.py write",
         0,
         "of 10 times in the same way",
     );
-    let small = desk.read("small.toml");
+    let small = workdir.read("small.toml");
     assert!(small.contains("lost_message") && small.matches("{ at = ").count() == 1, "{small}");
 }
 
 #[test]
-fn without_a_scenario_the_misfortunes_fit_and_can_be_run_again() {
-    let desk = desk("", "");
-    let printed = desk.run("test -- python3 client.py write", 1, "app writes orders");
+fn without_a_scenario_the_fault_cases_fit_and_can_be_run_again() {
+    let workdir = workdir("", "");
+    let printed = workdir.run("test -- python3 client.py write", 1, "app writes orders");
     let line = printed.lines().find(|line| line.contains(" lost-response ")).expect("a line");
     assert!(line.contains("FAIL") && line.contains("retry-duplicate") && !printed.contains("coordinator"), "{printed}");
-    assert!(desk.read("results/runs/junit.xml").contains(r#"name="rolling-restart""#));
-    desk.run("check results/runs/scenarios/lost-response.toml", 0, "2 faults");
+    assert!(workdir.read("results/runs/junit.xml").contains(r#"name="rolling-restart""#));
+    workdir.run("check results/runs/scenarios/lost-response.toml", 0, "2 faults");
 }
 
 #[test]
 fn a_scenario_without_a_program_gets_one_and_a_check_at_the_end_counts() {
-    let desk = desk("", "");
-    desk.write("s.toml", &desk.read("s.toml").replace("program.app = {  }", ""));
-    desk.run("test s.toml --show-output --verify false -- python3 client.py write", 1, "app-1 | wrote 0");
-    assert_eq!(desk.json("results/runs/latest/result.json")["usage"]["programs"][1]["broken"][0], "exit-code");
+    let workdir = workdir("", "");
+    workdir.write("s.toml", &workdir.read("s.toml").replace("program.app = {  }", ""));
+    workdir.run("test s.toml --show-output --verify false -- python3 client.py write", 1, "app-1 | wrote 0");
+    assert_eq!(workdir.json("results/runs/latest/result.json")["usage"]["programs"][1]["broken"][0], "exit-code");
 }
 
 #[test]
 fn the_manual_has_the_keys_of_a_program() {
-    let desk = desk("no_such_key = 1", "");
-    let refusal = text(&elsewhere(&desk.path(""), &["check", "s.toml"]).stderr);
-    let keys = refusal.lines().find_map(|line| line.split_once("keys here: ")).expect("the keys").1;
+    let workdir = workdir("no_such_key = 1", "");
+    let rejection = text(&elsewhere(&workdir.path(""), &["check", "s.toml"]).stderr);
+    let keys = rejection.lines().find_map(|line| line.split_once("keys here: ")).expect("the keys").1;
     let page = include_str!("../../../../../../docs/testing.md");
     let rows = page.lines().skip_while(|line| !line.starts_with("| key |")).skip(2);
     let told: BTreeSet<&str> = rows.map_while(|row| row.split('`').nth(1)).collect();
@@ -121,17 +122,17 @@ fn the_manual_has_the_keys_of_a_program() {
 
 #[test]
 fn a_program_meets_real_tls_and_its_own_password_reaches_no_file() {
-    let desk = desk("", r#"{ at = "1s", expire_certificate = "b1", for = "1s" }"#);
+    let workdir = workdir("", r#"{ at = "1s", expire_certificate = "b1", for = "1s" }"#);
     let printed =
-        desk.run("test s.toml --set security.protocol=SASL_SSL -- python3 client.py secure", 0, "1 login failed");
+        workdir.run("test s.toml --set security.protocol=SASL_SSL -- python3 client.py secure", 0, "1 login failed");
     let run = folder(&printed);
-    let log = desk.read(&format!("{run}/app-1.log"));
+    let log = workdir.read(&format!("{run}/app-1.log"));
     assert!(
         log.contains("login 58\n") && log.contains("wrote 0\n") && log.contains("certificate has expired"),
         "{log}"
     );
     let journal =
-        String::from_utf8_lossy(&std::fs::read(desk.path(&format!("{run}/journal.bin"))).unwrap()).into_owned();
+        String::from_utf8_lossy(&std::fs::read(workdir.path(&format!("{run}/journal.bin"))).unwrap()).into_owned();
     assert!(journal.contains("\0app\0*******") && !journal.contains("hunter2"));
-    desk.run(&format!("replay {run}"), 0, "which did not run");
+    workdir.run(&format!("replay {run}"), 0, "which did not run");
 }

@@ -1,7 +1,7 @@
-//! `simctl test` without a scenario: watches a program on a calm cluster, then tries the misfortunes that fit.
+//! `simctl test` without a scenario: watches a program on a calm cluster, then tries the fault cases that fit.
 
-mod misfortunes;
-mod seen;
+mod activity;
+mod fault_cases;
 
 use std::io;
 use std::path::PathBuf;
@@ -20,15 +20,15 @@ use super::arguments::TestArguments;
 use super::prepare::{child, prepare};
 use crate::shared::commands::APP;
 use crate::shared::terminal::Terminal;
-use misfortunes::Misfortune;
-use seen::Seen;
+use activity::ProgramActivity;
+use fault_cases::FaultCase;
 
 /// A calm run may show what the program lacks, and the next one that it lacks something else.
 const CALM_RUNS_MAX: usize = 4;
 const CALM_SECONDS: u64 = 4;
 
 /// Runs the command.
-pub fn tour(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8> {
+pub fn run(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8> {
     if arguments.commands.command.is_empty() {
         return Ok(terminal.refuse("without a scenario, the program to watch follows `--`"));
     }
@@ -36,17 +36,17 @@ pub fn tour(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8
     if let Err(error) = folder::prepare(&arguments.out, "scenarios", None) {
         return Ok(terminal.refuse(&format!("cannot write reports to {}: {error}", arguments.out.display())));
     }
-    let (seen, calm) = match watch(arguments, terminal)? {
-        Ok(watched) => watched,
-        Err(code) => return Ok(code),
+    let (program, calm) = match watch(arguments, terminal)? {
+        Watched::Works { program, record } => (program, *record),
+        Watched::Fails { code } => return Ok(code),
     };
-    terminal.print_result(&seen.sentences().iter().map(|it| format!("{APP} {it}\n")).collect::<String>());
+    terminal.print_result(&program.sentences().iter().map(|it| format!("{APP} {it}\n")).collect::<String>());
     let mut trials = Vec::new();
-    for misfortune in misfortunes::fitting(&seen) {
-        let file = save(arguments, misfortune.name, &misfortune.scenario(&seen))?;
+    for case in fault_cases::fitting(&program) {
+        let file = save(arguments, case.name, &case.scenario(&program))?;
         let Some(test) = prepare(arguments, &file, terminal) else { return Ok(USAGE) };
         // A run that passes replaces the folder of an earlier one that has failed.
-        trials.push((misfortune, ChildRun { report: Report::Always, ..child(&test) }));
+        trials.push(Trial { case, child: ChildRun { report: Report::Always, ..child(&test) } });
     }
     // A check at the end looks at something that all runs would share.
     let at_once = pool::sleeping_jobs(arguments.jobs.or(arguments.commands.verify.as_ref().map(|_| 1)));
@@ -57,7 +57,7 @@ pub fn tour(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8
         terminal.print_result(&format!("{} gave no verdict beside other runs, so each runs again alone", again.len()));
         try_all(again, 1, &mut runs, terminal)?;
     }
-    conclude(arguments, &seen, &runs, terminal)
+    conclude(arguments, &program, &runs, terminal)
 }
 
 fn save(arguments: &TestArguments, name: &str, text: &str) -> io::Result<PathBuf> {
@@ -65,25 +65,37 @@ fn save(arguments: &TestArguments, name: &str, text: &str) -> io::Result<PathBuf
     folder::save(&file, text.as_bytes()).map(|()| file)
 }
 
-/// Makes calm runs until the program has what it needs. The inner error is the exit code if it does not get through.
-fn watch(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<Result<(Seen, Record), u8>> {
-    let mut seen = Seen::default();
+/// How the calm runs have ended.
+enum Watched {
+    Works {
+        program: Box<ProgramActivity>,
+        record: Box<Record>,
+    },
+    /// No fault can be tried. The command ends with this code.
+    Fails {
+        code: u8,
+    },
+}
+
+/// Makes calm runs until the program has what it needs.
+fn watch(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<Watched> {
+    let mut program = ProgramActivity::default();
     let mut runs = 0;
     loop {
-        let file = save(arguments, "calm", &seen.scenario("calm", "Nothing goes wrong", 1, &[], CALM_SECONDS))?;
-        let Some(test) = prepare(arguments, &file, terminal) else { return Ok(Err(USAGE)) };
+        let file = save(arguments, "calm", &program.scenario("calm", "Nothing goes wrong", 1, &[], CALM_SECONDS))?;
+        let Some(test) = prepare(arguments, &file, terminal) else { return Ok(Watched::Fails { code: USAGE }) };
         let tested = test.run(terminal)?;
         let result = &tested.played.result;
         let row = result.programs.iter().find(|row| row.name == APP);
         runs += 1;
-        let needs_more = seen.add(row.map(|row| row.activity.clone()).unwrap_or_default());
+        let needs_more = program.add(row.map(|row| row.activity.clone()).unwrap_or_default());
         if needs_more && runs < CALM_RUNS_MAX && !interrupt::is_requested() {
             continue;
         }
-        let has_crashed = seen.activity.exits.iter().any(|exit| !exit.is_success);
-        let has_worked = !seen.activity.writes.is_empty() || !seen.activity.reads.is_empty();
+        let has_crashed = program.activity.exits.iter().any(|exit| !exit.is_success);
+        let has_worked = !program.activity.writes.is_empty() || !program.activity.reads.is_empty();
         if result.verdict == Verdict::Pass && has_worked && !has_crashed && !interrupt::is_requested() {
-            return Ok(Ok((seen, tested.record)));
+            return Ok(Watched::Works { program: Box::new(program), record: Box::new(tested.record) });
         }
         let code = tested.print(arguments, terminal);
         let why = if has_crashed {
@@ -98,11 +110,14 @@ fn watch(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<Resul
              copy {} and put them there.",
             file.display()
         ));
-        return Ok(Err(if code == 0 { Verdict::Inconclusive.exit_code() } else { code }));
+        return Ok(Watched::Fails { code: if code == 0 { Verdict::Inconclusive.exit_code() } else { code } });
     }
 }
 
-type Trial = (Misfortune, ChildRun);
+struct Trial {
+    case: FaultCase,
+    child: ChildRun,
+}
 
 /// Adds a run of each trial, and prints its line. Returns the trials that other runs may have disturbed instead.
 fn try_all<'a>(
@@ -113,9 +128,10 @@ fn try_all<'a>(
 ) -> io::Result<Vec<&'a Trial>> {
     let mut again = Vec::new();
     let mut ended = 0;
-    pool::run(trials.len(), at_once, &|index| record::run(&trials[index].1, false), &mut |result| {
+    pool::run(trials.len(), at_once, &|index| record::run(&trials[index].child, false), &mut |result| {
         if let Some((index, Some(done))) = result {
-            let (Misfortune { name, about, instances, .. }, record) = (&trials[index].0, done.record);
+            let FaultCase { name, about, instances, .. } = &trials[index].case;
+            let record = done.record;
             ended += 1;
             let has_hit = record.line.as_ref().is_none_or(|line| line.faults.values().any(|hits| *hits > 0));
             let is_untried = !has_hit && record.verdict.exit_code() == 0;
@@ -147,14 +163,14 @@ fn try_all<'a>(
 /// Tells the first failure and how to go on, and returns the exit code.
 fn conclude(
     arguments: &TestArguments,
-    seen: &Seen,
+    program: &ProgramActivity,
     runs: &[(&str, Record)],
     terminal: &mut Terminal,
 ) -> io::Result<u8> {
     let TestArguments { out, sets, .. } = arguments;
     let worst = runs.iter().map(|(_, record)| record.verdict.exit_code()).fold(0, worse);
     let code = if interrupt::is_requested() { INTERRUPTED } else { worst };
-    let gaps = Vec::from_iter((code == INTERRUPTED).then(|| "interrupted".to_owned()));
+    let gaps = if code == INTERRUPTED { vec!["interrupted".to_owned()] } else { Vec::new() };
     let again = format!("simctl test{} -- COMMAND", command_options(sets, None));
     let cases = runs.iter().map(|(name, record)| ((*name).to_owned(), record));
     folder::save(&out.join("junit.xml"), &junit(APP, cases, &gaps, &again))?;
@@ -171,7 +187,8 @@ fn conclude(
         out.join("junit.xml").display()
     ));
     lines.extend(
-        seen.hints()
+        program
+            .hints()
             .iter()
             .map(|(key, when)| format!("hint   more is judged with this in [program.app], {when}:\n       {key}")),
     );

@@ -1,6 +1,7 @@
 //! All real runs of a calibration, and the samples that they give the fit.
 
 use computer::pool;
+use protocol::run_time::nanos;
 
 use super::fit::Sample;
 use super::loads::{Load, Loads};
@@ -14,24 +15,24 @@ const PASSES: [usize; 2] = [3, 2];
 /// More than any load writes in a ns of `--each`, with its warm-up, in bytes.
 const WRITTEN: u64 = 1;
 
-pub struct Seen {
+pub struct Measurements {
     pub ramps: Vec<Measured>,
     pub bursts: Vec<(Load, Run)>,
     pub steady: Vec<Run>,
 }
 
-impl Seen {
+impl Measurements {
     /// The ramps take turns, so that a slow minute of the machine affects all of them alike.
     pub fn play(loads: Loads, is_trial: bool, real: &Real<'_>, terminal: &mut Terminal) -> Result<Self, CommandError> {
         let mut progress =
             |what: &str, index: usize| terminal.progress(&format!("  real brokers, {what} {}", index + 1));
-        let warm = WRITTEN * loads.each_ns;
+        let warm = WRITTEN * nanos(loads.each);
         // Brokers on another machine are refused before they get a heavy load.
         real.run(&loads.bursts()[0].text, 0)?;
         let mut ramps = Vec::new();
         for ramp in loads.ramps().step_by(if is_trial { 4 } else { 1 }) {
             progress("coarse ramp", ramps.len());
-            ramps.push(Measured::new(ramp, loads.each_ns, real)?);
+            ramps.push(Measured::new(ramp, loads.each, real)?);
         }
         let [of_ramps, of_halves] = if is_trial { [1; 2] } else { PASSES };
         for pass in 1..=of_ramps + of_halves {
@@ -69,7 +70,10 @@ impl Seen {
         for ((load, real), counted) in self.bursts.iter().zip(&counted) {
             samples.extend(of(std::slice::from_ref(real), counted, load.weight));
         }
-        let counted = runs::simulated(self.ramps.iter().filter(|_| with_ramps).map(Measured::text), profile)?;
+        if !with_ramps {
+            return Ok(samples);
+        }
+        let counted = runs::simulated(self.ramps.iter().map(Measured::text), profile)?;
         for (ramp, counted) in self.ramps.iter().zip(&counted) {
             samples.extend(of(&ramp.runs, counted, 1.0));
             samples.extend(ramp.sample(counted, pool::jobs(None)));

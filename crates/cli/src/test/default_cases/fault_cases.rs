@@ -1,12 +1,12 @@
-//! The ordinary misfortunes that fit what a program does.
+//! The ordinary fault cases that fit what a program does.
 
 use report::Commits;
 
-use super::seen::{Seen, is_plain};
+use super::activity::{ProgramActivity, is_plain};
 
 const BROKERS: &str = "{b1, b2, b3}";
 
-pub struct Misfortune {
+pub struct FaultCase {
     pub name: &'static str,
     pub about: &'static str,
     pub instances: u32,
@@ -15,34 +15,34 @@ pub struct Misfortune {
     seconds: u64,
 }
 
-impl Misfortune {
+impl FaultCase {
     /// Each fault has its second in the phase.
     fn new(name: &'static str, about: &'static str, seconds: u64, faults: &[(u64, String)]) -> Self {
         let faults = faults.iter().map(|(at, keys)| format!(r#"at = "test + {at}s", {keys}"#)).collect();
         Self { name, about, instances: 1, faults, seconds }
     }
 
-    pub fn scenario(&self, seen: &Seen) -> String {
-        seen.scenario(self.name, self.about, self.instances, &self.faults, self.seconds)
+    pub fn scenario(&self, program: &ProgramActivity) -> String {
+        program.scenario(self.name, self.about, self.instances, &self.faults, self.seconds)
     }
 }
 
-pub fn fitting(seen: &Seen) -> Vec<Misfortune> {
-    let mut all = of_writing(seen);
-    all.extend(of_reading(seen));
-    if !seen.is_job() {
-        all.extend(of_instances(seen));
+pub fn fitting(program: &ProgramActivity) -> Vec<FaultCase> {
+    let mut all = of_writing(program);
+    all.extend(of_reading(program));
+    if !program.is_job() {
+        all.extend(of_instances(program));
     }
     let cut = format!(r#"cut = "app-1 | {BROKERS}", for = "4s""#);
     let reset = format!(r#"reset_connections = "app-1 | {BROKERS}""#);
-    all.push(Misfortune::new(
+    all.push(FaultCase::new(
         "network-outage",
         "Its links are cut, and its connections reset",
         8,
         &[(0, cut), (3, reset)],
     ));
     let roll = r#"roll = ["b1", "b2", "b3"], pause = "1s""#.to_owned();
-    all.push(Misfortune::new("rolling-restart", "The brokers restart one after the other", 10, &[(0, roll)]));
+    all.push(FaultCase::new("rolling-restart", "The brokers restart one after the other", 10, &[(0, roll)]));
     all
 }
 
@@ -54,33 +54,33 @@ fn kill(hosts: &str, seconds: u64) -> String {
     format!(r#"kill = "{hosts}", restart_after = "{seconds}s""#)
 }
 
-fn of_writing(seen: &Seen) -> Vec<Misfortune> {
-    let writes = &seen.activity.writes;
+fn of_writing(program: &ProgramActivity) -> Vec<FaultCase> {
+    let writes = &program.activity.writes;
     let Some(most) = writes.iter().max_by_key(|it| it.records) else { return Vec::new() };
     let mut all = Vec::new();
     if writes.iter().any(|it| it.acks != 0) {
         let faults = [0, 3].map(|at| (at, lost_response("Produce")));
-        all.push(Misfortune::new("lost-response", "Records are stored, and the response is lost", 6, &faults));
+        all.push(FaultCase::new("lost-response", "Records are stored, and the response is lost", 6, &faults));
     }
-    let leader = seen.leader(&most.topic, &most.partitions);
+    let leader = program.leader(&most.topic, &most.partitions);
     let faults = [(0, format!(r#"cut = "{leader} | except({leader})", for = "2s""#)), (1, kill(&leader, 5))];
-    all.push(Misfortune::new("lost-leader", "A leader is cut off from its followers, then killed", 8, &faults));
+    all.push(FaultCase::new("lost-leader", "A leader is cut off from its followers, then killed", 8, &faults));
     if writes.iter().any(|it| it.is_transactional) {
         let faults = [(0, lost_response("EndTxn"))];
-        all.push(Misfortune::new("lost-commit", "A transaction ends, and the response is lost", 6, &faults));
+        all.push(FaultCase::new("lost-commit", "A transaction ends, and the response is lost", 6, &faults));
     }
     all
 }
 
-fn of_reading(seen: &Seen) -> Vec<Misfortune> {
+fn of_reading(program: &ProgramActivity) -> Vec<FaultCase> {
     let mut all = Vec::new();
-    if let Some(most) = seen.activity.reads.iter().max_by_key(|it| it.records) {
-        let faults = [(0, kill(&seen.leader(&most.topic, &most.partitions), 4))];
-        all.push(Misfortune::new("killed-source", "A broker that it reads from is killed", 6, &faults));
+    if let Some(most) = program.activity.reads.iter().max_by_key(|it| it.records) {
+        let faults = [(0, kill(&program.leader(&most.topic, &most.partitions), 4))];
+        all.push(FaultCase::new("killed-source", "A broker that it reads from is killed", 6, &faults));
     }
-    if let Some(group) = seen.activity.groups.first() {
+    if let Some(group) = program.activity.groups.first() {
         let host = if is_plain(&group.name) { format!("coordinator({})", group.name) } else { "any".to_owned() };
-        all.push(Misfortune::new(
+        all.push(FaultCase::new(
             "killed-coordinator",
             "The coordinator of its group is killed",
             8,
@@ -90,12 +90,12 @@ fn of_reading(seen: &Seen) -> Vec<Misfortune> {
     all
 }
 
-fn of_instances(seen: &Seen) -> Vec<Misfortune> {
-    let group = seen.group();
+fn of_instances(program: &ProgramActivity) -> Vec<FaultCase> {
+    let group = program.group();
     let beyond = group.map_or(0, |group| group.session_ms.div_ceil(1_000)) + 3;
-    let mut all = vec![match seen.activity.groups.iter().map(|group| group.commits).max() {
+    let mut all = vec![match program.activity.groups.iter().map(|group| group.commits).max() {
         None | Some(Commits::Never) => {
-            Misfortune::new("killed", "It is killed, and starts again", 5, &[(0, kill("app-1", 1))])
+            FaultCase::new("killed", "It is killed, and starts again", 5, &[(0, kill("app-1", 1))])
         }
         Some(_) => {
             let commits = format!("{{OffsetCommit, TxnOffsetCommit}} answers {BROKERS} -> app-1");
@@ -104,18 +104,18 @@ fn of_instances(seen: &Seen) -> Vec<Misfortune> {
                 (0, format!(r#"on = "struck(commit) + 50ms", {}"#, kill("app-1", 1))),
             ];
             // Clients commit every 5 s unless they are told otherwise.
-            Misfortune::new("killed-after-commit", "It is killed just after a commit", 8, &faults)
+            FaultCase::new("killed-after-commit", "It is killed just after a commit", 8, &faults)
         }
     }];
     let Some(group) = group else { return all };
     let pause = [(0, format!(r#"pause = "app-1", for = "{beyond}s""#))];
-    all.push(Misfortune::new("long-pause", "It stands still for longer than its session", beyond + 4, &pause));
+    all.push(FaultCase::new("long-pause", "It stands still for longer than its session", beyond + 4, &pause));
     // Two instances with one fixed id would only fence each other.
-    if !group.is_static && seen.activity.transactional_ids.is_empty() {
+    if !group.is_static && program.activity.transactional_ids.is_empty() {
         let faults = [(1, kill("app-2", beyond))];
         let second =
-            Misfortune::new("second-instance", "A second instance is killed, and comes back", beyond + 9, &faults);
-        all.push(Misfortune { instances: 2, ..second });
+            FaultCase::new("second-instance", "A second instance is killed, and comes back", beyond + 9, &faults);
+        all.push(FaultCase { instances: 2, ..second });
     }
     all
 }
@@ -127,14 +127,18 @@ mod tests {
     use super::*;
     use search::plan::valid;
 
-    /// The names of the misfortunes of a program that has done this. Each must be a valid scenario.
+    /// The names of the fault cases of a program that has done this. Each must be a valid scenario.
     fn names(done: serde_json::Value) -> Vec<&'static str> {
         let mut activity = json!(report::Activity::default());
-        done.as_object().unwrap().iter().for_each(|(key, value)| activity[key] = value.clone());
-        let mut seen = Seen::default();
-        seen.add(serde_json::from_value(activity).unwrap());
-        let all = fitting(&seen);
-        all.iter().for_each(|it| assert!(valid(&it.scenario(&seen)).is_some(), "{}", it.scenario(&seen)));
+        for (key, value) in done.as_object().unwrap().iter() {
+            activity[key] = value.clone();
+        }
+        let mut program = ProgramActivity::default();
+        program.add(serde_json::from_value(activity).unwrap());
+        let all = fitting(&program);
+        for it in all.iter() {
+            assert!(valid(&it.scenario(&program)).is_some(), "{}", it.scenario(&program));
+        }
         all.iter().map(|it| it.name).collect()
     }
 

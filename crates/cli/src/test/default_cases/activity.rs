@@ -12,7 +12,7 @@ const LONG_WARMUP_S: u64 = 20;
 const LOADS_MAX: usize = 16;
 
 #[derive(Default)]
-pub struct Seen {
+pub struct ProgramActivity {
     pub activity: Activity,
     /// The topics that exist from the beginning.
     topics: BTreeSet<String>,
@@ -34,7 +34,7 @@ pub fn is_plain(name: &str) -> bool {
     (1..250).contains(&name.len()) && name.chars().all(|it| it.is_ascii_alphanumeric() || "._-".contains(it))
 }
 
-impl Seen {
+impl ProgramActivity {
     /// Adds what a calm run has shown. Returns whether the program would do more in another one.
     pub fn add(&mut self, activity: Activity) -> bool {
         let before = self.needs.clone();
@@ -67,8 +67,10 @@ impl Seen {
 
     /// The broker that leads one of these partitions. A scenario cannot name a topic that the program creates.
     pub fn leader(&self, topic: &str, partitions: &[i32]) -> String {
-        let partition = partitions.first().filter(|_| self.topics.contains(topic));
-        partition.map_or("b1".to_owned(), |partition| format!("leader({topic}/{partition})"))
+        match partitions.first() {
+            Some(partition) if self.topics.contains(topic) => format!("leader({topic}/{partition})"),
+            _ => "b1".to_owned(),
+        }
     }
 
     /// What it does, each in a line.
