@@ -51,7 +51,7 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<
     let MergeArguments { folders, out, shrink, verbose } = arguments;
     let (parts, sources) = match read_all(folders).and_then(|sources| Ok((join(&sources)?, sources))) {
         Ok(read) => read,
-        Err(why) => return Ok(terminal.refuse(&why)),
+        Err(error) => return Ok(terminal.refuse(&error.to_string())),
     };
     for (path, part) in &sources {
         if let Err(error) = folder::prepare(out, &part.head.scenario, None) {

@@ -107,18 +107,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("computer", &["protocol", "report", "runtime", "scenario", "sim"]),
     (
         "explain",
-        &[
-            "audit",
-            "computer",
-            "history",
-            "program_host",
-            "protocol",
-            "report",
-            "runtime",
-            "scenario",
-            "sim",
-            "transcript",
-        ],
+        &["audit", "history", "program_host", "protocol", "report", "runtime", "scenario", "sim", "transcript"],
     ),
     ("shrink", &["explain", "protocol", "report", "scenario"]),
     (
@@ -164,7 +153,6 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "history",
             "instrument",
             "pages",
-            "player",
             "probe",
             "protocol",
             "real_cluster",

@@ -98,7 +98,11 @@ impl Reader<'_> {
             UseTree::Name(name) => self.take(&with(name.ident.to_string())),
             UseTree::Rename(name) => self.take(&with(name.ident.to_string())),
             UseTree::Glob(_) => self.take(&with("*".to_owned())),
-            UseTree::Group(group) => group.items.iter().for_each(|tree| self.take_tree(before, tree)),
+            UseTree::Group(group) => {
+                for tree in &group.items {
+                    self.take_tree(before, tree);
+                }
+            }
         }
     }
 }

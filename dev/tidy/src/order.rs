@@ -13,7 +13,10 @@ fn listed(text: &str) -> Vec<Vec<&str>> {
     let items = lines.filter_map(|line| {
         let (mark, rest) = line.trim().split_once(' ')?;
         let is_item = mark == "-" || mark.strip_suffix('.').is_some_and(|number| number.parse::<u32>().is_ok());
-        let names = rest.split(':').next().filter(|_| is_item)?;
+        if !is_item {
+            return None;
+        }
+        let names = rest.split(':').next()?;
         Some(names.split('`').skip(1).step_by(2).map(|name| name.trim_end_matches('/')).collect::<Vec<_>>())
     });
     items.filter(|names| !names.is_empty()).collect()

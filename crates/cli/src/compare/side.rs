@@ -22,7 +22,7 @@ const DEPTH: usize = 2;
 #[derive(Debug, thiserror::Error)]
 pub enum SideError {
     #[error("{0}\n  a side is the folder of a run (OUT/SCENARIO/SEED) or of a sweep, or one with runs")]
-    NoJournals(Box<dyn std::error::Error>),
+    NoJournals(search::sweep::merge::MergeError),
     #[error("{} has sweeps with different options; name one of its sweep*.jsonl", path.display())]
     MixedSweeps { path: PathBuf },
     #[error("{} has no runs with figures; sweep again with this release", path.display())]
@@ -109,7 +109,7 @@ impl Side {
     }
 
     fn of_sweep(path: &Path) -> Result<Self, SideError> {
-        let (parts, absent) = journals(path).map_err(|error| SideError::NoJournals(error.into()))?;
+        let (parts, absent) = journals(path).map_err(SideError::NoJournals)?;
         let mut runs = Vec::new();
         for Part { head, records } in &parts {
             if head.order.options() != parts[0].head.order.options() {
@@ -138,7 +138,7 @@ impl Side {
         }
         runs.sort_by(|one, other| one.key().cmp(&other.key()));
         let head = &parts[0].head;
-        let trust = parts.iter().find_map(|part| Some(part.head.hardware.as_ref()?.1.as_str()));
+        let trust = parts.iter().find_map(|part| Some(part.head.hardware.as_ref()?.trust.as_str()));
         let whose = Part::whose(&parts);
         let about = about(&head.build, &head.order.options(), head.hardware_name(), trust, whose.as_deref());
         let gaps = parts.iter().flat_map(|part| part.gaps()).chain(absent).collect();

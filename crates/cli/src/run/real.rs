@@ -16,6 +16,7 @@ use report::{RealTarget, shell_word};
 use scenario::units::show_size;
 use scenario::{Reading, Scenario, code};
 use search::seeds::Seeds;
+use search::versioned;
 
 use super::arguments::RunArguments;
 use super::shards::{self, Head, ShardFile};
@@ -120,7 +121,10 @@ fn possible(mut reading: Reading, seed: u64, arguments: &RealArguments) -> Resul
         for (index, why) in impossible(scenario, &abilities, &arguments.options()) {
             let fault = &scenario.faults[index];
             let title = format!("the fault {} is not possible on this target", fault.label);
-            problems.error(code::CANNOT_WORK, fault.span.clone(), title).label(why.to_string()).note("--skip-faults leaves it out");
+            problems
+                .error(code::CANNOT_WORK, fault.span.clone(), title)
+                .label(why.to_string())
+                .note("--skip-faults leaves it out");
         }
     }
     let Reading { scenario, problems, source } = reading;
@@ -195,7 +199,10 @@ fn one(
     let finished = finished.map_err(|why| Unfit(format!("{why}{}", after.unwrap_or_default())))?;
 
     let mut result = blank(&order.plan, &file.display().to_string(), &arguments.sets, seed, &build());
-    let clean_up = match &cleaned { Ok(done) => done.clone(), Err(why) => format!("failed: {why}") };
+    let clean_up = match &cleaned {
+        Ok(done) => done.clone(),
+        Err(why) => format!("failed: {why}"),
+    };
     let target = real_target(real, &order, clean_up);
     on_target(&mut result, real.target.on.as_ref().map_or("local", On::word), target);
     let evidence = finished.conclude(&order.plan, &mut result);
@@ -219,7 +226,7 @@ fn one(
             notes: order.notes,
             share,
         };
-        more.push((shards::FILE, serde_json::to_vec(&file).map_err(io::Error::other)?));
+        more.push((shards::FILE, versioned::to_json(&file, shards::SCHEMA_VERSION).map_err(io::Error::other)?));
     }
     let name = format!("{name}-{}", result.target);
     let evidence =

@@ -12,6 +12,7 @@ use real_cluster::run::Share;
 use report::RealTarget;
 use report::conclusion::blank;
 use search::plan::valid;
+use search::versioned;
 use serde::{Deserialize, Serialize};
 
 use super::shown::{Shown, on_target};
@@ -19,6 +20,9 @@ use crate::report::MergeArguments;
 use crate::shared::terminal::Terminal;
 
 pub const FILE: &str = "shard.json";
+
+/// The version of the file's format. A new key does not change it.
+pub const SCHEMA_VERSION: u32 = 1;
 
 /// How many levels of folders are searched.
 const DEPTH: usize = 5;
@@ -72,8 +76,8 @@ enum ShardError {
     NoFile { folder: PathBuf },
     #[error(transparent)]
     Unreadable(#[from] folder::ReadError),
-    #[error("{} is damaged: {error}", path.display())]
-    Damaged { path: PathBuf, error: serde_json::Error },
+    #[error(transparent)]
+    Format(#[from] versioned::FormatError),
     #[error("{} and {} are the same shard; name the folders of one run", first.display(), second.display())]
     SameShard { first: PathBuf, second: PathBuf },
     #[error(
@@ -95,10 +99,7 @@ fn read(arguments: &MergeArguments) -> Result<Vec<ShardFile>, ShardError> {
         paths.extend(found);
     }
     for path in paths {
-        let shard: ShardFile = match serde_json::from_str(&folder::read(&path)?) {
-            Ok(shard) => shard,
-            Err(error) => return Err(ShardError::Damaged { path, error }),
-        };
+        let shard: ShardFile = versioned::from_json(&path, &folder::read(&path)?, SCHEMA_VERSION)?;
         for (first, known) in &shards {
             if known.head != shard.head {
                 return Err(ShardError::OtherRun { first: first.clone(), second: path });

@@ -1,6 +1,5 @@
 //! The run that a command is about, named by its folder, by its token, or by a scenario and a seed.
 
-use std::error::Error;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -51,8 +50,10 @@ pub enum SubjectError {
     Real { name: String },
     #[error("{0}; name the run by its scenario and --seed N, or run it again")]
     NoToken(folder::ReadError),
-    #[error("{0}")]
-    Token(Box<dyn Error>),
+    #[error(transparent)]
+    Token(#[from] search::token::TokenError),
+    #[error(transparent)]
+    Unreadable(#[from] folder::ReadError),
     #[error("the seed differs: the run has {own}, not {given}")]
     OtherSeed { own: u64, given: u64 },
     #[error("the options differ: the run has{}, not{given}", if own.is_empty() { " none" } else { own })]
@@ -62,12 +63,12 @@ pub enum SubjectError {
          `simctl test` makes a new run"
     )]
     NeedsFolder,
-    #[error("{0}")]
-    Journal(Box<dyn Error>),
+    #[error(transparent)]
+    Journal(#[from] explain::journal::UnusableJournal),
     #[error("{}\n       nothing was run; --force runs it nevertheless", differences.join("\n       "))]
     Differs { differences: Vec<String> },
-    #[error("{0}")]
-    Plant(Box<dyn Error>),
+    #[error(transparent)]
+    Plant(#[from] probe::PlantError),
 }
 
 /// A run that can be made again.
@@ -106,13 +107,8 @@ fn plan_of(path: &Path, sets: &[String], seed: u64) -> Result<Scenario, SubjectE
 }
 
 impl Subject {
-    /// [`Self::locate`], with the error as its message.
-    pub fn find(arguments: &SubjectArguments) -> Result<Self, String> {
-        Self::locate(arguments).map_err(|error| error.to_string())
-    }
-
     /// Finds the run.
-    pub fn locate(arguments: &SubjectArguments) -> Result<Self, SubjectError> {
+    pub fn find(arguments: &SubjectArguments) -> Result<Self, SubjectError> {
         let SubjectArguments { run, seed, sets, plant, .. } = arguments.clone();
         let name = run.display().to_string();
         if !is_run(&run) {
@@ -138,7 +134,7 @@ impl Subject {
             Some(folder) => folder::read(&folder.join("token.txt")).map_err(SubjectError::NoToken)?,
             None => name,
         };
-        let token = Token::read(&text).map_err(|error| SubjectError::Token(error.into()))?;
+        let token = Token::read(&text)?;
         if let Some(given) = seed
             && given != token.seed
         {
@@ -171,7 +167,9 @@ impl Subject {
                 build_name(&own)
             ));
         }
-        if now != token.plan {
+        // This build may write the same plan with other keys than the build that stored it.
+        let is_untouched = folder.is_some() && digest(&folder::read(&file)?) == token.plan;
+        if !is_untouched && now != token.plan {
             let file = file.display();
             differences
                 .push(format!("the scenario differs: the run had the plan {}, and {file} gives {now}", token.plan));
@@ -183,18 +181,18 @@ impl Subject {
     /// Finds the run and plants its bug in this process. Unless `force` is set, a run is refused if it would not be the
     /// same.
     pub fn to_play(arguments: &SubjectArguments, force: bool) -> Result<Self, SubjectError> {
-        let subject = Self::locate(arguments)?;
+        let subject = Self::find(arguments)?;
         if subject.folder.is_none() && !subject.plan.programs.is_empty() {
             return Err(SubjectError::NeedsFolder);
         }
         if let Some(journal) = subject.journal() {
-            journal.check(&subject.journal_name).map_err(|error| SubjectError::Journal(error.into()))?;
+            journal.check(&subject.journal_name)?;
         }
         if !force && !subject.differences.is_empty() {
             return Err(SubjectError::Differs { differences: subject.differences });
         }
         if let Some(plant) = &subject.plant {
-            probe::plant(plant).map_err(|error| SubjectError::Plant(error.into()))?;
+            probe::choose_plant(plant)?;
         }
         Ok(subject)
     }

@@ -88,7 +88,7 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
         terminal.use_json_lines();
     }
     if let Some(name) = plant {
-        probe::plant(name).map_err(CommandError::Usage)?;
+        probe::choose_plant(name).map_err(CommandError::usage)?;
     }
     let seeds: Vec<u64> = arguments.seeds.as_ref().map_or(vec![1], |seeds| seeds.iter().collect());
     batch::limit(seeds.len() * values.len())?;

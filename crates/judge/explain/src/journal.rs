@@ -6,7 +6,6 @@ use std::fs::File;
 use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 
-use computer::folder;
 use program_host::{JournalError, Outside, Recording, Replay, check_journal};
 
 const FILE: &str = "journal.bin";
@@ -43,7 +42,8 @@ impl Journal {
     }
 
     pub fn record<'a>(&self, outside: &'a mut dyn Outside, run: &str) -> io::Result<Recording<'a, impl Write + use<>>> {
-        let file = File::create(&self.0).map_err(|error| folder::at(&self.0, &error))?;
+        let file = File::create(&self.0)
+            .map_err(|error| io::Error::new(error.kind(), format!("failed to write {}: {error}", self.0.display())))?;
         Ok(Recording::new(outside, BufWriter::new(file), run))
     }
 

@@ -104,12 +104,6 @@ pub struct ReadError {
     pub error: io::Error,
 }
 
-impl From<ReadError> for String {
-    fn from(error: ReadError) -> Self {
-        error.to_string()
-    }
-}
-
 /// Reads a file of a report.
 #[expect(clippy::disallowed_methods, reason = "the command line reads its own files")]
 pub fn read(path: &Path) -> Result<String, ReadError> {

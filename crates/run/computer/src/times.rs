@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-pub use protocol::run_time::nanos;
+use protocol::run_time::nanos;
 
 /// A time with three digits and a unit: `250ms`, `2.31s`.
 pub fn short(time: Duration) -> String {

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use runtime::Env;
-use server::ClientFileError;
 use runtime::credentials::Peer;
+use server::ClientFileError;
 
 /// All clients on this `Env` get the TLS and SASL of the file.
 pub fn log_in(env: &Env, command_config: Option<&Path>) -> Result<(), ClientFileError> {

@@ -49,5 +49,5 @@ pub fn during<T>(run: impl FnOnce() -> T) -> T {
 }
 
 fn plant(bug: &str) {
-    probe::plant(bug).expect("a known bug in a build that has planted one");
+    probe::choose_plant(bug).expect("a known bug in a build that has planted one");
 }

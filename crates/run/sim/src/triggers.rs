@@ -181,7 +181,7 @@ mod tests {
     }
 
     fn cue(line: usize, before: u32, at_ms: u64) -> Cue {
-        Cue { line, before, at_ns: at_ms * MS, there: Some("b2".to_owned()) }
+        Cue { line, before, at: Time(at_ms * MS), there: Some("b2".to_owned()) }
     }
 
     /// Replicas of orders/0 truncate their logs every 10 ms, and of another partition between. Returns the cues.

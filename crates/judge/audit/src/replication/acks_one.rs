@@ -4,7 +4,7 @@
 //! `acks_one_lost` counts such records. C-DUP and C-ORD judge what is promised with acks=0.
 
 use check::Violation;
-use check::fate::{Fate, Fates};
+use check::fate::{RecordOutcome, RecordOutcomes};
 use history::hosts::HostOf;
 use history::{Run, Seconds, Send, SendOutcome};
 use protocol::run_time::Time;
@@ -46,14 +46,14 @@ impl Memory {
 
     /// Checks that lost records had a reason to be lost.
     pub(super) fn judge_acks_one(&mut self, run: &Run<'_>) {
-        let fates = Fates::new(run);
+        let fates = RecordOutcomes::new(run);
         for send in run.history.sends.iter().filter(|send| send.acks == 1) {
             let SendOutcome::Ok(offset) = send.outcome else { continue };
             self.acks_one.judged += 1;
             let lost = match fates.of(send, offset) {
-                Fate::There => continue,
-                Fate::Excused(why) => Absence::Excused(why),
-                Fate::DeletedEarly(_) | Fate::Gone(_) => self.absence(send, offset),
+                RecordOutcome::There => continue,
+                RecordOutcome::Excused(why) => Absence::Excused(why),
+                RecordOutcome::DeletedEarly(_) | RecordOutcome::Gone(_) => self.absence(send, offset),
             };
             let (acked, why) = match lost {
                 Absence::Wrong(acked, why) => (acked, why),

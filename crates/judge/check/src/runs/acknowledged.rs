@@ -8,7 +8,7 @@ use protocol::TopicPartition;
 use super::count::Count;
 use super::fate::{RunOutcome, fates};
 use super::model::{Log, Run, Seen};
-use crate::fate::{self, Fates};
+use crate::fate::{self, RecordOutcomes};
 use crate::judge::{Findings, UNPROTECTED};
 
 const ELECTED: &str = "a later leader epoch began at or below the record's offset";
@@ -44,7 +44,7 @@ pub fn judge_acks_one(
 ) {
     let mut sends: Vec<&Send> = run.history.sends.iter().filter(|send| send.acks == 1).collect();
     sends.sort_by_key(|send| (&send.partition, send.client_id(), send.done_ns));
-    let fates = Fates::new(run);
+    let fates = RecordOutcomes::new(run);
     let mut count = Count::default();
     for own in sends.chunk_by(|one, next| one.partition == next.partition && one.client_id() == next.client_id()) {
         let Send { partition, load, client, .. } = own[0];
@@ -52,10 +52,10 @@ pub fn judge_acks_one(
         let parts = own.iter().filter_map(|send| {
             let SendOutcome::Ok(offset) = send.outcome else { return None };
             let fate = match fates.of(send, offset) {
-                fate::Fate::There => RunOutcome::There,
-                fate::Fate::Excused(why) => RunOutcome::Excused(why),
-                fate::Fate::DeletedEarly(_) => RunOutcome::DeletedEarly,
-                fate::Fate::Gone(_) => RunOutcome::Missing,
+                fate::RecordOutcome::There => RunOutcome::There,
+                fate::RecordOutcome::Excused(why) => RunOutcome::Excused(why),
+                fate::RecordOutcome::DeletedEarly(_) => RunOutcome::DeletedEarly,
+                fate::RecordOutcome::Gone(_) => RunOutcome::Missing,
             };
             Some((Run::new(offset.0 as u64, 1, 0, send.id), fate))
         });

@@ -55,14 +55,30 @@ pub const PLANTS: &[Plant] = &{
     all
 };
 
-/// Chooses the planted bug of this process. The error lists the bugs that this build can plant.
+/// Why a bug cannot be planted.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum PlantError {
+    #[error("this build cannot plant bugs (feature `planted` is off)")]
+    FeatureOff,
+    #[error("unknown bug `{name}`; known: {}", PLANTS.iter().map(|plant| plant.name).collect::<Vec<_>>().join(", "))]
+    Unknown { name: String },
+}
+
+/// [`choose_plant`] as it was released, with the error as its message.
 pub fn plant(name: &str) -> Result<(), String> {
-    let known = || PLANTS.iter().map(|plant| plant.name).collect::<Vec<_>>().join(", ");
+    choose_plant(name).map_err(|error| error.to_string())
+}
+
+/// Chooses the planted bug of this process.
+pub fn choose_plant(name: &str) -> Result<(), PlantError> {
     if !instrument::CAN_PLANT {
-        return Err("this build cannot plant bugs (feature `planted` is off)".to_owned());
+        return Err(PlantError::FeatureOff);
     }
-    let row = PLANTS.iter().find(|plant| plant.name == name);
-    instrument::plant(row.ok_or_else(|| format!("unknown bug `{name}`; known: {}", known()))?.name);
+    let Some(row) = PLANTS.iter().find(|plant| plant.name == name) else {
+        return Err(PlantError::Unknown { name: name.to_owned() });
+    };
+    instrument::plant(row.name);
     Ok(())
 }
 
@@ -109,7 +125,7 @@ mod tests {
 
     #[test]
     fn the_error_for_an_unknown_bug_lists_the_known() {
-        let error = super::plant("no_such_bug").unwrap_err();
+        let error = super::choose_plant("no_such_bug").unwrap_err().to_string();
         assert!(error.contains("feature `planted` is off") || error.contains("trunc_to_hw"), "{error}");
     }
 }

@@ -40,8 +40,8 @@ pub enum CorpusError {
     #[error("{}", folder::at(folder, cause))]
     Folder { folder: PathBuf, cause: io::Error },
     /// The file of a plan cannot be read. `why` names it.
-    #[error("{why}")]
-    Unreadable { why: String },
+    #[error(transparent)]
+    Unreadable(#[from] folder::ReadError),
     #[error("{} is no plan of a corpus: it does not begin with `{}`; delete it", file.display(), HEAD.trim_end())]
     NoFeatures { file: PathBuf },
 }
@@ -131,7 +131,7 @@ impl<'a> Corpus<'a> {
         let names: Vec<String> = branches.chain(fault_words().map(|word| format!("fault:{word}"))).collect();
         let mut known = Known { plans: Vec::new(), runs: vec![vec![0; names.len()]; names.len()] };
         for file in files {
-            let text = folder::read(&file).map_err(|why| CorpusError::Unreadable { why })?;
+            let text = folder::read(&file)?;
             let Some(reached) = text.lines().next().and_then(|first| first.strip_prefix(HEAD.trim_end())) else {
                 return Err(CorpusError::NoFeatures { file });
             };

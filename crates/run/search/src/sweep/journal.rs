@@ -15,8 +15,8 @@ use super::record::Record;
 #[non_exhaustive]
 pub enum JournalError {
     /// The file cannot be read. `why` names it.
-    #[error("{why}")]
-    Unreadable { why: String },
+    #[error(transparent)]
+    Unreadable(#[from] folder::ReadError),
     #[error("{}:1: this is no journal of a sweep: {cause}", file.display())]
     NoJournal { file: PathBuf, cause: serde_json::Error },
     #[error("{}:1: another version of simctl wrote this journal", file.display())]
@@ -39,7 +39,7 @@ pub(super) fn text(part: &Part) -> String {
 
 /// Reads a journal.
 pub fn read(file: &Path) -> Result<Part, JournalError> {
-    let text = folder::read(file).map_err(|why| JournalError::Unreadable { why })?;
+    let text = folder::read(file)?;
     parse(file, &text)
 }
 

@@ -3,8 +3,8 @@
 use std::convert::Infallible;
 
 use history::hosts::{host_of, node_id};
+use player::{Begun, Fault, Roles, SkipReason, Target, Timeline, faults};
 use protocol::run_time::Time;
-use player::{Begun, Fault, SkipReason, Roles, Target, Timeline, faults};
 use rand_chacha::ChaCha8Rng;
 use report::ResourceRow;
 use report::measure::Window;

@@ -37,6 +37,20 @@ fn a_failed_run_has_a_story_a_page_and_a_token() {
 }
 
 #[test]
+fn a_stored_plan_is_known_by_its_bytes() {
+    let workdir = Workdir::new();
+    workdir.run("run echo --seed 1 --out .", 0, "PASS");
+    // Another build writes the same plan with other bytes, and its token has their digest.
+    let plan = workdir.read("echo/1/scenario.resolved.toml") + "\n";
+    let digest = plan.bytes().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
+    let token = workdir.read("echo/1/token.txt");
+    workdir.write("echo/1/token.txt", &token.replacen(token.split(':').nth(3).unwrap(), &format!("{digest:08x}"), 1));
+    workdir.run("replay echo/1", 2, "the scenario differs");
+    workdir.write("echo/1/scenario.resolved.toml", &plan);
+    workdir.run("replay echo/1", 0, "PASS");
+}
+
+#[test]
 fn the_longest_wait_of_a_record_is_the_slow_disk() {
     let slow = "timeline.faults=[{at='1s',slow_disk='follower(orders/0)',write='80ms',for='1s'}]";
     let printed =
