@@ -9,7 +9,7 @@ use crate::circumstances::{Conditions, OverloadRow};
 use crate::controllers::ActiveControllers;
 use crate::decision::{broken, decide};
 use crate::measure::{
-    Delivery, Gaps, Gauge, Input, Ledger, Logs, Measured, OUTAGE_NS, RampRow, Window, counts, from_sources, gaps,
+    Consumption, Delivery, Gaps, Gauge, Input, Logs, Measured, OUTAGE_NS, RampRow, Window, counts, from_sources, gaps,
     groups_of, measure_with,
 };
 use crate::objective::{ObjectiveInput, ProgramRecovery};
@@ -120,20 +120,20 @@ impl Course<'_> {
         let gaps = gaps(&responses, end_ns);
         let history = responses.by_commits();
         let input = Input { history: &history, gaps: &gaps, windows, faults, gauges, end_ns };
-        let ledger = Ledger::of(&input, logs, &|load, phase| scenario.pauses(load, phase));
-        let (mut measured, delivery) = measure_with(&input, &ledger);
+        let consumption = Consumption::of(&input, logs, &|load, phase| scenario.pauses(load, phase));
+        let (mut measured, delivery) = measure_with(&input, &consumption);
         measured.ramps = records.ramps;
         measured.lost = acks::gone(self.setup, records.history, read_back, logs);
-        measured.groups = groups_of(&input, &ledger, self.milestones);
+        measured.groups = groups_of(&input, &consumption, self.milestones);
         result.acks = acks::count(records.history, read_back, logs);
         let pipelines = Pipelines::of(records.history, end_ns);
         let basis = Basis { history: &history, gaps: &gaps, pipelines: &pipelines };
         self.judge(result, measured, delivery, basis, records.recoveries);
 
-        let broken_laws = laws::broken(&laws::Books {
+        let broken_laws = laws::broken(&laws::LawInput {
             measured: &result.measured,
             delivery: &result.delivery,
-            ledger: &ledger,
+            consumption: &consumption,
             history: &history,
             responses: &responses,
             windows,

@@ -6,8 +6,8 @@ use history::{Send, SendOutcome};
 use protocol::TopicPartition;
 
 use super::count::Count;
-use super::fate::{RunOutcome, fates};
 use super::model::{Log, Run, Seen};
+use super::outcome::{RunOutcome, outcomes};
 use crate::fate::{self, RecordOutcomes};
 use crate::judge::{Findings, UNPROTECTED};
 
@@ -21,7 +21,7 @@ pub(super) fn judge(seen: &Seen, findings: &mut Findings) -> u64 {
     let mut lost = 0;
     for writer in &seen.writers {
         let log = &seen.logs[writer.log];
-        let parts = writer.acked.iter().flat_map(|run| fates(run, log));
+        let parts = writer.acked.iter().flat_map(|run| outcomes(run, log));
         lost += if writer.is_durable {
             of_writer(&mut all, parts, log, &[], &writer.name)
         } else {
@@ -51,13 +51,13 @@ pub fn judge_acks_one(
         let starts = epoch_starts.get(partition).map_or(&[][..], Vec::as_slice);
         let parts = own.iter().filter_map(|send| {
             let SendOutcome::Ok(offset) = send.outcome else { return None };
-            let fate = match fates.of(send, offset) {
+            let outcome = match fates.of(send, offset) {
                 fate::RecordOutcome::There => RunOutcome::There,
                 fate::RecordOutcome::Excused(why) => RunOutcome::Excused(why),
                 fate::RecordOutcome::DeletedEarly(_) => RunOutcome::DeletedEarly,
                 fate::RecordOutcome::Gone(_) => RunOutcome::Missing,
             };
-            Some((Run::new(offset.0 as u64, 1, 0, send.id), fate))
+            Some((Run::new(offset.0 as u64, 1, 0, send.id), outcome))
         });
         of_writer(&mut count, parts, &Log::new(partition.clone()), starts, &run.history.client(*load, *client));
     }
@@ -80,9 +80,9 @@ fn of_writer(
     let who = ("acked to", name);
     let mut kept: Vec<Run> = Vec::new();
     let mut lost = 0;
-    for (run, fate) in parts {
+    for (run, outcome) in parts {
         let kept_end = kept.iter().rfind(|kept| kept.sequence < run.sequence).map_or(0, Run::end);
-        match fate {
+        match outcome {
             RunOutcome::There => {
                 count.tally.judged += run.count;
                 kept.push(run);

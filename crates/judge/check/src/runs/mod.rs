@@ -2,16 +2,16 @@
 
 mod acknowledged;
 mod count;
-mod fate;
 mod model;
 mod numbers;
+mod outcome;
 #[cfg(test)]
 mod tests;
 
 use crate::judge::Findings;
 use count::Count;
-use fate::{RunOutcome, fates};
 use numbers::Numbers;
+use outcome::{RunOutcome, outcomes};
 
 pub use acknowledged::judge_acks_one;
 pub use model::{FOREIGN, Log, Reading, Run, Seen, Writer};
@@ -49,9 +49,9 @@ fn reads(seen: &Seen) -> (Count, Count) {
     for reading in &seen.readings {
         let log = &seen.logs[reading.log];
         let who = ("read by", reading.name.as_str());
-        for (Run { offset, count, .. }, fate) in reading.runs.iter().flat_map(|run| fates(run, log)) {
+        for (Run { offset, count, .. }, outcome) in reading.runs.iter().flat_map(|run| outcomes(run, log)) {
             committed.tally.judged += count;
-            match fate {
+            match outcome {
                 RunOutcome::There => one_value.tally.judged += count,
                 RunOutcome::Excused(why) => one_value.tally.excuse(count as usize, why),
                 RunOutcome::Replaced => {
@@ -162,8 +162,9 @@ fn copies_and_order(seen: &Seen) -> (Count, Count) {
     // Without idempotence only the acknowledged offsets have an order, and a lost record has no place in it.
     for (writer, repeated) in seen.writers.iter().zip(&repeated).filter(|(writer, _)| !writer.is_idempotent) {
         let log = &seen.logs[writer.log];
-        let parts = writer.acked.iter().flat_map(|run| fates(run, log));
-        let mut there: Vec<Run> = parts.filter_map(|(run, fate)| (fate == RunOutcome::There).then_some(run)).collect();
+        let parts = writer.acked.iter().flat_map(|run| outcomes(run, log));
+        let mut there: Vec<Run> =
+            parts.filter_map(|(run, outcome)| (outcome == RunOutcome::There).then_some(run)).collect();
         there.sort_by_key(|run| run.offset);
         let mut newest = 0;
         for run in there {

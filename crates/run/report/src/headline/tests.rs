@@ -1,7 +1,7 @@
 //! The key figures and warnings of a run that is made by hand.
 
 use super::*;
-use crate::measure::made_up::S;
+use crate::measure::synthetic::S;
 use crate::measure::{GroupRow, Rebalance};
 use crate::tests::result;
 

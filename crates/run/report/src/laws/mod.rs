@@ -1,10 +1,10 @@
 //! Laws that the figures of every run obey. A broken law is a bug of the simulator, and no figure of that run can be
 //! believed.
 //!
-//! Each law compares figures that were derived in different ways: rows with series, the ledger of records with the
+//! Each law compares figures that were derived in different ways: rows with series, the consumption of records with the
 //! history and with the offsets that the recorder followed during the run, objectives with tables.
 
-mod books;
+mod input;
 mod readers;
 mod recovery;
 mod tables;
@@ -12,10 +12,10 @@ mod tables;
 #[cfg(test)]
 mod tests;
 
-pub use books::Books;
+pub use input::LawInput;
 
 /// `Err` has the figures that break the law.
-type Law = fn(&Books<'_>) -> Result<(), String>;
+type Law = fn(&LawInput<'_>) -> Result<(), String>;
 
 const LAWS: [(&str, Law); 7] = [
     ("sent = acknowledged + failed + open", tables::sends_add_up),
@@ -28,7 +28,7 @@ const LAWS: [(&str, Law); 7] = [
 ];
 
 /// A sentence for each broken law.
-pub fn broken(books: &Books<'_>) -> Vec<String> {
-    let broken = LAWS.iter().filter_map(|(name, law)| Some((name, law(books).err()?)));
+pub fn broken(input: &LawInput<'_>) -> Vec<String> {
+    let broken = LAWS.iter().filter_map(|(name, law)| Some((name, law(input).err()?)));
     broken.map(|(name, figures)| format!("a bug of simctl broke the law \"{name}\": {figures}")).collect()
 }

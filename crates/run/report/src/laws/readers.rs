@@ -4,28 +4,28 @@ use std::collections::BTreeMap;
 
 use history::SendOutcome;
 
-use crate::laws::books::Books;
-use crate::measure::Fate;
+use crate::laws::input::LawInput;
+use crate::measure::RecordOutcome;
 
 /// The acknowledgements are those of the phases' rows, the reads are counted in the history, and the lag is the last
-/// point of the series. The other terms count records for which the ledger has evidence.
-pub(super) fn records_add_up(books: &Books<'_>) -> Result<(), String> {
-    let history = books.history;
-    let measured = books.measured;
+/// point of the series. The other terms count records for which the consumption has evidence.
+pub(super) fn records_add_up(input: &LawInput<'_>) -> Result<(), String> {
+    let history = input.history;
+    let measured = input.measured;
     let mut lag_of_groups: BTreeMap<&str, u64> = BTreeMap::new();
-    for (reader, row) in books.ledger.readers.iter().zip(&books.delivery.readers) {
+    for (reader, row) in input.consumption.readers.iter().zip(&input.delivery.readers) {
         let acked: u64 = measured.phases.iter().filter(|it| it.topic == row.topic).map(|it| it.acked_within).sum();
         let mut is_read = vec![false; history.sends.len()];
-        let own = history.reads.iter().filter(|it| it.at_ns <= books.end_ns && reader.loads.contains(&it.load.into()));
+        let own = history.reads.iter().filter(|it| it.at_ns <= input.end_ns && reader.loads.contains(&it.load.into()));
         for send in own.filter_map(|read| history.send_of(read.value)) {
-            is_read[send.id as usize] = matches!(send.outcome, SendOutcome::Ok(_)) && send.done_ns < books.end_ns;
+            is_read[send.id as usize] = matches!(send.outcome, SendOutcome::Ok(_)) && send.done_ns < input.end_ns;
         }
         let read = is_read.into_iter().filter(|is_read| *is_read).count() as u64;
         let lag: u64 = reader.lag.values().filter_map(|series| series.last()).sum();
         let mut terms = vec![(read, "read"), (lag, "lag")];
         terms.extend(row.unread());
-        if !books.is_sound {
-            let missed = reader.waits.values().flatten().filter(|wait| wait.fate == Fate::Unexplained);
+        if !input.is_sound {
+            let missed = reader.waits.values().flatten().filter(|wait| wait.outcome == RecordOutcome::Unexplained);
             terms.push((missed.count() as u64, "missed"));
         }
         if terms.iter().map(|(records, _)| records).sum::<u64>() != acked || (row.read, row.lag) != (read, lag) {
@@ -53,11 +53,11 @@ pub(super) fn records_add_up(books: &Books<'_>) -> Result<(), String> {
     Ok(())
 }
 
-/// During the run `until` follows offsets; the ledger follows each record afterwards.
-pub(super) fn drained_phases_have_no_lag(books: &Books<'_>) -> Result<(), String> {
-    for (phase, at_ns, allowed) in books.drained {
+/// During the run `until` follows offsets; the consumption follows each record afterwards.
+pub(super) fn drained_phases_have_no_lag(input: &LawInput<'_>) -> Result<(), String> {
+    for (phase, at_ns, allowed) in input.drained {
         let mut slowest: BTreeMap<&str, u64> = BTreeMap::new();
-        for reader in &books.ledger.readers {
+        for reader in &input.consumption.readers {
             let waits = reader.waits.values().flatten().filter(|wait| wait.shows_in_offsets);
             let lag = waits.filter(|wait| wait.acked_ns < *at_ns && wait.until_ns > *at_ns).count() as u64;
             let most = slowest.entry(&reader.topic).or_default();

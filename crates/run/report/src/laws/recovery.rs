@@ -6,7 +6,7 @@ use std::ops::Range;
 use history::SendOutcome;
 
 use crate::duration;
-use crate::laws::books::Books;
+use crate::laws::input::LawInput;
 
 /// A record that waited for its acknowledgement or for a reader.
 struct Waited {
@@ -27,8 +27,8 @@ fn silence(records: &[Waited], at_ns: u64) -> Range<u64> {
     times.max_by_key(|time| time.end - time.start).unwrap_or_default()
 }
 
-pub(super) fn nothing_is_stalled(books: &Books<'_>) -> Result<(), String> {
-    let rows = books.measured.faults.iter().zip(&books.delivery.faults);
+pub(super) fn nothing_is_stalled(input: &LawInput<'_>) -> Result<(), String> {
+    let rows = input.measured.faults.iter().zip(&input.delivery.faults);
     let rows: Vec<_> = rows.filter_map(|(row, more)| Some((row, more, row.recover_ns?))).collect();
     if rows.is_empty() {
         return Ok(());
@@ -54,22 +54,22 @@ pub(super) fn nothing_is_stalled(books: &Books<'_>) -> Result<(), String> {
         Ok(())
     };
     let mut partitions: BTreeMap<_, Vec<Waited>> = BTreeMap::new();
-    for send in &books.responses.sends {
+    for send in &input.responses.sends {
         partitions.entry(&send.partition).or_default().push(Waited {
             from_ns: send.intended_ns,
-            to_ns: if send.outcome == SendOutcome::Unresolved { books.end_ns } else { send.done_ns },
+            to_ns: if send.outcome == SendOutcome::Unresolved { input.end_ns } else { send.done_ns },
             is_progress: matches!(send.outcome, SendOutcome::Ok(_)),
         });
     }
     partitions.iter().try_for_each(|(partition, records)| examine(&|| partition.to_string(), records, &[]))?;
-    for reader in &books.ledger.readers {
+    for reader in &input.consumption.readers {
         for (place, waits) in &reader.waits {
             let records = waits.iter().map(|wait| Waited {
                 from_ns: wait.acked_ns,
-                to_ns: wait.until_ns.min(books.end_ns),
+                to_ns: wait.until_ns.min(input.end_ns),
                 is_progress: wait.is_progress(),
             });
-            let who = || format!("{} in {}", reader.name, books.history.partitions[*place as usize]);
+            let who = || format!("{} in {}", reader.name, input.history.partitions[*place as usize]);
             examine(&who, &records.collect::<Vec<_>>(), &reader.paused)?;
         }
     }

@@ -1,15 +1,15 @@
-//! The laws hold for made-up runs, and each of them breaks if one figure is changed.
+//! The laws hold for synthetic runs, and each of them breaks if one figure is changed.
 
 use proptest::prelude::*;
 use scenario::slo;
 
-use super::{Books, broken};
-use crate::measure::Fate;
-use crate::measure::made_up::{END, FAULT, Figures, MS, MadeUp, S, arrivals, steady};
+use super::{LawInput, broken};
+use crate::measure::RecordOutcome;
+use crate::measure::synthetic::{END, FAULT, Figures, MS, S, SyntheticRun, arrivals, steady};
 use crate::{SloRow, SloVerdict};
 
-/// What the laws say about a run whose figures and books were changed.
-fn laws(run: &MadeUp, change: impl FnOnce(&mut Figures), amend: impl FnOnce(&mut Books<'_>)) -> Vec<String> {
+/// What the laws say about a run whose figures and input were changed.
+fn laws(run: &SyntheticRun, change: impl FnOnce(&mut Figures), amend: impl FnOnce(&mut LawInput<'_>)) -> Vec<String> {
     let mut figures = run.measure();
     change(&mut figures);
     let judged = SloRow {
@@ -24,10 +24,10 @@ fn laws(run: &MadeUp, change: impl FnOnce(&mut Figures), amend: impl FnOnce(&mut
         verdict: SloVerdict::Met,
         why: None,
     };
-    let mut books = Books {
+    let mut input = LawInput {
         measured: &figures.measured,
         delivery: &figures.delivery,
-        ledger: &figures.ledger,
+        consumption: &figures.consumption,
         history: &figures.history,
         responses: &figures.history,
         windows: &run.windows,
@@ -38,13 +38,13 @@ fn laws(run: &MadeUp, change: impl FnOnce(&mut Figures), amend: impl FnOnce(&mut
         is_sound: true,
         end_ns: END,
     };
-    amend(&mut books);
-    broken(&books)
+    amend(&mut input);
+    broken(&input)
 }
 
 /// A partition is out for 5 s, and a group for 10 s, in which records expire.
-fn troubled() -> MadeUp {
-    let mut run = MadeUp { deletion: Some(FAULT + 8 * S), ..MadeUp::new(&steady(), FAULT..FAULT + 5 * S) };
+fn troubled() -> SyntheticRun {
+    let mut run = SyntheticRun { deletion: Some(FAULT + 8 * S), ..SyntheticRun::new(&steady(), FAULT..FAULT + 5 * S) };
     run.group("billing", "orders", FAULT..FAULT + 10 * S);
     run
 }
@@ -62,12 +62,12 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
 
     #[test]
-    fn the_laws_hold_for_made_up_runs(
+    fn the_laws_hold_for_synthetic_runs(
         arrivals in arrivals(),
         [outage, stall, second] in [0..50_000u64, 0..50_000u64, 0..40_000u64],
         deletion in proptest::option::of(FAULT..END),
     ) {
-        let mut run = MadeUp { deletion, ..MadeUp::new(&arrivals, FAULT..FAULT + outage * MS) };
+        let mut run = SyntheticRun { deletion, ..SyntheticRun::new(&arrivals, FAULT..FAULT + outage * MS) };
         run.fault("second", FAULT + second * MS);
         run.group("billing", "orders", FAULT..FAULT + stall * MS);
         run.pipeline("scorer", "orders", "scores", FAULT + second * MS..FAULT + (second + stall) * MS);
@@ -80,7 +80,7 @@ fn a_send_without_its_outcome_breaks_a_law() {
     let law = "sent = acknowledged + failed + open";
     assert_breaks(law, "even: 300 sent, 299 outcomes", &changed(|it| it.measured.phases[0].acked -= 1));
     assert_breaks(law, "301 = 300 + 1 + 0", &changed(|it| it.measured.bins[3].errors += 1));
-    assert_breaks(law, "0 in the history, 1 counted", &laws(&troubled(), |_| {}, |books| books.pending = 1));
+    assert_breaks(law, "0 in the history, 1 counted", &laws(&troubled(), |_| {}, |input| input.pending = 1));
 }
 
 #[test]
@@ -116,22 +116,24 @@ fn a_record_that_is_not_accounted_for_breaks_a_law() {
     // Only a broken promise lets a reader miss a record without a reason.
     let unexplained = |it: &mut Figures| {
         it.delivery.readers[0].expired -= 1;
-        let mut waits = it.ledger.readers[0].waits.values_mut().flatten();
-        waits.find(|wait| wait.fate == Fate::Expired).unwrap().fate = Fate::Unexplained;
+        let mut waits = it.consumption.readers[0].waits.values_mut().flatten();
+        waits.find(|wait| wait.outcome == RecordOutcome::Expired).unwrap().outcome = RecordOutcome::Unexplained;
         it.measured.faults[0].recover_ns = None;
     };
     assert_breaks(law, "79 expired unread", &changed(unexplained));
-    assert!(laws(&troubled(), unexplained, |books| books.is_sound = false).is_empty());
+    assert!(laws(&troubled(), unexplained, |input| input.is_sound = false).is_empty());
 }
 
 #[test]
 fn a_phase_that_ends_before_its_lag_is_gone_breaks_a_law() {
     let known = |it: &mut Figures| {
-        it.ledger.readers[0].waits.values_mut().flatten().for_each(|wait| wait.shows_in_offsets = true);
+        for wait in it.consumption.readers[0].waits.values_mut().flatten() {
+            wait.shows_in_offsets = true;
+        }
     };
-    let said = laws(&troubled(), known, |books| books.drained = &[("hurt", FAULT + 9 * S, 9)]);
+    let said = laws(&troubled(), known, |input| input.drained = &[("hurt", FAULT + 9 * S, 9)]);
     assert_breaks("`until`", "hurt ended at a lag of 10, and allows 9", &said);
-    assert!(laws(&troubled(), known, |books| books.drained = &[("hurt", FAULT + 9 * S, 10)]).is_empty());
+    assert!(laws(&troubled(), known, |input| input.drained = &[("hurt", FAULT + 9 * S, 10)]).is_empty());
 }
 
 #[test]

@@ -7,10 +7,10 @@ use history::{ClientId, GroupAct};
 use scenario::Statistic;
 use serde::{Deserialize, Serialize};
 
+use crate::measure::consumption::{Reader, RecordOutcome};
 use crate::measure::gaps::OUTAGE_NS;
 use crate::measure::input::Input;
 use crate::measure::latency::Latency;
-use crate::measure::ledger::{Fate, Reader};
 use crate::measure::partitions::PartitionRow;
 use crate::measure::rows::PhaseRow;
 use crate::measure::totals::Totals;
@@ -137,19 +137,20 @@ impl ReaderRow {
         let mut row = Self { reader: reader.name.clone(), topic: reader.topic.clone(), e2e, phases, ..Self::default() };
         row.lag_by_bin = (0..input.bins()).map(|bin| reader.lag_in(bin)).collect();
         if reader.is_group {
-            (row.repeated, row.evictions) = (repeated(reader, input), evictions(reader, input));
+            row.repeated = repeated(reader, input);
+            row.evictions = evictions(reader, input);
         }
         for wait in reader.waits.values().flatten() {
             row.acked += 1;
-            match wait.fate {
-                Fate::Read => row.read += 1,
-                Fate::Waiting => row.lag += 1,
-                Fate::Expired => row.expired += 1,
-                Fate::Deleted => row.deleted += 1,
-                Fate::Compacted => row.compacted += 1,
-                Fate::Lost | Fate::LostInElection => row.lost += 1,
-                Fate::Skipped => row.skipped += 1,
-                Fate::Unexplained => {}
+            match wait.outcome {
+                RecordOutcome::Read => row.read += 1,
+                RecordOutcome::Waiting => row.lag += 1,
+                RecordOutcome::Expired => row.expired += 1,
+                RecordOutcome::Deleted => row.deleted += 1,
+                RecordOutcome::Compacted => row.compacted += 1,
+                RecordOutcome::Lost | RecordOutcome::LostInElection => row.lost += 1,
+                RecordOutcome::Skipped => row.skipped += 1,
+                RecordOutcome::Unexplained => {}
             }
         }
         row
@@ -188,7 +189,11 @@ fn evictions(reader: &Reader, input: &Input<'_>) -> u64 {
         let owned = owned.entry(step.client_id()).or_default();
         match &step.what {
             GroupAct::Assigned { partitions, .. } => owned.extend(partitions.iter().map(|(partition, _)| partition)),
-            GroupAct::Revoked(list) | GroupAct::Lost(list) => list.iter().for_each(|it| _ = owned.remove(it)),
+            GroupAct::Revoked(list) | GroupAct::Lost(list) => {
+                for partition in list {
+                    owned.remove(partition);
+                }
+            }
             GroupAct::Started => owned.clear(),
             GroupAct::Left => evictions += u64::from(!std::mem::take(owned).is_empty()),
             _ => {}

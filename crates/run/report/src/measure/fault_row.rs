@@ -4,10 +4,10 @@ use std::borrow::Cow;
 
 use history::SendOutcome;
 
+use crate::measure::consumption::{Consumption, Wait};
 use crate::measure::delivery::FaultDelivery;
 use crate::measure::gaps::{Gap, OUTAGE_NS, Stretch};
 use crate::measure::input::{BIN_NS, Input};
-use crate::measure::ledger::{Ledger, Wait};
 use crate::measure::recovery::{Baseline, Recovery, Sends};
 use crate::measure::rows::{FaultRow, FaultSpan};
 use crate::measure::sources::is_owed;
@@ -69,10 +69,10 @@ pub(super) struct FaultContext<'a> {
 
 impl<'a> FaultContext<'a> {
     /// `None` without faults.
-    pub(super) fn of(input: &'a Input<'a>, ledger: &'a Ledger) -> Option<Self> {
+    pub(super) fn of(input: &'a Input<'a>, consumption: &'a Consumption) -> Option<Self> {
         let first_ns = input.faults.first()?.start_ns;
         let partitions = input.gaps.values().map(|gaps| Waits::new(gaps.into(), &[], first_ns));
-        let readers = ledger.readers.iter().flat_map(|reader| {
+        let readers = consumption.readers.iter().flat_map(|reader| {
             let stalls = reader.stalls.iter();
             stalls.map(move |(place, gaps)| Waits::new(reader.unpaused(gaps).into(), &reader.waits[place], first_ns))
         });

@@ -7,8 +7,8 @@ use history::ReadBack;
 use runtime::Observation;
 use serde::{Deserialize, Serialize};
 
+use crate::measure::consumption::{Consumption, Reader};
 use crate::measure::input::Input;
-use crate::measure::ledger::{Ledger, Reader};
 use crate::measure::logs::Logs;
 
 /// A consumer group during the loads.
@@ -62,11 +62,11 @@ impl Rebalance {
 /// One row for each group. `milestones` are the events in which groups enter states.
 pub fn groups(input: &Input<'_>, milestones: &[Stamped]) -> Vec<GroupRow> {
     let logs = Logs::of(input.history, &ReadBack::default());
-    groups_of(input, &Ledger::of(input, &logs, &|_, _| false), milestones)
+    groups_of(input, &Consumption::of(input, &logs, &|_, _| false), milestones)
 }
 
-pub fn groups_of(input: &Input<'_>, ledger: &Ledger, milestones: &[Stamped]) -> Vec<GroupRow> {
-    let readers: Vec<&Reader> = ledger.readers.iter().filter(|reader| reader.is_group).collect();
+pub fn groups_of(input: &Input<'_>, consumption: &Consumption, milestones: &[Stamped]) -> Vec<GroupRow> {
+    let readers: Vec<&Reader> = consumption.readers.iter().filter(|reader| reader.is_group).collect();
     readers.chunk_by(|one, other| one.name == other.name).map(|readers| group(input, milestones, readers)).collect()
 }
 

@@ -35,7 +35,10 @@ impl Input<'_> {
 
     /// The bin of a time within the phases.
     pub(super) fn bin(&self, at_ns: u64) -> Option<usize> {
-        let since = at_ns.checked_sub(self.bin_start_ns(0)).filter(|_| at_ns < self.end_ns)?;
+        if at_ns >= self.end_ns {
+            return None;
+        }
+        let since = at_ns.checked_sub(self.bin_start_ns(0))?;
         Some((since / BIN_NS) as usize)
     }
 

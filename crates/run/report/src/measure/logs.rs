@@ -113,7 +113,9 @@ impl Logs {
     /// cannot see when it is compacted, so a compacted log counts as that from its beginning.
     pub fn add_seen(&mut self, index: usize, starts: &[(u64, Offset)], is_compacted: bool, deleted_ns: Option<u64>) {
         let log = &mut self.removed[index];
-        starts.iter().for_each(|(at_ns, start)| log.start.raise(*at_ns, *start));
+        for (at_ns, start) in starts {
+            log.start.raise(*at_ns, *start);
+        }
         log.compacted.raise(0, Offset(if is_compacted { i64::MAX } else { 0 }));
         log.deleted_ns = deleted_ns;
     }

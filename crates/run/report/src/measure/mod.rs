@@ -4,6 +4,7 @@
 //! count with their age (they are censored) and are never dropped. An operation belongs to the phase in which it was
 //! *intended*; acknowledgements are counted when they came.
 
+mod consumption;
 pub mod counts;
 mod delivery;
 mod fault_row;
@@ -11,7 +12,6 @@ mod gaps;
 mod groups;
 mod input;
 mod latency;
-mod ledger;
 mod logs;
 mod partitions;
 mod phase_row;
@@ -41,22 +41,22 @@ pub use rows::{FaultRow, FaultSpan, Gauge, PhaseRow, Window};
 pub use series::Bin;
 pub use totals::Totals;
 
+pub use consumption::Consumption;
 pub use groups::groups_of;
-pub use ledger::Ledger;
 pub use logs::Logs;
 pub use sources::from_sources;
 
+pub(crate) use consumption::RecordOutcome;
 pub(crate) use gaps::Stretch;
 pub(crate) use latency::late_after;
-pub(crate) use ledger::Fate;
 pub(crate) use logs::Removed;
 pub(crate) use series::lag_max;
 pub(crate) use sources::{is_owed, pipelines};
 
 #[cfg(test)]
-pub(crate) mod made_up;
-#[cfg(test)]
 mod properties;
+#[cfg(test)]
+pub(crate) mod synthetic;
 #[cfg(test)]
 pub(crate) mod tests;
 
@@ -83,19 +83,19 @@ pub struct Measured {
 /// The figures of a history of whose logs nothing is known.
 pub fn measure(input: &Input<'_>) -> Measured {
     let logs = Logs::of(input.history, &ReadBack::default());
-    measure_with(input, &Ledger::of(input, &logs, &|_, _| false)).0
+    measure_with(input, &Consumption::of(input, &logs, &|_, _| false)).0
 }
 
-pub fn measure_with(input: &Input<'_>, ledger: &Ledger) -> (Measured, Delivery) {
-    let arrived = &ledger.arrivals(&ledger.readers, input.history);
-    let bins = series::bins(input, arrived, ledger);
-    let context = PhaseContext::new(input, &ledger.readers, arrived, &bins);
+pub fn measure_with(input: &Input<'_>, consumption: &Consumption) -> (Measured, Delivery) {
+    let arrived = &consumption.arrivals(&consumption.readers, input.history);
+    let bins = series::bins(input, arrived, consumption);
+    let context = PhaseContext::new(input, &consumption.readers, arrived, &bins);
     let (phases, of_phases) = context.rows(None).unzip();
-    let context = fault_row::FaultContext::of(input, ledger);
+    let context = fault_row::FaultContext::of(input, consumption);
     let (faults, of_faults) = context.iter().flat_map(|it| (0..input.faults.len()).map(|index| it.row(index))).unzip();
-    let readers = ledger.readers.iter().map(|reader| {
+    let readers = consumption.readers.iter().map(|reader| {
         let alone = std::slice::from_ref(reader);
-        let arrived = &ledger.arrivals(alone, input.history);
+        let arrived = &consumption.arrivals(alone, input.history);
         let phases = PhaseContext::new(input, alone, arrived, &[]).rows(Some(&reader.topic)).collect();
         ReaderRow::of(reader, input, phases)
     });

@@ -52,7 +52,9 @@ pub(super) fn busiest(input: &Input<'_>, arrived: &[u64]) -> Vec<PartitionRow> {
             tally.records += 1;
             tally.bytes += u64::from(send.size);
             tally.latency.add(times.latency.0, times.latency.1);
-            times.e2e.into_iter().for_each(|(nanos, censored)| tally.e2e.add(nanos, censored));
+            if let Some((nanos, censored)) = times.e2e {
+                tally.e2e.add(nanos, censored);
+            }
         }
     }
     let mut topics: BTreeMap<&str, (u64, u64)> = BTreeMap::new();

@@ -2,11 +2,11 @@
 
 use history::{Send, SendOutcome};
 
+use crate::measure::consumption::{Reader, RecordOutcome};
 use crate::measure::delivery::{PhaseDelivery, Spill};
 use crate::measure::gaps::OUTAGE_NS;
 use crate::measure::input::Input;
 use crate::measure::latency::{LatencyHistogram, Times};
-use crate::measure::ledger::{Fate, Reader};
 use crate::measure::rows::{FaultSpan, PhaseRow, Window};
 use crate::measure::series::{Bin, lag_max};
 use crate::measure::sources::is_owed;
@@ -26,7 +26,7 @@ impl<'a> PhaseContext<'a> {
     pub(super) fn new(input: &'a Input<'a>, readers: &[Reader], arrived: &'a [u64], bins: &'a [Bin]) -> Self {
         let mut expired_ns = vec![u64::MAX; input.history.sends.len()];
         let waits = readers.iter().flat_map(|reader| reader.waits.values().flatten());
-        for wait in waits.filter(|wait| wait.fate == Fate::Expired) {
+        for wait in waits.filter(|wait| wait.outcome == RecordOutcome::Expired) {
             expired_ns[wait.send] = wait.until_ns.min(input.end_ns - 1);
         }
         Self { input, arrived, expired_ns, bins }
@@ -70,8 +70,12 @@ impl<'a> PhaseContext<'a> {
             }
             let times = Times::of(send, is_consumed.then_some(self.arrived[id]), input.end_ns);
             latency.add(times.latency.0, times.latency.1);
-            times.e2e.into_iter().for_each(|(nanos, censored)| e2e.add(nanos, censored));
-            spill.iter_mut().for_each(|spill| spill.add(send, &times));
+            if let Some((nanos, censored)) = times.e2e {
+                e2e.add(nanos, censored);
+            }
+            if let Some(spill) = &mut spill {
+                spill.add(send, &times);
+            }
             row.offered += 1;
             let Some((nanos, censored)) = times.service else { continue };
             service.add(nanos, censored);

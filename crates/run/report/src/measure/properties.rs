@@ -1,4 +1,4 @@
-//! The figures of made-up runs with steady, sparse and bursty loads are those that the runs were built to have.
+//! The figures of synthetic runs with steady, sparse and bursty loads are those that the runs were built to have.
 
 use std::ops::Range;
 
@@ -7,7 +7,9 @@ use proptest::prelude::*;
 use protocol::Offset;
 use scenario::Statistic;
 
-use crate::measure::made_up::{ACK, END, FAULT, Figures, MS, MadeUp, READ, S, after, arrivals, offset_of, steady};
+use crate::measure::synthetic::{
+    ACK, END, FAULT, Figures, MS, READ, S, SyntheticRun, after, arrivals, offset_of, steady,
+};
 use crate::measure::{BIN_NS, FaultRow, Logs, RampRow, Totals, gaps};
 
 /// The time of recovery, or the time for which there certainly was none.
@@ -27,7 +29,7 @@ proptest! {
     ) {
         let from = FAULT + delay_ms * MS;
         let to = from + length_ms * MS;
-        let mut run = MadeUp::new(&arrivals, from..to);
+        let mut run = SyntheticRun::new(&arrivals, from..to);
         let own = || arrivals.iter().step_by(3);
         let Some(first) = own().find(|at| (from..to - S / 2).contains(*at)) else { return Ok(()) };
         let began = own().rfind(|at| **at < from).map_or(0, |last| last + ACK).max(*first);
@@ -45,7 +47,7 @@ proptest! {
 
     #[test]
     fn a_fault_without_an_effect_has_no_figures(arrivals in arrivals()) {
-        let mut run = MadeUp::new(&arrivals, 0..0);
+        let mut run = SyntheticRun::new(&arrivals, 0..0);
         run.group("billing", "orders", 0..0);
         let row = run.measure().measured.faults.remove(0);
         prop_assert_eq!((recovered(&row), row.dip_bp, row.delayed, row.errors), (0, 0, 0, 0));
@@ -59,7 +61,7 @@ proptest! {
         deletion in proptest::option::of(FAULT..END),
     ) {
         let stall = FAULT..FAULT + length_ms * MS;
-        let mut run = MadeUp { deletion, ..MadeUp::new(&arrivals, 0..0) };
+        let mut run = SyntheticRun { deletion, ..SyntheticRun::new(&arrivals, 0..0) };
         run.group("quick", "orders", 0..0);
         let reads = run.group("slow", "orders", stall.clone());
         let figures = run.measure();
@@ -73,7 +75,8 @@ proptest! {
         let most = lag.iter().filter(|(at, _)| *at >= FAULT).map(|(_, lag)| *lag).max();
         prop_assert_eq!(figures.measured.phases.last().map(|row| row.lag_max), most);
 
-        let (row, expired) = (&figures.delivery.readers[1], acks().filter_map(expiry).count() as u64);
+        let row = &figures.delivery.readers[1];
+        let expired = acks().filter_map(expiry).count() as u64;
         prop_assert_eq!((row.read, row.expired, row.lag), (reads.len() as u64, expired, lag_at(END)));
         prop_assert_eq!(figures.delivery.phases.iter().map(|row| row.expired).sum::<u64>(), expired);
     }
@@ -81,7 +84,7 @@ proptest! {
     #[test]
     fn nothing_recovers_while_a_consumer_stands_still(arrivals in arrivals(), length_ms in 1_000..30_000u64) {
         let stall = FAULT..FAULT + length_ms * MS;
-        let mut run = MadeUp::new(&arrivals, 0..0);
+        let mut run = SyntheticRun::new(&arrivals, 0..0);
         run.group("billing", "orders", stall.clone());
         let mut acks = arrivals.iter().map(|at| at + ACK);
         let Some(first) = acks.find(|at| (FAULT - READ..stall.end - S / 2).contains(at)) else { return Ok(()) };
@@ -93,7 +96,7 @@ proptest! {
     #[test]
     fn a_chain_of_pipelines_counts_from_the_first_source(arrivals in arrivals(), length_ms in 1_000..30_000u64) {
         let stall = FAULT..FAULT + length_ms * MS;
-        let mut run = MadeUp::new(&arrivals, 0..0);
+        let mut run = SyntheticRun::new(&arrivals, 0..0);
         run.pipeline("scorer", "orders", "scores", stall.clone());
         run.pipeline("alarm", "scores", "alerts", 0..0);
         run.group("pager", "alerts", 0..0);
@@ -107,7 +110,7 @@ proptest! {
 
 #[test]
 fn a_pipeline_that_stops_for_good_has_the_age_of_its_oldest_source() {
-    let mut run = MadeUp::new(&steady(), 0..0);
+    let mut run = SyntheticRun::new(&steady(), 0..0);
     run.pipeline("scorer", "orders", "scores", FAULT..END);
     let measured = run.measure().measured;
     let row = measured.phases.last().unwrap();
@@ -120,7 +123,7 @@ fn a_pipeline_that_stops_for_good_has_the_age_of_its_oldest_source() {
 
 #[test]
 fn a_consumer_that_the_scenario_pauses_delays_no_recovery() {
-    let mut run = MadeUp::new(&steady(), 0..0);
+    let mut run = SyntheticRun::new(&steady(), 0..0);
     run.group("billing", "orders", FAULT..END);
     let figures = run.measure_with(&run.logs(), &|load, phase| (load, phase) == ("billing", "hurt"));
     assert_eq!((figures.measured.faults[0].recover_ns, figures.delivery.faults[0].no_progress_ns), (Some(0), Some(0)));
@@ -129,7 +132,7 @@ fn a_consumer_that_the_scenario_pauses_delays_no_recovery() {
 
 #[test]
 fn the_lag_of_a_phase_is_not_that_of_the_next_one_if_they_share_a_bin() {
-    let mut run = MadeUp::new(&steady(), 0..0);
+    let mut run = SyntheticRun::new(&steady(), 0..0);
     run.windows[0].end_ns = FAULT + 50 * MS;
     run.windows[1].start_ns = FAULT + 50 * MS;
     run.group("billing", "orders", FAULT + 50 * MS..FAULT + 300 * MS);
@@ -140,9 +143,11 @@ fn the_lag_of_a_phase_is_not_that_of_the_next_one_if_they_share_a_bin() {
 #[test]
 fn waits_that_were_usual_before_the_fault_are_no_standstill() {
     let recovered = |lingers_from: u64| {
-        let mut run = MadeUp::new(&steady(), 0..0);
+        let mut run = SyntheticRun::new(&steady(), 0..0);
         let lingering = run.history.sends.iter_mut().filter(|send| send.intended_ns >= lingers_from);
-        lingering.for_each(|send| send.done_ns = (send.intended_ns / S + 1) * S);
+        for send in lingering {
+            send.done_ns = (send.intended_ns / S + 1) * S;
+        }
         run.measure().measured.faults[0].recover_ns
     };
     assert_eq!((recovered(0), recovered(FAULT - 2 * S)), (Some(0), None));
@@ -150,7 +155,7 @@ fn waits_that_were_usual_before_the_fault_are_no_standstill() {
 
 #[test]
 fn an_outage_does_not_last_while_nobody_asks() {
-    let mut run = MadeUp::new(&[S, S, S, 30 * S], 0..0);
+    let mut run = SyntheticRun::new(&[S, S, S, 30 * S], 0..0);
     run.history.sends[0].outcome = SendOutcome::Failed(7);
     run.history.sends[0].done_ns = 3 * S;
     let longest = gaps(&run.history, END).values().flatten().map(|gap| gap.length_ns()).max();
@@ -159,7 +164,7 @@ fn an_outage_does_not_last_while_nobody_asks() {
 
 #[test]
 fn a_record_that_a_reader_passed_is_explained_only_by_evidence() {
-    let mut run = MadeUp::new(&steady(), 0..0);
+    let mut run = SyntheticRun::new(&steady(), 0..0);
     run.group("billing", "orders", 0..0);
     // It has offset 10 in partition 0.
     run.history.reads.retain(|read| read.value != Value::Of(30));
@@ -185,7 +190,7 @@ fn a_record_that_a_reader_passed_is_explained_only_by_evidence() {
 
 #[test]
 fn an_unread_record_leaves_the_lag_only_if_its_own_batch_was_lost() {
-    let mut run = MadeUp::new(&[S], 0..0);
+    let mut run = SyntheticRun::new(&[S], 0..0);
     run.group("billing", "orders", 0..END);
     let terms = |acked_ns: u64, offset: Offset| {
         let mut logs = run.logs();
@@ -200,7 +205,7 @@ fn an_unread_record_leaves_the_lag_only_if_its_own_batch_was_lost() {
 
 #[test]
 fn records_with_acks_0_are_lag_until_their_topic_is_deleted() {
-    let mut run = MadeUp::new(&[S; 9], 0..0);
+    let mut run = SyntheticRun::new(&[S; 9], 0..0);
     run.group("billing", "orders", 0..END);
     for send in &mut run.history.sends {
         send.acks = 0;
@@ -220,8 +225,10 @@ fn records_with_acks_0_are_lag_until_their_topic_is_deleted() {
 #[test]
 fn a_step_is_saturated_below_97_percent_if_more_than_ten_records_are_missing() {
     let saturated = |due: usize, missing: usize| {
-        let mut run = MadeUp::new(&vec![0; due], 0..0);
-        run.history.sends[..missing].iter_mut().for_each(|send| send.outcome = SendOutcome::Unresolved);
+        let mut run = SyntheticRun::new(&vec![0; due], 0..0);
+        for send in &mut run.history.sends[..missing] {
+            send.outcome = SendOutcome::Unresolved;
+        }
         let mut ramp = RampRow::default();
         ramp.add(0..S, due as f64, run.history.sends.iter());
         ramp.steps[0].saturated.is_some()
@@ -236,7 +243,7 @@ fn a_step_is_saturated_below_97_percent_if_more_than_ten_records_are_missing() {
 fn a_percentile_is_a_lower_bound_if_an_unfinished_record_is_not_older() {
     // The records of the last 9 s are never read: 45 of the 225 of a load. The others take 3 ms, or wait.
     let unfinished = |waits: Range<u64>| {
-        let mut run = MadeUp::new(&steady(), 0..0);
+        let mut run = SyntheticRun::new(&steady(), 0..0);
         run.group("billing", "orders", waits);
         run.history.reads.retain(|read| read.offset < Offset(170));
         let Figures { measured, delivery, .. } = run.measure();

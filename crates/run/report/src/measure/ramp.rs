@@ -119,7 +119,8 @@ impl RampRow {
     /// Adds a step that the load generator has counted, if it ran to its end. Returns how the generator has limited the
     /// ramp, if that is known with this step.
     pub fn add_counted(&mut self, span: &Span, busiest: &[u64], origin_ns: u64) -> Option<String> {
-        let (step, offered_per_s) = (span.step.as_ref()?, span.rate_per_s?);
+        let step = span.step.as_ref()?;
+        let offered_per_s = span.rate_per_s?;
         let was_saturated = self.is_saturated;
         let time = origin_ns + span.start_ns..origin_ns + step.end_ns;
         let times = (Latency::of(&step.latency), step.lateness.quantile_us(0.99));
@@ -127,8 +128,10 @@ impl RampRow {
         let row = self.steps.last_mut().filter(|row| row.saturated.is_some())?;
         row.busiest = generator_limit((&step.latency, &step.lateness), step.acked, busiest, span.start_ns..step.end_ns);
         // Only the two steps that saturate the ramp decide its capacity.
-        let limit = self.steps.iter().rev().take(2).find_map(|step| step.busiest.clone());
-        let limit = limit.filter(|_| self.is_saturated && !was_saturated)?;
+        if was_saturated || !self.is_saturated {
+            return None;
+        }
+        let limit = self.steps.iter().rev().take(2).find_map(|step| step.busiest.clone())?;
         self.limit = Some(limit.clone());
         Some(limit)
     }

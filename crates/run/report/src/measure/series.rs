@@ -6,9 +6,9 @@ use std::ops::Range;
 use history::SendOutcome;
 use serde::{Deserialize, Serialize};
 
+use crate::measure::consumption::Consumption;
 use crate::measure::input::{BIN_NS, Input};
 use crate::measure::latency::{Latency, Samples, Times};
-use crate::measure::ledger::Ledger;
 use crate::measure::rows::{Gauge, Window};
 
 /// One load in one bin. Counts are of events within the bin; latencies are of operations that were *intended* in it.
@@ -79,7 +79,7 @@ struct Column {
 }
 
 /// All bins, load by load.
-pub(super) fn bins(input: &Input<'_>, arrived: &[u64], ledger: &Ledger) -> Vec<Bin> {
+pub(super) fn bins(input: &Input<'_>, arrived: &[u64], consumption: &Consumption) -> Vec<Bin> {
     let mut bins = Vec::new();
     for (load, index) in input.history.loads.iter().zip(0u16..).filter(|(load, _)| load.produces) {
         let mut in_flight = 0u64;
@@ -100,7 +100,7 @@ pub(super) fn bins(input: &Input<'_>, arrived: &[u64], ledger: &Ledger) -> Vec<B
                 latency: column.latency.summary(),
                 service: column.service.summary(),
                 e2e: column.e2e.summary(),
-                lag: ledger.lag_of(&load.topic, index, number),
+                lag: consumption.lag_of(&load.topic, index, number),
                 in_flight,
                 leaderless: gauge.leaderless,
                 under_replicated: gauge.under_replicated,
@@ -113,7 +113,9 @@ pub(super) fn bins(input: &Input<'_>, arrived: &[u64], ledger: &Ledger) -> Vec<B
 /// The highest lag of some bins. Those of one time add up. `None` if there are none.
 pub(crate) fn lag_max<'a>(bins: impl Iterator<Item = &'a Bin>) -> Option<u64> {
     let mut sums: BTreeMap<u64, u64> = BTreeMap::new();
-    bins.for_each(|bin| *sums.entry(bin.at_ns).or_default() += bin.lag);
+    for bin in bins {
+        *sums.entry(bin.at_ns).or_default() += bin.lag;
+    }
     sums.into_values().max()
 }
 

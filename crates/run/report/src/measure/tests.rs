@@ -213,7 +213,8 @@ fn a_partition_is_hot_if_chance_does_not_explain_its_share() {
         history.sends.truncate(records);
         history.reads.clear();
         for send in &mut history.sends {
-            send.partition = history.partitions[usize::from(send.id % every == 0)].clone();
+            let partition = if send.id % every == 0 { 1 } else { 0 };
+            send.partition = history.partitions[partition].clone();
         }
         let windows = [Window { name: "all".into(), start_ns: 0, end_ns: 20 * S, measured: true }];
         let gaps = &gaps(&history, 20 * S);

@@ -4,7 +4,7 @@
 use history::ReadBack;
 
 use super::*;
-use crate::measure::{Input, Ledger, Logs, gaps, measure_with};
+use crate::measure::{Consumption, Input, Logs, gaps, measure_with};
 
 const S: u64 = 1_000_000_000;
 
@@ -72,8 +72,8 @@ fn judge(scenario: &Scenario, outage: std::ops::Range<u64>, events: Events<'_>, 
     let gaps = gaps(&history, 20 * S);
     let input =
         Input { history: &history, gaps: &gaps, windows: &windows, faults: &faults, gauges: &[], end_ns: 20 * S };
-    let ledger = Ledger::of(&input, &Logs::of(&history, &ReadBack::default()), &|_, _| false);
-    let (measured, delivery) = measure_with(&input, &ledger);
+    let consumption = Consumption::of(&input, &Logs::of(&history, &ReadBack::default()), &|_, _| false);
+    let (measured, delivery) = measure_with(&input, &consumption);
     let grounds = ObjectiveInput {
         scenario,
         history: &history,

@@ -99,7 +99,9 @@ fn on_clock(counts: &Counts, times: &[(u64, u64)]) -> Vec<Gap> {
 fn sums(counts: &Counts, window: &Window) -> Vec<SpanCounts> {
     let mut sums = vec![SpanCounts::default(); counts.loads.len()];
     for span in counts.spans.iter().filter(|span| span.phase == window.name) {
-        sums.iter_mut().zip(&span.loads).for_each(|(sum, part)| sum.add(part));
+        for (sum, part) in sums.iter_mut().zip(&span.loads) {
+            sum.add(part);
+        }
     }
     sums
 }
@@ -155,7 +157,7 @@ impl Phases<'_> {
                     service: Latency::of(&sum.service),
                     e2e: slowest.map(Latency::of).unwrap_or_default(),
                     schedule_lag: Latency::of(&sum.lateness),
-                    lag_max: lag_max(self.bins.iter().filter(has_lag)).filter(|_| only.is_none()).unwrap_or(0),
+                    lag_max: if only.is_some() { 0 } else { lag_max(self.bins.iter().filter(has_lag)).unwrap_or(0) },
                 };
                 let expired = |reader: usize| {
                     let spans = counts.spans.iter().zip(&counts.readers[reader].expired);
@@ -164,7 +166,7 @@ impl Phases<'_> {
                 // Nobody knows whose the expired records were, so they count for the first load of their topic.
                 let is_first = counts.loads[..index].iter().all(|other| other.topic != load.topic);
                 let more = PhaseDelivery {
-                    expired: readers().map(expired).max().filter(|_| is_first).unwrap_or(0),
+                    expired: if is_first { readers().map(expired).max().unwrap_or(0) } else { 0 },
                     backlog: sum.backlog,
                     spill: None,
                     censored_us: sum.latency.censored_us(),

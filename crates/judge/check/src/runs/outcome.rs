@@ -16,14 +16,14 @@ pub(super) enum RunOutcome {
     Missing,
 }
 
-/// The parts of a run in order, each with its fate. What lies behind the read part of an incomplete log has none.
-pub(super) fn fates(run: &Run, log: &Log) -> Vec<(Run, RunOutcome)> {
+/// The parts of a run in order, each with its outcome. What lies behind the read part of an incomplete log has none.
+pub(super) fn outcomes(run: &Run, log: &Log) -> Vec<(Run, RunOutcome)> {
     let end = if log.is_complete { run.end() } else { log.read.end.clamp(run.offset, run.end()) };
     let mut parts = Vec::new();
     let mut at = run.offset;
     let mut up_to = |offset: u64, fate: RunOutcome| {
         let to = offset.clamp(at, end);
-        parts.extend((at < to).then(|| (run.part(at..to), fate)));
+        parts.extend((at < to).then(|| (run.part(at..to), outcome)));
         at = to;
     };
     let early = &log.deleted_early[log.deleted_early.partition_point(|early| early.end <= run.offset)..];

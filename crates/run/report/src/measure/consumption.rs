@@ -15,7 +15,7 @@ use crate::measure::logs::{Logs, Removed};
 
 /// What had become of a record when the loads ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Fate {
+pub(crate) enum RecordOutcome {
     Read,
     /// It is still part of the lag.
     Waiting,
@@ -40,9 +40,9 @@ pub(crate) enum Fate {
 pub(crate) struct Wait {
     pub send: usize,
     pub acked_ns: u64,
-    /// When it left the lag, not before `acked_ns`; `u64::MAX` if it is [`Fate::Waiting`].
+    /// When it left the lag, not before `acked_ns`; `u64::MAX` if it is [`RecordOutcome::Waiting`].
     pub until_ns: u64,
-    pub fate: Fate,
+    pub outcome: RecordOutcome,
     /// Whether the distance from the reader's position to the last acknowledged offset has it for as long as it waits.
     pub shows_in_offsets: bool,
 }
@@ -50,7 +50,10 @@ pub(crate) struct Wait {
 impl Wait {
     /// Whether its end shows that the reader went on.
     pub(crate) const fn is_progress(&self) -> bool {
-        !matches!(self.fate, Fate::Waiting | Fate::Expired | Fate::Deleted | Fate::LostInElection)
+        !matches!(
+            self.outcome,
+            RecordOutcome::Waiting | RecordOutcome::Expired | RecordOutcome::Deleted | RecordOutcome::LostInElection
+        )
     }
 }
 
@@ -95,14 +98,15 @@ impl Reader {
     }
 }
 
+/// What each reader has got of its topic, record by record.
 #[derive(Debug)]
-pub struct Ledger {
+pub struct Consumption {
     pub(crate) readers: Vec<Reader>,
     /// The last time at which a read means that its record was processed.
     last_arrival_ns: u64,
 }
 
-impl Ledger {
+impl Consumption {
     /// `is_paused` tells whether a load pauses in a phase, by their names.
     pub fn of(input: &Input<'_>, logs: &Logs, is_paused: &dyn Fn(&str, &str) -> bool) -> Self {
         let history = input.history;
@@ -136,7 +140,7 @@ impl Ledger {
         let mut last: Vec<Option<u64>> = vec![None; history.sends.len()];
         for reader in readers {
             let Progress { read_ns, .. } = Progress::of(history, &reader.loads, self.last_arrival_ns);
-            let waiting = reader.waits.values().flatten().filter(|wait| wait.fate == Fate::Waiting);
+            let waiting = reader.waits.values().flatten().filter(|wait| wait.outcome == RecordOutcome::Waiting);
             let read = (0..).zip(&read_ns).filter(|(_, at)| **at != u64::MAX).map(|(send, _)| send);
             for send in read.chain(waiting.map(|wait| wait.send)) {
                 last[send] = last[send].max(Some(read_ns[send]));
@@ -230,7 +234,8 @@ struct Record<'a> {
 impl Record<'_> {
     fn wait(&self, logs: &Logs, progress: &Progress<'_>, end_ns: u64) -> Wait {
         let acked_ns = self.send.done_ns;
-        let mut wait = Wait { send: self.id, acked_ns, until_ns: acked_ns, fate: Fate::Lost, shows_in_offsets: false };
+        let mut wait =
+            Wait { send: self.id, acked_ns, until_ns: acked_ns, outcome: RecordOutcome::Lost, shows_in_offsets: false };
         // It was sent with acks=0, and neither it nor a later one was ever found.
         let Some(offset) = self.offset else { return wait };
         let log = &logs.removed[self.place as usize];
@@ -239,7 +244,7 @@ impl Record<'_> {
         // After a truncation, positions and the log's start may have been beyond the offset before the record got it.
         let was_ahead = passing.is_some_and(|read| read.at_ns <= acked_ns && read.value != Value::Of(self.send.id));
         let started_behind = log.start.passed(offset).is_some_and(|at| at < self.send.sent_ns);
-        let passed_ns = passing.map(|read| read.at_ns).filter(|_| !was_ahead || read_ns.is_none());
+        let passed_ns = if was_ahead && read_ns.is_some() { None } else { passing.map(|read| read.at_ns) };
         let expired_ns = log.start.passed(offset).filter(|at| *at <= end_ns && !started_behind);
         let deleted_ns = log.deleted_ns.filter(|at| *at <= end_ns);
         let dropped_ns = log.lost.lost_ns(self.send, offset);
@@ -248,12 +253,12 @@ impl Record<'_> {
 
         let first = [read_ns, passed_ns, expired_ns, deleted_ns, lost_ns].into_iter().flatten().min();
         wait.until_ns = first.map_or(u64::MAX, |at| at.max(acked_ns));
-        wait.fate = match first {
-            None => Fate::Waiting,
-            Some(_) if read_ns.is_some() => Fate::Read,
-            Some(_) if first == lost_ns => Fate::LostInElection,
-            Some(_) if first == expired_ns => Fate::Expired,
-            Some(_) if first == deleted_ns => Fate::Deleted,
+        wait.outcome = match first {
+            None => RecordOutcome::Waiting,
+            Some(_) if read_ns.is_some() => RecordOutcome::Read,
+            Some(_) if first == lost_ns => RecordOutcome::LostInElection,
+            Some(_) if first == expired_ns => RecordOutcome::Expired,
+            Some(_) if first == deleted_ns => RecordOutcome::Deleted,
             Some(at) => why_passed(log, offset, at, logs.kept(self.id) == Some(offset), was_ahead || started_behind),
         };
         wait.shows_in_offsets = self.send.acks != 0
@@ -266,15 +271,15 @@ impl Record<'_> {
 }
 
 /// Why a reader passed an offset at this time without its record.
-fn why_passed(log: &Removed, offset: Offset, at_ns: u64, is_kept: bool, was_ahead: bool) -> Fate {
+fn why_passed(log: &Removed, offset: Offset, at_ns: u64, is_kept: bool, was_ahead: bool) -> RecordOutcome {
     if log.compacted.passed(offset).is_some_and(|cleaned| cleaned <= at_ns) {
-        Fate::Compacted
+        RecordOutcome::Compacted
     } else if !is_kept {
-        Fate::Lost
+        RecordOutcome::Lost
     } else if was_ahead || log.is_successor || log.cut.iter().any(|cut| cut.contains(&offset)) {
-        Fate::Skipped
+        RecordOutcome::Skipped
     } else {
-        Fate::Unexplained
+        RecordOutcome::Unexplained
     }
 }
 
@@ -282,7 +287,7 @@ fn stalls(waits: &[Wait], end_ns: u64) -> Vec<Gap> {
     let mut steps = Vec::with_capacity(2 * waits.len());
     for wait in waits {
         steps.push((wait.acked_ns, Step::Begins));
-        if wait.fate != Fate::Waiting {
+        if wait.outcome != RecordOutcome::Waiting {
             steps.push((wait.until_ns, if wait.is_progress() { Step::Succeeds } else { Step::Fails }));
         }
     }
@@ -296,7 +301,7 @@ fn lag<'a>(input: &Input<'_>, waits: impl Iterator<Item = &'a Wait>) -> BTreeMap
         let changes = changes.entry(input.history.sends[wait.send].load).or_insert_with(|| vec![0; count]);
         let Some(first) = input.bin(wait.acked_ns) else { continue };
         changes[first] += 1;
-        if wait.fate != Fate::Waiting {
+        if wait.outcome != RecordOutcome::Waiting {
             changes[input.bin(wait.until_ns).unwrap_or(count - 1)] -= 1;
         }
     }

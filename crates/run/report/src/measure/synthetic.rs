@@ -1,4 +1,4 @@
-//! Made-up runs of a minute, whose true figures follow from how they are built.
+//! Synthetic runs of a minute, whose true figures follow from how they are built.
 
 use std::ops::Range;
 
@@ -9,7 +9,7 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use crate::measure::{
-    Delivery, FaultSpan, Input, Ledger, Logs, Measured, Window, from_sources, gaps, groups_of, measure_with,
+    Consumption, Delivery, FaultSpan, Input, Logs, Measured, Window, from_sources, gaps, groups_of, measure_with,
 };
 
 pub const MS: u64 = 1_000_000;
@@ -40,7 +40,7 @@ pub fn after(stop: &Range<u64>, at: u64) -> u64 {
     if stop.contains(&at) { stop.end } else { at }
 }
 
-pub struct MadeUp {
+pub struct SyntheticRun {
     pub history: History,
     pub windows: Vec<Window>,
     pub faults: Vec<FaultSpan>,
@@ -48,15 +48,15 @@ pub struct MadeUp {
     pub deletion: Option<u64>,
 }
 
-/// All that is measured of a made-up run.
+/// All that is measured of a synthetic run.
 pub struct Figures {
     pub measured: Measured,
     pub delivery: Delivery,
-    pub ledger: Ledger,
+    pub consumption: Consumption,
     pub history: History,
 }
 
-impl MadeUp {
+impl SyntheticRun {
     /// Two loads take turns to write `orders`, which has three partitions. Partition 0 answers nothing in `outage`.
     pub fn new(arrivals: &[u64], outage: Range<u64>) -> Self {
         let window = |name: &str, start_ns, end_ns| Window { name: name.into(), start_ns, end_ns, measured: true };
@@ -169,10 +169,10 @@ impl MadeUp {
         let faults = &self.faults;
         let gaps = &gaps(&history, END);
         let input = Input { history: &history, gaps, windows, faults, gauges: &[], end_ns: END };
-        let ledger = Ledger::of(&input, logs, is_paused);
-        let (measured, delivery) = measure_with(&input, &ledger);
-        let measured = Measured { groups: groups_of(&input, &ledger, &[]), ..measured };
-        Figures { measured, delivery, ledger, history: history.clone() }
+        let consumption = Consumption::of(&input, logs, is_paused);
+        let (measured, delivery) = measure_with(&input, &consumption);
+        let measured = Measured { groups: groups_of(&input, &consumption, &[]), ..measured };
+        Figures { measured, delivery, consumption, history: history.clone() }
     }
 }
 

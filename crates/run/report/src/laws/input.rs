@@ -4,13 +4,13 @@ use history::History;
 use scenario::Slo;
 
 use crate::SloRow;
-use crate::measure::{Delivery, Ledger, Measured, Window};
+use crate::measure::{Consumption, Delivery, Measured, Window};
 
 /// The figures of a run, and what they are compared with.
-pub struct Books<'a> {
+pub struct LawInput<'a> {
     pub measured: &'a Measured,
     pub delivery: &'a Delivery,
-    pub ledger: &'a Ledger,
+    pub consumption: &'a Consumption,
     /// The history as it was measured, in which records have the outcome of their transaction.
     pub history: &'a History,
     /// The same with the outcomes that the partitions gave.
