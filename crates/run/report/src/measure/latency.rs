@@ -17,6 +17,7 @@ pub(crate) fn late_after(slowest_ns: u64) -> u64 {
 
 /// Latencies in µs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(from = "StoredLatency", into = "StoredLatency")]
 pub struct Latency {
     /// The number of operations.
     pub samples: u64,
@@ -30,12 +31,50 @@ pub struct Latency {
     pub p9999_us: u64,
     pub max_us: u64,
     pub mean_us: u64,
-    /// 0 in a result of the first release; see [`crate::StoredMeasured::has_p95`].
-    #[serde(default)]
+    /// 0 in a result of the first release; see [`Self::known_p95_us`].
     pub p95_us: u64,
 }
 
+/// The stored form of [`Latency`].
+#[derive(Serialize, Deserialize)]
+#[serde(rename = "Latency", expecting = "struct Latency")]
+struct StoredLatency {
+    samples: u64,
+    censored: u64,
+    p50_us: u64,
+    p90_us: u64,
+    p99_us: u64,
+    p999_us: u64,
+    p9999_us: u64,
+    max_us: u64,
+    mean_us: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    p95_us: Option<u64>,
+}
+
+impl From<Latency> for StoredLatency {
+    fn from(latency: Latency) -> Self {
+        let Latency { samples, censored, p50_us, p90_us, p99_us, p999_us, p9999_us, max_us, mean_us, .. } = latency;
+        let p95_us = latency.known_p95_us();
+        Self { samples, censored, p50_us, p90_us, p99_us, p999_us, p9999_us, max_us, mean_us, p95_us }
+    }
+}
+
+impl From<StoredLatency> for Latency {
+    fn from(stored: StoredLatency) -> Self {
+        let StoredLatency { samples, censored, p50_us, p90_us, p99_us, p999_us, p9999_us, max_us, mean_us, p95_us } =
+            stored;
+        let p95_us = p95_us.unwrap_or(0);
+        Self { samples, censored, p50_us, p90_us, p99_us, p999_us, p9999_us, max_us, mean_us, p95_us }
+    }
+}
+
 impl Latency {
+    /// `None` in a result of the first release, which did not measure it. A measured p95 is never below p90.
+    pub const fn known_p95_us(&self) -> Option<u64> {
+        if self.p95_us == 0 && self.p90_us > 0 { None } else { Some(self.p95_us) }
+    }
+
     pub(crate) const fn us(&self, statistic: Statistic) -> u64 {
         match statistic {
             Statistic::Quantile(500) => self.p50_us,

@@ -19,13 +19,6 @@ pub struct StoredMeasured {
     pub lost: Option<u64>,
 }
 
-impl StoredMeasured {
-    /// Whether [`Latency::p95_us`] was measured. It came with the same release as the groups.
-    pub const fn has_p95(&self) -> bool {
-        self.groups.is_some()
-    }
-}
-
 impl From<&Measured> for StoredMeasured {
     fn from(measured: &Measured) -> Self {
         let Measured { phases, faults, bins, overall, groups, ramps, unserved, lost } = measured;

@@ -61,10 +61,13 @@ fn a_stored_result_is_written_again_with_the_same_keys_in_the_same_order() {
 fn what_an_earlier_release_did_not_write_is_absent() {
     let first = read(FIRST).unwrap();
     assert!(first.measured.phases[0].latency.p99_us > 0);
-    assert!(first.usage.is_none() && first.measured.lost.is_none() && !first.measured.has_p95());
+    assert!(first.usage.is_none() && first.measured.lost.is_none());
+    let latency = first.measured.phases[0].latency;
+    assert_eq!((latency.known_p95_us(), json!(latency).get("p95_us")), (None, None));
 
     let second = read(SECOND).unwrap();
     assert_eq!(second.measured.lost, Some(0));
+    assert!(second.measured.phases[0].latency.known_p95_us().is_some());
     assert_eq!(second.measured.ramps.unwrap()[0].steps[0].due, None);
     assert_eq!(second.usage.unwrap().delivery, None);
 }
