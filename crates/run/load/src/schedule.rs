@@ -10,7 +10,7 @@ use runtime::Env;
 use scenario::{Arrivals, RateStep};
 
 use crate::curve::Curve;
-use crate::poisson::exponential;
+use crate::poisson::{RATE_PERIOD_NS, exponential, mean_ns};
 use crate::record::Recorder;
 
 /// How often a paused load examines whether it may go on.
@@ -107,7 +107,7 @@ impl Schedule {
         let burst = self.count.checked_div(*sends).map_or(u64::MAX, |over| self.origin + over * *every);
         loop {
             let (step, until) = curve.at(self.last);
-            let interval = (self.clients * *together) as f64 * 1e12 / step.rate as f64;
+            let interval = mean_ns(self.clients * *together, step.rate);
             let send =
                 if step.rate == 0 { u64::MAX } else { self.last.saturating_add((*ahead * interval).round() as u64) };
             let next = send.min(burst).min(until);
@@ -134,10 +134,11 @@ impl Schedule {
             Arrivals::Uniform => {
                 let turn = u128::from(self.count * self.clients + self.client);
                 self.count += 1;
-                self.origin + u64::try_from(turn * 1_000_000_000_000 / u128::from(self.rate)).unwrap_or(u64::MAX / 2)
+                self.origin
+                    + u64::try_from(turn * u128::from(RATE_PERIOD_NS) / u128::from(self.rate)).unwrap_or(u64::MAX / 2)
             }
             Arrivals::Poisson => {
-                let mean = self.clients as f64 * 1e12 / self.rate as f64;
+                let mean = mean_ns(self.clients, self.rate);
                 self.last += (exponential(&mut self.rng) * mean) as u64;
                 self.last
             }

@@ -8,6 +8,7 @@ use scenario::{Load, Scenario};
 use crate::circumstances::{Conditions, OverloadRow};
 use crate::controllers::ActiveControllers;
 use crate::decision::{broken, decide};
+use crate::laws::{DrainedPhase, LawInput, SingleRecords, Source};
 use crate::measure::{
     Consumption, Delivery, Gaps, Gauge, Input, Logs, Measured, OUTAGE_NS, RampRow, Window, counts, from_sources, gaps,
     groups_of, measure_with,
@@ -130,41 +131,33 @@ impl Course<'_> {
         let basis = Basis { history: &history, gaps: &gaps, pipelines: &pipelines };
         self.judge(result, measured, delivery, basis, records.recoveries);
 
-        let broken_laws = laws::broken(&laws::LawInput {
-            measured: &result.measured,
-            delivery: &result.delivery,
+        let drained = if is_safe(result) { drained(scenario, windows) } else { Vec::new() };
+        let source = Source::Records(SingleRecords {
             consumption: &consumption,
             history: &history,
             responses: &responses,
-            windows,
-            objectives: &scenario.expect.slo,
-            judged: &result.slo,
-            drained: &if is_safe(result) { drained(scenario, windows) } else { Vec::new() },
+            drained: &drained,
             pending: records.pending,
             is_sound: records.is_sound,
-            end_ns,
         });
-        self.join_short_end(result);
-        decide(result, misses);
-        if !broken_laws.is_empty() {
-            result.verdict = Verdict::Bug;
-            result.why = vec![broken_laws.join("; ")];
-        }
+        self.check_laws_and_decide(result, source, misses);
     }
 
     /// Like [`Self::conclude`], for the counts of the load generator.
     pub fn conclude_counted(&self, result: &mut RunResult, counts: &Counts, mut misses: Vec<String>) {
-        let mut counted = counts::measure(&self.without_pauses(counts), self.windows, &spans(self.faults), self.gauges);
+        // Merged shards end with the last of them.
+        let course = Self { end_ns: counts.origin_ns + counts.end_ns, ..*self };
+        let is_paused = |reader: &str, phase: &str| self.pauses_reader(reader, phase);
+        let mut counted = counts::measure_with(counts, self.windows, &spans(self.faults), self.gauges, &is_paused);
         counted.measured.groups = counts::groups(counts, self.milestones);
         let gaps = counted.gaps.iter().map(|(partition, gaps)| (partition, gaps.clone())).collect();
         let basis = Basis { history: &History::default(), gaps: &gaps, pipelines: &Pipelines::default() };
-        self.judge(result, counted.measured, counted.delivery, basis, Vec::new());
+        course.judge(result, counted.measured, counted.delivery, basis, Vec::new());
         if let Some(real) = &mut result.real {
             real.notes.push(("generator".to_owned(), counted.sentence));
         }
-        self.join_short_end(result);
         misses.extend(counted.limited.clone());
-        decide(result, misses);
+        course.check_laws_and_decide(result, Source::Counts(counts), misses);
         // An objective that the generator has missed says nothing about the cluster.
         if result.verdict == Verdict::Slo
             && let Some(limited) = counted.limited
@@ -174,22 +167,29 @@ impl Course<'_> {
         }
     }
 
-    /// The counts whose readers do not stall in the phases that pause them.
-    fn without_pauses(&self, counts: &Counts) -> Counts {
-        let mut counts = counts.clone();
-        for reader in &mut counts.readers {
-            let is_own = |load: &&Load| *load.group().map_or(&load.name.value, |group| &group.name) == reader.name;
-            let loads = || self.scenario.loads.iter().filter(is_own);
-            let is_paused = |window: &&Window| loads().all(|load| self.scenario.pauses(&load.name.value, &window.name));
-            for window in self.windows.iter().filter(is_paused) {
-                let [start, end] = [window.start_ns, window.end_ns].map(|at| at.saturating_sub(counts.origin_ns));
-                for stalls in &mut reader.stalls {
-                    let parts = stalls.gaps.iter().flat_map(|&(from, to)| [(from, to.min(start)), (from.max(end), to)]);
-                    stalls.gaps = parts.filter(|(from, to)| from < to).collect();
-                }
-            }
+    /// Whether a phase pauses all loads of a group, or a load without a group.
+    fn pauses_reader(&self, reader: &str, phase: &str) -> bool {
+        let is_own = |load: &&Load| load.group().map_or(&load.name.value, |group| &group.name) == reader;
+        self.scenario.loads.iter().filter(is_own).all(|load| self.scenario.pauses(&load.name.value, phase))
+    }
+
+    /// Gives a result that has its figures the verdict. A broken law overrides any other.
+    fn check_laws_and_decide(&self, result: &mut RunResult, source: Source<'_>, misses: Vec<String>) {
+        let broken_laws = laws::broken(&LawInput {
+            measured: &result.measured,
+            delivery: &result.delivery,
+            windows: self.windows,
+            objectives: &self.scenario.expect.slo,
+            judged: &result.slo,
+            end_ns: self.end_ns,
+            source,
+        });
+        self.join_short_end(result);
+        decide(result, misses);
+        if !broken_laws.is_empty() {
+            result.verdict = Verdict::Bug;
+            result.why = vec![broken_laws.join("; ")];
         }
-        counts
     }
 
     /// Real loads end a moment after their time. A bin of that moment would look like an outage, so it joins the one
@@ -272,10 +272,16 @@ fn is_safe(result: &RunResult) -> bool {
     broken(&result.checks) == 0 && result.crashes.is_empty()
 }
 
-/// The phases that `until` has ended: the name, the end, and the lag that is allowed.
-fn drained<'a>(scenario: &Scenario, windows: &'a [Window]) -> Vec<(&'a str, u64, u64)> {
+/// The phases that `until` has ended.
+fn drained<'a>(scenario: &Scenario, windows: &'a [Window]) -> Vec<DrainedPhase<'a>> {
     let drained = windows.iter().skip(1).zip(&scenario.phases).filter(|(window, phase)| {
         phase.until_no_lag && !phase.pacing.stops_when_saturated && window.end_ns - window.start_ns < phase.length
     });
-    drained.map(|(window, phase)| (window.name.as_str(), window.end_ns, phase.pacing.lag_max)).collect()
+    drained
+        .map(|(window, phase)| DrainedPhase {
+            name: &window.name,
+            end_ns: window.end_ns,
+            allowed_lag: phase.pacing.lag_max,
+        })
+        .collect()
 }

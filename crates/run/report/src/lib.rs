@@ -1,4 +1,4 @@
-//! The figures of a run ([`measure`]), its [`objective`]s, the causes of its [`outage`]s, the [`laws`] that its figures
+//! The figures of a run ([`measure`]), its [`objective`]s, the causes of its [`outage`]s, the laws that its figures
 //! must obey, and its results for people (terminal, plots) and for programs (JSON, CSV).
 //!
 //! [`RunResult`] holds everything. The same seed and build give the same bytes in every file except `env.json`, which
@@ -19,7 +19,7 @@ mod files;
 mod format;
 pub mod gauges;
 mod headline;
-pub mod laws;
+mod laws;
 pub mod markup;
 pub mod measure;
 pub mod meters;

@@ -2,6 +2,8 @@
 
 mod acknowledged;
 mod count;
+#[cfg(test)]
+mod equivalence;
 mod model;
 mod numbers;
 mod outcome;

@@ -21,7 +21,7 @@ pub(super) fn outcomes(run: &Run, log: &Log) -> Vec<(Run, RunOutcome)> {
     let end = if log.is_complete { run.end() } else { log.read.end.clamp(run.offset, run.end()) };
     let mut parts = Vec::new();
     let mut at = run.offset;
-    let mut up_to = |offset: u64, fate: RunOutcome| {
+    let mut up_to = |offset: u64, outcome: RunOutcome| {
         let to = offset.clamp(at, end);
         parts.extend((at < to).then(|| (run.part(at..to), outcome)));
         at = to;

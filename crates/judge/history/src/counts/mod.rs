@@ -14,6 +14,10 @@ pub use protocol::run_time::SECOND as SECOND_NS;
 
 /// The length of a bin.
 pub const BIN_NS: u64 = 250_000_000;
+pub const BINS_IN_SECOND: usize = (SECOND_NS / BIN_NS) as usize;
+
+/// A longer gap is an outage. A shorter one may be the time that a response takes.
+pub const OUTAGE_NS: u64 = 500_000_000;
 
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 #[non_exhaustive]

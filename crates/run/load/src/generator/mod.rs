@@ -235,11 +235,7 @@ impl Generator {
             lock(&producer.pacing).end(end);
             producer.wake.post(());
         }
-        let mut tally = shared.tally();
-        if tally.counts.end_ns == 0 {
-            tally.counts.end_ns = end;
-            tally.note_lag(end.div_ceil(BIN_NS) as usize);
-        }
+        shared.tally().end(end);
     }
 
     fn drop_backlog(&self) {
@@ -281,6 +277,7 @@ async fn sample(env: Env, shared: Arc<Shared>, writes: bool) {
         env.sleep_until(Monotonic(shared.origin + (bin + 1) * BIN_NS)).await;
         let now = shared.now();
         let cpu = OwnThread::cpu_ns(&env);
+        shared.follow_end();
         let mut tally = shared.tally();
         tally.counts.cpu_ns += cpu - cpu_before;
         if tally.counts.end_ns > 0 {

@@ -104,6 +104,7 @@ impl Consuming {
     fn take(&mut self, event: &ConsumerEvent, env: &Env, shared: &Shared) {
         let Some(&log) = self.logs.get(event.partition()) else { return };
         let now = shared.now();
+        shared.follow_end();
         match event {
             ConsumerEvent::Records { records, high_watermark, .. } => {
                 charge_for(env, event);

@@ -43,6 +43,13 @@ impl Shared {
         lock(&self.tally)
     }
 
+    /// Tells the tally if the loads have ended, so that what comes while the cluster heals counts for no phase.
+    pub(super) fn follow_end(&self) {
+        if let Some(end) = self.recorder.ended_ns() {
+            self.tally().end(end.saturating_sub(self.origin));
+        }
+    }
+
     fn load_of(&self, writer: u32) -> Option<usize> {
         self.sources.iter().rposition(|source| source.first_writer <= writer)
     }

@@ -7,7 +7,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::values::size_of;
 use crate::curve::Curve;
-use crate::poisson::exponential;
+use crate::poisson::{exponential, mean_ns};
 
 /// So many random intervals are drawn in advance, to know when a batch will be full.
 const DRAWN: usize = 256;
@@ -61,7 +61,7 @@ impl Rate {
             Some(pause) if pause.start <= time => Stretch { per_ns: 0.0, size, until: pause.end },
             next => {
                 let next_pause = next.map_or(u64::MAX, |pause| pause.start);
-                Stretch { per_ns: step.rate as f64 / 1e12, size, until: (until - self.origin).min(next_pause) }
+                Stretch { per_ns: mean_ns(1, step.rate).recip(), size, until: (until - self.origin).min(next_pause) }
             }
         }
     }

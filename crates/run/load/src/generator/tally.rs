@@ -4,15 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use check::runs::{Log, Run, Seen};
 use client::Outcome;
-use history::counts::{BIN_NS, BinCounts, Counts, PartitionGaps, SpanCounts, slot};
+use history::counts::{BIN_NS, BinCounts, Counts, OUTAGE_NS, PartitionGaps, SpanCounts, slot};
 use protocol::TopicPartition;
 use protocol::run_time::SECOND;
 
 use super::stream::Records;
 use super::unread::never_read;
-
-/// A longer wait is an outage.
-const OUTAGE_NS: u64 = 500_000_000;
 
 /// Records of one writer that are sent together.
 #[derive(Clone, Copy, Debug)]
@@ -320,6 +317,14 @@ impl Tally {
             reader.lag_by_bin.resize(bins.max(reader.lag_by_bin.len()), lag);
             reader.acked = acked;
             reader.lag = lag;
+        }
+    }
+
+    /// The loads have ended. Only the first call counts.
+    pub(super) fn end(&mut self, end: u64) {
+        if self.counts.end_ns == 0 {
+            self.counts.end_ns = end.max(1);
+            self.note_lag(self.counts.end_ns.div_ceil(BIN_NS) as usize);
         }
     }
 

@@ -60,7 +60,19 @@ fn run(rules: Rules, is_poisson: bool, answers: fn(u64) -> u64, runs: fn(u64) ->
         tally.ended(0, &batch, None, 0, None, now);
     }
     tally.close(now);
+    assert_each_record_is_counted_once(&tally.counts);
     (tally.counts.spans[0].loads[0].clone(), tally.counts)
+}
+
+/// The laws of the report rely on this.
+fn assert_each_record_is_counted_once(counts: &Counts) {
+    let span = &counts.spans[0].loads[0];
+    let LoadCounts { bins, latency, .. } = &counts.loads[0];
+    let unresolved: u64 = latency.iter().map(|second| second.censored()).sum();
+    let records = span.latency.samples();
+    assert_eq!(records, span.acked + span.failed + span.unknown + span.latency.censored());
+    assert_eq!(records, bins.iter().map(|bin| bin.offered).sum::<u64>());
+    assert_eq!(records, bins.iter().map(|bin| bin.acked + bin.errors).sum::<u64>() + unresolved);
 }
 
 fn pause(time: u64) -> u64 {

@@ -123,6 +123,7 @@ fn sink(handle: Handle, shared: Arc<Shared>) -> impl FnMut(Delivered) + Send {
     move |delivered| {
         let since = |time: Monotonic| time.0.saturating_sub(shared.origin);
         let now = since(delivered.done);
+        shared.follow_end();
         let mut pacing = lock(&handle.pacing);
         let Some((batch, has_made_room)) = pacing.done(delivered.tag, now) else { return };
         let Delivered { outcome, attempts, first_sent, .. } = delivered;

@@ -1,30 +1,63 @@
 //! What the laws are checked on.
 
 use history::History;
+use history::counts::Counts;
 use scenario::Slo;
 
-use crate::SloRow;
 use crate::measure::{Consumption, Delivery, Measured, Window};
+use crate::result::SloRow;
 
 /// The figures of a run, and what they are compared with.
-pub struct LawInput<'a> {
+pub(crate) struct LawInput<'a> {
     pub measured: &'a Measured,
     pub delivery: &'a Delivery,
+    pub windows: &'a [Window],
+    pub objectives: &'a [Slo],
+    /// One for each objective.
+    pub judged: &'a [SloRow],
+    /// When the loads ended.
+    pub end_ns: u64,
+    pub source: Source<'a>,
+}
+
+/// What the figures were measured from.
+#[derive(Clone, Copy)]
+pub(crate) enum Source<'a> {
+    Records(SingleRecords<'a>),
+    Counts(&'a Counts),
+}
+
+/// What is known of a run that has kept each record.
+#[derive(Clone, Copy)]
+pub(crate) struct SingleRecords<'a> {
     pub consumption: &'a Consumption,
     /// The history as it was measured, in which records have the outcome of their transaction.
     pub history: &'a History,
     /// The same with the outcomes that the partitions gave.
     pub responses: &'a History,
-    pub windows: &'a [Window],
-    pub objectives: &'a [Slo],
-    /// One for each objective.
-    pub judged: &'a [SloRow],
-    /// The phases that `until` has ended, each with its end and the lag that it allows.
-    pub drained: &'a [(&'a str, u64, u64)],
+    pub drained: &'a [DrainedPhase<'a>],
     /// The sends without an outcome at the end of the run, as the recorder counted them.
     pub pending: u64,
     /// Whether every check held. Otherwise consumers may have missed records without a reason.
     pub is_sound: bool,
-    /// When the loads ended.
+}
+
+/// A phase that `until` has ended.
+pub(crate) struct DrainedPhase<'a> {
+    pub name: &'a str,
     pub end_ns: u64,
+    pub allowed_lag: u64,
+}
+
+impl Source<'_> {
+    /// Whether a load writes or reads a topic of this name.
+    pub(super) fn has_topic(self, name: &str) -> bool {
+        match self {
+            Self::Records(records) => records.history.loads.iter().any(|load| load.topic == name),
+            Self::Counts(counts) => {
+                counts.loads.iter().any(|load| load.topic == name)
+                    || counts.readers.iter().any(|reader| reader.topic == name)
+            }
+        }
+    }
 }

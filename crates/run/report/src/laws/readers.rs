@@ -4,16 +4,17 @@ use std::collections::BTreeMap;
 
 use history::SendOutcome;
 
-use crate::laws::input::LawInput;
+use crate::laws::discrepancy::Discrepancy;
+use crate::laws::input::{DrainedPhase, LawInput, SingleRecords};
 use crate::measure::RecordOutcome;
 
 /// The acknowledgements are those of the phases' rows, the reads are counted in the history, and the lag is the last
-/// point of the series. The other terms count records for which the consumption has evidence.
-pub(super) fn records_add_up(input: &LawInput<'_>) -> Result<(), String> {
-    let history = input.history;
+/// point of the series. The other terms count records for which there is evidence.
+pub(super) fn records_add_up(input: &LawInput<'_>, records: &SingleRecords<'_>) -> Result<(), Discrepancy> {
+    let history = records.history;
     let measured = input.measured;
     let mut lag_of_groups: BTreeMap<&str, u64> = BTreeMap::new();
-    for (reader, row) in input.consumption.readers.iter().zip(&input.delivery.readers) {
+    for (reader, row) in records.consumption.readers.iter().zip(&input.delivery.readers) {
         let acked: u64 = measured.phases.iter().filter(|it| it.topic == row.topic).map(|it| it.acked_within).sum();
         let mut is_read = vec![false; history.sends.len()];
         let own = history.reads.iter().filter(|it| it.at_ns <= input.end_ns && reader.loads.contains(&it.load.into()));
@@ -24,20 +25,19 @@ pub(super) fn records_add_up(input: &LawInput<'_>) -> Result<(), String> {
         let lag: u64 = reader.lag.values().filter_map(|series| series.last()).sum();
         let mut terms = vec![(read, "read"), (lag, "lag")];
         terms.extend(row.unread());
-        if !input.is_sound {
+        if !records.is_sound {
             let missed = reader.waits.values().flatten().filter(|wait| wait.outcome == RecordOutcome::Unexplained);
             terms.push((missed.count() as u64, "missed"));
         }
         if terms.iter().map(|(records, _)| records).sum::<u64>() != acked || (row.read, row.lag) != (read, lag) {
-            let terms: Vec<String> = terms.iter().map(|(records, what)| format!("{records} {what}")).collect();
-            return Err(format!(
-                "{} of {}: {acked} acknowledged, but {}; its row has {} read and a lag of {}",
-                row.reader,
-                row.topic,
-                terms.join(" + "),
-                row.read,
-                row.lag
-            ));
+            return Err(Discrepancy::Reader {
+                reader: row.reader.clone(),
+                topic: row.topic.clone(),
+                acked,
+                terms,
+                read: row.read,
+                lag: row.lag,
+            });
         }
         if reader.is_group {
             *lag_of_groups.entry(&reader.name).or_default() += lag;
@@ -47,25 +47,25 @@ pub(super) fn records_add_up(input: &LawInput<'_>) -> Result<(), String> {
         let shown = group.lag.last().map_or(0, |(_, lag)| *lag);
         let lag = lag_of_groups[group.group.as_str()];
         if shown != lag {
-            return Err(format!("{} has a lag of {lag} at the end, and {shown} in lag.csv", group.group));
+            return Err(Discrepancy::GroupLag { group: group.group.clone(), lag, shown });
         }
     }
     Ok(())
 }
 
-/// During the run `until` follows offsets; the consumption follows each record afterwards.
-pub(super) fn drained_phases_have_no_lag(input: &LawInput<'_>) -> Result<(), String> {
-    for (phase, at_ns, allowed) in input.drained {
+/// During the run `until` follows offsets; the report follows each record afterwards.
+pub(super) fn drained_phases_have_no_lag(_: &LawInput<'_>, records: &SingleRecords<'_>) -> Result<(), Discrepancy> {
+    for &DrainedPhase { name, end_ns, allowed_lag } in records.drained {
         let mut slowest: BTreeMap<&str, u64> = BTreeMap::new();
-        for reader in &input.consumption.readers {
+        for reader in &records.consumption.readers {
             let waits = reader.waits.values().flatten().filter(|wait| wait.shows_in_offsets);
-            let lag = waits.filter(|wait| wait.acked_ns < *at_ns && wait.until_ns > *at_ns).count() as u64;
+            let lag = waits.filter(|wait| wait.acked_ns < end_ns && wait.until_ns > end_ns).count() as u64;
             let most = slowest.entry(&reader.topic).or_default();
             *most = lag.max(*most);
         }
         let lag: u64 = slowest.values().sum();
-        if lag > *allowed {
-            return Err(format!("{phase} ended at a lag of {lag}, and allows {allowed}"));
+        if lag > allowed_lag {
+            return Err(Discrepancy::NotDrained { phase: name.to_owned(), lag, allowed: allowed_lag });
         }
     }
     Ok(())

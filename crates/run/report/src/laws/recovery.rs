@@ -5,8 +5,8 @@ use std::ops::Range;
 
 use history::SendOutcome;
 
-use crate::duration;
-use crate::laws::input::LawInput;
+use crate::laws::discrepancy::Discrepancy;
+use crate::laws::input::{LawInput, SingleRecords, Source};
 
 /// A record that waited for its acknowledgement or for a reader.
 struct Waited {
@@ -27,49 +27,73 @@ fn silence(records: &[Waited], at_ns: u64) -> Range<u64> {
     times.max_by_key(|time| time.end - time.start).unwrap_or_default()
 }
 
-pub(super) fn nothing_is_stalled(input: &LawInput<'_>) -> Result<(), String> {
-    let rows = input.measured.faults.iter().zip(&input.delivery.faults);
-    let rows: Vec<_> = rows.filter_map(|(row, more)| Some((row, more, row.recover_ns?))).collect();
-    if rows.is_empty() {
-        return Ok(());
-    }
-    for (row, more, recovered) in &rows {
-        let longest = row.unavailable_ns.max(more.no_progress_ns.unwrap_or(0));
-        if longest > more.standstill_ns.max(*recovered) {
-            let recovered = duration(*recovered);
-            let longest = duration(longest);
-            return Err(format!("{} recovered after {recovered}, beside a standstill of {longest}", row.span.label));
+/// A fault whose row says that it has recovered.
+struct Recovered<'a> {
+    label: &'a str,
+    start_ns: u64,
+    recover_ns: u64,
+    standstill_ns: u64,
+}
+
+/// Compares each recovery with the other figures of its row, and with the records if the run has them.
+pub(super) fn nothing_is_stalled(input: &LawInput<'_>) -> Result<(), Discrepancy> {
+    let mut faults = Vec::new();
+    for (row, more) in input.measured.faults.iter().zip(&input.delivery.faults) {
+        let Some(recover_ns) = row.recover_ns else { continue };
+        let longest_ns = row.unavailable_ns.max(more.no_progress_ns.unwrap_or(0));
+        if longest_ns > more.standstill_ns.max(recover_ns) {
+            return Err(Discrepancy::Standstill { fault: row.span.label.clone(), recover_ns, longest_ns });
         }
+        faults.push(Recovered {
+            label: &row.span.label,
+            start_ns: row.span.start_ns,
+            recover_ns,
+            standstill_ns: more.standstill_ns,
+        });
     }
+    match &input.source {
+        Source::Records(records) if !faults.is_empty() => no_record_waits(&faults, records, input.end_ns),
+        _ => Ok(()),
+    }
+}
+
+fn no_record_waits(faults: &[Recovered<'_>], run: &SingleRecords<'_>, end_ns: u64) -> Result<(), Discrepancy> {
     let examine = |who: &dyn Fn() -> String, records: &[Waited], paused: &[Range<u64>]| {
-        for (row, more, recovered) in &rows {
-            let time = silence(records, row.span.start_ns + recovered);
+        for &Recovered { label, start_ns, recover_ns, standstill_ns } in faults {
+            let time = silence(records, start_ns + recover_ns);
             let is_paused = paused.iter().any(|pause| pause.start < time.end && time.start < pause.end);
-            if time.end - time.start > more.standstill_ns && !is_paused {
-                let [recovered, from, to] = [*recovered, time.start, time.end].map(duration);
-                let label = &row.span.label;
-                return Err(format!("{label} recovered after {recovered}, but {} stalled from {from} to {to}", who()));
+            if time.end - time.start > standstill_ns && !is_paused {
+                let fault = label.to_owned();
+                return Err(Discrepancy::Stalled {
+                    fault,
+                    recover_ns,
+                    who: who(),
+                    from_ns: time.start,
+                    to_ns: time.end,
+                });
             }
         }
         Ok(())
     };
     let mut partitions: BTreeMap<_, Vec<Waited>> = BTreeMap::new();
-    for send in &input.responses.sends {
+    for send in &run.responses.sends {
         partitions.entry(&send.partition).or_default().push(Waited {
             from_ns: send.intended_ns,
-            to_ns: if send.outcome == SendOutcome::Unresolved { input.end_ns } else { send.done_ns },
+            to_ns: if send.outcome == SendOutcome::Unresolved { end_ns } else { send.done_ns },
             is_progress: matches!(send.outcome, SendOutcome::Ok(_)),
         });
     }
-    partitions.iter().try_for_each(|(partition, records)| examine(&|| partition.to_string(), records, &[]))?;
-    for reader in &input.consumption.readers {
+    for (partition, records) in &partitions {
+        examine(&|| partition.to_string(), records, &[])?;
+    }
+    for reader in &run.consumption.readers {
         for (place, waits) in &reader.waits {
             let records = waits.iter().map(|wait| Waited {
                 from_ns: wait.acked_ns,
-                to_ns: wait.until_ns.min(input.end_ns),
+                to_ns: wait.until_ns.min(end_ns),
                 is_progress: wait.is_progress(),
             });
-            let who = || format!("{} in {}", reader.name, input.history.partitions[*place as usize]);
+            let who = || format!("{} in {}", reader.name, run.history.partitions[*place as usize]);
             examine(&who, &records.collect::<Vec<_>>(), &reader.paused)?;
         }
     }

@@ -3,15 +3,33 @@
 use proptest::prelude::*;
 use scenario::slo;
 
-use super::{LawInput, broken};
-use crate::measure::RecordOutcome;
+use super::{DrainedPhase, LawInput, SingleRecords, Source, broken};
+use crate::measure::folded::counts_of;
 use crate::measure::synthetic::{END, FAULT, Figures, MS, S, SyntheticRun, arrivals, steady};
+use crate::measure::{Delivery, Measured, RecordOutcome, counts};
 use crate::{SloRow, SloVerdict};
 
-/// What the laws say about a run whose figures and input were changed.
-fn laws(run: &SyntheticRun, change: impl FnOnce(&mut Figures), amend: impl FnOnce(&mut LawInput<'_>)) -> Vec<String> {
+/// What the laws say about a run whose figures and records were changed.
+fn laws(
+    run: &SyntheticRun,
+    change: impl FnOnce(&mut Figures),
+    amend: impl FnOnce(&mut SingleRecords<'_>),
+) -> Vec<String> {
     let mut figures = run.measure();
     change(&mut figures);
+    let mut records = SingleRecords {
+        consumption: &figures.consumption,
+        history: &figures.history,
+        responses: &figures.history,
+        drained: &[],
+        pending: 0,
+        is_sound: true,
+    };
+    amend(&mut records);
+    broken_by(run, &figures.measured, &figures.delivery, Source::Records(records))
+}
+
+fn broken_by(run: &SyntheticRun, measured: &Measured, delivery: &Delivery, source: Source<'_>) -> Vec<String> {
     let judged = SloRow {
         expr: "errors in hurt == 0".into(),
         value: "0".into(),
@@ -24,22 +42,15 @@ fn laws(run: &SyntheticRun, change: impl FnOnce(&mut Figures), amend: impl FnOnc
         verdict: SloVerdict::Met,
         why: None,
     };
-    let mut input = LawInput {
-        measured: &figures.measured,
-        delivery: &figures.delivery,
-        consumption: &figures.consumption,
-        history: &figures.history,
-        responses: &figures.history,
+    broken(&LawInput {
+        measured,
+        delivery,
         windows: &run.windows,
         objectives: &[slo::read(&judged.expr).unwrap()],
         judged: &[judged],
-        drained: &[],
-        pending: 0,
-        is_sound: true,
         end_ns: END,
-    };
-    amend(&mut input);
-    broken(&input)
+        source,
+    })
 }
 
 /// A partition is out for 5 s, and a group for 10 s, in which records expire.
@@ -80,7 +91,7 @@ fn a_send_without_its_outcome_breaks_a_law() {
     let law = "sent = acknowledged + failed + open";
     assert_breaks(law, "even: 300 sent, 299 outcomes", &changed(|it| it.measured.phases[0].acked -= 1));
     assert_breaks(law, "301 = 300 + 1 + 0", &changed(|it| it.measured.bins[3].errors += 1));
-    assert_breaks(law, "0 in the history, 1 counted", &laws(&troubled(), |_| {}, |input| input.pending = 1));
+    assert_breaks(law, "0 in the history, 1 counted", &laws(&troubled(), |_| {}, |records| records.pending = 1));
 }
 
 #[test]
@@ -121,19 +132,22 @@ fn a_record_that_is_not_accounted_for_breaks_a_law() {
         it.measured.faults[0].recover_ns = None;
     };
     assert_breaks(law, "79 expired unread", &changed(unexplained));
-    assert!(laws(&troubled(), unexplained, |input| input.is_sound = false).is_empty());
+    assert!(laws(&troubled(), unexplained, |records| records.is_sound = false).is_empty());
 }
 
 #[test]
 fn a_phase_that_ends_before_its_lag_is_gone_breaks_a_law() {
+    const fn drained(allowed_lag: u64) -> DrainedPhase<'static> {
+        DrainedPhase { name: "hurt", end_ns: FAULT + 9 * S, allowed_lag }
+    }
     let known = |it: &mut Figures| {
         for wait in it.consumption.readers[0].waits.values_mut().flatten() {
             wait.shows_in_offsets = true;
         }
     };
-    let said = laws(&troubled(), known, |input| input.drained = &[("hurt", FAULT + 9 * S, 9)]);
+    let said = laws(&troubled(), known, |records| records.drained = &const { [drained(9)] });
     assert_breaks("`until`", "hurt ended at a lag of 10, and allows 9", &said);
-    assert!(laws(&troubled(), known, |input| input.drained = &[("hurt", FAULT + 9 * S, 10)]).is_empty());
+    assert!(laws(&troubled(), known, |records| records.drained = &const { [drained(10)] }).is_empty());
 }
 
 #[test]
@@ -154,4 +168,45 @@ fn a_recovery_in_a_standstill_breaks_a_law() {
     };
     assert_breaks(law, "but orders/0 stalled from 15.0s to 20.0s", &claims(S));
     assert_breaks(law, "but billing in orders/0 stalled from", &claims(9 * S));
+}
+
+#[test]
+fn each_law_of_counts_breaks_if_one_figure_is_changed() {
+    let run = troubled();
+    let counts = counts_of(&run, 0);
+    let changed = |change: fn(&mut Measured)| {
+        let mut counted = counts::measure(&counts, &run.windows, &run.faults, &[]);
+        change(&mut counted.measured);
+        broken_by(&run, &counted.measured, &counted.delivery, Source::Counts(&counts))
+    };
+    assert_eq!(changed(|_| {}), Vec::<String>::new());
+    assert_breaks("sent =", "even: 300 sent, 299 outcomes", &changed(|it| it.phases[0].acked -= 1));
+    assert_breaks("sent =", "301 = 300 + 1 + 0", &changed(|it| it.bins[3].errors += 1));
+    assert_breaks("series add up", "300 in the phases, 301 in the series", &changed(|it| it.bins[3].offered += 1));
+    assert_breaks("percentiles are ordered", "in calm", &changed(|it| it.phases[0].e2e.p50_us += 1));
+    let said = changed(|it| {
+        it.phases[2].acked -= 1;
+        it.phases[2].failed += 1;
+    });
+    assert_breaks("an objective has", "has 0, the tables have 1", &said);
+    assert_breaks("nothing has recovered", "a standstill of 9.90s", &changed(|it| it.faults[0].recover_ns = Some(0)));
+}
+
+#[test]
+fn shards_that_ended_at_different_times_break_no_law() {
+    let mut run = troubled();
+    let mut counts = counts_of(&run, 0);
+    // The writers of this one heard of the end a second late.
+    counts.end_ns = END - S;
+    let said = |run: &SyntheticRun, counts| {
+        let counted = counts::measure(counts, &run.windows, &run.faults, &[]);
+        broken_by(run, &counted.measured, &counted.delivery, Source::Counts(counts))
+    };
+    assert_eq!(said(&run, &counts), Vec::<String>::new());
+
+    let mut merged = counts.clone();
+    merged.add(&counts_of(&run, 0));
+    assert_eq!(said(&run, &merged), Vec::<String>::new());
+    run.windows.pop();
+    assert_eq!(said(&run, &merged), Vec::<String>::new(), "the first shard has stopped in its first phase");
 }

@@ -81,21 +81,6 @@ impl Reader {
     pub(crate) fn lag_in(&self, bin: usize) -> u64 {
         self.lag.values().map(|lag| lag[bin]).sum()
     }
-
-    /// The parts of stalls in which it was not paused.
-    pub(crate) fn unpaused(&self, stalls: &[Gap]) -> Vec<Gap> {
-        let mut parts = Vec::new();
-        for stall in stalls {
-            let mut from_ns = stall.from_ns;
-            for pause in self.paused.iter().filter(|pause| stall.within(pause.start, pause.end) > 0) {
-                parts.push(Gap { from_ns, to_ns: pause.start });
-                from_ns = pause.end;
-            }
-            parts.push(Gap { from_ns, to_ns: stall.to_ns });
-        }
-        parts.retain(|part| part.from_ns < part.to_ns);
-        parts
-    }
 }
 
 /// What each reader has got of its topic, record by record.

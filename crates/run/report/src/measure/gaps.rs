@@ -1,12 +1,18 @@
 //! Times in which a partition acknowledged nothing although a client was waiting.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use history::{History, SendOutcome};
 use protocol::TopicPartition;
 
 use crate::measure::latency::ended;
 use crate::measure::rows::FaultSpan;
+
+pub use history::counts::OUTAGE_NS;
+
+/// A partition that has acknowledged nothing for so long when the loads end is not served.
+pub(super) const UNSERVED_NS: u64 = 5_000_000_000;
 
 /// A time without an acknowledgement in which at least one intended send was pending.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -45,6 +51,21 @@ pub fn gaps(history: &History, end_ns: u64) -> Gaps<'_> {
         }
     }
     steps.into_iter().map(|(partition, list)| (partition, gaps_of(list, end_ns))).collect()
+}
+
+/// The parts of a reader's stalls in which it was not paused. Both lists are in order.
+pub(super) fn unpaused(stalls: &[Gap], paused: &[Range<u64>]) -> Vec<Gap> {
+    let mut parts = Vec::new();
+    for stall in stalls {
+        let mut from_ns = stall.from_ns;
+        for pause in paused.iter().filter(|pause| stall.within(pause.start, pause.end) > 0) {
+            parts.push(Gap { from_ns, to_ns: pause.start });
+            from_ns = pause.end;
+        }
+        parts.push(Gap { from_ns, to_ns: stall.to_ns });
+    }
+    parts.retain(|part| part.from_ns < part.to_ns);
+    parts
 }
 
 /// What happens to one wait. At one instant a beginning comes first, so that a wait without a duration is no gap.
@@ -133,6 +154,3 @@ impl Stretch<'_> {
             || last.is_some_and(|it| (self.from_ns..self.to_ns).contains(&it.start_ns) && it.end_ns >= gap.from_ns)
     }
 }
-
-/// A longer gap is an outage. A shorter one may be the time that a response takes.
-pub const OUTAGE_NS: u64 = 500_000_000;

@@ -5,8 +5,7 @@ use history::History;
 use crate::measure::gaps::Gaps;
 use crate::measure::rows::{FaultSpan, Gauge, Window};
 
-/// The length of a bin.
-pub const BIN_NS: u64 = 250_000_000;
+pub use history::counts::BIN_NS;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Input<'a> {

@@ -18,17 +18,22 @@ mod phase_row;
 mod ramp;
 mod recovery;
 mod rows;
+mod sends;
 mod series;
 mod sources;
 mod totals;
+mod view;
 
 use std::collections::BTreeSet;
 
 use history::{ReadBack, Send, SendOutcome};
 use serde::Serialize;
 
+use fault_row::{Backlog, FaultContext, Waits};
+use gaps::{UNSERVED_NS, unpaused};
 use latency::{LatencyHistogram, ended};
 use phase_row::PhaseContext;
+use sends::SortedSends;
 
 pub use delivery::{Delivery, FaultDelivery, PhaseDelivery, ReaderRow, Spill};
 pub use gaps::{Gap, Gaps, OUTAGE_NS, gaps};
@@ -53,6 +58,10 @@ pub(crate) use logs::Removed;
 pub(crate) use series::lag_max;
 pub(crate) use sources::{is_owed, pipelines};
 
+#[cfg(test)]
+mod equivalence;
+#[cfg(test)]
+pub(crate) mod folded;
 #[cfg(test)]
 mod properties;
 #[cfg(test)]
@@ -91,8 +100,7 @@ pub fn measure_with(input: &Input<'_>, consumption: &Consumption) -> (Measured, 
     let bins = series::bins(input, arrived, consumption);
     let context = PhaseContext::new(input, &consumption.readers, arrived, &bins);
     let (phases, of_phases) = context.rows(None).unzip();
-    let context = fault_row::FaultContext::of(input, consumption);
-    let (faults, of_faults) = context.iter().flat_map(|it| (0..input.faults.len()).map(|index| it.row(index))).unzip();
+    let (faults, of_faults) = fault_rows(input, consumption).into_iter().unzip();
     let readers = consumption.readers.iter().map(|reader| {
         let alone = std::slice::from_ref(reader);
         let arrived = &consumption.arrivals(alone, input.history);
@@ -107,14 +115,28 @@ pub fn measure_with(input: &Input<'_>, consumption: &Consumption) -> (Measured, 
     )
 }
 
+fn fault_rows(input: &Input<'_>, consumption: &Consumption) -> Vec<(FaultRow, FaultDelivery)> {
+    let Some(first) = input.faults.first() else { return Vec::new() };
+    let partitions =
+        input.gaps.values().map(|gaps| Waits::new(gaps.into(), Backlog::NoReader, first.start_ns)).collect();
+    let mut readers = Vec::new();
+    for reader in &consumption.readers {
+        for (place, stalls) in &reader.stalls {
+            let backlog = Backlog::Records(&reader.waits[place]);
+            readers.push(Waits::new(unpaused(stalls, &reader.paused).into(), backlog, first.start_ns));
+        }
+    }
+    let sends = &SortedSends::of(input);
+    FaultContext { faults: input.faults, end_ns: input.end_ns, sends, partitions, readers }.rows()
+}
+
 fn unserved(input: &Input<'_>) -> Vec<String> {
-    const LAST_NS: u64 = 5_000_000_000;
-    let last = input.end_ns.saturating_sub(LAST_NS)..input.end_ns;
+    let last = input.end_ns.saturating_sub(UNSERVED_NS)..input.end_ns;
     let sends = || input.history.sends.iter();
     // A stalled pipeline asks nothing of its partitions.
     let copying: Vec<usize> = pipelines(input.history).map(|(_, writes)| writes).collect();
     let asked_ns = |send: &Send| if copying.contains(&send.load.into()) { send.sent_ns } else { send.intended_ns };
-    let asked = sends().filter(|send| asked_ns(send) < last.start + LAST_NS / 2 && send.done_ns >= last.start);
+    let asked = sends().filter(|send| asked_ns(send) < last.start + UNSERVED_NS / 2 && send.done_ns >= last.start);
     let mut partitions: BTreeSet<_> = asked.map(|send| &send.partition).collect();
     for send in sends().filter(|send| matches!(send.outcome, SendOutcome::Ok(_)) && last.contains(&send.done_ns)) {
         partitions.remove(&send.partition);

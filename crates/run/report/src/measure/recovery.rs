@@ -1,45 +1,33 @@
-//! When the clients were served as before a fault again.
+//! The service before a fault, how far it dipped, and when the clients were served as before again.
 
-use history::{Seconds, SendOutcome};
+use std::ops::Range;
 
-use crate::measure::input::Input;
-use crate::measure::latency::{LATE_NS, ended, late_after};
+use history::Seconds;
+
+use crate::measure::input::BIN_NS;
+use crate::measure::latency::{LATE_NS, late_after};
+use crate::measure::view::{SendView, Tail, p99_index};
 
 /// How long before a fault the normal state is measured; longer if that time has too few records.
-pub(super) const BEFORE_NS: u64 = 5_000_000_000;
+const BEFORE_NS: u64 = 5_000_000_000;
 
 /// How long the service must be normal again; longer if that time has too few records.
-pub(super) const STEADY_NS: u64 = 2_000_000_000;
+const STEADY_NS: u64 = 2_000_000_000;
 
 /// The times of recovery that are tried lie so far apart.
 const STEP_NS: u64 = 50_000_000;
 
 /// Fewer records than this are not enough to tell.
-pub(super) const ENOUGH: usize = 20;
-
-/// All sends, in two orders.
-pub(super) struct Sends {
-    /// Every acknowledgement in order of time: when it came, and how long after the intended send.
-    acked: Vec<(u64, u64)>,
-    /// Every send in order of its intended time: that time, its latency, and whether it was acknowledged.
-    intended: Vec<(u64, u64, bool)>,
-}
+const ENOUGH: u64 = 20;
 
 /// Rate and latencies before a fault.
 pub(super) struct Baseline {
+    acked: u64,
     /// Acknowledgements per second.
-    pub rate: f64,
+    rate: f64,
     /// The share of the sends that were acknowledged. Some loads abort transactions on purpose.
     share: f64,
-    /// Sorted.
-    latencies: Vec<u64>,
-}
-
-impl Baseline {
-    /// A record with a higher latency is late.
-    pub(super) fn late(&self) -> u64 {
-        self.latencies.last().map_or(u64::MAX, |most| late_after(*most))
-    }
+    latencies: Option<Tail>,
 }
 
 pub(super) enum Recovery {
@@ -49,74 +37,65 @@ pub(super) enum Recovery {
     NotBefore(u64, String),
 }
 
-impl Sends {
-    pub(super) fn of(input: &Input<'_>) -> Self {
-        let intended = input.history.sends.iter().map(|send| {
-            let latency = ended(send, input.end_ns).0 - send.intended_ns;
-            (send.intended_ns, latency, matches!(send.outcome, SendOutcome::Ok(_)))
-        });
-        let mut intended: Vec<_> = intended.collect();
-        let acked = intended.iter().filter(|(.., is_acked)| *is_acked);
-        let mut acked: Vec<_> = acked.map(|(at, latency, _)| (at + latency, *latency)).collect();
-        acked.sort_unstable();
-        intended.sort_unstable();
-        Self { acked, intended }
-    }
-
-    pub(super) fn acked_within(&self, from: u64, to: u64) -> &[(u64, u64)] {
-        let index = |at: u64| self.acked.partition_point(|(done, _)| *done < at);
-        &self.acked[index(from)..index(to.max(from))]
-    }
-
-    pub(super) fn intended_within(&self, from: u64, to: u64) -> &[(u64, u64, bool)] {
-        let index = |at: u64| self.intended.partition_point(|(intended, ..)| *intended < at);
-        &self.intended[index(from)..index(to.max(from))]
-    }
-
+impl Baseline {
     /// The normal state when a fault began.
-    pub(super) fn before(&self, start: u64) -> Baseline {
-        let began = self.intended.first().map_or(0, |(at, ..)| *at);
-        let mut from = start.saturating_sub(BEFORE_NS).max(began);
-        if self.acked_within(from, start).len() < ENOUGH {
-            let until = self.acked_within(0, start);
-            from = until.get(until.len().saturating_sub(ENOUGH)).map_or(from, |(done, _)| from.min(*done));
+    pub(super) fn before(sends: &dyn SendView, start: u64) -> Self {
+        let start = sends.rounded(start);
+        let mut from = start.saturating_sub(BEFORE_NS).max(sends.first_intended_ns());
+        if sends.acked(from..start) < ENOUGH
+            && let Some(earlier) = sends.start_of_last_acked(ENOUGH, start)
+        {
+            from = from.min(earlier);
         }
-        let mut latencies: Vec<u64> = self.acked_within(from, start).iter().map(|(_, latency)| *latency).collect();
-        latencies.sort_unstable();
-        let sent = self.intended_within(from, start).iter();
-        let failed = sent.filter(|(at, latency, is_acked)| !is_acked && at + latency < start).count();
+        let acked = sends.acked(from..start);
         let seconds = Seconds(start.saturating_sub(from)).as_f64();
-        Baseline {
-            rate: if seconds > 0.0 { latencies.len() as f64 / seconds } else { 0.0 },
-            share: latencies.len() as f64 / (latencies.len() + failed).max(1) as f64,
-            latencies,
+        Self {
+            acked,
+            rate: if seconds > 0.0 { acked as f64 / seconds } else { 0.0 },
+            share: acked as f64 / (acked + sends.failed(from..start)).max(1) as f64,
+            latencies: sends.acked_latencies(from..start),
         }
     }
 
-    /// Finds the first time from `earliest` on after which the service is normal for 2 s and 20 records, before `stop`.
-    /// It is normal if 95 % of what is sent is acknowledged, and if p99 is at most 150 % of the earlier p99, both for
-    /// the records that are sent in that time and for those that are acknowledged in it, which include the backlog.
-    pub(super) fn recovery(&self, start: u64, earliest: u64, stop: u64, calm: &Baseline) -> Recovery {
-        let known = calm.latencies.len();
-        if known < ENOUGH {
-            let why = format!("{known} records before the fault are too few, {ENOUGH} are needed");
-            return Recovery::NotBefore(earliest, why);
+    /// A record with a higher latency is late.
+    pub(super) fn late_ns(&self) -> u64 {
+        self.latencies.map_or(u64::MAX, |latencies| late_after(latencies.max_ns))
+    }
+
+    /// The lowest rate of 250 ms in a time, compared with the rate before. Only records that were late or failed count
+    /// as missing, since a load that sends nothing for a while has no dip.
+    pub(super) fn dip_bp(&self, sends: &dyn SendView, time: Range<u64>) -> i64 {
+        let usual = self.rate * BIN_NS as f64 / 1e9;
+        let mut lowest: f64 = 1.0;
+        for bin in 0..(time.end - time.start) / BIN_NS {
+            let from = time.start + bin * BIN_NS;
+            let acked = sends.acked(from..from + BIN_NS);
+            let missing = sends.intended(from..from + BIN_NS, self.late_ns()).slow_or_unacked;
+            let due = usual.min((acked + missing) as f64);
+            if due > 0.0 {
+                lowest = lowest.min(acked as f64 / due);
+            }
         }
-        let p99_before = calm.latencies[known * 99 / 100];
-        let slow = p99_before + (p99_before / 2).max(LATE_NS);
-        let is_p99_normal = |slower: usize, all: usize| slower == 0 || slower < all - all * 99 / 100;
+        ((lowest - 1.0) * 10_000.0) as i64
+    }
+
+    /// Finds the first time from `earliest` on after which the service is normal for 2 s and 20 records. `time` lasts
+    /// from the fault to the next one or the end.
+    pub(super) fn recovery(&self, sends: &dyn SendView, time: Range<u64>, earliest: u64) -> Recovery {
+        let Range { start, end: stop } = time;
+        let too_few = |known: u64| {
+            Recovery::NotBefore(earliest, format!("{known} records before the fault are too few, {ENOUGH} are needed"))
+        };
+        let slow_ns = match self.latencies {
+            None => return too_few(0),
+            Some(_) if self.acked < ENOUGH => return too_few(self.acked),
+            Some(Tail { p99_ns, .. }) => p99_ns + (p99_ns / 2).max(LATE_NS),
+        };
         let mut at = earliest;
-        while let Some((last, ..)) = self.intended_within(at, stop).get(ENOUGH - 1)
+        while let Some(enough_ns) = sends.end_of_first_intended(ENOUGH, at..stop)
             && at + STEADY_NS <= stop
         {
-            let until = (at + STEADY_NS).max(last + 1);
-            let sent = self.intended_within(at, until);
-            let acked = self.acked_within(at, until);
-            let served = sent.iter().filter(|(.., is_acked)| *is_acked).count();
-            if (served + 1) as f64 >= 0.95 * calm.share * sent.len() as f64
-                && is_p99_normal(sent.iter().filter(|(_, latency, _)| *latency > slow).count(), sent.len())
-                && is_p99_normal(acked.iter().filter(|(_, latency)| *latency > slow).count(), acked.len())
-            {
+            if self.is_normal(sends, at..(at + STEADY_NS).max(enough_ns), slow_ns) {
                 return Recovery::At(at);
             }
             at += STEP_NS;
@@ -130,9 +109,20 @@ impl Sends {
             let takes = Seconds(STEADY_NS).as_f64();
             format!("{had:.1}s up to the next fault or the end are too short, {takes:.1}s are needed")
         } else {
-            let sent = self.intended_within(start, stop).len();
+            let sent = sends.intended(start..stop, slow_ns).records;
             format!("{sent} records after the fault are too few, {ENOUGH} are needed")
         };
         Recovery::NotBefore(start, why)
+    }
+
+    /// Whether 95 % of what is sent is acknowledged, and p99 is at most `slow_ns`, both for the records that are sent
+    /// in a time and for those that are acknowledged in it, which include the backlog.
+    fn is_normal(&self, sends: &dyn SendView, time: Range<u64>, slow_ns: u64) -> bool {
+        let is_p99_normal = |slow: u64, all: u64| slow == 0 || slow < all - p99_index(all);
+        let sent = sends.intended(time.clone(), slow_ns);
+        let served = sent.records.saturating_sub(sent.unacked);
+        (served + 1) as f64 >= 0.95 * self.share * sent.records as f64
+            && is_p99_normal(sent.slow, sent.records)
+            && is_p99_normal(sends.acked_slowly(time.clone(), slow_ns), sends.acked(time))
     }
 }

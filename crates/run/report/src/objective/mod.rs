@@ -334,7 +334,7 @@ impl ObjectiveInput<'_> {
 
     /// Its highest lag at the ends of these bins.
     fn reader_lag_max<'s>(&self, scope: Scope<'_>, bins: impl Iterator<Item = &'s Bin>) -> Option<u64> {
-        let begin_ns = self.windows.first()?.start_ns;
+        let begin_ns = self.measured.bins.first()?.at_ns;
         let indexes = bins.map(|bin| ((bin.at_ns + BIN_NS / 2).saturating_sub(begin_ns) / BIN_NS) as usize);
         indexes.map(|index| self.readers(scope).filter_map(|row| row.lag_by_bin.get(index)).sum()).max()
     }

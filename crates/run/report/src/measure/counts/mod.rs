@@ -1,27 +1,28 @@
 //! The figures of a run from the counts of the load generator, which keeps no history of single records.
 
-mod faults;
+mod sends;
+mod share;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use audit::event::Stamped;
-use history::counts::{Counts, Histogram, PartitionGaps, SECOND_NS, SpanCounts};
+use history::counts::{BINS_IN_SECOND, Counts, Histogram, LoadCounts, PartitionGaps, SpanCounts, slot};
 use protocol::TopicPartition;
 
 use crate::format::{count, duration};
 use crate::measure::Measured;
-use crate::measure::delivery::{Delivery, PhaseDelivery, ReaderRow};
-use crate::measure::gaps::Gap;
+use crate::measure::delivery::{Delivery, FaultDelivery, PhaseDelivery, ReaderRow};
+use crate::measure::fault_row::{Backlog, FaultContext, Waits};
+use crate::measure::gaps::{Gap, UNSERVED_NS, unpaused};
 use crate::measure::groups::{GroupRow, Stall, rebalances};
 use crate::measure::input::BIN_NS;
 use crate::measure::latency::Latency;
 use crate::measure::ramp::{RampRow, generator_limit};
-use crate::measure::rows::{FaultSpan, Gauge, PhaseRow, Window};
+use crate::measure::rows::{FaultRow, FaultSpan, Gauge, PhaseRow, Window};
 use crate::measure::series::{Bin, lag_max, phase_at, worst};
 use crate::measure::totals::Totals;
-
-/// A partition that has acknowledged nothing for so long when the loads end is not served.
-const UNSERVED_NS: u64 = 5_000_000_000;
+use sends::BinnedSends;
+use share::share;
 
 #[derive(Clone, PartialEq, Debug)]
 #[non_exhaustive]
@@ -38,13 +39,24 @@ pub struct Counted {
 
 /// Windows, faults and gauges are on the run's clock.
 pub fn measure(counts: &Counts, windows: &[Window], faults: &[FaultSpan], gauges: &[Gauge]) -> Counted {
+    measure_with(counts, windows, faults, gauges, &|_, _| false)
+}
+
+/// `is_paused` tells whether a reader pauses in a phase, by their names.
+pub(crate) fn measure_with(
+    counts: &Counts,
+    windows: &[Window],
+    faults: &[FaultSpan],
+    gauges: &[Gauge],
+    is_paused: &dyn Fn(&str, &str) -> bool,
+) -> Counted {
     let gaps = counts.gaps.iter().map(|it| (it.name(), on_clock(counts, &it.gaps)));
     let gaps: BTreeMap<_, _> = gaps.collect();
     let bins = bins(counts, windows, gauges);
     let phases =
         Phases { counts, windows, sums: windows.iter().map(|window| sums(counts, window)).collect(), bins: &bins };
     let (rows, of_phases) = phases.rows(None).into_iter().unzip();
-    let (faults, of_faults) = faults::rows(counts, &gaps, faults).into_iter().unzip();
+    let (faults, of_faults) = fault_rows(counts, &gaps, windows, faults, is_paused).into_iter().unzip();
     let readers = (0..counts.readers.len()).map(|reader| phases.reader(reader)).collect();
     let (ramps, of_ramp) = ramps(counts);
     let limited = of_ramp.or_else(|| phases.limited());
@@ -70,12 +82,55 @@ pub fn measure(counts: &Counts, windows: &[Window], faults: &[FaultSpan], gauges
     }
 }
 
+fn fault_rows(
+    counts: &Counts,
+    gaps: &BTreeMap<TopicPartition, Vec<Gap>>,
+    windows: &[Window],
+    faults: &[FaultSpan],
+    is_paused: &dyn Fn(&str, &str) -> bool,
+) -> Vec<(FaultRow, FaultDelivery)> {
+    let Some(first) = faults.first() else { return Vec::new() };
+    let origin_ns = counts.origin_ns;
+    let partitions = gaps.values().map(|gaps| Waits::new(gaps.into(), Backlog::NoReader, first.start_ns)).collect();
+    let acked: Vec<Vec<u64>> = counts.readers.iter().map(|reader| acked_by_bin(counts, &reader.topic)).collect();
+    let mut readers = Vec::new();
+    for (reader, acked) in counts.readers.iter().zip(&acked) {
+        let paused = windows.iter().filter(|window| is_paused(&reader.name, &window.name));
+        let paused: Vec<_> = paused.map(|window| window.start_ns..window.end_ns).collect();
+        let backlog = Backlog::Bins { origin_ns, acked, lag: &reader.lag_by_bin };
+        for stalls in &reader.stalls {
+            let stalls = unpaused(&during_loads(counts, stalls), &paused);
+            readers.push(Waits::new(stalls.into(), backlog, first.start_ns));
+        }
+    }
+    let sends = &BinnedSends::of(counts);
+    FaultContext { faults, end_ns: origin_ns + counts.end_ns, sends, partitions, readers }.rows()
+}
+
+fn acked_by_bin(counts: &Counts, topic: &str) -> Vec<u64> {
+    let mut acked = Vec::new();
+    for load in counts.loads.iter().filter(|load| load.topic == topic) {
+        for (index, bin) in load.bins.iter().enumerate() {
+            *slot(&mut acked, index) += bin.acked;
+        }
+    }
+    acked
+}
+
+/// The stalls of a reader up to the end of the loads, on the run's clock.
+fn during_loads(counts: &Counts, stalls: &PartitionGaps) -> Vec<Gap> {
+    let end_ns = counts.origin_ns + counts.end_ns;
+    let begun = on_clock(counts, &stalls.gaps).into_iter().filter(|stall| stall.from_ns < end_ns);
+    begun.map(|stall| Gap { to_ns: stall.to_ns.min(end_ns), ..stall }).collect()
+}
+
 /// One row for each group. `milestones` are the events in which groups enter states.
 pub(crate) fn groups(counts: &Counts, milestones: &[Stamped]) -> Vec<GroupRow> {
     let of_groups = || counts.readers.iter().filter(|reader| reader.is_group);
     let longest = |stalls: &PartitionGaps| {
-        let (from, to) = stalls.gaps.iter().copied().max_by_key(|(from, to)| to - from).unwrap_or_default();
-        Stall { partition: stalls.name().to_string(), start_ns: counts.origin_ns + from, length_ns: to - from }
+        let longest = during_loads(counts, stalls).into_iter().max_by_key(Gap::length_ns);
+        let longest = longest.unwrap_or(Gap { from_ns: counts.origin_ns, to_ns: counts.origin_ns });
+        Stall { partition: stalls.name().to_string(), start_ns: longest.from_ns, length_ns: longest.length_ns() }
     };
     let row = |name: &String| {
         let readers = || of_groups().filter(|reader| reader.name == *name);
@@ -233,10 +288,11 @@ fn ramps(counts: &Counts) -> (Vec<RampRow>, Option<String>) {
 /// The bins have the latencies of their second. The loads of a topic share its lag by their acknowledged records.
 fn bins(counts: &Counts, windows: &[Window], gauges: &[Gauge]) -> Vec<Bin> {
     let mut bins = Vec::new();
-    let acked: Vec<u64> = counts.loads.iter().map(|load| load.bins.iter().map(|bin| bin.acked).sum()).collect();
-    for (load, own) in counts.loads.iter().zip(&acked) {
-        let of_topic = counts.loads.iter().zip(&acked).filter(|(other, _)| other.topic == load.topic);
-        let share = *own as f64 / of_topic.map(|(_, acked)| acked).sum::<u64>().max(1) as f64;
+    for (number, load) in counts.loads.iter().enumerate() {
+        let weight = |other: &LoadCounts| {
+            if other.topic == load.topic { other.bins.iter().map(|bin| bin.acked).sum() } else { 0 }
+        };
+        let weights: Vec<u64> = counts.loads.iter().map(weight).collect();
         let readers: Vec<_> = readers_of(counts, &load.topic).map(|reader| &counts.readers[reader]).collect();
         let [latency, e2e] =
             [&load.latency, &load.e2e].map(|seconds| seconds.iter().map(Latency::of).collect::<Vec<_>>());
@@ -244,8 +300,7 @@ fn bins(counts: &Counts, windows: &[Window], gauges: &[Gauge]) -> Vec<Bin> {
         for index in 0..counts.end_ns.div_ceil(BIN_NS) as usize {
             let bin = load.bins.get(index).copied().unwrap_or_default();
             let at_ns = counts.origin_ns + index as u64 * BIN_NS;
-            let of_second =
-                |seconds: &[Latency]| seconds.get(index / (SECOND_NS / BIN_NS) as usize).copied().unwrap_or_default();
+            let of_second = |seconds: &[Latency]| seconds.get(index / BINS_IN_SECOND).copied().unwrap_or_default();
             let lag = readers.iter().filter_map(|reader| reader.lag_by_bin.get(index)).max().copied().unwrap_or(0);
             let gauge = worst(gauges, at_ns, at_ns + BIN_NS);
             in_flight = (in_flight + bin.sent).saturating_sub(bin.ended);
@@ -263,7 +318,7 @@ fn bins(counts: &Counts, windows: &[Window], gauges: &[Gauge]) -> Vec<Bin> {
                 latency: of_second(&latency),
                 service: Latency::default(),
                 e2e: of_second(&e2e),
-                lag: (lag as f64 * share).round() as u64,
+                lag: share(lag, &weights, number),
                 in_flight,
                 leaderless: gauge.leaderless,
                 under_replicated: gauge.under_replicated,

@@ -1,0 +1,118 @@
+//! Folds the history of a synthetic run into what the load generator would have counted.
+
+use history::counts::{BIN_NS, Counts, LoadCounts, OUTAGE_NS, PartitionGaps, ReaderCounts, Span, SpanCounts, slot};
+use history::{Send, SendOutcome};
+use protocol::TopicPartition;
+
+use crate::measure::gaps::{Gap, gaps};
+use crate::measure::latency::{Times, ended};
+use crate::measure::synthetic::{END, S, SyntheticRun};
+
+/// The loads begin at `origin_ns`, which is the beginning of a bin of the history. The run has no pipeline. Gaps,
+/// stalls and lag are taken from the history's figures, since the generator follows them exactly too.
+pub fn counts_of(run: &SyntheticRun, origin_ns: u64) -> Counts {
+    let figures = run.measure();
+    let history = &run.history;
+    let readers = &figures.consumption.readers;
+    let mut counts = Counts::default();
+    counts.origin_ns = origin_ns;
+    counts.end_ns = END - origin_ns;
+    for info in history.loads.iter().filter(|info| info.produces) {
+        let mut load = LoadCounts::default();
+        load.name = info.name.clone();
+        load.topic = info.topic.clone();
+        counts.loads.push(load);
+    }
+    for window in run.windows.iter().filter(|window| window.start_ns >= origin_ns) {
+        let mut span = Span::default();
+        span.phase = window.name.clone();
+        span.start_ns = window.start_ns - origin_ns;
+        counts.spans.push(span);
+    }
+    for send in &history.sends {
+        add_send(&mut counts, send);
+    }
+    for (partition, gaps) in gaps(history, END) {
+        counts.gaps.push(since(origin_ns, partition, &gaps));
+    }
+    for (reader, row) in readers.iter().zip(&figures.delivery.readers) {
+        let mut own = ReaderCounts::default();
+        own.name = row.reader.clone();
+        own.topic = row.topic.clone();
+        own.is_group = reader.is_group;
+        own.acked = row.acked;
+        own.read = row.read;
+        own.lag = row.lag;
+        own.lag_by_bin = row.lag_by_bin[(origin_ns / BIN_NS) as usize..].to_vec();
+        for (place, stalls) in &reader.stalls {
+            own.stalls.push(since(origin_ns, &history.partitions[*place as usize], stalls));
+        }
+        let arrived = figures.consumption.arrivals(std::slice::from_ref(reader), history);
+        for (send, arrived_ns) in history.sends.iter().zip(arrived) {
+            add_arrival(&mut counts, send, arrived_ns);
+        }
+        counts.readers.push(own);
+    }
+    counts
+}
+
+fn since(origin_ns: u64, partition: &TopicPartition, gaps: &[Gap]) -> PartitionGaps {
+    PartitionGaps::new(partition, gaps.iter().map(|gap| (gap.from_ns - origin_ns, gap.to_ns - origin_ns)).collect())
+}
+
+fn span_at(counts: &mut Counts, load: usize, time: u64) -> &mut SpanCounts {
+    let span = counts.spans.iter_mut().rfind(|span| span.start_ns <= time).unwrap();
+    slot(&mut span.loads, load)
+}
+
+fn add_send(counts: &mut Counts, send: &Send) {
+    let load = usize::from(send.load);
+    let (ended_ns, is_censored) = ended(send, END);
+    let intended = send.intended_ns - counts.origin_ns;
+    let done = ended_ns - counts.origin_ns;
+    let latency = done - intended;
+    let is_acked = matches!(send.outcome, SendOutcome::Ok(_));
+
+    let span = span_at(counts, load, intended);
+    span.latency.record(latency, 1, is_censored);
+    span.service.record(latency, 1, is_censored);
+    match send.outcome {
+        SendOutcome::Ok(_) => span.acked += 1,
+        SendOutcome::Failed(_) => span.failed += 1,
+        SendOutcome::Unknown(_) => span.unknown += 1,
+        SendOutcome::Unresolved => {}
+    }
+    if is_acked && done < counts.end_ns {
+        let began = counts.spans.iter().rfind(|span| span.start_ns <= done).unwrap().start_ns;
+        let span = span_at(counts, load, done);
+        span.acked_within += 1;
+        span.bytes_within += u64::from(send.size);
+        span.backlog += u64::from(intended + OUTAGE_NS < began);
+    }
+
+    let LoadCounts { bins, latency: seconds, .. } = &mut counts.loads[load];
+    slot(seconds, (intended / S) as usize).record(latency, 1, is_censored);
+    let bin = slot(bins, (intended / BIN_NS) as usize);
+    bin.offered += 1;
+    bin.sent += 1;
+    bin.unacked += u64::from(!is_acked);
+    bin.slowest_ns = bin.slowest_ns.max(latency);
+    let bin = slot(bins, (done / BIN_NS) as usize);
+    bin.ended += 1;
+    if is_acked {
+        bin.acked += 1;
+        bin.bytes += u64::from(send.size);
+    } else if !is_censored {
+        bin.errors += 1;
+    }
+}
+
+/// Adds an arrival at the reader that is the next to be added.
+fn add_arrival(counts: &mut Counts, send: &Send, arrived_ns: u64) {
+    let Some((nanos, is_censored)) = Times::of(send, Some(arrived_ns), END).e2e else { return };
+    let load = usize::from(send.load);
+    let reader = counts.readers.len();
+    let intended = send.intended_ns - counts.origin_ns;
+    slot(&mut span_at(counts, load, intended).e2e, reader).record(nanos, 1, is_censored);
+    slot(&mut counts.loads[load].e2e, (intended / S) as usize).record(nanos, 1, is_censored);
+}
