@@ -64,8 +64,8 @@ struct Header {
 pub enum ManifestError {
     #[error("failed to write {}: {error}", path.display())]
     Write { path: PathBuf, error: io::Error },
-    #[error("failed to read {}: {error}", path.display())]
-    Read { path: PathBuf, error: io::Error },
+    #[error(transparent)]
+    Read(#[from] computer::folder::ReadError),
     #[error("a run {name} goes on or was not cleaned up: take another --run, or `simctl clean`")]
     NameTaken { name: String },
     #[error("it is damaged: {0}")]
@@ -137,8 +137,7 @@ impl Manifest {
     pub fn open(path: &Path) -> Result<Option<Self>, ManifestError> {
         let locked = lock(path).map_err(|error| ManifestError::Write { path: path.to_owned(), error })?;
         let Some(lock) = locked else { return Ok(None) };
-        let bytes = std::fs::read(path).map_err(|error| ManifestError::Read { path: path.to_owned(), error })?;
-        let entries = Entries::parse(&String::from_utf8_lossy(&bytes))?;
+        let entries = Entries::parse(&computer::folder::read(path)?)?;
         Ok(Some(Self { path: path.to_owned(), entries, _lock: lock }))
     }
 

@@ -34,8 +34,8 @@ enum ProcessError {
     Wipe { host: String, error: io::Error },
     #[error("{host} has ended with {status}\n{log}")]
     Ended { host: String, status: ExitStatus, log: String },
-    #[error("failed to read {}: {error}", path.display())]
-    ReadLog { path: PathBuf, error: io::Error },
+    #[error(transparent)]
+    ReadLog(computer::folder::ReadError),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -221,8 +221,7 @@ impl Machines for Processes<'_> {
             let Ok(Some(status)) = process.child.try_wait() else { continue };
             if process.state == State::Running {
                 let path = self.dir.join(host).join("log");
-                let log = std::fs::read(&path).map_err(|error| ProcessError::ReadLog { path, error })?;
-                let log = String::from_utf8_lossy(&log).into_owned();
+                let log = computer::folder::read(&path).map_err(ProcessError::ReadLog)?;
                 return Err(ProcessError::Ended { host: host.clone(), status, log }.into());
             }
             stopped.push((host.clone(), process.state));
