@@ -36,7 +36,7 @@ pub struct CheckArguments {
 
 /// Activates the planted bug `name`, if there is one. Returns `false` if this build has no such bug, and reports that.
 pub fn plant(name: Option<&str>, terminal: &mut Terminal) -> bool {
-    match name.map_or(Ok(()), probe::plant) {
+    match name.map_or(Ok(()), probe::choose_plant) {
         Ok(()) => true,
         Err(why) => {
             terminal.error(&format!("error: {why}"));

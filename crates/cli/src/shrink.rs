@@ -68,7 +68,7 @@ pub fn smallest(arguments: &ShrinkArguments, terminal: &mut Terminal) -> io::Res
     if let Err(error) = output::prepare(&out, &file, Path::new(&subject.path)) {
         return Ok(Err(terminal.refuse(&error.to_string())));
     }
-    let has_programs = !subject.plan.programs().is_empty();
+    let has_programs = !subject.plan.programs.is_empty();
     if !has_programs && arguments.commands.are_given() {
         return Ok(Err(terminal.refuse("this run has no program, so it takes no command")));
     }

@@ -94,7 +94,7 @@ impl Scenario {
     }
 
     pub(crate) fn programs(&self) -> &[scenario::Program] {
-        self.reading.scenario.programs()
+        &self.reading.scenario.programs
     }
 
     /// What the seed makes of it.

@@ -4,8 +4,10 @@
 mod circles;
 mod comments;
 mod dependencies;
+mod idioms;
 mod imports;
 mod order;
 mod sources;
+mod style;
 mod tables;
 mod waiting;

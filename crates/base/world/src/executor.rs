@@ -233,7 +233,7 @@ impl Turn {
         match result {
             Ok(Poll::Pending) => {}
             Ok(Poll::Ready(())) => self.end(task),
-            Err(message) => {
+            Err(Panic { message }) => {
                 self.ready.polls.store(0, Relaxed);
                 task.on_panic.panicked(task.name, message);
                 self.end(task);
@@ -246,7 +246,7 @@ impl Turn {
         let Some(future) = lock(&task.future).take() else { return };
         lock(&task.node.tasks).remove(&task.number);
         self.ready.live.fetch_sub(1, Relaxed);
-        if let Err(message) = quietly(|| drop(future)) {
+        if let Err(Panic { message }) = quietly(|| drop(future)) {
             task.on_panic.panicked(task.name, message);
         }
     }
@@ -261,12 +261,20 @@ thread_local! {
     pub(crate) static LAST_BACKTRACE: RefCell<Option<Backtrace>> = const { RefCell::new(None) };
 }
 
-/// Calls `f`, and returns its panic as message and place instead of printing it.
-pub fn quietly<R>(f: impl FnOnce() -> R) -> Result<R, String> {
+/// A panic that [`quietly`] has caught.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub struct Panic {
+    /// What the panic says, and its place in the code.
+    pub message: String,
+}
+
+/// Calls `f`, and returns its panic instead of printing it.
+pub fn quietly<R>(f: impl FnOnce() -> R) -> Result<R, Panic> {
     let before = QUIET.replace(true);
     let result = catch_unwind(AssertUnwindSafe(f));
     QUIET.set(before);
-    result.map_err(|payload| LAST_PANIC.take().unwrap_or_else(|| message(&*payload)))
+    result.map_err(|payload| Panic { message: LAST_PANIC.take().unwrap_or_else(|| message(&*payload)) })
 }
 
 /// Wraps the present panic hook, once for all threads. The world reports the panics of simulated processes, and the old

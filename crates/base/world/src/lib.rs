@@ -39,7 +39,7 @@ mod trace;
 mod words;
 mod world;
 
-pub use crate::executor::quietly;
+pub use crate::executor::{Panic, quietly};
 pub use crate::{
     clock::ClockSetting,
     disk::{

@@ -20,7 +20,7 @@ use crate::clock::{ClockSetting, EPOCH_MS, HostClock};
 use crate::disk::event::ReadyCompletion;
 use crate::disk::profile::DiskProfile;
 use crate::event::{Event, FactEvent};
-use crate::executor::{Executor, Node, quietly};
+use crate::executor::{Executor, Node, Panic, quietly};
 use crate::fault::registry::Faults;
 use crate::hardware::machine::Hardware;
 use crate::heap::{Heap, Key};
@@ -444,7 +444,7 @@ impl World {
         }
         for ReadyCompletion { cause: event, host, start, done, result } in out.completions.drain(..) {
             cause::set(Cause(event));
-            if let Err(message) = quietly(|| done(result)) {
+            if let Err(Panic { message }) = quietly(|| done(result)) {
                 self.with(|inner| {
                     if inner.is_running(host, start) {
                         inner.end(host, End::Panicked { task: "disk completion", message }, true);

@@ -15,8 +15,10 @@ mod memory;
 pub mod names;
 mod numbers;
 pub mod release;
+mod released;
 pub mod secure;
 mod texts;
+pub mod validation;
 pub mod values;
 
 use std::collections::BTreeMap;

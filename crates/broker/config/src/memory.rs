@@ -42,7 +42,7 @@ impl MemoryLimits {
             let value = texts.get(name)?;
             match number(name, value) {
                 Ok(0) if name == RESPONSES => Some(invalid(name, value, "must be at least 1")),
-                checked => checked.err().map(|problem| invalid(name, value, &problem)),
+                checked => checked.err().map(|problem| invalid(name, value, &problem.to_string())),
             }
         };
         [REQUESTS, RESPONSES, TAILS].into_iter().filter_map(problem).collect()

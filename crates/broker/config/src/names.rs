@@ -1,16 +1,15 @@
 //! The names that a configuration may have: one list for the configuration file of a node, for the command line and for
 //! the scenarios of simulated clusters.
 
-use std::collections::BTreeMap;
-
 use metadata::broker_configs::broker_config;
-use metadata::configs::{self, ConfigProblem, Inherited, TOPIC_CONFIGS, topic_config};
+use metadata::configs::{TOPIC_CONFIGS, topic_config};
 use metadata::removed_configs::{is_plug_in, removed};
-use protocol::Str;
 
-use super::{Config, ConfigError, Numbers};
+use super::{Config, Numbers};
 
 pub use metadata::removed_configs::Removed;
+
+pub use crate::released::{check_of_node, check_of_topic};
 
 /// What is known about a name.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -60,27 +59,6 @@ pub fn acted_of_topic() -> impl Iterator<Item = &'static str> {
     TOPIC_CONFIGS.iter().map(|config| config.name).filter(|name| of_topic(name) == Standing::Acted)
 }
 
-/// Checks the value of a node's property by itself.
-pub fn check_of_node(name: &str, value: &str) -> Result<(), String> {
-    let (_, errors) = Config::read([(name, value)]);
-    let problem = errors.into_iter().find_map(|error| match error {
-        ConfigError::Invalid { name: of, problem, .. } if of == name => Some(problem),
-        _ => None,
-    });
-    problem.map_or(Ok(()), Err)
-}
-
-/// Checks the value of a topic's key by itself.
-pub fn check_of_topic(name: &str, value: &str) -> Result<(), String> {
-    let nothing = BTreeMap::new();
-    let inherited = Inherited { broker: None, cluster: None, file: &nothing };
-    match configs::check(&[(Str::from(name), Some(Str::from(value)))], inherited) {
-        Ok(_) | Err(ConfigProblem::Conflict { .. }) => Ok(()),
-        Err(ConfigProblem::Invalid { problem, .. }) => Err(problem),
-        Err(other) => Err(other.to_string()),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -98,16 +76,5 @@ mod tests {
         assert_eq!(of_node("log.segment.byte"), Standing::Unknown);
         assert_eq!((of_topic("cleanup.policy"), of_topic("preallocate")), (Standing::Acted, Standing::Idle));
         assert!(acted_of_topic().any(|name| name == "min.insync.replicas"));
-    }
-
-    #[test]
-    fn values_are_checked_as_a_node_checks_them() {
-        assert_eq!(check_of_node("log.retention.ms", "-1"), Ok(()));
-        assert_eq!(check_of_node("log.message.timestamp.type", "LogAppendTime"), Ok(()));
-        assert_eq!(check_of_node("num.partitions", "two"), Err("not a whole number".to_owned()));
-        assert_eq!(check_of_node("replica.socket.timeout.ms", "300"), Ok(()), "less than the default wait of a fetch");
-        assert!(check_of_node("compression.type", "lzma").is_err());
-        assert_eq!(check_of_topic("retention.ms", "-1"), Ok(()));
-        assert!(check_of_topic("min.insync.replicas", "0").is_err());
     }
 }

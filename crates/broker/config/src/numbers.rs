@@ -1,7 +1,7 @@
 //! The properties whose value is one number.
 
 use metadata::broker_configs::broker_config;
-use metadata::config_value::trimmed;
+use metadata::config_value::{ValueError, trimmed};
 
 macro_rules! numbers {
     ($($(#[$doc:meta])* $field:ident = $name:literal, $default:expr;)*) => {
@@ -240,19 +240,30 @@ numbers! {
 /// new segment within seconds, so a node accepts any size.
 const SEGMENT_SIZES: [&str; 2] = ["log.segment.bytes", "metadata.log.segment.bytes"];
 
+/// Why the value of a property that takes a number is refused.
+#[derive(PartialEq, Debug, thiserror::Error)]
+pub enum NumberError {
+    #[error(transparent)]
+    Value(#[from] ValueError),
+    #[error("must not be negative")]
+    Negative,
+}
+
 /// Reads a number and checks it by Kafka's table. Wavetank's own properties are never negative.
-pub fn number(name: &str, value: &str) -> Result<i64, String> {
+pub fn number(name: &str, value: &str) -> Result<i64, NumberError> {
     let known = broker_config(name);
     if let Ok(bytes @ 1..=2_147_483_647) = trimmed(value).parse::<i64>()
         && SEGMENT_SIZES.contains(&name)
     {
         return Ok(bytes);
     }
-    known.map_or(Ok(()), |known| known.check(value))?;
+    if let Some(known) = known {
+        known.validate(value)?;
+    }
     match trimmed(value).parse::<i64>() {
-        Ok(number) if number < 0 && known.is_none() => Err("must not be negative".to_owned()),
+        Ok(number) if number < 0 && known.is_none() => Err(NumberError::Negative),
         Ok(number) => Ok(number),
-        Err(_) => Err("not a whole number".to_owned()),
+        Err(_) => Err(ValueError::NotWhole.into()),
     }
 }
 

@@ -27,15 +27,31 @@ async fn connected(env: &Env) -> (Connection, Connection) {
     (near, listener.accept().await.expect("its other end"))
 }
 
+/// Why each end of a handshake has failed, if it has.
+#[derive(PartialEq, Debug)]
+struct Refusal {
+    server: Option<String>,
+    client: Option<String>,
+}
+
+impl Refusal {
+    fn mentions(&self, words: &str) -> bool {
+        self.server.iter().chain(&self.client).any(|why| why.contains(words))
+    }
+}
+
 /// The subject that a server sees of a client with these `keys`, or why either end has refused.
-fn handshake(keys: &str, trusted: &str, host: &str) -> Result<String, String> {
+fn handshake(keys: &str, trusted: &str, host: &str) -> Result<String, Refusal> {
     let server = end("aes.pem", trusted, "changeit", Side::Mutual { is_required: true }).expect("a server");
     let client = end(keys, "authority.pem", "changeit", Side::Client).expect("a client");
     os::run(".", None, async |env| {
         let (near, far) = connected(&env).await;
         match join(server.accept(far), client.connect(near, host)).await {
             (Ok((_, subject)), Ok(_)) => Ok(subject.expect("it is required")),
-            (far, near) => Err(format!("{:?} {:?}", far.err(), near.err())),
+            (far, near) => Err(Refusal {
+                server: far.err().map(|error| format!("{error:?}")),
+                client: near.err().map(|error| format!("{error:?}")),
+            }),
         }
     })
 }
@@ -48,7 +64,8 @@ fn more_bytes_than_a_socket_takes_arrive_whole_and_in_order() {
     os::run(".", None, async |env| {
         let (near, far) = connected(&env).await;
         let (far, near) = join(server.accept(far), client.connect(near, "localhost")).await;
-        let ((mut far, _), mut near) = (far.unwrap(), near.unwrap());
+        let (mut far, _) = far.unwrap();
+        let mut near = near.unwrap();
         let mut read = VecDeque::new();
         let write = async {
             far.writer.write_chunks(sent.clone().into()).await.unwrap();
@@ -100,7 +117,7 @@ fn a_refusal_names_its_cure() {
         ("aes.pem", "authority.pem", "another", "subjectAltName"),
     ] {
         let outcome = handshake(keys, trusted, host);
-        assert!(outcome.as_ref().is_err_and(|why| why.contains(cure)), "{keys} {trusted}: {outcome:?}");
+        assert!(outcome.as_ref().is_err_and(|refusal| refusal.mentions(cure)), "{keys} {trusted}: {outcome:?}");
     }
 }
 

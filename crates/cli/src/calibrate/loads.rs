@@ -12,49 +12,96 @@ const PACKS: &str = "load.writers.compression = \"lz4\"";
 /// A batch of this size has one record.
 const SINGLE: &str = "1B";
 
-/// Replicas, partitions, records in a burst for this broker and for Kafka, ms between two bursts, the sizes of a record
-/// and of a batch, further lines. Kafka on two cores takes about 5,000 small requests a second, and gets at most 1,500.
-type Row = (u32, u32, [u32; 2], u32, &'static str, &'static str, &'static str);
+/// A load that sends in bursts.
+#[derive(Clone, Copy)]
+struct Row {
+    replicas: u32,
+    partitions: u32,
+    /// The records in a burst for this broker and for Kafka. Kafka on two cores takes about 5,000 small requests a
+    /// second, and gets at most 1,500.
+    burst: [u32; 2],
+    every_ms: u32,
+    /// The size of a record.
+    record: &'static str,
+    /// The size of a batch.
+    batch: &'static str,
+    /// Further lines of the scenario.
+    more: &'static str,
+}
+
+const fn row(
+    replicas: u32,
+    partitions: u32,
+    burst: [u32; 2],
+    every_ms: u32,
+    record: &'static str,
+    batch: &'static str,
+    more: &'static str,
+) -> Row {
+    Row { replicas, partitions, burst, every_ms, record, batch, more }
+}
 
 const LOADS: &[Row] = &[
-    (1, 1, [1, 1], 2, "64B", SINGLE, ""),
-    (1, 1, [200, 30], 20, "64B", SINGLE, ""),
-    (1, 32, [640, 160], 20, "64B", SINGLE, ""),
-    (1, 2, [3_000, 3_000], 20, "32B", "32KiB", ""),
-    (1, 2, [500, 150], 20, "12KiB", "256KiB", ""),
-    (1, 8, [1_400, 240], 20, "2KiB", "8KiB", ""),
-    (1, 2, [2_000, 2_000], 20, "32B", "32KiB", READS),
-    (1, 2, [400, 120], 20, "12KiB", "256KiB", READS),
-    (1, 2, [100, 16], 20, "300B", SINGLE, READS),
-    (1, 4, [4, 4], 5, "300B", SINGLE, SYNCS),
-    (1, 4, [400, 120], 20, "2KiB", "32KiB", SYNCS),
-    (1, 2, [1_400, 400], 20, "2KiB", "32KiB", PACKS),
-    (1, 4, [300, 60], 20, "700B", SINGLE, ""),
-    (3, 4, [200, 60], 20, "2KiB", "32KiB", SYNCS),
-    (3, 4, [800, 120], 20, "2KiB", "24KiB", ""),
-    (3, 1, [50, 5], 20, "64B", SINGLE, ""),
-    (3, 32, [256, 64], 20, "300B", SINGLE, ""),
-    (3, 2, [180, 40], 20, "12KiB", "256KiB", ""),
-    (3, 8, [1_000, 300], 20, "300B", "8KiB", READS),
+    row(1, 1, [1, 1], 2, "64B", SINGLE, ""),
+    row(1, 1, [200, 30], 20, "64B", SINGLE, ""),
+    row(1, 32, [640, 160], 20, "64B", SINGLE, ""),
+    row(1, 2, [3_000, 3_000], 20, "32B", "32KiB", ""),
+    row(1, 2, [500, 150], 20, "12KiB", "256KiB", ""),
+    row(1, 8, [1_400, 240], 20, "2KiB", "8KiB", ""),
+    row(1, 2, [2_000, 2_000], 20, "32B", "32KiB", READS),
+    row(1, 2, [400, 120], 20, "12KiB", "256KiB", READS),
+    row(1, 2, [100, 16], 20, "300B", SINGLE, READS),
+    row(1, 4, [4, 4], 5, "300B", SINGLE, SYNCS),
+    row(1, 4, [400, 120], 20, "2KiB", "32KiB", SYNCS),
+    row(1, 2, [1_400, 400], 20, "2KiB", "32KiB", PACKS),
+    row(1, 4, [300, 60], 20, "700B", SINGLE, ""),
+    row(3, 4, [200, 60], 20, "2KiB", "32KiB", SYNCS),
+    row(3, 4, [800, 120], 20, "2KiB", "24KiB", ""),
+    row(3, 1, [50, 5], 20, "64B", SINGLE, ""),
+    row(3, 32, [256, 64], 20, "300B", SINGLE, ""),
+    row(3, 2, [180, 40], 20, "12KiB", "256KiB", ""),
+    row(3, 8, [1_000, 300], 20, "300B", "8KiB", READS),
 ];
 
-/// Replicas, partitions, a rate that any machine takes, the bytes of a record, the size of a batch, further lines.
-/// `scripts/twin` has none of these.
-type RampRow = (u32, u32, u64, u64, &'static str, &'static str);
+/// A load whose rate rises. `scripts/twin` has none of these.
+#[derive(Clone, Copy)]
+struct RampRow {
+    replicas: u32,
+    partitions: u32,
+    /// A rate that any machine takes.
+    first_rate: u64,
+    /// The bytes of a record.
+    record: u64,
+    /// The size of a batch.
+    batch: &'static str,
+    /// Further lines of the scenario.
+    more: &'static str,
+}
+
+const fn ramp(
+    replicas: u32,
+    partitions: u32,
+    first_rate: u64,
+    record: u64,
+    batch: &'static str,
+    more: &'static str,
+) -> RampRow {
+    RampRow { replicas, partitions, first_rate, record, batch, more }
+}
 
 const RAMPS: &[RampRow] = &[
-    (1, 4, 12_000, 64, "32KiB", ""),
-    (1, 5, 4_000, 768, "16KiB", READS),
-    (1, 3, 1_000, 12_288, "256KiB", ""),
-    (1, 8, 500, 300, SINGLE, "load.writers.linger = \"0ms\""),
-    (1, 16, 3_000, 2_048, "64KiB", PACKS),
-    (3, 12, 4_000, 320, "8KiB", ""),
-    (1, 14, 2_000, 3_072, "24KiB", "load.writers.clients = 2"),
-    (1, 4, 500, 1_024, "32KiB", SYNCS),
-    (3, 4, 1_000, 3_072, "48KiB", READS),
-    (3, 5, 500, 700, "3KiB", "load.writers.linger = \"1ms\""),
-    (3, 8, 3_000, 400, "20KiB", PACKS),
-    (3, 8, 1_000, 6_144, "96KiB", ""),
+    ramp(1, 4, 12_000, 64, "32KiB", ""),
+    ramp(1, 5, 4_000, 768, "16KiB", READS),
+    ramp(1, 3, 1_000, 12_288, "256KiB", ""),
+    ramp(1, 8, 500, 300, SINGLE, "load.writers.linger = \"0ms\""),
+    ramp(1, 16, 3_000, 2_048, "64KiB", PACKS),
+    ramp(3, 12, 4_000, 320, "8KiB", ""),
+    ramp(1, 14, 2_000, 3_072, "24KiB", "load.writers.clients = 2"),
+    ramp(1, 4, 500, 1_024, "32KiB", SYNCS),
+    ramp(3, 4, 1_000, 3_072, "48KiB", READS),
+    ramp(3, 5, 500, 700, "3KiB", "load.writers.linger = \"1ms\""),
+    ramp(3, 8, 3_000, 400, "20KiB", PACKS),
+    ramp(3, 8, 1_000, 6_144, "96KiB", ""),
 ];
 
 /// The weight of a burst of requests that have one record each. They follow each other in a tight loop, which is far
@@ -94,15 +141,16 @@ pub struct Loads {
 impl Loads {
     /// Those whose CPU time is measured.
     pub fn bursts(self) -> Vec<Load> {
-        let fitting = LOADS.iter().filter(|row| self.kafka.is_none_or(|brokers| row.0 <= brokers));
-        let loads = fitting.map(|&(replicas, partitions, [of_own, of_kafka], every, record, batch, more)| {
-            let burst = if self.kafka.is_some() { of_kafka } else { of_own };
-            let arrivals = format!("burst({burst}, {every}ms)");
-            let keys = [("arrivals", &*arrivals), ("record", record), ("batch", batch)];
-            let is_tight = partitions == 1 && batch == SINGLE && burst > 1;
-            let text = self.text(replicas, partitions, &keys, more, self.each);
-            Load { text, weight: if is_tight { OF_TIGHT_LOOP } else { 1.0 } }
-        });
+        let fitting = LOADS.iter().filter(|row| self.kafka.is_none_or(|brokers| row.replicas <= brokers));
+        let loads =
+            fitting.map(|&Row { replicas, partitions, burst: [of_own, of_kafka], every_ms, record, batch, more }| {
+                let burst = if self.kafka.is_some() { of_kafka } else { of_own };
+                let arrivals = format!("burst({burst}, {every_ms}ms)");
+                let keys = [("arrivals", &*arrivals), ("record", record), ("batch", batch)];
+                let is_tight = partitions == 1 && batch == SINGLE && burst > 1;
+                let text = self.text(replicas, partitions, &keys, more, self.each);
+                Load { text, weight: if is_tight { OF_TIGHT_LOOP } else { 1.0 } }
+            });
         loads.collect()
     }
 
@@ -116,7 +164,7 @@ impl Loads {
 
     /// A cluster with fewer brokers gets them with fewer replicas.
     pub fn ramps(self) -> impl Iterator<Item = Ramp> {
-        RAMPS.iter().map(move |&(replicas, partitions, first_rate, record, batch, more)| {
+        RAMPS.iter().map(move |&RampRow { replicas, partitions, first_rate, record, batch, more }| {
             let replicas = replicas.min(self.kafka.unwrap_or(replicas));
             let keys =
                 [("rate", "phase"), ("arrivals", "poisson"), ("record", &format!("{record}B")), ("batch", batch)];

@@ -72,7 +72,7 @@ impl Subject {
                 let names: Vec<&str> = consuming.iter().map(|(load, _)| load.name.value.as_str()).collect();
                 let name = choose("consuming load", "--load", name, &names)?;
                 let (load, topic) = consuming.iter().find(|(it, _)| it.name.value == name).expect("it was chosen");
-                if !load.habits.shape.handling.members.is_empty() {
+                if !load.options.shape.handling.members.is_empty() {
                     let why = format!("`members` changes the number of `{name}` over time; take it out to size them");
                     return Err(CommandError::Usage(why));
                 }

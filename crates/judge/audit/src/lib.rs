@@ -116,12 +116,27 @@ pub fn judge_stopped(checkers: &mut [Box<dyn Checker>]) -> Vec<Finding> {
     })
 }
 
-/// The slug of each checker that has excused items, with their number and the reason.
-pub fn excused(checkers: &[Box<dyn Checker>]) -> Vec<(&'static str, u64, &'static str)> {
-    let all = checkers
-        .iter()
-        .flat_map(|checker| checker.excused().into_iter().map(|(why, items)| (checker.slug(), items, why)));
-    all.filter(|(_, items, _)| *items > 0).collect()
+/// The items that a checker has excused for one reason.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct ExcusedItems {
+    /// The slug of the checker.
+    pub slug: &'static str,
+    pub items: u64,
+    pub why: &'static str,
+}
+
+/// What the checkers have excused.
+pub fn excused(checkers: &[Box<dyn Checker>]) -> Vec<ExcusedItems> {
+    let mut all = Vec::new();
+    for checker in checkers {
+        for (why, items) in checker.excused() {
+            if items > 0 {
+                all.push(ExcusedItems { slug: checker.slug(), items, why });
+            }
+        }
+    }
+    all
 }
 
 /// The history of a run with the facts that the black-box checks need, for a file.

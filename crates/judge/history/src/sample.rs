@@ -56,16 +56,17 @@ pub fn read_back(values: &[u64]) -> PartitionRead {
     PartitionRead { records, ..PartitionRead::new(Offset::ZERO, Offset(values.len() as i64)) }
 }
 
-/// The classic group `billing` with a session of 100 ns, and its steps: time, client and what happened. A client hears
-/// from its coordinator at each of its steps, except when it learns that it was removed.
-pub fn group(steps: Vec<(u64, u16, GroupAct)>) -> History {
+/// A step of a member of [`group`]. A client hears from its coordinator at each of its steps, except when it learns
+/// that it was removed.
+pub fn step(at_ns: u64, client: u16, what: GroupAct) -> GroupStep {
+    let heard_ns = if matches!(what, GroupAct::Lost(_)) { 0 } else { at_ns };
+    GroupStep { load: 0, client, at_ns, heard_ns, epoch: 1, what }
+}
+
+/// The classic group `billing` with a session of 100 ns, and its steps.
+pub fn group(steps: Vec<GroupStep>) -> History {
     let group = Some(GroupInfo { name: "billing".to_owned(), is_modern: false, session_ns: 100 });
-    let step = |(at_ns, client, what)| {
-        let heard_ns = if matches!(what, GroupAct::Lost(_)) { 0 } else { at_ns };
-        GroupStep { load: 0, client, at_ns, heard_ns, epoch: 1, what }
-    };
-    let groups = steps.into_iter().map(step).collect();
-    History { loads: vec![LoadInfo { group, ..load("readers", false) }], groups, ..history() }
+    History { loads: vec![LoadInfo { group, ..load("readers", false) }], groups: steps, ..history() }
 }
 
 pub fn assigned(offset: Option<i64>, asked_ns: u64) -> GroupAct {

@@ -117,12 +117,12 @@ pub fn offered(plan: &Scenario) -> [(f64, f64); 2] {
     [Course::Shortest, Course::Longest].map(|course| {
         let mut all_records = 0.0;
         let mut all_bytes = 0.0;
-        let sharing = plan.loads.iter().filter(|load| load.habits.shape.rate == RateSource::Phases).count().max(1);
+        let sharing = plan.loads.iter().filter(|load| load.options.shape.rate == RateSource::Phases).count().max(1);
         for load in &plan.loads {
             let Work::Produce(produce) = &load.work else { continue };
             for stretch in stretches(plan, course).iter().filter(|it| !it.paused.contains(&&*load.name.value)) {
                 let step = |rate| vec![RateStep { rate, ..RateStep::default() }];
-                let steps = match &load.habits.shape.rate {
+                let steps = match &load.options.shape.rate {
                     RateSource::Phases => step(stretch.rate / sharing as u64),
                     RateSource::Steps(steps) => steps.clone(),
                     _ => step(produce.pace.rate),
@@ -223,14 +223,14 @@ fn of_load(plan: &Scenario, load: &Load, stretches: &[Stretch<'_>]) -> Estimate 
         Work::Echo { pace, .. } => (*pace, None),
         Work::Consume { .. } | Work::Unusual { .. } => return Estimate::default(),
     };
-    let shape = &load.habits.shape;
+    let shape = &load.options.shape;
     let topic = produce.map(|produce| produce.topic.value.as_str());
     let partitions = topic.and_then(|topic| plan.topic(topic)).map_or(1.0, |topic| f64::from(topic.partitions));
     let readers = readers(plan, topic).count() as f64;
-    let paced = plan.loads.iter().filter(|load| load.habits.shape.rate == RateSource::Phases).count().max(1);
+    let paced = plan.loads.iter().filter(|load| load.options.shape.rate == RateSource::Phases).count().max(1);
     let of_bursts = shape.bursts.map_or(0.0, |(records, every)| records as f64 / seconds(every));
     let is_packed =
-        matches!(shape.content, scenario::Values::Random) && load.habits.compression == protocol::batch::Codec::None;
+        matches!(shape.content, scenario::Values::Random) && load.options.compression == protocol::batch::Codec::None;
     let mut unpacked = if is_packed { PACKED_FROM } else { f64::INFINITY };
     let mut cost = |step: RateStep, nanos: u64| {
         let rate = step.rate as f64 / 1e3 + of_bursts;
@@ -238,7 +238,7 @@ fn of_load(plan: &Scenario, load: &Load, stretches: &[Stretch<'_>]) -> Estimate 
         let size = step.record.unwrap_or(record) as f64;
         let in_a_batch = produce.map_or(1.0, |produce| {
             let waiting = rate / f64::from(load.clients) / partitions * seconds(produce.linger);
-            (load.habits.burst as f64 + waiting).min(produce.batch as f64 / size).max(1.0)
+            (load.options.burst as f64 + waiting).min(produce.batch as f64 / size).max(1.0)
         });
         let batches = records / in_a_batch;
         let plain = (records * size).min(unpacked);

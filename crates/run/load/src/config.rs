@@ -13,7 +13,7 @@ pub fn config(scenario: &Scenario, name: &str, bootstrap: Vec<Address>) -> Clien
     config.auto_offset_reset = AutoOffsetReset::Earliest;
     // A pipeline has no key for its batches, and a log refuses one that is larger than a segment or a message.
     let effective = Effective::of(scenario);
-    let copies = scenario.loads.iter().filter_map(|load| scenario.topic(&load.habits.copies_to.as_ref()?.value));
+    let copies = scenario.loads.iter().filter_map(|load| scenario.topic(&load.options.copies_to.as_ref()?.value));
     let limits =
         copies.flat_map(|topic| ["segment.bytes", "max.message.bytes"].map(|key| effective.limits(topic, key)));
     config.batch_size = limits.flatten().fold(config.batch_size, |size, limit| size.min(limit as usize));
@@ -34,7 +34,7 @@ pub fn config_of(load: &Load, mut config: ClientConfig) -> ClientConfig {
         config.max_in_flight_requests_per_connection = usize::try_from(produce.in_flight).unwrap_or(1);
         config.enable_idempotence = produce.idempotent;
     }
-    let options = &load.habits;
+    let options = &load.options;
     config.compression = options.compression;
     config.client_rack = options.rack.as_str().into();
     config.max_partition_fetch_bytes = i32::try_from(options.fetch).unwrap_or(i32::MAX);

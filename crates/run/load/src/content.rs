@@ -7,7 +7,7 @@ use bytes::Bytes;
 use protocol::batch::RecordHeader;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
-use scenario::{Shape, Template, Values};
+use scenario::{Shape, Template, TemplateFields, Values};
 
 use crate::value;
 
@@ -16,10 +16,6 @@ pub const ID: usize = size_of::<u64>();
 
 /// Repeated, it costs every codec almost nothing. With zeros a simple codec would refer to the short runs in numbers.
 const FILLER: &[u8] = b"wavetank";
-
-/// What fills the fields of a template: the record's number in its load and at its client, the number of the key, and
-/// the timestamp.
-pub type Fields = (u64, u64, u64, i64);
 
 /// Makes the values and headers of one client.
 #[derive(Clone)]
@@ -54,7 +50,7 @@ impl Contents {
     }
 
     /// `size` counts unless the value is a text.
-    pub fn draft(&self, size: usize, fields: Fields, rng: &mut ChaCha8Rng) -> Draft {
+    pub fn draft(&self, size: usize, fields: TemplateFields, rng: &mut ChaCha8Rng) -> Draft {
         match &self.content {
             // Rounded at random, so that the mean is right.
             Values::Compressible(_) => {
@@ -67,14 +63,14 @@ impl Contents {
                 Draft::Text(text)
             }
             Values::Lines(lines) => {
-                let line = &lines[(self.first_line + fields.1 as usize) % lines.len()];
+                let line = &lines[(self.first_line + fields.seq as usize) % lines.len()];
                 Draft::Text([&[0; ID], line.as_bytes()].concat())
             }
             _ => Draft::Random(size),
         }
     }
 
-    pub fn headers(&self, fields: Fields, rng: &mut ChaCha8Rng) -> impl Iterator<Item = RecordHeader> {
+    pub fn headers(&self, fields: TemplateFields, rng: &mut ChaCha8Rng) -> impl Iterator<Item = RecordHeader> {
         self.headers.iter().map(move |(key, template)| {
             let mut text = Vec::with_capacity(template.size());
             template.write(&mut text, fields, rng);

@@ -16,7 +16,7 @@ use scenario::{CommitAt, Conduct, Group, GroupAssignor, Scenario, timers};
 
 use crate::consumer::{charge_for, written};
 use crate::record::Recorder;
-use crate::transactor::Transactor;
+use crate::transactor::{InputEnd, Transactor};
 use crate::worker::Worker;
 
 /// How often a member looks whether its load pauses.
@@ -281,9 +281,12 @@ impl Member {
         ends.extend(self.uncopied.iter().map(|it| (it.partition.clone(), it.input.offset.plus(1))));
         let ends = Vec::from_iter(ends);
         let sent = Time(env.mono().0);
-        let offsets: Vec<_> = ends.iter().map(|(of, end)| (of.clone(), *end, member.leader_epoch(of))).collect();
+        let offsets: Vec<_> = ends
+            .iter()
+            .map(|(of, end)| InputEnd { partition: of.clone(), offset: *end, epoch: member.leader_epoch(of) })
+            .collect();
         self.committing(&ends, sent, membership.epoch, recorder);
-        let outcome = pipeline.copy(&inputs, &membership, &offsets).await;
+        let outcome = pipeline.copy(&inputs, &membership, offsets).await;
         if !matches!(outcome, CommitOutcome::Refused(_)) {
             self.uncopied.clear();
         }

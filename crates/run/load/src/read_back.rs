@@ -82,7 +82,7 @@ pub async fn read_back(
         committed = read(&stable, recorder, &transacted, true, timeout).await.partitions;
     }
     let has_gaps =
-        !transacted.is_empty() || !scenario.programs().is_empty() || scenario.topics.iter().any(Topic::is_compacted);
+        !transacted.is_empty() || !scenario.programs.is_empty() || scenario.topics.iter().any(Topic::is_compacted);
     let deadline = env.mono() + timeout;
     let mut back = read(&admin, recorder, partitions, has_gaps, timeout).await;
     look_up(&admin, &mut back, deadline).await;

@@ -13,9 +13,9 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use rand_distr::{Distribution, Zipf};
 use runtime::Env;
-use scenario::{Conduct, Effective, Keys, Load, LoadOptions, Program, Topic, Values, Work};
+use scenario::{Conduct, Effective, Keys, Load, LoadOptions, Program, TemplateFields, Topic, Values, Work};
 
-use crate::content::{Contents, Draft, Fields, ID};
+use crate::content::{Contents, Draft, ID};
 use crate::curve::Curve;
 use crate::record::Recorder;
 use crate::stamper::Stamper;
@@ -69,25 +69,25 @@ impl Records {
             Work::Produce(produce) => (produce.keys, produce.tombstones, produce.pace.record, produce.acks),
             _ => (Keys::None, 0, SIZE_OF_COPIES, -1),
         };
-        let used = u32::try_from(load.habits.partitions).ok().filter(|used| *used > 0);
+        let used = u32::try_from(load.options.partitions).ok().filter(|used| *used > 0);
         Self {
             load: index,
             client,
             clients: load.clients,
             has_plain_texts: false,
             topic: Str::from(topic.name.value.as_str()),
-            options: load.habits.clone(),
+            options: load.options.clone(),
             partitions: topic.partitions.min(used.unwrap_or(u32::MAX)),
             stamper: Stamper::of(effective, topic),
             keys: if keys == Keys::None && is_compacted { Keys::Uniform(KEYS_OF_COMPACTED) } else { keys },
-            zipf: match (keys, load.habits.shape.zipf) {
+            zipf: match (keys, load.options.shape.zipf) {
                 (Keys::Uniform(keys), Some(hundredths)) => Zipf::new(keys as f64, hundredths as f64 / 100.0).ok(),
                 _ => None,
             },
             curve,
             tombstones: if is_compacted { tombstones } else { 0 },
             size: usize::try_from(size).unwrap_or(value::SIZE_MIN),
-            contents: Contents::new(&load.habits.shape, client, load.clients),
+            contents: Contents::new(&load.options.shape, client, load.clients),
             acks,
             is_sticky: false,
             count: 0,
@@ -205,10 +205,11 @@ impl Records {
     }
 
     /// Counts the next record.
-    fn fields(&mut self, key: Option<u64>, timestamp: Timestamp) -> Fields {
+    fn fields(&mut self, key: Option<u64>, timestamp: Timestamp) -> TemplateFields {
         self.count += 1;
         let seq = self.count - 1;
-        (seq * u64::from(self.clients) + u64::from(self.client), seq, key.unwrap_or(0), timestamp.0)
+        let id = seq * u64::from(self.clients) + u64::from(self.client);
+        TemplateFields { id, seq, key: key.unwrap_or(0), time_ms: timestamp.0 }
     }
 
     /// The size of the next record's value.

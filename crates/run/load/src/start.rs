@@ -61,7 +61,7 @@ pub fn load_infos(scenario: &Scenario) -> Vec<LoadInfo> {
     // The sends of the core phase come after all loads. They are not measured.
     let core = scenario.core_first.then(|| info("core", "", false, 0));
     let copies = scenario.loads.iter().filter_map(|load| {
-        let to = load.habits.copies_to.as_ref()?;
+        let to = load.options.copies_to.as_ref()?;
         Some(LoadInfo { idempotent: true, ..info(&load.name.value, &to.value, true, 5) })
     });
     scenario
@@ -91,9 +91,9 @@ pub fn load_infos(scenario: &Scenario) -> Vec<LoadInfo> {
 /// all others.
 fn writes_as(scenario: &Scenario, load: u16) -> u16 {
     let (before, rest) = scenario.loads.split_at(load.into());
-    let pipelines = before.iter().filter(|load| load.habits.copies_to.is_some()).count();
+    let pipelines = before.iter().filter(|load| load.options.copies_to.is_some()).count();
     let behind = scenario.loads.len() + usize::from(scenario.core_first) + pipelines;
-    if rest[0].habits.copies_to.is_some() { u16::try_from(behind).expect("fewer loads than that") } else { load }
+    if rest[0].options.copies_to.is_some() { u16::try_from(behind).expect("fewer loads than that") } else { load }
 }
 
 /// What the loads of a cluster are started with.
@@ -143,15 +143,15 @@ impl Loads<'_> {
         for (index, load) in scenario.loads.iter().enumerate() {
             let index = u16::try_from(index).expect("fewer loads than that");
             let clients = u16::try_from(load.clients).expect("at most 1,000");
-            if load.habits.reads_committed {
+            if load.options.reads_committed {
                 self.recorder.reads_committed(index);
             }
-            let curve = match &load.habits.shape.rate {
+            let curve = match &load.options.shape.rate {
                 RateSource::Phases => Some(self.of_phases.clone()),
                 RateSource::Steps(steps) => Some(Curve::of(self.origin, steps)),
                 _ => None,
             };
-            let worker = Worker::new(&load.habits.shape, self.origin);
+            let worker = Worker::new(&load.options.shape, self.origin);
             let mut compression = None;
             for number in 0..clients {
                 let host = client_host(&load.name.value, u32::from(number));
@@ -203,12 +203,12 @@ impl Loads<'_> {
         let index = writes_as(self.scenario, client.id.load);
         let keys = self.rng(client, "keys");
         let records = Records::new(index, client.id.client, client.load, topic, effective, client.curve.clone(), keys);
-        Some(records.under(self.scenario.cluster.conduct()).beside(self.scenario.programs()))
+        Some(records.under(self.scenario.cluster.conduct()).beside(&self.scenario.programs))
     }
 
     /// Consumers have fetch sessions with Kafka's conduct.
     fn conduct_of_fetches(self, load: &Load) -> Conduct {
-        match load.habits.shape.has_fetch_session {
+        match load.options.shape.has_fetch_session {
             Some(true) => Conduct::Kafka,
             Some(false) => Conduct::default(),
             None => self.scenario.cluster.conduct(),
@@ -217,7 +217,7 @@ impl Loads<'_> {
 
     /// `None` if the client writes no transactions.
     fn transacting(self, client: &Client<'_>, records: Option<&Records>) -> Option<Transacting> {
-        if !client.load.habits.transacts() {
+        if !client.load.options.transacts() {
             return None;
         }
         records.map(|records| Transacting {
@@ -239,8 +239,8 @@ impl Loads<'_> {
         records: Option<Records>,
     ) {
         let Client { id, clients, .. } = client;
-        let together = client.load.habits.burst;
-        let bursts = client.load.habits.shape.bursts;
+        let together = client.load.options.burst;
+        let bursts = client.load.options.shape.bursts;
         let rate = (produce.pace.rate / together).max(1);
         let arrivals = produce.pace.arrivals;
         let curve = client.curve.clone();
@@ -294,7 +294,7 @@ impl Loads<'_> {
             partitions,
             config,
             conduct: self.conduct_of_fetches(load),
-            options: load.habits.clone(),
+            options: load.options.clone(),
             worker,
         };
         env.spawn_detached("consuming", consuming.run(env.clone(), self.recorder.clone()));

@@ -71,6 +71,13 @@ impl Transacting {
     }
 }
 
+/// The offset behind the inputs from one partition, with its leader epoch.
+pub struct InputEnd {
+    pub partition: TopicPartition,
+    pub offset: Offset,
+    pub epoch: LeaderEpoch,
+}
+
 impl Transactor {
     /// Writes transactions by the schedule until the loads end.
     pub async fn write(mut self, mut schedule: Schedule) {
@@ -134,20 +141,16 @@ impl Transactor {
 
     /// Writes a record for each input, and commits the offsets behind the inputs with them. Each input has the time at
     /// which it was read.
-    pub async fn copy(
-        &mut self,
-        inputs: &[(Input, Time)],
-        member: &Membership,
-        offsets: &[(TopicPartition, Offset, LeaderEpoch)],
-    ) -> CommitOutcome {
+    pub async fn copy(&mut self, inputs: &[(Input, Time)], member: &Membership, ends: Vec<InputEnd>) -> CommitOutcome {
         let Some(mut open) = self.begin(inputs.iter().map(|(input, _)| *input).collect()) else { return ABORTED };
         for (_, read_at) in inputs {
             if !self.send(&mut open, *read_at).await {
                 break;
             }
         }
+        let offsets = Vec::from_iter(ends.into_iter().map(|end| (end.partition, end.offset, end.epoch)));
         // The producer keeps an error, and refuses the commit then.
-        let _kept = open.producer.send_offsets_with_epochs(member, offsets).await;
+        let _kept = open.producer.send_offsets_with_epochs(member, &offsets).await;
         self.end(open).await
     }
 

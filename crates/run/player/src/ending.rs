@@ -103,7 +103,7 @@ pub async fn end<C: Ending>(
     let mut groups = Vec::new();
     let mut groups_ended = cluster.now();
     if plan.groups().next().is_some() {
-        if plan.loads.iter().any(|load| load.habits.shape.handling.works()) {
+        if plan.loads.iter().any(|load| load.options.shape.handling.works()) {
             cluster.recorder().stop_work(cluster.now().0);
             // Members need a moment to notice.
             cluster.wait_until(cluster.now() + Duration::from_millis(500)).await?;

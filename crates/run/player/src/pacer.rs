@@ -43,7 +43,7 @@ pub fn pause_loads(scenario: &Scenario, phase: &Phase, recorder: &Recorder) {
 impl<'a> Pacer<'a> {
     pub fn new(scenario: &'a Scenario, recorder: Recorder) -> Self {
         let loads =
-            (0..scenario.loads.len()).filter(|load| scenario.loads[*load].habits.shape.rate == RateSource::Phases);
+            (0..scenario.loads.len()).filter(|load| scenario.loads[*load].options.shape.rate == RateSource::Phases);
         Self {
             scenario,
             recorder,

@@ -11,7 +11,7 @@ pub fn command_options(sets: &[String], plant: Option<&str>) -> String {
 /// The end of a `simctl test` for the programs of a scenario, after a blank. It has the word `COMMAND` in place of each
 /// command, since those may hold secrets. `None` if there are no programs.
 pub fn command_places(scenario: &Scenario) -> Option<String> {
-    let programs = scenario.programs();
+    let programs = &scenario.programs;
     let main = programs.iter().find(|program| program.life != Life::AtEnd);
     let others = programs.iter().filter(|program| Some(*program) != main).map(|program| match &*program.name.value {
         "verify" if program.life == Life::AtEnd => " --verify COMMAND".to_owned(),

@@ -32,7 +32,8 @@ impl UserRow {
     pub fn all(scenario: &Scenario, checkers: &[Box<dyn Checker>]) -> Vec<Self> {
         let users = checkers.iter().flat_map(|checker| checker.users());
         let rows = users.map(|(user, Hindered { failed_logins, denied, throttled, throttled_ns, waits, .. })| {
-            let is_own = |load: &&Load| scenario.security().is_some_and(|it| user == it.user_of(&load.name.value));
+            let is_own =
+                |load: &&Load| scenario.security.as_ref().is_some_and(|it| user == it.user_of(&load.name.value));
             let topics =
                 scenario.loads.iter().filter(is_own).filter_map(Load::written).map(|it| it.value.clone()).collect();
             // A program chooses the name with which it tries to log in.

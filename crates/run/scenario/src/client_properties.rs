@@ -38,8 +38,18 @@ pub enum Form {
     Presence,
 }
 
-/// Its name, its loads, their key (empty if it stays in `config`), and its form.
-pub type ClientProperty = (&'static str, Of, &'static str, Form);
+/// A property of Kafka's clients.
+pub struct ClientProperty {
+    pub name: &'static str,
+    pub of: Of,
+    /// The key of a load that stands for it; empty if it stays in `config`.
+    pub key: &'static str,
+    pub form: Form,
+}
+
+const fn property(name: &'static str, of: Of, key: &'static str, form: Form) -> ClientProperty {
+    ClientProperty { name, of, key, form }
+}
 
 const CODECS: Form =
     Form::Words(&[("none", "none"), ("gzip", "gzip"), ("snappy", "snappy"), ("lz4", "lz4"), ("zstd", "zstd")]);
@@ -58,52 +68,57 @@ const ISOLATIONS: Form = Form::Words(&[("read_committed", "read_committed"), ("r
 
 /// Of two properties with one key, the first one counts.
 pub const PROPERTIES: &[ClientProperty] = &[
-    ("request.timeout.ms", Of::All, "request_timeout", Form::Millis),
-    ("socket.connection.setup.timeout.ms", Of::All, "", Form::Count(1)),
-    ("reconnect.backoff.ms", Of::All, "", Form::Count(1)),
-    ("reconnect.backoff.max.ms", Of::All, "", Form::Count(1)),
-    ("retry.backoff.ms", Of::All, "", Form::Count(1)),
-    ("retry.backoff.max.ms", Of::All, "", Form::Count(1)),
-    ("metadata.max.age.ms", Of::All, "", Form::Count(1)),
-    ("acks", Of::Producers, "acks", Form::Words(&[("all", "all"), ("-1", "all"), ("0", "0"), ("1", "1")])),
-    ("batch.size", Of::Producers, "batch", Form::Bytes),
-    ("batch.size", Of::Pipelines, "", Form::Count(0)),
-    ("linger.ms", Of::Producers, "linger", Form::Millis),
-    ("linger.ms", Of::Pipelines, "", Form::Count(0)),
-    ("compression.type", Of::Producers, "compression", CODECS),
-    ("compression.type", Of::Pipelines, "", CODECS),
-    ("delivery.timeout.ms", Of::Producers, "timeout", Form::Millis),
-    ("enable.idempotence", Of::Producers, "idempotent", Form::Flag),
-    ("max.in.flight.requests.per.connection", Of::Producers, "in_flight", Form::Count(1)),
-    ("partitioner.class", Of::Writers, "partitioner", PARTITIONERS),
-    ("buffer.memory", Of::Writers, "", Form::Count(1)),
-    ("max.request.size", Of::Writers, "", Form::Count(1)),
-    ("max.block.ms", Of::Writers, "", Form::Count(0)),
-    ("retries", Of::Writers, "", Form::Count(0)),
-    ("transaction.timeout.ms", Of::Transactions, "transaction_timeout", Form::Millis),
-    ("client.rack", Of::Readers, "rack", Form::Text),
-    ("fetch.min.bytes", Of::Readers, "fetch_min", Form::Bytes),
-    ("fetch.max.bytes", Of::Readers, "fetch_max", Form::Bytes),
-    ("fetch.max.wait.ms", Of::Readers, "fetch_wait", Form::Millis),
-    ("max.partition.fetch.bytes", Of::Readers, "fetch", Form::Bytes),
-    ("check.crcs", Of::Readers, "", Form::Flag),
-    ("isolation.level", Of::Consumers, "isolation", ISOLATIONS),
-    ("group.id", Of::Readers, "group", Form::Text),
-    ("group.protocol", Of::Members, "protocol", Form::Words(&[("classic", "classic"), ("consumer", "consumer")])),
-    ("group.instance.id", Of::Members, "static", Form::Presence),
-    ("max.poll.records", Of::Members, "", Form::Count(1)),
-    ("max.poll.interval.ms", Of::Members, "", Form::Count(1)),
-    ("session.timeout.ms", Of::ClassicMembers, "", Form::Count(1)),
-    ("heartbeat.interval.ms", Of::ClassicMembers, "", Form::Count(1)),
-    ("partition.assignment.strategy", Of::ClassicMembers, "assignor", ASSIGNORS),
-    (
+    property("request.timeout.ms", Of::All, "request_timeout", Form::Millis),
+    property("socket.connection.setup.timeout.ms", Of::All, "", Form::Count(1)),
+    property("reconnect.backoff.ms", Of::All, "", Form::Count(1)),
+    property("reconnect.backoff.max.ms", Of::All, "", Form::Count(1)),
+    property("retry.backoff.ms", Of::All, "", Form::Count(1)),
+    property("retry.backoff.max.ms", Of::All, "", Form::Count(1)),
+    property("metadata.max.age.ms", Of::All, "", Form::Count(1)),
+    property("acks", Of::Producers, "acks", Form::Words(&[("all", "all"), ("-1", "all"), ("0", "0"), ("1", "1")])),
+    property("batch.size", Of::Producers, "batch", Form::Bytes),
+    property("batch.size", Of::Pipelines, "", Form::Count(0)),
+    property("linger.ms", Of::Producers, "linger", Form::Millis),
+    property("linger.ms", Of::Pipelines, "", Form::Count(0)),
+    property("compression.type", Of::Producers, "compression", CODECS),
+    property("compression.type", Of::Pipelines, "", CODECS),
+    property("delivery.timeout.ms", Of::Producers, "timeout", Form::Millis),
+    property("enable.idempotence", Of::Producers, "idempotent", Form::Flag),
+    property("max.in.flight.requests.per.connection", Of::Producers, "in_flight", Form::Count(1)),
+    property("partitioner.class", Of::Writers, "partitioner", PARTITIONERS),
+    property("buffer.memory", Of::Writers, "", Form::Count(1)),
+    property("max.request.size", Of::Writers, "", Form::Count(1)),
+    property("max.block.ms", Of::Writers, "", Form::Count(0)),
+    property("retries", Of::Writers, "", Form::Count(0)),
+    property("transaction.timeout.ms", Of::Transactions, "transaction_timeout", Form::Millis),
+    property("client.rack", Of::Readers, "rack", Form::Text),
+    property("fetch.min.bytes", Of::Readers, "fetch_min", Form::Bytes),
+    property("fetch.max.bytes", Of::Readers, "fetch_max", Form::Bytes),
+    property("fetch.max.wait.ms", Of::Readers, "fetch_wait", Form::Millis),
+    property("max.partition.fetch.bytes", Of::Readers, "fetch", Form::Bytes),
+    property("check.crcs", Of::Readers, "", Form::Flag),
+    property("isolation.level", Of::Consumers, "isolation", ISOLATIONS),
+    property("group.id", Of::Readers, "group", Form::Text),
+    property(
+        "group.protocol",
+        Of::Members,
+        "protocol",
+        Form::Words(&[("classic", "classic"), ("consumer", "consumer")]),
+    ),
+    property("group.instance.id", Of::Members, "static", Form::Presence),
+    property("max.poll.records", Of::Members, "", Form::Count(1)),
+    property("max.poll.interval.ms", Of::Members, "", Form::Count(1)),
+    property("session.timeout.ms", Of::ClassicMembers, "", Form::Count(1)),
+    property("heartbeat.interval.ms", Of::ClassicMembers, "", Form::Count(1)),
+    property("partition.assignment.strategy", Of::ClassicMembers, "assignor", ASSIGNORS),
+    property(
         "group.remote.assignor",
         Of::ModernMembers,
         "assignor",
         Form::Words(&[("uniform", "uniform"), ("range", "range")]),
     ),
-    ("enable.auto.commit", Of::Committers, "commit", Form::Words(&[("true", ""), ("false", "after work")])),
-    ("auto.commit.interval.ms", Of::Committers, "commit", Form::Interval),
+    property("enable.auto.commit", Of::Committers, "commit", Form::Words(&[("true", ""), ("false", "after work")])),
+    property("auto.commit.interval.ms", Of::Committers, "commit", Form::Interval),
 ];
 
 /// Kafka's other properties of clients, by how their names begin.
@@ -136,7 +151,7 @@ const IDLE: &[&str] = &[
 
 /// Whether Kafka's clients have a property.
 pub fn is_known(name: &str) -> bool {
-    PROPERTIES.iter().any(|(known, ..)| *known == name) || IDLE.iter().any(|start| name.starts_with(start))
+    PROPERTIES.iter().any(|known| known.name == name) || IDLE.iter().any(|start| name.starts_with(start))
 }
 
 impl Of {

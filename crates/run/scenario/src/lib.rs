@@ -59,7 +59,7 @@ pub use formula::show_price;
 pub use hardware::prices;
 pub use include::{Files, Setting};
 pub use model::chaos::{Chaos, ChaosWord};
-pub use model::content::{Template, Values};
+pub use model::content::{Template, TemplateFields, Values};
 pub use model::costs::Costs;
 pub use model::handling::{CommitAt, Handling, SlowRecord};
 pub use model::load_options::LoadOptions;

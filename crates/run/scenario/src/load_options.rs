@@ -25,7 +25,7 @@ impl LoadOption {
         match load.work {
             Work::Produce(_) | Work::Consume { .. } if matches!(self, Self::RequestTimeout) => true,
             Work::Produce(_) => !matches!(self, Self::Isolation | Self::Rack | Self::Fetch | Self::FetchWait),
-            Work::Consume { .. } if load.habits.transacts() => {
+            Work::Consume { .. } if load.options.transacts() => {
                 matches!(
                     self,
                     Self::Rack
@@ -52,7 +52,7 @@ impl LoadOption {
         match self {
             _ if !self.is_of(load) => Some("it is a key of another kind of load"),
             Self::Aborts | Self::Abandons | Self::Twins | Self::Offsets | Self::Version | Self::TransactionTimeout
-                if !load.habits.transacts() =>
+                if !load.options.transacts() =>
             {
                 Some("it is about transactions: give their number of records, like `transaction = 5`")
             }
@@ -95,7 +95,7 @@ impl LoadOptions {
 
 /// The lines of a load's keys that differ from their defaults.
 pub(super) fn lines(load: &Load) -> String {
-    let mut own = load.habits.clone();
+    let mut own = load.options.clone();
     let mut usual = LoadOptions::default();
     let mut lines = String::new();
     for (name, option) in LoadOption::all().filter(|(_, option)| option.obstacle(load).is_none()) {
@@ -108,7 +108,7 @@ pub(super) fn lines(load: &Load) -> String {
             lines.extend([name, " = ", &shown, "\n"]);
         }
     }
-    let shape = &load.habits.shape;
+    let shape = &load.options.shape;
     let Handling { time, slow, members, .. } = &shape.handling;
     let slow = slow.map(|(which, takes)| {
         let which = match which {
@@ -120,7 +120,7 @@ pub(super) fn lines(load: &Load) -> String {
     let members: Vec<_> = members.iter().map(|(from, count)| format!("{}: {count}", show_duration(*from))).collect();
     let headers: Vec<_> =
         shape.headers.iter().map(|(name, it)| format!("{} = {}", key(name), quoted(&it.text))).collect();
-    let copies = if load.habits.copies_to.is_some() { shape.sizes.as_ref() } else { None };
+    let copies = if load.options.copies_to.is_some() { shape.sizes.as_ref() } else { None };
     let others = [
         ("process", time.as_ref().map(|time| quoted(&show_distribution(time, show_duration)))),
         ("slow_record", slow),

@@ -66,7 +66,7 @@ pub fn properties(scenario: &Scenario, host: &str) -> BTreeMap<String, String> {
     let transacts = scenario.transacting().next().is_some()
         || has(Unusual::Transactions)
         || has(Unusual::Access)
-        || !scenario.programs().is_empty();
+        || !scenario.programs.is_empty();
     if transacts {
         for (name, value) in
             [("num.partitions", TRANSACTION_PARTITIONS), ("replication.factor", replicas), ("min.isr", replicas.min(2))]
@@ -74,7 +74,7 @@ pub fn properties(scenario: &Scenario, host: &str) -> BTreeMap<String, String> {
             properties.insert(format!("transaction.state.log.{name}"), value.to_string());
         }
     }
-    if scenario.loads.iter().any(|load| !load.habits.rack.is_empty()) {
+    if scenario.loads.iter().any(|load| !load.options.rack.is_empty()) {
         let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
         properties.insert("replica.selector.class".to_owned(), selector.to_owned());
         properties.insert("broker.rack".to_owned(), host.to_owned());
@@ -146,7 +146,7 @@ pub fn node_properties(
     }
     let voters: Vec<String> =
         voters.iter().map(|voter| format!("{}@{}", node_id(voter), address(voter, CONTROLLER_PORT))).collect();
-    let of_security = scenario.security().into_iter().flat_map(|security| security.properties(scenario));
+    let of_security = scenario.security.iter().flat_map(|security| security.properties(scenario));
     properties.extend(of_security.map(|(name, value)| (name.to_owned(), value)));
     let mut set = |name: &str, value: String| properties.insert(name.to_owned(), value);
     set("node.id", node_id(host).to_string());

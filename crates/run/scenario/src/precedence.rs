@@ -70,7 +70,7 @@ pub(super) fn of_values(root: &mut Vec<Entry>, changes: &[Change], problems: &mu
 pub(super) fn in_scenario(scenario: &mut Scenario, changes: &[Change], problems: &mut Problems) {
     let change = |path: [&str; 3]| changes.iter().find(|change| change.path == path);
     for load in scenario.loads.iter_mut().filter(|load| change(["load", &load.name.value, "record"]).is_some()) {
-        if let RateSource::Steps(steps) = &mut load.habits.shape.rate {
+        if let RateSource::Steps(steps) = &mut load.options.shape.rate {
             for step in steps {
                 step.record = None;
             }

@@ -4,6 +4,7 @@
 use std::ops::RangeInclusive;
 
 use config::names::{self, Standing};
+use config::validation;
 use probe::Scale;
 
 /// Properties that the simulator sets.
@@ -85,6 +86,10 @@ pub(super) fn is_of_security_table(name: &str) -> bool {
     config::secure::acts_on(name) && !name.contains("max.connection")
 }
 
+fn refused(why: validation::RefusedValue) -> PropertyProblem {
+    PropertyProblem::Value(why.to_string())
+}
+
 fn wants(is_valid: bool, wanted: String) -> Result<(), PropertyProblem> {
     if is_valid { Ok(()) } else { Err(PropertyProblem::Value(wanted)) }
 }
@@ -114,8 +119,8 @@ pub(super) fn check(of: PropertyOf, name: &str, value: &str) -> Result<(), Prope
     }
     let standing = if of == PropertyOf::Node { names::of_node(name) } else { names::of_topic(name) };
     match standing {
-        Standing::Acted if of == PropertyOf::Node => names::check_of_node(name, value).map_err(PropertyProblem::Value),
-        Standing::Acted => names::check_of_topic(name, value).map_err(PropertyProblem::Value),
+        Standing::Acted if of == PropertyOf::Node => validation::of_node(name, value).map_err(refused),
+        Standing::Acted => validation::of_topic(name, value).map_err(refused),
         Standing::Idle => Err(PropertyProblem::Idle("it is Kafka's, and this version does not act on it".to_owned())),
         Standing::PlugIn => Err(PropertyProblem::Idle("it is a plug-in's, and none runs here".to_owned())),
         Standing::Removed(removed) => {

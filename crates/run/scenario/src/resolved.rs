@@ -34,7 +34,7 @@ impl Scenario {
 
         write_cluster(out, &self.cluster)?;
         write_hardware(out, &self.hardware)?;
-        if let Some(security) = self.security() {
+        if let Some(security) = &self.security {
             write_security(out, security)?;
         }
         for topic in &self.topics {
@@ -46,7 +46,7 @@ impl Scenario {
         for load in &self.loads {
             write_load(out, load)?;
         }
-        for program in self.programs() {
+        for program in &self.programs {
             write_program(out, program)?;
         }
 
@@ -247,12 +247,12 @@ fn write_load(out: &mut String, load: &Load) -> std::fmt::Result {
     match &load.work {
         Work::Produce(produce) => {
             writeln!(out, "produce = {}", quoted(&produce.topic.value))?;
-            write_pace(out, &produce.pace, &load.habits.shape)?;
+            write_pace(out, &produce.pace, &load.options.shape)?;
             let keys = match produce.keys {
                 Keys::None => "none".to_owned(),
                 Keys::Seq => "seq".to_owned(),
                 Keys::Uniform(n) => load
-                    .habits
+                    .options
                     .shape
                     .zipf
                     .map_or(format!("uniform({n})"), |it| format!("zipf({n}, {})", it as f64 / 100.0)),
@@ -281,7 +281,7 @@ fn write_load(out: &mut String, load: &Load) -> std::fmt::Result {
             if let Some(group) = group {
                 let protocol = GROUP_PROTOCOLS.iter().find(|(_, known)| *known == group.protocol);
                 writeln!(out, "group = {}", quoted(&group.name))?;
-                match load.habits.shape.handling.commit {
+                match load.options.shape.handling.commit {
                     Some(at) => writeln!(out, "commit = \"{}\"", at.word())?,
                     None => writeln!(out, "commit = \"every {}\"", show_duration(group.commit))?,
                 }
@@ -292,7 +292,7 @@ fn write_load(out: &mut String, load: &Load) -> std::fmt::Result {
         }
         Work::Echo { from, to, pace, timeout } => {
             writeln!(out, "echo = \"{} -> {}\"", from.value, to.value)?;
-            write_pace(out, pace, &load.habits.shape)?;
+            write_pace(out, pace, &load.options.shape)?;
             writeln!(out, "timeout = \"{}\"", show_duration(*timeout))?;
         }
     }

@@ -137,7 +137,7 @@ fn of_names(path: &[&str]) -> Option<Value> {
     Some(match path {
         ["cluster", "config"] => properties(PropertyOf::Node),
         ["topics", ANY, "config"] | ["timeline", "faults", ANY, "config"] => properties(PropertyOf::Topic),
-        ["load", ANY, "config"] => closed(PROPERTIES.iter().map(|(name, ..)| (*name, json!({})))),
+        ["load", ANY, "config"] => closed(PROPERTIES.iter().map(|property| (property.name, json!({})))),
         ["chaos", "menu"] => closed(reader::chaos::words().map(|word| (word, json!({ "type": "integer" })))),
         ["swarm"] => of_draws(PLACES),
         ["themes"] => {

@@ -24,7 +24,7 @@ impl<'a> Scope<'a> {
     /// The names that a metric takes. Of equal ones the first counts.
     pub(crate) fn named(metric: Metric, scenario: &'a Scenario) -> Vec<(&'a str, Self)> {
         if metric == Metric::Recover {
-            return scenario.programs().iter().map(|program| (program.name.value.as_str(), Self::default())).collect();
+            return scenario.programs.iter().map(|program| (program.name.value.as_str(), Self::default())).collect();
         }
         let topics = scenario.topics.iter().map(|topic| topic.name.value.as_str());
         let mut named: Vec<_> = topics.map(|name| (name, Self { topic: Some(name), ..Self::default() })).collect();

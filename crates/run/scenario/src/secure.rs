@@ -26,7 +26,7 @@ impl Security {
 
     /// Each right of the beginning, and whether it is allowed.
     pub fn acls(&self, scenario: &Scenario) -> Vec<(Right, bool)> {
-        let of_programs = scenario.programs().iter().flat_map(|program| {
+        let of_programs = scenario.programs.iter().flat_map(|program| {
             [Topic, Group, TransactionalId].map(|kind| Right::new(self.user_of(&program.name.value), All, kind, "*"))
         });
         let mut acls = Vec::new();
@@ -55,10 +55,10 @@ impl Security {
         if let Some(group) = load.group() {
             rights.push(right(Read, Group, &group.name));
         }
-        if load.habits.transacts() {
+        if load.options.transacts() {
             rights.push(right(Write, TransactionalId, &format!("{name}-*")));
         }
-        if load.habits.offsets > 0 {
+        if load.options.offsets > 0 {
             rights.push(right(Read, Group, &format!("{name}-*")));
             if let Some(topic) = load.written() {
                 rights.push(right(Read, Topic, &topic.value));

@@ -8,7 +8,7 @@ use std::ops::Range;
 use config::inheritance;
 use config::names::{self, Standing};
 
-use crate::client_properties::PROPERTIES;
+use crate::client_properties::{ClientProperty, PROPERTIES};
 use crate::diagnostic::{Problems, Source, Spanned, closest, code};
 use crate::document::{self, Entry, TomlNode, TomlValue};
 use crate::model::swarm::PLACES;
@@ -200,14 +200,14 @@ fn meant(root: &[Entry], name: &str) -> Option<String> {
     if names::of_node(name) == Standing::Acted {
         return None;
     }
-    let of_clients = PROPERTIES.iter().find(|(property, _, key, _)| *property == name || *key == name);
+    let of_clients = PROPERTIES.iter().find(|property| property.name == name || property.key == name);
     let of_clients = if names::of_node(name) == Standing::Unknown { of_clients } else { None };
     let first = |table: &str, has: &dyn Fn(&str) -> bool| {
         tree::keys(root, &[table]).into_iter().find(|name| has(name)).map_or("NAME".to_owned(), toml_text::key)
     };
     let load =
         |produces: bool| first("load", &|load| tree::find(root, &["load", load, "produce"]).is_some() == produces);
-    if let Some((property, of, key, _)) = of_clients {
+    if let Some(ClientProperty { name: property, of, key, .. }) = of_clients {
         let key = if key.is_empty() { format!("config.{property}") } else { (*key).to_owned() };
         return Some(format!("`load.{}.{key}`", load(of.writes())));
     }

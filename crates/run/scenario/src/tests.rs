@@ -523,7 +523,7 @@ fn unusual_loads_and_keys_of_the_protocol_read_back() {
     let text =
         GOOD.replace("consume = \"orders\"", &format!("{keys}\n[load.odd]\nunusual = \"admin\"\nrate = \"3/s\""));
     for scenario in [good(&text), good(&good(&text).resolved())] {
-        let shape = &scenario.loads[1].habits.shape;
+        let shape = &scenario.loads[1].options.shape;
         assert_eq!((shape.api_version, shape.backoff, shape.fetch_min), (Some(7), Some(5_000_000), Some(2_048)));
         assert_eq!((shape.has_fetch_session, shape.fetch_max), (Some(true), None));
         assert_eq!(scenario.loads[2].work, Work::Unusual { kind: Unusual::Admin, rate: 3_000 });

@@ -62,14 +62,14 @@ pub fn number(scenario: &Scenario, name: &str) -> i64 {
 
 /// The longest `request.timeout.ms` of any client, in ns.
 pub fn request_timeout(scenario: &Scenario) -> u64 {
-    let of_loads = scenario.loads.iter().map(|load| load.habits.shape.request_timeout);
+    let of_loads = scenario.loads.iter().map(|load| load.options.shape.request_timeout);
     of_loads.fold(client_timers(scenario.cluster.timers).request * 1_000_000, u64::max)
 }
 
 /// How long a record may wait for room in its producer's buffer, in ns.
 fn max_block(scenario: &Scenario) -> u64 {
     let usual = if scenario.cluster.conduct().is_kafka() { nanos(client::MAX_BLOCK) } else { 0 };
-    let of_loads = scenario.loads.iter().filter_map(|load| load.habits.shape.number("max.block.ms"));
+    let of_loads = scenario.loads.iter().filter_map(|load| load.options.shape.number("max.block.ms"));
     of_loads.fold(usual, |most, ms| most.max(ms.min(3_600_000) * 1_000_000))
 }
 
@@ -97,7 +97,7 @@ pub fn fencing_delay(scenario: &Scenario) -> u64 {
 /// The timeouts of a load's clients.
 pub fn client_of(scenario: &Scenario, load: &Load) -> ClientConfig {
     let mut config = client_config(scenario.cluster.timers, "", Vec::new());
-    load.habits.shape.configure(&mut config);
+    load.options.shape.configure(&mut config);
     config
 }
 
@@ -146,7 +146,7 @@ pub fn transaction_bound(scenario: &Scenario) -> Duration {
     let client = client_config(scenario.cluster.timers, "", Vec::new());
     let timeout = scenario
         .transacting()
-        .map(|load| load.habits.transaction_timeout)
+        .map(|load| load.options.transaction_timeout)
         .fold(nanos(client.transaction_timeout), u64::max);
     client.default_api_timeout + until_aborted(scenario, timeout)
 }
@@ -155,7 +155,7 @@ pub fn transaction_bound(scenario: &Scenario) -> Duration {
 pub fn transaction_expiry(scenario: &Scenario) -> Duration {
     let client = client_config(scenario.cluster.timers, "", Vec::new());
     let timeout = |given: u64| if given == 0 { nanos(client.transaction_timeout) } else { given };
-    let longest = scenario.transacting().map(|load| timeout(load.habits.transaction_timeout)).max().unwrap_or(0);
+    let longest = scenario.transacting().map(|load| timeout(load.options.transaction_timeout)).max().unwrap_or(0);
     Duration::from_nanos(request_timeout(scenario)) + until_aborted(scenario, longest)
 }
 

@@ -224,7 +224,7 @@ impl ChildRun {
 pub fn limit_with_programs(scenario: &Scenario) -> Duration {
     let phases = Duration::from_nanos(scenario.phase_starts().pop().unwrap_or(0));
     let mut limit = Duration::from_secs(120) + phases;
-    for program in scenario.programs() {
+    for program in &scenario.programs {
         limit += Duration::from_nanos(program.startup) + Duration::from_nanos(program.patience);
     }
     limit

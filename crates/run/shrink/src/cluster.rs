@@ -158,7 +158,7 @@ pub(crate) fn less_load(case: &Case, least: u64) -> Vec<Scenario> {
 /// A load has no bursts, silences, new processes or transactions.
 pub(crate) fn steady_loads(case: &Case) -> Vec<Scenario> {
     let usual = (0..case.plan.loads.len()).filter(|index| case.plan.loads[*index].unusual().is_none());
-    usual.map(|index| case.with(|plan| plan.loads[index].habits = Default::default())).collect()
+    usual.map(|index| case.with(|plan| plan.loads[index].options = Default::default())).collect()
 }
 
 /// The number of properties of the cluster and its topics.

@@ -148,7 +148,7 @@ fn halve_work(plan: &mut Scenario) {
         }
     }
     for load in &mut plan.loads {
-        let options = &mut load.habits;
+        let options = &mut load.options;
         halve(&mut options.silence);
         halve(&mut options.lifetime);
         halve(&mut options.transaction_timeout);

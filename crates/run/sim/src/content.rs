@@ -7,11 +7,17 @@ use runtime::WireMessage;
 use scenario::Content;
 
 /// A partition as a message names it: by the name of its topic or by the id, depending on the version.
-pub type Named = (Str, Uuid, i32);
+pub struct Named {
+    pub topic: Str,
+    pub id: Uuid,
+    pub index: i32,
+}
 
 /// Whether two mentions mean the same partition.
 pub fn is_same(one: &Named, other: &Named) -> bool {
-    one.2 == other.2 && (!one.0.is_empty() && one.0 == other.0 || one.1 != Uuid::default() && one.1 == other.1)
+    let has_same_name = !one.topic.is_empty() && one.topic == other.topic;
+    let has_same_id = one.id != Uuid::default() && one.id == other.id;
+    one.index == other.index && (has_same_name || has_same_id)
 }
 
 /// Whether a message has this content.
@@ -99,7 +105,7 @@ pub fn partitions(message: &WireMessage) -> Vec<Named> {
 fn named(message: &WireMessage) -> Option<Vec<Named>> {
     let mut all = Vec::new();
     let mut add = |name: &Str, id: Uuid, indexes: &mut dyn Iterator<Item = i32>| {
-        all.extend(indexes.map(|index| (name.clone(), id, index)));
+        all.extend(indexes.map(|index| Named { topic: name.clone(), id, index }));
     };
     let no_name = Str::default();
     let no_id = Uuid::default();

@@ -90,7 +90,7 @@ pub fn run(
     progress: &mut dyn FnMut(u64),
 ) -> Result<Finished, RunError> {
     let Extras { detail, keeps_history, transcript, mut outside, function, judges_loads } = extras;
-    if outside.is_none() && !scenario.programs().is_empty() {
+    if outside.is_none() && !scenario.programs.is_empty() {
         return Err(RunError::NoPrograms);
     }
     let mut plan = scenario.plan(options.seed);

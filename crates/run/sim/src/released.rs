@@ -5,6 +5,7 @@ use scenario::Cluster;
 use scenario::released::{Action, Scenario};
 use world::{HostId, World};
 
+use crate::budget::Budget;
 use crate::budget::impact::Impact;
 use crate::cluster::{Program, SimulatedCluster};
 
@@ -22,6 +23,18 @@ impl SimulatedCluster {
 
     pub fn bury(&self) {
         self.end_failed_processes();
+    }
+}
+
+impl Budget {
+    #[doc(hidden)]
+    pub fn rotten(&self) -> Vec<NodeId> {
+        self.corrupt_nodes()
+    }
+
+    #[doc(hidden)]
+    pub fn is_rotten(&self, node: NodeId) -> bool {
+        self.is_corrupt(node)
     }
 }
 

@@ -89,7 +89,7 @@ pub(super) async fn form(
         driver.report_progress();
     }
     let env = driver.cluster().env(READER).cloned().expect("no fault has ended the reader yet");
-    if let Some(security) = scenario.security() {
+    if let Some(security) = &scenario.security {
         let admin = client::Admin::new(&env, load::config::config(scenario, "admin", brokers::bootstrap(scenario)));
         for change in Change::first(scenario, security) {
             change.make(&admin).await.map_err(NotFormed::Security)?;

@@ -122,7 +122,7 @@ impl Host for Scope {
         let Some(number) = self.life.next_task() else { return TaskHandle { abort: Box::new(|| ()) } };
         let listed = Listed { life: Arc::clone(&self.life), number };
         let watched = poll_fn(move |cx| {
-            world::quietly(|| task.as_mut().poll(cx)).unwrap_or_else(|message| {
+            world::quietly(|| task.as_mut().poll(cx)).unwrap_or_else(|world::Panic { message }| {
                 listed.panicked(message);
                 Poll::Ready(())
             })

@@ -35,7 +35,12 @@ struct Read {
 }
 
 /// A partition as a response names it: by the name of its topic, or by the id.
-type Key<'a> = (&'a str, Uuid, i32);
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Key<'a> {
+    topic: &'a str,
+    id: Uuid,
+    partition: i32,
+}
 
 /// The partitions of a response, sorted. If it has one twice, the first counts.
 struct Responses<'a>(SmallVec<[(Key<'a>, &'a PartitionData); 4]>);
@@ -45,7 +50,8 @@ impl<'a> Responses<'a> {
         let mut list = SmallVec::new();
         for topic in &response.responses {
             let id = if topic.topic.is_empty() { topic.topic_id } else { Uuid::ZERO };
-            list.extend(topic.partitions.iter().map(|part| ((topic.topic.as_str(), id, part.partition_index), part)));
+            let key = |partition| Key { topic: topic.topic.as_str(), id, partition };
+            list.extend(topic.partitions.iter().map(|part| (key(part.partition_index), part)));
         }
         list.sort_by_key(|(key, _): &(Key<'a>, _)| *key);
         Self(list)
@@ -133,8 +139,9 @@ impl Consumer {
         for partition in requested {
             let id = metadata.topics.get(partition.topic.as_str()).map_or(Uuid::ZERO, |topic| topic.id);
             // Since version 13, responses have the ids of topics instead of their names.
-            let by_id = responses.get(("", id, partition.partition));
-            match by_id.or_else(|| responses.get((partition.topic.as_str(), Uuid::ZERO, partition.partition))) {
+            let by_id = Key { topic: "", id, partition: partition.partition };
+            let by_name = || Key { topic: partition.topic.as_str(), id: Uuid::ZERO, partition: partition.partition };
+            match responses.get(by_id).or_else(|| responses.get(by_name())) {
                 Some(outcome) => self.judge(partition, id, outcome, &endpoints),
                 None if is_incremental => {}
                 None => {

@@ -13,7 +13,15 @@ pub(super) struct Session {
     /// The epoch of the next request; 0 for a full one, which also closes the session `id`.
     epoch: i32,
     /// What the broker knows of each partition.
-    known: BTreeMap<(Str, Uuid, i32), FetchPartition>,
+    known: BTreeMap<Key, FetchPartition>,
+}
+
+/// A partition as a request names it.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Key {
+    topic: Str,
+    topic_id: Uuid,
+    partition: i32,
 }
 
 impl Session {
@@ -24,14 +32,14 @@ impl Session {
         let mut before = std::mem::take(&mut self.known);
         for topic in &mut request.topics {
             topic.partitions.retain(|requested| {
-                let key = (topic.topic.clone(), topic.topic_id, requested.partition);
+                let key = Key { topic: topic.topic.clone(), topic_id: topic.topic_id, partition: requested.partition };
                 let has_changed = before.remove(&key).as_ref() != Some(requested);
                 self.known.insert(key, requested.clone());
                 has_changed
             });
         }
         request.topics.retain(|topic| !topic.partitions.is_empty());
-        for (topic, topic_id, partition) in before.into_keys() {
+        for Key { topic, topic_id, partition } in before.into_keys() {
             match request.forgotten_topics_data.last_mut() {
                 Some(last) if last.topic == topic && last.topic_id == topic_id => last.partitions.push(partition),
                 _ => {

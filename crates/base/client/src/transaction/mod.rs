@@ -168,7 +168,20 @@ impl TransactionalProducer {
             return Ok(());
         }
         self.has_begun = true;
-        self.commit_offsets(member, offsets).await.map_err(|error| self.fail(TransactionError::Abortable(error)))
+        let partition =
+            |(partition, offset, epoch): &(TopicPartition, Offset, LeaderEpoch)| TxnOffsetCommitRequestPartition {
+                partition_index: partition.partition,
+                committed_offset: offset.0,
+                committed_leader_epoch: epoch.0,
+                ..Default::default()
+            };
+        let topics = offsets.chunk_by(|a, b| a.0.topic == b.0.topic).map(|of_topic| TxnOffsetCommitRequestTopic {
+            name: of_topic[0].0.topic.clone(),
+            partitions: of_topic.iter().map(partition).collect(),
+            ..Default::default()
+        });
+        let topics = topics.collect();
+        self.commit_offsets(member, topics).await.map_err(|error| self.fail(TransactionError::Abortable(error)))
     }
 
     /// Waits for the records of the transaction, and commits it.
@@ -284,7 +297,7 @@ impl TransactionalProducer {
     async fn commit_offsets(
         &mut self,
         member: &Membership,
-        offsets: &[(TopicPartition, Offset, LeaderEpoch)],
+        topics: Vec<TxnOffsetCommitRequestTopic>,
     ) -> Result<(), SendError> {
         let id = self.coordinator.key.clone();
         let (producer_id, producer_epoch) = self.identity;
@@ -300,18 +313,6 @@ impl TransactionalProducer {
             };
             self.coordinator.call(request, |response| response.error_code).await?;
         }
-        let partition =
-            |(partition, offset, epoch): &(TopicPartition, Offset, LeaderEpoch)| TxnOffsetCommitRequestPartition {
-                partition_index: partition.partition,
-                committed_offset: offset.0,
-                committed_leader_epoch: epoch.0,
-                ..Default::default()
-            };
-        let topics = offsets.chunk_by(|a, b| a.0.topic == b.0.topic).map(|of_topic| TxnOffsetCommitRequestTopic {
-            name: of_topic[0].0.topic.clone(),
-            partitions: of_topic.iter().map(partition).collect(),
-            ..Default::default()
-        });
         let request = TxnOffsetCommitRequest {
             transactional_id: id,
             group_id: member.group.clone(),
@@ -320,7 +321,7 @@ impl TransactionalProducer {
             generation_id: member.epoch,
             member_id: member.member.clone(),
             group_instance_id: member.instance.clone(),
-            topics: topics.collect(),
+            topics,
             ..Default::default()
         };
         if let Some(other) = self.group.take_if(|group| group.key != member.group) {

@@ -87,11 +87,18 @@ impl Hasher for Unhashed {
     fn write(&mut self, _: &[u8]) {}
 }
 
-/// The valid record that lies in one piece at the start of `bytes`, its key and its size. Its index is 0, and its
-/// timestamp is the timestamp delta. Nearly all records are of this kind; [`Walker::record`] reads the others and finds
-/// their errors.
+/// A valid record that lies in one piece.
+struct Whole<'a> {
+    /// Its index is 0, and its timestamp is the timestamp delta.
+    facts: RecordFacts,
+    key: &'a [u8],
+    size: usize,
+}
+
+/// The valid record that lies in one piece at the start of `bytes`. Nearly all records are of this kind;
+/// [`Walker::record`] reads the others and finds their errors.
 #[inline(always)]
-fn whole(bytes: &[u8]) -> Option<(RecordFacts, &[u8], usize)> {
+fn whole(bytes: &[u8]) -> Option<Whole<'_>> {
     let mut rest = Fields(bytes);
     let length = usize::try_from(rest.varint()?).ok()?;
     let size = bytes.len() - rest.0.len() + length;
@@ -106,7 +113,7 @@ fn whole(bytes: &[u8]) -> Option<(RecordFacts, &[u8], usize)> {
         rest.field()?;
     }
     let facts = RecordFacts { index: 0, offset_delta, timestamp, key: key.map(<[u8]>::len), value, headers };
-    rest.0.is_empty().then_some((facts, key.unwrap_or_default(), size))
+    rest.0.is_empty().then_some(Whole { facts, key: key.unwrap_or_default(), size })
 }
 
 /// Fields of a record, taken from the front.
@@ -209,7 +216,7 @@ impl<R: BufRead> Walker<R> {
             let there = self.fill()?;
             let mut used = 0;
             while index < header.count
-                && let Some((facts, key, size)) = whole(&there[used..])
+                && let Some(Whole { facts, key, size }) = whole(&there[used..])
                 && (used + size) as u64 <= room
             {
                 let mut hashed = hasher.clone();

@@ -140,8 +140,8 @@ pub fn read_part(part: &FilePart, max: usize) -> BoxFuture<io::Result<Chunks>> {
     let len = part.len.min(max);
     Box::pin(async move {
         let file = Arc::clone(&shared.file);
-        let bytes = match read_cached(&file.file, at, len as u64) {
-            Some(cached) => cached?,
+        let bytes = match read_cached(&file.file, at, len as u64)? {
+            Some(cached) => cached,
             None => tokio::task::spawn_blocking(move || read(&file.file, at, len as u64)).await??,
         };
         if *shared.file.cuts() == shared.cuts && bytes.len() == len { Ok(bytes) } else { Err(was_cut()) }
@@ -244,8 +244,9 @@ impl Job {
                 Err(self)
             }
             Self::File(ref file, FileJob::ReadAt(at, len)) => match read_cached(&file.file, at, len) {
-                Some(result) => Ok(result.map(DiskOutput::Read)),
-                None => Err(self),
+                Ok(Some(bytes)) => Ok(Ok(DiskOutput::Read(bytes))),
+                Ok(None) => Err(self),
+                Err(error) => Ok(Err(error)),
             },
             Self::Names(ref root, ref op) => match names(root, op) {
                 Err(error) if lacks_descriptor(&error) => Err(self),
@@ -334,15 +335,12 @@ fn available(file: &File, at: u64, len: u64) -> io::Result<usize> {
 
 /// Reads from the page cache; `None` if some of the bytes are not there.
 #[cfg(target_os = "linux")]
-fn read_cached(file: &File, at: u64, len: u64) -> Option<io::Result<Chunks>> {
+fn read_cached(file: &File, at: u64, len: u64) -> io::Result<Option<Chunks>> {
     use std::io::IoSliceMut;
 
     use rustix::io::{ReadWriteFlags, preadv2};
 
-    let len = match available(file, at, len) {
-        Ok(len) => len,
-        Err(error) => return Some(Err(error)),
-    };
+    let len = available(file, at, len)?;
     let mut buffer = vec![0; len];
     let mut filled = 0;
     while filled < len {
@@ -352,16 +350,16 @@ fn read_cached(file: &File, at: u64, len: u64) -> Option<io::Result<Chunks>> {
             Ok(read) => filled += read,
             Err(rustix::io::Errno::INTR) => {}
             // The bytes are not cached, or the file system cannot tell. A real error occurs again when the pool reads.
-            Err(_) => return None,
+            Err(_) => return Ok(None),
         }
     }
     buffer.truncate(filled);
-    Some(Ok(buffer.into()))
+    Ok(Some(buffer.into()))
 }
 
 #[cfg(not(target_os = "linux"))]
-fn read_cached(_: &File, _: u64, _: u64) -> Option<io::Result<Chunks>> {
-    None
+fn read_cached(_: &File, _: u64, _: u64) -> io::Result<Option<Chunks>> {
+    Ok(None)
 }
 
 /// Reads on a thread of the pool. Allocators keep megabytes for each size of buffer in each thread, so reads of the

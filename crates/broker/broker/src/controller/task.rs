@@ -43,7 +43,8 @@ impl Handle {
         &self,
         request: R,
     ) -> impl Future<Output = Option<R::Response>> + use<R> {
-        let ((reply, response), (committed, is_committed)) = (oneshot::channel(), oneshot::channel());
+        let (reply, response) = oneshot::channel();
+        let (committed, is_committed) = oneshot::channel();
         self.0
             .post(Message::Access { change: Box::new(move |draft| drop(reply.send(request.apply(draft)))), committed });
         async move { is_committed.await.and(response.await).ok() }

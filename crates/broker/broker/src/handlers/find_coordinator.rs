@@ -26,8 +26,15 @@ const SHARE_FROM: i16 = 6;
 /// From this version on, a request has several keys.
 const MANY_FROM: i16 = 4;
 
-/// The coordinator of a key: its id, host and port on the client's listener.
-type Found = Result<(NodeId, Str, i32), ErrorCode>;
+/// A broker with its address on the client's listener.
+struct Broker {
+    node: NodeId,
+    host: Str,
+    port: i32,
+}
+
+/// The coordinator of a key.
+type Found = Result<Broker, ErrorCode>;
 
 /// The response, and the internal topic that must be created. `transactions`: whether this broker serves them.
 pub fn handle(
@@ -54,7 +61,7 @@ pub fn handle(
             Err(ErrorCode::InvalidRequest) => "unknown key type",
             Err(_) => "The coordinator is not available.",
         };
-        let (error, (node, host, port)) = parts(found);
+        let (error, Broker { node, host, port }) = parts(found);
         let response = FindCoordinatorResponse {
             error_code: error.code(),
             error_message: Some(Str::from_static(text)),
@@ -66,7 +73,7 @@ pub fn handle(
         return (response, missing);
     }
     let result = |key: &Str| {
-        let (error, (node, host, port)) = parts(find(key));
+        let (error, Broker { node, host, port }) = parts(find(key));
         Coordinator {
             key: key.clone(),
             node_id: node.0,
@@ -88,7 +95,7 @@ fn leader(image: &Image, listener: &str, topic: &str, key: &str) -> Found {
     let broker = leader.and_then(|leader| image.live_broker(leader));
     let found = broker.and_then(|broker| Some((broker.id, broker.endpoints.get(listener)?)));
     let (id, endpoint) = found.ok_or(ErrorCode::CoordinatorNotAvailable)?;
-    Ok((id, endpoint.host.clone(), i32::from(endpoint.port)))
+    Ok(Broker { node: id, host: endpoint.host.clone(), port: i32::from(endpoint.port) })
 }
 
 /// The response for keys that have no coordinator here.
@@ -108,10 +115,10 @@ fn is_share_partition(key: &str) -> bool {
     partition && topic && parts.next().is_some_and(|group| !group.is_empty())
 }
 
-fn parts(found: Found) -> (ErrorCode, (NodeId, Str, i32)) {
+fn parts(found: Found) -> (ErrorCode, Broker) {
     match found {
         Ok(broker) => (ErrorCode::None, broker),
-        Err(error) => (error, (NodeId::NONE, Str::EMPTY, -1)),
+        Err(error) => (error, Broker { node: NodeId::NONE, host: Str::EMPTY, port: -1 }),
     }
 }
 

@@ -45,7 +45,11 @@ impl Slice {
 }
 
 /// A batch that waits to be appended, with the `acks` of its request.
-pub type Append = (i16, ProducePart, Post<ProduceReply>);
+pub struct Append {
+    pub acks: i16,
+    pub part: ProducePart,
+    pub reply: Post<ProduceReply>,
+}
 
 /// A fetch with the partitions that have not been read.
 pub struct Reading {
@@ -78,7 +82,7 @@ impl Backlog {
     }
 
     pub fn push_append(&mut self, append: Append) {
-        let partition = append.1.partition;
+        let partition = append.part.partition;
         let queue = self.appends.entry(partition).or_insert_with(|| {
             self.order.push_back(partition);
             VecDeque::with_capacity(1)

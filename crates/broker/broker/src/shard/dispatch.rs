@@ -4,7 +4,7 @@ use instrument::Scale;
 use protocol::{ErrorCode, LeaderEpoch, Offset, TopicIdPartition};
 use runtime::Post;
 
-use super::backlog::{LARGE_BATCH, PARTS_AT_ONCE, Reading};
+use super::backlog::{Append, LARGE_BATCH, PARTS_AT_ONCE, Reading};
 use super::context::NewWatch;
 use super::requests::RequestId;
 use super::requests::deletions::{Deletion, DeletionReply};
@@ -22,7 +22,7 @@ impl Shard {
             if is_due && !self.backlog.has_appends(part.partition) {
                 self.produce_part(produce.acks, part, &produce.reply);
             } else {
-                self.backlog.push_append((produce.acks, part, produce.reply.clone()));
+                self.backlog.push_append(Append { acks: produce.acks, part, reply: produce.reply.clone() });
             }
         }
     }
@@ -30,7 +30,7 @@ impl Shard {
     /// Goes on with the requests of the backlog, for one slice.
     pub fn work_off(&mut self) {
         while !self.backlog.is_empty() {
-            if let Some((acks, part, reply)) = self.backlog.pop_append() {
+            if let Some(Append { acks, part, reply }) = self.backlog.pop_append() {
                 self.produce_part(acks, part, &reply);
             }
             if let Some(mut reading) = self.backlog.readings.pop_front() {

@@ -13,7 +13,12 @@ use super::request::SessionId;
 pub(super) const EVICTION: Duration = Duration::from_millis(120_000);
 
 /// Lower ranks are evicted first: consumers before followers, small sessions before large ones.
-type Rank = (bool, usize, SessionId);
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+struct Rank {
+    is_follower: bool,
+    size: usize,
+    id: SessionId,
+}
 
 /// A part of the cache.
 #[derive(Clone, Debug)]
@@ -50,9 +55,9 @@ impl<K: Clone + Ord> Shard<K> {
         let evictable = if is_follower { &self.evictable_by_follower } else { &self.evictable_by_all };
         match evictable.first().copied() {
             // Ids are positive, so a session cannot evict one of the same rank.
-            Some(lowest) if (is_follower, size, 0) > lowest => {
+            Some(lowest) if (Rank { is_follower, size, id: 0 }) > lowest => {
                 instrument::sometimes!("fetch_session_evicted");
-                self.remove(lowest.2);
+                self.remove(lowest.id);
                 true
             }
             _ => false,
@@ -82,11 +87,11 @@ impl<K: Clone + Ord> Shard<K> {
         let Some(session) = self.sessions.get_mut(&id) else { return };
         self.last_used.remove(&(session.last_used, id));
         self.last_used.insert((now, id));
-        let before = (session.is_follower, session.size, id);
+        let before = Rank { is_follower: session.is_follower, size: session.size, id };
         session.last_used = now;
         self.partitions = self.partitions - session.size + session.len();
         session.size = session.len();
-        let rank = (session.is_follower, session.size, id);
+        let rank = Rank { is_follower: session.is_follower, size: session.size, id };
         if rank != before {
             self.evictable_by_all.remove(&before);
             self.evictable_by_follower.remove(&before);
@@ -104,7 +109,7 @@ impl<K: Clone + Ord> Shard<K> {
         let session = self.sessions.remove(&id)?;
         self.partitions -= session.size;
         self.last_used.remove(&(session.last_used, id));
-        let rank = (session.is_follower, session.size, id);
+        let rank = Rank { is_follower: session.is_follower, size: session.size, id };
         self.evictable_by_all.remove(&rank);
         self.evictable_by_follower.remove(&rank);
         Some(session)
@@ -118,8 +123,13 @@ impl<K: Clone + Ord> Shard<K> {
             assert_eq!(self.sessions[id].last_used, *at, "session {id} was used at another time");
         }
         for rank in self.evictable_by_all.iter().chain(&self.evictable_by_follower) {
-            let session = &self.sessions[&rank.2];
-            assert_eq!((rank.0, rank.1), (session.is_follower, session.size), "session {} has another rank", rank.2);
+            let session = &self.sessions[&rank.id];
+            assert_eq!(
+                (rank.is_follower, rank.size),
+                (session.is_follower, session.size),
+                "session {} has another rank",
+                rank.id
+            );
         }
         for session in self.sessions.values() {
             session.check_invariants();

@@ -33,9 +33,9 @@ fn trusting(holder: &Holder) -> Trust {
     Trust::new(vec![holder.der().clone()], true).unwrap()
 }
 
-fn judge(trust: &Trust, leaf: &Der<'_>, chain: &[Der<'_>]) -> Result<(), String> {
+fn judge(trust: &Trust, leaf: &Der<'_>, chain: &[Der<'_>]) -> std::io::Result<()> {
     for purpose in [Purpose::Client, Purpose::Server] {
-        trust.judge(leaf, chain, purpose, UnixTime::now()).map_err(|error| explained(&error).to_string())?;
+        trust.judge(leaf, chain, purpose, UnixTime::now()).map_err(|error| explained(&error))?;
     }
     Ok(())
 }
@@ -50,9 +50,9 @@ fn an_entry_that_is_no_authority_vouches_only_for_itself() {
         let pinned = issue("ann", None, is_ca, usages);
         let boss = issue("boss", Some(&pinned), IsCa::NoCa, &[]);
         let trust = trusting(&pinned);
-        assert_eq!(judge(&trust, pinned.der(), &[]), Ok(()));
-        assert!(judge(&trust, boss.der(), &[]).unwrap_err().contains(cause));
-        assert!(judge(&trust, boss.der(), &[pinned.der().clone()]).unwrap_err().contains(cause));
+        judge(&trust, pinned.der(), &[]).expect("the entry itself is trusted");
+        assert!(judge(&trust, boss.der(), &[]).unwrap_err().to_string().contains(cause));
+        assert!(judge(&trust, boss.der(), &[pinned.der().clone()]).unwrap_err().to_string().contains(cause));
     }
 }
 
@@ -63,7 +63,7 @@ fn no_changed_chain_is_trusted() {
     let chain = [issue("ann", Some(&middle), IsCa::NoCa, &[]).der().to_vec(), middle.der().to_vec()];
     let trust = trusting(&root);
     let judged = |[leaf, middle]: [Vec<u8>; 2]| judge(&trust, &leaf.into(), &[middle.into()]);
-    assert_eq!(judged(chain.clone()), Ok(()));
+    judged(chain.clone()).expect("the unchanged chain is trusted");
     let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(1);
     for round in 0..2_000 {
         let mut changed = chain.clone();

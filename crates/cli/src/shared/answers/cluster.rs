@@ -134,16 +134,16 @@ pub fn staged(
         PhaseRate::Fixed(rate @ 1..) => Some(rate),
         _ => phase.pacing.ramp().map(|ramp| ramp.from),
     });
-    let sharing = scenario.loads.iter().filter(|load| load.habits.shape.rate == RateSource::Phases).count() as u64;
+    let sharing = scenario.loads.iter().filter(|load| load.options.shape.rate == RateSource::Phases).count() as u64;
     for load in &mut plain.loads {
-        let step = match &load.habits.shape.rate {
+        let step = match &load.options.shape.rate {
             RateSource::Phases => rate.map(|rate| RateStep { rate: rate / sharing, ..RateStep::default() }),
             RateSource::Steps(steps) => {
                 steps.iter().max_by_key(|step| step.rate).map(|step| RateStep { from: 0, ..*step })
             }
             _ => continue,
         };
-        load.habits.shape.rate = RateSource::Steps(step.into_iter().collect());
+        load.options.shape.rate = RateSource::Steps(step.into_iter().collect());
     }
     plain.expect.allow.push(Allow { what: "quorum-loss".to_owned(), why: "the command tests it".to_owned() });
     let warmup = if plain.groups().next().is_some() { 8 } else { 2 };

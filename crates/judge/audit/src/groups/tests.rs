@@ -382,7 +382,7 @@ fn a_revocation_is_missed_only_after_the_rebalance_timeout() {
     let missed = |revoking: usize, removed_ms: u64| {
         const ASSIGNMENT: &[u8] = b"\0\x08\0\x07billing\0\x01a";
         let mut scene = Scene::new(OFFSETS_TOPIC);
-        scene.end.history = sample::group(vec![(1, 0, history::GroupAct::Started)]);
+        scene.end.history = sample::group(vec![sample::step(1, 0, history::GroupAct::Started)]);
         let group_id = "billing".into();
         let member_id = "a".into();
         scene.arrives(&ConsumerGroupHeartbeatRequest { group_id, member_id, ..Default::default() }, 1, 9, 10);

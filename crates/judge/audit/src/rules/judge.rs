@@ -64,7 +64,8 @@ impl<'a> Judge<'a> {
 
     /// Adds a name to the evidence: first that of a group or a transactional id, then that of a member.
     pub fn about(mut self, label: &'static str, name: &'a str) -> Self {
-        self.names[usize::from(self.names[0].is_some())] = Some((label, name));
+        let place = if self.names[0].is_none() { &mut self.names[0] } else { &mut self.names[1] };
+        *place = Some((label, name));
         self
     }
 

@@ -12,7 +12,8 @@ use crate::judgement::Judgement;
 use crate::tests::Fixture;
 
 fn group(steps: Vec<(u64, u16, GroupAct)>) -> Fixture {
-    let mut fixture = Fixture::of(sample::group(steps));
+    let steps = steps.into_iter().map(|(at_ns, client, what)| sample::step(at_ns, client, what));
+    let mut fixture = Fixture::of(sample::group(steps.collect()));
     fixture.run.groups_ended_ns = 1_000;
     fixture
 }

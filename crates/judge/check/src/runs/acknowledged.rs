@@ -6,7 +6,7 @@ use history::{Send, SendOutcome};
 use protocol::TopicPartition;
 
 use super::count::Count;
-use super::model::{Log, Run, Seen};
+use super::model::{Log, Observed, Run};
 use super::outcome::{RunOutcome, outcomes};
 use crate::fate::{self, RecordOutcomes};
 use crate::judge::{Findings, UNPROTECTED};
@@ -15,7 +15,7 @@ const ELECTED: &str = "a later leader epoch began at or below the record's offse
 const NO_ACKS_ONE: &str = "no record that was acknowledged with acks=1 was read back";
 
 /// Adds both checks. Returns how many records are lost, even if no promise covers them.
-pub(super) fn judge(seen: &Seen, findings: &mut Findings) -> u64 {
+pub(super) fn judge(seen: &Observed, findings: &mut Findings) -> u64 {
     let mut all = Count::default();
     let mut one = Count::default();
     let mut lost = 0;

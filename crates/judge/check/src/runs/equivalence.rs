@@ -10,7 +10,7 @@ use proptest::sample::Index;
 use protocol::Offset;
 
 use crate::judge::{Findings, judge};
-use crate::runs::model::{Log, Reading, Run, Seen, Writer};
+use crate::runs::model::{Log, Observed, Reading, Run, Writer};
 
 /// What becomes of a send.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -90,7 +90,7 @@ fn runs_of(ids: &[u64]) -> Vec<Run> {
     runs
 }
 
-fn folded(run: &history::Run<'_>, read: &[u64], kept: &[u64]) -> Seen {
+fn folded(run: &history::Run<'_>, read: &[u64], kept: &[u64]) -> Observed {
     let mut writer = Writer { is_durable: true, is_idempotent: true, ..Writer::default() };
     for send in &run.history.sends {
         writer.sent += 1;
@@ -102,7 +102,7 @@ fn folded(run: &history::Run<'_>, read: &[u64], kept: &[u64]) -> Seen {
     }
     let log = Log { read: 0..kept.len() as u64, is_complete: true, runs: runs_of(kept), ..Log::new(orders()) };
     let reading = Reading { runs: runs_of(read), ..Reading::default() };
-    Seen { writers: vec![writer], logs: vec![log], readings: vec![reading] }
+    Observed { writers: vec![writer], logs: vec![log], readings: vec![reading] }
 }
 
 fn broken(findings: &Findings) -> BTreeSet<&'static str> {

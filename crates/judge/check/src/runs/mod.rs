@@ -16,13 +16,13 @@ use numbers::Numbers;
 use outcome::{RunOutcome, outcomes};
 
 pub use acknowledged::judge_acks_one;
-pub use model::{FOREIGN, Log, Reading, Run, Seen, Writer};
+pub use model::{FOREIGN, Log, Observed, Reading, Run, Writer};
 
 const NEW_LEADER: &str = "a leader epoch began at or above the offset, and its high watermark may have been behind";
 const REPEATED: &str = "a producer without idempotence has sent the record again";
 
 /// Runs the checks. Also returns how many acknowledged records are lost, even if no promise covers them.
-pub fn judge(seen: &Seen) -> (Findings, u64) {
+pub fn judge(seen: &Observed) -> (Findings, u64) {
     let mut findings = Findings::default();
     let lost = acknowledged::judge(seen, &mut findings);
     let (one_value, committed) = reads(seen);
@@ -45,7 +45,7 @@ pub fn judge(seen: &Seen) -> (Findings, u64) {
 }
 
 /// C-OFF and C-READ-HW.
-fn reads(seen: &Seen) -> (Count, Count) {
+fn reads(seen: &Observed) -> (Count, Count) {
     let mut one_value = Count::default();
     let mut committed = Count::default();
     for reading in &seen.readings {
@@ -85,15 +85,28 @@ fn reads(seen: &Seen) -> (Count, Count) {
     (one_value, committed)
 }
 
-/// The readings of consumers and the final ones, each with the index of its log and the name of its client.
-fn all_readings(seen: &Seen) -> impl Iterator<Item = (usize, &str, &[Run])> {
-    let last = seen.logs.iter().enumerate().map(|(index, log)| (index, "read-back", &log.runs[..]));
-    seen.readings.iter().map(|reading| (reading.log, reading.name.as_str(), &reading.runs[..])).chain(last)
+/// What one client has read of one log.
+struct ReadRuns<'a> {
+    /// The index of the log.
+    log: usize,
+    /// The name of the client.
+    name: &'a str,
+    runs: &'a [Run],
 }
 
-fn no_gap_no_step_back(seen: &Seen) -> Count {
+/// The readings of consumers and the final ones.
+fn all_readings(seen: &Observed) -> impl Iterator<Item = ReadRuns<'_>> {
+    let last =
+        seen.logs.iter().enumerate().map(|(index, log)| ReadRuns { log: index, name: "read-back", runs: &log.runs });
+    seen.readings
+        .iter()
+        .map(|reading| ReadRuns { log: reading.log, name: &reading.name, runs: &reading.runs })
+        .chain(last)
+}
+
+fn no_gap_no_step_back(seen: &Observed) -> Count {
     let mut count = Count::default();
-    for (log, name, runs) in all_readings(seen) {
+    for ReadRuns { log, name, runs } in all_readings(seen) {
         count.tally.judged += runs.iter().map(|run| run.count).sum::<u64>();
         for pair in runs.windows(2).filter(|pair| pair[0].end() != pair[1].offset) {
             let claim =
@@ -104,10 +117,10 @@ fn no_gap_no_step_back(seen: &Seen) -> Count {
     count
 }
 
-fn no_phantom(seen: &Seen) -> Count {
+fn no_phantom(seen: &Observed) -> Count {
     let mut count = Count::default();
     let failed: Vec<Numbers> = seen.writers.iter().map(|writer| Numbers::of(&writer.failed)).collect();
-    for (log, name, runs) in all_readings(seen) {
+    for ReadRuns { log, name, runs } in all_readings(seen) {
         for run in runs {
             count.tally.judged += run.count;
             let writer = seen.writers.get(run.writer as usize).filter(|writer| writer.log == log);
@@ -130,7 +143,7 @@ fn no_phantom(seen: &Seen) -> Count {
 }
 
 /// C-DUP and C-ORD.
-fn copies_and_order(seen: &Seen) -> (Count, Count) {
+fn copies_and_order(seen: &Observed) -> (Count, Count) {
     const DISORDER: &str = "a record lies behind one that its producer sent later";
     let mut once = Count::default();
     let mut in_order = Count::default();

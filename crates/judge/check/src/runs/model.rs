@@ -63,7 +63,7 @@ impl Run {
 pub struct Writer {
     /// The name of its client.
     pub name: String,
-    /// The index in [`Seen::logs`].
+    /// The index in [`Observed::logs`].
     pub log: usize,
     /// Whether it has acks=all.
     pub is_durable: bool,
@@ -140,7 +140,7 @@ impl Log {
 pub struct Reading {
     /// The name of its client.
     pub name: String,
-    /// The index in [`Seen::logs`].
+    /// The index in [`Observed::logs`].
     pub log: usize,
     pub runs: Vec<Run>,
     /// Offsets that it had read when a later response showed them as not committed, each with the `sent` of then.
@@ -163,7 +163,7 @@ impl Reading {
 /// All that the checks on runs read.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
-pub struct Seen {
+pub struct Observed {
     /// By the number in their records.
     pub writers: Vec<Writer>,
     pub logs: Vec<Log>,

@@ -9,15 +9,15 @@ use super::*;
 use crate::Judgement;
 
 /// 100 records of an idempotent writer that are acknowledged, read and read back.
-fn sound() -> Seen {
+fn sound() -> Observed {
     let runs = vec![Run::new(0, 100, 0, 0)];
     let log = Log { read: 0..100, is_complete: true, runs: runs.clone(), ..Log::new(TopicPartition::new("t", 0)) };
     let writer = Writer { is_durable: true, is_idempotent: true, sent: 100, acked: runs.clone(), ..Writer::default() };
-    Seen { writers: vec![writer], logs: vec![log], readings: vec![Reading { runs, ..Reading::default() }] }
+    Observed { writers: vec![writer], logs: vec![log], readings: vec![Reading { runs, ..Reading::default() }] }
 }
 
 /// The broken checks with their counts, and the sum of the excused records.
-fn found(change: impl FnOnce(&mut Seen)) -> (Vec<(&'static str, u64)>, u64) {
+fn found(change: impl FnOnce(&mut Observed)) -> (Vec<(&'static str, u64)>, u64) {
     let mut seen = sound();
     change(&mut seen);
     let (findings, _) = judge(&seen);
@@ -28,7 +28,7 @@ fn found(change: impl FnOnce(&mut Seen)) -> (Vec<(&'static str, u64)>, u64) {
     (broken.collect(), findings.excused.iter().map(|(_, records, _)| records).sum())
 }
 
-fn keep(seen: &mut Seen, offsets: Range<u64>) {
+fn keep(seen: &mut Observed, offsets: Range<u64>) {
     seen.logs[0].runs = vec![Run::new(offsets.start, offsets.end - offsets.start, 0, offsets.start)];
     seen.logs[0].read = offsets;
 }

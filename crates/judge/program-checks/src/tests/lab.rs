@@ -77,7 +77,7 @@ impl Lab {
             ends: TOPICS.map(|topic| (topic, (-1, 0))).into(),
             batches: Vec::new(),
         };
-        let program = &scenario.programs()[0];
+        let program = &scenario.programs[0];
         for host in program.hosts() {
             lab.traffic.follow(program.into(), &host);
         }

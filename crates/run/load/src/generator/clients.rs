@@ -81,7 +81,7 @@ pub(super) fn make(env: &Env, loads: Loads<'_>) -> Clients {
 
 fn largest_value(load: &Load) -> usize {
     let Work::Produce(produce) = &load.work else { return 0 };
-    let steps = if let RateSource::Steps(steps) = &load.habits.shape.rate { &steps[..] } else { &[] };
+    let steps = if let RateSource::Steps(steps) = &load.options.shape.rate { &steps[..] } else { &[] };
     size_of(steps.iter().filter_map(|step| step.record).fold(produce.pace.record, u64::max))
 }
 
@@ -115,7 +115,7 @@ impl Maker<'_> {
     /// `batch.size` limits the compressed size, with a margin of 5 %.
     fn compression(&self, load: &Load, size: usize, config: &ClientConfig) -> (u64, usize) {
         let batch = config.batch_size.min(config.max_request_size);
-        let Values::Compressible(hundredths) = load.habits.shape.content else { return (ALL_RANDOM, batch) };
+        let Values::Compressible(hundredths) = load.options.shape.content else { return (ALL_RANDOM, batch) };
         let ratio = hundredths as f64 / 100.0;
         let plain = ((batch as f64 * ratio / 1.05) as usize).clamp(batch, config.max_request_size);
         match config.compression {
@@ -127,9 +127,9 @@ impl Maker<'_> {
 
     fn add_producers(&mut self, index: u16, load: &Load, produce: &Produce) {
         let Loads { scenario, origin, .. } = self.loads;
-        let shape = &load.habits.shape;
+        let shape = &load.options.shape;
         let mut logs = self.logs_of(&produce.topic.value);
-        logs.truncate(if load.habits.partitions == 0 { usize::MAX } else { load.habits.partitions as usize });
+        logs.truncate(if load.options.partitions == 0 { usize::MAX } else { load.options.partitions as usize });
         let keys = Arc::new(keys_by_partition(produce.keys, logs.len()));
         let is_like_java = scenario.cluster.conduct().is_kafka();
         let shares: Vec<f64> = match keys.iter().map(Vec::len).sum::<usize>() {
@@ -195,7 +195,7 @@ impl Maker<'_> {
     }
 
     fn add_consumers(&mut self, index: u16, load: &Load, topic: &str) {
-        let shape = &load.habits.shape;
+        let shape = &load.options.shape;
         let name = load.group().map_or(&load.name.value, |group| &group.name);
         let readers = &mut self.counts.readers;
         let reader = readers.iter().position(|it| it.name == *name && it.topic == topic).unwrap_or_else(|| {

@@ -20,7 +20,7 @@ mod writer;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use check::runs::Seen;
+use check::runs::Observed;
 use client::ClientConfig;
 use history::counts::{BIN_NS, Counts, Span, Step, slot};
 use protocol::Monotonic;
@@ -181,7 +181,7 @@ impl Generator {
 
     /// Ends the loads, waits for the last outcomes for at most `timeout`, and reads everything back for at most
     /// `timeout` again. `check::runs` judges the result.
-    pub async fn finish(&self, timeout: Duration) -> (Counts, Seen) {
+    pub async fn finish(&self, timeout: Duration) -> (Counts, Observed) {
         let Running { shared, threads, config, .. } = &*self.0;
         self.end();
         let is_sent = || self.0.producers.iter().all(|it| lock(&it.pacing).backlog(shared.now()).is_empty());

@@ -17,15 +17,15 @@ pub fn obstacle(scenario: &Scenario) -> Option<String> {
         .or_else(|| compacted.map(|topic| format!("the compaction of [topics.{}]", topic.name.value)))
         .or_else(|| fault.map(|fault| format!("the fault `{}`", fault.label)))
         .or_else(|| scenario.core_first.then(|| "`core_first` of [timeline]".to_owned()))
-        .or_else(|| (!scenario.programs().is_empty()).then(|| "a program".to_owned()))
+        .or_else(|| (!scenario.programs.is_empty()).then(|| "a program".to_owned()))
         .or_else(|| {
             (writers > WRITERS_MAX).then(|| format!("more than {WRITERS_MAX} pairs of a producer and a partition"))
         })
 }
 
 fn key_of(load: &Load) -> Option<&'static str> {
-    let options = &load.habits;
-    let shape = &load.habits.shape;
+    let options = &load.options;
+    let shape = &load.options.shape;
     let keys = [
         (matches!(load.work, Work::Echo { .. }), "echo"),
         (load.unusual().is_some(), "unusual"),

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use check::runs::{Log, Run, Seen};
+use check::runs::{Log, Observed, Run};
 use client::Outcome;
 use history::counts::{BIN_NS, BinCounts, Counts, OUTAGE_NS, PartitionGaps, SpanCounts, slot};
 use protocol::TopicPartition;
@@ -67,7 +67,7 @@ struct Place {
 
 pub(super) struct Tally {
     pub counts: Counts,
-    pub seen: Seen,
+    pub seen: Observed,
     partitions: Vec<Partition>,
     /// By reader and load: the records of each bin that have an end-to-end latency.
     arrivals: BTreeMap<(usize, usize), Vec<u64>>,
@@ -86,7 +86,7 @@ impl Tally {
                 .collect();
             Partition { places, ..Partition::default() }
         };
-        let mut seen = Seen::default();
+        let mut seen = Observed::default();
         seen.logs = partitions.iter().cloned().map(Log::new).collect();
         Self {
             partitions: partitions.iter().map(state).collect(),

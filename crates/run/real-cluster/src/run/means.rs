@@ -167,7 +167,7 @@ pub fn check_plan(plan: &Scenario) -> Result<(), UnsupportedPlan> {
         Err(UnsupportedPlan::EchoLoad)
     } else if plan.unusual().next().is_some() {
         Err(UnsupportedPlan::UnusualLoad)
-    } else if plan.security().is_some() {
+    } else if plan.security.is_some() {
         Err(UnsupportedPlan::Security)
     } else if plan.core_first {
         Err(UnsupportedPlan::CoreFirst)

@@ -80,7 +80,7 @@ impl Names {
             if let Work::Produce(produce) = &mut load.work {
                 rate(&mut produce.pace.rate);
             }
-            if let RateSource::Steps(steps) = &mut load.habits.shape.rate {
+            if let RateSource::Steps(steps) = &mut load.options.shape.rate {
                 for step in steps {
                     rate(&mut step.rate);
                 }
@@ -121,7 +121,7 @@ impl Names {
         }
         for load in &mut real.loads {
             rename(&mut load.name.value);
-            if let Some(topic) = &mut load.habits.copies_to {
+            if let Some(topic) = &mut load.options.copies_to {
                 rename(&mut topic.value);
             }
             match &mut load.work {
@@ -182,7 +182,7 @@ impl Names {
     }
 
     /// The same for the generator's clients.
-    pub(crate) fn show_runs(&self, seen: &mut check::runs::Seen) {
+    pub(crate) fn show_runs(&self, seen: &mut check::runs::Observed) {
         for log in &mut seen.logs {
             log.partition = self.shown_partition(&log.partition);
         }

@@ -12,7 +12,7 @@ use crate::model::chaos::ChaosWord;
 
 /// `None` if the seed's cluster has nothing that the fault could hit.
 pub(super) fn draw(word: ChaosWord, scenario: &Scenario, targets: &Targets, dice: &mut Dice) -> Option<DrawnFault> {
-    let security = scenario.security()?;
+    let security = scenario.security.as_ref()?;
     if !(precondition(word.word()).is_met)(security) {
         return None;
     }

@@ -131,7 +131,7 @@ fn fit(scenario: &mut Scenario) {
     }
     for load in &mut scenario.loads {
         match &mut load.work {
-            Work::Produce(produce) if load.habits.transacts() => {
+            Work::Produce(produce) if load.options.transacts() => {
                 produce.acks = -1;
                 produce.idempotent = true;
                 produce.in_flight = produce.in_flight.min(IDEMPOTENT_IN_FLIGHT);
@@ -182,7 +182,7 @@ pub fn put(scenario: &mut Scenario, line: &SwarmLine, drawn: &Drawn) -> Option<(
         Key::TopicProperty => {
             topic?.config.insert(last, property());
         }
-        Key::LoadOption(option) => load.filter(|load| option.obstacle(load).is_none())?.habits.set(option, drawn)?,
+        Key::LoadOption(option) => load.filter(|load| option.obstacle(load).is_none())?.options.set(option, drawn)?,
         Key::Clients => load?.clients = small,
         Key::Rate => pace(load?, line.key)?.rate = number,
         Key::Record => pace(load?, line.key)?.record = number,
@@ -219,7 +219,7 @@ pub fn put(scenario: &mut Scenario, line: &SwarmLine, drawn: &Drawn) -> Option<(
 
 /// The pace of a load, in which the value of this key does not vary any more.
 fn pace(load: &mut Load, key: Key) -> Option<&mut Pace> {
-    let shape = &mut load.habits.shape;
+    let shape = &mut load.options.shape;
     match key {
         Key::Rate => shape.rate = RateSource::Fixed,
         Key::Record => shape.sizes = None,

@@ -46,9 +46,9 @@ impl Targets {
             Work::Produce(produce) => Some(produce.topic.value.clone()),
             _ => None,
         });
-        let transactors = hosts_by(scenario, |load| load.habits.transacts().then(String::new));
+        let transactors = hosts_by(scenario, |load| load.options.transacts().then(String::new));
         let mut transactors: Vec<String> = transactors.into_iter().flat_map(|(_, hosts)| hosts).collect();
-        for program in scenario.programs().iter().filter(|program| program.life == Life::Service) {
+        for program in scenario.programs.iter().filter(|program| program.life == Life::Service) {
             let of = |name: &String| (name.clone(), program.hosts().collect());
             groups.extend(program.group.as_ref().map(of));
             producers.extend(program.copies.as_ref().map(|copies| of(&copies.to.value)));

@@ -1,7 +1,7 @@
 //! Turns the properties of Kafka's clients into the keys of a load. Those without a key stay in its `config`.
 
 use super::files::Setting;
-use crate::client_properties::{self, Of, PROPERTIES};
+use crate::client_properties::{self, ClientProperty, Of, PROPERTIES};
 use crate::diagnostic::{Problems, Spanned, closest, code};
 use crate::document::{Entry, TomlNode, TomlValue};
 use crate::tree::{self, entry};
@@ -79,9 +79,9 @@ pub(super) fn translate(
     is_file: bool,
     problems: &mut Problems,
 ) -> Vec<(&'static str, Entry)> {
-    let own = || PROPERTIES.iter().filter(|(_, of, ..)| kind.is(*of));
+    let own = || PROPERTIES.iter().filter(|property| kind.is(property.of));
     let mut entries: Vec<(&str, Entry)> = Vec::new();
-    for (property, _, key, form) in own() {
+    for ClientProperty { name: property, key, form, .. } in own() {
         let Some((name, value)) = settings.iter().rfind(|(name, _)| name.value == *property) else { continue };
         let at = |key: &str, it| Entry {
             key: key.to_owned(),
@@ -100,12 +100,12 @@ pub(super) fn translate(
             }
         }
     }
-    let others = settings.iter().map(|(name, _)| name).filter(|name| own().all(|(known, ..)| *known != name.value));
+    let others = settings.iter().map(|(name, _)| name).filter(|name| own().all(|known| known.name != name.value));
     let (idle, unknown): (Vec<_>, Vec<_>) = others.partition(|name| client_properties::is_known(&name.value));
     for name in unknown {
         let title = format!("Kafka's clients have no property `{}`", name.value);
         let report = if is_file { Problems::warning } else { Problems::error };
-        let best = closest(&name.value, &Vec::from_iter(PROPERTIES.iter().map(|(known, ..)| *known)));
+        let best = closest(&name.value, &Vec::from_iter(PROPERTIES.iter().map(|known| known.name)));
         report(problems, code::UNKNOWN_PROPERTY, name.span.clone(), title).label =
             best.map(|best| format!("did you mean `{best}`?"));
     }

@@ -174,7 +174,7 @@ impl Includer<'_> {
                 let mut settings = files.settings(source, problems);
                 kind = clients::Kind::of(load, &settings);
                 placeholders::drop_unneeded(&mut settings, problems, |name, _| {
-                    PROPERTIES.iter().any(|(known, of, ..)| *known == name && kind.is(*of))
+                    PROPERTIES.iter().any(|known| known.name == name && kind.is(known.of))
                 });
                 let entries = clients::translate(&kind, &settings, true, problems);
                 placeholders::hide_resolved(&settings, source, problems);

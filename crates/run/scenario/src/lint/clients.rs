@@ -16,7 +16,7 @@ const COMPRESSED_MIN: u64 = 16;
 
 impl Lint<'_> {
     pub(super) fn clients(&mut self, load: &Load) {
-        let Load { name, habits, .. } = load;
+        let Load { name, options, .. } = load;
         let client = client_of(self.scenario, load);
         let is_classic = load.group().is_some_and(|group| group.protocol == GroupProtocol::Classic);
         if is_classic && client.heartbeat_interval >= client.session_timeout {
@@ -28,13 +28,13 @@ impl Lint<'_> {
         let mut warn = |title: String, label: &str| {
             self.problems.warning(code::IN_VAIN, name.span.clone(), title).label(label);
         };
-        if habits.shape.handling.commit == Some(CommitAt::BeforeWork) && !self.scenario.faults.is_empty() {
+        if options.shape.handling.commit == Some(CommitAt::BeforeWork) && !self.scenario.faults.is_empty() {
             let title = format!("a member of `{}` that dies loses the records of its poll", name.value);
             warn(title, "it commits before its work; the check `at-least-once` fails then");
         }
         let Work::Produce(produce) = &load.work else { return };
-        match habits.shape.content {
-            Values::Random if habits.compression != Codec::None && self.scenario.schema > 1 => {
+        match options.shape.content {
+            Values::Random if options.compression != Codec::None && self.scenario.schema > 1 => {
                 let title = format!("the values of `{}` are random, so compression saves nothing", name.value);
                 warn(title, "give it `compressible = \"4x\"`, a `template` or `lines`");
             }

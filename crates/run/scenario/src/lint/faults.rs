@@ -199,7 +199,7 @@ impl Lint<'_> {
         }
         // The groups of a program are known only when it runs.
         if let Some(group) = term.group()
-            && self.scenario.programs().is_empty()
+            && self.scenario.programs.is_empty()
             && !self.scenario.groups().any(|known| known.name == group)
         {
             let place = self.inside(&span, group);

@@ -202,7 +202,7 @@ impl Lint<'_> {
     }
 
     fn programs(&mut self) {
-        for program in self.scenario.programs() {
+        for program in &self.scenario.programs {
             let Spanned { value: name, span } = &program.name;
             if self.scenario.loads.iter().any(|load| load.name.value == *name) {
                 self.problems
@@ -223,7 +223,7 @@ impl Lint<'_> {
     /// Reports a rack without a broker. A broker's rack is the name of its host unless `broker.rack` is set.
     fn rack_of_load(&mut self, load: &Load) {
         let cluster = &self.scenario.cluster;
-        let rack = load.habits.rack.as_str();
+        let rack = load.options.rack.as_str();
         let hosts = cluster.broker_hosts();
         let set = |host: &String| {
             cluster.host_config.get(host).into_iter().chain([&cluster.config]).find_map(|it| it.get("broker.rack"))

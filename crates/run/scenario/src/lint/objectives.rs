@@ -58,7 +58,7 @@ impl Lint<'_> {
                 let offered: u64 = rates.sum();
                 // A pipeline has no rate of its own.
                 let has_copies = self.scenario.loads.iter().any(|load| {
-                    let copies_to = load.habits.copies_to.as_ref();
+                    let copies_to = load.options.copies_to.as_ref();
                     copies_to.zip(scope).is_some_and(|(topic, it)| it.has_writer(&load.name.value, &topic.value))
                 });
                 // Random arrivals may exceed the rate a little.
@@ -66,7 +66,7 @@ impl Lint<'_> {
                     .scenario
                     .loads
                     .iter()
-                    .map(|load| &load.habits.shape)
+                    .map(|load| &load.options.shape)
                     .all(|it| it.rate == RateSource::Fixed && it.bursts.is_none());
                 if is_fixed && !has_copies && *limit > offered.saturating_add(offered / 10) {
                     let title = format!("`{}` can never be met", slo.text.value);
@@ -109,7 +109,7 @@ impl Lint<'_> {
             if let Work::Consume { topic, .. } = &load.work
                 && self.scenario.topic(&topic.value).is_some()
                 && !written(&topic.value)
-                && self.scenario.programs().is_empty()
+                && self.scenario.programs.is_empty()
             {
                 found.push((topic.span.clone(), load.name.value.clone(), topic.value.clone()));
             }

@@ -186,7 +186,7 @@ impl Node<'_> {
     fn internal_topics(&mut self) {
         let scenario = self.scenario;
         let brokers = i64::from(self.scenario.cluster.brokers);
-        let has_groups = scenario.groups().next().is_some() || scenario.transacting().any(|it| it.habits.offsets > 0);
+        let has_groups = scenario.groups().next().is_some() || scenario.transacting().any(|it| it.options.offsets > 0);
         let transacts = scenario.transacting().next().is_some();
         const TRANSACTION_REPLICAS: &str = "transaction.state.log.replication.factor";
         for (name, is_used, what) in [
@@ -221,8 +221,8 @@ impl Node<'_> {
         if let Some(group) = load.group() {
             self.coordinates(name, group, &client);
         }
-        if load.habits.transacts() {
-            let timeout = match load.habits.transaction_timeout {
+        if load.options.transacts() {
+            let timeout = match load.options.transaction_timeout {
                 0 => client.transaction_timeout.as_millis() as i64,
                 nanos => (nanos / 1_000_000).cast_signed(),
             };
@@ -273,7 +273,7 @@ impl Node<'_> {
 
 /// The size of the smallest batch of a load that produces.
 fn smallest_batch(load: &Load, produce: &Produce) -> u64 {
-    let shape = &load.habits.shape;
+    let shape = &load.options.shape;
     let steps = if let RateSource::Steps(steps) = &shape.rate { &steps[..] } else { &[] };
     let own = shape.sizes.as_ref().map_or(produce.pace.record, |sizes| sizes.at(0));
     let least = steps.iter().map(|step| step.record.unwrap_or(own)).min().unwrap_or(own);

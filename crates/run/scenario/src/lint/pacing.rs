@@ -7,7 +7,7 @@ use crate::model::shape::{PhaseRate, RateSource};
 impl Lint<'_> {
     pub(super) fn pacing(&mut self) {
         let phases = &self.scenario.phases;
-        let paced = self.scenario.loads.iter().find(|load| load.habits.shape.rate == RateSource::Phases);
+        let paced = self.scenario.loads.iter().find(|load| load.options.shape.rate == RateSource::Phases);
         if let (Some(load), Some(first)) = (paced, phases.first().filter(|phase| phase.pacing.rate.is_none())) {
             let label = format!("`{}` takes its rate from the phases", load.name.value);
             self.problems

@@ -30,12 +30,12 @@ impl Lint<'_> {
         for (word, _) in menu.filter(|(word, _)| word.is_of_security()) {
             let word = word.word();
             let Precondition { is_met, what } = precondition(word);
-            if !scenario.security().is_some_and(is_met) {
+            if !scenario.security.as_ref().is_some_and(is_met) {
                 let title = format!("`{word}` is drawn only with {what} in [security]");
                 self.problems.warning(code::IN_VAIN, self.find(word), title);
             }
         }
-        let Some(security) = scenario.security() else { return };
+        let Some(security) = &scenario.security else { return };
         if !scenario.needs_cluster() {
             self.problems.error(code::NOT_TOGETHER, self.find("security"), "this needs a cluster, an echo has none");
         }
@@ -145,17 +145,17 @@ impl Lint<'_> {
                 }
             }
             SecurityFault::ChangePassword(user) => {
-                scenario.security().inspect(|it| self.user(&it.users(scenario), &user.value, &user.span));
+                scenario.security.as_ref().inspect(|it| self.user(&it.users(scenario), &user.value, &user.span));
             }
             SecurityFault::Revoke(right) => {
-                let users = scenario.security().map(|it| &it.users(scenario) - &it.super_users(scenario));
+                let users = scenario.security.as_ref().map(|it| &it.users(scenario) - &it.super_users(scenario));
                 users.inspect(|users| self.right(users, &right.value, &right.span));
             }
         }
     }
 
     fn needs(&mut self, has: impl Fn(&Security) -> bool, span: &Range<usize>, what: &str) {
-        if !self.scenario.security().is_some_and(has) {
+        if !self.scenario.security.as_ref().is_some_and(has) {
             self.problems.error(code::NOT_TOGETHER, span.clone(), format!("this needs {what} in [security]"));
         }
     }
@@ -176,7 +176,7 @@ impl Lint<'_> {
         }
         // The names that a program uses are known only when it runs.
         let known: Vec<&str> = match right.resource {
-            _ if name.ends_with('*') || !scenario.programs().is_empty() => return,
+            _ if name.ends_with('*') || !scenario.programs.is_empty() => return,
             Resource::Topic => scenario.topics.iter().map(|topic| &*topic.name.value).collect(),
             Resource::Group => scenario.groups().map(|group| &*group.name).collect(),
             _ => return,

@@ -52,9 +52,23 @@ pub(crate) enum Piece {
     Letters(usize),
 }
 
+/// What fills the fields of a template for one record.
+#[derive(Debug, Clone, Copy)]
+pub struct TemplateFields {
+    /// The record's number in its load.
+    pub id: u64,
+    /// The record's number at its client.
+    pub seq: u64,
+    /// The number of its key.
+    pub key: u64,
+    /// Its timestamp.
+    pub time_ms: i64,
+}
+
 impl Template {
-    /// Appends the text for a record: its number in its load and at its client, the number of its key, its timestamp.
-    pub fn write(&self, out: &mut Vec<u8>, (id, seq, key, time_ms): (u64, u64, u64, i64), rng: &mut ChaCha8Rng) {
+    /// Appends the text for a record.
+    pub fn write(&self, out: &mut Vec<u8>, fields: TemplateFields, rng: &mut ChaCha8Rng) {
+        let TemplateFields { id, seq, key, time_ms } = fields;
         for piece in &self.pieces {
             let written = match piece {
                 Piece::Text(text) => out.write_all(text.as_bytes()),

@@ -228,7 +228,7 @@ pub struct Load {
     /// `clients`; default 1.
     pub clients: u32,
     pub work: Work,
-    pub habits: LoadOptions,
+    pub options: LoadOptions,
 }
 
 impl Load {
@@ -236,7 +236,7 @@ impl Load {
     pub const fn written(&self) -> Option<&Spanned<String>> {
         match &self.work {
             Work::Produce(produce) => Some(&produce.topic),
-            _ => self.habits.copies_to.as_ref(),
+            _ => self.options.copies_to.as_ref(),
         }
     }
 
@@ -470,25 +470,21 @@ pub fn client_host(load: &str, client: u32) -> String {
 }
 
 impl Scenario {
-    pub fn programs(&self) -> &[Program] {
-        &self.programs
-    }
-
     /// The program of which this host is an instance.
     pub fn program_on(&self, host: &str) -> Option<&Program> {
-        self.programs().iter().find(|program| program.hosts().any(|own| own == host))
+        self.programs.iter().find(|program| program.hosts().any(|own| own == host))
     }
 
     /// The hosts of all clients, of loads and of programs. Echo loads run on hosts of the cluster.
     pub fn client_hosts(&self) -> Vec<String> {
         let mut hosts = self.hosts_of(|load| !matches!(load.work, Work::Echo { .. }));
-        hosts.extend(self.programs().iter().flat_map(Program::hosts));
+        hosts.extend(self.programs.iter().flat_map(Program::hosts));
         hosts
     }
 
     /// The instances of the programs that are started again when they end.
     pub fn service_hosts(&self) -> Vec<String> {
-        self.programs().iter().filter(|program| program.life == Life::Service).flat_map(Program::hosts).collect()
+        self.programs.iter().filter(|program| program.life == Life::Service).flat_map(Program::hosts).collect()
     }
 
     /// The indexes of a load and of its client on this host.
@@ -500,7 +496,7 @@ impl Scenario {
 
     /// The hosts of clients that can begin anew: members of groups, transactional producers, and services.
     pub fn member_hosts(&self) -> Vec<String> {
-        [self.hosts_of(|load| load.group().is_some() || load.habits.transacts()), self.service_hosts()].concat()
+        [self.hosts_of(|load| load.group().is_some() || load.options.transacts()), self.service_hosts()].concat()
     }
 
     fn hosts_of(&self, wanted: impl Fn(&&Load) -> bool) -> Vec<String> {
@@ -510,7 +506,7 @@ impl Scenario {
 
     /// The loads that write in transactions.
     pub fn transacting(&self) -> impl Iterator<Item = &Load> {
-        self.loads.iter().filter(|load| load.habits.transacts())
+        self.loads.iter().filter(|load| load.options.transacts())
     }
 
     /// The kinds of the unusual loads.
@@ -523,14 +519,9 @@ impl Scenario {
         self.loads.iter().filter_map(|load| load.group())
     }
 
-    /// `None` if the listeners are plain.
-    pub const fn security(&self) -> Option<&Security> {
-        self.security.as_ref()
-    }
-
     /// The names of loads and programs.
     pub(crate) fn client_names(&self) -> impl Iterator<Item = &Spanned<String>> {
-        self.loads.iter().map(|load| &load.name).chain(self.programs().iter().map(|program| &program.name))
+        self.loads.iter().map(|load| &load.name).chain(self.programs.iter().map(|program| &program.name))
     }
 
     pub fn topic(&self, name: &str) -> Option<&Topic> {

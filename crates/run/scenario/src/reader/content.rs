@@ -17,8 +17,8 @@ const TEXT_MAX: usize = 1 << 20;
 const FIELDS: [&str; 8] = ["id", "seq", "key", "time", "uuid", "int", "pick", "letters"];
 
 pub(super) fn read(fields: &mut Fields<'_>, load: &mut Load, cx: &mut Context<'_>) {
-    let shape = &mut load.habits.shape;
-    if load.habits.copies_to.is_some() {
+    let shape = &mut load.options.shape;
+    if load.options.copies_to.is_some() {
         let sizes = |text: &str| formula::distribution(text, formula::record_size);
         shape.sizes = fields.read("record", cx.problems, cx.source, sizes).map(|found| found.value);
     }

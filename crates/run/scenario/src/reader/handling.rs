@@ -13,7 +13,7 @@ pub(super) const KEYS: [&str; 3] = ["process", "slow_record", "members"];
 /// `clients` is that key, if the load has it.
 pub(super) fn read(fields: &mut Fields<'_>, load: &mut Load, clients: Option<Spanned<i64>>, cx: &mut Context<'_>) {
     let has_group = load.group().is_some();
-    let handling = &mut load.habits.shape.handling;
+    let handling = &mut load.options.shape.handling;
     let time = fields.read("process", cx.problems, cx.source, |text| formula::distribution(text, short_time));
     handling.time = time.map(|found| found.value);
     handling.slow = slow_record(fields, cx);

@@ -88,7 +88,7 @@ pub(super) fn load(entry: &Entry, all: &[Entry], conduct: Conduct, cx: &mut Cont
         name: Spanned::new(entry.key.clone(), entry.key_span.clone()),
         clients: clients.as_ref().and_then(|found| u32::try_from(found.value).ok()).unwrap_or(1),
         work,
-        habits: options,
+        options,
     });
     match &mut load {
         Some(load) => {
@@ -132,7 +132,7 @@ fn read_options(fields: &mut Fields<'_>, load: &mut Load, cx: &mut Context<'_>) 
         if let Some(why) = obstacle {
             cx.problems.error(code::NOT_TOGETHER, found.span, format!("this load cannot have `{name}`")).label(why);
         }
-        load.habits.set(option, &found.value);
+        load.options.set(option, &found.value);
     }
 }
 
@@ -143,10 +143,10 @@ fn read_protocol(fields: &mut Fields<'_>, load: &mut Load, cx: &mut Context<'_>)
         _ if load.consumed().is_some() => ApiKey::Fetch,
         _ => return,
     };
-    let is_coordinated = load.group().is_some() || load.habits.transacts();
-    let is_pipeline = load.habits.copies_to.is_some();
-    let needs_zstd = load.habits.compression == Codec::Zstd;
-    let shape = &mut load.habits.shape;
+    let is_coordinated = load.group().is_some() || load.options.transacts();
+    let is_pipeline = load.options.copies_to.is_some();
+    let needs_zstd = load.options.compression == Codec::Zstd;
+    let shape = &mut load.options.shape;
     shape.backoff = duration(fields, "backoff", cx.problems, cx.source).map(|found| found.value);
     if api == ApiKey::Fetch {
         shape.has_fetch_session = fields.boolean("fetch_session", cx.problems).map(|found| found.value);

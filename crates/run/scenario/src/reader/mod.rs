@@ -88,7 +88,7 @@ pub(super) fn read(root: &[Entry], problems: &mut Problems, source: &Source) -> 
     // A file of rates may be far longer than the scenario, whose text is in every report.
     let length = phases.iter().fold(0_u64, |sum, phase| sum.saturating_add(phase.length));
     for load in &mut loads {
-        if let RateSource::Steps(steps) = &mut load.habits.shape.rate {
+        if let RateSource::Steps(steps) = &mut load.options.shape.rate {
             steps.retain(|step| step.from <= length);
         }
     }

@@ -116,9 +116,9 @@ timeline.phases = [{ name = "a", for = "9s" }]
 expect.safety = "all"
 "#;
 
-    fn read(sets: &[&str]) -> Result<crate::Reading, String> {
+    fn read(sets: &[&str]) -> Result<crate::Reading, Box<crate::Rejection>> {
         let sets = Vec::from_iter(sets.iter().map(ToString::to_string));
-        crate::read("s.toml", TEXT.as_bytes(), &sets).map_err(|it| it.problems.render(&it.source, false))
+        crate::read("s.toml", TEXT.as_bytes(), &sets)
     }
 
     #[test]
@@ -150,7 +150,8 @@ expect.safety = "all"
             ("security={ protocol = 'PLAINTEXT', acls = [] }", "need users"),
             ("timeline.faults=[{ at = '1s', change_password = 'writers' }]", "SCRAM"),
         ] {
-            let error = read(&[set]).unwrap_err();
+            let rejection = read(&[set]).unwrap_err();
+            let error = rejection.problems.render(&rejection.source, false);
             assert!(error.contains(words), "{error}");
         }
     }

@@ -30,7 +30,7 @@ impl Load {
             current::Work::Echo { from, to, pace, timeout } => Work::Echo { from, to, pace, timeout },
             _ => return None,
         };
-        Some(Self { name: load.name, clients: load.clients, work, habits: load.habits })
+        Some(Self { name: load.name, clients: load.clients, work, habits: load.options })
     }
 
     pub(super) fn current(self) -> current::Load {
@@ -39,7 +39,7 @@ impl Load {
             Work::Consume { topic, group } => current::Work::Consume { topic, group },
             Work::Echo { from, to, pace, timeout } => current::Work::Echo { from, to, pace, timeout },
         };
-        current::Load { name: self.name, clients: self.clients, work, habits: self.habits }
+        current::Load { name: self.name, clients: self.clients, work, options: self.habits }
     }
 
     /// The topic that it writes to.

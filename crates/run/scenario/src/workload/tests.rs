@@ -8,11 +8,17 @@ use crate::{Scenario, read};
 const STEADY: &str = include_str!("../../../../../examples/workloads/steady.yaml");
 const BACKLOG: &str = include_str!("../../../../../examples/workloads/backlog.yaml");
 
-fn of(text: &str, sets: &[&str]) -> Result<Scenario, String> {
+fn of(text: &str, sets: &[&str]) -> Result<Scenario, Box<crate::Rejection>> {
     let sets: Vec<String> = sets.iter().map(|set| (*set).to_owned()).collect();
-    let reading = read("w.yaml", text.as_bytes(), &sets).map_err(|it| it.problems.render(&it.source, false))?;
+    let reading = read("w.yaml", text.as_bytes(), &sets)?;
     reading.problems.render(&reading.source, false);
     Ok(reading.scenario)
+}
+
+/// The problems of a scenario that must be rejected.
+fn problems_of(text: &str, sets: &[&str]) -> String {
+    let rejection = of(text, sets).expect_err("the scenario is rejected");
+    rejection.problems.render(&rejection.source, false)
 }
 
 fn phases(scenario: &Scenario) -> Vec<(&str, u64)> {
@@ -39,7 +45,7 @@ fn a_backlog_lasts_until_it_has_its_size_and_no_rate_means_a_ramp() {
     assert_eq!(phases(&of(BACKLOG, &[]).unwrap()), times);
     let ramp = of(STEADY, &["producerRate=0"]).unwrap();
     assert!(ramp.phases[1].pacing.stops_when_saturated && ramp.phases[1].pacing.ramp().is_some());
-    assert!(of(BACKLOG, &["producerRate=0"]).unwrap_err().contains("a backlog needs consumers and a fixed rate"));
+    assert!(problems_of(BACKLOG, &["producerRate=0"]).contains("a backlog needs consumers and a fixed rate"));
 }
 
 #[test]
@@ -48,7 +54,7 @@ fn the_command_line_sets_keys_of_the_workload_and_of_the_scenario() {
     assert_eq!(replicas(&["cluster.brokers=1", "topics=3"]), [1, 1, 1]);
     assert_eq!(replicas(&["cluster.brokers=5", "topics.topic-1.replicas=5"]), [3, 5]);
     assert!(of(STEADY, &["producerRate=77"]).unwrap().resolved().contains("\"77/s\""));
-    assert!(of(STEADY, &["producerRat=77"]).unwrap_err().contains("did you mean `producerRate`?"));
+    assert!(problems_of(STEADY, &["producerRat=77"]).contains("did you mean `producerRate`?"));
 }
 
 #[test]
@@ -66,7 +72,7 @@ fn errors_have_their_places_in_the_yaml() {
         ("Rate: 10", "Rate: 1\nkeyDistributor: NOKEY", ["w.yaml:10:17", "did you mean `NO_KEY`?"]),
         ("partitionsPerTopic: 1", "partitionsPerTopic: 2000000000", ["w.yaml:3:21", "out of range"]),
     ] {
-        let error = of(&base.replace(old, new), &[]).unwrap_err();
+        let error = problems_of(&base.replace(old, new), &[]);
         assert!(parts.iter().all(|part| error.contains(part)), "{error}");
         assert!(error.matches(parts[1]).count() == 1, "{error}");
     }

@@ -326,16 +326,6 @@ impl Budget {
         self.nodes.get(&node).is_some_and(|node| !node.rot.is_empty())
     }
 
-    #[doc(hidden)]
-    pub fn rotten(&self) -> Vec<NodeId> {
-        self.corrupt_nodes()
-    }
-
-    #[doc(hidden)]
-    pub fn is_rotten(&self, node: NodeId) -> bool {
-        self.is_corrupt(node)
-    }
-
     /// Whether data that is written to this node's disk from now on is safe.
     pub fn is_sound(&self, node: NodeId) -> bool {
         self.nodes.get(&node).is_some_and(|node| node.rot.is_empty() && node.lies.is_empty() && node.losing.is_empty())

@@ -5,8 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use protocol::{ApiKey, Str, TopicPartition, Uuid, messages as m};
 use runtime::WireMessage;
 
-/// A group, a partition and an offset.
-type Commit = (Str, TopicPartition, i64);
+/// An offset that a group commits.
+struct Commit {
+    group: Str,
+    partition: TopicPartition,
+    offset: i64,
+}
 
 #[derive(Default)]
 pub(crate) struct Offsets {
@@ -28,8 +32,10 @@ macro_rules! accepted {
         let mut commits = Vec::new();
         for $topic in &$request.topics {
             for asked in &$topic.partitions {
-                let partition = accepted.take(&TopicPartition::new($name.clone(), asked.partition_index));
-                commits.extend(partition.map(|it| ($request.group_id.clone(), it, asked.committed_offset)));
+                if let Some(partition) = accepted.take(&TopicPartition::new($name.clone(), asked.partition_index)) {
+                    let group = $request.group_id.clone();
+                    commits.push(Commit { group, partition, offset: asked.committed_offset });
+                }
             }
         }
         commits
@@ -53,7 +59,7 @@ impl Offsets {
 
     /// Takes a message that a host has written.
     pub fn written(&mut self, message: &WireMessage) {
-        for (group, partition, offset) in self.commits(message).unwrap_or_default() {
+        for Commit { group, partition, offset } in self.commits(message).unwrap_or_default() {
             self.committed.entry(group).or_default().insert(partition, offset);
         }
     }

@@ -34,14 +34,14 @@ pub(crate) struct Judged {
 
 /// What follows the programs of a scenario; `None` if it has none. `with_loads`: whether loads count as programs.
 pub(crate) fn traffic(scenario: &Scenario, bridge: Option<&Bridge>, with_loads: bool) -> Option<Arc<Mutex<Traffic>>> {
-    if scenario.programs().is_empty() && !with_loads {
+    if scenario.programs.is_empty() && !with_loads {
         return None;
     }
     let mut traffic = Traffic::default();
     for topic in setup::setup(scenario).compacted.keys() {
         traffic.compacts(topic);
     }
-    for program in scenario.programs() {
+    for program in &scenario.programs {
         for host in program.hosts() {
             traffic.follow(program.into(), &host);
         }
@@ -63,7 +63,7 @@ pub(crate) fn traffic(scenario: &Scenario, bridge: Option<&Bridge>, with_loads: 
 
 /// A load as a program, unless it is told to make a program's mistakes. Only a plain reader outlasts the phases.
 fn subject_of(load: &Load) -> Option<Subject> {
-    let LoadOptions { shape, copies_to, .. } = &load.habits;
+    let LoadOptions { shape, copies_to, .. } = &load.options;
     let patience = match &load.work {
         Work::Produce(produce) if produce.idempotent => None,
         Work::Consume { .. } => (copies_to.is_none() && !shape.handling.works()).then_some(PATIENCE),
@@ -89,7 +89,7 @@ pub(crate) async fn await_caught_up(
     is_interrupted: &dyn Fn() -> bool,
 ) {
     let Some(traffic) = lock(watch).programs.traffic.clone() else { return };
-    let patience = scenario.programs().iter().map(|program| program.patience).fold(PATIENCE, u64::max);
+    let patience = scenario.programs.iter().map(|program| program.patience).fold(PATIENCE, u64::max);
     if !ending::await_whole(world, watch, driver, world.now() + Duration::from_nanos(patience)).await {
         return;
     }

@@ -35,7 +35,7 @@ impl<'a> Programs<'a> {
         let id = |host: &String| cluster.id(host).expect("a host of the scenario");
         let servers: Vec<_> = scenario.cluster.broker_hosts().iter().map(id).collect();
         let mut instances = Vec::new();
-        for program in scenario.programs() {
+        for program in &scenario.programs {
             let new = |host| Instance::new(&bridge, world, id(&host), &servers, program.life == Life::Service);
             instances.extend(program.hosts().map(|host| (program, new(host))));
         }
@@ -87,7 +87,8 @@ impl<'a> Programs<'a> {
     pub fn silent(&self) -> Option<String> {
         let awaited = self.of(&[Life::Service, Life::Once]).filter(|(program, _)| program.startup > 0);
         let (program, instance) = { awaited }.find(|(_, instance)| !instance.status().has_sent_request)?;
-        let secure = self.scenario.security().map_or("", |_| ", as [security] demands; its log says why TLS failed");
+        let secure =
+            self.scenario.security.as_ref().map_or("", |_| ", as [security] demands; its log says why TLS failed");
         Some(format!(
             "{} sent no request within {}: it must connect to $KAFKA_BOOTSTRAP_SERVERS (see `env` and `startup`){secure}",
             instance.host(),

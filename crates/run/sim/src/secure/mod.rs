@@ -26,7 +26,7 @@ pub struct Secure {
 
 impl Secure {
     pub fn of(scenario: &Scenario) -> Option<Self> {
-        Some(Self { security: Arc::new(scenario.security()?.clone()), expired: Expired::default(), bridge: None })
+        Some(Self { security: Arc::new(scenario.security.clone()?), expired: Expired::default(), bridge: None })
     }
 
     /// A process has started. A node replaces its credentials by those of its properties.
@@ -60,7 +60,7 @@ pub fn platform(env: &Env) -> Arc<dyn Platform> {
 /// What the checks hold the nodes to.
 pub fn policy(scenario: &Scenario) -> Policy {
     let mut policy = Policy::default();
-    if let Some(security) = scenario.security().cloned() {
+    if let Some(security) = scenario.security.clone() {
         let super_users = security.super_users(scenario).into_iter().map(Into::into);
         policy.super_users = security.has_authorizer().then(|| super_users.collect());
         policy.needs_login = security.protocol.has_sasl();

@@ -64,7 +64,7 @@ impl Stage<'_> {
         result.checks.extend(check_rows(of_programs.verdict.findings, &[], safety, &result.allowed));
         result.programs = of_programs.verdict.programs;
         result.users = UserRow::all(scenario, &checkers);
-        for (slug, items, why) in audit::excused(&checkers) {
+        for audit::ExcusedItems { slug, items, why, .. } in audit::excused(&checkers) {
             if report::is_wanted(safety, slug) {
                 result.excused.push(Excuse::new(slug, items, why));
             }

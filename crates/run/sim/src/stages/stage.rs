@@ -72,7 +72,7 @@ impl<'a> Stage<'a> {
         let watched = || lock(&watch);
         watched().processes.registrations.set_timeouts(scenario);
         watched().processes.ends_when_full = scenario.cluster.conduct().is_kafka();
-        if !scenario.programs().is_empty() {
+        if !scenario.programs.is_empty() {
             let own = start::client_hosts(scenario).into_iter().filter(|host| scenario.program_on(host).is_none());
             watched().programs.records = Some(ProgramRecords::new(own.collect()));
         }

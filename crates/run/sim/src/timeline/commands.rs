@@ -80,7 +80,7 @@ impl Driver<'_> {
                 let ends_itself = || ErrorKind::Refused.because("this run ends by itself, and then gives its verdict");
                 queue.verdict.as_ref().ok_or_else(ends_itself)?.notify_one();
                 // They have no processes that could end.
-                let suites = self.timeline.current_plan.programs().iter().filter(|program| program.life == Life::Once);
+                let suites = self.timeline.current_plan.programs.iter().filter(|program| program.life == Life::Once);
                 for host in suites.flat_map(|program| program.hosts()) {
                     self.cluster.ask_to_stop(&host);
                 }
@@ -203,7 +203,7 @@ impl Driver<'_> {
         let host = format!("{name}-1");
         if self.cluster.id(&host).is_some() {
             return Err(ErrorKind::Refused.because(format!("there is a host {host} already")));
-        } else if self.timeline.current_plan.programs().len() >= CLIENTS_MAX {
+        } else if self.timeline.current_plan.programs.len() >= CLIENTS_MAX {
             return Err(ErrorKind::Refused.because(format!("a run has at most {CLIENTS_MAX} clients")));
         }
         self.timeline

@@ -15,7 +15,8 @@ impl Driver<'_> {
         let with = details.with;
         let of = details.of.as_ref().map(|of| {
             let (topic, index) = &of.value;
-            (topic.as_str().into(), self.with_watch(|watch| watch.topics().id(topic)).unwrap_or_default(), *index)
+            let id = self.with_watch(|watch| watch.topics().id(topic)).unwrap_or_default();
+            content::Named { topic: topic.as_str().into(), id, index: *index }
         });
         if with.is_none() && of.is_none() {
             return None;

@@ -25,7 +25,7 @@ impl Driver<'_> {
 
     /// Brings about what the faults that last now mean for the subject of this one.
     pub(super) fn enforce(&mut self, index: usize) -> Option<()> {
-        let security = self.scenario.security()?;
+        let security = self.scenario.security.as_ref()?;
         let fault = self.security_fault(index)?;
         let subject = fault.subject();
         let is_alike = |other: &usize| self.security_fault(*other).is_some_and(|it| it.subject() == subject);

@@ -7,14 +7,19 @@ use sim::{Extras, Options, run};
 const SCENARIO: &str = include_str!("configuration.toml");
 
 /// The scenario with more lines at its end and these `--set`, or its problems.
-fn read(more: &str, sets: &[&str]) -> Result<Scenario, String> {
+fn read(more: &str, sets: &[&str]) -> Result<Scenario, Box<scenario::Rejection>> {
     let sets: Vec<String> = sets.iter().map(|set| (*set).to_owned()).collect();
     let read = scenario::read("x.toml", format!("{SCENARIO}{more}").as_bytes(), &sets);
-    read.map(|reading| reading.scenario).map_err(|it| it.problems.render(&it.source, false))
+    read.map(|reading| reading.scenario)
+}
+
+/// The problems as a user sees them.
+fn shown(rejection: &scenario::Rejection) -> String {
+    rejection.problems.render(&rejection.source, false)
 }
 
 fn good(more: &str, sets: &[&str]) -> Scenario {
-    read(more, sets).unwrap_or_else(|problems| panic!("{problems}"))
+    read(more, sets).unwrap_or_else(|rejection| panic!("{}", shown(&rejection)))
 }
 
 fn result(sets: &[&str]) -> RunResult {
@@ -98,7 +103,7 @@ fn a_cluster_that_cannot_work_is_refused_by_the_name_of_the_property() {
         ("group.max.size=1", "so many members"),
         ("replica.lag.time.max.ms=50", "must be at least `replica.fetch.wait.max.ms`"),
     ] {
-        let problems = read("", &[set]).expect_err(set);
+        let problems = shown(&read("", &[set]).expect_err(set));
         let name = set.split('=').next().expect("a name");
         assert!(problems.contains(&format!("`{name}` is")) && problems.contains(words), "{problems}");
         assert!(problems.contains("--> --set\n") && !problems.contains("x.toml:"), "{problems}");
@@ -122,7 +127,7 @@ fn a_correct_broker_passes_at_the_ends_of_ranges() {
 fn a_killed_broker_must_be_able_to_outwait_its_session() {
     let kill = r#"timeline.faults=[{ at = "1s", kill = "b1", restart_after = "1s" }]"#;
     good("", &[kill, "broker.session.timeout.ms=60000"]);
-    let problems = read("", &[kill, "broker.session.timeout.ms=61000"]).expect_err("the broker gives up");
+    let problems = shown(&read("", &[kill, "broker.session.timeout.ms=61000"]).expect_err("the broker gives up"));
     assert!(problems.contains("`initial.broker.registration.timeout.ms` is 60000"), "{problems}");
 }
 
@@ -131,7 +136,7 @@ fn properties_are_checked_with_what_a_swarm_draws() {
     let other = "[swarm]\ncluster.brokers = [3, 4]\n";
     assert!(read(other, &["replica.lag.time.max.ms=50"]).is_err());
     let drawn = "[swarm]\ncluster.config.\"replica.fetch.wait.max.ms\" = \"100..700\"\n";
-    assert!(read(drawn, &[]).expect_err("some seeds wait too long").contains("[swarm] draws"));
+    assert!(shown(&read(drawn, &[]).expect_err("some seeds wait too long")).contains("[swarm] draws"));
     good(drawn, &["replica.socket.timeout.ms=700"]);
 }
 
@@ -157,7 +162,7 @@ load.writers.acks = [0, 1]
     assert_eq!(Vec::from_iter(effective.values(&plan.topics[0], "retention.ms")), ["7200000"]);
     assert!(!plan.resolved().contains("idempotent = false"));
     let problems = read(swarm, &["cluster.brokers=5", "topics.orders.replicas=5", "swarm.cluster.brokers=[3,5]"]);
-    assert!(problems.expect_err("two replicas would be dropped").contains("some seeds draw 3 brokers"));
+    assert!(shown(&problems.expect_err("two replicas would be dropped")).contains("some seeds draw 3 brokers"));
 }
 
 #[test]
@@ -178,7 +183,7 @@ config = { "retention.ms" = 5 }
     assert_eq!(retention(&["log.retention.hours=1"], "own"), ["3600000"]);
     assert_eq!(retention(&["cluster.config_b1.log.retention.ms=7", "log.retention.ms=8"], "orders"), ["7", "8"]);
     for sets in [&["cluster.config_b1.log.retention.hours=1"][..], &["log.retention.ms=1", "log.retention.hours=1"]] {
-        assert!(read(own, sets).expect_err("it has no effect").contains("`log.retention.ms` is set"));
+        assert!(shown(&read(own, sets).expect_err("it has no effect")).contains("`log.retention.ms` is set"));
     }
 }
 
@@ -203,7 +208,7 @@ fn a_key_in_the_wrong_place_gets_its_path() {
         ("loads.writers.rate=5/s", "`load`"),
         ("min.insync.replica=2", "`min.insync.replicas`"),
     ] {
-        let problems = read("", &[set]).expect_err(set);
+        let problems = shown(&read("", &[set]).expect_err(set));
         assert!(problems.contains(&format!("did you mean {meant}?")), "{problems}");
     }
 }

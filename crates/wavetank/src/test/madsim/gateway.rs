@@ -126,7 +126,7 @@ impl<'a> Gateway<'a> {
         let sleep = host::sleep_until(&self.time, elapsed);
         let mailbox = self.processes.mailbox.clone();
         let wait = async move { drop(select(pin!(mailbox.filled()), sleep).await) };
-        if let Err(message) = world::quietly(|| self.runtime.block_on(wait)) {
+        if let Err(world::Panic { message }) = world::quietly(|| self.runtime.block_on(wait)) {
             self.processes.mailbox.panicked("madsim", message);
         }
     }

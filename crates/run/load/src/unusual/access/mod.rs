@@ -22,7 +22,7 @@ const ACLS_MAX: usize = 8;
 
 pub async fn run(mut caller: Caller) {
     let caller = &mut caller;
-    let security = caller.scenario().security().expect("checked when the scenario was read").clone();
+    let security = caller.scenario().security.as_ref().expect("checked when the scenario was read").clone();
     let user = &security.user_on(&caller.cluster().config().client_id).to_owned();
     let Some(topic) = topics::create(caller, "ab", 1, &[]).await else { return };
     let mut acls = vec![acl(&Right::new(user, Operation::All, Resource::Topic, &caller.name("*")), true)];

@@ -138,7 +138,7 @@ pub async fn update_features(caller: &mut Caller) -> Option<()> {
 pub async fn ask_in_vain(caller: &mut Caller) -> Option<()> {
     use ErrorCode as E;
     let to = To::Anybody;
-    let first = if caller.scenario().security().is_some() { 5 } else { 0 };
+    let first = if caller.scenario().security.is_some() { 5 } else { 0 };
     let (code, error) = match caller.rng.random_range(first..10) {
         0 => (caller.ask(to, DescribeAclsRequest::default()).await?.error_code, E::SecurityDisabled),
         1 => (

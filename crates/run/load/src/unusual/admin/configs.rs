@@ -40,8 +40,12 @@ const VALID: &[(&str, &[&str])] = &[
 /// A list whose default is empty.
 const LIST: &str = "follower.replication.throttled.replicas";
 
-/// A type of resource, its name, and changes of it.
-type Resource<'a> = (i8, &'a Str, &'a [Change]);
+/// A resource and changes of it.
+pub struct Resource<'a> {
+    pub kind: i8,
+    pub name: &'a Str,
+    pub changes: &'a [Change],
+}
 
 /// What a response says about the change of one resource.
 struct Altered {
@@ -60,13 +64,13 @@ pub async fn alter(
 ) -> Option<Vec<i16>> {
     let results: Vec<Altered> = if replace {
         use alter_configs_request::{AlterConfigsResource, AlterableConfig};
-        let config = |(name, _, value): &Change| AlterableConfig {
+        let config = |Change { name, value, .. }: &Change| AlterableConfig {
             name: (*name).into(),
             value: Some(value.as_str().into()),
             ..default()
         };
-        let resources = resources.iter().map(|&(resource_type, name, changes)| AlterConfigsResource {
-            resource_type,
+        let resources = resources.iter().map(|&Resource { kind, name, changes }| AlterConfigsResource {
+            resource_type: kind,
             resource_name: name.clone(),
             configs: changes.iter().map(config).collect(),
             ..default()
@@ -80,14 +84,14 @@ pub async fn alter(
             .collect()
     } else {
         use incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-        let config = |(name, operation, value): &Change| AlterableConfig {
+        let config = |Change { name, operation, value }: &Change| AlterableConfig {
             name: (*name).into(),
             config_operation: *operation,
             value: Some(value.as_str().into()),
             ..default()
         };
-        let resources = resources.iter().map(|&(resource_type, name, changes)| AlterConfigsResource {
-            resource_type,
+        let resources = resources.iter().map(|&Resource { kind, name, changes }| AlterConfigsResource {
+            resource_type: kind,
             resource_name: name.clone(),
             configs: changes.iter().map(config).collect(),
             ..default()
@@ -101,7 +105,7 @@ pub async fn alter(
             .map(|it| Altered { kind: it.resource_type, name: it.resource_name, code: it.error_code })
             .collect()
     };
-    let code = |(kind, name, _): &Resource<'_>| {
+    let code = |Resource { kind, name, .. }: &Resource<'_>| {
         Some(caller.only(results.iter().filter(|it| it.kind == *kind && it.name == **name))?.code)
     };
     resources.iter().map(code).collect()
@@ -125,7 +129,7 @@ pub async fn describe(
 }
 
 fn set((name, value): (&'static str, &str)) -> Change {
-    (name, SET, value.to_owned())
+    Change { name, operation: SET, value: value.to_owned() }
 }
 
 impl Managed {
@@ -136,24 +140,25 @@ impl Managed {
         let is_invalid = caller.one_in(4);
         let (name, values) = caller.pick(VALID);
         let operation = if replace { SET } else { caller.pick(&[SET, SET, DELETE]) };
-        let mut changes = vec![self.model.stamp(), (name, operation, caller.pick(values).to_owned())];
+        let mut changes = vec![self.model.stamp(), Change { name, operation, value: caller.pick(values).to_owned() }];
         if !replace && caller.one_in(2) {
-            changes.push((
-                LIST,
-                caller.pick(&[APPEND, APPEND, SUBTRACT]),
-                format!("0:{}", caller.rng.random_range(1..4)),
-            ));
+            let operation = caller.pick(&[APPEND, APPEND, SUBTRACT]);
+            let value = format!("0:{}", caller.rng.random_range(1..4));
+            changes.push(Change { name: LIST, operation, value });
         }
         if is_invalid {
             let invalid = if replace || !caller.one_in(4) {
                 set(caller.pick(INVALID_OF_TOPICS))
             } else {
-                ("flush.messages", APPEND, "1".to_owned())
+                Change { name: "flush.messages", operation: APPEND, value: "1".to_owned() }
             };
-            changes.retain(|change| change.0 != invalid.0);
+            changes.retain(|change| change.name != invalid.name);
             changes.push(invalid);
         }
-        let resources = [(TOPIC, &Topic::unknown().name, &changes[..1]), (TOPIC, &self.topic.name, &changes[..])];
+        let resources = [
+            Resource { kind: TOPIC, name: &Topic::unknown().name, changes: &changes[..1] },
+            Resource { kind: TOPIC, name: &self.topic.name, changes: &changes },
+        ];
         let codes = alter(caller, To::Anybody, &resources, replace, validate_only).await?;
         caller.expect(codes[0], &[ErrorCode::UnknownTopicOrPartition], "an unknown topic is configured");
         let error = if is_invalid { ErrorCode::InvalidConfig } else { ErrorCode::None };
@@ -194,9 +199,10 @@ pub async fn alter_others(caller: &mut Caller) -> Option<()> {
     let validate_only = caller.one_in(5);
     let is_invalid = caller.one_in(2);
     let value = if validate_only || is_invalid { NEVER + 7 } else { caller.rng.random_range(0..9) };
-    let mut changes = vec![(key, if caller.one_in(3) { DELETE } else { SET }, value.to_string())];
+    let operation = if caller.one_in(3) { DELETE } else { SET };
+    let mut changes = vec![Change { name: key, operation, value: value.to_string() }];
     changes.extend(is_invalid.then(|| set(caller.pick(invalid))));
-    let code = alter(caller, to, &[(kind, &name, &changes)], false, validate_only).await?[0];
+    let code = alter(caller, to, &[Resource { kind, name: &name, changes: &changes }], false, validate_only).await?[0];
     let errors: &[_] =
         if is_invalid { &[ErrorCode::InvalidConfig, ErrorCode::InvalidRequest] } else { &[ErrorCode::None] };
     caller.expect(code, errors, "a change of a configuration does not get its error")?;
@@ -225,7 +231,10 @@ pub async fn ask_for_resources(caller: &mut Caller) -> Option<()> {
     let name = Str::from(name);
     let code = match caller.rng.random_range(0..3) {
         0 => describe(caller, To::Anybody, (kind, &name), None).await?.error_code,
-        1 => alter(caller, To::Anybody, &[(kind, &name, &[set(("flush.ms", "1"))])], false, false).await?[0],
+        1 => {
+            let resource = Resource { kind, name: &name, changes: &[set(("flush.ms", "1"))] };
+            alter(caller, To::Anybody, &[resource], false, false).await?[0]
+        }
         _ => {
             let resource_types = caller.pick(&[vec![], vec![kind]]);
             let error = if resource_types == [77] { E::UnsupportedVersion } else { E::None };

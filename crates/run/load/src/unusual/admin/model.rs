@@ -26,8 +26,12 @@ pub const SUBTRACT: i8 = 3;
 /// The properties that a topic sets itself, without empty lists.
 pub type Configs = BTreeMap<String, String>;
 
-/// A property, an operation and its value.
-pub type Change = (&'static str, i8, String);
+/// An operation on a property.
+pub struct Change {
+    pub name: &'static str,
+    pub operation: i8,
+    pub value: String,
+}
 
 pub struct Model {
     pub partitions: i32,
@@ -44,7 +48,7 @@ impl Model {
 
     /// The change that stamps the next one.
     pub fn stamp(&self) -> Change {
-        (STAMP, SET, (FIRST_STAMP + self.history.len()).to_string())
+        Change { name: STAMP, operation: SET, value: (FIRST_STAMP + self.history.len()).to_string() }
     }
 
     /// Changes were acknowledged. If they `replace`, all other properties are gone.
@@ -53,7 +57,7 @@ impl Model {
             Some((last, _)) if !replace => last.clone(),
             _ => Configs::default(),
         };
-        for (name, operation, value) in changes {
+        for Change { name, operation, value } in changes {
             let before = configs.remove(*name).unwrap_or_default();
             let mut items: Vec<&str> = before.split(',').filter(|item| !item.is_empty()).collect();
             match *operation {
@@ -94,7 +98,7 @@ mod tests {
     #[test]
     fn a_broker_may_lag_but_shows_what_belongs_to_its_stamp() {
         let mut model = Model::new(1, Time::ZERO);
-        let change = |operation, value: &str| ("list", operation, value.to_owned());
+        let change = |operation, value: &str| Change { name: "list", operation, value: value.to_owned() };
         model.alter(&[model.stamp(), change(APPEND, "a")], false);
         model.partitions = 3;
         model.alter(&[model.stamp(), change(APPEND, "b")], false);

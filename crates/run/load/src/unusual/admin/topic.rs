@@ -61,7 +61,7 @@ pub async fn create(caller: &mut Caller, validate_only: bool) -> Option<Managed>
     let name = caller.new_name(if validate_only { NEVER } else { OWN });
     let mut model = Model::new(1, caller.now());
     let stamp = model.stamp();
-    let mut valid = creatable(&name, 1, replicas(caller), &[(stamp.0, &stamp.2)]);
+    let mut valid = creatable(&name, 1, replicas(caller), &[(stamp.name, &stamp.value)]);
     if caller.one_in(2) {
         valid = placed(valid, [(0, placement(caller))]);
     }

@@ -26,8 +26,12 @@ pub struct Part {
     pub is_valid: bool,
 }
 
-/// What a fetch has for a partition: its number, its error code and what is stored.
-type Fetched = (i32, i16, Stored);
+/// What a fetch has for a partition.
+struct Fetched {
+    index: i32,
+    code: i16,
+    stored: Stored,
+}
 
 /// The offsets of a group. Only one request about them is in flight at a time.
 pub struct Offsets {
@@ -131,15 +135,15 @@ impl Offsets {
         caller.expect(code, &[ErrorCode::None], "a fetch of offsets is refused")?;
         let mut unstable = Vec::new();
         for index in 0..count {
-            let mut found = fetched.iter().filter(|(of, ..)| *of == index).peekable();
+            let mut found = fetched.iter().filter(|it| it.index == index).peekable();
             let found = if is_of_all && found.peek().is_none() { None } else { Some(caller.only(found)?) };
-            let code = found.map_or(0, |(_, code, _)| *code);
+            let code = found.map_or(0, |it| it.code);
             if require_stable && code == ErrorCode::UnstableOffsetCommit.code() {
                 unstable.push(topic.partition(index));
                 continue;
             }
             caller.expect(code, &[ErrorCode::None], "a fetch of an offset is refused")?;
-            let stored = found.map(|(_, _, stored)| stored).filter(|stored| stored.offset != -1);
+            let stored = found.map(|it| &it.stored).filter(|stored| stored.offset != -1);
             let partition = topic.partition(index);
             caller.judge(if require_stable {
                 self.model.read(&partition, stored)
@@ -174,7 +178,8 @@ impl Offsets {
             let has_epoch = caller.version >= 5;
             let fetched = own.map(|it| {
                 let epoch = has_epoch.then_some(it.committed_leader_epoch);
-                (it.partition_index, it.error_code, stored(it.committed_offset, epoch, it.metadata))
+                let stored = stored(it.committed_offset, epoch, it.metadata);
+                Fetched { index: it.partition_index, code: it.error_code, stored }
             });
             return Some((response.error_code, fetched.collect()));
         }
@@ -187,11 +192,8 @@ impl Offsets {
         let group = caller.only(response.groups.into_iter().filter(|it| it.group_id == self.group))?;
         let own = group.topics.into_iter().filter(|it| topic.is(&it.name, it.topic_id)).flat_map(|it| it.partitions);
         let fetched = own.map(|it| {
-            (
-                it.partition_index,
-                it.error_code,
-                stored(it.committed_offset, Some(it.committed_leader_epoch), it.metadata),
-            )
+            let stored = stored(it.committed_offset, Some(it.committed_leader_epoch), it.metadata);
+            Fetched { index: it.partition_index, code: it.error_code, stored }
         });
         Some((group.error_code, fetched.collect()))
     }

@@ -4,14 +4,28 @@
 //! coordinator if a transaction of that epoch is open in its log.
 
 use std::collections::BTreeSet;
+use std::fmt;
 
 use protocol::ErrorCode;
 use runtime::surprise::Excuse;
 
 use super::producer::{Identity, Open};
 
-/// What a coordinator tells of a transaction: its state, producer, timeout and partitions.
-pub type Description<'a> = (&'a str, Identity, i32, BTreeSet<i32>);
+/// What a coordinator tells of a transaction.
+#[derive(Clone, PartialEq)]
+pub struct Description<'a> {
+    pub state: &'a str,
+    pub producer: Identity,
+    pub timeout_ms: i32,
+    pub partitions: BTreeSet<i32>,
+}
+
+/// The short form in which the evidence of a breach shows it.
+impl fmt::Debug for Description<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        (self.state, self.producer, self.timeout_ms, &self.partitions).fmt(f)
+    }
+}
 
 /// A write is refused by a partition, or by that of the group.
 pub const fn refusal(producer: Identity, partition: Option<i32>, code: ErrorCode) -> Option<Excuse> {
@@ -49,8 +63,8 @@ pub fn end(producer: Identity, open: &Open, is_version_2: bool, commits: bool, c
 
 /// A description lacks partitions, and is right in all else.
 pub fn description(open: &Open, is_version_2: bool, got: &Description<'_>, due: &Description<'_>) -> Option<Excuse> {
-    let (state, producer, timeout_ms, known) = got;
-    let (_, own, own_timeout_ms, joined) = due;
+    let Description { state, producer, timeout_ms, partitions: known } = got;
+    let Description { producer: own, timeout_ms: own_timeout_ms, partitions: joined, .. } = due;
     let has_begun = open.has_offsets || !known.is_empty();
     let states: &[&str] = if has_begun { &["Ongoing"] } else { &["Empty", "CompleteCommit", "CompleteAbort"] };
     let fits = states.contains(state) && (producer, timeout_ms) == (own, own_timeout_ms) && known.is_subset(joined);
@@ -99,17 +113,18 @@ mod tests {
 
     #[test]
     fn a_description_may_only_lack_partitions() {
-        let due = ("Ongoing", OWN, 9, [0, 1].into());
+        let told = |state, producer, timeout_ms, partitions| Description { state, producer, timeout_ms, partitions };
+        let due = told("Ongoing", OWN, 9, [0, 1].into());
         let excuse = |got| description(&open(false), true, &got, &due);
         let lacks = |partitions| Some(Excuse::EpochOpen { partitions, producer: OWN });
-        let empty = ("Empty", OWN, 9, [].into());
-        assert_eq!(excuse(("Ongoing", OWN, 9, [0].into())), lacks([false, true]));
+        let empty = told("Empty", OWN, 9, [].into());
+        assert_eq!(excuse(told("Ongoing", OWN, 9, [0].into())), lacks([false, true]));
         assert_eq!(excuse(empty.clone()), lacks([true, true]));
         assert_eq!(description(&open(true), true, &empty, &due), None);
         assert_eq!(description(&open(false), false, &empty, &due), None);
-        assert_eq!(excuse(("Empty", OWN, 9, [0].into())), None);
-        assert_eq!(excuse(("Ongoing", (7, 4), 9, [0].into())), None);
-        assert_eq!(excuse(("Ongoing", OWN, 8, [0].into())), None);
-        assert_eq!(excuse(("Ongoing", OWN, 9, [2].into())), None);
+        assert_eq!(excuse(told("Empty", OWN, 9, [0].into())), None);
+        assert_eq!(excuse(told("Ongoing", (7, 4), 9, [0].into())), None);
+        assert_eq!(excuse(told("Ongoing", OWN, 8, [0].into())), None);
+        assert_eq!(excuse(told("Ongoing", OWN, 9, [2].into())), None);
     }
 }

@@ -25,7 +25,8 @@ impl Transactor {
         let index = self.caller.rng.random_range(0..2_usize);
         let partition = i32::try_from(index).ok()?;
         let node = self.caller.route(To::Leader(&self.topic.name, partition)).await?;
-        let current_leader_epoch = self.caller.cluster().metadata().leader(&self.topic.name, partition)?.1.0;
+        let (_, epoch) = self.caller.cluster().metadata().leader(&self.topic.name, partition)?;
+        let current_leader_epoch = epoch.0;
         let partition_max_bytes = self.caller.pick(&[200, 1 << 20, 1 << 20]);
         // Now and then it reads a part again, which may begin within a transaction.
         let fetch_offset = (self.positions[index].next - self.caller.pick(&[0, 0, 1, 5])).max(0);
@@ -116,14 +117,18 @@ impl Transactor {
         }
         let own = self.described().await?;
         let joined = own.topics.iter().filter(|it| it.topic == self.topic.name).flat_map(|it| it.partitions.clone());
-        let got = (
-            &*own.transaction_state,
-            (own.producer_id, own.producer_epoch),
-            own.transaction_timeout_ms,
-            joined.collect(),
-        );
-        let expected =
-            ("Ongoing", self.identity, self.timeout_ms, open.joined.keys().copied().collect::<BTreeSet<_>>());
+        let got = losses::Description {
+            state: &own.transaction_state,
+            producer: (own.producer_id, own.producer_epoch),
+            timeout_ms: own.transaction_timeout_ms,
+            partitions: joined.collect(),
+        };
+        let expected = losses::Description {
+            state: "Ongoing",
+            producer: self.identity,
+            timeout_ms: self.timeout_ms,
+            partitions: open.joined.keys().copied().collect(),
+        };
         let excuse = losses::description(open, self.is_version_2, &got, &expected);
         let verdict = same(&got, &expected, "an open transaction is described as something else");
         self.caller.judge(self.unless_aborted(open, verdict.or_after(excuse.as_slice())))?;

@@ -8,7 +8,8 @@ use crate::faults::support::traced;
 /// The small cluster with these lines of `[security]`, and further replacements in its text.
 fn run(security: &str, faults: &[&str], changes: &[(&str, &str)]) -> RunResult {
     let change = |text: String| changes.iter().fold(text, |text, (old, new)| text.replacen(old, new, 1));
-    let result = traced(faults, &[], |text| format!("{}\n[security]\n{security}", change(text))).0.0;
+    let (run, _) = traced(faults, &[], |text| format!("{}\n[security]\n{security}", change(text)));
+    let result = run.0;
     assert!(result.verdict != Verdict::Safety, "{:?}", result.why);
     result
 }

@@ -2,7 +2,7 @@
 
 use report::{CheckOutcome, Headline, RunResult, SloVerdict, Verdict};
 
-use super::{assert_near, passed, played, read, row};
+use super::{assert_near, passed, played, problems_of, row};
 
 /// The lag of the first group so many seconds after the records have begun.
 fn lag_after(result: &RunResult, seconds: u64) -> f64 {
@@ -132,7 +132,7 @@ fn mistakes_are_named() {
         ("load.readers.process=80", "with its unit"),
         ("load.writers.process=2ms", "unknown key `process`"),
     ] {
-        let refused = read(&[set]).expect_err(set);
+        let refused = problems_of(set);
         assert!(refused.contains(expected), "{refused}");
     }
 }
@@ -189,7 +189,7 @@ fn an_objective_that_names_a_group_or_a_load_has_only_its_figures() {
 
 #[test]
 fn a_name_that_lacks_the_metric_is_refused() {
-    let refusal = |slo: &str| read(&[&format!("expect.slo=[{slo:?}]")]).expect_err(slo);
+    let refusal = |slo: &str| problems_of(&format!("expect.slo=[{slo:?}]"));
     assert!(refusal("lag(biling) <= 1").contains("did you mean `billing`?"));
     assert!(refusal("lag(writers) <= 1").contains("no topic, group or consuming load `writers`"));
     assert!(refusal("errors(billing) == 0").contains("no topic or producing load `billing`"));

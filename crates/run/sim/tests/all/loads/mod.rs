@@ -25,24 +25,33 @@ timeline.phases = [
 expect = {}
 "#;
 
-fn read_with(sets: &[&str], files: Option<&dyn scenario::Files>) -> Result<Reading, String> {
+fn read_with(sets: &[&str], files: Option<&dyn scenario::Files>) -> Result<Reading, Box<Rejection>> {
     let sets: Vec<String> = sets.iter().map(|set| (*set).to_owned()).collect();
-    let shown = |refused: Box<Rejection>| refused.problems.render(&refused.source, false);
-    let reading = scenario::read_with("loads.toml", BASE.as_bytes(), &sets, files).map_err(shown)?;
+    let reading = scenario::read_with("loads.toml", BASE.as_bytes(), &sets, files)?;
     let resolved = reading.scenario.resolved();
     assert_eq!(scenario::good(&resolved).resolved(), resolved, "the resolved scenario reads back");
     Ok(reading)
 }
 
-fn read(sets: &[&str]) -> Result<Reading, String> {
+fn read(sets: &[&str]) -> Result<Reading, Box<Rejection>> {
     read_with(sets, None)
+}
+
+/// The problems as a user sees them.
+fn shown(rejection: &Rejection) -> String {
+    rejection.problems.render(&rejection.source, false)
+}
+
+/// The problems of a `--set` that must be rejected.
+fn problems_of(set: &str) -> String {
+    shown(&read(&[set]).expect_err(set))
 }
 
 fn played(sets: &[&str]) -> RunResult {
     let build = Build { version: String::new(), commit: String::new(), profile: "test".to_owned() };
     let options =
         Options { path: "loads.toml".to_owned(), sets: Vec::new(), seed: 1, trace: None, build, record: None };
-    let scenario = read(sets).unwrap_or_else(|refused| panic!("{refused}")).scenario;
+    let scenario = read(sets).unwrap_or_else(|refused| panic!("{}", shown(&refused))).scenario;
     run(&scenario, &options, Extras::default(), &mut |_| ()).expect("a run").result
 }
 

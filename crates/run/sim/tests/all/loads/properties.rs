@@ -2,7 +2,7 @@
 
 use scenario::{Files, Problems, Setting, Source, Spanned};
 
-use super::{played, read, read_with, row};
+use super::{played, problems_of, read, read_with, row};
 
 /// A file for producers and consumers alike.
 struct Shared;
@@ -44,7 +44,7 @@ fn mistakes_are_named() {
         ("load.writers.config.compression.type=brotli", "none, gzip, snappy, lz4, zstd"),
         ("max.poll.records=5", "`load.readers.config.max.poll.records`"),
     ] {
-        let refused = read(&[set]).expect_err(set);
+        let refused = problems_of(set);
         assert!(refused.contains(expected), "{refused}");
     }
 }

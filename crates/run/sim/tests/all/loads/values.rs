@@ -1,6 +1,6 @@
 //! What records contain, and how they compress.
 
-use super::{assert_near, passed, read, row};
+use super::{assert_near, passed, problems_of, row};
 
 /// The bytes on the wire for the records of the writers, in full batches.
 fn bytes(sets: &[&str]) -> f64 {
@@ -45,7 +45,7 @@ fn mistakes_are_named() {
         ("load.writers.template=text", "take out `record`"),
         ("load.writers.lines=[]", "one line or more"),
     ] {
-        let refused = read(&[set]).expect_err(set);
+        let refused = problems_of(set);
         assert!(refused.contains(expected), "{refused}");
     }
 }

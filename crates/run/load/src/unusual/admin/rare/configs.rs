@@ -7,14 +7,35 @@ use protocol::{ErrorCode, Str};
 use rand::RngExt;
 
 use super::outcome::{CLAIM, Outcome};
-use crate::unusual::admin::configs::{self, BROKER, BROKER_LOGGER, GROUP, TOPIC};
-use crate::unusual::admin::model::{APPEND, DELETE, SET};
+use crate::unusual::admin::configs::{self, BROKER, BROKER_LOGGER, GROUP, Resource, TOPIC};
+use crate::unusual::admin::model::{APPEND, Change, DELETE, SET};
 use crate::unusual::caller::{Caller, To};
 use crate::unusual::topics::Topic;
 use crate::unusual::verdict::default;
 
-/// A type of resource, its name, its changes, and the errors that they may get.
-type Row = (i8, &'static str, &'static [(&'static str, i8, &'static str)], &'static [ErrorCode]);
+/// Changes of a resource, and the errors that they may get.
+#[derive(Clone, Copy)]
+struct Row {
+    kind: i8,
+    name: &'static str,
+    changes: &'static [Edit],
+    errors: &'static [ErrorCode],
+}
+
+const fn row(kind: i8, name: &'static str, changes: &'static [Edit], errors: &'static [ErrorCode]) -> Row {
+    Row { kind, name, changes, errors }
+}
+
+/// An operation on a property, whose value may be [`NULL`] or [`LONG`].
+struct Edit {
+    name: &'static str,
+    operation: i8,
+    value: &'static str,
+}
+
+const fn edit(name: &'static str, operation: i8, value: &'static str) -> Edit {
+    Edit { name, operation, value }
+}
 
 /// It stands for the client's topic, or for the broker that is asked.
 const OWN: &str = "own";
@@ -27,37 +48,42 @@ const VALID: &[ErrorCode] = &[ErrorCode::None];
 const UNLESS_ELIGIBLE: &[ErrorCode] = &[ErrorCode::None, InvalidConfig];
 
 const AT_BROKERS: &[Row] = &[
-    (TOPIC, OWN, &[("flush.ms", SET, "1"), ("flush.ms", SET, "2")], &[InvalidRequest]),
-    (TOPIC, OWN, &[("flush.ms", SET, NULL)], &[InvalidRequest]),
-    (TOPIC, OWN, &[("flush.ms", 9, "1")], &[InvalidRequest]),
-    (TOPIC, OWN, &[("cleanup.policy", APPEND, LONG)], &[InvalidConfig]),
-    (TOPIC, OWN, &[("min.compaction.lag.ms", SET, "9"), ("max.compaction.lag.ms", SET, "8")], &[InvalidConfig]),
-    (TOPIC, OWN, &[("remote.storage.enable", SET, "true")], &[InvalidConfig]),
-    (TOPIC, OWN, &[("min.cleanable.dirty.ratio", SET, "Infinity")], &[InvalidConfig]),
-    (TOPIC, OWN, &[("compression.gzip.level", SET, "-1")], VALID),
-    (TOPIC, "", &[("flush.ms", SET, "1")], &[InvalidRequest]),
-    (BROKER, OWN, &[("log.retention.ms", APPEND, "1")], &[InvalidConfig]),
-    (BROKER, OWN, &[("log.retention.ms", SET, "0")], &[InvalidRequest]),
-    (BROKER, OWN, &[("max.connections", SET, "0")], &[InvalidRequest]),
-    (BROKER, OWN, &[("compression.lz4.level", SET, "18")], &[InvalidRequest]),
-    (BROKER, OWN, &[("compression.gzip.level", SET, "-1"), ("log.preallocate", SET, "true")], VALID),
-    (BROKER, OWN, &[("min.insync.replicas", SET, "1")], UNLESS_ELIGIBLE),
-    (BROKER, "", &[("min.insync.replicas", DELETE, NULL)], UNLESS_ELIGIBLE),
-    (BROKER, "", &[("min.insync.replicas", SET, "1")], VALID),
-    (BROKER, "", &[("log.cleanup.policy", APPEND, "compact")], VALID),
-    (BROKER, "", &[("sasl.enabled.mechanisms", SET, "PLAIN")], &[InvalidRequest]),
-    (GROUP, OWN, &[("share.auto.offset.reset", SET, "earliest")], VALID),
+    row(TOPIC, OWN, &[edit("flush.ms", SET, "1"), edit("flush.ms", SET, "2")], &[InvalidRequest]),
+    row(TOPIC, OWN, &[edit("flush.ms", SET, NULL)], &[InvalidRequest]),
+    row(TOPIC, OWN, &[edit("flush.ms", 9, "1")], &[InvalidRequest]),
+    row(TOPIC, OWN, &[edit("cleanup.policy", APPEND, LONG)], &[InvalidConfig]),
+    row(
+        TOPIC,
+        OWN,
+        &[edit("min.compaction.lag.ms", SET, "9"), edit("max.compaction.lag.ms", SET, "8")],
+        &[InvalidConfig],
+    ),
+    row(TOPIC, OWN, &[edit("remote.storage.enable", SET, "true")], &[InvalidConfig]),
+    row(TOPIC, OWN, &[edit("min.cleanable.dirty.ratio", SET, "Infinity")], &[InvalidConfig]),
+    row(TOPIC, OWN, &[edit("compression.gzip.level", SET, "-1")], VALID),
+    row(TOPIC, "", &[edit("flush.ms", SET, "1")], &[InvalidRequest]),
+    row(BROKER, OWN, &[edit("log.retention.ms", APPEND, "1")], &[InvalidConfig]),
+    row(BROKER, OWN, &[edit("log.retention.ms", SET, "0")], &[InvalidRequest]),
+    row(BROKER, OWN, &[edit("max.connections", SET, "0")], &[InvalidRequest]),
+    row(BROKER, OWN, &[edit("compression.lz4.level", SET, "18")], &[InvalidRequest]),
+    row(BROKER, OWN, &[edit("compression.gzip.level", SET, "-1"), edit("log.preallocate", SET, "true")], VALID),
+    row(BROKER, OWN, &[edit("min.insync.replicas", SET, "1")], UNLESS_ELIGIBLE),
+    row(BROKER, "", &[edit("min.insync.replicas", DELETE, NULL)], UNLESS_ELIGIBLE),
+    row(BROKER, "", &[edit("min.insync.replicas", SET, "1")], VALID),
+    row(BROKER, "", &[edit("log.cleanup.policy", APPEND, "compact")], VALID),
+    row(BROKER, "", &[edit("sasl.enabled.mechanisms", SET, "PLAIN")], &[InvalidRequest]),
+    row(GROUP, OWN, &[edit("share.auto.offset.reset", SET, "earliest")], VALID),
 ];
 
 /// A broker would refuse these itself.
 const AT_CONTROLLERS: &[Row] = &[
-    (77, OWN, &[], &[UnsupportedVersion]),
-    (BROKER, "9999", &[], &[BrokerIdNotRegistered]),
-    (BROKER, "one", &[], &[InvalidRequest]),
-    (
+    row(77, OWN, &[], &[UnsupportedVersion]),
+    row(BROKER, "9999", &[], &[BrokerIdNotRegistered]),
+    row(BROKER, "one", &[], &[InvalidRequest]),
+    row(
         GROUP,
         OWN,
-        &[("consumer.session.timeout.ms", SET, "5000"), ("consumer.heartbeat.interval.ms", SET, "5000")],
+        &[edit("consumer.session.timeout.ms", SET, "5000"), edit("consumer.heartbeat.interval.ms", SET, "5000")],
         &[InvalidConfig],
     ),
 ];
@@ -66,7 +92,7 @@ const AT_CONTROLLERS: &[Row] = &[
 pub async fn validate(caller: &mut Caller, topic: &Topic) -> Outcome {
     let node = caller.route(To::Anybody).await?;
     let row = caller.pick(AT_BROKERS);
-    let own = if row.0 == BROKER { node.to_string().into() } else { topic.name.clone() };
+    let own = if row.kind == BROKER { node.to_string().into() } else { topic.name.clone() };
     validate_row(caller, To::Node(node), row, own).await
 }
 
@@ -77,14 +103,15 @@ pub async fn validate_at_controller(caller: &mut Caller, to: To<'_>) -> Outcome 
 }
 
 /// Now and then the request names its resource twice, which no node accepts.
-async fn validate_row(caller: &mut Caller, to: To<'_>, (kind, name, changes, errors): Row, own: Str) -> Outcome {
-    let config = |&(name, config_operation, value): &(&str, i8, &str)| {
+async fn validate_row(caller: &mut Caller, to: To<'_>, row: Row, own: Str) -> Outcome {
+    let Row { kind, name, changes, errors } = row;
+    let config = |&Edit { name, operation, value }: &Edit| {
         let value = match value {
             NULL => None,
             LONG => Some("x".repeat(i16::MAX as usize).into()),
             _ => Some(value.into()),
         };
-        AlterableConfig { name: name.into(), config_operation, value, ..default() }
+        AlterableConfig { name: name.into(), config_operation: operation, value, ..default() }
     };
     let resource = AlterConfigsResource {
         resource_type: kind,
@@ -111,8 +138,9 @@ pub async fn change(caller: &mut Caller) -> Outcome {
         // It may be halved or doubled at once.
         _ => (BROKER, "log.cleaner.threads", vec![ErrorCode::None, InvalidRequest]),
     };
-    let changes = [(key, SET, caller.rng.random_range(1..=3).to_string())];
-    let code = configs::alter(caller, to, &[(kind, &Str::EMPTY, &changes)], kind == BROKER_LOGGER, false).await?[0];
+    let changes = [Change { name: key, operation: SET, value: caller.rng.random_range(1..=3).to_string() }];
+    let resource = Resource { kind, name: &Str::EMPTY, changes: &changes };
+    let code = configs::alter(caller, to, &[resource], kind == BROKER_LOGGER, false).await?[0];
     caller.expect(code, &errors, CLAIM)?;
     Some((configs::describe(caller, to, (BROKER, &Str::EMPTY), None).await?.error_code, vec![ErrorCode::None]))
 }
