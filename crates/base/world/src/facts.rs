@@ -65,7 +65,7 @@ impl Inner {
             AnyFault::Clock(ClockFault::Offset { host, .. } | ClockFault::Freeze(host)) => {
                 (*host, Hindrance::WallClock)
             }
-            _ => return,
+            AnyFault::Network(_) | AnyFault::Process(_) | AnyFault::Disk(_) | AnyFault::ForceError(_) => return,
         };
         self.report(host, Fact::Hindered { by, begins });
     }

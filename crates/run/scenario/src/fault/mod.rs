@@ -56,19 +56,44 @@ pub fn words() -> impl Iterator<Item = &'static str> {
     world::VOCABULARY.iter().map(|word| word.word).chain(BESIDES.iter().copied())
 }
 
+/// Reads the keys of the fault with this word.
+type Reader = fn(&'static str, &mut Fields<'_>, &mut Problems, &Source) -> Option<Action>;
+
+/// The reader of a word that this version supports.
+fn reader_of(word: &str) -> Option<Reader> {
+    let reader: Reader = match word {
+        _ if network::WORDS.contains(&word) => {
+            |word, keys, problems, source| network::read(word, keys, problems, source).map(Action::Network)
+        }
+        _ if process::WORDS.contains(&word) => {
+            |word, keys, problems, source| process::read(word, keys, problems, source).map(Action::Process)
+        }
+        _ if disk::WORDS.contains(&word) => {
+            |word, keys, problems, source| disk::read(word, keys, problems, source).map(Action::Disk)
+        }
+        _ if clock::WORDS.contains(&word) => {
+            |word, keys, problems, source| clock::read(word, keys, problems, source).map(Action::Clock)
+        }
+        _ if topic::WORDS.contains(&word) => {
+            |word, keys, problems, source| topic::read(word, keys, problems, source).map(Action::Topic)
+        }
+        _ if security::WORDS.contains(&word) => {
+            |word, keys, problems, source| security::read(word, keys, problems, source).map(Action::Security)
+        }
+        _ if client::WORDS.contains(&word) => {
+            |word, keys, problems, source| client::read(word, keys, problems, source).map(Action::Client)
+        }
+        forced::WORD => |_, keys, problems, source| forced::read(keys, problems, source).map(Action::ForceError),
+        upgrade::WORD => |_, keys, problems, _| upgrade::read(keys, problems).map(Action::Upgrade),
+        "heal" => |word, keys, problems, source| heal(word, keys, problems, source).map(Action::Heal),
+        _ => return None,
+    };
+    Some(reader)
+}
+
 /// Whether this version supports a word.
 pub fn is_here(word: &str) -> bool {
-    let families = [
-        network::WORDS,
-        process::WORDS,
-        disk::WORDS,
-        clock::WORDS,
-        topic::WORDS,
-        client::WORDS,
-        security::WORDS,
-        &["heal", upgrade::WORD, forced::WORD],
-    ];
-    families.iter().any(|family| family.contains(&word))
+    reader_of(word).is_some()
 }
 
 /// One line of `faults`.
@@ -247,13 +272,51 @@ impl Action {
                 Target::Hosts(hosts) => hosts,
                 Target::Link(_) | Target::Nobody => &[],
             },
-            _ => &[],
+            Self::Network(_)
+            | Self::Process(_)
+            | Self::Disk(_)
+            | Self::Clock(_)
+            | Self::Topic(_)
+            | Self::Client(_)
+            | Self::Heal(_)
+            | Self::Upgrade(_)
+            | Self::ForceError(_)
+            | Self::Security(_) => &[],
         }
     }
 
     /// Whether a process may stop because of the fault, so that `restart_after` can start it again.
     pub const fn may_stop(&self) -> bool {
-        matches!(self, Self::Disk(action) if action.may_stop())
+        match self {
+            Self::Disk(action) => action.may_stop(),
+            Self::Network(_)
+            | Self::Process(_)
+            | Self::Clock(_)
+            | Self::Topic(_)
+            | Self::Client(_)
+            | Self::Heal(_)
+            | Self::Upgrade(_)
+            | Self::ForceError(_)
+            | Self::Security(_) => false,
+        }
+    }
+
+    /// Whether the fault has an effect even while the same one is active.
+    pub(crate) const fn adds_up(&self) -> bool {
+        match self {
+            // Two faults that each strike one message strike two.
+            Self::Network(NetworkAction::LateMessage { nth, .. } | NetworkAction::LostMessage { nth, .. }) => {
+                nth.is_some()
+            }
+            Self::Clock(_) | Self::Topic(_) | Self::ForceError(_) => true,
+            Self::Network(_)
+            | Self::Process(_)
+            | Self::Disk(_)
+            | Self::Client(_)
+            | Self::Heal(_)
+            | Self::Upgrade(_)
+            | Self::Security(_) => false,
+        }
     }
 
     /// Whether the fault has a duration (`for`).
@@ -326,10 +389,10 @@ pub fn read(node: &TomlNode, problems: &mut Problems, source: &Source) -> Option
         return None;
     }
     let name = words().find(|known| *known == word.key)?;
-    if !is_here(name) {
+    let Some(read_action) = reader_of(name) else {
         comes_later(problems, word.key_span.clone(), &format!("the fault `{name}`"));
         return None;
-    }
+    };
     let action = read_action(name, &mut fields, problems, source);
     let details = details::read(name, action.as_ref().and_then(Action::messages), &mut fields, problems, source);
     let lasts = if action.as_ref().is_none_or(Action::has_length) {
@@ -356,45 +419,6 @@ pub fn read(node: &TomlNode, problems: &mut Problems, source: &Source) -> Option
         label: label.unwrap_or_else(|| name.to_owned()),
         span: node.span.clone(),
     })
-}
-
-fn read_action(
-    name: &'static str,
-    fields: &mut Fields<'_>,
-    problems: &mut Problems,
-    source: &Source,
-) -> Option<Action> {
-    if network::WORDS.contains(&name) {
-        return network::read(name, fields, problems, source).map(Action::Network);
-    }
-    if process::WORDS.contains(&name) {
-        return process::read(name, fields, problems, source).map(Action::Process);
-    }
-    if disk::WORDS.contains(&name) {
-        return disk::read(name, fields, problems, source).map(Action::Disk);
-    }
-    if clock::WORDS.contains(&name) {
-        return clock::read(name, fields, problems, source).map(Action::Clock);
-    }
-    if topic::WORDS.contains(&name) {
-        return topic::read(name, fields, problems, source).map(Action::Topic);
-    }
-    if security::WORDS.contains(&name) {
-        return security::read(name, fields, problems, source).map(Action::Security);
-    }
-    if name == forced::WORD {
-        return forced::read(fields, problems, source).map(Action::ForceError);
-    }
-    if name == upgrade::WORD {
-        return upgrade::read(fields, problems).map(Action::Upgrade);
-    }
-    if client::WORDS.contains(&name) {
-        return client::read(name, fields, problems, source).map(Action::Client);
-    }
-    if name == "heal" {
-        return heal(name, fields, problems, source).map(Action::Heal);
-    }
-    None
 }
 
 fn heal(name: &'static str, fields: &mut Fields<'_>, problems: &mut Problems, source: &Source) -> Option<Heal> {

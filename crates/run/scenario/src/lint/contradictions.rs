@@ -205,7 +205,19 @@ fn on_who_is_down(before: &[ActiveFault<'_>], now: &ActiveFault<'_>) -> Option<R
             ),
             Target::Hosts(list),
         ) => (false, list),
-        _ => return None,
+        (
+            Action::Network(_)
+            | Action::Process(_)
+            | Action::Disk(_)
+            | Action::Clock(_)
+            | Action::Topic(_)
+            | Action::Client(_)
+            | Action::Heal(_)
+            | Action::Upgrade(_)
+            | Action::ForceError(_)
+            | Action::Security(_),
+            _,
+        ) => return None,
     };
     let named = hosts.iter().filter(|host| matches!(host.value, NodeTerm::Host(_)));
     named.into_iter().find_map(|host| {
@@ -224,16 +236,7 @@ fn on_who_is_down(before: &[ActiveFault<'_>], now: &ActiveFault<'_>) -> Option<R
 
 /// A fault has no effect if the same fault is active for as long or longer.
 fn does_it_already(before: &[ActiveFault<'_>], now: &ActiveFault<'_>) -> Option<Reason> {
-    // Two faults that each strike one message strike two.
-    let strikes_once = matches!(
-        now.line.action,
-        Action::Network(
-            NetworkAction::LateMessage { nth: Some(_), .. } | NetworkAction::LostMessage { nth: Some(_), .. }
-        )
-    );
-    let adds_up =
-        strikes_once || matches!(now.line.action, Action::Clock(_) | Action::Topic(_) | Action::ForceError(_));
-    if !now.line.action.has_length() || adds_up {
+    if !now.line.action.has_length() || now.line.action.adds_up() {
         return None;
     }
     let what = words(&now.line.action);

@@ -64,7 +64,14 @@ impl Lint<'_> {
                 // Other clients cannot begin anew.
                 Action::Process(ProcessAction::Kill(_)) => self.scenario.member_hosts(),
                 Action::Process(ProcessAction::Stop(_)) => self.scenario.service_hosts(),
-                _ => Vec::new(),
+                Action::Process(_)
+                | Action::Disk(_)
+                | Action::Clock(_)
+                | Action::Topic(_)
+                | Action::Client(_)
+                | Action::Heal(_)
+                | Action::Upgrade(_)
+                | Action::Security(_) => Vec::new(),
             };
             self.term(term, span, clients);
         }

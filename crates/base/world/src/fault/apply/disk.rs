@@ -43,10 +43,15 @@ impl Faults {
     /// Applies the present faults to a disk that is used for the first time.
     pub fn of_disk(&self, host: HostId, name: &str, streams: Streams, device: &mut Device) {
         for report in self.all.iter().filter(|report| report.ended.is_none()) {
-            if let AnyFault::Disk(fault) = &report.fault
-                && fault.disk().is(host, name)
-            {
-                device.begin(report.id, fault, streams.get(&self.stream(report.id, name)));
+            match &report.fault {
+                AnyFault::Disk(fault) if fault.disk().is(host, name) => {
+                    device.begin(report.id, fault, streams.get(&self.stream(report.id, name)));
+                }
+                AnyFault::Disk(_)
+                | AnyFault::Network(_)
+                | AnyFault::Process(_)
+                | AnyFault::Clock(_)
+                | AnyFault::ForceError(_) => {}
             }
         }
     }
@@ -57,7 +62,9 @@ impl Faults {
         let report = &self.all[id.0 as usize];
         let of = |report: &FaultState| match &report.fault {
             AnyFault::Disk(fault) => (fault.word(), fault.disk().host),
-            _ => ("", HostId(u32::MAX)),
+            AnyFault::Network(_) | AnyFault::Process(_) | AnyFault::Clock(_) | AnyFault::ForceError(_) => {
+                ("", HostId(u32::MAX))
+            }
         };
         let same = |other: &&FaultState| other.label == report.label && of(other) == of(report);
         let before = self.all[..id.0 as usize].iter().filter(same).count();
