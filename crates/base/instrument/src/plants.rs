@@ -12,7 +12,7 @@ static IS_CHOSEN: AtomicBool = AtomicBool::new(false);
 /// Whether the code has asked for the chosen bug.
 static IS_REACHED: AtomicBool = AtomicBool::new(false);
 
-/// Chooses the planted bug of this process. `probe::plant` checks the name and the build first.
+/// Chooses the planted bug of this process. `probe::choose_plant` checks the name and the build first.
 ///
 /// # Panics
 /// If this build cannot plant bugs.
