@@ -5,7 +5,7 @@ use computer::folder::marked;
 use pages::plot::Axis;
 use pages::sheet::{Cell, Sheet};
 use scenario::{Scenario, timers};
-use search::figures;
+use search::figures::{self, Amounts};
 use search::seeds::Seeds;
 
 use crate::arguments::values::set;
@@ -50,13 +50,18 @@ const FIGURES: &[&str] = &[
     "p50",
     "p99",
     "e2e-p99",
+    "lag",
     "outage",
+    "recovered",
+    "not-recovered",
     "no-progress",
     "rebalance-time",
     "roll-time",
     "errors",
     "lost",
     "expired",
+    "evicted",
+    "repeated",
     "fencings",
     "leader-changes",
     "isr-shrinks",
@@ -289,30 +294,29 @@ fn add_case(
     NamedCase { name, file, case }: NamedCase,
     runs: &[[FinishedRun; 2]],
 ) -> Result<Compared, CommandError> {
-    let pairs: Vec<Pair<'_>> = runs.iter().map(|[a, b]| [&a.line.figures, &b.line.figures]).collect();
+    let amounts: Vec<[Amounts; 2]> = runs.iter().map(|[a, b]| [a.line.amounts(), b.line.amounts()]).collect();
+    let pairs: Vec<Pair<'_>> = amounts.iter().map(<[Amounts; 2]>::each_ref).collect();
     let (main, costs): (&[&str], _) = match case {
         Case::Calm => (&["p50", "p99"], COSTS),
-        Case::Own => (&["outage", "no-progress", "rebalance-time", "p50", "p99"], COSTS),
+        Case::Own => (&["outage", "no-progress", "rebalance-time", "p50", "p99", "e2e-p99", "lag", "recovered"], COSTS),
         _ => (&["outage", "leader-changes"], &[][..]),
     };
     for run in &runs[0] {
         run.keep()?;
     }
-    let kinds = figures::some(&[FIGURES, costs].concat()).into_iter();
+    let families = [FIGURES, costs].concat();
+    let mut kinds = figures::distinct_in(pairs.as_flattened());
+    kinds.retain(|kind| kind.is_of_objective() || families.contains(&kind.family.as_str()));
     let mut differences: Vec<Difference> =
-        kinds.filter_map(|kind| Difference::of(kind, &pairs, NOTICED, NOTICED)).collect();
-    // What happens on one side only matters even if it is rare, like the fencing of a broker that pauses for long.
-    for difference in differences
-        .iter_mut()
-        .filter(|it| it.call == Call::Inconclusive && it.better.max(it.worse) > 1 && it.means.contains(&0.0))
-    {
-        difference.call = if difference.worse > 0 { Call::Worse } else { Call::Better };
-    }
+        kinds.into_iter().filter_map(|kind| Difference::of(kind, &pairs, NOTICED, NOTICED)).collect();
     // A record that is refused gets its response quickly, which is no gain.
     let is_idle = runs.iter().any(|[_, after]| after.line.acked == 0);
     if is_idle || differences.iter().any(|it| it.kind.key == "errors" && it.call == Call::Worse) {
         differences.retain(|it| it.call != Call::Better || it.is_loss_of_records());
     }
+    let shown = if case == Case::Own { main } else { &main[..1] };
+    let mut shown: Vec<String> = shown.iter().map(|&key| key.to_owned()).collect();
+    shown.extend(differences.iter().filter(|it| it.kind.is_of_objective()).map(|it| it.kind.key.clone()));
     let mut table = pairs::table(file, &pairs::title(name, runs.len(), runs[0][0].child.seed), SIDES);
     let mut worst = Vec::new();
     for difference in &differences {
@@ -324,6 +328,7 @@ fn add_case(
         worst.push(cell.command.clone());
         if difference.call != Call::Same
             || difference.is_loss_of_records()
+            || difference.kind.is_of_objective()
             || main.contains(&difference.kind.key.as_str())
         {
             table.rows.push(difference.row(cell));
@@ -331,13 +336,14 @@ fn add_case(
         }
     }
     sheet.tables.push(table);
-    let shown = if case == Case::Own { main } else { &main[..1] };
-    Ok(Compared { name: name.to_owned(), differences, main: shown.iter().map(|&it| it.to_owned()).collect(), worst })
+    let not_recovered = overview::not_recovered(&pairs);
+    Ok(Compared { name: name.to_owned(), differences, main: shown, worst, not_recovered })
 }
 
 /// Adds the verdict. In all cases but the `differing` ones, both sides have exactly the same figures.
 fn conclude(sheet: &mut Sheet, all: &[Compared], differing: &[&str]) {
-    let [better, worse, open] = [Call::Better, Call::Worse, Call::Inconclusive].map(|call| overview::has(all, call));
+    let [better, worse] = [Call::Better, Call::Worse].map(|call| overview::has(all, call));
+    let open = overview::has(all, Call::Inconclusive) || overview::has(all, Call::Unknown);
     let (verdict, tone) = match (better, worse) {
         (true, true) => ("BETTER AND WORSE", "warn"),
         (true, false) => ("BETTER", "good"),
@@ -362,8 +368,8 @@ fn add_plots(sheet: &mut Sheet, with_faults: &[Compared]) {
             .iter()
             .filter_map(|case| Some((&case.name, case.differences.iter().find(|it| it.kind.key == key)?)))
             .collect();
-        let axis = Axis { name: "", values: cases.iter().map(|(name, _)| (*name).clone()).collect(), mark: None };
-        let series = [0, 1].map(|side| (SIDES[side], cases.iter().map(|(_, it)| Some(it.means[side])).collect()));
+        let axis = Axis { name: "", values: cases.iter().map(|(name, it)| it.label(name)).collect(), mark: None };
+        let series = [0, 1].map(|side| (SIDES[side], cases.iter().map(|(_, it)| Some(it.means[side].value)).collect()));
         sheet.plots.extend(cases.first().map(|(_, first)| (key, axis.bars(title, first.kind.unit, &series))));
     }
 }

@@ -3,16 +3,36 @@
 use std::collections::BTreeSet;
 
 use pages::sheet::Table;
+use search::figures::Kind;
 
 use super::arguments::CompareArguments;
 
 /// By how much a figure may get worse unless `--allow` says otherwise.
 pub const ALLOWED: f64 = 0.01;
 pub const SIDES: [&str; 2] = ["A", "B"];
-/// The figures that are shown even if they are the same.
-pub const MAIN: &[&str] = &["throughput", "p50", "p99", "e2e-p99", "outage"];
+const MAIN: &[&str] = &["throughput", "p50", "p99", "e2e-p99", "lag", "outage", "recovered", "evicted", "repeated"];
 
-/// The share by which `--allow` lets a figure get worse.
+/// Whether a figure is shown even if it is the same.
+pub fn is_main(kind: &Kind) -> bool {
+    kind.is_of_objective() || MAIN.contains(&kind.key.as_str())
+}
+
+/// Says that lower bounds leave these figures of a scenario open, unless `--allow` accepts any change of them all.
+pub fn undecided<'a>(
+    name: &str,
+    kinds: impl Iterator<Item = &'a Kind>,
+    arguments: &CompareArguments,
+) -> Option<String> {
+    let mut families: Vec<&str> = kinds.map(|kind| kind.family.as_str()).collect();
+    families.retain(|family| allowed(arguments, family).is_none_or(f64::is_finite));
+    families.sort_unstable();
+    families.dedup();
+    let flags: Vec<String> = families.iter().map(|family| format!("{family}=any")).collect();
+    let flags = flags.join(",");
+    (!flags.is_empty()).then(|| format!("In {name}, lower bounds leave figures open; --allow {flags} accepts that."))
+}
+
+/// The share by which `--allow` lets the figures of a family get worse.
 pub fn allowed(arguments: &CompareArguments, key: &str) -> Option<f64> {
     let of = |key: Option<&str>| arguments.allow.iter().rfind(|(of, _)| of.as_deref() == key).map(|(_, share)| *share);
     of(Some(key)).or(of(None))

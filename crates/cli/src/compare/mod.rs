@@ -18,7 +18,7 @@ use crate::shared::answers::overview::{self, Compared, Words};
 use crate::shared::answers::pairs::{self, Call, Difference, Pair};
 use crate::shared::terminal::Terminal;
 use arguments::CompareArguments;
-use comparing::{ALLOWED, MAIN, SIDES, allowed, changed_lines};
+use comparing::{ALLOWED, SIDES, allowed, changed_lines, is_main, undecided};
 use side::{Run, Side};
 
 const WORDS: Words = Words { subject: "scenario", sides: SIDES, when: ["in A", "in B"] };
@@ -57,7 +57,16 @@ pub fn compare(arguments: &CompareArguments, terminal: &mut Terminal) -> Result<
     if failing_before > 0 {
         sheet.answer.push(format!("Runs that pass on neither side: {failing_before}."));
     }
-    let gaps = gaps([&a, &b], &pairs, arguments);
+    let mut gaps = gaps([&a, &b], &pairs, arguments);
+    for (runs, compared) in scenarios().zip(&all) {
+        // Runs with one trace are equal, whatever their bounds hide.
+        let differ = |key: &String| {
+            let has_bound = |run: &&Run| run.figures.get(key).is_some_and(|amount| amount.is_lower_bound);
+            runs.iter().any(|pair| pair[0].trace != pair[1].trace && pair.iter().any(has_bound))
+        };
+        let open = compared.differences.iter().filter(|it| it.call == Call::Unknown && differ(&it.kind.key));
+        gaps.extend(undecided(&compared.name, open.map(|it| &it.kind), arguments));
+    }
     let is_incomplete = !gaps.is_empty();
     sheet.answer.extend(gaps);
 
@@ -127,7 +136,7 @@ fn only_in(side: usize, runs: &[[&Run; 2]]) -> Vec<String> {
     figures::kinds().map(|kind| kind.key).filter(|key| has(side, key) && !has(1 - side, key)).collect()
 }
 
-/// The figures of a scenario that only one side has, in sentences.
+/// The figures of a scenario's whole runs that only one side has, in sentences.
 fn one_sided(runs: &[[&Run; 2]]) -> Vec<String> {
     let mut sentences = Vec::new();
     for (side, word) in SIDES.iter().enumerate() {
@@ -143,8 +152,9 @@ fn one_sided(runs: &[[&Run; 2]]) -> Vec<String> {
 fn add_scenario(sheet: &mut Sheet, runs: &[[&Run; 2]], arguments: &CompareArguments) -> Compared {
     let name = &runs[0][0].scenario;
     let pairs: Vec<Pair<'_>> = runs.iter().map(|pair| pair.map(|run| &run.figures)).collect();
-    let differences = figures::kinds().filter(|kind| kind.key != "offered").filter_map(|kind| {
-        let allowed = allowed(arguments, &kind.key);
+    let kinds = figures::distinct_in(pairs.as_flattened());
+    let differences = kinds.into_iter().filter(|kind| kind.key != "offered").filter_map(|kind| {
+        let allowed = allowed(arguments, &kind.family);
         // For a single pair a limit of the user's is all there is to go by.
         let chance = if allowed.is_some() && pairs.len() == 1 { 0.0 } else { pairs::chance(&kind, &pairs) };
         Difference::of(kind, &pairs, allowed.unwrap_or(ALLOWED), chance)
@@ -163,15 +173,17 @@ fn add_scenario(sheet: &mut Sheet, runs: &[[&Run; 2]], arguments: &CompareArgume
         table.rows.push(difference.row(cell));
         sheet.explain(&difference.kind);
     }
-    let latencies: Vec<&Difference> = differences.iter().filter(|it| it.kind.key.starts_with('p')).collect();
+    let latencies: Vec<&Difference> =
+        differences.iter().filter(|it| it.kind.is_of_run() && it.kind.key.starts_with('p')).collect();
     if sheet.plots.is_empty() && !latencies.is_empty() {
-        let axis = Axis { name, values: latencies.iter().map(|it| it.kind.key.clone()).collect(), mark: None };
-        let series = [0, 1].map(|side| (SIDES[side], latencies.iter().map(|it| Some(it.means[side])).collect()));
+        let axis = Axis { name, values: latencies.iter().map(|it| it.label(&it.kind.key)).collect(), mark: None };
+        let series = [0, 1].map(|side| (SIDES[side], latencies.iter().map(|it| Some(it.means[side].value)).collect()));
         sheet.plots.push(("latency", axis.plot("Latency", Unit::Micros, &series)));
     }
     sheet.tables.push(table);
-    let main = figures::kinds().map(|kind| kind.key).filter(|key| arguments.verbose || MAIN.contains(&key.as_str()));
-    Compared { name: name.clone(), differences, main: main.collect(), worst }
+    let shown = differences.iter().filter(|it| arguments.verbose || is_main(&it.kind));
+    let main = shown.map(|it| it.kind.key.clone()).collect();
+    Compared { name: name.clone(), differences, main, worst, not_recovered: overview::not_recovered(&pairs) }
 }
 
 fn first_event([a, b]: [&Run; 2], arguments: &CompareArguments) -> Result<Table, CommandError> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use computer::folder;
 use report::{Build, StoredResult, Verdict, read_result};
 use search::child::ChildRun;
-use search::figures::{self, Figures};
+use search::figures::{self, Amounts};
 use search::sweep::merge::{has_journal, journals};
 use search::sweep::part::Part;
 use search::token;
@@ -46,7 +46,7 @@ pub struct Run {
     pub has_passed: bool,
     /// Whether it broke a promise, or had no verdict of its own.
     pub has_failed: bool,
-    pub figures: Figures,
+    pub figures: Amounts,
     /// Makes it again.
     pub child: ChildRun,
 }
@@ -125,10 +125,10 @@ impl Side {
                 };
                 runs.push(Run {
                     scenario: head.scenario.clone(),
+                    figures: line.amounts(),
                     trace: line.trace,
                     has_passed: record.verdict.name() == "pass",
                     has_failed: is_failure(record.verdict.name()),
-                    figures: line.figures,
                     child,
                 });
             }
@@ -188,7 +188,7 @@ impl Side {
         let run = Run {
             has_passed: result.verdict == Verdict::Pass,
             has_failed: !matches!(result.verdict, Verdict::Pass | Verdict::Slo | Verdict::Inconclusive),
-            figures: figures::of(&result.measured, result.usage.as_ref()),
+            figures: figures::of_result(&result),
             child: ChildRun { plant: result.plant, ..ChildRun::new(&plan, result.seed, LIMIT) },
             scenario: result.scenario,
             trace: result.trace_hash,

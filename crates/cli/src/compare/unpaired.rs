@@ -3,10 +3,11 @@
 
 use pages::sheet::{Cell, Sheet, Table};
 use report::Verdict;
-use search::figures::{self, Kind, Unit};
+use search::amount::Amount;
+use search::figures::{self, Amounts, Kind, NotRecovered, Unit};
 
 use super::arguments::CompareArguments;
-use super::comparing::{ALLOWED, MAIN, SIDES, allowed, changed_lines};
+use super::comparing::{ALLOWED, SIDES, allowed, changed_lines, is_main, undecided};
 use super::side::{Run, Side};
 use super::welch;
 use crate::shared::answers::overview;
@@ -33,7 +34,7 @@ const COLUMNS: [(&str, &str); 11] = [
 /// One figure of one scenario.
 struct Difference {
     kind: Kind,
-    means: [f64; 2],
+    means: [Amount; 2],
     runs: [usize; 2],
     interval: Option<[f64; 2]>,
     /// `None` if a side has a single run.
@@ -41,22 +42,29 @@ struct Difference {
 }
 
 impl Difference {
-    fn of(kind: Kind, samples: [&[f64]; 2], allowed: f64) -> Self {
-        let means @ [a, b] = samples.map(welch::mean);
-        let interval = welch::interval(samples);
+    /// `None` if a side lacks the figure.
+    fn of(kind: Kind, samples: [&[Amount]; 2], allowed: f64) -> Option<Self> {
+        let means = [Amount::mean(samples[0])?, Amount::mean(samples[1])?];
+        let [a, b] = means.map(|mean| mean.value);
+        let values = samples.map(|amounts| Vec::from_iter(amounts.iter().map(|amount| amount.value)));
+        let mut interval = welch::interval([&values[0], &values[1]]);
         let call = interval.map(|[from, to]| {
-            let begins_to_lose = LOSSES.contains(&kind.key.as_str()) && a == 0.0;
+            let begins_to_lose = LOSSES.contains(&kind.family.as_str()) && a == 0.0;
             if allowed.is_infinite() || (b - a).abs() <= (allowed + 1e-9) * a {
                 Call::Same
             } else if (from..=to).contains(&0.0) && !begins_to_lose {
                 Call::Inconclusive
-            } else if (b > a) == (kind.unit == Unit::PerSecond) {
+            } else if (b > a) == kind.is_more_better() {
                 Call::Better
             } else {
                 Call::Worse
             }
         });
-        Self { kind, means, runs: samples.map(<[f64]>::len), interval, call }
+        let call = call.map(|call| call.despite_bounds(&kind, means));
+        if means.iter().any(|mean| mean.is_lower_bound) {
+            interval = None;
+        }
+        Some(Self { kind, means, runs: samples.map(<[Amount]>::len), interval, call })
     }
 
     fn row(&self, scenario: &str) -> Vec<Cell> {
@@ -64,9 +72,9 @@ impl Difference {
         vec![
             Cell::text(scenario),
             Cell::text(&kind.key),
-            Cell::number(Some(*a), kind.unit),
-            Cell::number(Some(*b), kind.unit),
-            Cell::change(*a, *b),
+            Cell::amount(Some(*a), kind.unit),
+            Cell::amount(Some(*b), kind.unit),
+            Cell::change_of([*a, *b]),
             overview::interval_cell(*interval, kind.unit),
             Cell::text(format!("{} and {}", runs[0], runs[1])),
             call.map(Call::cell).unwrap_or_default(),
@@ -91,6 +99,8 @@ struct Findings {
     better: Vec<String>,
     /// What was not compared, in sentences.
     gaps: Vec<String>,
+    /// The runs that did not recover, in sentences.
+    not_recovered: Vec<String>,
     has_single_runs: bool,
     is_inconclusive: bool,
 }
@@ -101,21 +111,25 @@ impl Findings {
         let name = &runs[0][0].scenario;
         let mut differences = Vec::new();
         let mut gone = Vec::new();
-        for kind in figures::kinds().filter(|kind| kind.key != "offered") {
+        let all: Vec<&Amounts> = runs.into_iter().flatten().map(|run| &run.figures).collect();
+        for kind in figures::distinct_in(&all).into_iter().filter(|kind| kind.key != "offered") {
             let [a, b] =
                 runs.map(|runs| Vec::from_iter(runs.iter().filter_map(|run| run.figures.get(&kind.key).copied())));
-            let allowed = allowed(arguments, &kind.key).unwrap_or(ALLOWED);
+            let allowed = allowed(arguments, &kind.family).unwrap_or(ALLOWED);
+            let is_owed = kind.is_of_run() && allowed.is_finite() && !(is_a_simulated && is_simulated_only(&kind.key));
             match (a.is_empty(), b.is_empty()) {
-                (false, false) => differences.push(Difference::of(kind, [&a, &b], allowed)),
-                (false, true) if allowed.is_finite() && !(is_a_simulated && is_simulated_only(&kind.key)) => {
-                    gone.push(kind.key);
-                }
+                (false, false) => differences.extend(Difference::of(kind, [&a, &b], allowed)),
+                (false, true) if is_owed => gone.push(kind.key),
                 _ => {}
             }
         }
         if !gone.is_empty() {
             self.gaps.push(format!("In {name}, B lacks: {}; --allow FIGURE=any accepts that.", gone.join(", ")));
         }
+        let open = differences.iter().filter(|it| it.call == Some(Call::Unknown));
+        self.gaps.extend(undecided(name, open.map(|it| &it.kind), arguments));
+        let counts = runs.map(|runs| NotRecovered::count(runs.iter().map(|run| &run.figures)));
+        self.not_recovered.extend(overview::not_recovered_sentence(name, counts, ["in A", "in B"]));
         let without = runs.into_iter().flatten().filter(|run| run.figures.is_empty()).count();
         if without > 0 {
             self.gaps.push(format!("Runs of {name} that have no figures: {without}."));
@@ -146,6 +160,7 @@ impl Findings {
             ("BETTER", "good", 0)
         };
         sheet.set_verdict(verdict, tone);
+        sheet.answer.extend(self.not_recovered);
         for (word, called) in [("Worse", self.worse), ("Better", self.better)] {
             if !called.is_empty() {
                 sheet.answer.push(format!("{word}: {}.", called.join("; ")));
@@ -185,7 +200,7 @@ pub fn compare(sides: [&Side; 2], arguments: &CompareArguments, sheet: &mut Shee
         Table { hidden: 3, is_grouped: true, ..Table::new("all.figures", "Each scenario by figure", 2, &COLUMNS) };
     for runs in &scenarios {
         for difference in findings.add(*runs, a.is_simulated(), arguments) {
-            if arguments.verbose || difference.call != Some(Call::Same) || MAIN.contains(&&*difference.kind.key) {
+            if arguments.verbose || difference.call != Some(Call::Same) || is_main(&difference.kind) {
                 table.rows.push(difference.row(&runs[0][0].scenario));
                 sheet.explain(&difference.kind);
             }
@@ -216,7 +231,18 @@ mod tests {
     use super::*;
 
     fn call(key: &str, a: &[f64], b: &[f64], allowed: f64) -> Option<Call> {
-        Difference::of(figures::some(&[key]).remove(0), [a, b], allowed).call
+        let [a, b] = [a, b].map(|values| Vec::from_iter(values.iter().copied().map(Amount::exact)));
+        Difference::of(figures::some(&[key]).remove(0), [&a, &b], allowed)?.call
+    }
+
+    #[test]
+    fn two_bounds_are_neither_the_same_nor_better() {
+        let call = |a: Amount, b: Amount| {
+            Difference::of(figures::some(&["recovered"]).remove(0), [&[a; 2], &[b; 2]], 0.01).unwrap().call
+        };
+        assert_eq!(call(Amount::at_least(25.0), Amount::at_least(25.0)), Some(Call::Unknown));
+        assert_eq!(call(Amount::at_least(25.0), Amount::at_least(4.0)), Some(Call::Unknown));
+        assert_eq!(call(Amount::at_least(25.0), Amount::exact(4.0)), Some(Call::Better));
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use pages::odds;
 use statrs::distribution::StudentsT;
 
-pub fn mean(values: &[f64]) -> f64 {
+fn mean(values: &[f64]) -> f64 {
     values.iter().sum::<f64>() / values.len() as f64
 }
 

@@ -6,6 +6,9 @@ use search::figures::Figures;
 /// With a lower p99, records that a short phase lacks are only on their way.
 const WAITING_US: f64 = 500_000.0;
 
+/// The median p99 of fewer seeds may double by chance.
+const SEEDS_FOR_TAILS: usize = 5;
+
 /// Infinite if no record was sent.
 fn p99(point: &Figures) -> f64 {
     point.get("p99").copied().unwrap_or(f64::INFINITY)
@@ -24,9 +27,22 @@ fn magnitude(value: &str) -> Option<f64> {
     plain.or_else(|| with_unit().or_else(|| units::percent(value)).map(|it| it as f64))
 }
 
+/// Whether the least of the values is clearly harder than the largest. More load is never easier.
+fn is_harder(least: &Figures, largest: &Figures, seeds: usize) -> bool {
+    let exceeds = |one: &Figures, other: &Figures, key: &str, factor: f64| {
+        one.get(key).zip(other.get(key)).is_some_and(|(one, other)| *one > factor * other)
+    };
+    if is_overloaded(largest) || exceeds(largest, least, "offered", 1.2) {
+        return false;
+    }
+    let is_slower = |key| exceeds(least, largest, key, 2.0);
+    is_overloaded(least) || is_slower("p99") && (seeds >= SEEDS_FOR_TAILS || is_slower("p50"))
+}
+
 /// The indexes of the values from easy to hard, whatever order they were given in. Numbers rise, or fall if the least
-/// is clearly harder than the largest. Words have no order but that of their figures.
-pub fn order(values: &[&str], points: &[Figures]) -> Vec<usize> {
+/// is clearly harder than the largest. Words have no order but that of their figures. The points are
+/// the medians of so many `seeds`.
+pub fn order(values: &[&str], points: &[Figures], seeds: usize) -> Vec<usize> {
     let mut order: Vec<usize> = (0..values.len()).collect();
     order.sort_by_key(|index| values[*index]);
     let Some(magnitudes) = values.iter().map(|value| magnitude(value)).collect::<Option<Vec<f64>>>() else {
@@ -36,7 +52,7 @@ pub fn order(values: &[&str], points: &[Figures]) -> Vec<usize> {
     };
     order.sort_by(|one, other| magnitudes[*one].total_cmp(&magnitudes[*other]));
     let [least, largest] = [order[0], order[order.len() - 1]].map(|index| &points[index]);
-    if !is_overloaded(largest) && (is_overloaded(least) || p99(least) > 2.0 * p99(largest)) {
+    if is_harder(least, largest, seeds) {
         order.reverse();
     }
     order
@@ -71,6 +87,19 @@ mod tests {
     use super::*;
 
     #[test]
+    fn neither_the_tail_of_one_seed_nor_a_light_load_turns_the_order_round() {
+        let point = |[offered, p50, p99]: [f64; 3]| {
+            let figures = [("offered", offered), ("throughput", offered), ("p50", p50), ("p99", p99)];
+            Figures::from(figures.map(|(key, value)| (key.to_owned(), value)))
+        };
+        let order = |least, seeds| order(&["1", "2"], &[point(least), point([100.0, 1.0, 5.0])], seeds);
+        assert_eq!(order([100.0, 1.0, 50.0], 1), [0, 1]);
+        assert_eq!(order([100.0, 1.0, 50.0], 5), [1, 0]);
+        assert_eq!(order([100.0, 9.0, 50.0], 1), [1, 0]);
+        assert_eq!(order([10.0, 9.0, 50.0], 5), [0, 1]);
+    }
+
+    #[test]
     fn every_order_of_the_values_has_the_same_knee() {
         for (sweep, expected) in [
             ([("900/s", 5.0), ("2k/s", 4.0), ("10k/s", 50.0)], "2k/s"),
@@ -81,7 +110,7 @@ mod tests {
             for given in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
                 let values = given.map(|index| sweep[index].0);
                 let points = given.map(|index| Figures::from([("p99".to_owned(), sweep[index].1)]));
-                let order = order(&values, &points);
+                let order = order(&values, &points, SEEDS_FOR_TAILS);
                 let ordered: Vec<Figures> = order.iter().map(|index| points[*index].clone()).collect();
                 let Knee::At(at) = knee(&ordered) else { panic!("no knee in {values:?}") };
                 assert_eq!(values[order[at]], expected, "{values:?}");

@@ -3,8 +3,9 @@
 use computer::folder::marked;
 use pages::plot::Axis;
 use pages::sheet::{Cell, Sheet, Table};
+use search::amount::{Amount, Ranking};
 use search::child::{ChildRun, Report};
-use search::figures::{self, Figures, Unit};
+use search::figures::{self, Amounts, Figures, NotRecovered, Unit};
 
 use super::arguments::{MessageFormat, SweepArguments};
 use super::knee::{self, Knee, knee};
@@ -13,6 +14,8 @@ use crate::shared::load::load;
 use crate::shared::terminal::Terminal;
 
 const FIGURES: &[&str] = &["offered", "throughput", "capacity", "p50", "p99", "p99.9", "outage", "errors"];
+/// The figures that have rows in a second table.
+const FURTHER: &[&str] = &["e2e-p99", "lag", "recovered", "evicted", "repeated"];
 const VALUES_MAX: usize = 200;
 
 /// Splits a value at the commas outside of brackets and quotation marks.
@@ -125,7 +128,7 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
 /// `runs` has those of each value.
 fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]]) {
     let points: Vec<Figures> = runs.iter().copied().map(medians).collect();
-    let order = knee::order(values, &points);
+    let order = knee::order(values, &points, runs[0].len());
     let values: Vec<&str> = order.iter().map(|index| values[*index]).collect();
     let runs: Vec<&[FinishedRun]> = order.iter().map(|index| runs[*index]).collect();
     let points: Vec<Figures> = order.iter().map(|index| points[*index].clone()).collect();
@@ -161,11 +164,11 @@ fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]]) 
         format!("Medians of {} seeds", runs[0].len())
     };
     let mut table = Table { hidden: 1, ..Table::new("values", &title, 1, &columns) };
-    for (index, (point, runs)) in points.iter().zip(runs).enumerate() {
+    for (index, runs) in runs.iter().enumerate() {
         let command = runs[0].child.command();
         let passed = runs.iter().filter(|run| run.line.why.is_empty()).count();
         let mut row = vec![Cell::text(values[index]).of_run(&command)];
-        row.extend(kinds.iter().map(|kind| Cell::number(point.get(&kind.key).copied(), kind.unit)));
+        row.extend(kinds.iter().map(|kind| Cell::amount(median(runs, &kind.key), kind.unit)));
         row.extend([
             Cell::text(passed),
             Cell::text(if knee == Knee::At(index) { "<- knee" } else { "" }).toned("bad"),
@@ -174,6 +177,7 @@ fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]]) 
         table.rows.push(row);
     }
     sheet.tables.push(table);
+    add_further(sheet, &values, &runs);
 
     let axis = Axis {
         name: key,
@@ -185,8 +189,10 @@ fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]]) 
         for kind in kinds.iter().filter(|kind| keys.contains(&kind.key.as_str())) {
             series.push((kind.key.as_str(), points.iter().map(|point| point.get(&kind.key).copied()).collect()));
         }
+        let is_bound = |key: &&str| runs.iter().any(|own| median(own, key).is_some_and(|it| it.is_lower_bound));
+        let note = if keys.iter().any(is_bound) { ", with lower bounds" } else { "" };
         if !series.is_empty() {
-            sheet.plots.push((file, axis.plot(title, unit, &series)));
+            sheet.plots.push((file, axis.plot(&format!("{title}{note}"), unit, &series)));
         }
     };
     add_plot("throughput", "Throughput", Unit::PerSecond, &["offered", "throughput", "capacity"]);
@@ -194,15 +200,62 @@ fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]]) 
     add_plot("outage", "Outage", Unit::Micros, &["outage"]);
 }
 
+/// The median of a figure in those of the runs that have it.
+fn median(runs: &[FinishedRun], key: &str) -> Option<Amount> {
+    Ranking::of(runs.iter().filter_map(|run| run.line.amount(key))).median()
+}
+
 /// The median of each of [`FIGURES`] that the runs have.
 fn medians(runs: &[FinishedRun]) -> Figures {
-    let mut medians = Figures::new();
-    for &key in FIGURES {
-        if let Some([_, median, _]) = figures::range(runs.iter().map(|run| &run.line.figures), key) {
-            medians.insert(key.to_owned(), median);
+    FIGURES.iter().filter_map(|&key| Some((key.to_owned(), median(runs, key)?.value))).collect()
+}
+
+/// Adds the table of [`FURTHER`] figures and of objectives, and the runs that did not recover.
+fn add_further(sheet: &mut Sheet, values: &[&str], runs: &[&[FinishedRun]]) {
+    let amounts: Vec<Vec<Amounts>> =
+        runs.iter().map(|own| own.iter().map(|run| run.line.amounts()).collect()).collect();
+    let columns = [
+        ("figure", "Of the run, of a load or group, or of an objective"),
+        ("value", "Of the key"),
+        ("median", "Of its seeds; > marks a lower bound"),
+        ("worst", "Of its seeds"),
+        ("seeds", "Those that have the figure"),
+        ("unit", "Of the median and the worst"),
+    ];
+    let mut table = Table { hidden: 1, is_grouped: true, ..Table::new("figures", "Further figures", 2, &columns) };
+    for kind in figures::distinct_in(&Vec::from_iter(amounts.iter().flatten())) {
+        let family = kind.family.as_str();
+        if !(kind.is_of_objective() || FURTHER.contains(&family) || kind.is_of_load() && FIGURES.contains(&family)) {
+            continue;
+        }
+        for (value, own) in values.iter().zip(&amounts) {
+            let own: Vec<Amount> = own.iter().filter_map(|run| run.get(&kind.key).copied()).collect();
+            let ranking = Ranking::of(own.iter().copied());
+            let worst = if kind.is_more_better() { 0 } else { own.len().saturating_sub(1) };
+            table.rows.push(vec![
+                Cell::text(&kind.key),
+                Cell::text(value),
+                Cell::amount(ranking.median(), kind.unit),
+                Cell::amount(ranking.at(worst), kind.unit),
+                Cell::text(own.len()),
+                Cell::text(kind.unit.word()),
+            ]);
+        }
+        sheet.explain(&kind);
+    }
+    if !table.rows.is_empty() {
+        sheet.tables.push(table);
+    }
+    let mut counts = Vec::new();
+    for (value, own) in values.iter().zip(&amounts) {
+        let NotRecovered { runs, of } = NotRecovered::count(own);
+        if runs > 0 {
+            counts.push(format!("{runs} of {of} at {value}"));
         }
     }
-    medians
+    if !counts.is_empty() {
+        sheet.answer.push(format!("Runs that did not recover: {}.", counts.join(", ")));
+    }
 }
 
 #[cfg(test)]

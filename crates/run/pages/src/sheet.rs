@@ -8,6 +8,7 @@ use std::path::Path;
 
 use computer::{folder, program};
 use report::{csv_line, table, words_of, wrap};
+use search::amount::Amount;
 use search::figures::{Kind, Unit};
 use serde::Serialize;
 
@@ -21,6 +22,9 @@ pub struct Cell {
     /// The number behind the text.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub value: Option<f64>,
+    /// Whether that number is only a lower bound.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_lower_bound: bool,
     /// `good`, `warn`, `bad` or `dim`.
     #[serde(skip_serializing_if = "str::is_empty")]
     pub tone: &'static str,
@@ -36,6 +40,17 @@ impl Cell {
 
     pub fn number(value: Option<f64>, unit: Unit) -> Self {
         Self { value, ..Self::text(value.map_or(String::new(), |value| unit.show(value))) }
+    }
+
+    /// A number, or a lower bound like `> 25.0s`.
+    pub fn amount(amount: Option<Amount>, unit: Unit) -> Self {
+        let Some(amount @ Amount { value, is_lower_bound }) = amount else { return Self::default() };
+        Self { value: Some(value), is_lower_bound, ..Self::text(unit.show_amount(amount)) }
+    }
+
+    /// The [`Self::change`] of exact amounts. A bound has none.
+    pub fn change_of([from, to]: [Amount; 2]) -> Self {
+        if from.is_lower_bound || to.is_lower_bound { Self::default() } else { Self::change(from.value, to.value) }
     }
 
     /// By how much `to` differs from `from`, in percent.
@@ -119,11 +134,20 @@ impl Table {
         out
     }
 
+    /// If a cell is only a lower bound, a last column names the columns of such cells.
     fn csv(&self) -> String {
-        let head: Vec<String> = self.columns.iter().map(|(name, _)| name.clone()).collect();
+        let has_bounds = self.rows.iter().flatten().any(|cell| cell.is_lower_bound);
+        let mut head: Vec<String> = self.columns.iter().map(|(name, _)| name.clone()).collect();
+        if has_bounds {
+            head.push("lower bounds".to_owned());
+        }
         let mut text = csv_line(&head);
         for row in &self.rows {
-            let cells: Vec<String> = row.iter().map(Cell::csv).collect();
+            let mut cells: Vec<String> = row.iter().map(Cell::csv).collect();
+            if has_bounds {
+                let bounds = row.iter().zip(&head).filter(|(cell, _)| cell.is_lower_bound);
+                cells.push(bounds.map(|(_, name)| name.as_str()).collect::<Vec<_>>().join("; "));
+            }
             text.push_str(&csv_line(&cells));
         }
         text
@@ -202,5 +226,21 @@ impl Sheet {
         save("summary.txt", &text)?;
         save("report.json", &format!("{json:#}\n"))?;
         save("report.html", &page)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lower_bound_is_marked_in_each_form_of_a_table() {
+        let mut table = Table::new("", "", 0, &[("A", ""), ("B", "")]);
+        table.rows.push([Amount::exact(4.0), Amount::exact(5.0)].map(|it| Cell::amount(Some(it), Unit::Count)).into());
+        assert_eq!(table.csv(), "A,B\r\n4,5\r\n");
+        table.rows[0][1] = Cell::amount(Some(Amount::at_least(25.0)), Unit::Count);
+        assert_eq!(table.csv(), "A,B,lower bounds\r\n4,25,B\r\n");
+        assert!(table.text().contains("> 25"), "{}", table.text());
+        assert_eq!(serde_json::json!(table)["rows"][0][1]["is_lower_bound"], true);
     }
 }

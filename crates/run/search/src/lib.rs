@@ -5,6 +5,7 @@
 
 #![doc(hidden)]
 
+pub mod amount;
 pub mod child;
 pub mod divergence;
 pub mod figures;

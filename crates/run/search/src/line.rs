@@ -2,7 +2,7 @@
 //!
 //! [`Line::of`] makes it from the result, so that a run that passes needs no folder and no plots.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use explain::diagnosis::Diagnosis;
@@ -13,7 +13,8 @@ use report::{CheckOutcome, Cost, RunResult, SloRow, SloVerdict, Verdict};
 use serde::{Deserialize, Deserializer, Serialize};
 use sim::{Recorded, Trace};
 
-use crate::figures::{self, Figures};
+use crate::amount::Amount;
+use crate::figures::{self, Amounts, Figures};
 use crate::judged::JudgedItems;
 
 /// A fault that began.
@@ -116,7 +117,8 @@ pub struct Line {
     pub latency: Option<Percentiles>,
     /// The longest unavailability after a fault in ns.
     pub unavailable_ns: Option<u64>,
-    /// The longest recovery in ns. One that was not seen counts with the time for which it certainly lasted.
+    /// The longest recovery in ns. One that was not seen counts with the time for which it certainly lasted;
+    /// the figure `recovered` tells the two apart.
     pub recover_ns: Option<u64>,
     /// The number of effects of each fault that began, by its word.
     pub faults: BTreeMap<String, u64>,
@@ -126,6 +128,9 @@ pub struct Line {
     pub stuck: Option<String>,
     #[serde(default)]
     pub figures: Figures,
+    /// The keys of the `figures` that are only lower bounds. Earlier releases did not record them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub lower_bounds: BTreeSet<String>,
     #[serde(default)]
     pub checks: JudgedItems,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -163,7 +168,7 @@ impl Line {
         for row in &measured.faults {
             *faults.entry(row.span.kind.clone()).or_insert(0) += row.span.hits;
         }
-        Self {
+        let line = Self {
             seed: result.seed,
             trace: result.trace_hash.clone(),
             command: result.command(),
@@ -184,7 +189,8 @@ impl Line {
             faults,
             reached: (0..result.sometimes.len()).filter(|index| result.sometimes[*index].1 > 0).collect(),
             stuck: result.stuck.first().map(|row| row.class.clone()),
-            figures: figures::of(&measured.into(), Some(&result.into())),
+            figures: Figures::new(),
+            lower_bounds: BTreeSet::new(),
             checks: JudgedItems::of(result),
             objectives: result.slo.iter().map(Objective::of).collect(),
             unserved: measured.unserved.clone(),
@@ -192,7 +198,28 @@ impl Line {
             peak_bytes: cost.peak_bytes,
             checkpoints: Vec::new(),
             recorded: Vec::new(),
+        };
+        line.with_amounts(figures::of_result(&result.into()))
+    }
+
+    pub(crate) fn with_amounts(mut self, amounts: Amounts) -> Self {
+        for (key, amount) in amounts {
+            if amount.is_lower_bound {
+                self.lower_bounds.insert(key.clone());
+            }
+            self.figures.insert(key, amount.value);
         }
+        self
+    }
+
+    /// One of the `figures`, if the run has it.
+    pub fn amount(&self, key: &str) -> Option<Amount> {
+        Some(Amount { value: *self.figures.get(key)?, is_lower_bound: self.lower_bounds.contains(key) })
+    }
+
+    /// All `figures`.
+    pub fn amounts(&self) -> Amounts {
+        self.figures.keys().filter_map(|key| Some((key.clone(), self.amount(key)?))).collect()
     }
 
     /// Adds what is needed to find the first difference between two runs.

@@ -1,9 +1,10 @@
 //! What `whatif` and `compare` show of their cases or scenarios: one table, and the sentences above it.
 
 use pages::sheet::{Cell, Sheet, Table};
-use search::figures::Unit;
+use search::amount::Amount;
+use search::figures::{NotRecovered, Unit};
 
-use super::pairs::{Call, Difference};
+use super::pairs::{Call, Difference, Pair};
 
 /// A case of `whatif`, or a scenario of `compare`.
 pub struct Compared {
@@ -13,6 +14,8 @@ pub struct Compared {
     pub main: Vec<String>,
     /// For each difference: the command of its worst seed, if a seed got worse.
     pub worst: Vec<Option<String>>,
+    /// Before and after.
+    pub not_recovered: [NotRecovered; 2],
 }
 
 /// How a command names what it compares.
@@ -31,6 +34,22 @@ impl Compared {
     }
 }
 
+pub fn not_recovered(pairs: &[Pair<'_>]) -> [NotRecovered; 2] {
+    [0, 1].map(|side| NotRecovered::count(pairs.iter().map(|pair| pair[side])))
+}
+
+/// The runs that did not recover in words, if there are any.
+pub fn not_recovered_sentence(name: &str, counts: [NotRecovered; 2], when: [&str; 2]) -> Option<String> {
+    if counts.iter().all(|count| count.runs == 0) {
+        return None;
+    }
+    let [a, b] = [0, 1].map(|side| match counts[side] {
+        NotRecovered { of: 0, .. } => format!("an unknown number {}", when[side]),
+        NotRecovered { runs, of } => format!("{runs} of {of} {}", when[side]),
+    });
+    Some(format!("Runs of \"{name}\" that did not recover: {a} and {b}."))
+}
+
 /// Whether a figure has this call anywhere.
 pub fn has(all: &[Compared], call: Call) -> bool {
     all.iter().flat_map(|it| &it.differences).any(|it| it.call == call)
@@ -44,7 +63,9 @@ pub fn add(sheet: &mut Sheet, all: &[Compared], words: &Words) {
         sheet.answer.push("No acknowledged record is lost on either side; compacted topics do not count.".to_owned());
     }
     sheet.answer.extend(losses);
-    for (call, word) in [(Call::Worse, "Worse"), (Call::Better, "Better")] {
+    sheet.answer.extend(all.iter().filter_map(|it| not_recovered_sentence(&it.name, it.not_recovered, words.when)));
+    let unknown = "Unknown, since runs ended with only lower bounds";
+    for (call, word) in [(Call::Worse, "Worse"), (Call::Better, "Better"), (Call::Unknown, unknown)] {
         let mut called = Vec::new();
         for Compared { name, differences, .. } in all {
             let keys: Vec<&str> =
@@ -67,10 +88,11 @@ pub fn add(sheet: &mut Sheet, all: &[Compared], words: &Words) {
 /// A loss of records in words.
 fn loss(name: &str, lost: &Difference, words: &Words) -> String {
     let [a, b] = [0, 1].map(|side| {
-        let amount = if lost.means[side] == 0.0 { "none".to_owned() } else { Unit::Count.show(lost.means[side]) };
+        let mean = lost.means[side].value;
+        let amount = if mean == 0.0 { "none".to_owned() } else { Unit::Count.show(mean) };
         format!("{amount} {}", words.when[side])
     });
-    let whose = if lost.means.contains(&0.0) { "" } else { " on both sides" };
+    let whose = if lost.means.contains(&Amount::exact(0.0)) { "" } else { " on both sides" };
     let mean = if lost.seeds > 1 { format!(", in the mean of {} seeds", lost.seeds) } else { String::new() };
     format!("Acknowledged records are lost{whose} in \"{name}\": {a} and {b}{mean}.")
 }
@@ -135,9 +157,9 @@ fn row(name: &str, difference: &Difference, command: Option<String>) -> Vec<Cell
     vec![
         Cell::text(name),
         Cell::text(&kind.key).toned(if difference.is_loss_of_records() { "bad" } else { "" }),
-        Cell::number(Some(means[0]), kind.unit),
-        Cell::number(Some(means[1]), kind.unit),
-        Cell::change(means[0], means[1]),
+        Cell::amount(Some(means[0]), kind.unit),
+        Cell::amount(Some(means[1]), kind.unit),
+        Cell::change_of(*means),
         interval_cell(*interval, kind.unit),
         Cell::text(format!("{agreeing} of {seeds}")),
         Cell { command: command.clone(), ..difference.verdict() },
@@ -152,14 +174,15 @@ fn row(name: &str, difference: &Difference, command: Option<String>) -> Vec<Cell
 mod tests {
     use super::*;
     use search::figures;
-    use search::figures::Figures;
+    use search::figures::Amounts;
 
     fn answer(lost: [f64; 2]) -> Sheet {
         let case = |name: &str, key: &str, values: [f64; 2]| {
-            let [a, b] = values.map(|value| Figures::from([(key.to_owned(), value)]));
+            let [a, b] = values.map(|value| Amounts::from([(key.to_owned(), Amount::exact(value))]));
             let kind = figures::some(&[key]).remove(0);
             let differences = Vec::from_iter(Difference::of(kind, &[[&a, &b]], 0.05, 0.05));
-            Compared { name: name.to_owned(), differences, main: Vec::new(), worst: vec![None] }
+            let not_recovered = not_recovered(&[[&a, &b]]);
+            Compared { name: name.to_owned(), differences, main: Vec::new(), worst: vec![None], not_recovered }
         };
         let mut sheet = Sheet::default();
         let words = Words { subject: "case", sides: ["before", "after"], when: ["before", "after"] };
@@ -176,6 +199,15 @@ mod tests {
         );
         assert_eq!(sheet.tables[0].rows[0][1].text, "lost");
         assert_eq!(answer([0.0, 7.0]).answer[0], "Acknowledged records are lost in \"cut\": none before and 7 after.");
+    }
+
+    #[test]
+    fn runs_that_did_not_recover_are_counted_only_where_runs_can_tell() {
+        let [yes, no] = [0.0, 1.0].map(|it| Amounts::from([("not-recovered".to_owned(), Amount::exact(it))]));
+        let said = |pairs: &[Pair<'_>]| not_recovered_sentence("cut", not_recovered(pairs), ["in A", "in B"]);
+        assert_eq!(said(&[[&yes, &yes]]), None);
+        assert!(said(&[[&yes, &no], [&no, &no]]).unwrap().ends_with(": 1 of 2 in A and 2 of 2 in B."));
+        assert!(said(&[[&Amounts::new(), &no]]).unwrap().ends_with(": an unknown number in A and 1 of 1 in B."));
     }
 
     #[test]

@@ -2,15 +2,16 @@
 //!
 //! Each pair is exact. But any change moves all later events, so a figure also differs by chance, from seed to seed in
 //! either direction. A difference therefore counts only if all seeds have it, or if their mean is beyond such chance.
-//! A loss that rises from zero is no matter of chance.
+//! A loss that rises from zero is no matter of chance. A lower bound decides only what every larger value would.
 
 use pages::odds;
 use pages::sheet::{Cell, Table};
-use search::figures::{Figures, Kind, Unit};
+use search::amount::Amount;
+use search::figures::{Amounts, Kind, OBJECTIVES};
 use statrs::distribution::StudentsT;
 
 /// The figures of a seed before and after a change.
-pub type Pair<'a> = [&'a Figures; 2];
+pub type Pair<'a> = [&'a Amounts; 2];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Call {
@@ -20,15 +21,32 @@ pub enum Call {
     Worse,
     /// Seeds differ, and chance explains that or their mean is as allowed.
     Inconclusive,
+    /// Lower bounds leave open which side has more.
+    Unknown,
 }
 
 impl Call {
+    /// What is left of a call that took the amounts before and after as exact. One bound can show that its side has
+    /// more, and nothing else.
+    pub const fn despite_bounds(self, kind: &Kind, [before, after]: [Amount; 2]) -> Self {
+        let has_risen = match self {
+            Self::Better => Some(kind.is_more_better()),
+            Self::Worse => Some(!kind.is_more_better()),
+            Self::Same | Self::Inconclusive | Self::Unknown => None,
+        };
+        match ([before.is_lower_bound, after.is_lower_bound], has_risen) {
+            ([false, false], _) | ([false, true], Some(true)) | ([true, false], Some(false)) => self,
+            _ => Self::Unknown,
+        }
+    }
+
     pub fn cell(self) -> Cell {
         let (word, tone) = match self {
             Self::Same => ("same", "dim"),
             Self::Better => ("better", "good"),
             Self::Worse => ("WORSE", "bad"),
             Self::Inconclusive => ("inconclusive", "dim"),
+            Self::Unknown => ("unknown", "warn"),
         };
         Cell::text(word).toned(tone)
     }
@@ -37,9 +55,9 @@ impl Call {
 pub struct Difference {
     pub kind: Kind,
     /// The means before and after.
-    pub means: [f64; 2],
+    pub means: [Amount; 2],
     /// Of after less before: that of the mean with the confidence of [`t`], or with too few seeds for that their
-    /// least and largest. One seed has none.
+    /// least and largest. One seed has none, and lower bounds have none.
     pub interval: Option<[f64; 2]>,
     pub seeds: usize,
     pub better: usize,
@@ -66,14 +84,24 @@ fn t(values: usize) -> f64 {
 /// The share by which chance often moves a figure of one seed. A tail depends on a few records, and events on whether a
 /// thread has just gone to sleep.
 pub fn chance(kind: &Kind, pairs: &[Pair<'_>]) -> f64 {
-    let syncs_seldom =
-        |[a, _]: &Pair<'_>| a.get("syncs").zip(a.get("throughput")).is_some_and(|(each, rate)| each * rate < 50.0);
-    match kind.key.as_str() {
-        "p99" | "p99.9" | "e2e-p99" | "outage" | "capacity" => 0.1,
+    let syncs_seldom = |[a, _]: &Pair<'_>| {
+        a.get("syncs").zip(a.get("throughput")).is_some_and(|(each, rate)| each.value * rate.value < 50.0)
+    };
+    match kind.family.as_str() {
+        "p99" | "p99.9" | "e2e-p99" | "outage" | "capacity" | "lag" | "recovered" | OBJECTIVES => 0.1,
         "p90" | "events" | "cpu" | "client-cpu" => 0.05,
         "sync-time" if pairs.iter().any(syncs_seldom) => 0.1,
         // Retries after a fault draw their back-off.
         key if !key.starts_with("service-") && pairs.iter().any(|[a, _]| a.contains_key("outage")) => 0.05,
+        _ => 0.0,
+    }
+}
+
+/// A difference up to this says nothing about a single seed: lag is sampled, and recovery is tried in steps of 50 ms.
+fn resolution(kind: &Kind) -> f64 {
+    match kind.family.as_str() {
+        "lag" => 10.0,
+        "recovered" => 100_000.0,
         _ => 0.0,
     }
 }
@@ -83,49 +111,61 @@ impl Difference {
     /// if each differs by more than `chance`, too. `None` if no pair has the figure.
     pub fn of(kind: Kind, pairs: &[Pair<'_>], allowed: f64, chance: f64) -> Option<Self> {
         let of_pair = |(index, [a, b]): (usize, &Pair<'_>)| Some((index, [*a.get(&kind.key)?, *b.get(&kind.key)?]));
-        let values: Vec<(usize, [f64; 2])> = pairs.iter().enumerate().filter_map(of_pair).collect();
-        let loss = |[a, b]: [f64; 2]| if kind.unit == Unit::PerSecond { a - b } else { b - a };
-        let call = |pair: [f64; 2]| match loss(pair) {
-            loss if allowed.is_infinite() || loss.abs() <= (allowed + 1e-9) * pair[0] => Call::Same,
+        let values: Vec<(usize, [Amount; 2])> = pairs.iter().enumerate().filter_map(of_pair).collect();
+        let mean = |side: usize| Amount::mean(&Vec::from_iter(values.iter().map(|(_, pair)| pair[side])));
+        let means = [mean(0)?, mean(1)?];
+        let loss = |[a, b]: [Amount; 2]| if kind.is_more_better() { a.value - b.value } else { b.value - a.value };
+        let call = |pair: [Amount; 2]| match loss(pair) {
+            loss if allowed.is_infinite() || loss.abs() <= (allowed + 1e-9) * pair[0].value => Call::Same,
             0.0.. => Call::Worse,
             _ => Call::Better,
         };
+        let certain = |pair: [Amount; 2]| call(pair).despite_bounds(&kind, pair);
         let seeds = values.len();
         let count = values.len() as f64;
-        let with = |wanted| values.iter().filter(move |(_, pair)| call(*pair) == wanted);
+        let with = |wanted| values.iter().filter(move |(_, pair)| certain(*pair) == wanted);
         let better = with(Call::Better).count();
         let worse = with(Call::Worse).count();
         let worst =
             with(Call::Worse).rev().max_by(|one, other| loss(one.1).total_cmp(&loss(other.1))).map(|(index, _)| *index);
 
-        let means = [0, 1].map(|side| values.iter().map(|(_, pair)| pair[side]).sum::<f64>() / count);
         let variance = values.iter().map(|(_, pair)| (loss(*pair) - loss(means)).powi(2)).sum::<f64>() / (count - 1.0);
-        let agree = better.max(worse) == seeds && values.iter().all(|(_, pair)| loss(*pair).abs() > chance * pair[0]);
+        let is_beyond_chance = |pair: [Amount; 2]| loss(pair).abs() > resolution(&kind).max(chance * pair[0].value);
+        let agree = better.max(worse) == seeds && values.iter().all(|(_, pair)| is_beyond_chance(*pair));
         let margin = t(seeds) * (variance / count).sqrt();
         let is_clear = agree || loss(means).abs() > margin;
         let interval = if margin.is_finite() {
-            [-margin, margin].map(|margin| means[1] - means[0] + margin)
+            [-margin, margin].map(|margin| means[1].value - means[0].value + margin)
         } else {
-            [f64::min, f64::max].map(|end| values.iter().map(|(_, [a, b])| b - a).fold(f64::NAN, end))
+            [f64::min, f64::max].map(|end| values.iter().map(|(_, [a, b])| b.value - a.value).fold(f64::NAN, end))
         };
-        let interval = (seeds > 1).then_some(interval);
-        let begins_to_lose = LOSSES.contains(&kind.key.as_str()) && with(Call::Worse).any(|(_, [a, _])| *a == 0.0);
+        let is_exact = means.iter().all(|mean| !mean.is_lower_bound);
+        let interval = (seeds > 1 && is_exact).then_some(interval);
+        let begins_to_lose =
+            LOSSES.contains(&kind.family.as_str()) && with(Call::Worse).any(|(_, [a, _])| a.value == 0.0);
         let call = match call(means) {
             _ if better + worse == 0 => Call::Same,
             _ if begins_to_lose && better == 0 => Call::Worse,
             clear @ (Call::Better | Call::Worse) if is_clear => clear,
             _ => Call::Inconclusive,
         };
-        (seeds > 0).then_some(Self { kind, means, interval, seeds, better, worse, worst, call })
+        let call = call.despite_bounds(&kind, means);
+        Some(Self { kind, means, interval, seeds, better, worse, worst, call })
     }
 
     /// Whether this counts lost records, and a side has some.
     pub fn is_loss_of_records(&self) -> bool {
-        self.kind.key == "lost" && self.means != [0.0; 2]
+        self.kind.key == "lost" && self.means != [Amount::exact(0.0); 2]
     }
 
     pub fn is_mean_worse(&self) -> bool {
-        (self.means[1] > self.means[0]) != (self.kind.unit == Unit::PerSecond)
+        (self.means[1].value > self.means[0].value) != self.kind.is_more_better()
+    }
+
+    /// A name in a plot, which says so if a mean is only a lower bound.
+    pub fn label(&self, name: &str) -> String {
+        let has_bound = self.means.iter().any(|mean| mean.is_lower_bound);
+        if has_bound { format!("{name} (lower bound)") } else { name.to_owned() }
     }
 
     pub fn verdict(&self) -> Cell {
@@ -134,8 +174,8 @@ impl Difference {
 
     /// The row in a [`table`]. `worst` is the cell of the worst seed.
     pub fn row(&self, worst: Cell) -> Vec<Cell> {
-        let [a, b] = self.means.map(|mean| Cell::number(Some(mean), self.kind.unit));
-        let change = Cell::change(self.means[0], self.means[1]);
+        let [a, b] = self.means.map(|mean| Cell::amount(Some(mean), self.kind.unit));
+        let change = Cell::change_of(self.means);
         let command = Cell::text(worst.command.as_deref().unwrap_or_default());
         let [better, worse] = [self.better, self.worse].map(Cell::text);
         vec![
@@ -181,7 +221,12 @@ mod tests {
     use search::figures;
 
     fn difference(key: &str, before: &[f64], after: &[f64], allowed: f64) -> Difference {
-        let runs = |values: &[f64]| Vec::from_iter(values.iter().map(|it| Figures::from([(key.to_owned(), *it)])));
+        let exact = |values: &[f64]| Vec::from_iter(values.iter().copied().map(Amount::exact));
+        of_amounts(key, &exact(before), &exact(after), allowed)
+    }
+
+    fn of_amounts(key: &str, before: &[Amount], after: &[Amount], allowed: f64) -> Difference {
+        let runs = |values: &[Amount]| Vec::from_iter(values.iter().map(|it| Amounts::from([(key.to_owned(), *it)])));
         let before = runs(before);
         let after = runs(after);
         let pairs: Vec<Pair<'_>> = before.iter().cycle().zip(&after).map(Into::into).collect();
@@ -195,6 +240,33 @@ mod tests {
 
     fn call(key: &str, after: &[f64], allowed: f64) -> (Call, Option<usize>) {
         call_from(key, &[100.0], after, allowed)
+    }
+
+    #[test]
+    fn a_bound_decides_only_what_every_larger_value_would() {
+        let call = |key, before, after| of_amounts(key, &[before], &[after], 0.01).call;
+        let [short, long] = [4e6, 25e6].map(Amount::exact);
+        let [above_short, above_long] = [4e6, 25e6].map(Amount::at_least);
+        assert_eq!(call("recovered", short, above_long), Call::Worse);
+        assert_eq!(call("recovered", above_long, short), Call::Better);
+        assert_eq!(call("capacity", short, above_long), Call::Better);
+        assert_eq!(call("capacity", above_long, short), Call::Worse);
+        for [one, other] in [[above_long; 2], [above_long, above_short], [long, above_short], [long, above_long]] {
+            assert_eq!([call("recovered", one, other), call("recovered", other, one)], [Call::Unknown; 2]);
+        }
+        // The one seed that did not recover may outweigh all that got better.
+        let mut after = vec![short; 19];
+        after.push(above_short);
+        let difference = of_amounts("recovered", &[long], &after, 0.01);
+        assert_eq!((difference.call, difference.better, difference.interval), (Call::Unknown, 19, None));
+        assert_eq!(difference.row(Cell::default())[2].text, "> 4.00s");
+    }
+
+    #[test]
+    fn neither_four_seeds_of_five_nor_a_few_records_of_lag_decide() {
+        assert_eq!(call_from("fencings", &[0.0], &[1.0, 1.0, 0.0, 1.0, 1.0], 0.05).0, Call::Inconclusive);
+        assert_eq!(call_from("lag", &[1.0], &[3.0], 0.01).0, Call::Inconclusive);
+        assert_eq!(call_from("lag", &[1.0], &[30.0], 0.01).0, Call::Worse);
     }
 
     #[test]

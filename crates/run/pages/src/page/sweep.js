@@ -40,6 +40,9 @@ function curve(title, points, show) {
   return html("div", {}, note(title), svg("svg", { viewBox: "0 0 384 164", role: "img", "aria-label": title }, grid, line));
 }
 
+/** How an axis shows the values of each unit. @type {Record<string, (value: number) => string>} */
+const AXES = { us: (value) => duration(value * 1e3), per_s: rate, count, percent: (value) => `${value} %` };
+
 /** The seeds of a scenario as cells, and how its figures are distributed. @param {Row} scenario @param {Row[]} failed */
 function distributions(scenario, failed) {
   /** @type {number[][]} */
@@ -49,10 +52,25 @@ function distributions(scenario, failed) {
     const title = runs === 1 ? `seed ${first}` : `seeds ${first} to ${last}: ${bad} of ${runs} did not pass`;
     return runLink((bad > 0 && own.find((run) => first <= run.seed && run.seed <= last)) || {}, "", { title, "data-tone": bad > 0 ? "bad" : "good" });
   });
-  const curves = spreads(scenario).map(([name, figure, show]) => curve(
-    `${name}: median ${show(figure.median)}, worst ${show(figure.worst)} (seed ${figure.seed})`,
-    Array.from(figure.percentiles, (value, index) => [value, index + 1]), [show, (share) => `${share} %`]));
-  return [html("div", { class: "strip" }, strip), html("div", { class: "columns" }, curves), note("Each curve shows the share of the runs with at most this value.")];
+  /** @type {Row[]} */
+  const figures = scenario.figures;
+  const curves = figures.filter((it) => it.percentiles?.[99] > 0).map((it) => curve(
+    `${it.name}: median ${it.shown.median}, worst ${it.shown.worst} (seed ${it.seed})${it.bounded_runs > 0 ? `; only a lower bound in ${plural(it.bounded_runs, "run")}` : ""}`,
+    Array.from(it.percentiles, (value, index) => [value, index + 1]), [AXES[it.unit], (share) => `${share} %`]));
+  const spread = figures.length > 0 && table("", figures, 1, [
+    ["figure", "Of the run, of a load or group, or of an objective", (row) => html("span", { title: row.meaning }, row.name)],
+    ["median", "Half of the runs match or beat it; > marks a lower bound", (row) => row.shown.median],
+    ["p99", "99 % of the runs match or beat it", (row) => row.shown.p99],
+    ["worst", "Of all runs", (row) => row.shown.worst],
+    ["seed", "That of the worst run", (row) => String(row.seed)],
+    ["runs", "Those that have the figure", (row) => count(row.runs)],
+    ["lower bounds", "The runs that ended before the figure was known", (row) => toned(count(row.bounded_runs), row.bounded_runs > 0 ? "warn" : "dim")],
+  ]);
+  const { runs, of } = scenario.not_recovered;
+  return [html("div", { class: "strip" }, strip), spread,
+    runs > 0 && html("p", {}, `${count(runs)} of ${plural(of, "run")} did not recover from their last fault before the loads ended.`),
+    html("div", { class: "columns" }, curves),
+    note("Each curve shows the share of the runs with at most this value. With lower bounds the true curve may lie further right.")];
 }
 
 /** In how many runs two kinds of faults both had an effect. @param {string[]} words @param {number[][]} pairs @returns {Child} */
@@ -73,16 +91,14 @@ function faultPairs(words, pairs) {
     html("div", { class: "scroll" }, svg("svg", { width: 14 * seen.length + 190, height: 14 * seen.length }, rows)), never && note(`Never: ${never}`));
 }
 
-/** The figures of a scenario over all its runs. @param {Row} scenario @returns {[string, Row, (value: number) => string][]} */
-function spreads(scenario) {
-  /** @type {[string, Row, (value: number) => string][]} */
-  const all = [["throughput", scenario.throughput_per_s, rate], ["produce p99", scenario.p99_ns, duration], ["outage", scenario.unavailable_ns, duration]];
-  return all.filter(([, figure]) => figure);
-}
-
 /** Figures of different scenarios have no common median. @param {Row[]} scenarios @returns {Row[]} */
-const keyFigures = (scenarios) => (scenarios.length === 1 ? spreads(scenarios[0]) : []).map(([name, figure, show]) =>
-  ({ name: `median ${name}`, value: show(figure.median), note: `worst ${show(figure.worst)}, seed ${figure.seed}` }));
+function keyFigures(scenarios) {
+  if (scenarios.length !== 1) return [];
+  /** @type {Row[]} */
+  const figures = scenarios[0].figures;
+  return figures.filter((it) => ["throughput", "p99", "e2e-p99", "outage", "recovered"].includes(it.key)).map((it) =>
+    ({ name: `median ${it.name}`, value: it.shown.median, note: `worst ${it.shown.worst}, seed ${it.seed}` }));
+}
 
 function sweepPage() {
   /** @type {Record<string, Row[]>} */

@@ -10,7 +10,8 @@ use report::{Build, Style};
 use serde::Serialize;
 
 use super::record::Record;
-use super::row::Row;
+use super::row::{Columns, Row};
+use super::summary::Summary;
 use super::verdict::SweepVerdict;
 
 /// The description of a sweep.
@@ -43,7 +44,7 @@ struct Failure<'a> {
 }
 
 /// Makes `sweep.json`. `rows` are those of the records.
-pub(super) fn json(about: &About, records: &[Record], rows: &[Row]) -> Vec<u8> {
+pub(super) fn json(about: &About, records: &[Record], columns: &Columns, rows: &[Row]) -> Vec<u8> {
     let mut totals: BTreeMap<&str, u64> = BTreeMap::new();
     let mut failures = Vec::new();
     for Record { seed, verdict, why, command, .. } in records {
@@ -55,7 +56,8 @@ pub(super) fn json(about: &About, records: &[Record], rows: &[Row]) -> Vec<u8> {
     let mut all = serde_json::to_value(about).expect("plain data");
     all["totals"] = serde_json::to_value(totals).expect("plain data");
     all["failures"] = serde_json::to_value(failures).expect("plain data");
-    all["runs"] = rows.iter().map(Row::json).collect();
+    Summary::of(records).add_to(&mut all);
+    all["runs"] = rows.iter().map(|row| columns.json(row)).collect();
     let mut bytes = serde_json::to_vec_pretty(&all).expect("plain data");
     bytes.push(b'\n');
     bytes
@@ -145,8 +147,9 @@ mod tests {
     #[test]
     fn json_has_the_totals_the_failures_and_each_run() {
         let runs = runs();
-        let rows: Vec<Row> = runs.iter().map(|run| Row::of(run, "")).collect();
-        let json: Value = serde_json::from_slice(&json(&about(), &runs, &rows)).unwrap();
+        let columns = Columns::of(&runs);
+        let rows: Vec<Row> = runs.iter().map(|run| columns.row(run, "")).collect();
+        let json: Value = serde_json::from_slice(&json(&about(), &runs, &columns, &rows)).unwrap();
         assert_eq!(json["totals"], serde_json::json!({ "fail": 1, "hung": 1, "pass": 1 }));
         assert_eq!(json["runs"][0]["wall_ms"], 1_500);
         assert_eq!(json["failures"][0]["seed"], 2);

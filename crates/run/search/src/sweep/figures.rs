@@ -1,5 +1,9 @@
 //! Statistics over many runs: the median, the 99 % percentile, and the worst value with its seed.
 
+use serde_json::{Value, json};
+
+use crate::amount::{Amount, Ranking};
+
 /// The values of one figure, each with its seed.
 #[derive(Clone, Debug, Default)]
 pub struct Figure {
@@ -9,58 +13,83 @@ pub struct Figure {
 /// The value of one run.
 #[derive(Clone, Copy, Debug)]
 struct Sample {
-    value: f64,
+    amount: Amount,
     seed: u64,
 }
 
 /// The statistics of one figure.
-#[derive(Clone, Copy, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Debug)]
 pub struct Spread {
     /// Half of the values are better.
-    pub median: f64,
+    pub median: Amount,
     /// 99 % of the values are better.
-    pub p99: f64,
+    pub p99: Amount,
     /// The worst value.
-    pub worst: f64,
+    pub worst: Amount,
     /// The seed of the worst value, or the smallest of these seeds.
     pub seed: u64,
+    /// The runs that have the figure.
+    pub runs: usize,
+    /// Those of them in which it is only a lower bound.
+    pub bounded_runs: usize,
+    /// The percentiles from 1 to 100, the smallest first.
+    pub percentiles: Vec<Amount>,
 }
 
 impl Figure {
     /// Adds the value of a run, if there is one.
-    pub fn add(&mut self, value: Option<f64>, seed: u64) {
-        self.values.extend(value.map(|value| Sample { value, seed }));
-    }
-
-    /// The values from the best to the worst.
-    fn sorted(&self, less_is_worse: bool) -> Vec<Sample> {
-        let mut values = self.values.clone();
-        values.sort_by(|one, two| {
-            let order = one.value.total_cmp(&two.value);
-            let order = if less_is_worse { order.reverse() } else { order };
-            order.then(two.seed.cmp(&one.seed))
-        });
-        values
+    pub fn add(&mut self, amount: Option<Amount>, seed: u64) {
+        self.values.extend(amount.map(|amount| Sample { amount, seed }));
     }
 
     /// The statistics; `None` if there are no values.
     pub fn spread(&self, less_is_worse: bool) -> Option<Spread> {
-        let values = self.sorted(less_is_worse);
-        let Sample { value: worst, seed } = *values.last()?;
-        Some(Spread { median: percentile(&values, 50)?, p99: percentile(&values, 99)?, worst, seed })
-    }
-
-    /// The percentiles from 1 to 100, the smallest first.
-    pub fn percentiles(&self) -> Vec<f64> {
-        let values = self.sorted(false);
-        (1..=100).filter_map(|percent| percentile(&values, percent)).collect()
+        let worst = self.values.iter().max_by(|one, two| {
+            let order = one.amount.value.total_cmp(&two.amount.value);
+            let order = order.then(one.amount.is_lower_bound.cmp(&two.amount.is_lower_bound));
+            let order = if less_is_worse { order.reverse() } else { order };
+            order.then(two.seed.cmp(&one.seed))
+        })?;
+        let runs = self.values.len();
+        let ranking = Ranking::of(self.values.iter().map(|sample| sample.amount));
+        // The smallest rank that covers the percentage.
+        let rank = |percent: usize| (runs * percent).div_ceil(100);
+        let from_best = |percent| ranking.at(if less_is_worse { runs - rank(percent) } else { rank(percent) - 1 });
+        Some(Spread {
+            median: from_best(50)?,
+            p99: from_best(99)?,
+            worst: from_best(100)?,
+            seed: worst.seed,
+            runs,
+            bounded_runs: self.values.iter().filter(|sample| sample.amount.is_lower_bound).count(),
+            percentiles: (1..=100).filter_map(|percent| ranking.at(rank(percent) - 1)).collect(),
+        })
     }
 }
 
-/// The value of the smallest rank that covers the percentage.
-fn percentile(sorted: &[Sample], percent: usize) -> Option<f64> {
-    let rank = (sorted.len() * percent).div_ceil(100);
-    Some(sorted.get(rank.checked_sub(1)?)?.value)
+impl Spread {
+    /// `lower_bounds` names the statistics that are no more than that.
+    pub fn json(&self) -> Value {
+        let mut json = json!({ "seed": self.seed, "runs": self.runs, "bounded_runs": self.bounded_runs });
+        let mut lower_bounds = Vec::new();
+        for (name, amount) in [("median", self.median), ("p99", self.p99), ("worst", self.worst)] {
+            json[name] = amount.value.into();
+            if amount.is_lower_bound {
+                lower_bounds.push(name);
+            }
+        }
+        json["lower_bounds"] = lower_bounds.into();
+        json
+    }
+
+    /// The same with `percentiles`, and the percentages at which they are lower bounds.
+    pub fn json_with_percentiles(&self) -> Value {
+        let mut json = self.json();
+        json["percentiles"] = self.percentiles.iter().map(|amount| amount.value).collect();
+        let bounded = (1..=100).zip(&self.percentiles).filter(|(_, amount)| amount.is_lower_bound);
+        json["bounded_percentiles"] = bounded.map(|(percent, _)| Value::from(percent)).collect();
+        json
+    }
 }
 
 #[cfg(test)]
@@ -71,11 +100,14 @@ mod tests {
     fn the_worst_value_has_its_seed() {
         let mut figure = Figure::default();
         for seed in 1..=100 {
-            figure.add(Some(seed as f64), seed);
+            figure.add(Some(Amount::exact(seed as f64)), seed);
         }
         figure.add(None, 7);
-        assert_eq!(figure.spread(false), Some(Spread { median: 50.0, p99: 99.0, worst: 100.0, seed: 100 }));
-        assert_eq!(figure.spread(true), Some(Spread { median: 51.0, p99: 2.0, worst: 1.0, seed: 1 }));
+        for (less_is_worse, expected) in [(false, [50.0, 99.0, 100.0]), (true, [51.0, 2.0, 1.0])] {
+            let Spread { median, p99, worst, seed, runs, .. } = figure.spread(less_is_worse).unwrap();
+            assert_eq!([median, p99, worst], expected.map(Amount::exact));
+            assert_eq!((seed, runs), (expected[2] as u64, 100));
+        }
         assert_eq!(Figure::default().spread(true), None);
     }
 }

@@ -10,12 +10,15 @@ pub mod export;
 mod figures;
 pub mod groups;
 pub mod journal;
+#[cfg(test)]
+mod laws;
 pub mod merge;
 mod mutation;
 pub mod overview;
 pub mod part;
 pub mod record;
 mod row;
+mod summary;
 pub mod table;
 pub mod totals;
 pub mod verdict;

@@ -12,7 +12,9 @@ use super::figures::Figure;
 use super::groups::{Group, Member, distinct, group};
 use super::part::Part;
 use super::row::fault_words;
+use super::summary::Summary;
 use super::verdict::SweepVerdict;
+use crate::amount::Amount;
 use crate::line::Line;
 use crate::shrink::Shrunk;
 
@@ -174,14 +176,14 @@ fn group_json(group: &Group<'_>, shrunk: Option<&Shrunk>) -> Value {
 }
 
 fn scenario_json(part: &Part) -> Value {
-    let figure = |of: fn(&Line) -> Option<f64>, less_is_worse: bool| {
+    let figure = |key: &str, of: fn(&Line) -> Option<f64>, less_is_worse: bool| {
         let mut figure = Figure::default();
         for record in &part.records {
-            figure.add(record.line.as_ref().and_then(of), record.seed);
+            let Some(line) = &record.line else { continue };
+            let is_lower_bound = line.lower_bounds.contains(key);
+            figure.add(of(line).map(|value| Amount { value, is_lower_bound }), record.seed);
         }
-        figure.spread(less_is_worse).map(|it| {
-            json!({ "median": it.median, "p99": it.p99, "worst": it.worst, "seed": it.seed, "percentiles": figure.percentiles() })
-        })
+        figure.spread(less_is_worse).map(|spread| spread.json_with_percentiles())
     };
     let runs =
         |verdict: &SweepVerdict| (verdict.name(), part.records.iter().filter(|it| it.verdict == *verdict).count());
@@ -190,7 +192,7 @@ fn scenario_json(part: &Part) -> Value {
         let failed = cell.iter().filter(|record| record.verdict != SweepVerdict::Pass).count();
         json!([cell[0].seed, cell[cell.len() - 1].seed, cell.len(), failed])
     });
-    json!({
+    let mut json = json!({
         "name": part.head.scenario,
         "options": part.head.order.options().trim(),
         "timers": part.head.timers,
@@ -201,10 +203,12 @@ fn scenario_json(part: &Part) -> Value {
         "run_twice": part.records.iter().filter(|record| record.compared).count(),
         "totals": SweepVerdict::ALL.iter().map(runs).collect::<Value>(),
         "strip": cells.collect::<Value>(),
-        "throughput_per_s": figure(|line| line.throughput, true),
-        "p99_ns": figure(|line| Some(line.latency?.p99_us as f64 * 1e3), false),
-        "unavailable_ns": figure(|line| Some(line.unavailable_ns? as f64), false),
-    })
+        "throughput_per_s": figure("throughput", |line| line.throughput, true),
+        "p99_ns": figure("p99", |line| Some(line.latency?.p99_us as f64 * 1e3), false),
+        "unavailable_ns": figure("outage", |line| Some(line.unavailable_ns? as f64), false),
+    });
+    Summary::of(&part.records).add_to(&mut json);
+    json
 }
 
 /// The runs that reached one branch.

@@ -1,30 +1,37 @@
 //! A run as a row of the table of a sweep. `sweep.csv` and the `runs` of `sweep.json` are both made of these rows.
 
-use std::sync::LazyLock;
-
 use report::{csv_line, seconds};
 use serde_json::{Map, Value};
 
 use super::record::Record;
+use crate::figures::{self, Amounts};
 
 /// The faults that have a column: all that scenarios can use.
 pub(super) fn fault_words() -> impl Iterator<Item = &'static str> {
     scenario::fault_words().filter(|word| scenario::fault_is_here(word) && *word != "heal")
 }
 
-/// The names of the columns, in the order of the cells of [`Row::of`].
-static COLUMNS: LazyLock<Vec<String>> = LazyLock::new(|| {
-    let first = "seed verdict signature trace_hash virtual_s wall_ms cpu_ms peak_bytes events acked thr_per_s \
-                 p50_us p99_us p999_us unavailable_s recover_s stuck";
-    let mut columns: Vec<String> = first.split(' ').map(str::to_owned).collect();
-    columns.extend(fault_words().map(|word| format!("faults_{word}")));
-    columns.extend(["reached", "group", "mutated"].map(str::to_owned));
-    columns
-});
+/// The columns after `mutated` that every table has, each with the key of its figure.
+const FIGURES: [(&str, &str); 7] = [
+    ("e2e_p99_us", "e2e-p99"),
+    ("lag", "lag"),
+    ("errors", "errors"),
+    ("lost", "lost"),
+    ("evicted", "evicted"),
+    ("repeated", "repeated"),
+    ("not_recovered", "not-recovered"),
+];
 
-/// The first line of `sweep.csv`.
-pub(super) fn csv_head() -> String {
-    csv_line(&COLUMNS)
+/// The columns before `mutated` that may have a lower bound, each with the key of its figure.
+const BOUNDED: [(&str, &str); 4] =
+    [("p50_us", "p50"), ("p99_us", "p99"), ("p999_us", "p99.9"), ("unavailable_s", "outage")];
+
+/// The columns of one table.
+pub(super) struct Columns {
+    /// In the order of the cells of [`Self::row`].
+    names: Vec<String>,
+    /// The last of them: the keys of the figures of loads and objectives.
+    parts: Vec<String>,
 }
 
 enum Cell {
@@ -49,6 +56,10 @@ impl Cell {
         digits.map_or(Self::Empty, Self::Decimal)
     }
 
+    fn number(value: f64) -> Self {
+        if value.fract() == 0.0 && value >= 0.0 { Self::Count(value as u64) } else { Self::Decimal(value.to_string()) }
+    }
+
     fn csv(&self) -> String {
         match self {
             Self::Empty => String::new(),
@@ -70,11 +81,45 @@ impl Cell {
 pub(super) struct Row(Vec<Cell>);
 
 impl Row {
+    /// A line of `sweep.csv`.
+    pub(super) fn csv(&self) -> String {
+        csv_line(&self.0.iter().map(Cell::csv).collect::<Vec<_>>())
+    }
+}
+
+impl Columns {
+    /// The columns for these runs.
+    pub(super) fn of(records: &[Record]) -> Self {
+        let mut seen = Amounts::new();
+        for line in records.iter().filter_map(|record| record.line.as_ref()) {
+            seen.extend(line.amounts());
+        }
+        let kinds = figures::all_in(&[&seen]).into_iter();
+        let parts: Vec<String> = kinds.filter(|kind| !kind.is_of_run()).map(|kind| kind.key).collect();
+        let first = "seed verdict signature trace_hash virtual_s wall_ms cpu_ms peak_bytes events acked thr_per_s \
+                     p50_us p99_us p999_us unavailable_s recover_s stuck";
+        let mut names: Vec<String> = first.split(' ').map(str::to_owned).collect();
+        names.extend(fault_words().map(|word| format!("faults_{word}")));
+        names.extend(["reached", "group", "mutated"].map(str::to_owned));
+        names.extend(FIGURES.map(|(name, _)| name.to_owned()));
+        names.extend(["recover_after_s", "lower_bounds"].map(str::to_owned));
+        names.extend(parts.iter().cloned());
+        Self { names, parts }
+    }
+
+    /// The first line of `sweep.csv`.
+    pub(super) fn csv_head(&self) -> String {
+        csv_line(&self.names)
+    }
+
     /// `group` is the id of the run's group of failures, or empty.
-    pub(super) fn of(record: &Record, group: &str) -> Self {
+    pub(super) fn row(&self, record: &Record, group: &str) -> Row {
         let line = record.line.as_ref();
         let cost = if record.has_cost() { line } else { None };
         let latency = line.and_then(|line| line.latency);
+        let is_bound = |key: &str| line.is_some_and(|line| line.lower_bounds.contains(key));
+        let mut recover = line.and_then(|line| line.recover_ns).map(seconds);
+        let recover_after = if is_bound("recovered") { recover.take() } else { None };
         let mut cells = vec![
             Cell::Count(record.seed),
             Cell::text(record.verdict.name()),
@@ -91,7 +136,7 @@ impl Row {
             Cell::count(latency.map(|latency| latency.p99_us)),
             Cell::count(latency.map(|latency| latency.p999_us)),
             Cell::decimal(line.and_then(|line| line.unavailable_ns).map(seconds)),
-            Cell::decimal(line.and_then(|line| line.recover_ns).map(seconds)),
+            Cell::decimal(recover),
             line.and_then(|line| line.stuck.as_deref()).map_or(Cell::Empty, Cell::text),
         ];
         for word in fault_words() {
@@ -100,17 +145,24 @@ impl Row {
         cells.push(Cell::count(line.map(|line| line.reached.len() as u64)));
         cells.push(Cell::text(group));
         cells.push(Cell::Count(u64::from(record.mutated)));
-        Self(cells)
-    }
-
-    /// A line of `sweep.csv`.
-    pub(super) fn csv(&self) -> String {
-        csv_line(&self.0.iter().map(Cell::csv).collect::<Vec<_>>())
+        let figure =
+            |key: &str| line.and_then(|line| line.figures.get(key)).map_or(Cell::Empty, |it| Cell::number(*it));
+        cells.extend(FIGURES.map(|(_, key)| figure(key)));
+        cells.push(Cell::decimal(recover_after));
+        let mut bounds = Vec::new();
+        for (name, key) in BOUNDED.into_iter().chain(FIGURES).chain(self.parts.iter().map(|key| (&**key, &**key))) {
+            if is_bound(key) {
+                bounds.push(name);
+            }
+        }
+        cells.push(Cell::text(&bounds.join("; ")));
+        cells.extend(self.parts.iter().map(|key| figure(key)));
+        Row(cells)
     }
 
     /// An object with a key for each column.
-    pub(super) fn json(&self) -> Value {
-        COLUMNS.iter().cloned().zip(self.0.iter().map(Cell::json)).collect::<Map<_, _>>().into()
+    pub(super) fn json(&self, row: &Row) -> Value {
+        self.names.iter().cloned().zip(row.0.iter().map(Cell::json)).collect::<Map<_, _>>().into()
     }
 }
 
@@ -121,16 +173,30 @@ mod tests {
     use crate::sweep::part::tests::part;
 
     fn row(line: Option<Line>) -> Row {
-        Row::of(&part(vec![line]).records[0], "")
+        Columns::of(&[]).row(&part(vec![line]).records[0], "")
     }
 
     #[test]
     fn each_row_has_every_column() {
+        let columns = Columns::of(&[]);
         for line in [None, Some(Line::default())] {
-            assert_eq!(row(line).0.len(), COLUMNS.len());
+            assert_eq!(row(line).0.len(), columns.names.len());
         }
-        assert!(csv_head().starts_with("seed,verdict,signature,trace_hash,"));
-        assert!(csv_head().ends_with(",reached,group,mutated\r\n"));
+        assert!(columns.csv_head().starts_with("seed,verdict,signature,trace_hash,"));
+        let last = "e2e_p99_us,lag,errors,lost,evicted,repeated,not_recovered,recover_after_s,lower_bounds";
+        assert!(columns.csv_head().ends_with(&format!(",reached,group,mutated,{last}\r\n")));
+    }
+
+    #[test]
+    fn a_recovery_that_was_not_seen_is_not_in_the_column_of_recoveries() {
+        let mut line = Line { recover_ns: Some(25_000_000_000), ..Line::default() };
+        let cells = |line: &Line| {
+            let json = Columns::of(&[]).json(&row(Some(line.clone())));
+            ["recover_s", "recover_after_s"].map(|column| json[column].as_f64())
+        };
+        assert_eq!(cells(&line), [Some(25.0), None]);
+        line.lower_bounds.insert("recovered".to_owned());
+        assert_eq!(cells(&line), [None, Some(25.0)]);
     }
 
     #[test]
@@ -144,7 +210,7 @@ mod tests {
             ..Line::default()
         }));
         assert!(row.csv().starts_with("1,fail,\"a, \"\"b\"\"\",12345678,63.500000000,,,,0,0,,1,2,3,"), "{}", row.csv());
-        let json = row.json();
+        let json = Columns::of(&[]).json(&row);
         assert_eq!(json["signature"], "a, \"b\"");
         assert_eq!(json["trace_hash"], "12345678");
         assert_eq!(json["virtual_s"], 63.5);

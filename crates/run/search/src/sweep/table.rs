@@ -11,12 +11,14 @@ use super::groups::Group;
 use super::journal::{self, json_line};
 use super::part::Part;
 use super::record::{Record, title};
-use super::row::{Row, csv_head};
+use super::row::{Columns, Row};
 
 /// Appends the runs of a sweep to its files as they end.
 pub struct Appender {
     journal: Box<dyn Write>,
     table: Box<dyn Write>,
+    /// Those of the head that was written. The columns of further loads and objectives come when the sweep ends.
+    columns: Columns,
 }
 
 impl Appender {
@@ -27,13 +29,13 @@ impl Appender {
         let open = |plain: &str| -> io::Result<Box<dyn Write>> {
             Ok(Box::new(std::fs::OpenOptions::new().append(true).open(part.path(out, plain))?))
         };
-        Ok(Self { journal: open("sweep.jsonl")?, table: open("sweep.csv")? })
+        Ok(Self { journal: open("sweep.jsonl")?, table: open("sweep.csv")?, columns: Columns::of(&part.records) })
     }
 
     /// Adds a run. If the disk is full, the sweep continues, and [`finish`] reports the error.
     pub fn add(&mut self, record: &Record) {
         drop(self.journal.write_all(json_line(record).as_bytes()));
-        drop(self.table.write_all(Row::of(record, "").csv().as_bytes()));
+        drop(self.table.write_all(self.columns.row(record, "").csv().as_bytes()));
     }
 }
 
@@ -45,8 +47,9 @@ pub fn finish(out: &Path, part: &Part, groups: &[Group<'_>], gaps: &[String]) ->
             ids[part.records.partition_point(|record| record.key() < member.record.key())] = &group.id;
         }
     }
-    let rows: Vec<Row> = part.records.iter().zip(ids).map(|(record, group)| Row::of(record, group)).collect();
-    let mut table = csv_head();
+    let columns = Columns::of(&part.records);
+    let rows: Vec<Row> = part.records.iter().zip(ids).map(|(record, group)| columns.row(record, group)).collect();
+    let mut table = columns.csv_head();
     table.extend(rows.iter().map(Row::csv));
     let about = About {
         schema_version: 1,
@@ -60,7 +63,7 @@ pub fn finish(out: &Path, part: &Part, groups: &[Group<'_>], gaps: &[String]) ->
     let save = |plain: &str, bytes: &[u8]| folder::save_as(&part.path(out, plain), plain, bytes);
     folder::save(&part.path(out, "sweep.jsonl"), journal::text(part).as_bytes())?;
     save("sweep.csv", table.as_bytes())?;
-    save("sweep.json", &export::json(&about, &part.records, &rows))?;
+    save("sweep.json", &export::json(&about, &part.records, &columns, &rows))?;
     let cases = part.records.iter().map(|record| (title(record.key()), record));
     save("junit.xml", &export::junit(&about.scenario, cases, &about.incomplete, &about.command))
 }

@@ -7,13 +7,16 @@ use computer::columns;
 use computer::exit::{INTERRUPTED, OUT_OF_TIME};
 use computer::times::clock;
 use protocol::run_time::nanos;
-use report::{bytes, count, duration, rate, words_of, wrap};
+use report::{bytes, count, duration, words_of, wrap};
 
 use super::figures::{Figure, Spread};
 use super::part::Part;
 use super::record::Record;
 use super::row::fault_words;
+use super::summary::Summary;
 use super::verdict::SweepVerdict;
+use crate::amount::Amount;
+use crate::figures::Unit;
 use crate::judged::JudgedItems;
 
 /// The exit codes from the worst to the best.
@@ -85,10 +88,7 @@ struct OfScenario {
     /// How far a profile with costs can be trusted.
     trust: Option<String>,
     counts: BTreeMap<SweepVerdict, usize>,
-    throughput: Figure,
-    unavailable: Figure,
-    recover: Figure,
-    p99: Figure,
+    summary: Summary,
     memory: Figure,
     cpu: Figure,
 }
@@ -125,8 +125,9 @@ impl Totals {
             let name = head.scenario.clone() + if is_shared { "" } else { &options };
             let hardware = head.hardware_name().to_owned();
             let trust = head.hardware.as_ref().map(|profile| profile.trust.clone());
-            let mut scenario =
-                OfScenario { name, hardware, trust, timers: head.timers.clone(), ..OfScenario::default() };
+            let timers = head.timers.clone();
+            let summary = Summary::of(records);
+            let mut scenario = OfScenario { name, hardware, trust, timers, summary, ..OfScenario::default() };
             for record in records {
                 totals.add(&mut scenario, record);
             }
@@ -142,13 +143,9 @@ impl Totals {
         *scenario.counts.entry(record.verdict).or_insert(0) += 1;
         let Some(line) = &record.line else { return };
         let seed = record.seed;
-        scenario.throughput.add(line.throughput, seed);
-        scenario.unavailable.add(line.unavailable_ns.map(|ns| ns as f64), seed);
-        scenario.recover.add(line.recover_ns.map(|ns| ns as f64), seed);
-        scenario.p99.add(line.latency.map(|latency| latency.p99_us as f64 * 1e3), seed);
         if record.has_cost() {
-            scenario.memory.add(Some(line.peak_bytes as f64), seed);
-            scenario.cpu.add(Some(nanos(line.cpu()) as f64), seed);
+            scenario.memory.add(Some(Amount::exact(line.peak_bytes as f64)), seed);
+            scenario.cpu.add(Some(Amount::exact(nanos(line.cpu()) as f64)), seed);
         }
         for (fault, hits) in &line.faults {
             let runs = self.faults.entry(fault.clone()).or_default();
@@ -183,10 +180,10 @@ impl Totals {
         self.scenarios.iter().map(|scenario| scenario.counts.get(&verdict).copied().unwrap_or(0)).sum()
     }
 
-    /// Statistics, faults and branches; with `never` also the names of those that did not occur.
+    /// Statistics, faults and branches; with `never` also the names of those that did not occur, and every load.
     pub fn details(&self, never: bool) -> Vec<String> {
         let mut lines = Vec::new();
-        self.figures(&mut lines);
+        self.figures(&mut lines, never);
         self.faults(&mut lines, never);
         self.stuck(&mut lines);
         lines.extend(self.checks.lines(never, WIDTH));
@@ -197,9 +194,9 @@ impl Totals {
     /// The one figure of the short form, if there is one scenario.
     pub fn unavailable(&self) -> Option<String> {
         let [only] = &self.scenarios[..] else { return None };
-        let spread = only.unavailable.spread(false)?;
-        let median = duration(spread.median as u64);
-        let worst = duration(spread.worst as u64);
+        let spread = only.summary.spread("outage")?;
+        let median = spread.median.show(micros);
+        let worst = spread.worst.show(micros);
         Some(format!("outage after a fault: median {median}, worst {worst}  ({})", conditions(only)))
     }
 
@@ -223,12 +220,16 @@ impl Totals {
         }
         let width = columns::widest(self.scenarios.iter().map(|scenario| scenario.name.as_str()));
         for scenario in &self.scenarios {
-            let words: Vec<String> = SweepVerdict::ALL
+            let mut words: Vec<String> = SweepVerdict::ALL
                 .iter()
                 .filter_map(|verdict| Some(format!("{} {}", scenario.counts.get(verdict)?, verdict.name())))
                 .collect();
-            let unavailable = scenario.unavailable.spread(false).map_or(String::new(), |spread| {
-                format!("   outage at most {} ({})", duration(spread.worst as u64), spread.seed)
+            if scenario.summary.not_recovered.runs > 0 {
+                words.push(format!("{} not recovered", scenario.summary.not_recovered.runs));
+            }
+            let unavailable = scenario.summary.spread("outage").map_or(String::new(), |spread| {
+                let most = if spread.worst.is_lower_bound { "" } else { "at most " };
+                format!("   outage {most}{} ({})", spread.worst.show(micros), spread.seed)
             });
             let line = format!("  {}  {}{unavailable}", columns::pad(&scenario.name, width), words.join(" · "));
             lines.push(line.trim_end().to_owned());
@@ -236,33 +237,43 @@ impl Totals {
         lines
     }
 
-    fn figures(&self, lines: &mut Vec<String>) {
-        struct Row {
-            name: &'static str,
-            spread: Option<Spread>,
-            show: fn(f64) -> String,
-        }
+    fn figures(&self, lines: &mut Vec<String>, with_all_loads: bool) {
         let [only] = &self.scenarios[..] else { return };
-        let time = |ns: f64| duration(ns as u64);
-        let rows = [
-            Row { name: "throughput", spread: only.throughput.spread(true), show: rate },
-            Row { name: "produce p99", spread: only.p99.spread(false), show: time },
-            Row { name: "outage", spread: only.unavailable.spread(false), show: time },
-            Row { name: "recovered", spread: only.recover.spread(false), show: time },
-            Row { name: "CPU", spread: only.cpu.spread(false), show: time },
-            Row { name: "memory", spread: only.memory.spread(false), show: |size| bytes(size as u64) },
-        ];
-        if rows.iter().all(|row| row.spread.is_none()) {
+        let of_loads = only.summary.rows.iter().filter(|row| row.kind.is_of_load()).count();
+        let has_loads = with_all_loads || of_loads <= LOAD_ROWS;
+        let mut rows = Vec::new();
+        for row in only.summary.rows.iter().filter(|row| has_loads || !row.kind.is_of_load()) {
+            let unit = row.kind.unit;
+            let show = |value| if unit == Unit::Micros { micros(value) } else { unit.show(value) };
+            rows.push(FigureRow::new(&row.name(), &row.spread, self.done, show));
+        }
+        if let Some(spread) = only.cpu.spread(false) {
+            rows.push(FigureRow::new("CPU", &spread, self.done, |ns| duration(ns as u64)));
+        }
+        if let Some(spread) = only.memory.spread(false) {
+            rows.push(FigureRow::new("memory", &spread, self.done, |size| bytes(size as u64)));
+        }
+        if rows.is_empty() {
             return;
         }
         lines.extend(only.trust.iter().flat_map(|trust| wrap("  ", &words_of(trust), " ", WIDTH)));
-        let of = conditions(only);
-        lines.push(format!("  {:<12} {:>10} {:>10} {:>10}  seed  ({of})", "figure", "median", "p99", "worst"));
-        for Row { name, spread, show } in rows {
-            if let Some(Spread { median, p99, worst, seed }) = spread {
-                lines.push(format!("  {name:<12} {:>10} {:>10} {:>10}  {seed}", show(median), show(p99), show(worst)));
-            }
+        let width = columns::widest(rows.iter().map(|row| row.name.as_str())).max(12);
+        let head = format!("  {} {:>10} {:>10} {:>10}  seed", columns::pad("figure", width), "median", "p99", "worst");
+        let of = format!("  ({})", conditions(only));
+        if head.len() + of.len() <= WIDTH {
+            lines.push(head + &of);
+        } else {
+            lines.extend([of, head]);
         }
+        for FigureRow { name, cells: [median, p99, worst], seed, note } in rows {
+            let line =
+                format!("  {} {median:>10} {p99:>10} {worst:>10}  {seed:<4}  {note}", columns::pad(&name, width));
+            lines.push(line.trim_end().to_owned());
+        }
+        if !has_loads {
+            lines.push(format!("  and {of_loads} figures of single loads (-v, or the page)"));
+        }
+        lines.extend(only.summary.not_recovered_sentence().map(|sentence| format!("  {sentence}")));
     }
 
     fn faults(&self, lines: &mut Vec<String>, with_never: bool) {
@@ -333,6 +344,32 @@ impl Totals {
     }
 }
 
+fn micros(micros: f64) -> String {
+    duration((micros * 1e3).round() as u64)
+}
+
+/// A row of the table of figures.
+struct FigureRow {
+    name: String,
+    /// The median, the p99 and the worst.
+    cells: [String; 3],
+    seed: u64,
+    /// Says so if not all runs have an exact value.
+    note: String,
+}
+
+impl FigureRow {
+    fn new(name: &str, spread: &Spread, all_runs: usize, show: impl Fn(f64) -> String) -> Self {
+        let note = match (spread.bounded_runs, spread.runs) {
+            (0, runs) if runs == all_runs => String::new(),
+            (0, runs) => format!("of {runs} of the runs"),
+            (bounded, runs) => format!("a lower bound in {bounded} of {runs}"),
+        };
+        let cells = [spread.median, spread.p99, spread.worst].map(|amount| amount.show(&show));
+        Self { name: name.to_owned(), cells, seed: spread.seed, note }
+    }
+}
+
 /// The conditions on which the statistics depend.
 fn conditions(scenario: &OfScenario) -> String {
     match scenario.timers.as_str() {
@@ -341,6 +378,8 @@ fn conditions(scenario: &OfScenario) -> String {
     }
 }
 
+/// The number of figures of single loads up to which each has a row.
+const LOAD_ROWS: usize = 24;
 /// The number of kinds of faults up to which each is named.
 const FAULTS: usize = 15;
 pub const WIDTH: usize = 100;
@@ -350,6 +389,31 @@ const SENTENCES: usize = 20;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::line::Line;
+    use crate::sweep::part::tests::part;
+
+    fn table(lines: Vec<Line>) -> String {
+        let lines = Totals::of(&[part(lines.into_iter().map(Some).collect())]).details(false);
+        lines.join(" ").split_whitespace().collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn runs_that_did_not_recover_are_counted_and_their_times_stay_bounds() {
+        let line = |recovered: Amount| {
+            let not_recovered = Amount::exact(u8::from(recovered.is_lower_bound).into());
+            let amounts = [("recovered".to_owned(), recovered), ("not-recovered".to_owned(), not_recovered)];
+            Line::default().with_amounts(amounts.into())
+        };
+        let text = table([Amount::exact(4e6), Amount::at_least(25e6), Amount::exact(5e6)].map(line).into());
+        assert!(text.contains("recovered 5.00s > 25.0s > 25.0s 2 a lower bound in 1 of 3"), "{text}");
+        assert!(text.contains("1 of 3 runs did not recover"), "{text}");
+    }
+
+    #[test]
+    fn a_line_of_an_earlier_release_has_no_recovery_since_it_may_be_a_bound() {
+        let text = table(vec![Line { recover_ns: Some(25), unavailable_ns: Some(2_000_000_000), ..Line::default() }]);
+        assert!(text.contains("outage 2.00s 2.00s 2.00s 1") && !text.contains("recover"), "{text}");
+    }
 
     #[test]
     fn the_worst_code_is_not_the_largest() {

@@ -73,6 +73,24 @@ fn compare_finds_nothing_in_a_repetition_and_names_a_sync_and_a_longer_service()
 }
 
 #[test]
+fn a_recovery_that_was_not_seen_stays_a_bound_in_a_sweep_and_its_comparison() {
+    let workdir = workdir();
+    let more = r#"load.readers = { consume = "orders", group = "g" }
+timeline.faults = [{ at = "steady + 1500ms", pause = "leader(orders/0)", for = "1s" }]
+expect = { slo = ["e2e.p99 <= 1m"] }"#;
+    workdir.write("late.toml", &workdir.read("small.toml").replace("\"2s\"", "\"3s\"").replace("expect = {}", more));
+    let printed = words(&workdir.run("sweep late.toml --seeds 1 --out a", 0, "1 of 1 runs did not recover"));
+    assert!(["recovered > ", " lag ", "slo: e2e.p99 "].iter().all(|row| printed.contains(row)), "{printed}");
+    let run = workdir.json("a/small/sweep.json")["runs"][0].take();
+    assert!(run["recover_s"].is_null() && run["recover_after_s"].is_number() && run["not_recovered"] == 1, "{run}");
+    workdir.run("compare a a --gate", 0, "EQUAL");
+    workdir.run("sweep late.toml --seeds 1 --out b --set hardware.cpu.scale=102%", 0, "");
+    let printed = workdir.run("compare a b --gate --no-event --allow 900%", 4, "INCOMPLETE");
+    assert_eq!(row(&workdir, &printed, "small", "recovered")[VERDICT], "unknown");
+    workdir.run("compare a b --gate --no-event --allow 900%,recovered=any", 0, "1 of 1 in A and 1 of 1 in B");
+}
+
+#[test]
 fn whatif_shows_both_sides_of_a_shorter_session() {
     let workdir = workdir();
     workdir.write("server.properties", "node.id=7\r\nmin.insync.replicas=2\r\nssl.key.password=hidden\r\n");

@@ -1,0 +1,107 @@
+//! The spread of each figure over the runs of one scenario. The terminal, `sweep.json` and the page all show this.
+
+use serde_json::{Value, json};
+
+use super::figures::{Figure, Spread};
+use super::record::Record;
+use crate::amount::Amount;
+use crate::figures::{self, Amounts, Kind, NotRecovered};
+use crate::line::Line;
+
+/// The figures that a summary has, with those of their loads. It also has those of all objectives.
+const FAMILIES: [&str; 11] =
+    ["throughput", "capacity", "p99", "e2e-p99", "lag", "outage", "recovered", "errors", "lost", "evicted", "repeated"];
+
+#[derive(Clone, Debug)]
+pub struct SummaryRow {
+    pub kind: Kind,
+    pub spread: Spread,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Summary {
+    pub rows: Vec<SummaryRow>,
+    pub not_recovered: NotRecovered,
+}
+
+/// The figures of a line. One of the first release has only three, under other keys.
+fn amounts_of(line: &Line) -> Amounts {
+    let mut amounts = line.amounts();
+    for (key, value) in [
+        ("throughput", line.throughput),
+        ("p99", line.latency.map(|latency| latency.p99_us as f64)),
+        ("outage", line.unavailable_ns.map(|ns| ns as f64 / 1e3)),
+    ] {
+        match value {
+            Some(value) => {
+                amounts.entry(key.to_owned()).or_insert(Amount::exact(value));
+            }
+            // A run without sends has no throughput.
+            None => {
+                amounts.remove(key);
+            }
+        }
+    }
+    amounts
+}
+
+impl Summary {
+    pub fn of(records: &[Record]) -> Self {
+        let mut runs = Vec::new();
+        for record in records {
+            runs.extend(record.line.as_ref().map(|line| (record.seed, amounts_of(line))));
+        }
+        let all: Vec<&Amounts> = runs.iter().map(|(_, amounts)| amounts).collect();
+        let mut rows = Vec::new();
+        for kind in figures::distinct_in(&all) {
+            if !kind.is_of_objective() && !FAMILIES.contains(&kind.family.as_str()) {
+                continue;
+            }
+            let mut figure = Figure::default();
+            for (seed, amounts) in &runs {
+                figure.add(amounts.get(&kind.key).copied(), *seed);
+            }
+            if let Some(spread) = figure.spread(kind.is_more_better()) {
+                rows.push(SummaryRow { kind, spread });
+            }
+        }
+        Self { rows, not_recovered: NotRecovered::count(all) }
+    }
+
+    pub fn spread(&self, key: &str) -> Option<&Spread> {
+        self.rows.iter().find(|row| row.kind.key == key).map(|row| &row.spread)
+    }
+
+    /// `None` if all runs that can tell have recovered.
+    pub fn not_recovered_sentence(&self) -> Option<String> {
+        let NotRecovered { runs, of } = self.not_recovered;
+        (runs > 0).then(|| format!("{runs} of {of} runs did not recover from their last fault before the loads ended"))
+    }
+
+    /// Adds the keys `figures` and `not_recovered` to an object. Only figures of whole runs and of objectives have
+    /// their percentiles.
+    pub fn add_to(&self, object: &mut Value) {
+        let mut rows = Vec::new();
+        for row @ SummaryRow { kind, spread } in &self.rows {
+            let mut json = if kind.is_of_load() { spread.json() } else { spread.json_with_percentiles() };
+            let show = |amount| kind.unit.show_amount(amount);
+            json["key"] = kind.key.as_str().into();
+            json["name"] = row.name().into();
+            json["meaning"] = kind.meaning.as_str().into();
+            json["unit"] = kind.unit.word().into();
+            json["shown"] =
+                json!({ "median": show(spread.median), "p99": show(spread.p99), "worst": show(spread.worst) });
+            rows.push(json);
+        }
+        object["figures"] = rows.into();
+        object["not_recovered"] = json!(self.not_recovered);
+    }
+}
+
+impl SummaryRow {
+    /// Its key, in words that a column `p99` does not make ambiguous.
+    pub fn name(&self) -> String {
+        let key = &self.kind.key;
+        if key.starts_with("p99") { format!("produce {key}") } else { key.replacen("e2e-p99", "e2e p99", 1) }
+    }
+}
