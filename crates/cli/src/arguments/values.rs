@@ -61,7 +61,8 @@ pub fn allowance(text: &str) -> Result<(Option<String>, f64), ValueError> {
         Some((key, amount)) => (Some(search::figures::key_of(key.trim()).to_owned()), amount),
         None => (None, text),
     };
-    let known: Vec<String> = search::figures::kinds().map(|kind| kind.key).collect();
+    let mut known: Vec<String> = search::figures::kinds().map(|kind| kind.key).collect();
+    known.push(search::figures::OBJECTIVES.to_owned());
     if let Some(key) = key.as_ref().filter(|key| !known.contains(key)) {
         return Err(ValueError::UnknownFigure { key: key.clone(), known });
     }
