@@ -64,11 +64,11 @@ impl<'a> Scope<'a> {
 }
 
 const fn takes_readers(metric: Metric) -> bool {
-    matches!(metric, Metric::EndToEnd(_) | Metric::Lag)
+    matches!(metric, Metric::EndToEnd(_) | Metric::Lag) || metric.is_of_groups()
 }
 
 const fn takes_writers(metric: Metric) -> bool {
-    matches!(metric, Metric::EndToEnd(_) | Metric::Produce(_) | Metric::Throughput | Metric::Errors)
+    matches!(metric, Metric::EndToEnd(_) | Metric::Produce(_) | Metric::Throughput | Metric::Errors | Metric::Lost)
 }
 
 /// The loads of a group share its figures.

@@ -59,6 +59,26 @@ pub enum Metric {
     /// Records that consumers have not read: the most that they had still to read (`lag`), or those that were deleted
     /// before they read them (`expired`).
     Lag,
+    /// Acknowledged records of the whole run that are gone at its end.
+    Lost,
+    /// How often a member left its group, because a poll took longer than `max.poll.interval.ms`.
+    Evicted,
+    /// How often a group processed a record again.
+    Repeated,
+    /// How often a group began to share out its partitions.
+    Rebalances,
+}
+
+impl Metric {
+    /// Whether its value is a number of records or events.
+    pub const fn is_count(self) -> bool {
+        matches!(self, Self::Errors | Self::Lag | Self::Lost) || self.is_of_groups()
+    }
+
+    /// Whether only a consumer group has it.
+    pub(crate) const fn is_of_groups(self) -> bool {
+        matches!(self, Self::Evicted | Self::Repeated | Self::Rebalances)
+    }
 }
 
 /// A statistic of a distribution.
@@ -136,6 +156,10 @@ impl fmt::Display for Metric {
             Self::Capacity => return f.write_str("capacity"),
             Self::DrainTime => return f.write_str("drain_time"),
             Self::Lag => return f.write_str("lag"),
+            Self::Lost => return f.write_str("lost"),
+            Self::Evicted => return f.write_str("evicted"),
+            Self::Repeated => return f.write_str("repeated"),
+            Self::Rebalances => return f.write_str("rebalances"),
             Self::Availability => return f.write_str("availability"),
         };
         let statistic = STATISTICS.iter().find(|(_, known)| known == statistic).map_or("?", |(word, _)| word);
@@ -171,6 +195,10 @@ const METRICS: &[&str] = &[
     "drain_time",
     "lag",
     "expired",
+    "lost",
+    "evicted",
+    "repeated",
+    "rebalances",
 ];
 
 const OPERATORS: &[(&str, Op)] =
@@ -250,6 +278,11 @@ pub fn read(text: &str) -> Result<Slo, ParseError> {
         return Err(refuse(name_at, format!("`{name}` is measured after a fault"))
             .label(format!("`{name} after LABEL <= 10s`")));
     }
+    // A fault of one phase loses the records of another, and only the end of the run shows which.
+    if metric == Metric::Lost && (when != When::Run || text[symbol_at..].contains(" of ")) {
+        return Err(refuse(name_at, "`lost` is counted at the end of the run, and has no phase".to_owned())
+            .label("like `lost == 0`"));
+    }
     if matches!(when, When::After(_)) && metric != Metric::Recover {
         return Err(refuse(name_at, format!("`{name}` is measured in a phase")).label(format!("`{name} in PHASE`")));
     }
@@ -270,6 +303,10 @@ fn metric(name: &str, at: std::ops::Range<usize>) -> Result<Metric, ParseError> 
         "capacity" => return Ok(Metric::Capacity),
         "drain_time" => return Ok(Metric::DrainTime),
         "lag" | "expired" => return Ok(Metric::Lag),
+        "lost" => return Ok(Metric::Lost),
+        "evicted" => return Ok(Metric::Evicted),
+        "repeated" => return Ok(Metric::Repeated),
+        "rebalances" => return Ok(Metric::Rebalances),
         "availability" => return Ok(Metric::Availability),
         _ => {}
     }
@@ -310,7 +347,7 @@ fn limit(text: &str, start: usize, name: &str, metric: Metric) -> Result<Limit, 
         Metric::Throughput | Metric::Capacity => {
             units::rate(text).map(Limit::Rate).map_err(|_| refuse("a rate like `2k/s`, or `98% of steady`"))
         }
-        Metric::Errors | Metric::Lag => text.parse().map(Limit::Count).map_err(|_| refuse("a whole number")),
+        _ if metric.is_count() => text.parse().map(Limit::Count).map_err(|_| refuse("a whole number")),
         Metric::Availability => {
             units::share(text).map(Limit::Share).map_err(|_| refuse("a share like `99.9%`, or `98% of steady`"))
         }
@@ -362,6 +399,18 @@ mod tests {
         assert_eq!(metric("e2e-p99 <= 1s"), metric("e2e.p99 <= 1s"));
         assert!(read(" expired(logs) in away == 0").unwrap().counts_expired());
         assert!(!read("lag(expired) == 0").unwrap().counts_expired());
+    }
+
+    #[test]
+    fn losses_and_the_figures_of_groups_are_counts() {
+        for name in ["lost", "evicted", "repeated", "rebalances"] {
+            let slo = read(&format!("{name}(billing) <= 2")).unwrap();
+            assert_eq!(slo.metric.to_string(), name);
+            assert_eq!(slo.value, Limit::Count(2));
+            assert!(read(&format!("{name} <= 2s")).is_err());
+            assert_eq!(read(&format!("{name} in steady <= 2")).is_ok(), name != "lost");
+            assert_eq!(read(&format!("{name} <= 50% of steady")).is_ok(), name != "lost");
+        }
     }
 
     #[test]

@@ -57,7 +57,11 @@ impl Lint<'_> {
             Metric::Capacity => phases.any(|it| it.pacing.ramp().is_some()),
             Metric::DrainTime => phases.any(|it| it.until_no_lag),
             Metric::Lag => consumed.next().is_some(),
-            Metric::Produce(_) => is_produced,
+            Metric::Produce(_) | Metric::Lost => is_produced,
+            Metric::Evicted | Metric::Repeated | Metric::Rebalances => loads.iter().any(|load| {
+                let reads = load.consumed().is_some_and(|read| scope.topic.is_none_or(|topic| topic == read.value));
+                reads && load.group().is_some() && scope.has_reader(load)
+            }),
             Metric::EndToEnd(_) => consumed.any(|topic| written().any(|written| written.value == topic.value)),
             Metric::Echo(_) => echoes,
             Metric::Throughput | Metric::Unavailable | Metric::Availability | Metric::Recover | Metric::Errors => {
@@ -74,6 +78,7 @@ impl Lint<'_> {
                 .label(match slo.metric {
                     Metric::Capacity => "it needs a phase whose `rate` is a ramp",
                     Metric::DrainTime => "it needs a phase with `until`",
+                    metric if metric.is_of_groups() => "it needs a load that consumes with a `group`",
                     _ => "an objective without samples is never met",
                 });
         }
@@ -97,6 +102,38 @@ impl Lint<'_> {
                     .label("it has `measure = false`");
             }
             Some(_) => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    fn is_accepted(objective: &str) -> bool {
+        let text = format!(
+            r#"schema = 2
+name = "counts"
+about = "One topic has a group, and the other a reader without one."
+cluster.brokers = 1
+topics.orders = {{ partitions = 1, replicas = 1 }}
+topics.logs = {{ partitions = 1, replicas = 1 }}
+load.shop = {{ produce = "orders", rate = "10/s" }}
+load.clerks = {{ consume = "orders", group = "billing" }}
+load.tail = {{ consume = "logs" }}
+timeline.phases = [{{ name = "steady", for = "10s" }}]
+expect.slo = ["{objective} == 0"]
+"#
+        );
+        crate::read("counts.toml", text.as_bytes(), &[]).is_ok()
+    }
+
+    #[test]
+    fn a_loss_needs_a_writer_and_a_figure_of_groups_needs_a_group() {
+        for good in ["lost", "lost(shop)", "lost(orders)", "evicted(billing)", "repeated(clerks)", "rebalances(orders)"]
+        {
+            assert!(is_accepted(good), "{good}");
+        }
+        for bad in ["lost(logs)", "lost(billing)", "evicted(tail)", "repeated(logs)", "rebalances(shop)"] {
+            assert!(!is_accepted(bad), "{bad}");
         }
     }
 }

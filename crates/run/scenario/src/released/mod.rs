@@ -5,6 +5,7 @@
 //! to a program, and is not lost when the program hands the scenario back: see [`Costs`].
 
 mod chaos;
+mod expect;
 mod fault;
 mod hardware;
 mod load;
@@ -15,6 +16,7 @@ mod tests;
 
 pub use self::scenario::{Plan, Reading, Scenario};
 pub use chaos::{Chaos, ChaosWord};
+pub use expect::{Expect, Metric, Slo};
 pub use fault::{Action, FaultLine};
 pub use hardware::{Costs, Hardware};
 pub use load::{Load, Work};

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use crate::diagnostic::{Problems, Source};
 use crate::model::swarm::SwarmLine;
-use crate::model::{self as current, Cluster, Expect, Group, Phase, Topic};
+use crate::model::{self as current, Cluster, Group, Phase, Topic};
 use crate::released::chaos::{Chaos, ChaosWord};
+use crate::released::expect::Expect;
 use crate::released::fault::FaultLine;
 use crate::released::hardware::Hardware;
 use crate::released::load::Load;
@@ -71,7 +72,7 @@ impl Scenario {
             fail_fast: scenario.fail_fast,
             chaos: scenario.chaos.map(Chaos::of),
             swarm: scenario.swarm,
-            expect: scenario.expect,
+            expect: Expect::of(scenario.expect),
         }
     }
 
@@ -81,6 +82,7 @@ impl Scenario {
         let origin = self.hardware.costs.origin.as_deref();
         let all_loads = origin.map_or(&[][..], |origin| &origin.loads);
         let all_faults = origin.map_or(&[][..], |origin| &origin.faults);
+        let all_objectives = origin.map_or(&[][..], |origin| &origin.expect.slo);
         let menu = origin.and_then(|origin| origin.chaos.as_ref()).map_or(&[][..], |chaos| &chaos.menu);
         let loads = released.loads.into_iter().map(Load::current).collect();
         let faults = released.faults.into_iter().map(|line| line.current(all_faults)).collect();
@@ -103,7 +105,7 @@ impl Scenario {
             fail_fast: released.fail_fast,
             chaos: released.chaos.map(|chaos| chaos.current(menu)),
             swarm: released.swarm,
-            expect: released.expect,
+            expect: released.expect.current(all_objectives),
         }
     }
 

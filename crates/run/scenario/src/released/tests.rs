@@ -21,6 +21,7 @@ timeline.faults = [
 ]
 chaos = { window = "storm", every = "1s", menu = { expire_certificate = 1, cut = 1 } }
 expect.safety = "all"
+expect.slo = ["lost == 0", "errors == 0"]
 "#;
 
 #[test]
@@ -38,6 +39,7 @@ fn a_program_sees_only_what_its_types_can_say_and_may_change_that() {
     let mut released = Scenario::of(crate::good(NEWER));
     assert_eq!(Vec::from_iter(released.faults.iter().map(|line| line.action.word())), ["lost_message", "kill"]);
     assert_eq!(released.loads.len(), 1);
+    assert_eq!(Vec::from_iter(released.expect.slo.iter().map(|slo| slo.metric.to_string())), ["errors"]);
     assert_eq!(released.client_on("writers-1"), Some((0, 0)));
 
     released.faults.retain(|line| !matches!(line.action, Action::Process(_)));
