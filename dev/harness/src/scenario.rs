@@ -1,7 +1,7 @@
 //! Reads scenarios into the released types.
 
 pub use ::scenario::released::{
-    Action, Chaos, ChaosWord, Costs, FaultLine, Hardware, Load, Plan, Reading, Scenario, Work,
+    Action, Chaos, ChaosWord, Costs, Expect, FaultLine, Hardware, Load, Metric, Plan, Reading, Scenario, Slo, Work,
 };
 pub use ::scenario::{LoadOptions as Habits, *};
 

@@ -19,7 +19,7 @@ const PLOTS: [&str; 6] = ["objective-1", "objective-2", "objective-3", "objectiv
 const fn unit(slo: &Slo) -> (Unit, f64) {
     match slo.metric {
         Metric::Throughput | Metric::Capacity => (Unit::PerSecond, 1.0),
-        Metric::Errors | Metric::Lag => (Unit::Count, 1.0),
+        metric if metric.is_count() => (Unit::Count, 1.0),
         Metric::Availability => (Unit::Count, 100.0),
         _ => (Unit::Micros, 1e-3),
     }
