@@ -225,7 +225,9 @@ impl Transactor {
         let recorder = self.own.recorder.clone();
         producer.flush().await;
         let mut outcome = ABORTED;
-        if !self.happens(self.own.records.options.aborts) {
+        if self.happens(self.own.records.options.aborts) {
+            recorder.abort_on_purpose(index);
+        } else {
             recorder.amend(index, |transaction| transaction.asked_ns = Some(self.env.mono().0));
             match producer.commit().await {
                 Ok(()) => {
@@ -247,6 +249,7 @@ impl Transactor {
 
     /// Leaves the transaction open, and goes on under another transactional id.
     async fn abandon(&mut self, open: Open) {
+        self.own.recorder.abort_on_purpose(open.index);
         open.producer.flush().await;
         self.own.producers.ended(open.producer.counters());
         self.own.config.transactional_id = Some(self.name_after(&open));

@@ -45,6 +45,8 @@ pub(super) struct RecorderState {
     pub ended_at: Option<Time>,
     /// Since when the members of groups take no more records to work on.
     pub work_stopped_at: Option<Time>,
+    /// The indexes of the transactions that their loads aborted or abandoned on purpose.
+    pub aborted_on_purpose: Vec<usize>,
     /// By load: the last number that a reader of a group got.
     pub readers: Vec<u16>,
     /// The loads whose sends are in transactions. Readers lag behind these only after their commit.

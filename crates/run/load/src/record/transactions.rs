@@ -72,6 +72,16 @@ impl Recorder {
         self.with(|state| change(&mut state.history.transactions[transaction]));
     }
 
+    /// The load has decided that a transaction is not to be committed.
+    pub(crate) fn abort_on_purpose(&self, transaction: usize) {
+        self.with(|state| state.aborted_on_purpose.push(transaction));
+    }
+
+    /// The indexes of the transactions that their loads aborted or abandoned on purpose.
+    pub fn aborted_on_purpose(&self) -> Vec<usize> {
+        self.with(|state| state.aborted_on_purpose.clone())
+    }
+
     /// The producer has heard that its transaction is committed.
     pub fn committed(&self, transaction: usize, at: Time) {
         self.with(|state| {

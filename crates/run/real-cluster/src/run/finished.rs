@@ -44,6 +44,7 @@ pub struct Finished {
     /// By partition of the history: since when its topic is deleted.
     deleted_ns: Vec<Option<u64>>,
     work_stopped_ns: Option<u64>,
+    aborted_on_purpose: Vec<usize>,
     loads_ended: Time,
     ended: Time,
     cpu_time: CpuTime,
@@ -89,6 +90,7 @@ impl Finished {
             view: std::mem::take(&mut lock(&target.view)),
             deleted_ns: target.recorder.deleted_ns(),
             work_stopped_ns: target.recorder.work_stopped_ns(),
+            aborted_on_purpose: target.recorder.aborted_on_purpose(),
             loads_ended,
             ended,
             cpu_time: target.state.cpu_time,
@@ -150,6 +152,7 @@ impl Finished {
                     read_back: &run.read_back,
                     logs: &logs,
                     pending,
+                    aborted_on_purpose: &self.aborted_on_purpose,
                     // Clients do not see every reason for which a consumer passes a record.
                     is_sound: false,
                     ramps: self.played.ramps,

@@ -80,6 +80,7 @@ impl Stage<'_> {
             evidence: self.evidence(),
             trace: self.trace(),
             pending: self.recorder.pending(),
+            aborted_on_purpose: self.recorder.aborted_on_purpose(),
             recoveries: of_programs.recoveries,
             result: self.result,
             played,

@@ -23,6 +23,8 @@ pub(crate) struct Unmeasured {
     pub(super) logs: Logs,
     /// The sends without an outcome, as the recorder counted them.
     pub(super) pending: u64,
+    /// The transactions that their loads did not want to commit.
+    pub(super) aborted_on_purpose: Vec<usize>,
     /// Whether no check of the cluster is broken.
     pub(super) is_sound: bool,
     pub(super) recoveries: Vec<ProgramRecovery>,
@@ -73,6 +75,7 @@ impl Unmeasured {
             read_back: &end.read_back,
             logs: &self.logs,
             pending: self.pending,
+            aborted_on_purpose: &self.aborted_on_purpose,
             is_sound: self.is_sound,
             ramps: played.ramps,
             recoveries: self.recoveries,
