@@ -1,6 +1,7 @@
 //! Follows one record from its producer through the replicas to its acknowledgement or its consumer.
 
 use std::ops::Range;
+use std::time::Duration;
 
 use audit::event::{Stamped, describe, nodes, partition_of};
 use history::hosts::node_name;
@@ -11,7 +12,7 @@ use protocol::{ApiKey, ErrorCode, NodeId, Offset};
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
 
-use crate::played::Played;
+use crate::played::{Message, Played};
 
 /// A part of a record's time.
 pub struct Wait {
@@ -47,10 +48,10 @@ pub fn waits(played: &Played, send: &Send, read: Option<&Read>, end_ns: u64) -> 
         offset,
         crc,
         is_read: read.is_some(),
-        leaders: Vec::new(),
+        leader: None,
         isr: &[],
         last_offset: Offset::NONE,
-        stored_at: None,
+        append: None,
         is_committed: false,
     };
     let mut steps = Vec::new();
@@ -62,18 +63,20 @@ pub fn waits(played: &Played, send: &Send, read: Option<&Read>, end_ns: u64) -> 
             steps.push((Time(event.at_ns), text));
         }
     }
-    // The world does not see which records a request has, so the first request to each new leader is named.
-    for (index, &(since, leader)) in way.leaders.iter().enumerate() {
-        if since <= Time(send.sent_ns) {
-            continue;
-        }
-        let replaced_at = way.leaders.get(index + 1).map_or(end, |(at, _)| *at);
-        let until = replaced_at.min(way.stored_at.unwrap_or(end));
-        let leader = node_name(leader);
-        let mut sent = played.messages(since.0..until.0);
-        if let Some(request) = sent.find(|it| it.frame.api == ApiKey::Produce && it.from == client && it.to == leader) {
-            steps.push((Time(request.at_ns), format!("{client} sends its next Produce request to {leader}")));
-        }
+    // Requests and responses can be paired only if all of them were kept.
+    if let Some(append) = way.append
+        && played.complete_from() == 0
+        && let Some(open) = unanswered(played.messages(0..append.at_ns), &client, &append.host)
+        && open.since >= Time(send.sent_ns) + Duration::from_millis(1)
+    {
+        let leader = &append.host;
+        let text = match open.requests {
+            1 => format!("{client} sends it to {leader}"),
+            requests => {
+                format!("{client} sends {leader} the first of {requests} Produce requests, one of which has it")
+            }
+        };
+        steps.push((open.since, text));
     }
     steps.retain(|(at, _)| (Time(send.intended_ns)..=end).contains(at));
     steps.sort_by_key(|(at, _)| *at);
@@ -98,6 +101,33 @@ pub fn waits(played: &Played, send: &Send, read: Option<&Read>, end_ns: u64) -> 
     waits
 }
 
+/// The Produce requests of a client since a broker had last answered all of them.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+struct Unanswered {
+    /// When the first of them left.
+    since: Time,
+    requests: u64,
+}
+
+/// The world does not see which records a request has. But a request that was answered before an append has not brought
+/// its record. `messages` are all up to the append.
+fn unanswered<'a>(messages: impl Iterator<Item = Message<'a>>, client: &str, leader: &str) -> Option<Unanswered> {
+    let mut open: Option<Unanswered> = None;
+    let mut responses = 0;
+    for message in messages.filter(|it| it.frame.api == ApiKey::Produce) {
+        if message.from == client && message.to == leader {
+            open.get_or_insert(Unanswered { since: Time(message.at_ns), requests: 0 }).requests += 1;
+        } else if message.from == leader && message.to == client {
+            responses += 1;
+            if open.is_none_or(|open| open.requests == responses) {
+                open = None;
+                responses = 0;
+            }
+        }
+    }
+    open
+}
+
 /// How far a record has come.
 struct Way<'a> {
     offset: Offset,
@@ -105,20 +135,19 @@ struct Way<'a> {
     crc: Option<u32>,
     /// Whether the way ends at a consumer.
     is_read: bool,
-    /// The partition's leaders so far, each with the time of its election.
-    leaders: Vec<(Time, NodeId)>,
+    /// The partition's latest leader.
+    leader: Option<NodeId>,
     isr: &'a [NodeId],
     /// The offset of the last metadata record about the partition. A controller that restarts reports the past again.
     last_offset: Offset,
-    /// When the first replica appended it.
-    stored_at: Option<Time>,
+    /// The event in which the first replica appended it.
+    append: Option<&'a Stamped>,
     is_committed: bool,
 }
 
 impl<'a> Way<'a> {
     /// Takes an event of the partition. Returns a text if the record has waited for it.
     fn step(&mut self, event: &'a Stamped) -> Option<String> {
-        let at = Time(event.at_ns);
         let host = &event.host;
         let offset = self.offset;
         Some(match &event.what {
@@ -127,13 +156,13 @@ impl<'a> Way<'a> {
             {
                 self.last_offset = *record;
                 let old = std::mem::replace(&mut self.isr, isr);
-                if self.leaders.last().is_some_and(|(_, known)| known == leader) {
+                if self.leader == Some(*leader) {
                     if old == &isr[..] || self.is_committed {
                         return None;
                     }
                     return Some(format!("the controller changes the ISR from {} to {}", nodes(old), nodes(isr)));
                 }
-                self.leaders.push((at, *leader));
+                self.leader = Some(*leader);
                 if leader.is_none() {
                     return Some("the controller leaves the partition without a leader".to_owned());
                 }
@@ -142,14 +171,14 @@ impl<'a> Way<'a> {
             Observation::Appended { base, last, crc, .. }
                 if (*base..=*last).contains(&offset) && Some(*crc) == self.crc && !self.is_committed =>
             {
-                let is_first = *self.stored_at.get_or_insert(at) == at;
+                let is_first = self.append.get_or_insert(event).at_ns == event.at_ns;
                 if is_first { format!("the leader {host} has appended it") } else { format!("{host} has a copy") }
             }
-            Observation::Truncated { from, to, .. } if (*to..*from).contains(&offset) && self.stored_at.is_some() => {
+            Observation::Truncated { from, to, .. } if (*to..*from).contains(&offset) && self.append.is_some() => {
                 format!("{host} truncates its copy")
             }
             Observation::HighWatermark { role: ReplicaRole::Leader, from, to, maximal_isr, .. }
-                if (*from..*to).contains(&offset) && self.stored_at.is_some() =>
+                if (*from..*to).contains(&offset) && self.append.is_some() =>
             {
                 self.is_committed = true;
                 format!("the high watermark of {host} passes it, with ISR {}", nodes(maximal_isr))
@@ -163,5 +192,32 @@ impl<'a> Way<'a> {
             Observation::GroupState { .. } if self.is_committed => describe(&event.what),
             _ => return None,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use runtime::Frame;
+
+    use super::*;
+
+    /// Each letter is a message at its index: a request to b1 (`q`), a response of b1 (`a`), or a request to b2 (`o`).
+    fn open(letters: &str) -> Option<Unanswered> {
+        let messages = letters.chars().zip(0..).map(|(letter, at_ns)| {
+            let frame = Frame { api: ApiKey::Produce, is_answer: letter == 'a', bytes: 100 };
+            match letter {
+                'q' => Message { at_ns, from: "shop-1", to: "b1", frame },
+                'a' => Message { at_ns, from: "b1", to: "shop-1", frame },
+                _ => Message { at_ns, from: "shop-1", to: "b2", frame },
+            }
+        });
+        unanswered(messages, "shop-1", "b1")
+    }
+
+    #[test]
+    fn a_request_that_was_answered_before_the_append_is_not_the_records() {
+        assert_eq!(open("qaqaoq"), Some(Unanswered { since: Time(5), requests: 1 }));
+        assert_eq!(open("qaqqaq"), Some(Unanswered { since: Time(2), requests: 3 }));
+        assert_eq!(open("qqaao"), None);
     }
 }
