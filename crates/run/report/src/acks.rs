@@ -17,12 +17,13 @@ pub fn count(history: &History, back: &ReadBack, logs: &Logs) -> Vec<AcksRow> {
 
 /// How many acknowledged records are gone, with any acks. Compacted topics are left out.
 pub fn lost(end: &RunEnd, logs: &Logs) -> u64 {
-    gone(&end.setup, &end.history, &end.read_back, logs)
+    without_compaction(&end.setup, &end.history, &end.read_back, logs).iter().map(AcksRow::gone).sum()
 }
 
-pub(crate) fn gone(setup: &Setup, history: &History, back: &ReadBack, logs: &Logs) -> u64 {
+/// A row for each load, with any acks, whose topic is not compacted.
+pub(crate) fn without_compaction(setup: &Setup, history: &History, back: &ReadBack, logs: &Logs) -> Vec<AcksRow> {
     let counts = |send: &Send| !setup.compacted.contains_key(send.partition.topic.as_str());
-    rows(history, back, logs, &counts).iter().map(AcksRow::gone).sum()
+    rows(history, back, logs, &counts)
 }
 
 fn rows(history: &History, back: &ReadBack, logs: &Logs, counts: &dyn Fn(&Send) -> bool) -> Vec<AcksRow> {

@@ -128,7 +128,7 @@ impl OverloadRow {
     /// second or 50 operations are not enough to tell.
     pub fn of(from_ns: u64, to_ns: u64, offered: u64, acked: u64) -> Option<Self> {
         let seconds = history::Seconds(to_ns.saturating_sub(from_ns)).as_f64();
-        (seconds >= 1.0 && offered >= 50 && acked * 100 < offered * 95).then(|| Self {
+        (seconds >= 1.0 && offered >= 50 && !Self::is_enough(offered, acked)).then(|| Self {
             from_ns,
             to_ns,
             offered_per_s: offered as f64 / seconds,
@@ -140,6 +140,10 @@ impl OverloadRow {
         })
     }
 
+    pub(crate) const fn is_enough(offered: u64, acked: u64) -> bool {
+        acked * 100 >= offered * 95
+    }
+
     /// Whether a resource was busy for most of the time, which is a sufficient reason. A full link is never busy all
     /// the time, since clients and brokers wait for late responses.
     pub const fn is_certain(&self) -> bool {
@@ -148,17 +152,18 @@ impl OverloadRow {
 
     /// The overload as a sentence with its figures.
     pub fn sentence(&self) -> String {
-        let offered = rate(self.offered_per_s);
-        let acked = rate(self.acked_per_s);
-        let mut text = format!("overloaded: {offered} offered, {acked} acknowledged, and no fault");
+        let mut text = format!("overloaded: {}, and no fault", self.rates());
+        // The meters are read earlier than the rates.
+        let since = format!("from the first phase to {:.1}", history::Seconds(self.to_ns));
         if let Some(link) = &self.link
             && self.link_busy_bp >= Self::FULL_BP
         {
             let width = self.link_mbit_s.map_or(String::new(), |mbit_s| format!(" of {mbit_s} Mbit/s"));
-            text.push_str(&format!("; the link {link}{width} was busy {}% of the time", self.link_busy_bp / 100));
+            let percent = self.link_busy_bp / 100;
+            text.push_str(&format!("; the link {link}{width} was busy {percent}% of the time {since}"));
         }
         let busiest = self.resource.as_ref().filter(|row| row.busy_bp >= Self::IDLE_BP);
-        text.extend(busiest.map(|row| format!("; busiest: {row}")));
+        text.extend(busiest.map(|row| format!("; busiest {since}: {row}")));
         text
     }
 
@@ -168,9 +173,15 @@ impl OverloadRow {
         !user.topics.is_empty() && !self.is_certain() && share >= 1.0 - self.acked_per_s / self.offered_per_s
     }
 
-    /// The sentence if a quota has held producers back.
-    pub(crate) fn by_quota(&self) -> String {
-        format!("throttled by a quota: {} offered, {} acknowledged", rate(self.offered_per_s), rate(self.acked_per_s))
+    /// Both rates, with the time over which they are the mean.
+    pub(crate) fn rates(&self) -> String {
+        format!(
+            "{} offered, {} acknowledged from {:.1} to {:.1}",
+            rate(self.offered_per_s),
+            rate(self.acked_per_s),
+            history::Seconds(self.from_ns),
+            history::Seconds(self.to_ns)
+        )
     }
 }
 

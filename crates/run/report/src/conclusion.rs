@@ -5,18 +5,19 @@ use history::counts::{BIN_NS, Counts};
 use history::{History, ReadBack, Setup};
 use scenario::{Load, Scenario};
 
-use crate::circumstances::{Conditions, OverloadRow};
+use crate::circumstances::{AcksRow, Conditions, OverloadRow};
 use crate::controllers::ActiveControllers;
 use crate::decision::{broken, decide};
 use crate::laws::{DrainedPhase, LawInput, SingleRecords, Source};
 use crate::measure::{
-    Consumption, Delivery, Gaps, Gauge, Input, Logs, Measured, OUTAGE_NS, RampRow, Window, counts, from_sources, gaps,
-    groups_of, measure_with,
+    AbortedSends, Consumption, Delivery, Gaps, Gauge, Input, Logs, Measured, OUTAGE_NS, RampRow, Window, counts,
+    from_sources, gaps, groups_of, measure_with,
 };
-use crate::objective::{ObjectiveInput, ProgramRecovery};
+use crate::objective::{Kept, ObjectiveInput, ProgramRecovery};
 use crate::outage::{self, OutageFacts, Pipelines};
 use crate::played::{PlayedFault, spans};
-use crate::result::{Build, RunResult, Verdict};
+use crate::result::{Build, CheckOutcome, RunResult, Verdict};
+use crate::shortfall::{Outcomes, Reason, Shortfall};
 use crate::stored::read::SCHEMA_VERSION;
 use crate::usage::Usage;
 use crate::{acks, laws};
@@ -43,6 +44,8 @@ pub struct Records<'a> {
     pub logs: &'a Logs,
     /// The sends without an outcome, as the recorder counted them.
     pub pending: u64,
+    /// The indexes of the transactions that their loads did not want to commit.
+    pub aborted_on_purpose: &'a [usize],
     /// Whether every record that a consumer missed must have a known reason.
     pub is_sound: bool,
     pub ramps: Vec<RampRow>,
@@ -55,6 +58,7 @@ struct Basis<'a> {
     history: &'a History,
     gaps: &'a Gaps<'a>,
     pipelines: &'a Pipelines<'a>,
+    kept: Kept<'a>,
 }
 
 /// The result of a simulated run of which nothing is known yet.
@@ -122,13 +126,15 @@ impl Course<'_> {
         let history = responses.by_commits();
         let input = Input { history: &history, gaps: &gaps, windows, faults, gauges, end_ns };
         let consumption = Consumption::of(&input, logs, &|load, phase| scenario.pauses(load, phase));
-        let (mut measured, delivery) = measure_with(&input, &consumption);
+        let aborted = &AbortedSends::of(&responses, records.aborted_on_purpose);
+        let (mut measured, delivery) = measure_with(&input, &consumption, aborted);
         measured.ramps = records.ramps;
-        measured.lost = acks::gone(self.setup, records.history, read_back, logs);
+        let losses = acks::without_compaction(self.setup, records.history, read_back, logs);
+        measured.lost = losses.iter().map(AcksRow::gone).sum();
         measured.groups = groups_of(&input, &consumption, self.milestones);
         result.acks = acks::count(records.history, read_back, logs);
         let pipelines = Pipelines::of(records.history, end_ns);
-        let basis = Basis { history: &history, gaps: &gaps, pipelines: &pipelines };
+        let basis = Basis { history: &history, gaps: &gaps, pipelines: &pipelines, kept: Kept::Records(&losses) };
         self.judge(result, measured, delivery, basis, records.recoveries);
 
         let drained = if is_safe(result) { drained(scenario, windows) } else { Vec::new() };
@@ -136,6 +142,7 @@ impl Course<'_> {
             consumption: &consumption,
             history: &history,
             responses: &responses,
+            aborted,
             drained: &drained,
             pending: records.pending,
             is_sound: records.is_sound,
@@ -151,7 +158,10 @@ impl Course<'_> {
         let mut counted = counts::measure_with(counts, self.windows, &spans(self.faults), self.gauges, &is_paused);
         counted.measured.groups = counts::groups(counts, self.milestones);
         let gaps = counted.gaps.iter().map(|(partition, gaps)| (partition, gaps.clone())).collect();
-        let basis = Basis { history: &History::default(), gaps: &gaps, pipelines: &Pipelines::default() };
+        // A log that could not be read back, or a shard that is missing, is among the misses.
+        let has_held = result.checks.iter().any(|row| matches!(row.outcome, CheckOutcome::Held { .. }));
+        let kept = Kept::Counts { is_read_back: has_held && misses.is_empty() };
+        let basis = Basis { history: &History::default(), gaps: &gaps, pipelines: &Pipelines::default(), kept };
         course.judge(result, counted.measured, counted.delivery, basis, Vec::new());
         if let Some(real) = &mut result.real {
             real.notes.push(("generator".to_owned(), counted.sentence));
@@ -185,7 +195,11 @@ impl Course<'_> {
             source,
         });
         self.join_short_end(result);
-        decide(result, misses);
+        let shortfall = shortfall(result, source);
+        decide(result, misses, shortfall.as_ref());
+        if let Some(Shortfall { rates, reason: Reason::Overloaded }) = shortfall {
+            result.overload = Some(rates);
+        }
         if !broken_laws.is_empty() {
             result.verdict = Verdict::Bug;
             result.why = vec![broken_laws.join("; ")];
@@ -211,11 +225,13 @@ impl Course<'_> {
         result: &mut RunResult,
         measured: Measured,
         delivery: Delivery,
-        Basis { history, gaps, pipelines }: Basis<'_>,
+        Basis { history, gaps, pipelines, kept }: Basis<'_>,
         recoveries: Vec<ProgramRecovery>,
     ) {
         let Self { scenario, setup, windows, faults, milestones, active_controllers, .. } = *self;
         let Self { elections, candidacies, end_ns, .. } = *self;
+        let users = &result.users;
+        let facts = &OutageFacts { setup, gaps, milestones, active_controllers, faults, pipelines, users, end_ns };
         let objectives = ObjectiveInput {
             scenario,
             history,
@@ -227,6 +243,8 @@ impl Course<'_> {
             faults_of_controller: &spans(faults.iter().filter(|fault| fault.hit_controller)),
             elections,
             candidacies,
+            causes: &|gap, partition| outage::causes_of(facts, gap, partition),
+            kept,
             end_ns,
         };
         let safe = is_safe(result);
@@ -237,9 +255,7 @@ impl Course<'_> {
             }
         }
         result.bound = scenario.needs_cluster().then(|| objectives.bound());
-        let users = &result.users;
-        result.outages =
-            outage::find(&OutageFacts { setup, gaps, milestones, active_controllers, faults, pipelines, users });
+        result.outages = outage::find(facts);
         match &result.real {
             // Only the first shard knows the faults.
             Some(real) if real.is_shard && faults.is_empty() => {
@@ -266,6 +282,16 @@ fn overload(measured: &Measured, end_ns: u64) -> Option<OverloadRow> {
     let (offered, acked) = bins.fold((0, 0), |sum, bin| (sum.0 + bin.offered, sum.1 + bin.acked));
     let row = OverloadRow::of(from_ns, end_ns, offered, acked)?;
     ((offered - acked) as f64 > row.offered_per_s * history::Seconds(OUTAGE_NS).as_f64()).then_some(row)
+}
+
+/// Takes the rates out of a result in which too little was acknowledged, and finds the reason.
+fn shortfall(result: &mut RunResult, source: Source<'_>) -> Option<Shortfall> {
+    let rates = result.overload.take()?;
+    let outcomes = match source {
+        Source::Records(records) => Outcomes::of_history(records.responses, &rates),
+        Source::Counts(_) => Outcomes::of_bins(&result.measured.bins, &rates),
+    };
+    Shortfall::of(rates, &outcomes, &result.users)
 }
 
 fn is_safe(result: &RunResult) -> bool {

@@ -2,10 +2,10 @@
 
 use history::counted;
 
-use crate::circumstances::OverloadRow;
 use crate::format::{count, duration};
 use crate::measure::Totals;
 use crate::result::{CheckOutcome, CheckRow, RunResult, SloVerdict, Verdict};
+use crate::shortfall::{Reason, Shortfall};
 
 /// The number of broken promises that the scenario does not allow.
 pub(crate) fn broken(checks: &[CheckRow]) -> usize {
@@ -43,7 +43,7 @@ fn without_objectives(result: &RunResult) -> Option<String> {
 
 /// Decides the verdict: broken promises count before missed objectives, and these before goals that were not reached.
 /// An empty run never passes.
-pub(crate) fn decide(result: &mut RunResult, misses: Vec<String>) {
+pub(crate) fn decide(result: &mut RunResult, misses: Vec<String>, shortfall: Option<&Shortfall>) {
     let broken = broken(&result.checks);
     let judged = result
         .checks
@@ -56,9 +56,8 @@ pub(crate) fn decide(result: &mut RunResult, misses: Vec<String>) {
     let met = of(SloVerdict::Met);
     let unreached = result.reached.iter().filter(|row| row.times == 0).count();
     let mut why = Vec::new();
-    let is_throttled = result.overload.iter().any(|row| result.users.iter().any(|user| row.is_due_to(user)));
-    let overload =
-        result.overload.as_ref().map(if is_throttled { OverloadRow::by_quota } else { OverloadRow::sentence });
+    let is_throttled = shortfall.is_some_and(|it| it.reason == Reason::Throttled);
+    let overload = shortfall.map(ToString::to_string);
     let plural = |number: usize, one: &str, many: &str| format!("{number} {}", if number == 1 { one } else { many });
     if broken > 0 {
         why.push(plural(broken, "promise broken", "promises broken"));

@@ -32,6 +32,7 @@ mod real_target;
 pub mod released;
 pub mod removals;
 mod result;
+mod shortfall;
 mod stored;
 mod story;
 pub mod svg;

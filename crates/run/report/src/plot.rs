@@ -90,15 +90,23 @@ pub(super) fn throughput(result: &RunResult) -> String {
     let note = if y.high < burst { format!("peak {}, cut off", format::rate(burst)) } else { String::new() };
     let rates = bins.iter().map(|(at, bin)| (*at..at + BIN_NS, sum(bin, |bin| bin.acked)..sum(bin, |bin| bin.offered)));
     let shades = ("not acknowledged", rates.filter(|(_, rates)| rates.start < 0.9 * rates.end).collect());
-    let (acked, bytes) =
-        result.measured.bins.iter().fold((0u64, 0u64), |(acked, bytes), bin| (acked + bin.acked, bytes + bin.bytes));
-    let right = (acked > 0 && bytes > 0).then(|| {
-        let mb_a_record = bytes as f64 / acked as f64 / 1e6;
+    let right = record_bytes(&bins).map(|bytes| {
+        let mb_a_record = bytes / 1e6;
         let values = steps(nice(y.high * mb_a_record / 5.0), y.high * mb_a_record);
         ("MB/s", values.map(|value| (value / mb_a_record, short(value))).collect())
     });
     let ticks = y.counts();
     Canvas { result, title: "Throughput, records a second", y, ticks, right, series, shades, note }.draw()
+}
+
+/// The mean size of the acknowledged records, if it is the same at all times to a twentieth. Only then can one curve be
+/// read both in records and in bytes.
+fn record_bytes(bins: &BTreeMap<u64, Bins<'_>>) -> Option<f64> {
+    let acked = |bins: &Bins<'_>| bins.iter().map(|bin| bin.acked as f64).sum::<f64>();
+    let bytes = |bins: &Bins<'_>| bins.iter().map(|bin| bin.bytes as f64).sum::<f64>();
+    let mean = bins.values().map(bytes).sum::<f64>() / bins.values().map(acked).sum::<f64>().max(1.0);
+    let is_even = bins.values().all(|bins| (bytes(bins) - mean * acked(bins)).abs() <= mean * acked(bins) / 20.0);
+    (mean > 0.0 && is_even).then_some(mean)
 }
 
 /// `plots/latency.svg`.

@@ -158,7 +158,7 @@ pub struct SloRow {
     /// The number of samples.
     pub samples: u64,
     pub verdict: SloVerdict,
-    /// Why the objective was missed or not judged; for `unavailable`, the class of the overrun.
+    /// Why the objective was missed or not judged; for `outage`, what was seen during the longest one.
     pub why: Option<String>,
 }
 

@@ -336,3 +336,14 @@ fn colours_do_not_change_the_words() {
     }
     assert_eq!(stripped, plain);
 }
+
+#[test]
+fn the_plot_of_throughput_has_an_axis_of_bytes_only_if_records_keep_their_size() {
+    let mut result = result();
+    for bin in &mut result.measured.bins {
+        bin.bytes = bin.acked * 500;
+    }
+    assert!(crate::plot::throughput(&result).contains("MB/s"));
+    result.measured.bins.iter_mut().rfind(|bin| bin.acked > 0).unwrap().bytes /= 2;
+    assert!(!crate::plot::throughput(&result).contains("MB/s"));
+}

@@ -58,7 +58,7 @@ impl Headline {
             of_groups(result, "evicted", |row| row.evictions, "for polls longer than max.poll.interval.ms"),
             of_groups(result, "repeated", |row| row.repeated, "records that the group had processed before"),
             outage(result),
-            errors(&rows),
+            errors(result, &rows),
             lost(result),
         ];
         let figures = figures.into_iter().flatten().collect();
@@ -171,10 +171,14 @@ fn outage(result: &RunResult) -> Option<KeyFigure> {
     Some(KeyFigure::new("outage", duration(outage.longest_ns), note))
 }
 
-fn errors(rows: &[&PhaseRow]) -> Option<KeyFigure> {
+fn errors(result: &RunResult, rows: &[&PhaseRow]) -> Option<KeyFigure> {
     let totals = Totals::of(rows.iter().copied());
-    (totals.offered > 0)
-        .then(|| KeyFigure::harm("errors", totals.errors, format!("of {} offered", count(totals.offered))))
+    let mut note = format!("of {} offered", count(totals.offered));
+    let aborted: u64 = result.delivered_phases().filter(|(row, _)| row.measured).map(|(_, more)| more.aborted).sum();
+    if aborted > 0 {
+        note.push_str(&format!("; {} more were aborted on purpose", count(aborted)));
+    }
+    (totals.offered > 0).then(|| KeyFigure::harm("errors", totals.errors, note))
 }
 
 fn lost(result: &RunResult) -> Option<KeyFigure> {

@@ -4,7 +4,7 @@ use history::History;
 use history::counts::Counts;
 use scenario::Slo;
 
-use crate::measure::{Consumption, Delivery, Measured, Window};
+use crate::measure::{AbortedSends, Consumption, Delivery, Measured, Window};
 use crate::result::SloRow;
 
 /// The figures of a run, and what they are compared with.
@@ -35,6 +35,7 @@ pub(crate) struct SingleRecords<'a> {
     pub history: &'a History,
     /// The same with the outcomes that the partitions gave.
     pub responses: &'a History,
+    pub aborted: &'a AbortedSends,
     pub drained: &'a [DrainedPhase<'a>],
     /// The sends without an outcome at the end of the run, as the recorder counted them.
     pub pending: u64,

@@ -5,7 +5,7 @@ use history::{History, SendOutcome};
 
 use crate::laws::discrepancy::Discrepancy;
 use crate::laws::input::{LawInput, Source};
-use crate::measure::{Bin, PhaseRow, is_owed};
+use crate::measure::{AbortedSends, Bin, PhaseRow, is_owed};
 
 /// The figures of a load that writes, and its records that they do not show.
 struct Load<'a> {
@@ -14,6 +14,8 @@ struct Load<'a> {
     bins: Vec<&'a Bin>,
     /// Copies that a pipeline still owed. They were offered, and have no outcome.
     owed: u64,
+    /// Records of transactions that were aborted on purpose within the series. They are no errors.
+    aborted: u64,
     /// Records that got no outcome within the series.
     open: u64,
     /// Records that were intended after the series, before their writer heard of the end.
@@ -24,13 +26,14 @@ impl<'a> Load<'a> {
     fn named(input: &LawInput<'a>, name: &'a str) -> Self {
         let rows = input.measured.phases.iter().filter(|row| row.load == name).collect();
         let bins = input.measured.bins.iter().filter(|bin| bin.load == name).collect();
-        Self { name, rows, bins, owed: 0, open: 0, intended_later: 0 }
+        Self { name, rows, bins, owed: 0, aborted: 0, open: 0, intended_later: 0 }
     }
 
-    fn of_history(input: &LawInput<'a>, history: &'a History, index: usize) -> Self {
+    fn of_history(input: &LawInput<'a>, history: &'a History, aborted: &AbortedSends, index: usize) -> Self {
         let mut load = Self::named(input, &history.loads[index].name);
         for send in history.sends.iter().filter(|send| usize::from(send.load) == index) {
             load.owed += u64::from(is_owed(send));
+            load.aborted += u64::from(aborted.has(send) && send.done_ns < input.end_ns);
             load.open += u64::from(send.intended_ns < input.end_ns && send.done_ns >= input.end_ns);
         }
         load
@@ -53,7 +56,7 @@ fn loads<'a>(input: &LawInput<'a>) -> Vec<Load<'a>> {
         Source::Records(records) => {
             let history = records.history;
             let producing = (0..history.loads.len()).filter(|index| history.loads[*index].produces);
-            producing.map(|index| Load::of_history(input, history, index)).collect()
+            producing.map(|index| Load::of_history(input, history, records.aborted, index)).collect()
         }
         Source::Counts(counts) if has_one_window_for_each_span(input, counts) => {
             counts.loads.iter().map(|load| Load::of_counts(input, load)).collect()
@@ -68,14 +71,16 @@ fn has_one_window_for_each_span(input: &LawInput<'_>, counts: &Counts) -> bool {
 }
 
 pub(super) fn sends_add_up(input: &LawInput<'_>) -> Result<(), Discrepancy> {
-    for Load { name, rows, bins, owed, open, .. } in loads(input) {
+    for Load { name, rows, bins, owed, aborted, open, .. } in loads(input) {
         let sent = rows.iter().map(|row| row.offered).sum();
-        let outcomes = rows.iter().map(|row| row.acked + row.errors()).sum::<u64>() + owed;
+        let own = input.measured.phases.iter().zip(&input.delivery.phases).filter(|(row, _)| row.load == name);
+        let aborted_in_rows: u64 = own.map(|(_, more)| more.aborted).sum();
+        let outcomes = rows.iter().map(|row| row.acked + row.errors()).sum::<u64>() + aborted_in_rows + owed;
         if sent != outcomes {
             return Err(Discrepancy::Outcomes { load: name.to_owned(), sent, outcomes });
         }
         let acked: u64 = bins.iter().map(|bin| bin.acked).sum();
-        let failed: u64 = bins.iter().map(|bin| bin.errors).sum();
+        let failed = bins.iter().map(|bin| bin.errors).sum::<u64>() + aborted;
         if sent != acked + failed + open {
             return Err(Discrepancy::OutcomesInSeries { load: name.to_owned(), sent, acked, failed, open });
         }

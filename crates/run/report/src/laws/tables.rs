@@ -65,6 +65,12 @@ fn in_tables(input: &LawInput<'_>, slo: &Slo, topic: Option<&str>) -> Option<(f6
         Metric::Produce(it) | Metric::Echo(it) => exactly(most(cells(&|row| nanos(it, &row.latency)))),
         Metric::EndToEnd(it) => exactly(most(cells(&|row| nanos(it, &row.e2e)))),
         Metric::Errors => exactly(sum(cells(&|row| row.errors() as f64))),
+        Metric::Lost if topic.is_none() => exactly(input.measured.lost as f64),
+        // The tables have these only for the whole run.
+        Metric::Lost => Some((0.0, input.measured.lost as f64)),
+        Metric::Evicted => Some((0.0, input.delivery.readers.iter().map(|row| row.evictions as f64).sum())),
+        Metric::Repeated => Some((0.0, input.delivery.readers.iter().map(|row| row.repeated as f64).sum())),
+        Metric::Rebalances => Some((0.0, input.measured.groups.iter().map(|row| row.rebalances.len() as f64).sum())),
         Metric::Throughput => {
             let windows = input.windows.iter().filter(|window| is_meant(&window.name, window.measured));
             let seconds = Seconds(windows.map(|window| window.end_ns - window.start_ns).sum()).as_f64();

@@ -6,7 +6,7 @@ use scenario::slo;
 use super::{DrainedPhase, LawInput, SingleRecords, Source, broken};
 use crate::measure::folded::counts_of;
 use crate::measure::synthetic::{END, FAULT, Figures, MS, S, SyntheticRun, arrivals, steady};
-use crate::measure::{Delivery, Measured, RecordOutcome, counts};
+use crate::measure::{AbortedSends, Delivery, Measured, RecordOutcome, counts};
 use crate::{SloRow, SloVerdict};
 
 /// What the laws say about a run whose figures and records were changed.
@@ -21,6 +21,7 @@ fn laws(
         consumption: &figures.consumption,
         history: &figures.history,
         responses: &figures.history,
+        aborted: &AbortedSends::default(),
         drained: &[],
         pending: 0,
         is_sound: true,

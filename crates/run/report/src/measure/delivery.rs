@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use history::{ClientId, GroupAct};
+use protocol::run_time::Time;
 use scenario::Statistic;
 use serde::{Deserialize, Serialize};
 
@@ -46,6 +47,9 @@ pub struct PhaseDelivery {
     pub expired: u64,
     /// Acknowledgements in the phase for records that had waited for more than 500 ms when it began.
     pub backlog: u64,
+    /// Records of the phase in transactions that the load aborted on purpose.
+    #[serde(default)]
+    pub aborted: u64,
     pub spill: Option<Spill>,
     /// The ages of the youngest and the oldest record of the phase that had no outcome in the end.
     pub censored_us: Option<(u64, u64)>,
@@ -121,6 +125,11 @@ pub struct ReaderRow {
     pub repeated: u64,
     /// How often a member left with its partitions, because a poll took longer than `max.poll.interval.ms`.
     pub evictions: u64,
+    /// When each of these happened. The load generator does not know that.
+    #[serde(skip)]
+    pub(crate) repeated_at: Vec<Time>,
+    #[serde(skip)]
+    pub(crate) evicted_at: Vec<Time>,
     /// Its lag at the end of each bin.
     #[serde(skip)]
     pub lag_by_bin: Vec<u64>,
@@ -137,8 +146,10 @@ impl ReaderRow {
         let mut row = Self { reader: reader.name.clone(), topic: reader.topic.clone(), e2e, phases, ..Self::default() };
         row.lag_by_bin = (0..input.bins()).map(|bin| reader.lag_in(bin)).collect();
         if reader.is_group {
-            row.repeated = repeated(reader, input);
-            row.evictions = evictions(reader, input);
+            row.repeated_at = repeated(reader, input);
+            row.repeated = row.repeated_at.len() as u64;
+            row.evicted_at = evictions(reader, input);
+            row.evictions = row.evicted_at.len() as u64;
         }
         for wait in reader.waits.values().flatten() {
             row.acked += 1;
@@ -173,17 +184,24 @@ impl ReaderRow {
     }
 }
 
-fn repeated(reader: &Reader, input: &Input<'_>) -> u64 {
+fn repeated(reader: &Reader, input: &Input<'_>) -> Vec<Time> {
     let mut is_read = vec![false; input.history.sends.len()];
     let own =
         input.history.reads.iter().filter(|it| it.at_ns <= input.end_ns && reader.loads.contains(&it.load.into()));
-    let sends = own.filter_map(|read| input.history.index_of(read.value));
-    sends.filter(|send| std::mem::replace(&mut is_read[*send], true)).count() as u64
+    let mut repeats = Vec::new();
+    for read in own {
+        if let Some(send) = input.history.index_of(read.value)
+            && std::mem::replace(&mut is_read[send], true)
+        {
+            repeats.push(Time(read.at_ns));
+        }
+    }
+    repeats
 }
 
-fn evictions(reader: &Reader, input: &Input<'_>) -> u64 {
+fn evictions(reader: &Reader, input: &Input<'_>) -> Vec<Time> {
     let mut owned: BTreeMap<ClientId, BTreeSet<u32>> = BTreeMap::new();
-    let mut evictions = 0;
+    let mut evictions = Vec::new();
     let steps = input.history.groups.iter().take_while(|step| step.at_ns <= input.end_ns);
     for step in steps.filter(|step| reader.loads.contains(&step.load.into())) {
         let owned = owned.entry(step.client_id()).or_default();
@@ -195,7 +213,10 @@ fn evictions(reader: &Reader, input: &Input<'_>) -> u64 {
                 }
             }
             GroupAct::Started => owned.clear(),
-            GroupAct::Left => evictions += u64::from(!std::mem::take(owned).is_empty()),
+            GroupAct::Left if !owned.is_empty() => {
+                owned.clear();
+                evictions.push(Time(step.at_ns));
+            }
             _ => {}
         }
     }

@@ -128,6 +128,10 @@ expect = {{ safety = "all", slo = {objectives:?} }}
 
 /// The result from the history, and that from its counts.
 fn results(run: &SyntheticRun) -> [RunResult; 2] {
+    results_with(run, &[])
+}
+
+fn results_with(run: &SyntheticRun, aborted_on_purpose: &[usize]) -> [RunResult; 2] {
     let scenario = &scenario();
     let course = Course {
         scenario,
@@ -146,6 +150,7 @@ fn results(run: &SyntheticRun) -> [RunResult; 2] {
         read_back: &ReadBack::default(),
         logs: &run.logs(),
         pending: run.history.sends.iter().filter(|send| send.outcome == SendOutcome::Unresolved).count() as u64,
+        aborted_on_purpose,
         is_sound: true,
         ramps: Vec::new(),
         recoveries: Vec::new(),
@@ -161,6 +166,24 @@ fn results(run: &SyntheticRun) -> [RunResult; 2] {
 /// The time of recovery, or the time for which there certainly was none.
 fn recovered(row: &FaultRow) -> u64 {
     row.recover_ns.or(row.recover_after_ns).unwrap_or(0)
+}
+
+#[test]
+fn a_transaction_that_was_aborted_on_purpose_is_no_error() {
+    let mut run = SyntheticRun::new(&crate::measure::synthetic::steady(), 0..0);
+    // No transaction is committed. The last record has failed by itself.
+    for sends in [vec![200, 201], vec![300, 301, 302]] {
+        run.history.transactions.push(history::Transaction { sends, ..Default::default() });
+    }
+    run.history.sends[302].outcome = SendOutcome::Failed(7);
+    for (on_purpose, errors) in [(&[][..], 5), (&[0], 3), (&[0, 1], 1)] {
+        let [result, _] = results_with(&run, on_purpose);
+        assert_ne!(result.verdict, Verdict::Bug, "{:?}", result.why);
+        assert_eq!(result.measured.phases.iter().map(PhaseRow::errors).sum::<u64>(), errors);
+        assert_eq!(result.measured.bins.iter().map(|bin| bin.errors).sum::<u64>(), errors);
+        assert_eq!(result.measured.faults[0].errors, errors);
+        assert_eq!(result.delivery.phases.iter().map(|row| row.aborted).sum::<u64>(), 5 - errors);
+    }
 }
 
 proptest! {

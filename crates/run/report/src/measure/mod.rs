@@ -4,6 +4,7 @@
 //! count with their age (they are censored) and are never dropped. An operation belongs to the phase in which it was
 //! *intended*; acknowledgements are counted when they came.
 
+mod aborted;
 mod consumption;
 pub mod counts;
 mod delivery;
@@ -46,6 +47,7 @@ pub use rows::{FaultRow, FaultSpan, Gauge, PhaseRow, Window};
 pub use series::Bin;
 pub use totals::Totals;
 
+pub use aborted::AbortedSends;
 pub use consumption::Consumption;
 pub use groups::groups_of;
 pub use logs::Logs;
@@ -92,19 +94,19 @@ pub struct Measured {
 /// The figures of a history of whose logs nothing is known.
 pub fn measure(input: &Input<'_>) -> Measured {
     let logs = Logs::of(input.history, &ReadBack::default());
-    measure_with(input, &Consumption::of(input, &logs, &|_, _| false)).0
+    measure_with(input, &Consumption::of(input, &logs, &|_, _| false), &AbortedSends::default()).0
 }
 
-pub fn measure_with(input: &Input<'_>, consumption: &Consumption) -> (Measured, Delivery) {
+pub fn measure_with(input: &Input<'_>, consumption: &Consumption, aborted: &AbortedSends) -> (Measured, Delivery) {
     let arrived = &consumption.arrivals(&consumption.readers, input.history);
-    let bins = series::bins(input, arrived, consumption);
-    let context = PhaseContext::new(input, &consumption.readers, arrived, &bins);
+    let bins = series::bins(input, arrived, consumption, aborted);
+    let context = PhaseContext::new(input, &consumption.readers, arrived, &bins, aborted);
     let (phases, of_phases) = context.rows(None).unzip();
-    let (faults, of_faults) = fault_rows(input, consumption).into_iter().unzip();
+    let (faults, of_faults) = fault_rows(input, consumption, aborted).into_iter().unzip();
     let readers = consumption.readers.iter().map(|reader| {
         let alone = std::slice::from_ref(reader);
         let arrived = &consumption.arrivals(alone, input.history);
-        let phases = PhaseContext::new(input, alone, arrived, &[]).rows(Some(&reader.topic)).collect();
+        let phases = PhaseContext::new(input, alone, arrived, &[], aborted).rows(Some(&reader.topic)).collect();
         ReaderRow::of(reader, input, phases)
     });
     let readers = readers.collect();
@@ -115,7 +117,7 @@ pub fn measure_with(input: &Input<'_>, consumption: &Consumption) -> (Measured, 
     )
 }
 
-fn fault_rows(input: &Input<'_>, consumption: &Consumption) -> Vec<(FaultRow, FaultDelivery)> {
+fn fault_rows(input: &Input<'_>, consumption: &Consumption, aborted: &AbortedSends) -> Vec<(FaultRow, FaultDelivery)> {
     let Some(first) = input.faults.first() else { return Vec::new() };
     let partitions =
         input.gaps.values().map(|gaps| Waits::new(gaps.into(), Backlog::NoReader, first.start_ns)).collect();
@@ -126,7 +128,7 @@ fn fault_rows(input: &Input<'_>, consumption: &Consumption) -> Vec<(FaultRow, Fa
             readers.push(Waits::new(unpaused(stalls, &reader.paused).into(), backlog, first.start_ns));
         }
     }
-    let sends = &SortedSends::of(input);
+    let sends = &SortedSends::of(input, aborted);
     FaultContext { faults: input.faults, end_ns: input.end_ns, sends, partitions, readers }.rows()
 }
 

@@ -2,6 +2,7 @@
 
 use history::{Send, SendOutcome};
 
+use crate::measure::aborted::AbortedSends;
 use crate::measure::consumption::{Reader, RecordOutcome};
 use crate::measure::delivery::{PhaseDelivery, Spill};
 use crate::measure::gaps::OUTAGE_NS;
@@ -19,17 +20,24 @@ pub(super) struct PhaseContext<'a> {
     /// By send: when its record expired unread.
     expired_ns: Vec<u64>,
     bins: &'a [Bin],
+    aborted: &'a AbortedSends,
 }
 
 impl<'a> PhaseContext<'a> {
     /// Only these readers count. Without `bins` the rows have no lag.
-    pub(super) fn new(input: &'a Input<'a>, readers: &[Reader], arrived: &'a [u64], bins: &'a [Bin]) -> Self {
+    pub(super) fn new(
+        input: &'a Input<'a>,
+        readers: &[Reader],
+        arrived: &'a [u64],
+        bins: &'a [Bin],
+        aborted: &'a AbortedSends,
+    ) -> Self {
         let mut expired_ns = vec![u64::MAX; input.history.sends.len()];
         let waits = readers.iter().flat_map(|reader| reader.waits.values().flatten());
         for wait in waits.filter(|wait| wait.outcome == RecordOutcome::Expired) {
             expired_ns[wait.send] = wait.until_ns.min(input.end_ns - 1);
         }
-        Self { input, arrived, expired_ns, bins }
+        Self { input, arrived, expired_ns, bins, aborted }
     }
 
     /// For each phase, a row of each load that writes to this topic, or to any.
@@ -74,7 +82,7 @@ impl<'a> PhaseContext<'a> {
                 e2e.add(nanos, censored);
             }
             if let Some(spill) = &mut spill {
-                spill.add(send, &times);
+                spill.add(send, &times, self.aborted.has(send));
             }
             row.offered += 1;
             let Some((nanos, censored)) = times.service else { continue };
@@ -82,6 +90,7 @@ impl<'a> PhaseContext<'a> {
             schedule_lag.add(send.sent_ns.saturating_sub(send.intended_ns), false);
             match send.outcome {
                 SendOutcome::Ok(_) => row.acked += 1,
+                SendOutcome::Failed(_) if self.aborted.has(send) => more.aborted += 1,
                 SendOutcome::Failed(_) => row.failed += 1,
                 SendOutcome::Unknown(_) => row.unknown += 1,
                 SendOutcome::Unresolved => row.unresolved += 1,
@@ -110,7 +119,7 @@ impl Spilling {
         Self { fault_ns: fault.start_ns, spill }
     }
 
-    fn add(&mut self, send: &Send, times: &Times) {
+    fn add(&mut self, send: &Send, times: &Times, is_aborted: bool) {
         let age = self.fault_ns - send.intended_ns;
         let latency = times.latency.0;
         let e2e = times.e2e.map_or(0, |(nanos, _)| nanos);
@@ -118,7 +127,8 @@ impl Spilling {
         let is_caught = |nanos: u64| age <= OUTAGE_NS && nanos > age;
         let spill = &mut self.spill;
         spill.records += u64::from(is_caught(latency.max(e2e)));
-        spill.errors += u64::from(is_caught(latency) && !matches!(send.outcome, SendOutcome::Ok(_)) && !is_owed(send));
+        let is_error = !matches!(send.outcome, SendOutcome::Ok(_)) && !is_owed(send) && !is_aborted;
+        spill.errors += u64::from(is_caught(latency) && is_error);
         for (most, nanos) in [(&mut spill.own_max_us, latency), (&mut spill.own_e2e_max_us, e2e)] {
             *most = (*most).max(if is_caught(nanos) { age } else { nanos }.div_ceil(1_000));
         }

@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use history::SendOutcome;
 
+use crate::measure::aborted::AbortedSends;
 use crate::measure::input::Input;
 use crate::measure::latency::ended;
 use crate::measure::sources::is_owed;
@@ -21,7 +22,7 @@ struct TimedSend {
     intended_ns: u64,
     latency_ns: u64,
     is_acked: bool,
-    is_owed: bool,
+    is_error: bool,
 }
 
 struct Ack {
@@ -30,14 +31,15 @@ struct Ack {
 }
 
 impl SortedSends {
-    pub(super) fn of(input: &Input<'_>) -> Self {
+    pub(super) fn of(input: &Input<'_>, aborted: &AbortedSends) -> Self {
         let mut sends = Vec::with_capacity(input.history.sends.len());
         let mut acks = Vec::new();
         for send in &input.history.sends {
             let (ended_ns, _) = ended(send, input.end_ns);
             let latency_ns = ended_ns - send.intended_ns;
             let is_acked = matches!(send.outcome, SendOutcome::Ok(_));
-            sends.push(TimedSend { intended_ns: send.intended_ns, latency_ns, is_acked, is_owed: is_owed(send) });
+            let is_error = !is_acked && !is_owed(send) && !aborted.has(send);
+            sends.push(TimedSend { intended_ns: send.intended_ns, latency_ns, is_acked, is_error });
             if is_acked {
                 acks.push(Ack { at_ns: ended_ns, latency_ns });
             }
@@ -73,7 +75,7 @@ impl SendView for SortedSends {
             let is_slow = send.latency_ns > slow_ns;
             sum.records += 1;
             sum.unacked += u64::from(!send.is_acked);
-            sum.errors += u64::from(!send.is_acked && !send.is_owed);
+            sum.errors += u64::from(send.is_error);
             sum.slow += u64::from(is_slow);
             sum.slow_or_unacked += u64::from(is_slow || !send.is_acked);
         }

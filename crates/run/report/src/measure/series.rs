@@ -6,6 +6,7 @@ use std::ops::Range;
 use history::SendOutcome;
 use serde::{Deserialize, Serialize};
 
+use crate::measure::aborted::AbortedSends;
 use crate::measure::consumption::Consumption;
 use crate::measure::input::{BIN_NS, Input};
 use crate::measure::latency::{Latency, Samples, Times};
@@ -79,11 +80,11 @@ struct Column {
 }
 
 /// All bins, load by load.
-pub(super) fn bins(input: &Input<'_>, arrived: &[u64], consumption: &Consumption) -> Vec<Bin> {
+pub(super) fn bins(input: &Input<'_>, arrived: &[u64], consumption: &Consumption, aborted: &AbortedSends) -> Vec<Bin> {
     let mut bins = Vec::new();
     for (load, index) in input.history.loads.iter().zip(0u16..).filter(|(load, _)| load.produces) {
         let mut in_flight = 0u64;
-        for (number, column) in columns(input, index, arrived).into_iter().enumerate() {
+        for (number, column) in columns(input, index, arrived, aborted).into_iter().enumerate() {
             let at_ns = input.bin_start_ns(number);
             in_flight = (in_flight + column.sent).saturating_sub(column.ended);
             let gauge = worst(input.gauges, at_ns, at_ns + BIN_NS);
@@ -119,7 +120,7 @@ pub(crate) fn lag_max<'a>(bins: impl Iterator<Item = &'a Bin>) -> Option<u64> {
     sums.into_values().max()
 }
 
-fn columns(input: &Input<'_>, load: u16, arrived: &[u64]) -> Vec<Column> {
+fn columns(input: &Input<'_>, load: u16, arrived: &[u64], aborted: &AbortedSends) -> Vec<Column> {
     let mut columns: Vec<Column> = (0..input.bins()).map(|_| Column::default()).collect();
     let is_consumed = input.is_consumed(&input.history.loads[usize::from(load)].topic);
     let mut on = |at: u64, change: &mut dyn FnMut(&mut Column)| {
@@ -151,7 +152,7 @@ fn columns(input: &Input<'_>, load: u16, arrived: &[u64]) -> Vec<Column> {
                 on(send.done_ns.max(*read_ns), &mut |column| column.consumed += 1);
             }
             SendOutcome::Failed(_) | SendOutcome::Unknown(_) => on(send.done_ns, &mut |column| {
-                column.errors += 1;
+                column.errors += u64::from(!aborted.has(send));
                 column.ended += 1;
             }),
             SendOutcome::Unresolved => {}

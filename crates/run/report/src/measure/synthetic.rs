@@ -9,7 +9,8 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use crate::measure::{
-    Consumption, Delivery, FaultSpan, Input, Logs, Measured, Window, from_sources, gaps, groups_of, measure_with,
+    AbortedSends, Consumption, Delivery, FaultSpan, Input, Logs, Measured, Window, from_sources, gaps, groups_of,
+    measure_with,
 };
 
 pub const MS: u64 = 1_000_000;
@@ -170,7 +171,7 @@ impl SyntheticRun {
         let gaps = &gaps(&history, END);
         let input = Input { history: &history, gaps, windows, faults, gauges: &[], end_ns: END };
         let consumption = Consumption::of(&input, logs, is_paused);
-        let (measured, delivery) = measure_with(&input, &consumption);
+        let (measured, delivery) = measure_with(&input, &consumption, &AbortedSends::default());
         let measured = Measured { groups: groups_of(&input, &consumption, &[]), ..measured };
         Figures { measured, delivery, consumption, history: history.clone() }
     }

@@ -1,6 +1,6 @@
 //! Judges objectives: the value, the limit, the number of samples, and the reason if an objective was missed.
 
-use history::{History, Keep, Send, SendOutcome, counted};
+use history::{History, Keep, Seconds, Send, SendOutcome, counted};
 use protocol::TopicPartition;
 use scenario::timers::{self, Bound};
 use scenario::{Limit, Metric, Op, Scenario, Scope, Slo, Statistic, When};
@@ -10,12 +10,16 @@ use crate::measure::{
     ReaderRow, Stretch, Totals, Window, lag_max, late_after,
 };
 use crate::{SloRow, SloVerdict, count, duration, percent, rate};
+use counts::{Count, Counting};
 
+pub(crate) use counts::Kept;
+
+mod counts;
 #[cfg(test)]
 mod tests;
 
 /// What objectives are judged by.
-pub struct ObjectiveInput<'a> {
+pub(crate) struct ObjectiveInput<'a> {
     pub scenario: &'a Scenario,
     pub history: &'a History,
     /// When partitions were not served.
@@ -32,6 +36,9 @@ pub struct ObjectiveInput<'a> {
     pub elections: &'a [u64],
     /// When nodes became candidates.
     pub candidacies: &'a [u64],
+    /// What was seen of the cluster during a gap.
+    pub causes: &'a dyn Fn(&Gap, &TopicPartition) -> Vec<String>,
+    pub kept: Kept<'a>,
     /// When the loads ended.
     pub end_ns: u64,
 }
@@ -113,6 +120,11 @@ impl ObjectiveInput<'_> {
             row.why = Some("not judged: safety failed".to_owned());
             return row;
         }
+        let count = self.count(slo, &slo.when);
+        if let Some(Count::Unknown { why }) = count {
+            row.why = Some(why);
+            return row;
+        }
         let (Some((value, _)), Some(limit)) = (value, limit) else {
             let recovery = self.recovery(slo);
             let certain = recovery.and_then(|fault| fault.recover_after_ns).zip(limit);
@@ -140,7 +152,15 @@ impl ObjectiveInput<'_> {
         let good_side = if matches!(slo.op, Op::AtLeast | Op::Above) { value - limit } else { limit - value };
         row.margin = (limit != 0.0).then_some(good_side / limit);
         row.verdict = self.verdict(met);
-        if met
+        if let Some(Count::AtLeast { why, .. }) = count {
+            row.value = format!(">= {}", row.value);
+            row.why = Some(format!("only a lower bound: {why}"));
+            let is_decided = value > limit || value == limit && matches!(slo.op, Op::AtLeast | Op::Below);
+            if !is_decided {
+                row.verdict = SloVerdict::NoSamples;
+                row.margin = None;
+            }
+        } else if met
             && !matches!(slo.op, Op::AtLeast | Op::Above)
             && let Some(records) = self.unfinished(slo)
         {
@@ -153,7 +173,9 @@ impl ObjectiveInput<'_> {
                 counted(records, "record")
             ));
         } else if !met && slo.metric == Metric::Unavailable {
-            row.why = Some(self.overrun(slo));
+            if good_side <= 0.0 && !matches!(slo.op, Op::AtLeast | Op::Above) {
+                row.why = self.overrun(slo);
+            }
         } else {
             row.why = self.other_phase(slo, value);
         }
@@ -212,29 +234,28 @@ impl ObjectiveInput<'_> {
         }
     }
 
-    /// Why a partition was unavailable for longer than the bound: more election rounds than the bound covers, a
-    /// connection that waited for TCP's back-off after a cut, or a bug.
-    fn overrun(&self, slo: &Slo) -> String {
-        let Some((from, to)) = self.window(slo) else { return "class: unknown".to_owned() };
-        let within = |at: &&u64| (from..to).contains(*at);
-        let candidacies = self.candidacies.iter().filter(within).count() as u64;
-        let elections = self.elections.iter().filter(within).count() as u64;
+    /// The longest gap of an objective, and what the run's events show of it.
+    fn overrun(&self, slo: &Slo) -> Option<String> {
+        let (from_ns, to_ns) = self.window(slo)?;
+        let stretch = Stretch { from_ns, to_ns, faults: self.faults };
+        let topic = Scope::of(slo, self.scenario)?.topic;
+        let own = self.gaps.iter().filter(|(partition, _)| topic.is_none_or(|topic| partition.topic == topic));
+        let gaps = own.flat_map(|(partition, gaps)| gaps.iter().map(move |gap| (*partition, gap)));
+        let (partition, gap) = gaps.max_by_key(|(_, gap)| stretch.longest(std::slice::from_ref(gap)))?;
+        if stretch.longest(std::slice::from_ref(gap)) == 0 {
+            return None;
+        }
+        let mut causes = (self.causes)(gap, partition);
+        let within = |times: &[u64]| times.iter().filter(|at| (gap.from_ns..gap.to_ns).contains(*at)).count() as u64;
+        let candidacies = within(self.candidacies);
+        let elections = within(self.elections);
         if candidacies > elections + timers::ROUNDS {
-            return format!("class: split votes ({candidacies} candidacies for {elections} elections)");
+            causes.push(format!("the quorum had {candidacies} candidacies for {}", counted(elections, "election")));
         }
-        let silent = ["cut", "isolate", "power_off", "loss", "flap", "swizzle"];
-        if self
-            .faults
-            .iter()
-            .any(|fault| silent.contains(&fault.kind.as_str()) && fault.start_ns < to && fault.end_ns > from)
-        {
-            return "class: TCP back-off (a host or a link was silent)".to_owned();
+        if causes.is_empty() {
+            causes.push("no cause was seen".to_owned());
         }
-        let freezes = |fault: &&FaultSpan| ["pause", "hang"].contains(&fault.kind.as_str());
-        if self.faults.iter().filter(freezes).any(|fault| fault.start_ns < to && fault.end_ns > from) {
-            return "class: frozen (a process kept its connections and did not answer)".to_owned();
-        }
-        "class: bug (nothing in the configuration explains it)".to_owned()
+        Some(format!("{partition} from {:.1}: {}", Seconds(gap.from_ns), causes.join("; ")))
     }
 
     /// The time that an objective covers.
@@ -275,7 +296,11 @@ impl ObjectiveInput<'_> {
                 (Some(bound.total_ns as f64), format!("bound {}", duration(bound.total_ns)))
             }
             Limit::PercentOf(hundredths, phase) => {
-                let base = self.value(slo, &When::Phase(phase.clone()));
+                let when = When::Phase(phase.clone());
+                let base = match self.count(slo, &when) {
+                    Some(Count::AtLeast { .. }) => None,
+                    _ => self.value(slo, &when),
+                };
                 let limit = base.map(|(base, _)| base * *hundredths as f64 / 1e4);
                 let percent = *hundredths as f64 / 100.0;
                 let text = limit.map_or("-".to_owned(), |limit| show(slo.metric, limit));
@@ -324,7 +349,19 @@ impl ObjectiveInput<'_> {
             Metric::Availability => self.availability(when, scope.topic),
             Metric::Recover if matches!(when, When::After(_)) => Some((self.recovery(slo)?.recover_ns? as f64, 1)),
             Metric::Recover => None,
+            Metric::Lost | Metric::Evicted | Metric::Repeated | Metric::Rebalances => match self.count(slo, when)? {
+                Count::Exact { number, samples } => Some((number as f64, samples)),
+                Count::AtLeast { number, .. } => Some((number as f64, 1)),
+                Count::Unknown { .. } => None,
+            },
         }
+    }
+
+    /// The value of `lost` or of a figure of groups.
+    fn count(&self, slo: &Slo, when: &When) -> Option<Count> {
+        let Self { scenario, measured, delivery, windows, kept, .. } = *self;
+        let scope = Scope::of(slo, scenario)?;
+        Counting { scenario, measured, delivery, windows, kept, scope, when }.count(slo.metric)
     }
 
     /// The group or load that an objective names, once for each of its topics.
@@ -401,7 +438,7 @@ fn show(metric: Metric, value: f64) -> String {
     match metric {
         _ if value.is_infinite() => "never".to_owned(),
         Metric::Throughput | Metric::Capacity => rate(value),
-        Metric::Errors | Metric::Lag => count(value as u64),
+        _ if metric.is_count() => count(value as u64),
         Metric::Availability => percent(value),
         _ => duration(value as u64),
     }

@@ -4,7 +4,8 @@
 use history::ReadBack;
 
 use super::*;
-use crate::measure::{Consumption, Input, Logs, gaps, measure_with};
+use crate::AcksRow;
+use crate::measure::{AbortedSends, Consumption, Input, Logs, gaps, measure_with};
 
 const S: u64 = 1_000_000_000;
 
@@ -51,9 +52,10 @@ struct Events<'a> {
     controller_lost: bool,
     elections: &'a [u64],
     candidacies: &'a [u64],
+    seen: Option<&'a str>,
 }
 
-const KILL: Events<'_> = Events { kind: "kill", controller_lost: false, elections: &[], candidacies: &[] };
+const KILL: Events<'_> = Events { kind: "kill", controller_lost: false, elections: &[], candidacies: &[], seen: None };
 
 fn judge(scenario: &Scenario, outage: std::ops::Range<u64>, events: Events<'_>, safe: bool) -> (Vec<SloRow>, Bound) {
     let history = crate::measure::tests::history(outage);
@@ -73,7 +75,8 @@ fn judge(scenario: &Scenario, outage: std::ops::Range<u64>, events: Events<'_>, 
     let input =
         Input { history: &history, gaps: &gaps, windows: &windows, faults: &faults, gauges: &[], end_ns: 20 * S };
     let consumption = Consumption::of(&input, &Logs::of(&history, &ReadBack::default()), &|_, _| false);
-    let (measured, delivery) = measure_with(&input, &consumption);
+    let (measured, delivery) = measure_with(&input, &consumption, &AbortedSends::default());
+    let load = measured.phases[0].load.clone();
     let grounds = ObjectiveInput {
         scenario,
         history: &history,
@@ -85,6 +88,9 @@ fn judge(scenario: &Scenario, outage: std::ops::Range<u64>, events: Events<'_>, 
         faults_of_controller: if events.controller_lost { &faults } else { &[] },
         elections: events.elections,
         candidacies: events.candidacies,
+        causes: &|_, _| Vec::from_iter(events.seen.map(str::to_owned)),
+        // Three records are lost, and nothing is known of ten more.
+        kept: Kept::Records(&[AcksRow { load, acks: 1, acked: 100, there: 87, unread: 10, deleted: 0 }]),
         end_ns: 20 * S,
     };
     (grounds.judge(safe), grounds.bound())
@@ -154,24 +160,37 @@ fn only_a_lost_controller_adds_an_election_to_the_bound() {
 }
 
 #[test]
-fn an_unexplained_overrun_is_a_bug() {
+fn a_missed_outage_has_only_the_causes_that_were_seen() {
     let scenario = scenario(&["unavailable(orders) in failover <= bound"], "");
-    let class = |events: Events<'_>| {
+    let why = |events: Events<'_>| {
         // This is longer than any bound of these timeouts.
         let (rows, bound) = judge(&scenario, 10 * S..19 * S, events, true);
         assert!(bound.total_ns < 9 * S, "{bound:?}");
         assert_eq!(rows[0].verdict, SloVerdict::Missed);
         rows[0].why.clone().expect("it says why")
     };
-    assert!(class(KILL).starts_with("class: bug"));
-    assert!(class(Events { kind: "cut", ..KILL }).starts_with("class: TCP back-off"));
+    let nothing = "orders/0 from 10.0s: no cause was seen";
+    for kind in ["kill", "cut", "pause"] {
+        assert_eq!(why(Events { kind, ..KILL }), nothing);
+    }
+    assert_eq!(why(Events { seen: Some("no leader"), ..KILL }), "orders/0 from 10.0s: no leader");
     let candidacies: Vec<u64> = (0..=timers::ROUNDS + 1).map(|round| 11 * S + round).collect();
     let split = Events { candidacies: &candidacies, elections: &[12 * S], ..KILL };
-    assert!(class(split).starts_with("class: split votes"));
+    assert!(why(split).ends_with(" candidacies for 1 election"));
     // Candidacies within the bound, or at another time, explain nothing.
-    assert!(class(Events { candidacies: &candidacies[1..], ..split }).starts_with("class: bug"));
-    let early: Vec<u64> = candidacies.iter().map(|at| at - 5 * S).collect();
-    assert!(class(Events { candidacies: &early, ..split }).starts_with("class: bug"));
+    assert_eq!(why(Events { candidacies: &candidacies[1..], ..split }), nothing);
+    let late: Vec<u64> = candidacies.iter().map(|at| at + 8 * S + S / 2).collect();
+    assert_eq!(why(Events { candidacies: &late, ..split }), nothing);
+}
+
+#[test]
+fn a_lower_bound_of_a_count_decides_only_what_every_higher_count_would() {
+    use SloVerdict::{Met, Missed, NoSamples};
+    assert_eq!(verdicts(&["lost == 0", "lost < 3", "lost >= 3"]), [Missed, Missed, Met]);
+    assert_eq!(verdicts(&["lost <= 3", "lost == 3", "lost > 3", "lost == 5"]), [NoSamples; 4]);
+    let (rows, _) = judge(&scenario(&["lost <= 5"], ""), 0..0, KILL, true);
+    assert_eq!(rows[0].value, ">= 3");
+    assert_eq!(rows[0].why.as_deref(), Some("only a lower bound: 10 records could not be read back"));
 }
 
 #[test]

@@ -14,6 +14,7 @@ use runtime::Observation;
 
 use crate::OutageRow;
 use crate::controllers::ActiveControllers;
+use crate::format::duration;
 use crate::measure::{FaultSpan, Gap, Gaps, OUTAGE_NS, gaps, pipelines};
 use crate::played::PlayedFault;
 use crate::users::UserRow;
@@ -34,6 +35,8 @@ pub struct OutageFacts<'a> {
     pub faults: &'a [PlayedFault],
     pub pipelines: &'a Pipelines<'a>,
     pub users: &'a [UserRow],
+    /// When the loads ended.
+    pub end_ns: u64,
 }
 
 /// What tells a pipeline that stalled from a partition that did not answer it.
@@ -92,6 +95,8 @@ pub fn find(scene: &OutageFacts<'_>) -> Vec<OutageRow> {
     let of = all.len() as u64;
     let long = all.iter().flat_map(|(partition, list)| list.iter().map(move |gap| (*gap, *partition)));
     let mut long: Vec<(Gap, &TopicPartition)> = long.filter(|(gap, _)| gap.length_ns() > OUTAGE_NS).collect();
+    // When the loads have ended, a quota only paces what is left of their records.
+    long.retain(|(gap, partition)| gap.from_ns < scene.end_ns || scene.quota(gap, partition).is_none());
     long.sort();
     let mut outages: Vec<Vec<(Gap, &TopicPartition)>> = Vec::new();
     let mut until = 0;
@@ -107,6 +112,32 @@ pub fn find(scene: &OutageFacts<'_>) -> Vec<OutageRow> {
     }
     let past = RunPast::of(scene);
     outages.iter().map(|outage| past.row(outage, of)).collect()
+}
+
+/// What was seen of the cluster during one gap; empty if nothing was wrong with it.
+pub(crate) fn causes_of(scene: &OutageFacts<'_>, gap: &Gap, partition: &TopicPartition) -> Vec<String> {
+    let past = RunPast::of(scene);
+    let mut causes = Vec::new();
+    match past.reason(gap, partition) {
+        Some((reason, 0)) => causes.push(reason),
+        Some((reason, replaced_ns)) => causes.push(format!(
+            "{reason}; another broker led after {}, and the clients waited {} longer",
+            duration(replaced_ns - gap.from_ns),
+            duration(gap.to_ns - replaced_ns)
+        )),
+        None => causes.extend(scene.quota(gap, partition)),
+    }
+    causes.extend(past.quorum(gap.from_ns, gap.to_ns));
+    causes
+}
+
+impl OutageFacts<'_> {
+    /// The reason, if a producer of the partition waited for a quota during most of a gap.
+    fn quota(&self, gap: &Gap, partition: &TopicPartition) -> Option<String> {
+        let mut producers = self.users.iter().filter(|it| it.topics.iter().any(|topic| **topic == *partition.topic));
+        let throttled = producers.find(|it| it.waited_ns(gap.from_ns, gap.to_ns) > gap.length_ns() / 2)?;
+        Some(format!("a quota throttled the user {}", throttled.user))
+    }
 }
 
 impl<'a> RunPast<'a> {
@@ -148,7 +179,7 @@ impl<'a> RunPast<'a> {
         let mut reasons: BTreeMap<String, Cause> = BTreeMap::new();
         for (gap, partition) in by_name {
             let is_longest = (gap, partition) == longest;
-            let known = self.reason(&gap, partition).or_else(|| Some((self.quota(&gap, partition)?, 0)));
+            let known = self.reason(&gap, partition).or_else(|| Some((self.scene.quota(&gap, partition)?, 0)));
             let Some((reason, until)) = known.or_else(|| is_longest.then(|| (self.no_reason(&gap, partition), 0)))
             else {
                 continue;
@@ -214,14 +245,6 @@ impl<'a> RunPast<'a> {
         Some(format!("{count} of {} voters were missing, {majority} are needed: {}", voters.len(), others.join("; ")))
     }
 
-    /// The reason, if a producer of the partition waited for a quota during most of a gap.
-    fn quota(&self, gap: &Gap, partition: &TopicPartition) -> Option<String> {
-        let mut producers =
-            self.scene.users.iter().filter(|it| it.topics.iter().any(|topic| **topic == *partition.topic));
-        let throttled = producers.find(|it| it.waited_ns(gap.from_ns, gap.to_ns) > gap.length_ns() / 2)?;
-        Some(format!("a quota throttled the user {}", throttled.user))
-    }
-
     /// What can be said of a gap that no state of the cluster explains.
     fn no_reason(&self, gap: &Gap, partition: &TopicPartition) -> String {
         let during = self.spans().filter(|span| gap.within(span.start_ns, span.end_ns) > 0);
@@ -251,6 +274,9 @@ impl<'a> RunPast<'a> {
         // A client may wait for its request's timeout long after the partition has another leader.
         [length / 8, length / 4, length / 2, OUTAGE_NS / 2, OUTAGE_NS].iter().find_map(|after| {
             let at = gap.from_ns + after;
+            if at >= gap.to_ns {
+                return None;
+            }
             let index = states.partition_point(|state| state.at_ns <= at).checked_sub(1)?;
             let reason = self.reason_at(&states[index], gap, partition, at)?;
             let next =
@@ -289,7 +315,9 @@ impl<'a> RunPast<'a> {
         let faults = self.acting(at).filter(|(_, span)| span.hits > 0 && span.hosts.contains(&leader));
         let (_, fault) = faults.max_by_key(|(_, span)| span.kind == "expire_certificate")?;
         // The waits were observed, whereas such a fault may be harmless.
-        self.quota(gap, partition).or_else(|| Some(format!("led by {leader}, which had a fault ({})", fault.label)))
+        self.scene
+            .quota(gap, partition)
+            .or_else(|| Some(format!("led by {leader}, which had a fault ({})", fault.label)))
     }
 
     fn acting(&self, at: u64) -> impl Iterator<Item = (&'a PlayedFault, &'a FaultSpan)> {

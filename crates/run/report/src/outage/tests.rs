@@ -86,6 +86,7 @@ fn causes_with(hits: u64, events: Vec<Stamped>, kind: &str, hosts: &[&str], side
         faults: &faults,
         pipelines: &Pipelines::default(),
         users: &[],
+        end_ns: 20 * S,
     };
     let rows = find(&scene);
     assert_eq!(rows.len(), 1, "{rows:?}");
@@ -142,4 +143,52 @@ fn a_fault_of_the_leader_is_a_cause_only_if_it_had_an_effect() {
     let causes = |hits| causes_with(hits, vec![quorum(2, "b1", QuorumRole::Leader)], "slow_disk", &["b3"], None);
     assert_eq!(causes(1), ["orders/0: led by b3, which had a fault (fault)"]);
     assert_eq!(causes(0), ["orders/0: its clients waited; faults then: fault"]);
+}
+
+/// Looks at a run in which orders/0 of b3 is out from 10 s to 14 s.
+fn with_facts<T>(events: Vec<Stamped>, users: &[UserRow], end_ns: u64, look: impl Fn(&OutageFacts<'_>) -> T) -> T {
+    let mut milestones = vec![event(0, "b3", Observation::ProcessStarted), committed(1, 0, 0, 3, &[3])];
+    milestones.extend(events);
+    let history = crate::measure::tests::history(10 * S..14 * S);
+    look(&OutageFacts {
+        setup: &Setup::default(),
+        gaps: &gaps(&history, 20 * S),
+        milestones: &milestones,
+        active_controllers: &ActiveControllers::default(),
+        faults: &[],
+        pipelines: &Pipelines::default(),
+        users,
+        end_ns,
+    })
+}
+
+#[test]
+fn a_gap_has_the_stages_that_were_seen_within_it() {
+    let causes = |to_ns| {
+        let killed = Observation::ProcessEnded { how: ProcessEnd::Killed, why: String::new() };
+        let events = vec![event(10 * S + S / 5, "b3", killed), committed(11 * S, 0, 1, 2, &[2])];
+        let gap = Gap { from_ns: 10 * S, to_ns };
+        with_facts(events, &[], 20 * S, |facts| causes_of(facts, &gap, &TopicPartition::new("orders", 0)))
+    };
+    let stages = "led by b3, which was down; another broker led after 1.00s, and the clients waited 3.00s longer";
+    assert_eq!(causes(14 * S), [stages]);
+    assert_eq!(causes(10 * S + S / 10), [""; 0], "the leader died after this gap");
+}
+
+#[test]
+fn a_pause_of_a_throttle_after_the_loads_is_no_outage() {
+    let user = UserRow {
+        user: "shop".into(),
+        topics: vec!["orders".into()],
+        waits: vec![0..S, 10 * S..14 * S],
+        failed_logins: 0,
+        denied: 0,
+        throttled: 2,
+        mean_wait_ns: 0,
+    };
+    let users = [user];
+    let outages = |users: &[UserRow], end_ns| with_facts(Vec::new(), users, end_ns, find).len();
+    assert_eq!(outages(&users, 9 * S), 0);
+    assert_eq!(outages(&users, 11 * S), 1);
+    assert_eq!(outages(&[], 9 * S), 1);
 }

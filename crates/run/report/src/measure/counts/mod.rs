@@ -223,6 +223,7 @@ impl Phases<'_> {
                 let more = PhaseDelivery {
                     expired: if is_first { readers().map(expired).max().unwrap_or(0) } else { 0 },
                     backlog: sum.backlog,
+                    aborted: 0,
                     spill: None,
                     censored_us: sum.latency.censored_us(),
                     censored_e2e_us: slowest.and_then(Histogram::censored_us),

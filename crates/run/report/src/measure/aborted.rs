@@ -1,0 +1,21 @@
+//! The records of transactions that their loads aborted on purpose. They are neither acknowledged nor errors.
+
+use std::collections::BTreeSet;
+
+use history::{History, Send, SendOutcome};
+
+/// By [`Send::id`].
+#[derive(Default)]
+pub struct AbortedSends(BTreeSet<u64>);
+
+impl AbortedSends {
+    /// `responses` has the outcomes that the partitions gave. A record that failed by itself stays an error.
+    pub(crate) fn of(responses: &History, transactions: &[usize]) -> Self {
+        let sends = transactions.iter().flat_map(|index| &responses.transactions[*index].sends).copied();
+        Self(sends.filter(|id| matches!(responses.sends[*id as usize].outcome, SendOutcome::Ok(_))).collect())
+    }
+
+    pub(crate) fn has(&self, send: &Send) -> bool {
+        self.0.contains(&send.id)
+    }
+}
