@@ -15,7 +15,9 @@ use super::error::{ReadError, quoted, suggestion};
 pub type Read<T> = Result<T, ReadError>;
 
 /// The largest time. Sums of three do not overflow.
-const TIME_MAX: i64 = 1 << 62;
+pub const TIME_MAX: i64 = 1 << 62;
+/// The time 0 of a file while it is read. [`Field::instant`] adds it, so that no time is negative, and none is 0.
+pub const ZERO_NS: u64 = TIME_MAX.cast_unsigned() + 1;
 /// The largest offset.
 const OFFSET_MAX: i64 = 1 << 53;
 
@@ -195,9 +197,39 @@ impl<'a> Field<'a> {
         number.ok_or_else(|| self.wrong(&format!("a whole number from {} to {}", range.start(), range.end())))
     }
 
-    /// A time, a duration or a size.
+    /// A size, a count, or a duration in ms.
     pub fn amount(self) -> Read<u64> {
         self.within(0..=TIME_MAX)
+    }
+
+    /// A number of ns, without its fraction.
+    pub fn nanos(self, range: RangeInclusive<i64>) -> Read<i64> {
+        let text = self.json.trim_matches('"');
+        // A float has too few digits for the ns since 1970, so it serves only for a number with an exponent.
+        let whole = match text.split_once('.') {
+            Some((whole, fraction)) if fraction.bytes().all(|byte| byte.is_ascii_digit()) => whole,
+            _ => text,
+        };
+        let float = || whole.parse::<f64>().ok().filter(|float| float.abs() < 9e18).map(|float| float as i64);
+        match whole.parse::<i64>().ok().or_else(float) {
+            Some(nanos) if range.contains(&nanos) => Ok(nanos),
+            _ => Err(self.wrong(&format!("a number of nanoseconds from {} to {}", range.start(), range.end()))),
+        }
+    }
+
+    /// A duration in ns.
+    pub fn length(self) -> Read<u64> {
+        self.nanos(0..=TIME_MAX).map(i64::cast_unsigned)
+    }
+
+    /// A time in ns, plus [`ZERO_NS`].
+    pub fn instant(self) -> Read<u64> {
+        let nanos = self.nanos(-TIME_MAX..=TIME_MAX)?;
+        // Programs write -1 for what never happened. As a time, that would put an end before its beginning.
+        if nanos == -1 && !matches!(self.name, "sent_ns" | "at_ns" | "began_ns" | "commits") {
+            return Err(self.error(format!("`{}` is -1; if there is no such time, write `null`", self.name)));
+        }
+        Ok(ZERO_NS.saturating_add_signed(nanos))
     }
 
     pub fn offset(self) -> Read<Offset> {
@@ -211,7 +243,8 @@ impl<'a> Field<'a> {
 
     /// `None` for `null` and for a negative number, which in Kafka means none or no limit.
     pub fn unless_negative(self) -> Option<Self> {
-        self.unless_null().filter(|field| !field.json.parse::<i64>().is_ok_and(i64::is_negative))
+        let is_negative = self.json.trim_matches('"').parse::<f64>().is_ok_and(|number| number <= -1.0);
+        if is_negative { None } else { self.unless_null() }
     }
 
     /// An id, an epoch or an error code; -1 stands for none.

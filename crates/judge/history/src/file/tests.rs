@@ -88,8 +88,59 @@ fn other_spellings_give_the_same_history() {
             .replace("6}", r#"6, "offset": -1001}"#),
     );
     same(clean.trim_end().to_owned());
+    same(clean.replace("6}", r#"6, "partition": -1, "offset": -1.0, "size": -1}"#));
+    same(clean.replace(r#""sent_ns": 5"#, r#""sent_ns": 5.75"#).replace("6}", "0.625e1}"));
     same(clean.replace(r#""sent_ns": 5"#, r#""sent_ns": 5.0, "key": null, "_pid": [1]"#));
     same(clean.replace(r#""done_ns": 6"#, r#""done_ns": "6""#).replace("orders", r"\u006frders"));
+}
+
+#[test]
+fn negative_times_count_from_the_earliest() {
+    let lengths = ["ahead_ns", "gained_ns", "timeout_ns", "recovery_ns", "service_ns"];
+    // The earliest time of the samples is 0. With the smaller shift, the times have both signs.
+    for shift in [9, 4_000_000_000_000_000_000_i64] {
+        let mut text = String::new();
+        for line in ALL.lines() {
+            let mut line: serde_json::Value = serde_json::from_str(line).unwrap();
+            for (name, value) in line.as_object_mut().unwrap() {
+                if name.ends_with("_ns") && !lengths.contains(&name.as_str()) {
+                    *value = (value.as_i64().unwrap() - shift).into();
+                }
+            }
+            text += &format!("{line}\n");
+        }
+        assert_eq!(written(&read(text.as_bytes()).unwrap()), ALL);
+    }
+}
+
+#[test]
+fn the_times_in_rows_move_with_the_others() {
+    let election = r#"{"type": "election", "topic": "orders", "partition": 0, "leader_epoch": 1, "from": 0, "to": 1, "at_ns": -7, "commits": [[0, 1, -7], [1, 2, 3]]}"#;
+    let run = read(file(&[election]).as_bytes()).unwrap();
+    let commits = &run.log_facts.partitions.values().next().unwrap().elections[0].commits;
+    assert_eq!([commits[0].1, commits[1].1], [0, 10]);
+}
+
+#[test]
+fn a_time_with_a_fraction_keeps_all_its_whole_digits() {
+    let run = read(file(&[&SEND.replace("6}", "1700000000123456789.5}")]).as_bytes()).unwrap();
+    assert_eq!(run.history.sends[0].done_ns, 1_700_000_000_123_456_789);
+}
+
+#[test]
+fn a_negative_offset_of_a_commit_or_a_transaction_is_none() {
+    let with = |row: &str, none: &str| {
+        let commit = format!(
+            r#"{{"type": "commit", "load": "members", "offsets": [["orders", 0, 3]{row}], "outcome": "ok", "sent_ns": 1, "at_ns": 2}}"#
+        );
+        let bookmark = format!(
+            r#"{{"type": "transaction_offset", "transaction": 1, "group": "h", "topic": "orders", "partition": 0, "offset": 1, "overwritten": {none}, "found": {none}}}"#
+        );
+        let load = r#"{"type": "load", "name": "members", "group": "g", "topic": "orders", "session_ms": 9}"#;
+        let transaction = r#"{"type": "transaction", "load": "app", "name": 1, "began_ns": 1}"#;
+        written(&read(file(&[load, &commit, transaction, &bookmark]).as_bytes()).unwrap())
+    };
+    assert_eq!(with(r#", ["orders", 1, -1001]"#, "-1"), with("", "null"));
 }
 
 #[test]
@@ -107,7 +158,11 @@ fn a_mistake_is_named_with_its_place_and_a_suggestion() {
     assert!(with("6}", r#"6, "value": 8}"#).ends_with("`value` is there twice"));
     assert!(with("orders", "order").starts_with("line 4, column 42: the topic `order` has no line `topic`"));
     assert!(with("6}", r#"6, "partition": 2}"#).ends_with("`partition` must be a whole number from 0 to 1, not `2`"));
-    assert!(with("5,", "5.5,").contains("`sent_ns` must be a whole number"));
+    assert!(with("5,", r#""soon","#).contains("`sent_ns` must be a number of nanoseconds"));
+    assert!(with("5,", r#""NaN","#).contains("`sent_ns` must be a number of nanoseconds"));
+    assert!(with("6}", "-1}").ends_with("`done_ns` is -1; if there is no such time, write `null`"));
+    assert!(with(r#"5, "done_ns": 6"#, r#"-4e18, "done_ns": 4e18"#).contains("those of one clock"));
+    assert!(with(r#""unknown""#, r#""ok", "offset": 0, "partition": -1"#).ends_with("from 0 to 1, not `-1`"));
     assert!(with("unknown", "ok").ends_with("this line needs `offset`"));
     assert!(with("6}", r#"6, "transaction": "t"}"#).ends_with(r#"the transaction "t" has no line `transaction`"#));
     assert!(with("6}", "6,}").starts_with("line 4, column 113: trailing comma"));

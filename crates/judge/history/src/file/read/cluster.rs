@@ -150,8 +150,8 @@ pub fn end(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     run.loads_ended_ns = loads_ended_ns.unwrap_or(run.ended_ns);
     run.groups_ended_ns = groups_ended_ns.unwrap_or(run.ended_ns);
     run.overloaded = fields.flag("overloaded")?;
-    let bound_ns = fields.maybe("recovery_ns", Field::amount)?;
-    let service_ns = fields.maybe("service_ns", Field::amount)?;
+    let bound_ns = fields.maybe("recovery_ns", Field::length)?;
+    let service_ns = fields.maybe("service_ns", Field::length)?;
     if run.setup.keep == crate::setup::Keep::Service && service_ns.is_none() {
         return Err(fields.missing("service_ns"));
     }

@@ -23,7 +23,7 @@ fn any_facts<'r>(reader: &'r mut Reader, fields: &Fields<'_>) -> Read<(&'r mut G
 }
 
 fn time_from(at_ns: u64, fields: &Fields<'_>) -> Read<Range<u64>> {
-    Ok(at_ns..fields.maybe("until_ns", Field::amount)?.unwrap_or(u64::MAX))
+    Ok(at_ns..fields.maybe("until_ns", Field::instant)?.unwrap_or(u64::MAX))
 }
 
 pub fn size(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
@@ -65,13 +65,13 @@ pub fn sole_coordinator(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
 
 pub fn fast_clock(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let (facts, at_ns) = facts(reader, fields)?;
-    facts.fast_clocks.push((time_from(at_ns, fields)?, fields.need("gained_ns")?.amount()?));
+    facts.fast_clocks.push((time_from(at_ns, fields)?, fields.need("gained_ns")?.length()?));
     Ok(())
 }
 
 pub fn rebalance_timeout(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let (facts, at_ns) = facts(reader, fields)?;
-    let own = (fields.need("timeout_ns")?.amount()?, at_ns);
+    let own = (fields.need("timeout_ns")?.length()?, at_ns);
     facts.rebalance_timeout = facts.rebalance_timeout.into_iter().chain([own]).min();
     Ok(())
 }
@@ -93,10 +93,10 @@ pub fn missed_revocation(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
 pub fn rollback(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let (facts, elected_ns) = any_facts(reader, fields)?;
     facts.rollbacks.push(Rollback {
-        written_ns: fields.maybe("written_ns", Field::amount)?.unwrap_or(0),
-        lost_ns: fields.need("lost_ns")?.amount()?,
+        written_ns: fields.maybe("written_ns", Field::instant)?.unwrap_or(0),
+        lost_ns: fields.need("lost_ns")?.instant()?,
         elected_ns,
-        seen_ns: fields.need("seen_ns")?.amount()?,
+        seen_ns: fields.need("seen_ns")?.instant()?,
     });
     Ok(())
 }

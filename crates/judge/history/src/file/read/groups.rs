@@ -22,7 +22,7 @@ fn step(reader: &mut Reader, fields: &Fields<'_>, what: GroupAct, heard_ns: u64)
         load: client.load,
         client: client.client,
         at_ns: reader.time(fields.need("at_ns")?)?,
-        heard_ns: fields.maybe("heard_ns", Field::amount)?.unwrap_or(heard_ns),
+        heard_ns: fields.maybe("heard_ns", Field::instant)?.unwrap_or(heard_ns),
         epoch: fields.maybe("generation", Field::int)?.unwrap_or(GroupStep::NO_EPOCH),
         what,
     };
@@ -32,7 +32,7 @@ fn step(reader: &mut Reader, fields: &Fields<'_>, what: GroupAct, heard_ns: u64)
 
 pub fn member(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let error = fields.maybe("error", Field::int)?.unwrap_or(-1);
-    let at_ns = fields.need("at_ns")?.amount()?;
+    let at_ns = fields.need("at_ns")?.instant()?;
     let events = [
         (GroupAct::Started, at_ns),
         (GroupAct::Heard, at_ns),
@@ -48,7 +48,7 @@ pub fn assigned(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let partitions = fields.need("partitions")?.rows(WITH_OFFSET, |[topic, partition, offset]| {
         Ok((reader.index(topic, partition)?, offset.unless_negative().map(Field::offset).transpose()?))
     })?;
-    let asked_ns = fields.need("sent_ns")?.amount()?;
+    let asked_ns = fields.need("sent_ns")?.instant()?;
     reader.time_after(fields.need("at_ns")?, "sent_ns", asked_ns)?;
     step(reader, fields, GroupAct::Assigned { partitions, asked_ns }, asked_ns)
 }
@@ -66,14 +66,16 @@ pub fn lost(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
 }
 
 pub fn commit(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
-    let offsets = fields
-        .need("offsets")?
-        .rows(WITH_OFFSET, |[topic, partition, offset]| Ok((reader.index(topic, partition)?, offset.offset()?)))?;
+    let mut offsets = fields.need("offsets")?.rows(WITH_OFFSET, |[topic, partition, offset]| {
+        Ok((reader.index(topic, partition)?, offset.offset_or_none()?))
+    })?;
+    // librdkafka also lists the partitions for which it had nothing to commit.
+    offsets.retain(|(_, offset)| !offset.is_none());
     let error = ErrorCode::from_code(fields.maybe("error", Field::int)?.unwrap_or(-1));
     let outcomes =
         [("ok", CommitOutcome::Done), ("failed", CommitOutcome::Refused(error)), ("unknown", CommitOutcome::Unknown)];
     let outcome = fields.need("outcome")?.word(&outcomes)?;
-    let sent_ns = fields.need("sent_ns")?.amount()?;
+    let sent_ns = fields.need("sent_ns")?.instant()?;
     reader.time_after(fields.need("at_ns")?, "sent_ns", sent_ns)?;
     let heard_ns = if outcome == CommitOutcome::Done { sent_ns } else { AS_BEFORE };
     step(reader, fields, GroupAct::Committed { offsets, sent_ns, outcome }, heard_ns)

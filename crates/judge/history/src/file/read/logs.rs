@@ -69,7 +69,7 @@ pub fn wrong_clock(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let clock = WrongClock {
         node: fields.maybe("node", Field::int)?.map_or(NodeId::NONE, NodeId),
         during: at_ns..=until_ns.unwrap_or(u64::MAX),
-        ahead_ns: fields.need("ahead_ns")?.int()?,
+        ahead_ns: fields.need("ahead_ns")?.nanos(i64::MIN..=i64::MAX)?,
     };
     reader.run.log_facts.to_mut().clocks.push(clock);
     Ok(())

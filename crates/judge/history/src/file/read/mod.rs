@@ -5,6 +5,7 @@ mod coordinators;
 mod groups;
 mod logs;
 mod order;
+mod origin;
 mod records;
 mod state;
 mod transactions;
@@ -103,6 +104,7 @@ fn lines(input: &mut dyn BufRead) -> Read<Run<'static>> {
         let problem = r#"the file may be cut off: its last line must be {"type": "end"}"#;
         return Err(ReadError::in_line(number, problem));
     }
+    origin::settle(&mut reader, number)?;
     order::finish(reader)
 }
 

@@ -46,13 +46,13 @@ pub fn send(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let acks = fields.maybe("acks", |field| field.word(&ACKS))?.unwrap_or(-1);
     let outcome = outcome(fields, acks)?;
     let topic = fields.need("topic")?;
-    let index = match fields.get("partition") {
-        Some(partition) => reader.index(topic, partition)?,
-        None if acks != 0 && matches!(outcome, SendOutcome::Ok(_)) => return Err(fields.missing("partition")),
-        None => {
-            reader.unplaced.push(reader.history.sends.len());
-            reader.topic(topic)?.0
-        }
+    let index = if acks != 0 && matches!(outcome, SendOutcome::Ok(_)) {
+        reader.index(topic, fields.need("partition")?)?
+    } else if let Some(partition) = fields.get("partition").and_then(Field::unless_negative) {
+        reader.index(topic, partition)?
+    } else {
+        reader.unplaced.push(reader.history.sends.len());
+        reader.topic(topic)?.0
     };
     let partition = reader.history.partitions[index as usize].clone();
     let sent_ns = reader.time(fields.need("sent_ns")?)?;
@@ -60,7 +60,8 @@ pub fn send(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
         _ if outcome == SendOutcome::Unresolved => u64::MAX,
         done_ns => done_ns.ok_or_else(|| fields.missing("done_ns"))?,
     };
-    let size = fields.maybe("size", |field| field.within(0..=u32::MAX.into()))?;
+    let size = fields.get("size").and_then(Field::unless_negative);
+    let size = size.map(|field| field.within(0..=u32::MAX.into())).transpose()?;
     let topic = name_of(&partition.topic);
     if size.is_none() && reader.run.setup.kept.get(topic).is_some_and(|kept| kept.bytes.is_some()) {
         return Err(fields.error("this line needs `size`, because its topic has `retention_bytes`"));
@@ -83,7 +84,7 @@ pub fn send(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
         partition,
         key: fields.maybe("key", |field| number_of(&mut reader.keys, field))?,
         is_tombstone: fields.flag("tombstone")?,
-        intended_ns: fields.maybe("due_ns", Field::amount)?.unwrap_or(sent_ns),
+        intended_ns: fields.maybe("due_ns", Field::instant)?.unwrap_or(sent_ns),
         sent_ns,
         done_ns,
         acks,

@@ -6,13 +6,13 @@ use protocol::{Str, TopicPartition};
 
 use crate::clients::{History, Transaction, Value};
 use crate::file::error::{quoted, suggestion};
-use crate::file::fields::{Field, Fields, Read};
+use crate::file::fields::{Field, Fields, Read, ZERO_NS};
 use crate::ids::ClientId;
 use crate::run::{Run, ValueName};
 
 #[derive(Default)]
 pub struct Reader {
-    /// Its history is filled in at the end.
+    /// Its history is filled in at the end. Until then all times count from [`ZERO_NS`].
     pub run: Run<'static>,
     /// In the order of the file, in which values have the numbers of their first mention.
     pub history: History,
@@ -77,7 +77,7 @@ pub fn any_partition(topic: Field<'_>, partition: Field<'_>) -> Read<TopicPartit
 
 impl Reader {
     pub fn time(&mut self, field: Field<'_>) -> Read<u64> {
-        let at_ns = field.amount()?;
+        let at_ns = field.instant()?;
         self.latest_ns = self.latest_ns.max(at_ns);
         Ok(at_ns)
     }
@@ -85,7 +85,11 @@ impl Reader {
     /// A time that must not be before another one.
     pub fn time_after(&mut self, field: Field<'_>, name: &str, before_ns: u64) -> Read<u64> {
         let at_ns = self.time(field)?;
-        if at_ns < before_ns { Err(field.wrong(&format!("at least `{name}`, {before_ns}"))) } else { Ok(at_ns) }
+        if at_ns < before_ns {
+            let as_written = i128::from(before_ns) - i128::from(ZERO_NS);
+            return Err(field.wrong(&format!("at least `{name}`, {as_written}")));
+        }
+        Ok(at_ns)
     }
 
     /// The index of a topic's first partition, and the number of its partitions.

@@ -46,12 +46,12 @@ pub fn input(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
 }
 
 pub fn offset(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
-    let found = fields.nullable("found").map(|field| field.unless_null().map(Field::offset).transpose());
+    let found = fields.nullable("found").map(|field| field.unless_negative().map(Field::offset).transpose());
     let bookmark = Bookmark {
         group: (*fields.need("group")?.text()?).into(),
         partition: any_partition(fields.need("topic")?, fields.need("partition")?)?,
         written: fields.need("offset")?.offset()?,
-        overwritten: fields.maybe("overwritten", Field::offset)?,
+        overwritten: fields.get("overwritten").and_then(Field::unless_negative).map(Field::offset).transpose()?,
         found: found.transpose()?,
     };
     match reader.transaction(fields, fields.need("transaction")?)?.item.bookmark.replace(bookmark) {
