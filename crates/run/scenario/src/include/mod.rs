@@ -8,6 +8,7 @@ mod cluster;
 mod files;
 mod placeholders;
 mod rates;
+mod records;
 
 use std::ops::Range;
 
@@ -22,9 +23,6 @@ use crate::tree::{self, entry};
 use crate::{formula, presets, reader, units};
 
 const FILE: &str = "file:";
-
-/// How many bytes of a file of lines are used.
-const LINES_MAX: usize = 4 << 20;
 
 /// A file with its errors.
 pub(super) type Refused = Box<(Source, Problems)>;
@@ -142,18 +140,8 @@ impl Includer<'_> {
         }
         let Some((name, span)) = text(load, "lines") else { return Ok(()) };
         let lines = self.read(name.strip_prefix(FILE).unwrap_or(name), &span, |_, source, problems| {
-            let mut size = 0;
-            let lines = source.text.split(['\n', '\r']).filter(|line| !line.is_empty()).take_while(|line| {
-                let has_room = size < LINES_MAX;
-                size += line.len();
-                has_room
-            });
-            let lines = lines.map(|line| TomlNode { span: span.clone(), value: TomlValue::Text(line.to_owned()) });
-            let lines = Vec::from_iter(lines);
-            if size > LINES_MAX {
-                problems.warning(code::IN_VAIN, 0..0, format!("only the first {} lines (4MiB) are used", lines.len()));
-            }
-            lines
+            let records = records::read(source, problems).into_iter();
+            Vec::from_iter(records.map(|record| TomlNode { span: span.clone(), value: TomlValue::Text(record) }))
         })?;
         if let Some((node, lines)) = node(load, "lines").zip(lines) {
             node.value = TomlValue::List(lines);
