@@ -77,6 +77,23 @@ fn problems_with(old: &str, new: &str) -> (String, Vec<&'static str>) {
 }
 
 #[test]
+fn a_batch_above_a_limit_of_its_own_topic_is_a_warning() {
+    let large = GOOD
+        .replace(r#"record  = "1KiB""#, r#"batch = "2MiB""#)
+        .replace(r#""min.insync.replicas" = 2"#, r#""min.insync.replicas" = 2, "message.max.bytes" = 4000000"#);
+    for key in ["segment.bytes", "max.message.bytes"] {
+        let config = |bytes: u64| format!("config = {{ \"{key}\" = {bytes} }}\n");
+        let own = |bytes| problems(&large.replace("[topics.orders]\n", &format!("[topics.orders]\n{}", config(bytes))));
+        let (report, codes) = own((2 << 20) - 1);
+        assert_eq!(codes, [code::CANNOT_WORK], "{report}");
+        assert!(report.starts_with("warning") && report.contains("full batches of `writers` are refused"), "{report}");
+        assert_eq!(own(2 << 20).0, "");
+        let other = format!("{large}\n[topics.other]\npartitions = 1\nreplicas = 3\n{}", config(1 << 20));
+        assert_eq!(problems(&other).0, "");
+    }
+}
+
+#[test]
 fn a_resolved_scenario_reads_back() {
     let reading = read("x.toml", GOOD.as_bytes(), &[]).unwrap_or_else(|rejection| {
         panic!("{}", rejection.problems.render(&rejection.source, false));

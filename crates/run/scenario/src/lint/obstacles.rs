@@ -298,15 +298,18 @@ fn topics(scenario: &Scenario, found: &mut Vec<Obstacle>) {
         };
         for load in &scenario.loads {
             let Work::Produce(produce) = &load.work else { continue };
+            if produce.topic.value != topic.name.value {
+                continue;
+            }
             let name = &load.name.value;
             let least = smallest_batch(load, produce);
             for key in ["max.message.bytes", "segment.bytes"] {
                 match effective.limits(topic, key).max() {
-                    Some(limit) if produce.topic.value == topic.name.value && limit < least => {
+                    Some(limit) if limit < least => {
                         let label = format!("no record of `{name}` fits: a batch of one has {least} bytes or more");
                         report(Severity::Error, &[key], limit, label);
                     }
-                    Some(limit) if limit < produce.batch && key == "max.message.bytes" => {
+                    Some(limit) if limit < produce.batch => {
                         let label = format!("full batches of `{name}` are refused: its `batch` is {}", produce.batch);
                         report(Severity::Warning, &[key], limit, label);
                     }
