@@ -33,6 +33,7 @@ mod takeovers;
 mod timers;
 pub mod topics;
 mod transactions;
+mod words;
 
 use std::collections::{BTreeMap, BTreeSet};
 

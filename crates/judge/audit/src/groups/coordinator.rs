@@ -248,7 +248,7 @@ impl Coordinator {
                     self.overdue.insert(key.clone(), intervals);
                     if intervals == INTERVALS {
                         let violation = Violation::new(format!("{} does not expire", kind(key)));
-                        let since = format!("for {} times {:?}", INTERVALS - 1, self.interval);
+                        let since = format!("for {} times {}ms", INTERVALS - 1, self.interval.as_millis());
                         tally.breach(|| self.described(violation, key, step).with("due", since));
                     }
                 }

@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 
 use check::{Excused, Judgement, Tally, Violation};
 use history::Seconds;
-use history::hosts::HostOf;
+use history::hosts::{HostOf, node_name};
 use protocol::run_time::Time;
 use protocol::{BrokerEpoch, LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicPartition};
 use runtime::Observation;
@@ -32,6 +32,7 @@ use crate::metadata::replay::{self, MetadataState};
 use crate::metadata::{moves, unclean};
 use crate::run_end::{HostDisk, RunEnd};
 use crate::topics::Topics;
+use crate::words::{hosts, hosts_of};
 
 /// What a broker's replica reported last, within the life of its process.
 #[derive(Debug)]
@@ -192,12 +193,14 @@ impl IsrSound {
         }
         self.tally.judged += 1;
         if let Some(missing) = known.isr.iter().find(|member| !said.maximal.contains(member)) {
-            let lines = (format!("{:?}", known.isr), format!("{:?}", said.maximal), known.leader_epoch);
             self.tally.breach(|| {
                 Violation::new("a leader does not count a member of the controller's ISR")
-                    .with("partition", format!("{partition}, epoch {}", lines.2))
-                    .with("controller's ISR", lines.0)
-                    .with("maximal ISR", format!("{} at {}, without {}", lines.1, HostOf(leader.0), HostOf(missing.0)))
+                    .with("partition", format!("{partition}, epoch {}", known.leader_epoch))
+                    .with("controller's ISR", hosts(&known.isr).to_string())
+                    .with(
+                        "maximal ISR",
+                        format!("{} at {}, without {}", hosts(&said.maximal), HostOf(leader.0), HostOf(missing.0)),
+                    )
                     .at(event)
             });
         }
@@ -338,12 +341,12 @@ impl IsrSound {
                             .with(
                                 "state",
                                 format!(
-                                    "leader {} epoch {}, isr {:?} of {:?}, eligible {:?}",
-                                    partition.leader,
+                                    "leader {} epoch {}, isr {} of {}, eligible {}",
+                                    node_name(NodeId(partition.leader)),
                                     partition.leader_epoch,
-                                    partition.members(),
-                                    partition.replicas,
-                                    partition.elr
+                                    hosts_of(&partition.members()),
+                                    hosts_of(&partition.replicas),
+                                    hosts_of(&partition.elr)
                                 ),
                             )
                             .with("but", why);

@@ -5,6 +5,7 @@ use history::hosts::HostOf;
 use protocol::TopicPartition;
 
 use crate::metadata::replay::MetadataPartition;
+use crate::words::hosts_of;
 
 /// The violation if the step from one state to the next ends a reassignment too early: the new replicas must be in
 /// fsync, and all of them if there are fewer than before.
@@ -24,8 +25,8 @@ pub(super) fn ended_early(
     let behind =
         after.replicas.iter().find(|id| (is_smaller || is_planned && !old.contains(id)) && !members.contains(id))?;
     let mut violation = Violation::new("a reassignment ended before its replicas were in sync")
-        .with("partition", format!("{partition}: from {old:?} to {:?}", after.replicas))
-        .with("behind", format!("{}; the ISR is {members:?}", HostOf(*behind)));
+        .with("partition", format!("{partition}: from {} to {}", hosts_of(&old), hosts_of(&after.replicas)))
+        .with("behind", format!("{}; the ISR is {}", HostOf(*behind), hosts_of(&members)));
     violation.partition = Some(partition.clone());
     Some(violation)
 }

@@ -12,6 +12,8 @@ use protocol::messages::register_broker_record::RegisterBrokerRecord;
 use protocol::messages::register_controller_record::RegisterControllerRecord;
 use protocol::{MetadataRecord as Record, Uuid};
 
+use crate::words::hosts_of;
+
 /// How a record contradicts those before it.
 #[derive(Debug, thiserror::Error)]
 pub enum ApplyError {
@@ -134,9 +136,9 @@ impl MetadataState {
         let partitions: Vec<_> = self.topics.values().flat_map(|topic| topic.partitions.values()).collect();
         let epochs: i32 = partitions.iter().map(|partition| partition.partition_epoch).sum();
         format!(
-            "{} brokers (unfenced {:?}), {} topics, {} partitions changed {epochs} times, {} configurations",
+            "{} brokers (unfenced {}), {} topics, {} partitions changed {epochs} times, {} configurations",
             self.brokers.len(),
-            unfenced.collect::<Vec<_>>(),
+            hosts_of(&unfenced.collect::<Vec<_>>()),
             self.topics.len(),
             partitions.len(),
             self.configs.len()

@@ -15,6 +15,7 @@ use crate::metadata::committed::{BEYOND, Committed};
 use crate::metadata::log::{self, Batch, Snapshot};
 use crate::metadata::replay::{self, MetadataState};
 use crate::run_end::{HostDisk, RunEnd};
+use crate::words::Listed;
 
 /// Why a snapshot does not hold what the log says.
 #[derive(Debug, thiserror::Error)]
@@ -192,9 +193,9 @@ fn half_created(state: &MetadataState, batch: &Batch, run: &RunEnd, tally: &mut 
                 Violation::new("a topic is half created").with(
                     "topic",
                     format!(
-                        "{} has partitions {:?} at offset {}",
+                        "{} has partitions {} at offset {}",
                         topic.name,
-                        topic.partitions.keys().collect::<Vec<_>>(),
+                        Listed(topic.partitions.keys()),
                         batch.last.0
                     ),
                 )

@@ -9,6 +9,7 @@ use crate::event::Stamped;
 use crate::quorum::disk;
 use crate::quorum::shadow::{QuorumBatch, QuorumShadow};
 use crate::run_end::RunEnd;
+use crate::words::hosts;
 
 #[derive(Debug)]
 pub struct Durable {
@@ -52,7 +53,7 @@ impl Durable {
         if have.len() <= self.voters.len() / 2 {
             let mut violation = Violation::new("a committed metadata record is not durable on a majority")
                 .with("record", format!("{batch}, committed on {}", line.host))
-                .with("durable on", format!("nodes {have:?} of {} voters, {when}", self.voters.len()));
+                .with("durable on", format!("{} of {} voters, {when}", hosts(&have), self.voters.len()));
             violation.story.push(line.clone());
             self.tally.breach(|| violation.at(event));
         }
@@ -75,7 +76,7 @@ impl Durable {
                 self.tally.breach(|| {
                     Violation::new("a committed metadata record is missing from the disks at the end")
                         .with("record", batch.to_string())
-                        .with("on the disks of", format!("nodes {on:?} of {} voters", self.voters.len()))
+                        .with("on the disks of", format!("{} of {} voters", hosts(&on), self.voters.len()))
                 });
             }
         }

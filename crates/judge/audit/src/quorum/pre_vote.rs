@@ -8,6 +8,7 @@ use protocol::run_time::Time;
 use runtime::observation::{Observation, QuorumRole};
 
 use crate::event::Stamped;
+use crate::words::hosts;
 
 #[derive(Debug, Default)]
 pub struct PreVotes {
@@ -80,7 +81,7 @@ impl PreVotes {
         (2 * attached.len() >= self.voters.len()).then(|| {
             let violation = Violation::new("a voter began a new epoch although no majority had lost the leader")
                 .with("voter", format!("{} lost it at {}", event.host, Seconds(lost_at.0)))
-                .with("others", format!("nodes {attached:?} have had it all the time"))
+                .with("others", format!("{} have had it all the time", hosts(&attached)))
                 .at(event);
             (violation, names.then_some("the leader was ordered to name the voters in the log"))
         })

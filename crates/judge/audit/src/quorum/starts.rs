@@ -13,6 +13,7 @@ use crate::event::Stamped;
 use crate::quorum::disk;
 use crate::run_end::{HostDisk, RunEnd, is_metadata_dir};
 use crate::takeovers::Takeovers;
+use crate::words::Listed;
 
 #[derive(Debug, Default)]
 pub struct SnapshotAtStart {
@@ -42,7 +43,7 @@ impl SnapshotAtStart {
                 (is_unseen && is_trimmed).then_some("the process wrote snapshots before it took over from its twin");
             let violation = Violation::new("no snapshot stands for what a metadata log has not")
                 .with("log", format!("that of {} begins at {}", event.host, start.0))
-                .with("snapshots", format!("end at {known:?}"));
+                .with("snapshots", format!("end at {}", Listed(&*known)));
             self.tally.breach_unless(excuse, || violation.at(event));
         }
     }

@@ -7,6 +7,7 @@ use runtime::observation::ReplicaRole;
 
 use crate::event::Stamped;
 use crate::replication::memory::{CommittedIsr, DAMAGED, Memory};
+use crate::words::hosts;
 
 const LOST: &str = "the member had the offsets until its disk lost them";
 const FORMER: &str = "the member's former process had copied the offsets";
@@ -65,7 +66,7 @@ impl Memory {
             self.safe.breach(|| {
                 Violation::new("the high watermark advanced with fewer in-sync replicas than min.insync.replicas")
                     .with("advance", format!("{partition} to {} in epoch {epoch}", to.0))
-                    .with("isr", format!("{members:?}, min.insync.replicas {min_isr}"))
+                    .with("isr", format!("{}, min.insync.replicas {min_isr}", hosts(&members)))
                     .at(event)
             });
         }

@@ -13,6 +13,7 @@ use crate::rules::model::log::Log;
 use crate::rules::model::replica::{Replica, Role};
 use crate::rules::model::versions::{States, Versions};
 use crate::rules::parts::{Key, Partitioned};
+use crate::words::Or;
 
 /// What a request and its response say of one partition.
 pub struct Paired<'a, A, B> {
@@ -122,7 +123,7 @@ impl<'a> Exchange<'a> {
             Promise::Valid,
             wrong.is_none(),
             "a response does not name each partition of its request once",
-            format_args!("{:?}", wrong.as_slice()),
+            format_args!("{}", Or(wrong.as_ref(), "none")),
         );
         pairs
     }

@@ -225,7 +225,10 @@ impl Event for StampedFact {
             }
             Fact::IsrProposed { partition, isr } => format!("asks for isr {partition} {}", nodes(isr)),
             Fact::CheckpointWritten { file, .. } => format!("writes {file}"),
-            other => format!("{other:?}"),
+            Fact::CleanerGaveUp { partition, .. } => format!("gives up the cleaning of {partition}"),
+            Fact::Coordinator { partition, .. } => format!("acts as the coordinator of {partition}"),
+            // No rule judges the other facts.
+            _ => "acts".to_owned(),
         };
         StoryLine { id: self.after, at_ns: self.at_ns, host: Arc::clone(&self.host), text }
     }

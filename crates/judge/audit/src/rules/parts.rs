@@ -32,7 +32,7 @@ impl Key {
     }
 }
 
-impl fmt::Debug for Key {
+impl fmt::Display for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let topic: &dyn fmt::Display = if self.id.is_zero() { &self.name } else { &self.id };
         write!(f, "{topic}/{}", self.partition)

@@ -1,6 +1,7 @@
 //! The ACLs, quotas, users and topic ids of the committed metadata, in every version that they have had.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::ops::Range;
 
 use protocol::messages::AccessControlEntryRecord as Acl;
@@ -38,6 +39,23 @@ pub enum Operation {
     AlterConfigs,
 }
 
+impl fmt::Display for Operation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::All => "ALL",
+            Self::Read => "READ",
+            Self::Write => "WRITE",
+            Self::Create => "CREATE",
+            Self::Delete => "DELETE",
+            Self::Alter => "ALTER",
+            Self::Describe => "DESCRIBE",
+            Self::ClusterAction => "CLUSTER_ACTION",
+            Self::DescribeConfigs => "DESCRIBE_CONFIGS",
+            Self::AlterConfigs => "ALTER_CONFIGS",
+        })
+    }
+}
+
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Resource<'a> {
     Topic(&'a str),
@@ -45,6 +63,18 @@ pub enum Resource<'a> {
     Group(&'a str),
     Cluster,
     TransactionalId(&'a str),
+}
+
+impl fmt::Display for Resource<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Topic(name) => write!(f, "the topic {name}"),
+            Self::TopicId(id) => write!(f, "the topic with the id {id}"),
+            Self::Group(name) => write!(f, "the group {name}"),
+            Self::Cluster => f.write_str("the cluster"),
+            Self::TransactionalId(name) => write!(f, "the transactional id {name}"),
+        }
+    }
 }
 
 const PREFIXED: i8 = 4;

@@ -17,6 +17,7 @@ use crate::rules::access::client::Client;
 use crate::rules::access::needs;
 use crate::rules::exchange::Exchange;
 use crate::rules::judge::{Promise, SLACK};
+use crate::words::Listed;
 
 /// SASL on one connection, as its messages show it.
 #[derive(Default)]
@@ -87,7 +88,7 @@ impl Login {
                     Promise::Login,
                     codes == [ErrorCode::IllegalSaslState.code()].into(),
                     "a node served a connection in the middle of its login",
-                    format_args!("the codes are {codes:?}"),
+                    format_args!("the codes are {}", Listed(codes.iter().copied().map(ErrorCode::from_code))),
                 );
             }
             (_, None) => {

@@ -33,6 +33,8 @@ use committed::{Committed, Operation, Resource, Version};
 use logins::Login;
 use quotas::{QuotaUsage, wait_in};
 
+use crate::words::Or;
+
 type UserOn = Box<dyn Fn(&str) -> Str + Send>;
 
 /// How a cluster is secured. By default it is not.
@@ -211,8 +213,11 @@ impl Access {
             needs::parts(x, &mut |rights, code| {
                 if registered.is_none() || applied < registered {
                     let claim = "a broker served a client before it had the ACLs of its start";
-                    let detail =
-                        format_args!("its metadata end at {applied:?}, and its registration is {registered:?}");
+                    let detail = format_args!(
+                        "its metadata end at {}, and its registration is at {}",
+                        Or(*applied, "no offset"),
+                        Or(*registered, "no offset")
+                    );
                     x.require(Promise::Acl, false, claim, detail);
                 }
                 client.judge_part(x, in_force, rights, code);

@@ -1,5 +1,7 @@
 //! The rights that each part of a response needs, as Kafka has them.
 
+use std::fmt;
+
 use protocol::{ApiKey, ErrorCode, Str, Uuid, messages as m};
 
 use crate::rules::access::committed::Operation::{self, *};
@@ -16,6 +18,17 @@ const CLUSTER_DENIED: i16 = ErrorCode::ClusterAuthorizationFailed.code();
 /// An operation on a resource, and the operation on the cluster that may take its place.
 #[derive(Clone, Copy, Debug)]
 pub struct Right<'a>(pub Operation, pub Resource<'a>, pub Option<Operation>);
+
+impl fmt::Display for Right<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self(operation, resource, instead) = self;
+        write!(f, "{operation} on {resource}")?;
+        if let Some(instead) = instead {
+            write!(f, " or {instead} on the cluster")?;
+        }
+        Ok(())
+    }
+}
 
 pub const fn on(operation: Operation, resource: Resource<'_>) -> Right<'_> {
     Right(operation, resource, None)

@@ -6,6 +6,7 @@ use crate::rules::access::client::Client;
 use crate::rules::access::committed::{Resource, Version};
 use crate::rules::access::needs::Right;
 use crate::rules::judge::{Judge, Promise};
+use crate::words::Listed;
 
 const BEHIND: &str = "the node had not yet applied the change of the ACLs";
 
@@ -58,7 +59,7 @@ impl Client<'_> {
                 Promise::Acl,
                 meant.any(|right| self.versions.clone().any(|version| !self.has(version, right))),
                 "a node denied what its ACLs allow",
-                format_args!("{code}, but none of {rights:?} explains that"),
+                format_args!("{code}, but none of {} explains that", Listed(rights)),
             );
         } else {
             for right @ Right(operation, resource, _) in rights {
@@ -69,7 +70,7 @@ impl Client<'_> {
                     is_allowed_here && (*self.versions.start() >= in_force || is_allowed()),
                     is_allowed_here.then_some(BEHIND).or(self.why_undecided(rights, code)),
                     "a node served what the ACLs forbid",
-                    format_args!("the code is {code}, but the user lacks {operation:?} on {resource:?}"),
+                    format_args!("the code is {code}, but the user lacks {operation} on {resource}"),
                 );
             }
         }

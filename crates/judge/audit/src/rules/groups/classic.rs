@@ -12,11 +12,12 @@ use protocol::{ApiKey, ErrorCode, NodeId, Str, TopicPartition};
 use runtime::WireMessage;
 
 use crate::rules::exchange::{Exchange, Led};
-use crate::rules::groups::generation::{Announced, Generation, Phase};
+use crate::rules::groups::generation::{Announced, Generation, InPhase, Phase};
 use crate::rules::groups::state::{AtCoordinator, Group, Groups};
 use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::limits::millis;
 use crate::rules::model::lineage::View;
+use crate::words::Listed;
 
 /// The state that a coordinator reports of a group.
 #[derive(Clone, Copy)]
@@ -115,7 +116,7 @@ impl Classic {
                 generation == old + step,
                 is_upgraded.then_some("a static member of KIP-848 was joining the classic group"),
                 claim,
-                format_args!("it was {before:?} in {old}"),
+                format_args!("it was {before} in generation {old}"),
             );
         }
         if before.is_some_and(|(phase, _)| phase == Phase::Stable) && !known.members.is_empty() {
@@ -130,7 +131,7 @@ impl Classic {
                 is_asked || is_too_large || known.members.values().any(|member| member.may_be_removed(judge.now)),
                 known.members.values().find_map(|member| member.why_early(&judge)),
                 "a group rebalances although no member has joined, left or timed out",
-                format_args!("its members are {:?}", known.members.keys()),
+                format_args!("its members are {}", Listed(known.members.keys())),
             );
         }
         known.phase.set(judge.now, Some((phase, generation)));
@@ -239,8 +240,8 @@ impl Classic {
         let Claim { member: id, generation, error, .. } = *claim;
         let known = self.at(x, claim.group, group).filter(|known| known.leads_since < x.read_at)?;
         let is_stable = known.always(x.read_at, |phase, _| phase == Phase::Stable);
-        let state = *known.phase.now();
-        let detail = format_args!("{error} for generation {generation}, while the group is {state:?}");
+        let state = InPhase(*known.phase.now());
+        let detail = format_args!("{error} for generation {generation}, while the group is {state}");
         match error {
             ErrorCode::None | ErrorCode::RebalanceInProgress => {
                 let is_other = known.always(x.read_at, |_, present| present != generation);
@@ -248,7 +249,7 @@ impl Classic {
                     Promise::Fence,
                     !is_other,
                     "a coordinator accepted a request of another generation",
-                    format_args!("accepts generation {generation}, while the group is {state:?}"),
+                    format_args!("accepts generation {generation}, while the group is {state}"),
                 );
                 let is_listed = |record: &GroupMetadataValue| record.members.iter().any(|it| it.member_id == *id);
                 let is_stranger = known.left.get(id).is_some_and(|at| *at < x.read_at)
@@ -350,10 +351,10 @@ impl Classic {
         let generation = response.generation_id;
         let AtCoordinator { x, group, led } = groups.find(x, (&request.group_id, id), true)?;
         let known = self.at(&x, &request.group_id, group).filter(|known| known.phase.now().is_some())?;
-        let state = *known.phase.now();
+        let state = InPhase(*known.phase.now());
         let protocol = response.protocol_name.as_ref().map(Str::detached);
         let announced = Announced { generation, protocol, leader: response.leader.detached() };
-        let detail = format_args!("generation, protocol and leader are {announced:?}, while the group is {state:?}");
+        let detail = format_args!("it names {announced}, while the group is {state}");
         let is_returning = request.member_id.is_empty() && request.group_instance_id.is_some();
         let others = known.announced.take().filter(|others| others.generation == generation && !is_returning);
         let is_offered = request.protocols.iter().any(|it| Some(&it.name) == response.protocol_name.as_ref());
@@ -376,7 +377,7 @@ impl Classic {
                 x.require(Promise::Early, led.states(&group.classic)?.committed(has_it), claim, detail);
             }
         }
-        if state == Some((Phase::Completing, generation)) {
+        if state.0 == Some((Phase::Completing, generation)) {
             known.admit(&x, id, request);
         }
         known.announced = (!is_returning).then_some(announced);
@@ -395,7 +396,7 @@ impl Classic {
             known.joins.left(id);
             if known.members.contains_key(id) {
                 let stays = known.always(x.read_at, |phase, _| phase == Phase::Stable);
-                let detail = format_args!("it is {:?}", known.phase.now());
+                let detail = format_args!("it is {}", InPhase(*known.phase.now()));
                 x.require(Promise::State, !stays, "a group did not rebalance when a member left", detail);
                 known.left.insert(id.detached(), x.now);
             }

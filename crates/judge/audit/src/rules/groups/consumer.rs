@@ -11,6 +11,7 @@ use crate::rules::exchange::Exchange;
 use crate::rules::groups::state::{Assignment, AtCoordinator, Contact, Group, Groups, Partition};
 use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::limits::millis;
+use crate::words::Or;
 
 /// The errors after which a member gives up its partitions.
 const FATAL: &[ErrorCode] = &[ErrorCode::FencedMemberEpoch, ErrorCode::UnknownMemberId, ErrorCode::GroupIdNotFound];
@@ -57,9 +58,9 @@ impl Groups {
             epoch == state.epoch || epoch == state.previous_epoch && epoch < state.epoch && owns_no_more()
         };
         let detail = format_args!(
-            "{error} and epoch {} for epoch {epoch}; the member has {:?}",
+            "{error} and epoch {} for epoch {epoch}; the member has {}",
             response.member_epoch,
-            states.newest()
+            Or(states.newest(), "no assignment")
         );
         if error.is_ok() {
             let claim = "a coordinator accepted a heartbeat with a wrong member epoch";
@@ -121,7 +122,7 @@ impl Group {
                 let claim = "a coordinator keeps a member that does not give up its partitions in time";
                 let timeout = millis(subscription.rebalance_timeout_ms);
                 let gone = self.why_unassigned(&judge, member).map(|why| (judge.now, why));
-                judge.within_unless(written_at, timeout, gone, claim, format_args!("{assignment:?}"));
+                judge.within_unless(written_at, timeout, gone, claim, format_args!("{assignment}"));
             }
         }
         Some(())

@@ -15,6 +15,19 @@ use crate::rules::groups::join_phase::JoinPhase;
 use crate::rules::judge::Judge;
 use crate::rules::model::limits::{TIMER_STEP, millis};
 use crate::rules::model::track::Track;
+use crate::words::Or;
+
+/// Shows the phase of a group with its generation.
+pub struct InPhase(pub Option<(Phase, i32)>);
+
+impl fmt::Display for InPhase {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0 {
+            Some((phase, generation)) => write!(f, "{phase} in generation {generation}"),
+            None => f.write_str("in no known state"),
+        }
+    }
+}
 
 /// What all JoinGroup responses of a generation agree on.
 #[derive(PartialEq, Eq)]
@@ -24,9 +37,15 @@ pub struct Announced {
     pub leader: Str,
 }
 
-impl fmt::Debug for Announced {
+impl fmt::Display for Announced {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "({}, {:?}, {:?})", self.generation, self.protocol, self.leader)
+        write!(
+            f,
+            "generation {}, protocol {} and leader {}",
+            self.generation,
+            Or(self.protocol.as_ref(), "none"),
+            self.leader
+        )
     }
 }
 
@@ -36,6 +55,17 @@ pub enum Phase {
     Preparing,
     Completing,
     Stable,
+}
+
+impl fmt::Display for Phase {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Empty => "Empty",
+            Self::Preparing => "PreparingRebalance",
+            Self::Completing => "CompletingRebalance",
+            Self::Stable => "Stable",
+        })
+    }
 }
 
 /// A member, with the earliest times at which its coordinator may remove it.

@@ -10,6 +10,7 @@ use crate::rules::groups::state::{Assignment, AtCoordinator, Commit, Group, Grou
 use crate::rules::judge::{DELETED, Promise};
 use crate::rules::model::cluster::client_topic;
 use crate::rules::parts::Key;
+use crate::words::{Listed, Or};
 
 /// The errors that tell a member of a consumer group that its epoch is over.
 const STALE: &[ErrorCode] = &[ErrorCode::StaleMemberEpoch, ErrorCode::IllegalGeneration, ErrorCode::UnknownMemberId];
@@ -116,7 +117,7 @@ fn judge_member_epoch(
     let fits =
         |state: &Assignment| epoch == state.epoch || epoch < state.epoch && judged().all(|key| has_had(state, key));
     let newest = states.as_ref().and_then(|states| states.newest());
-    let detail = format_args!("{} for epoch {epoch}; the member has {newest:?}", claim.error);
+    let detail = format_args!("{} for epoch {epoch}; the member has {}", claim.error, Or(newest, "no assignment"));
     if claim.error.is_ok() {
         let is_owner = states.as_ref().is_some_and(|states| states.ever(fits));
         x.require(Promise::Fence, is_owner, "a coordinator accepted a commit with a stale member epoch", detail);
@@ -141,35 +142,38 @@ fn judge_member_epoch(
 
 pub fn fetch(x: &Exchange<'_>, groups: &Groups) -> Option<()> {
     let (request, response) = x.decode::<OffsetFetchRequest>()?;
-    let judge =
-        |name: &Str, member: (Option<&Str>, i32), code: i16, parts: &mut dyn Iterator<Item = PartitionOffset>| {
-            let error = x.about("group", name).coordinator_error(code);
-            let AtCoordinator { x, group, led } =
-                groups.find(x, (name, member.0.map_or("", Str::as_str)), error.is_ok())?;
-            if let Some(states) = member.0.and_then(|id| led.states(&group.members.get(id)?.assignment))
-                && group.is_consumer_group(&led) == Some(true)
-            {
-                let is_current = |state: &Assignment| state.epoch == member.1;
-                let detail = format_args!("{error} for epoch {}; the member has {:?}", member.1, states.newest());
-                if error.is_ok() {
-                    let claim = "a coordinator answered an OffsetFetch with a stale member epoch";
-                    x.require(Promise::Fence, states.ever(is_current), claim, detail);
-                } else if STALE.contains(&error) {
-                    let claim = "a coordinator refused an OffsetFetch with the right member epoch";
-                    let gone = member.0.and_then(|id| group.why_unassigned(&x, group.members.get(id)?));
-                    x.require_unless(Promise::Valid, !states.always(is_current), gone, claim, detail);
-                }
+    let judge = |name: &Str,
+                 member: (Option<&Str>, i32),
+                 code: i16,
+                 parts: &mut dyn Iterator<Item = PartitionOffset>| {
+        let error = x.about("group", name).coordinator_error(code);
+        let AtCoordinator { x, group, led } =
+            groups.find(x, (name, member.0.map_or("", Str::as_str)), error.is_ok())?;
+        if let Some(states) = member.0.and_then(|id| led.states(&group.members.get(id)?.assignment))
+            && group.is_consumer_group(&led) == Some(true)
+        {
+            let is_current = |state: &Assignment| state.epoch == member.1;
+            let detail =
+                format_args!("{error} for epoch {}; the member has {}", member.1, Or(states.newest(), "no assignment"));
+            if error.is_ok() {
+                let claim = "a coordinator answered an OffsetFetch with a stale member epoch";
+                x.require(Promise::Fence, states.ever(is_current), claim, detail);
+            } else if STALE.contains(&error) {
+                let claim = "a coordinator refused an OffsetFetch with the right member epoch";
+                let gone = member.0.and_then(|id| group.why_unassigned(&x, group.members.get(id)?));
+                x.require_unless(Promise::Valid, !states.always(is_current), gone, claim, detail);
             }
-            if !error.is_ok() {
-                return Some(());
-            }
-            for PartitionOffset { key, offset, code } in parts {
-                let Some(partition) = key.resolve(x.cluster) else { continue };
-                let Some(possible) = Possible::of(&led, group, &partition) else { continue };
-                possible.judge(&x, (&partition, key.id), (offset, ErrorCode::from_code(code)), request.require_stable);
-            }
-            Some(())
-        };
+        }
+        if !error.is_ok() {
+            return Some(());
+        }
+        for PartitionOffset { key, offset, code } in parts {
+            let Some(partition) = key.resolve(x.cluster) else { continue };
+            let Some(possible) = Possible::of(&led, group, &partition) else { continue };
+            possible.judge(&x, (&partition, key.id), (offset, ErrorCode::from_code(code)), request.require_stable);
+        }
+        Some(())
+    };
     if x.request.version < 8 {
         let mut parts = response.topics.iter().flat_map(|topic| {
             let key = |number| Key::new(&topic.name, Uuid::ZERO, number);
@@ -265,7 +269,7 @@ impl Possible {
         let (partition, id) = asked;
         let pending = if self.was_pending { ", and one in a transaction" } else { "" };
         let detail =
-            format_args!("{error} and offset {offset} for {partition}; the log has {:?}{pending}", self.offsets);
+            format_args!("{error} and offset {offset} for {partition}; the log has {}{pending}", Listed(&self.offsets));
         if error.is_ok() {
             // The offsets of a former topic are not those of the present one.
             let is_other_topic = self.topics.iter().chain([&id]).any(|id| x.cluster.deleted.contains(id))

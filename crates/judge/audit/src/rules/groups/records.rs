@@ -16,12 +16,13 @@ use protocol::{Str, TopicPartition};
 
 use crate::rules::groups::classic::Classic;
 use crate::rules::groups::consumer::reported;
-use crate::rules::groups::state::{Assignment, Commit, Group, Groups, Member, Partition};
+use crate::rules::groups::state::{Assignment, Commit, Group, Groups, Member, Partition, key};
 use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::cluster::client_topic;
 use crate::rules::model::limits::{TIMER_STEP, millis};
 use crate::rules::model::lineage::View;
 use crate::rules::write::{RecordKey, Write, text};
+use crate::words::{Listed, Or};
 
 impl Groups {
     /// `converts` says that the batch of the record changes the protocol of a group.
@@ -140,7 +141,13 @@ impl Group {
             let excuse = if is_explained { why } else { None };
             let claim = "a target assignment gives a partition to two members";
             let judge = judge.about("member", id);
-            judge.require_unless(Promise::State, twice.is_none(), excuse, claim, format_args!("{twice:?}"));
+            judge.require_unless(
+                Promise::State,
+                twice.is_none(),
+                excuse,
+                claim,
+                format_args!("{}", Or(twice.map(key), "none")),
+            );
             let topics = (&subscription.subscribed_topic_names, &subscription.subscribed_topic_regex);
             shares.push((topics, target.map_or(0, BTreeSet::len), unknown.is_none()));
         }
@@ -165,7 +172,7 @@ impl Group {
         let member = &self.members[id];
         let old = member.assignment.newest(view)?.map(|(_, old)| old);
         let subscription = member.subscription.value(view)?;
-        let detail = format_args!("{new:?} after {old:?}");
+        let detail = format_args!("{new} after {}", Or(old, "no assignment"));
         // A group begins in the epoch 1, which has no record.
         let target_epoch = self.target_epoch.newest(view)?.map_or(1, |(_, epoch)| *epoch);
         let rises = new.epoch <= 0 || old.is_none_or(|old| old.epoch <= new.epoch);
@@ -184,7 +191,7 @@ impl Group {
                 owner.is_none(),
                 excuse,
                 claim,
-                format_args!("{partition:?} of {owner:?}"),
+                format_args!("{} of {}", key(*partition), Or(owner, "nobody")),
             );
             // A static member that returns takes over what it had, in the epoch 0.
             let topic = if !has_regex && new.epoch > 0 { judge.cluster.topics.get(&partition.0) } else { None };
@@ -256,7 +263,9 @@ fn judge_subscription(judge: &Judge<'_>, old: &Subscription, new: &Subscription,
         has_group_epoch || !has_changed,
         "a member changed its subscription, and the epoch of its group stayed",
         format_args!(
-            "{after:?} without a new epoch, after {before:?} and the expression {:?}",
+            "{} without a new epoch, after {} and the expression `{}`",
+            Listed(after),
+            Listed(before),
             old.subscribed_topic_regex.as_deref().unwrap_or_default()
         ),
     );

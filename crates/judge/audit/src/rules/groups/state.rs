@@ -1,6 +1,7 @@
 //! The records that coordinators have written for each group.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use protocol::messages::consumer_group_current_member_assignment_value::TopicPartitions;
 use protocol::messages::{
@@ -13,6 +14,8 @@ use crate::rules::exchange::{Exchange, Led};
 use crate::rules::judge::Judge;
 use crate::rules::model::lineage::View;
 use crate::rules::model::versions::Versions;
+use crate::rules::parts::Key;
+use crate::words::Listed;
 
 /// An exchange about a group, with that group and the log of its coordinator.
 pub struct AtCoordinator<'a> {
@@ -24,6 +27,11 @@ pub struct AtCoordinator<'a> {
 /// A partition by the id of its topic.
 pub type Partition = (Uuid, i32);
 
+/// The partition in the form that can be shown.
+pub const fn key((id, partition): Partition) -> Key {
+    Key { id, partition, name: Str::EMPTY }
+}
+
 /// What a member of a consumer group owns (KIP-848). Each partition has the epoch in which the member got it.
 #[derive(Debug)]
 pub struct Assignment {
@@ -31,6 +39,18 @@ pub struct Assignment {
     pub previous_epoch: i32,
     pub assigned: BTreeMap<Partition, i32>,
     pub revoking: BTreeMap<Partition, i32>,
+}
+
+impl fmt::Display for Assignment {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { epoch, previous_epoch, assigned, revoking } = self;
+        let since = |(partition, epoch): (&Partition, &i32)| format!("{} since epoch {epoch}", key(*partition));
+        write!(f, "epoch {epoch} (before: {previous_epoch}) with {}", Listed(assigned.iter().map(since)))?;
+        if !revoking.is_empty() {
+            write!(f, " and {} to give up", Listed(revoking.iter().map(since)))?;
+        }
+        Ok(())
+    }
 }
 
 impl Assignment {

@@ -1,6 +1,7 @@
 //! What the leaders of a partition have written: its epochs, the batches of each producer, and open transactions.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use protocol::batch::Batch;
 use protocol::run_time::Time;
@@ -15,6 +16,22 @@ use crate::rules::model::versions::Versions;
 pub struct Written {
     pub epoch: i16,
     pub kind: Kind,
+}
+
+impl fmt::Display for Written {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let epoch = self.epoch;
+        match self.kind {
+            Kind::Records { next_sequence, is_transactional } => {
+                let kind = if is_transactional { "transactional records" } else { "records" };
+                write!(f, "{kind} of epoch {epoch} before sequence {next_sequence}")
+            }
+            Kind::Marker { commits, coordinator_epoch } => {
+                let kind = if commits { "a commit marker" } else { "an abort marker" };
+                write!(f, "{kind} of epoch {epoch} from coordinator epoch {coordinator_epoch}")
+            }
+        }
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -1,6 +1,7 @@
 //! The replica that a node has under one name, through its processes and through the topics of that name.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset, Str, TopicPartition};
@@ -19,6 +20,17 @@ pub struct Role {
     pub epoch: LeaderEpoch,
     /// The name that checkers use for the replica's topic.
     pub topic: Str,
+}
+
+impl fmt::Display for Role {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let kind = match self.kind {
+            ReplicaRole::Leader => "the leader",
+            ReplicaRole::Follower => "a follower",
+            ReplicaRole::Offline => "offline",
+        };
+        write!(f, "{kind} in epoch {} of the topic {}", self.epoch, self.topic)
+    }
 }
 
 impl Role {

@@ -1,5 +1,8 @@
 //! What the present process of a node is and has in the metadata quorum.
 
+use std::fmt;
+
+use history::hosts::node_name;
 use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset};
 use runtime::Observation;
@@ -14,6 +17,12 @@ use crate::rules::model::track::Track;
 pub struct Election {
     pub epoch: LeaderEpoch,
     pub voted: NodeId,
+}
+
+impl fmt::Display for Election {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "a vote for {} in epoch {}", node_name(self.voted), self.epoch)
+    }
 }
 
 pub struct Voter {

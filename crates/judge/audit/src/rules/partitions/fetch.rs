@@ -18,6 +18,7 @@ use crate::rules::partitions::aborted;
 use crate::rules::partitions::offsets::{diverges, epoch_end, judge_epoch_end, judge_last_stable};
 use crate::rules::partitions::roles::Roles;
 use crate::rules::partitions::sessions::{Answered, Asked, Fetched, Reader, is_plain, size};
+use crate::words::{Or, hosts};
 
 /// A broker that is short of memory lets no Fetch wait longer.
 const SCARCE_WAIT: Duration = Duration::from_millis(100);
@@ -152,7 +153,7 @@ impl Part<'_> {
                 Promise::State,
                 replica.isr.ever(x.read_at, |isr| isr.contains(&NodeId(data.preferred_read_replica))),
                 "a consumer was sent to a replica outside the ISR",
-                format_args!("to {}; the ISR is {:?}", HostOf(data.preferred_read_replica), replica.isr.now()),
+                format_args!("to {}; the ISR is {}", HostOf(data.preferred_read_replica), hosts(replica.isr.now())),
             );
         }
     }
@@ -201,7 +202,10 @@ impl Part<'_> {
             first.map_or(!is_first, |first| first.last_offset() >= offset),
             excuse,
             "a Fetch response does not begin with a whole batch at its offset",
-            format_args!("offset {offset}; the first batch ends at {:?}", first.map(|first| first.last_offset())),
+            format_args!(
+                "offset {offset}; the first batch ends at {}",
+                Or(first.map(|first| first.last_offset()), "no offset: none is whole")
+            ),
         );
         let limit = room.min(usize::try_from(asked.max_bytes).unwrap_or(0));
         x.require_unless(

@@ -17,6 +17,7 @@ use crate::rules::model::cluster::client_name;
 use crate::rules::model::replica::Replica;
 use crate::rules::partitions::sessions::{Asked, Fetched, is_plain};
 use crate::rules::parts::{Key, Partitioned};
+use crate::words::hosts;
 
 const REFUSED: &str = "the leader had waited for another change of the ISR, which was refused";
 
@@ -129,7 +130,11 @@ impl Leaders {
                     return;
                 };
                 let judge = judge.on(partition);
-                let detail = format_args!("{before:?} in partition epoch {epoch}, {maximal:?} in {partition_epoch}");
+                let detail = format_args!(
+                    "{} in partition epoch {epoch}, {} in {partition_epoch}",
+                    hosts(&before),
+                    hosts(maximal)
+                );
                 judge.require(Promise::Step, *partition_epoch >= epoch, "a leader's partition epoch went back", detail);
                 let keeps_all = before.iter().all(|member| maximal.contains(member));
                 judge.require(

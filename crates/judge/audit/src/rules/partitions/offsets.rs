@@ -12,6 +12,7 @@ use crate::rules::model::lineage::View;
 use crate::rules::model::log::Log;
 use crate::rules::model::replica::Replica;
 use crate::rules::partitions::roles::{Demand, Roles};
+use crate::words::Both;
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -77,7 +78,11 @@ pub fn judge_epoch_end(x: &Exchange<'_>, replica: &Replica, asked: LeaderEpoch, 
         Promise::State,
         said.0 == epoch && end.map_or(replica.end.ever(x.read_at, |end| *end == said.1), |end| end == said.1),
         "a leader named a wrong end of an epoch",
-        format_args!("asked for {asked}: {said:?} instead of ({epoch}, {})", end.unwrap_or(*replica.end.now())),
+        format_args!(
+            "asked for epoch {asked}: {} instead of epoch {epoch} and end {}",
+            Both(["epoch", "end"], said),
+            end.unwrap_or(*replica.end.now())
+        ),
     );
 }
 

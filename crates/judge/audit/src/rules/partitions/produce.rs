@@ -112,7 +112,7 @@ pub fn out_of_order(judge: &Judge<'_>, partition: &TopicPartition, batch: Produc
         !last.is_followed_by(batch.epoch, batch.base_sequence)?,
         log.why_forgotten(batch.id, stamp),
         "a leader refused the next batch of a producer as out of order",
-        format_args!("the producer's last batch is {last:?} at offset {}", stamp.offset),
+        format_args!("the producer's last batch is {last} at offset {}", stamp.offset),
     );
     Some(())
 }
@@ -130,7 +130,7 @@ pub fn submitted(
     let Some((stamp, last)) = log.last_of(view, producer, Offset(i64::MAX)) else { return };
     let excuse = log.why_forgotten(producer, stamp);
     let detail = format_args!(
-        "producer {producer}: {new:?} from sequence {} behind {last:?} at offset {}",
+        "producer {producer}: {new}, from sequence {}, behind {last} at offset {}",
         batch.base_sequence, stamp.offset
     );
     if new.epoch < last.epoch {

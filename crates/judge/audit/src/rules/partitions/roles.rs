@@ -16,6 +16,7 @@ use crate::rules::judge::{Judge, Promise, SLACK};
 
 use crate::rules::model::replica::{Replica, Role};
 use crate::rules::parts::Key;
+use crate::words::Or;
 
 /// What a request demands of a replica.
 #[derive(Clone, Copy)]
@@ -63,7 +64,7 @@ impl Roles {
         let is_of_topic = |role: &Role| topic.is_none_or(|topic| *topic == role.topic);
         let ever = |holds: &dyn Fn(&Role) -> bool| replica.is_some_and(|replica| replica.role.ever(x.read_at, holds));
         let role = replica.map(|replica| replica.role.now());
-        let detail = format_args!("{error} for epoch {}, while it is {role:?}", demand.epoch);
+        let detail = format_args!("{error} for epoch {}, while it is {}", demand.epoch, Or(role, "no replica"));
         if !error.is_ok() {
             let is_right = |role: &Role| role.leads() && demand.is_met_by(role) && is_of_topic(role);
             if let Some(replica) = replica

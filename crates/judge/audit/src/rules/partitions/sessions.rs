@@ -17,6 +17,7 @@ use crate::rules::model::replica::Replica;
 use crate::rules::partitions::offsets::diverges;
 use crate::rules::partitions::roles::Demand;
 use crate::rules::parts::{Key, Partitioned};
+use crate::words::{Both, Or};
 
 /// How many of the partitions that a response leaves out are examined. They take turns.
 const EXAMINED: usize = 16;
@@ -182,8 +183,10 @@ impl Sessions {
         let session = self.0.get_mut(&(x.node.id, request.session_id));
         let expected = session.as_ref().map(|session| session.epoch);
         let detail = format_args!(
-            "{error} for session {} epoch {}, while the next epoch is {expected:?}",
-            request.session_id, request.session_epoch
+            "{error} for session {} epoch {}, while the next epoch is {}",
+            request.session_id,
+            request.session_epoch,
+            Or(expected, "none: there is no such session")
         );
         let is_known = session.is_some() || !error.is_ok();
         x.require(Promise::Fence, is_known, "a broker served a fetch session that it never began", detail);
@@ -246,7 +249,7 @@ impl Session {
         for (key, data) in response.parts() {
             let entry = self.entries.get_mut(&key).filter(|entry| entry.answered < self.responses);
             let claim = "a response has a partition that is not in its fetch session";
-            x.require(Promise::Session, entry.is_some(), claim, format_args!("{key:?}"));
+            x.require(Promise::Session, entry.is_some(), claim, format_args!("{key}"));
             let Some(entry) = entry else { continue };
             entry.answered = self.responses;
             entry.known =
@@ -308,10 +311,10 @@ impl Session {
             if has_other_news || waits && !has_records {
                 let claim = "a fetch session left out a partition that had news";
                 let detail = format_args!(
-                    "the fetch is at offset {offset} in epoch {} and knows high watermark and start {:?}; the replica \
-                     is {:?} with start {}, high watermark {} and end {}",
+                    "the fetch is at offset {offset} in epoch {} and knows {}; the replica is {} with \
+                     start {}, high watermark {} and end {}",
                     entry.asked.epoch,
-                    entry.known,
+                    Or(entry.known.map(|known| Both(["high watermark", "start"], known)), "no high watermark"),
                     replica.role.now(),
                     replica.start.now(),
                     replica.high_watermark.now(),

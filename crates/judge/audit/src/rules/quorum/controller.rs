@@ -1,8 +1,9 @@
 //! What the controller answers brokers: it refuses old epochs, and responds when its records are committed.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
-use history::hosts::HostOf;
+use history::hosts::{HostOf, node_name};
 use protocol::messages::{AllocateProducerIdsRequest, AlterPartitionRequest, BrokerRegistrationRequest};
 use protocol::{NodeId, Offset, TopicPartition, Uuid};
 use runtime::Observation;
@@ -10,6 +11,7 @@ use runtime::Observation;
 use crate::event::Stamped;
 use crate::rules::exchange::{Exchange, Paired};
 use crate::rules::judge::Promise;
+use crate::words::{Both, Or};
 
 /// The committed states of one thing, by the offsets of their records.
 pub struct Records<T>(BTreeMap<Offset, T>);
@@ -37,11 +39,24 @@ pub struct Broker {
     pub is_fenced: bool,
 }
 
+impl fmt::Display for Broker {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} in epoch {}", if self.is_fenced { "fenced" } else { "unfenced" }, self.epoch)
+    }
+}
+
 #[derive(Clone, Copy, Debug)]
 struct Partition {
     leader: NodeId,
     leader_epoch: i32,
     partition_epoch: i32,
+}
+
+impl fmt::Display for Partition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { leader, leader_epoch, partition_epoch } = self;
+        write!(f, "led by {} in leader epoch {leader_epoch} and partition epoch {partition_epoch}", node_name(*leader))
+    }
 }
 
 #[derive(Default)]
@@ -91,7 +106,7 @@ impl Controller {
             Promise::Fence,
             self.given.contains(&(broker, epoch)) && known.is_none_or(|known| known.epoch <= epoch),
             "the controller accepted a broker epoch that is not the registered one",
-            format_args!("epoch {epoch} of broker {broker}, which is {known:?}"),
+            format_args!("epoch {epoch} of broker {broker}, which is {}", Or(known, "not registered")),
         );
     }
 
@@ -113,7 +128,10 @@ impl Controller {
             Promise::Step,
             before.is_none_or(|(_, end)| *end <= start),
             "the controller gave a block of producer ids that overlaps another one",
-            format_args!("{start}..{end} after {before:?}"),
+            format_args!(
+                "the block has start {start} and end {end}; the other has {}",
+                Or(before.map(|block| Both(["start", "end"], block)), "none")
+            ),
         );
         self.blocks.insert(start, end);
         judge_committed(x, *x.node.voter.end.at(x.read_at)?);
@@ -140,11 +158,12 @@ impl Controller {
                 known.is_none_or(is_current) && result.leader_epoch >= asked.leader_epoch && matches!(steps, 0 | 1),
                 "the controller changed an ISR for a leader with old epochs",
                 format_args!(
-                    "{} in leader epoch {} and partition epoch {} got partition epoch {}; it was {known:?}",
+                    "{} in leader epoch {} and partition epoch {} got partition epoch {}; it was {}",
                     HostOf(request.broker_id),
                     asked.leader_epoch,
                     asked.partition_epoch,
-                    result.partition_epoch
+                    result.partition_epoch,
+                    Or(known, "not known")
                 ),
             );
             for member in asked.new_isr_with_epochs.iter().filter(|member| member.broker_epoch >= 0) {

@@ -16,6 +16,7 @@ use crate::rules::exchange::Exchange;
 use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::limits::millis;
 use crate::rules::model::voter::Election;
+use crate::words::{Both, Or};
 
 /// The first partition of a message, which is the only one in the quorum.
 macro_rules! only {
@@ -49,11 +50,14 @@ pub fn answered(x: &Exchange<'_>) -> Option<()> {
     Some(())
 }
 
+/// What a voter has until its process has read `quorum-state`.
+const UNREAD: &str = "a state that it has not read";
+
 fn judge_epoch(x: &Exchange<'_>, epoch: i32, code: i16) {
     let error = ErrorCode::from_code(code);
     let election = &x.node.voter.election;
     let is_old = |known: &Option<Election>| known.is_some_and(|known| known.epoch.0 > epoch);
-    let detail = format_args!("{error} for epoch {epoch}, while it has {:?}", election.now());
+    let detail = format_args!("{error} for epoch {epoch}, while it has {}", Or(*election.now(), UNREAD));
     if error.is_ok() {
         let claim = "a voter accepted a request of an old quorum epoch";
         x.require(Promise::Fence, !election.always(x.read_at, is_old), claim, detail);
@@ -69,7 +73,7 @@ fn judge_leader(x: &Exchange<'_>, epoch: i32, code: i16) {
         Promise::Fence,
         code != 0 || x.node.voter.leads.ever(x.read_at, |leads| *leads == Some(LeaderEpoch(epoch))),
         "a node served the metadata log in an epoch that it does not lead",
-        format_args!("epoch {epoch}, while it leads {:?}", x.node.voter.leads.now()),
+        format_args!("epoch {epoch}, while the epoch that it leads is {}", Or(*x.node.voter.leads.now(), "none")),
     );
 }
 
@@ -84,18 +88,23 @@ fn vote(x: &Exchange<'_>) -> Option<()> {
     let voter = &x.node.voter;
     let candidate = (LeaderEpoch(asked.last_offset_epoch), Offset(asked.last_offset));
     let vote = Some(Election { epoch: LeaderEpoch(asked.replica_epoch), voted: NodeId(asked.replica_id) });
+    let last = |last: (LeaderEpoch, Offset)| Both(["last epoch", "end"], last);
     let is_repeated = !asked.pre_vote && voter.election.at(x.read_at) == Some(&vote);
     x.require(
         Promise::Fence,
         is_repeated || voter.last.ever(x.read_at, |own| own.is_none_or(|own| own <= candidate)),
         "a voter granted its vote to an older log",
-        format_args!("last epoch and end are {candidate:?}; its own are {:?}", voter.last.now()),
+        format_args!(
+            "the candidate has {}; the voter has {}",
+            last(candidate),
+            Or(voter.last.now().map(last), "appended nothing")
+        ),
     );
     x.require(
         Promise::Early,
         asked.pre_vote || voter.election.ever(x.read_at, |election| *election == vote),
         "a voter granted its vote before that was durable",
-        format_args!("{vote:?}, while its disk has {:?}", voter.election.now()),
+        format_args!("{}, while its disk has {}", Or(vote, "no vote"), Or(*voter.election.now(), UNREAD)),
     );
     Some(())
 }
@@ -145,7 +154,7 @@ pub fn written(judge: &Judge<'_>, request: &WireMessage) -> Option<()> {
         Promise::Early,
         voter.election.now().is_none_or(|election| election.epoch.0 >= epoch),
         "a voter announced a quorum epoch before that was durable",
-        format_args!("epoch {epoch}, while its disk has {:?}", voter.election.now()),
+        format_args!("epoch {epoch}, while its disk has {}", Or(*voter.election.now(), UNREAD)),
     );
     Some(())
 }

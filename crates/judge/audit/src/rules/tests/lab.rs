@@ -27,7 +27,16 @@ pub fn rule(claim: &str, play: impl Fn(&mut Lab, bool)) {
         let mut lab = Lab::new();
         play(&mut lab, wrong);
         let breaches = lab.dispatcher.tallies.into_inner().into_iter().filter_map(|tally| tally.first());
-        breaches.map(|violation| violation.claim).collect::<Vec<_>>()
+        let mut claims = Vec::new();
+        for violation in breaches {
+            let evidence = violation.evidence.iter().map(|(_, text)| text);
+            for text in evidence.chain(violation.story.iter().map(|line| &line.text)) {
+                let is_debug = ["Some(", " { ", "[", "(\""].iter().any(|mark| text.contains(mark));
+                assert!(!is_debug, "{claim}: this is not in words: {text}");
+            }
+            claims.push(violation.claim);
+        }
+        claims
     });
     assert!(right.is_empty(), "{claim}: the right run breaks {right:?}");
     assert!(wrong.iter().any(|it| it == claim), "{claim}: the wrong run breaks {wrong:?}");

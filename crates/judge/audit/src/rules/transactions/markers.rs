@@ -21,6 +21,7 @@ use crate::rules::partitions::roles::{Demand, Roles};
 use crate::rules::parts::Key;
 use crate::rules::transactions::requests::added;
 use crate::rules::transactions::state::{Phase, Transaction, Transactions};
+use crate::words::{Or, with_epoch};
 
 /// A producer in a partition, as one node knows it.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -96,7 +97,7 @@ impl Markers {
             Promise::Early,
             epochs.and_then(|epochs| epochs.get(&producer.1)).is_some_and(|at| *at + SLACK >= ended_at),
             "a leader began a transaction in its log before the coordinator had confirmed it",
-            format_args!("producer and epoch {producer:?}"),
+            format_args!("{}", with_epoch(producer)),
         );
     }
 
@@ -110,7 +111,7 @@ impl Markers {
                 done_at.is_some_and(|at| *at >= prepared.at),
                 judge.cluster.has_lacked(judge.node, &partition.topic, transaction.began.at).then_some(DELETED),
                 "a transaction is complete although a partition has not confirmed its marker",
-                format_args!("{transaction:?}"),
+                format_args!("{transaction}"),
             );
         }
     }
@@ -140,7 +141,7 @@ fn judge_sent(judge: &Judge<'_>, transactions: &Transactions, marker: &WritableT
         Promise::Early,
         state.is_some_and(|state| state.is_of(producer) && state.phase == outcome),
         "a coordinator sent a marker that is not the committed outcome of its transaction",
-        format_args!("{outcome:?} of producer and epoch {producer:?}; committed is {state:?}"),
+        format_args!("{outcome} of {}; committed is {}", with_epoch(producer), Or(state, "nothing")),
     );
     Some(())
 }
@@ -167,9 +168,9 @@ fn judge_result(x: &Exchange<'_>, led: &Led<'_>, marker: &WritableTxnMarker, err
     let epoch = marker.producer_epoch;
     let states = led.states(led.log.producers.get(&marker.producer_id)?)?;
     let detail = format_args!(
-        "{error} for producer {} epoch {epoch}, whose last batch is {:?}; the high watermark is {}",
+        "{error} for producer {} epoch {epoch}, whose last batch is {}; the high watermark is {}",
         marker.producer_id,
-        states.newest(),
+        Or(states.newest(), "none"),
         led.view.epoch.committed
     );
     if error.is_ok() {

@@ -65,7 +65,7 @@ impl Transactions {
 }
 
 fn judge_step(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transaction) {
-    let detail = format_args!("{new:?} after {old:?}");
+    let detail = format_args!("{new} after {old}");
     let is_idle = matches!(old.phase, Phase::Empty | Phase::Complete(_));
     let may_follow = match new.phase {
         Phase::Empty => is_idle,
@@ -98,7 +98,7 @@ fn judge_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transa
     let is_asked = waiting
         .about::<EndTxnRequest>(name)
         .any(|request| request.committed == commits && old.is_of((request.producer_id, request.producer_epoch)));
-    let detail = format_args!("{new:?} after {old:?}, which began at {}", Seconds(old.began.at.0));
+    let detail = format_args!("{new} after {old}, which began at {}", Seconds(old.began.at.0));
     judge.require(
         Promise::Fence,
         is_asked || !commits && new.epoch != old.epoch,
@@ -147,6 +147,6 @@ fn judge_timeout(judge: &Judge<'_>, id: &TransactionalId) -> Option<()> {
     // With a wrong wall clock the timeout counts from the first check that finds the transaction.
     let bound = if why_wrong_age(judge, open).is_some() { open.timeout + 2 * check } else { check };
     let claim = "a coordinator does not abort a transaction whose timeout is over";
-    judge.within(settled_at, bound, claim, format_args!("{open:?} began at {}", Seconds(open.began.at.0)));
+    judge.within(settled_at, bound, claim, format_args!("{open} began at {}", Seconds(open.began.at.0)));
     Some(())
 }

@@ -9,6 +9,7 @@ use crate::rules::exchange::Exchange;
 use crate::rules::judge::Promise;
 use crate::rules::model::versions::States;
 use crate::rules::transactions::state::{Phase, Transaction, Transactions};
+use crate::words::{Or, with_epoch};
 
 /// The errors that end a producer or its transaction.
 const FATAL: &[ErrorCode] = &[
@@ -31,7 +32,8 @@ impl Outcome<'_> {
     /// `is_valid`: the request must be accepted in this state. `is_done`: the state has what the request asks for.
     fn judge(&self, is_valid: impl Fn(&Transaction) -> bool, is_done: impl Fn(&Transaction) -> bool) {
         let Self { x, producer, error, states } = self;
-        let detail = format_args!("{error} for producer and epoch {producer:?}; the state is {:?}", states.newest());
+        let detail =
+            format_args!("{error} for {}; the state is {}", with_epoch(*producer), Or(states.newest(), "none"));
         if FATAL.contains(error) {
             let claim = "a coordinator refused a valid request of the present producer for good";
             x.require(Promise::Valid, !states.always(is_valid), claim, detail);
@@ -122,7 +124,7 @@ impl Transactions {
                 Promise::Step,
                 if given.0 == producer.0 { Some(given.1) == producer.1.checked_add(1) } else { given.1 == 0 },
                 "EndTxn did not give the producer its next epoch",
-                format_args!("producer and epoch {given:?} after {producer:?}"),
+                format_args!("{} after {}", with_epoch(given), with_epoch(producer)),
             );
         }
         Some(())

@@ -11,6 +11,7 @@ use protocol::{Str, TopicPartition};
 
 use crate::rules::model::limits::millis;
 use crate::rules::model::versions::Versions;
+use crate::words::Listed;
 
 /// From this epoch on a producer gets a new id instead of the next epoch.
 pub const LAST_EPOCH: i16 = i16::MAX - 1;
@@ -66,7 +67,7 @@ impl Phase {
     }
 }
 
-impl fmt::Debug for Phase {
+impl fmt::Display for Phase {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }
@@ -89,10 +90,10 @@ pub struct Transaction {
     pub stamped_age: Duration,
 }
 
-impl fmt::Debug for Transaction {
+impl fmt::Display for Transaction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { producer, epoch, phase, partitions, .. } = self;
-        write!(f, "{phase:?} of producer {producer} epoch {epoch} with {partitions:?}")
+        write!(f, "{phase} of producer {producer} epoch {epoch} with {}", Listed(partitions))
     }
 }
 
