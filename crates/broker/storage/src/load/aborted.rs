@@ -69,6 +69,10 @@ impl Loader<'_> {
         };
         let is_damaged = self.is_damaged(segment, segment.size, Kind::TxnIndex, &bytes);
         let file = if is_damaged { None } else { AbortedTransactions::parse(&bytes, segment.offsets()) };
+        if file.is_none() && !is_damaged {
+            let file = segment.index_path(Kind::TxnIndex, self.dir);
+            tracing::warn!(%file, "an index is malformed, and is built again from the batches");
+        }
         if file.is_none() {
             self.doubted.insert(segment.base);
             self.recovery.indexes_rebuilt.push(segment.base);

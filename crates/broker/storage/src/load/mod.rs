@@ -312,6 +312,9 @@ impl Loader<'_> {
             segment = found.segment;
             file = found.file;
             sound = fits && inside && !speaks;
+            if !(fits && inside) {
+                tracing::warn!(file = %path, "the indexes of a segment do not fit its batches, and are built again");
+            }
         }
         if !sound {
             self.recovery.indexes_rebuilt.push(base);
@@ -442,12 +445,15 @@ impl Loader<'_> {
             }
             let (index, tail) = parse(base, &bytes);
             match tail {
-                IndexTail::Zeros => return Ok((len % entry as u64 == 0).then_some(index)),
+                IndexTail::Zeros if len % entry as u64 == 0 => return Ok(Some(index)),
+                IndexTail::Zeros => break,
                 IndexTail::None if done => return Ok(Some(index)),
-                IndexTail::Bad if done || bytes.len() % entry == 0 => return Ok(None),
+                IndexTail::Bad if done || bytes.len() % entry == 0 => break,
                 IndexTail::None | IndexTail::Bad => {}
             }
         }
+        tracing::warn!(file = %path, "an index is malformed, and is built again from the batches");
+        Ok(None)
     }
 
     /// Creates the only segment of an empty log, whose file name tells where the log begins.

@@ -11,3 +11,4 @@ mod in_use;
 mod model;
 mod oddities;
 mod support;
+mod warnings;
