@@ -48,13 +48,17 @@ pub struct PhaseDelivery {
     /// Acknowledgements in the phase for records that had waited for more than 500 ms when it began.
     pub backlog: u64,
     /// Records of the phase in transactions that the load aborted on purpose.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "is_zero")]
     pub aborted: u64,
     pub spill: Option<Spill>,
     /// The ages of the youngest and the oldest record of the phase that had no outcome in the end.
     pub censored_us: Option<(u64, u64)>,
     /// The same for the way to a consumer.
     pub censored_e2e_us: Option<(u64, u64)>,
+}
+
+const fn is_zero(records: &u64) -> bool {
+    *records == 0
 }
 
 impl PhaseDelivery {
