@@ -1,6 +1,7 @@
 //! Estimates what a run takes of this machine, and refuses one that is past the limits.
 //!
-//! The prices are those of an optimized build on a core of today. They distinguish a minute from a day, and no more.
+//! The prices are those of an optimized build on a shared core of a virtual machine. They distinguish a minute from an
+//! hour, and no more.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -26,21 +27,26 @@ const GIB: f64 = (1u64 << 30) as f64;
 #[derive(Clone, Copy)]
 struct Price {
     bytes: f64,
+    /// What a fast core takes. The limit counts only this, since it must not refuse what such a core can do.
     cpu_s: f64,
+    /// What a shared core takes on top of that.
+    extra_s: f64,
 }
 
-const RUN: Price = Price { bytes: 50e6, cpu_s: 0.02 };
-const HOST_SECOND: Price = Price { bytes: 5e3, cpu_s: 4e-4 };
-const REPLICA: Price = Price { bytes: 18e3, cpu_s: 1e-4 };
-const REPLICA_SECOND: Price = Price { bytes: 0.0, cpu_s: 4e-6 };
-const BATCH: Price = Price { bytes: 1_200.0, cpu_s: 1e-4 };
+const RUN: Price = Price { bytes: 50e6, cpu_s: 0.02, extra_s: 0.25 };
+const HOST_SECOND: Price = Price { bytes: 5e3, cpu_s: 4e-4, extra_s: 0.0 };
+const REPLICA: Price = Price { bytes: 18e3, cpu_s: 1e-4, extra_s: 0.0 };
+const REPLICA_SECOND: Price = Price { bytes: 0.0, cpu_s: 4e-6, extra_s: 0.0 };
+const BATCH: Price = Price { bytes: 1_200.0, cpu_s: 1e-4, extra_s: 2.5e-4 };
 /// Each batch wakes fetches that name the other partitions of its topic, too.
-const BATCH_PARTITION: Price = Price { bytes: 0.0, cpu_s: 2e-6 };
-const RECORD: Price = Price { bytes: 350.0, cpu_s: 2e-6 };
-const RECORD_READ: Price = Price { bytes: 100.0, cpu_s: 1.3e-6 };
-const BYTE: Price = Price { bytes: 1.1, cpu_s: 1.5e-9 };
+const BATCH_PARTITION: Price = Price { bytes: 0.0, cpu_s: 2e-6, extra_s: 5e-6 };
+/// A message of an echo, which passes no broker.
+const ECHO: Price = Price { bytes: 1_200.0, cpu_s: 0.0, extra_s: 0.0 };
+const RECORD: Price = Price { bytes: 350.0, cpu_s: 2e-6, extra_s: 0.0 };
+const RECORD_READ: Price = Price { bytes: 100.0, cpu_s: 1.3e-6, extra_s: 0.0 };
+const BYTE: Price = Price { bytes: 1.1, cpu_s: 1.5e-9, extra_s: 0.0 };
 /// A byte of a random value, which disks pack once a run has written much.
-const PACKED_BYTE: Price = Price { bytes: 0.05, cpu_s: 3e-9 };
+const PACKED_BYTE: Price = Price { bytes: 0.05, cpu_s: 3e-9, extra_s: 0.0 };
 const PACKED_FROM: f64 = 400e6;
 
 /// The limits of this process. Without any, every scenario is taken.
@@ -51,6 +57,7 @@ pub struct Estimate {
     records: f64,
     bytes: f64,
     cpu_s: f64,
+    extra_s: f64,
 }
 
 /// One of the [`Limits`].
@@ -174,22 +181,32 @@ impl Estimate {
         (parts.iter().fold(Self::default(), |sum, (_, part)| sum.plus(*part)), parts)
     }
 
-    fn with(self, Price { bytes, cpu_s }: Price, times: f64) -> Self {
-        self.plus(Self { records: 0.0, bytes, cpu_s }.times(times))
+    fn with(self, Price { bytes, cpu_s, extra_s }: Price, times: f64) -> Self {
+        self.plus(Self { records: 0.0, bytes, cpu_s, extra_s }.times(times))
     }
 
     fn plus(self, other: Self) -> Self {
-        Self { records: self.records + other.records, bytes: self.bytes + other.bytes, cpu_s: self.cpu_s + other.cpu_s }
+        Self {
+            records: self.records + other.records,
+            bytes: self.bytes + other.bytes,
+            cpu_s: self.cpu_s + other.cpu_s,
+            extra_s: self.extra_s + other.extra_s,
+        }
     }
 
     fn times(self, factor: f64) -> Self {
-        Self { records: self.records * factor, bytes: self.bytes * factor, cpu_s: self.cpu_s * factor }
+        Self {
+            records: self.records * factor,
+            bytes: self.bytes * factor,
+            cpu_s: self.cpu_s * factor,
+            extra_s: self.extra_s * factor,
+        }
     }
 
     /// `12 000 records, about 1.20s of CPU time and 0.1 GiB`.
     pub fn text(&self) -> String {
-        let cpu = match self.cpu_s {
-            ..3_600.0 => times::short(Duration::from_secs_f64(self.cpu_s)),
+        let cpu = match self.cpu_s + self.extra_s {
+            short @ ..3_600.0 => times::short(Duration::from_secs_f64(short)),
             long => format!("{:.0}h", long / 3_600.0),
         };
         format!(
@@ -245,6 +262,9 @@ fn of_load(plan: &Scenario, load: &Load, stretches: &[Stretch<'_>]) -> Estimate 
         unpacked -= plain;
         let of_bytes = Estimate::default().with(BYTE, plain).with(PACKED_BYTE, records * size - plain);
         let of_records = Estimate { records, ..of_bytes }.with(RECORD, records);
+        if produce.is_none() {
+            return of_records.with(ECHO, records);
+        }
         of_records.with(RECORD_READ, records * readers).with(BATCH, batches).with(BATCH_PARTITION, batches * partitions)
     };
     let mut sum = Estimate::default();
@@ -306,4 +326,39 @@ pub fn within_limits(mut reading: Reading) -> Result<Reading, Box<Rejection>> {
         return Err(Box::new(Rejection { problems: reading.problems, source: reading.source }));
     }
     Ok(reading)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn estimate(loads: &str) -> Estimate {
+        let text = format!(
+            r#"schema = 2
+name = "cost"
+about = "Five seconds of one load."
+cluster = {{ brokers = 3 }}
+timeline.phases = [{{ name = "steady", for = "5s" }}]
+expect = {{}}
+{loads}"#
+        );
+        let Ok(reading) = scenario::read("cost.toml", text.as_bytes(), &[]) else { panic!("{text} is refused") };
+        Estimate::of(&reading.scenario)
+    }
+
+    #[test]
+    fn the_text_has_the_time_of_a_shared_core_and_the_limit_that_of_a_fast_one() {
+        let estimate = estimate(
+            r#"topics.orders = { partitions = 3, replicas = 3 }
+load.writers = { produce = "orders", rate = "1800/s", record = "100B", linger = "0ms" }"#,
+        );
+        assert!(estimate.text().contains(" records, about 3."), "{}", estimate.text());
+        assert!((0.9..1.1).contains(&estimate.cpu_s), "{}", estimate.cpu_s);
+    }
+
+    #[test]
+    fn an_echo_has_not_the_price_of_a_batch() {
+        let estimate = estimate(r#"load.east = { echo = "b1 -> b2", rate = "2000/s", record = "100B" }"#);
+        assert!(estimate.cpu_s + estimate.extra_s < 0.4, "{}", estimate.text());
+    }
 }
