@@ -183,7 +183,7 @@ expect = {{}}"#
         }
         for refused in [
             r#"kill = "controller", restart_after = "1s""#,
-            r#"kill = "w-1", restart_after = "1s""#,
+            r#"pause = "w-1", for = "1s""#,
             r#"pause = "b1", for = "1s""#,
             r#"cut = "b2 | b1", for = "1s""#,
             r#"elect_leaders = "t""#,
