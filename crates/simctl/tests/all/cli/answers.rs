@@ -214,22 +214,35 @@ fn whatif_shows_both_sides_of_unclean_elections_with_two_replicas_in_sync() {
 fn survive_tells_hosts_from_racks_and_its_report_repeats() {
     let workdir = workdir();
     let printed = workdir.run("survive small.toml", 0, "SURVIVES THE LOSS OF ANY ONE HOST, BUT NOT OF EVERY RACK");
-    assert!(words(&printed).contains("=<b> STOP LOST orders 3 of 3, groups 1 west go on holds"), "{printed}");
+    for claim in
+        ["outage by kill outage by power_off", "=<b> STOP LOST orders 3 of 3, groups > ", "2 of 2 west go on holds"]
+    {
+        assert!(words(&printed).contains(claim), "{claim}\n{printed}");
+    }
+    assert_eq!(printed.matches("simctl run").count(), 3, "{printed}");
     let file = |name: &str| workdir.read(&format!("{}/{name}", folder(&printed)));
     let page = file("report.html");
     assert!(!page.contains("<b>") && file("a-rack.csv").contains("\n'=<b>,STOP"));
+    assert!(file("a-rack.csv").contains(",kill,") && file("a-rack-power_off.csv").contains(",power_off,"));
     workdir.run("survive small.toml --jobs 1", 0, "");
     assert_eq!(page, file("report.html"));
-    let printed =
-        workdir.run("survive small.toml --set topics.orders.replicas=2", 0, "no broker of topic `orders` may fail");
+    let printed = workdir.run(
+        "survive small.toml --fault kill --set topics.orders.replicas=2",
+        0,
+        "no broker of topic `orders` may fail",
+    );
     assert!(printed.contains("ONE HOST CAN STOP IT") && printed.contains("orders 2 of 3"), "{printed}");
 
     let printed = workdir.run(
-        "survive small.toml --set offsets.topic.replication.factor=1 --set transaction.state.log.replication.factor=1",
+        "survive small.toml --fault kill --set offsets.topic.replication.factor=1 \
+         --set transaction.state.log.replication.factor=1",
         0,
-        "",
+        "ONE HOST CAN STOP GROUPS OR TRANSACTIONS",
     );
-    assert!(words(&printed).contains("b1 STOP holds groups, transactions"), "{printed}");
+    assert!(
+        words(&printed).contains("b1 go on holds groups, transactions") && !printed.contains("power_off"),
+        "{printed}"
+    );
 }
 
 #[test]

@@ -1,27 +1,28 @@
 //! `simctl survive`: which failures of one host, of two and of a rack a cluster survives.
 
+mod answer;
+
 use std::path::Path;
 
 use clap::Args;
 use computer::folder::marked;
-use pages::sheet::{Cell, Sheet, Table};
+use pages::sheet::Sheet;
 use protocol::run_time::MILLISECOND;
-use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-use scenario::{Effective, Scenario, Work, quoted, timers};
-use search::figures::Unit;
+use scenario::{Effective, Load, Scenario, Timers, Work, quoted, timers};
 use search::seeds::Seeds;
 
 use crate::arguments::values::set;
-use crate::shared::answers::batch::{self, BatchArguments, CommandError, FinishedRun};
+use crate::shared::answers::batch::{self, BatchArguments, CommandError};
 use crate::shared::answers::cluster::{ClusterArguments, describe, refuse_staged, staged};
 use crate::shared::terminal::Terminal;
+use answer::{Attempt, Case};
 
 /// `simctl survive`.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   simctl survive mine.toml                                each host, each two hosts, each rack
   simctl survive --config server.properties --brokers 5   with the file's defaults for a topic
-  simctl survive mine.toml --fault isolate                hosts fall silent instead
+  simctl survive mine.toml --fault isolate                only this way to fail
 
 The exit code is 1 if a guarantee was broken. A cluster that stops serving breaks none.")]
 pub struct SurviveArguments {
@@ -30,9 +31,9 @@ pub struct SurviveArguments {
     /// Replace a property of all nodes, or a value of the scenario
     #[arg(long = "set", value_name = "NAME=VALUE", value_parser = set)]
     pub sets: Vec<String>,
-    /// How hosts fail: kill, stop, power_off or isolate
-    #[arg(long, value_name = "WORD", default_value = "kill", value_parser = ["kill", "stop", "power_off", "isolate"], hide_possible_values = true)]
-    pub fault: String,
+    /// How hosts fail: kill, stop, power_off or isolate; by default both kill and power_off
+    #[arg(long, value_name = "WORD", value_parser = ["kill", "stop", "power_off", "isolate"], hide_possible_values = true)]
+    pub fault: Option<String>,
     /// The seeds of each case; the worst one counts
     #[arg(long, value_name = "N|A..B", value_parser = Seeds::read_many, default_value = "1")]
     pub seeds: Seeds,
@@ -44,6 +45,11 @@ pub struct SurviveArguments {
 const HOSTS_MAX: usize = 32;
 /// How long partitions are tried after the cluster had its time for the failover.
 const TRIED_MS: u64 = 10_000;
+
+/// Without `--fault`: a process that dies closes its connections, and a host without power falls silent.
+const FAULTS: [&str; 2] = ["kill", "power_off"];
+/// The keys of a load, and the beginnings of its properties, that say how long it waits for a silent host.
+const PATIENCE: [&str; 7] = ["request_timeout", "backoff", "request.", "socket.", "reconnect.", "retry.", "metadata."];
 
 const KINDS: [&str; 3] = ["One host", "Two hosts", "A rack"];
 
@@ -100,12 +106,53 @@ fn plan(scenario: &Scenario, failure: &Failure, fault: &str) -> Result<Scenario,
     plain.hardware.costs.shared.clear();
     // A client may ask each silent host in turn.
     let silent = if matches!(fault, "kill" | "stop") { 1 } else { failure.hosts.len() as u64 + 1 };
-    staged(
+    let mut plan = staged(
         &plain,
         timers::bound(scenario, true).total_ns / MILLISECOND * silent + TRIED_MS,
         &faults,
         &probes.chain(coordinated(scenario)).collect::<Vec<_>>(),
-    )
+    )?;
+    for probe in &mut plan.loads {
+        if probe.name.value.starts_with("probe") {
+            take_patience(probe, scenario);
+        }
+    }
+    Ok(plan)
+}
+
+/// Gives a probe the timeouts of the scenario's producer of its topic that waits longest for a response. They decide
+/// how long a silent host holds up its records.
+fn take_patience(probe: &mut Load, scenario: &Scenario) {
+    let topic = probe.written().map(|topic| topic.value.clone());
+    let writers = scenario.loads.iter().filter(|load| load.written().map(|it| &it.value) == topic.as_ref());
+    let usual = if scenario.cluster.timers == Timers::Fast { 1_000 * MILLISECOND } else { 30_000 * MILLISECOND };
+    let Some(shape) = writers.map(|load| &load.habits.shape).max_by_key(|shape| match shape.request_timeout {
+        0 => usual,
+        given => given,
+    }) else {
+        return;
+    };
+    let own = &mut probe.habits.shape;
+    own.request_timeout = shape.request_timeout;
+    own.backoff = shape.backoff;
+    for (name, value) in &shape.config {
+        if is_patience(name) {
+            own.config.insert(name.clone(), value.clone());
+        }
+    }
+}
+
+fn is_patience(key: &str) -> bool {
+    PATIENCE.iter().any(|known| key.starts_with(known))
+}
+
+/// Whether a `--set` of this key changes nothing. Of the loads only `acks` counts, whether they have transactions, and
+/// their patience.
+fn is_replaced(key: &str) -> bool {
+    let Some(of_load) = key.strip_prefix("load.") else { return key.starts_with("hardware.hosts") };
+    let own = of_load.split_once('.').map_or("", |(_, own)| own);
+    let own = own.strip_prefix("config.").unwrap_or(own).trim_matches('"');
+    !key.ends_with(".acks") && !key.ends_with(".transaction") && !is_patience(own)
 }
 
 /// The values that make a cluster create the topic of groups, and that of transactions if it has a use for them. Each
@@ -146,15 +193,10 @@ fn try_whole(
     )))
 }
 
-fn outage(run: &FinishedRun) -> Option<f64> {
-    run.line.figures.get("outage").copied()
-}
-
 pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
     let SurviveArguments { cluster, sets, fault, seeds, batch } = arguments;
-    // Of the loads only `acks` counts, and whether they have transactions.
-    let is_staged = |key: &str| key.starts_with("load.") && !key.ends_with(".acks") && !key.ends_with(".transaction");
-    refuse_staged(sets, |key| is_staged(key) || key.starts_with("hardware.hosts"))?;
+    refuse_staged(sets, is_replaced)?;
+    let faults = fault.as_deref().map_or(FAULTS.to_vec(), |fault| vec![fault]);
     let scenario = batch::warned(cluster.read(sets)?, terminal);
     if scenario.cluster.hosts().len() > HOSTS_MAX {
         return Err(CommandError::Usage(format!(
@@ -163,108 +205,67 @@ pub fn survive(arguments: &SurviveArguments, terminal: &mut Terminal) -> Result<
     }
     let failures = failures(&scenario);
     let each = seeds.iter().count();
-    batch::limit(failures.len() * each)?;
+    batch::limit(failures.len() * faults.len() * each)?;
     let out = batch::folder_of(
         &batch.out,
-        &marked(&format!("survive-{}-{fault}", scenario.name), &[scenario.resolved()], None),
+        &marked(&format!("survive-{}-{}", scenario.name, faults.join("-")), &[scenario.resolved()], None),
     )?;
     try_whole(&scenario, batch, &out, terminal)?;
     let mut children = Vec::new();
     for failure in &failures {
-        let plan = plan(&scenario, failure, fault)?;
-        let file = out.join(format!("{}.toml", failure.file));
-        children.extend(seeds.iter().map(|seed| batch.child(&file, &plan, seed)));
+        for (index, fault) in faults.iter().enumerate() {
+            let plan = plan(&scenario, failure, fault)?;
+            let file = out.join(format!("{}.toml", answer::file_name(&failure.file, index, fault)));
+            children.extend(seeds.iter().map(|seed| batch.child(&file, &plan, seed)));
+        }
     }
     let runs = batch.run(&children, terminal)?;
-    let worst = runs.chunks(each).filter_map(|runs| {
-        runs.iter().max_by_key(|it| (it.is_unsafe(), it.line.unserved.len(), it.line.unavailable_ns))
-    });
-    let cases: Vec<(&Failure, &FinishedRun)> = failures.iter().zip(worst).collect();
+    let voters = scenario.cluster.controller_hosts();
+    let mut cases = Vec::new();
+    for (failure, runs) in failures.iter().zip(runs.chunks(faults.len() * each)) {
+        cases.push(Case {
+            kind: failure.kind,
+            name: &failure.name,
+            has_quorum: 2 * voters.iter().filter(|voter| !failure.hosts.contains(voter)).count() > voters.len(),
+            attempts: faults.iter().zip(runs.chunks(each)).map(|(fault, runs)| Attempt { fault, runs }).collect(),
+        });
+    }
 
+    let how = match faults[..] {
+        [fault] => format!("by {fault}"),
+        _ => "by kill, which closes their connections, or by power_off, which leaves them silent,".to_owned(),
+    };
     let notes = vec![
         describe(&scenario),
         batch::conditions(&scenario),
-        format!("hosts fail by {fault} and stay away; every partition is written to"),
+        format!("hosts fail {how} and stay away; every partition is written to"),
     ];
     let mut sheet = Sheet { title: format!("what {} survives", scenario.name), notes, ..Sheet::default() };
-    let mut survived = Vec::new();
-    for of_kind in cases.chunk_by(|one, other| one.0.kind == other.0.kind) {
-        survived.push(add_kind(&mut sheet, &scenario, of_kind)?);
-    }
-    if scenario.cluster.racks().is_empty() {
-        sheet.answer.push("The cluster has no racks; the key racks of [cluster] names them.".to_owned());
-    }
-    let (verdict, tone) = match survived[..] {
-        [true, _, false] => ("SURVIVES THE LOSS OF ANY ONE HOST, BUT NOT OF EVERY RACK", "warn"),
-        [true, true, ..] => ("SURVIVES THE LOSS OF ANY TWO HOSTS", "good"),
-        [true, ..] => ("SURVIVES THE LOSS OF ANY ONE HOST", "good"),
-        _ => ("ONE HOST CAN STOP IT", "bad"),
-    };
-    sheet.set_verdict(verdict, tone);
+    answer::add(&mut sheet, &scenario, &cases)?;
     batch::publish(sheet, &runs, &out, terminal)
 }
 
-/// The topics of these partitions, in words.
-fn stopped(scenario: &Scenario, unserved: &[String]) -> String {
-    let mut stopped = Vec::new();
-    for topic in &scenario.topics {
-        let name = &topic.name.value;
-        let count = unserved.iter().filter(|it| it.rsplit_once('/').is_some_and(|(of, _)| of == name)).count();
-        if count > 0 {
-            stopped.push(format!("{name} {count} of {}", topic.partitions));
-        }
-    }
-    for (topic, word) in [(OFFSETS_TOPIC, "groups"), (TRANSACTIONS_TOPIC, "transactions")] {
-        if unserved.iter().any(|it| it.split('/').next() == Some(topic)) {
-            stopped.push(word.to_owned());
-        }
-    }
-    stopped.join(", ")
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::shared::answers::cluster::made;
 
-/// Adds the table and the sentence of one kind of failure. Returns whether the cluster survives all of them.
-fn add_kind(sheet: &mut Sheet, scenario: &Scenario, cases: &[(&Failure, &FinishedRun)]) -> Result<bool, CommandError> {
-    let columns = [
-        ("fails", "The hosts, or the rack"),
-        ("writes", "Whether all partitions take records after the failover; a click shows the command"),
-        ("quorum", "Without a majority of the controllers no leader can be replaced"),
-        (
-            "stopped partitions",
-            "Of each topic: those that take no records until the hosts are back. Also whether some groups or transactions have no coordinator",
-        ),
-        ("outage", "The longest wait of a partition if all go on; in us in the CSV file"),
-        ("seed", "The worst seed"),
-        ("command", "Repeats the run"),
-    ];
-    let kind = cases[0].0.kind;
-    let voters = scenario.cluster.controller_hosts();
-    let mut table = Table { hidden: 1, ..Table::new(&kind.to_lowercase().replace(' ', "-"), kind, 4, &columns) };
-    let mut survived = 0;
-    for (failure, run) in cases {
-        let stopped = stopped(scenario, &run.line.unserved);
-        let command = run.keep()?;
-        let has_quorum = 2 * voters.iter().filter(|voter| !failure.hosts.contains(voter)).count() > voters.len();
-        let goes_on = run.line.unserved.is_empty() && !run.is_unsafe();
-        survived += usize::from(goes_on && has_quorum);
-        let writes = if goes_on {
-            Cell::text("go on").toned("good")
-        } else {
-            Cell::text(if run.is_unsafe() { "UNSAFE" } else { "STOP" }).toned("bad")
-        };
-        let quorum = if has_quorum { Cell::text("holds") } else { Cell::text("LOST").toned("bad") };
-        let outage = Cell::number(if goes_on { outage(run) } else { None }, Unit::Micros);
-        table.rows.push(vec![
-            Cell::text(&failure.name),
-            writes.of_run(&command),
-            quorum,
-            Cell::text(stopped),
-            outage,
-            Cell::text(run.child.seed),
-            Cell::text(&command),
-        ]);
-        table.below.push(command);
+    #[test]
+    fn a_probe_waits_as_long_as_the_most_patient_producer_of_its_topic() {
+        let text = r#"schema = 2
+name = "patient"
+about = "Two producers with timeouts of their own."
+cluster.brokers = 3
+topics.orders = { partitions = 3, replicas = 3 }
+load.quick = { produce = "orders", rate = "1/s", request_timeout = "2s" }
+load.slow = { produce = "orders", rate = "1/s", request_timeout = "4s", config = { "metadata.max.age.ms" = 7000 } }
+timeline.phases = [{ name = "steady", for = "1s" }]
+expect = {}
+"#;
+        let scenario = made("patient", text, &[], true).expect("a good scenario").scenario;
+        let plan = plan(&scenario, &failures(&scenario)[0], "power_off").expect("a good scenario");
+        let shape = &plan.loads[0].habits.shape;
+        assert_eq!((shape.request_timeout, shape.number("metadata.max.age.ms")), (4_000 * MILLISECOND, Some(7_000)));
+        assert!(!is_replaced("load.slow.config.request.timeout.ms") && is_replaced("load.slow.rate"));
     }
-    sheet.answer.push(format!("{kind}: writes and quorum go on in {survived} of {} cases.", cases.len()));
-    sheet.tables.push(table);
-    Ok(survived == cases.len())
 }

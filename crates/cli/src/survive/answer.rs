@@ -1,0 +1,267 @@
+//! The verdict, the sentences and the tables of `simctl survive`.
+
+use std::io;
+
+use history::counted;
+use pages::sheet::{Cell, Sheet, Table};
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use scenario::Scenario;
+use search::figures::Unit;
+
+use crate::shared::answers::batch::FinishedRun;
+
+/// The topics of coordinators, each with what stops without it.
+const COORDINATED: [(&str, &str); 2] = [(OFFSETS_TOPIC, "groups"), (TRANSACTIONS_TOPIC, "transactions")];
+
+/// The columns with which every table begins.
+const COLUMNS: [(&str, &str); 4] = [
+    ("fails", "The hosts, or the rack"),
+    ("writes", "Whether all partitions take records after the failover; a click shows the command"),
+    ("quorum", "Without a majority of the controllers no leader can be replaced"),
+    (
+        "stopped partitions",
+        "Of each topic: those that take no records until the hosts are back. Also whether some groups or transactions \
+         have no coordinator",
+    ),
+];
+const NOT_RECOVERED: (&str, &str) = ("not recovered", "The runs in which something stayed stopped, of all");
+
+/// The loss of some hosts.
+pub struct Case<'a> {
+    pub kind: &'static str,
+    pub name: &'a str,
+    pub has_quorum: bool,
+    /// One for each way to fail.
+    pub attempts: Vec<Attempt<'a>>,
+}
+
+/// The runs of a case with one way to fail, one for each seed.
+pub struct Attempt<'a> {
+    pub fault: &'a str,
+    pub runs: &'a [FinishedRun],
+}
+
+impl Case<'_> {
+    fn runs(&self) -> impl Iterator<Item = &FinishedRun> {
+        self.attempts.iter().flat_map(|attempt| attempt.runs)
+    }
+
+    fn harm(&self) -> Harm {
+        Harm::of(worst(self.runs()))
+    }
+
+    fn writes_and_quorum_go_on(&self) -> bool {
+        self.has_quorum && self.harm() < Harm::Writes
+    }
+
+    fn is_survived(&self) -> bool {
+        self.has_quorum && self.harm() == Harm::None
+    }
+}
+
+/// What stays stopped in a run, from the least to the worst.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Harm {
+    None,
+    /// Only some groups or transactions.
+    Coordinators,
+    Writes,
+    /// A guarantee was broken.
+    Unsafe,
+}
+
+impl Harm {
+    fn of(run: &FinishedRun) -> Self {
+        let is_coordinated = |partition: &String| COORDINATED.iter().any(|(topic, _)| topic_of(partition) == *topic);
+        if run.is_unsafe() {
+            Self::Unsafe
+        } else if run.line.unserved.is_empty() {
+            Self::None
+        } else if run.line.unserved.iter().all(is_coordinated) {
+            Self::Coordinators
+        } else {
+            Self::Writes
+        }
+    }
+}
+
+fn topic_of(partition: &str) -> &str {
+    partition.rsplit_once('/').map_or(partition, |(topic, _)| topic)
+}
+
+fn worst<'a>(runs: impl IntoIterator<Item = &'a FinishedRun>) -> &'a FinishedRun {
+    let worst = runs.into_iter().max_by_key(|it| (Harm::of(it), it.line.unserved.len(), it.line.unavailable_ns));
+    worst.expect("a case has runs")
+}
+
+/// The name of a file of the way to fail with this index. That of the first one does not say which it is.
+pub fn file_name(stem: &str, index: usize, fault: &str) -> String {
+    if index == 0 { stem.to_owned() } else { format!("{stem}-{fault}") }
+}
+
+/// Adds all that the sheet says of these cases, which are in the order of their kinds.
+pub fn add(sheet: &mut Sheet, scenario: &Scenario, cases: &[Case<'_>]) -> io::Result<()> {
+    let kinds: Vec<&[Case<'_>]> = cases.chunk_by(|one, other| one.kind == other.kind).collect();
+    for index in 0..cases[0].attempts.len() {
+        for of_kind in &kinds {
+            sheet.tables.push(table_of_fault(scenario, of_kind, index)?);
+        }
+    }
+    let mut survived = Vec::new();
+    for of_kind in &kinds {
+        sheet.answer.push(sentence(scenario, of_kind));
+        sheet.tables.push(overview(scenario, of_kind)?);
+        survived.push(of_kind.iter().all(Case::is_survived));
+    }
+    if scenario.cluster.racks().is_empty() {
+        sheet.answer.push("The cluster has no racks; the key racks of [cluster] names them.".to_owned());
+    }
+    let only_coordinators = format!("ONE HOST CAN STOP {}", coordinated(scenario, kinds[0]).to_uppercase());
+    let (verdict, tone) = match survived[..] {
+        [true, _, false] => ("SURVIVES THE LOSS OF ANY ONE HOST, BUT NOT OF EVERY RACK", "warn"),
+        [true, true, ..] => ("SURVIVES THE LOSS OF ANY TWO HOSTS", "good"),
+        [true, ..] => ("SURVIVES THE LOSS OF ANY ONE HOST", "good"),
+        _ if kinds[0].iter().all(Case::writes_and_quorum_go_on) => (only_coordinators.as_str(), "bad"),
+        _ => ("ONE HOST CAN STOP IT", "bad"),
+    };
+    sheet.set_verdict(verdict, tone);
+    Ok(())
+}
+
+/// `groups or transactions`: what stops in the cases in which writes and quorum go on.
+fn coordinated(scenario: &Scenario, cases: &[Case<'_>]) -> String {
+    let going = cases.iter().filter(|case| case.writes_and_quorum_go_on());
+    let unserved: Vec<String> = going.flat_map(Case::runs).flat_map(|run| run.line.unserved.clone()).collect();
+    stopped(scenario, &unserved).join(" or ")
+}
+
+fn sentence(scenario: &Scenario, cases: &[Case<'_>]) -> String {
+    let going: Vec<&Case<'_>> = cases.iter().filter(|case| case.writes_and_quorum_go_on()).collect();
+    let all = counted(cases.len(), "case");
+    let mut text = format!("{}: writes and quorum go on in {} of {all}", cases[0].kind, going.len());
+    let mut outages = Vec::new();
+    for (index, attempt) in cases[0].attempts.iter().enumerate() {
+        let runs = going.iter().flat_map(|case| case.attempts[index].runs);
+        if let Some(longest) = runs.filter_map(outage_us).reduce(f64::max) {
+            outages.push(format!("{} by {}", Unit::Micros.show(longest), attempt.fault));
+        }
+    }
+    if !outages.is_empty() {
+        text.push_str(&format!(", after an outage of up to {}", outages.join(" and ")));
+    }
+    text.push('.');
+    let hurt = going.iter().filter(|case| !case.is_survived()).count();
+    if hurt > 0 {
+        text.push_str(&format!(" In {hurt} of these, some {} have no coordinator.", coordinated(scenario, cases)));
+    }
+    text
+}
+
+/// The topics of these partitions, in words.
+fn stopped(scenario: &Scenario, unserved: &[String]) -> Vec<String> {
+    let count = |topic: &str| unserved.iter().filter(|it| topic_of(it) == topic).count();
+    let mut stopped = Vec::new();
+    for topic in &scenario.topics {
+        let name = &topic.name.value;
+        if count(name) > 0 {
+            stopped.push(format!("{name} {} of {}", count(name), topic.partitions));
+        }
+    }
+    for (topic, word) in COORDINATED {
+        if count(topic) > 0 {
+            stopped.push(word.to_owned());
+        }
+    }
+    stopped
+}
+
+fn outage_us(run: &FinishedRun) -> Option<f64> {
+    run.line.figures.get("outage").copied()
+}
+
+/// The longest outage of these runs. If writes stay stopped in one, it is a lower bound, and the cell has no number.
+fn outage(runs: &[FinishedRun]) -> Cell {
+    let longest = Cell::number(runs.iter().filter_map(outage_us).reduce(f64::max), Unit::Micros);
+    match Harm::of(worst(runs)) {
+        Harm::None | Harm::Coordinators => longest,
+        Harm::Writes if longest.value.is_some() => Cell::text(format!("> {}", longest.text)),
+        Harm::Writes | Harm::Unsafe => Cell::default(),
+    }
+}
+
+fn not_recovered<'a>(runs: impl Iterator<Item = &'a FinishedRun>) -> Cell {
+    let is_stopped: Vec<bool> = runs.map(|run| !run.line.unserved.is_empty()).collect();
+    Cell::text(format!("{} of {}", is_stopped.iter().filter(|it| **it).count(), is_stopped.len()))
+}
+
+/// The cells of [`COLUMNS`], by this run.
+fn first_cells(scenario: &Scenario, case: &Case<'_>, run: &FinishedRun) -> io::Result<Vec<Cell>> {
+    let writes = match Harm::of(run) {
+        Harm::None | Harm::Coordinators => Cell::text("go on").toned("good"),
+        Harm::Writes => Cell::text("STOP").toned("bad"),
+        Harm::Unsafe => Cell::text("UNSAFE").toned("bad"),
+    };
+    let quorum = if case.has_quorum { Cell::text("holds") } else { Cell::text("LOST").toned("bad") };
+    let stopped = Cell::text(stopped(scenario, &run.line.unserved).join(", ")).toned("bad");
+    Ok(vec![Cell::text(case.name), writes.of_run(&run.keep()?), quorum, stopped])
+}
+
+fn table_name(kind: &str) -> String {
+    kind.to_lowercase().replace(' ', "-")
+}
+
+/// The table of one kind of failure that is shown. It has the ways to fail side by side, and one command.
+fn overview(scenario: &Scenario, cases: &[Case<'_>]) -> io::Result<Table> {
+    let heads: Vec<String> = cases[0].attempts.iter().map(|attempt| format!("outage by {}", attempt.fault)).collect();
+    let mut columns = COLUMNS.to_vec();
+    for head in &heads {
+        columns.push((head, "The longest wait of a partition; with > it had not ended. In us in the CSV file"));
+    }
+    columns.push(NOT_RECOVERED);
+    let kind = cases[0].kind;
+    let mut table = Table::new(&format!("{}-overview", table_name(kind)), kind, COLUMNS.len(), &columns);
+    for case in cases {
+        let mut row = first_cells(scenario, case, worst(case.runs()))?;
+        for attempt in &case.attempts {
+            row.push(outage(attempt.runs).of_run(&worst(attempt.runs).keep()?));
+        }
+        row.push(not_recovered(case.runs()));
+        table.rows.push(row);
+    }
+    table.below.push(format!("the worst: {}", worst(cases.iter().flat_map(Case::runs)).keep()?));
+    Ok(table)
+}
+
+/// The table of one kind of failure and the way to fail with this index, which is only in the files.
+fn table_of_fault(scenario: &Scenario, cases: &[Case<'_>], index: usize) -> io::Result<Table> {
+    let mut columns = COLUMNS.to_vec();
+    columns.extend([
+        ("outage", "The longest wait of a partition if all go on; in us in the CSV file"),
+        ("seed", "The worst seed"),
+        ("command", "Repeats the run"),
+        ("fault", "How the hosts fail"),
+        ("outage above", "If writes stop: how long they had waited when the run ended; in us in the CSV file"),
+        NOT_RECOVERED,
+    ]);
+    let kind = cases[0].kind;
+    let fault = cases[0].attempts[index].fault;
+    let name = file_name(&table_name(kind), index, fault);
+    let mut table = Table { is_hidden: true, ..Table::new(&name, kind, COLUMNS.len(), &columns) };
+    for case in cases {
+        let runs = case.attempts[index].runs;
+        let run = worst(runs);
+        let harm = Harm::of(run);
+        let longest = runs.iter().filter_map(outage_us).reduce(f64::max);
+        let mut row = first_cells(scenario, case, run)?;
+        row.extend([
+            Cell::number(if harm < Harm::Writes { longest } else { None }, Unit::Micros),
+            Cell::text(run.child.seed),
+            Cell::text(run.keep()?),
+            Cell::text(fault),
+            Cell::number(if harm == Harm::Writes { longest } else { None }, Unit::Micros),
+            not_recovered(runs.iter()),
+        ]);
+        table.rows.push(row);
+    }
+    Ok(table)
+}
