@@ -4,22 +4,44 @@ use std::io;
 
 use history::counted;
 use pages::sheet::Sheet;
-use report::Verdict;
+use protocol::run_time::nanos;
+use report::{Verdict, duration};
 
+use super::obstacle::Obstacle;
+use super::pace::Pace;
 use super::subject::Subject;
-use super::trial::{Outcome, Trial, deciding};
+use super::trial::{Outcome, SurgeRun, Trial, deciding, slowest};
 
-/// Adds the verdict and the sentences, and returns the exit code. `trials` are sorted by size, and `obstacle` is why
-/// no smaller size can be run.
-pub fn add(sheet: &mut Sheet, subject: &Subject, trials: &[Trial], obstacle: Option<String>) -> io::Result<u8> {
+/// Adds the verdict and the sentences, and returns the exit code. `trials` are sorted by size.
+pub fn add(
+    sheet: &mut Sheet,
+    subject: &Subject,
+    trials: &[Trial],
+    why_no_fewer: Option<String>,
+    obstacle: Option<&Obstacle>,
+) -> io::Result<u8> {
     if let Some(broken) = trials.iter().find(|trial| trial.outcome() == Outcome::Unsafe) {
         let size = subject.show(broken.size);
         sheet.answer.push(format!("That was with {size}. It does not mean too few, so the search has no answer."));
         return Ok(Verdict::Safety.exit_code());
     }
+    if let Some(obstacle) = obstacle
+        && let Some(last) = trials.last()
+    {
+        sheet.set_verdict(&format!("no number of {}s is enough", subject.noun()).to_uppercase(), "bad");
+        sheet.answer.extend([obstacle.sentence(), sentence(subject, last)?]);
+        if matches!(obstacle, Obstacle::Instant { .. }) {
+            sheet.answer.extend(other_readers(subject));
+        }
+        return Ok(Verdict::Slo.exit_code());
+    }
     let below = &trials[..trials.iter().take_while(|trial| trial.outcome() != Outcome::Met).count()];
     let enough = trials.get(below.len());
-    let is_open = below.last().is_some_and(|last| last.outcome() == Outcome::Inconclusive);
+    let is_open = match below.last().map(Trial::outcome) {
+        Some(Outcome::Inconclusive) => true,
+        Some(Outcome::Undecided) => enough.is_none(),
+        _ => false,
+    };
     let (verdict, tone, code) = match enough {
         _ if is_open => ("inconclusive".to_owned(), "warn", Verdict::Inconclusive),
         Some(it) => (subject.show(it.size), if it.size.adds_partitions { "warn" } else { "good" }, Verdict::Pass),
@@ -27,26 +49,19 @@ pub fn add(sheet: &mut Sheet, subject: &Subject, trials: &[Trial], obstacle: Opt
     };
     sheet.set_verdict(&verdict.to_uppercase(), tone);
 
-    let open = below.iter().rev().skip(1).find(|trial| trial.outcome() == Outcome::Inconclusive);
+    let is_unknown = |trial: &&Trial| matches!(trial.outcome(), Outcome::Inconclusive | Outcome::Undecided);
+    let open = below.iter().rev().skip(1).find(is_unknown);
     for trial in enough.into_iter().chain(below.last()).chain(open) {
         sheet.answer.push(sentence(subject, trial)?);
     }
     if below.is_empty()
-        && let Some(why) = obstacle
+        && let Some(why) = why_no_fewer
     {
         sheet.answer.push(format!("Fewer cannot be run: {}.", why.replace('`', "")));
     }
     sheet.answer.extend(partitions(subject, below, enough));
     if enough.is_none() && !is_open {
-        if let Subject::Consumers { load, others, .. } = subject
-            && !others.is_empty()
-        {
-            sheet.answer.push(format!(
-                "Lag and e2e are those of the slowest reader, which may be another load: {}. Give it enough \
-                 consumers first, with --set load.NAME.clients=N, or name the load in the objective: lag({load}).",
-                others.join(", ")
-            ));
-        }
+        sheet.answer.extend(other_readers(subject));
         sheet.answer.push(what_else(subject).to_owned());
     }
     sheet.answer.extend(skipped(subject, &trials[..trials.len().min(below.len() + 1)]));
@@ -57,15 +72,19 @@ pub fn add(sheet: &mut Sheet, subject: &Subject, trials: &[Trial], obstacle: Opt
 fn sentence(subject: &Subject, trial: &Trial) -> io::Result<String> {
     let size = subject.show(trial.size);
     let all = trial.runs.len();
-    let outcome = trial.outcome();
+    let outcome = Outcome::of_all(&trial.runs);
     let some = trial.runs.iter().filter(|run| Outcome::of(run) == outcome).count();
     let runs = format!("{some} of {}", counted(all, "run"));
     let has_down = trial.whole < all;
     let run = deciding(&trial.runs);
-    Ok(match outcome {
+    let mut text = match outcome {
         Outcome::Met => {
             let down = if has_down { ", also while one broker is down" } else { "" };
-            format!("With {size} every objective is met in {runs}{down}.")
+            let pace = match slowest(&trial.surges) {
+                Some(surge) => pace(surge)?,
+                None => "Whether it keeps up was not judged: no load writes at a lasting rate.".to_owned(),
+            };
+            format!("With {size} every objective is met in {runs}{down}. {pace}")
         }
         Outcome::Missed => {
             let is_down = has_down && Outcome::of_all(&trial.runs[..trial.whole]) == Outcome::Met;
@@ -74,12 +93,56 @@ fn sentence(subject: &Subject, trial: &Trial) -> io::Result<String> {
             let missed: Vec<String> = missed.map(|it| format!("{} (one has {})", it.text, it.shown)).collect();
             format!("With {size} an objective is missed in {runs}{down}: {}.", missed.join("; "))
         }
-        Outcome::Inconclusive | Outcome::Unsafe => format!(
+        _ => format!(
             "With {size} the result is inconclusive in {runs}, which does not mean too few: {}. See {}",
             run.line.why,
             run.keep()?
         ),
-    })
+    };
+    let unrecovered = trial.runs.iter().filter(|run| run.is_unrecovered).count();
+    if unrecovered > 0 {
+        text.push_str(&format!(" {unrecovered} of {} did not recover from a fault.", counted(all, "run")));
+    }
+    Ok(text)
+}
+
+/// What the slowest surge of a size has shown.
+fn pace(surge: &SurgeRun) -> io::Result<String> {
+    let Some(it) = surge.measurement else {
+        return Ok(format!("Whether it keeps up could not be measured. See {}", surge.finished.keep()?));
+    };
+    let down = if surge.is_down { " while one broker is down" } else { "" };
+    let length = duration(nanos(it.length));
+    let took = format!("the records of {length} take {}{down}", it.all.show());
+    let mut text = match it.pace() {
+        Pace::KeepsUp => return Ok(format!("It keeps up: {took}.")),
+        Pace::TooClose => format!("But {took}, which is too close to tell whether it keeps up, so it is not accepted."),
+        Pace::Sheds => format!(
+            "But it is not accepted: in a surge of its load {} failed or expired{down}, so it is not known to keep up.",
+            counted(it.shed, "record")
+        ),
+        Pace::ReadersBehind => format!("But the lag grows without end: {took}."),
+        Pace::WritersBehind => {
+            format!("But the writers fall behind: the records of {length} take {} to write{down}.", it.writers.show())
+        }
+    };
+    if it.evictions > 0 {
+        text.push_str(&format!(" That run has {} by max.poll.interval.ms.", counted(it.evictions, "eviction")));
+    }
+    Ok(text)
+}
+
+/// A hint for a scenario in which other loads read too.
+fn other_readers(subject: &Subject) -> Option<String> {
+    let Subject::Consumers { load, others, .. } = subject else { return None };
+    if others.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "Lag and e2e are those of the slowest reader, which may be another load: {}. Give it enough consumers first, \
+         with --set load.NAME.clients=N, or name the load in the objective: lag({load}).",
+        others.join(", ")
+    ))
 }
 
 /// What the partitions of their topic mean for the number of consumers.

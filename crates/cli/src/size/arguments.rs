@@ -26,7 +26,7 @@ pub enum Resource {
   simctl size mine.toml --of partitions --topic clicks
   simctl size mine.toml --of brokers --broker-down     also while any one of them is down
 
-A size is enough if every run meets the objectives in `slo` of [expect].
+A size is enough if every run meets the objectives in `slo` of [expect], and the lag does not grow.
 Exit codes: 0 a size is enough, 1 a guarantee was broken, 3 none is enough, 4 inconclusive.")]
 pub struct SizeArguments {
     /// A scenario with objectives, or a name that `simctl list` shows

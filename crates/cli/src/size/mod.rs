@@ -1,9 +1,16 @@
-//! `simctl size`: the least number of consumers, partitions or brokers with which a scenario meets its objectives.
+//! `simctl size`: the least number of consumers, partitions or brokers with which a scenario meets its objectives
+//! and keeps up with its load.
 
 mod answer;
 pub mod arguments;
+mod demand;
+mod obstacle;
+mod pace;
+mod planner;
+mod run;
 mod search;
 mod subject;
+mod surge;
 mod table;
 mod trial;
 
@@ -13,16 +20,21 @@ use computer::folder::marked;
 use pages::sheet::Sheet;
 use scenario::{Scenario, Severity};
 
-use crate::shared::answers::batch::{self, CommandError};
+use crate::shared::answers::batch::{self, CommandError, FinishedRun};
 use crate::shared::answers::cluster::describe;
 use crate::shared::load::load;
 use crate::shared::terminal::Terminal;
 use arguments::SizeArguments;
+use obstacle::{Miss, Obstacle};
+use pace::Pace;
+use planner::Planner;
 use subject::{Size, Subject};
-use trial::{Outcome, Planner, Trial};
+use trial::{Outcome, Trial};
 
 /// The least quorum that survives the loss of a voter.
 const VOTERS: u32 = 3;
+/// The most clients of a load.
+const CLIENTS_MAX: u32 = 1_000;
 
 pub fn size(arguments: &SizeArguments, terminal: &mut Terminal) -> Result<u8, CommandError> {
     let SizeArguments { file, sets, broker_down, max, batch, .. } = arguments;
@@ -35,16 +47,17 @@ pub fn size(arguments: &SizeArguments, terminal: &mut Terminal) -> Result<u8, Co
     }
     let mark = [scenario.resolved(), format!("{key} {broker_down}")];
     let out = batch::folder_of(&batch.out, &marked(&format!("size-{}", scenario.name), &mark, None))?;
-    let planner = Planner { arguments, subject: &subject, out: out.clone() };
+    let planner = Planner { arguments, subject: &subject, scenario: &scenario, out: out.clone() };
     let most = max.unwrap_or(subject.most(own));
-    let (least, obstacle) = least_possible(&planner, most.min(own.max(VOTERS)))?;
+    let (least, why_no_fewer) = least_possible(&planner, most.min(own.max(VOTERS)))?;
 
-    let mut search = Search { planner, terminal, trials: Vec::new() };
-    match search.all(least, most) {
-        Ok(()) | Err(Stop::Unsafe) => {}
+    let mut search = Search { planner, terminal, trials: Vec::new(), instant: None };
+    let obstacle = match search.all(least, most) {
+        Ok(()) | Err(Stop::Unsafe) => None,
+        Err(Stop::Obstacle(obstacle)) => Some(*obstacle),
         Err(Stop::Error(error)) => return Err(error),
-    }
-    let mut trials = search.trials;
+    };
+    let Search { mut trials, instant, .. } = search;
     trials.sort_by_key(|trial| trial.size);
 
     let objectives: Vec<&str> = scenario.expect.slo.iter().map(|slo| slo.text.value.as_str()).collect();
@@ -58,9 +71,17 @@ pub fn size(arguments: &SizeArguments, terminal: &mut Terminal) -> Result<u8, Co
     }
     let mut sheet =
         Sheet { title: format!("size {} in {}", subject.title(), scenario.name), notes, ..Sheet::default() };
-    let code = answer::add(&mut sheet, &subject, &trials, obstacle)?;
+    // A run that broke a guarantee leaves the search without an answer.
+    let mut code = 0;
+    if !instant.iter().flatten().any(FinishedRun::is_unsafe) {
+        code = answer::add(&mut sheet, &subject, &trials, why_no_fewer, obstacle.as_ref())?;
+    }
     table::add(&mut sheet, &subject, &scenario.expect.slo, &trials)?;
-    let runs: Vec<_> = trials.into_iter().flat_map(|trial| trial.runs).collect();
+    let mut runs = instant.unwrap_or_default();
+    for trial in trials {
+        runs.extend(trial.runs.into_iter().map(|run| run.finished));
+        runs.extend(trial.surges.into_iter().map(|run| run.finished));
+    }
     batch::publish(sheet, &runs, &out, terminal).map(|broken| if broken == 0 { code } else { broken })
 }
 
@@ -81,29 +102,38 @@ fn refuse_unfit(scenario: &Scenario) -> Result<(), CommandError> {
 
 /// The least number up to `most` that makes a valid scenario, and why the one below it does not.
 fn least_possible(planner: &Planner<'_>, most: u32) -> Result<(u32, Option<String>), CommandError> {
-    let mut obstacle = None;
+    let mut why = None;
     for count in 1..most {
-        match planner.children(Size::of(count)) {
+        match planner.plan(Size::of(count)) {
             Err(CommandError::Rejected(it)) => {
-                obstacle = it.problems.list.into_iter().find(|it| it.severity == Severity::Error).map(|it| it.title);
+                why = it.problems.list.into_iter().find(|it| it.severity == Severity::Error).map(|it| it.title);
             }
-            other => return other.map(|_| (count, obstacle)),
+            other => return other.map(|_| (count, why)),
         }
     }
-    Ok((most, obstacle))
+    Ok((most, why))
 }
 
 /// Why a search ends early.
 enum Stop {
     /// A guarantee was broken, which says nothing about the size.
     Unsafe,
+    Obstacle(Box<Obstacle>),
     Error(CommandError),
+}
+
+impl From<CommandError> for Stop {
+    fn from(error: CommandError) -> Self {
+        Self::Error(error)
+    }
 }
 
 struct Search<'a> {
     planner: Planner<'a>,
     terminal: &'a mut Terminal,
     trials: Vec<Trial>,
+    /// The runs with consumers that take no time, once they have been made.
+    instant: Option<Vec<FinishedRun>>,
 }
 
 impl Search<'_> {
@@ -115,23 +145,74 @@ impl Search<'_> {
         let spare = least.max(partitions + 1);
         let is_found =
             self.finds(least..=most.min(partitions), false)? || self.finds(spare..=most.min(spare), false)?;
-        if !is_found && self.trials.last().is_some_and(|last| last.outcome() == Outcome::Missed) {
+        if !is_found && self.trials.last().is_some_and(|last| last.outcome() != Outcome::Inconclusive) {
             self.finds(spare..=most, true)?;
         }
         Ok(())
     }
 
-    /// Searches these numbers, and returns whether one meets the objectives.
+    /// Searches these numbers, and returns whether one is enough.
     fn finds(&mut self, counts: RangeInclusive<u32>, adds_partitions: bool) -> Result<bool, Stop> {
         search::least(counts, |count| self.passes(Size { adds_partitions, count })).map(|found| found.is_some())
     }
 
     fn passes(&mut self, size: Size) -> Result<bool, Stop> {
-        let SizeArguments { seeds, batch, .. } = self.planner.arguments;
-        let children = self.planner.children(size).map_err(Stop::Error)?;
-        let runs = batch.run(&children, self.terminal).map_err(Stop::Error)?;
-        let outcome = Outcome::of_all(&runs);
-        self.trials.push(Trial { size, runs, whole: seeds.iter().count() });
-        if outcome == Outcome::Unsafe { Err(Stop::Unsafe) } else { Ok(outcome == Outcome::Met) }
+        let planned = self.planner.plan(size)?;
+        let runs = self.planner.run(&planned, self.terminal)?;
+        let mut trial = Trial { size, runs, whole: self.planner.arguments.seeds.iter().count(), surges: Vec::new() };
+        if trial.outcome() == Outcome::Met {
+            trial.surges = self.planner.surges(&planned, self.terminal)?;
+        }
+        let outcome = trial.outcome();
+        self.trials.push(trial);
+        match outcome {
+            Outcome::Unsafe => Err(Stop::Unsafe),
+            Outcome::Met => Ok(true),
+            Outcome::Inconclusive => Ok(false),
+            Outcome::Undecided | Outcome::Behind | Outcome::Missed => match self.obstacle()? {
+                Some(obstacle) => Err(Stop::Obstacle(Box::new(obstacle))),
+                None => Ok(false),
+            },
+        }
+    }
+
+    /// Why no size can be enough, if the last trial shows that.
+    fn obstacle(&mut self) -> Result<Option<Obstacle>, Stop> {
+        let Planner { scenario, subject, .. } = self.planner;
+        let Some(last) = self.trials.last() else { return Ok(None) };
+        if self.trials.iter().any(|trial| trial.outcome() == Outcome::Met) {
+            return Ok(None);
+        }
+        if let Some(obstacle) = Obstacle::of_arithmetic(scenario, subject, &obstacle::missed(scenario, last)) {
+            return Ok(Some(obstacle));
+        }
+        let Subject::Consumers { load, partitions, .. } = subject else { return Ok(None) };
+        if last.surges.iter().any(|surge| surge.pace() == Some(Pace::WritersBehind)) {
+            return Ok(Some(Obstacle::Writers));
+        }
+        if self.instant.is_none() && *partitions < CLIENTS_MAX && obstacle::is_doubtful(scenario, &self.trials) {
+            return self.try_instant(load, partitions + 1);
+        }
+        Ok(None)
+    }
+
+    /// Tries the most that consumers can do: each partition has its own, one is spare, and none takes any time.
+    fn try_instant(&mut self, load: &str, consumers: u32) -> Result<Option<Obstacle>, Stop> {
+        let planned = self.planner.plan_instant(Size::of(consumers))?;
+        let runs = self.planner.run(&planned, self.terminal)?;
+        let mut obstacle = None;
+        let mut made = Vec::new();
+        if let Some(Miss { objective, run }) = Miss::worst(self.planner.scenario, load, &runs) {
+            // If even these readers fall behind, their fetches or commits are the limit, and more partitions may help.
+            let surges = self.planner.surges(&planned[run..=run], self.terminal)?;
+            if surges.iter().all(|surge| matches!(surge.pace(), Some(Pace::KeepsUp | Pace::WritersBehind))) {
+                obstacle = Some(Obstacle::of_instant(consumers, objective, &runs[run]).map_err(CommandError::from)?);
+            }
+            made.extend(surges.into_iter().map(|surge| surge.finished));
+        }
+        made.extend(runs.into_iter().map(|run| run.finished));
+        let is_unsafe = made.iter().any(FinishedRun::is_unsafe);
+        self.instant = Some(made);
+        if is_unsafe { Err(Stop::Unsafe) } else { Ok(obstacle) }
     }
 }

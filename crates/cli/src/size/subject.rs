@@ -122,6 +122,11 @@ impl Subject {
         }
     }
 
+    /// The load whose consumers are sized.
+    pub fn load(&self) -> Option<&str> {
+        if let Self::Consumers { load, .. } = self { Some(load) } else { None }
+    }
+
     /// The key of its number in a `--set`.
     pub fn key(&self) -> String {
         match self {
@@ -153,7 +158,7 @@ impl Subject {
 }
 
 /// Those of a topic, and those that faults add to it.
-fn most_partitions(scenario: &Scenario, topic: &str) -> u32 {
+pub fn most_partitions(scenario: &Scenario, topic: &str) -> u32 {
     let added =
         scenario.faults.iter().filter_map(|fault| match &fault.action {
             Action::Topic(action) if action.topic.value == topic => {

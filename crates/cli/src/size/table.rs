@@ -1,6 +1,7 @@
 //! The table and the plots of the sizes that were tried.
 
 use std::io;
+use std::time::Duration;
 
 use pages::plot::Axis;
 use pages::sheet::{Cell, Sheet, Table};
@@ -8,9 +9,9 @@ use scenario::{Metric, Op, Slo};
 use search::figures::Unit;
 use search::line::Objective;
 
+use super::run::{Run, is_bound};
 use super::subject::Subject;
-use super::trial::{Outcome, Trial, deciding};
-use crate::shared::answers::batch::FinishedRun;
+use super::trial::{Outcome, SurgeRun, Trial, deciding, slowest};
 
 /// The first objectives have a plot each.
 const PLOTS: [&str; 6] = ["objective-1", "objective-2", "objective-3", "objective-4", "objective-5", "objective-6"];
@@ -26,15 +27,15 @@ const fn unit(slo: &Slo) -> (Unit, f64) {
 }
 
 /// The objective with this index in the run that did worst by it.
-fn worst<'a>(runs: &'a [FinishedRun], index: usize, slo: &Slo) -> Option<&'a Objective> {
+fn worst<'a>(runs: &'a [Run], index: usize, slo: &Slo) -> Option<&'a Objective> {
     let sign = if matches!(slo.op, Op::AtLeast | Op::Above) { -1.0 } else { 1.0 };
     let badness = |it: &Objective| it.value.map_or(f64::INFINITY, |value| sign * value);
-    let all = runs.iter().filter_map(|run| run.line.objectives.get(index));
+    let all = runs.iter().filter_map(|run| run.finished.line.objectives.get(index));
     all.max_by(|one, other| one.is_missed.cmp(&other.is_missed).then(badness(one).total_cmp(&badness(other))))
 }
 
 /// The runs with all brokers, and those with one down.
-fn halves(trial: &Trial) -> [(&'static str, &[FinishedRun]); 2] {
+fn halves(trial: &Trial) -> [(&'static str, &[Run]); 2] {
     let (whole, down) = trial.runs.split_at(trial.whole);
     [("all up", whole), ("one down", down)]
 }
@@ -54,48 +55,118 @@ pub fn add(sheet: &mut Sheet, subject: &Subject, slos: &[Slo], trials: &[Trial])
         columns.push((text.split(['<', '>', '=']).next().unwrap_or(text).trim(), text));
     }
     columns.push(("command", "Repeats the worst run"));
+    columns.push(("lower bounds", "The objectives whose figure is only a lower bound"));
+    columns.push(("not recovered", "The runs that did not recover from a fault"));
     let mut table =
-        Table { hidden: 1, ..Table::new("sizes", "What was tried, with the worst run's figures", texts, &columns) };
+        Table { hidden: 3, ..Table::new("sizes", "What was tried, with the worst run's figures", texts, &columns) };
     for trial in trials {
-        for (cluster, runs) in halves(trial).into_iter().filter(|(_, runs)| !runs.is_empty()) {
+        for ((cluster, runs), is_down) in halves(trial).into_iter().zip([false, true]) {
+            if runs.is_empty() {
+                continue;
+            }
             let mut row = vec![Cell::text(trial.size.count)];
             if let Subject::Consumers { partitions, .. } = subject {
                 row.push(Cell::text(if trial.size.adds_partitions { trial.size.count } else { *partitions }));
             }
             row.push(Cell::text(cluster));
-            row.extend(results(runs, slos)?);
+            row.extend(results(runs, slowest(trial.surges.iter().filter(|it| it.is_down == is_down)), slos)?);
             table.rows.push(row);
         }
     }
     sheet.tables.push(table);
+    if trials.iter().any(|trial| !trial.surges.is_empty()) {
+        sheet.tables.push(surges(&head, trials)?);
+    }
     add_plots(sheet, &head, slos, trials);
     Ok(())
 }
 
-/// The cells of a row from `result` on.
-fn results(runs: &[FinishedRun], slos: &[Slo]) -> io::Result<Vec<Cell>> {
-    let (word, tone) = match Outcome::of_all(runs) {
+/// The word of an outcome.
+fn result(outcome: Outcome) -> Cell {
+    let (word, tone) = match outcome {
         Outcome::Met => ("met", "good"),
-        Outcome::Missed => ("MISSED", "bad"),
+        Outcome::Undecided => ("undecided", "warn"),
         Outcome::Inconclusive => ("inconclusive", "warn"),
+        Outcome::Behind => ("BEHIND", "bad"),
+        Outcome::Missed => ("MISSED", "bad"),
         Outcome::Unsafe => ("UNSAFE", "bad"),
     };
-    let command = deciding(runs).keep()?;
+    Cell::text(word).toned(tone)
+}
+
+/// The number of a size, with a star if the topic has as many partitions.
+fn label(trial: &Trial) -> String {
+    format!("{}{}", trial.size.count, if trial.size.adds_partitions { "*" } else { "" })
+}
+
+/// The slowest surge of each size that has met the objectives.
+fn surges(head: &str, trials: &[Trial]) -> io::Result<Table> {
+    let columns = [
+        (head, "The number that was tried; * with as many partitions"),
+        ("result", "Whether it keeps up; a click shows the command"),
+        ("records of", "The records of this much time were offered in two thirds of it; in us in the CSV file"),
+        ("took", "Until all of them were written and read; in us in the CSV file"),
+        ("margin", "By how much chance may change that time; in us in the CSV file"),
+        ("lower bound", "Whether work was left when the run ended"),
+        ("command", "Repeats the run"),
+    ];
+    let mut table =
+        Table { hidden: 2, ..Table::new("surges", "Whether they keep up, by the slowest run", 2, &columns) };
+    let time = |time: Duration| Cell::number(Some(time.as_micros() as f64), Unit::Micros);
+    for trial in trials {
+        let Some(surge) = slowest(&trial.surges) else { continue };
+        let command = surge.finished.keep()?;
+        let word = if surge.outcome() == Outcome::Met {
+            Cell::text("keeps up").toned("good")
+        } else {
+            result(surge.outcome())
+        };
+        let mut row = vec![Cell::text(label(trial)), word.of_run(&command)];
+        if let Some(it) = surge.measurement {
+            let mut took = time(it.all.time);
+            if it.all.is_bound {
+                took.text.insert_str(0, "> ");
+            }
+            row.extend([time(it.length), took, time(it.margin), Cell::text(it.all.is_bound)]);
+        }
+        row.resize_with(columns.len() - 1, Cell::default);
+        row.push(Cell::text(command));
+        table.rows.push(row);
+    }
+    Ok(table)
+}
+
+/// The cells of a row from `result` on.
+fn results(runs: &[Run], surge: Option<&SurgeRun>, slos: &[Slo]) -> io::Result<Vec<Cell>> {
+    let (outcome, command) = match surge {
+        Some(surge) if surge.outcome() != Outcome::Met => (surge.outcome(), surge.finished.keep()?),
+        _ => (Outcome::of_all(runs), deciding(runs).keep()?),
+    };
     let passed = runs.iter().filter(|run| Outcome::of(run) == Outcome::Met).count();
-    let mut cells =
-        vec![Cell::text(word).toned(tone).of_run(&command), Cell::text(format!("{passed} of {}", runs.len()))];
-    cells.extend(slos.iter().enumerate().map(|(index, slo)| {
-        worst(runs, index, slo).map_or_else(Cell::default, |it| Cell {
-            value: it.value.map(|value| value * unit(slo).1),
-            ..Cell::text(&it.shown).toned(if it.is_missed { "bad" } else { "" })
-        })
-    }));
-    cells.push(Cell::text(command));
+    let mut cells = vec![result(outcome).of_run(&command), Cell::text(format!("{passed} of {}", runs.len()))];
+    let mut bounds = Vec::new();
+    for (index, slo) in slos.iter().enumerate() {
+        let Some(it) = worst(runs, index, slo) else {
+            cells.push(Cell::default());
+            continue;
+        };
+        let mut cell = Cell::text(&it.shown).toned(if it.is_missed { "bad" } else { "" });
+        cell.value = it.value.map(|value| value * unit(slo).1);
+        // The worst figure is not known if that of any run is not.
+        if runs.iter().any(|run| run.finished.line.objectives.get(index).is_some_and(is_bound)) {
+            bounds.push(it.text.as_str());
+            if !is_bound(it) && it.value.is_some() {
+                cell.text.insert_str(0, ">= ");
+            }
+        }
+        cells.push(cell);
+    }
+    let unrecovered = runs.iter().filter(|run| run.is_unrecovered).count();
+    cells.extend([Cell::text(command), Cell::text(bounds.join("; ")), Cell::text(unrecovered)]);
     Ok(cells)
 }
 
 fn add_plots(sheet: &mut Sheet, head: &str, slos: &[Slo], trials: &[Trial]) {
-    let label = |trial: &Trial| format!("{}{}", trial.size.count, if trial.size.adds_partitions { "*" } else { "" });
     let adds_partitions = trials.iter().any(|trial| trial.size.adds_partitions);
     let name = format!("{head}{}", if adds_partitions { " (* with as many partitions)" } else { "" });
     let has_down = trials.iter().any(|trial| trial.whole < trial.runs.len());

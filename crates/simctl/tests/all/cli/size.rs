@@ -15,6 +15,17 @@ timeline.phases = [{ name = "warmup", for = "3s", measure = false }, { name = "s
 expect.slo = ["e2e.p99 <= 500ms"]
 "#;
     workdir.write("clicks.toml", text);
+    let text = r#"schema = 2
+name = "jobs"
+about = "A worker does 10 jobs a second, and the objective allows any lag that a short run can have."
+cluster.brokers = 1
+topics.jobs = { partitions = 2, replicas = 1 }
+load.source = { produce = "jobs", rate = "7/s", record = "100B" }
+load.workers = { consume = "jobs", process = "100ms" }
+timeline = { phases = [{ name = "steady", for = "3s" }], early_end = true }
+expect.slo = ["lag <= 1000"]
+"#;
+    workdir.write("jobs.toml", text);
     workdir
 }
 
@@ -56,6 +67,43 @@ fn a_broker_that_is_down_takes_one_more() {
     let printed = words(&workdir().run(&format!("{command} --broker-down"), 0, "\n3 BROKERS\n"));
     assert!(printed.contains("2 of 3 runs, only while one broker is down"), "{printed}");
     workdir().run(command, 0, "Fewer cannot be run: topic clicks has 2 replicas");
+}
+
+#[test]
+fn a_size_that_meets_the_objectives_must_also_keep_up() {
+    let workdir = workdir();
+    workdir.run("size jobs.toml --seeds 1", 0, "\n1 CONSUMER\n");
+    for (rate, why) in [("10/s", "too close to tell"), ("10.1/s", "the lag grows without end")] {
+        let printed =
+            workdir.run(&format!("size jobs.toml --seeds 1 --set load.source.rate={rate}"), 0, "\n2 CONSUMERS\n");
+        assert!(words(&printed).contains(why), "{printed}");
+    }
+}
+
+#[test]
+fn writers_that_fall_behind_end_the_search() {
+    let command = "size jobs.toml --seeds 1 --set hardware.cpu.check=200ms/record --set hardware.cpu.cores=1";
+    let printed = words(&workdir().run(command, 3, "NO NUMBER OF CONSUMERS IS ENOUGH"));
+    assert!(printed.contains("the writers fall behind") && !printed.contains("2 consumers"), "{printed}");
+}
+
+#[test]
+fn an_outage_that_is_longer_than_the_limit_ends_the_search() {
+    let workdir = workdir();
+    let command = r#"size jobs.toml --seeds 1 --set expect.slo=["e2e.max<=1s"]
+        --set timeline.faults=[{at="500ms",pause="b1",for="2s"}]"#;
+    let printed = workdir.run(&words(command), 3, "NO NUMBER OF CONSUMERS IS ENOUGH");
+    assert!(words(&printed).contains("e2e.max<=1s is missed even with 3 consumers"), "{printed}");
+    assert_eq!(workdir.read(&format!("{}/sizes.csv", folder(&printed))).lines().count(), 2, "{printed}");
+}
+
+#[test]
+fn a_latency_of_records_that_never_arrived_is_a_lower_bound() {
+    let workdir = workdir();
+    let command = r#"size jobs.toml --seeds 1 --max 1 --set load.source.rate=100/s --set expect.slo=["e2e.max<=1s"]"#;
+    let printed = workdir.run(command, 3, "");
+    assert!(words(&printed).contains("(one has > "), "{printed}");
+    assert!(workdir.read(&format!("{}/sizes.csv", folder(&printed))).ends_with(",e2e.max<=1s,0\r\n"));
 }
 
 #[test]

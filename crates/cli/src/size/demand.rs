@@ -1,0 +1,140 @@
+//! What a scenario asks of its consumers in the long run: the rates of its writers, and the time for a record.
+
+use std::time::Duration;
+
+use scenario::{Load, PhaseRate, RateSource, RateStep, Scenario, SlowRecord, Work};
+
+/// The rate that a size must take for good: the load's last one in the measured phases, or its mean in them if that is
+/// higher. So a peak may be worked off after it. Phases in which the load pauses or follows a ramp do not count.
+pub fn lasting_rate(scenario: &Scenario, load: &Load) -> RateStep {
+    let Work::Produce(produce) = &load.work else { return RateStep::default() };
+    let shape = &load.habits.shape;
+    let sharing = scenario.loads.iter().filter(|load| load.habits.shape.rate == RateSource::Phases).count() as u64;
+    let bursts = shape.bursts.map_or(0, |(records, every)| (records as f64 * 1e12 / every as f64).ceil() as u64);
+    let mut last = RateStep::default();
+    let mut sum = 0_u128;
+    let mut length = 0_u128;
+    let mut phase_rate = None;
+    for (phase, start) in scenario.phases.iter().zip(scenario.phase_starts()) {
+        phase_rate = phase.pacing.rate.as_ref().map(|rate| rate.value).or(phase_rate);
+        if !phase.measure || scenario.pauses(&load.name.value, &phase.name.value) {
+            continue;
+        }
+        let constant = |rate| vec![RateStep { rate, ..RateStep::default() }];
+        let steps = match (&shape.rate, phase_rate) {
+            (RateSource::Fixed, _) => constant(produce.pace.rate),
+            (RateSource::Steps(steps), _) => steps.clone(),
+            (RateSource::Phases, Some(PhaseRate::Fixed(rate))) => constant(rate.div_ceil(sharing)),
+            _ => continue,
+        };
+        let end = start + phase.length;
+        length += u128::from(phase.length);
+        for (index, step) in steps.iter().enumerate() {
+            let until = steps.get(index + 1).map_or(end, |next| next.from.min(end));
+            let lasts = until.saturating_sub(step.from.max(start));
+            if lasts > 0 {
+                last.rate = step.rate + bursts;
+                sum += u128::from(last.rate) * u128::from(lasts);
+                if step.rate > 0 {
+                    last.record = step.record;
+                }
+            }
+        }
+    }
+    let mean = u64::try_from(sum.checked_div(length).unwrap_or(0)).unwrap_or(u64::MAX);
+    RateStep { rate: last.rate.max(mean), ..last }
+}
+
+/// The records a second of a rate in a scenario, which counts thousandths.
+pub fn per_second(step: RateStep) -> f64 {
+    step.rate as f64 / 1e3
+}
+
+/// Whether a load works in a measured phase.
+pub fn is_measured(scenario: &Scenario, load: &Load) -> bool {
+    scenario.phases.iter().any(|phase| phase.measure && !scenario.pauses(&load.name.value, &phase.name.value))
+}
+
+/// The time that a consumer takes for a record.
+#[derive(Clone, Copy, Debug)]
+pub struct HandlingTime {
+    pub mean: Duration,
+    /// The variance divided by the square of the mean.
+    pub variation: f64,
+}
+
+impl HandlingTime {
+    /// A record that is slow only once does not count.
+    pub fn of(load: &Load) -> Self {
+        const STEP_PPM: u32 = 100;
+        const STEPS: u32 = 1_000_000 / STEP_PPM;
+        let handling = &load.habits.shape.handling;
+        let mut mean = 0.0;
+        let mut square = 0.0;
+        if let Some(time) = &handling.time {
+            for step in 0..STEPS {
+                let nanos = time.at(step * STEP_PPM + STEP_PPM / 2) as f64;
+                mean += nanos / f64::from(STEPS);
+                square += nanos * nanos / f64::from(STEPS);
+            }
+        }
+        if let Some((SlowRecord::Every(records), nanos)) = handling.slow {
+            mean += (nanos as f64 - mean) / records as f64;
+            square += ((nanos as f64).powi(2) - square) / records as f64;
+        }
+        let variation = if mean > 0.0 { (square / (mean * mean) - 1.0).max(0.0) } else { 0.0 };
+        Self { mean: Duration::from_nanos(mean.round() as u64), variation }
+    }
+}
+
+/// Makes the clients of a load take no time for a record.
+pub fn make_instant(load: &mut Load) {
+    load.habits.shape.handling.time = None;
+    load.habits.shape.handling.slow = None;
+}
+
+#[cfg(test)]
+pub mod tests {
+    use super::*;
+    use crate::shared::answers::cluster::made;
+
+    /// A writer of 30 records a second and a reader of 10, with these values replaced.
+    pub fn example(sets: &[&str]) -> Scenario {
+        let text = r#"schema = 2
+name = "example"
+about = "A writer and a reader."
+cluster.brokers = 3
+topics.jobs = { partitions = 4, replicas = 3 }
+load.writer = { produce = "jobs", rate = "30/s" }
+load.reader = { consume = "jobs", group = "workers", process = "100ms" }
+timeline.phases = [{ name = "warmup", for = "10s", measure = false }, { name = "work", for = "20s" }]
+expect.slo = ["e2e.p99 <= 1s"]
+"#;
+        let sets: Vec<String> = sets.iter().map(|set| (*set).to_owned()).collect();
+        made("example", text, &sets, true).expect("a good scenario").scenario
+    }
+
+    #[test]
+    fn the_lasting_rate_is_the_last_one_or_the_mean() {
+        let rate = |sets: &[&str]| {
+            let scenario = example(sets);
+            per_second(lasting_rate(&scenario, &scenario.loads[0]))
+        };
+        assert_eq!(rate(&[]), 30.0);
+        assert_eq!(rate(&["load.writer.rate=steps(0s: 500/s, 10s: 10/s, 25s: 50/s)"]), 50.0);
+        assert_eq!(rate(&["load.writer.rate=steps(0s: 100/s, 15s: 0/s)"]), 25.0);
+        assert_eq!(rate(&["load.writer.arrivals=burst(10, 2s)"]), 35.0);
+        let drained = r#"timeline.phases=[{ name = "work", for = "5s", rate = "8/s" },
+            { name = "drain", for = "50s", pause = ["writer"] }]"#;
+        assert_eq!(rate(&["load.writer.rate=phase", &drained.replace('\n', " ")]), 8.0);
+    }
+
+    #[test]
+    fn records_that_are_slow_again_and_again_count_for_the_mean() {
+        let fixed = HandlingTime::of(&example(&[]).loads[1]);
+        assert!(fixed.mean == Duration::from_millis(100) && fixed.variation < 1e-6, "{fixed:?}");
+        let mixed =
+            HandlingTime::of(&example(&[r#"load.reader.slow_record={ takes = "1100ms", every = 10 }"#]).loads[1]);
+        assert!(mixed.mean == Duration::from_millis(200) && (mixed.variation - 2.25).abs() < 1e-6, "{mixed:?}");
+    }
+}

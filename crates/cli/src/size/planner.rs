@@ -1,0 +1,158 @@
+//! Plans and makes the runs of a size: those of the scenario itself, and their surges.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use protocol::run_time::nanos;
+use scenario::{Action, At, FaultLine, NodeTerm, ProcessAction, Scenario, Spanned};
+use search::child::ChildRun;
+
+use super::arguments::SizeArguments;
+use super::demand::make_instant;
+use super::pace::{Measurement, Pace};
+use super::run::Run;
+use super::subject::{Size, Subject};
+use super::surge::Surge;
+use super::trial::{Outcome, SurgeRun};
+use crate::shared::answers::batch::{self, CommandError};
+use crate::shared::answers::cluster;
+use crate::shared::answers::stored::StoredRuns;
+use crate::shared::load::load;
+use crate::shared::terminal::Terminal;
+
+/// When a broker shuts down. Before that, the first clients make the cluster create the topics of groups and
+/// transactions, which needs a broker for each replica.
+const DOWN_FROM: Duration = Duration::from_millis(500);
+
+/// A run that is yet to be made.
+pub struct Planned {
+    pub child: ChildRun,
+    scenario: Scenario,
+    /// What the names of its files begin with.
+    stem: String,
+    is_down: bool,
+}
+
+pub struct Planner<'a> {
+    pub arguments: &'a SizeArguments,
+    pub subject: &'a Subject,
+    /// As the user wrote it.
+    pub scenario: &'a Scenario,
+    pub out: PathBuf,
+}
+
+impl Planner<'_> {
+    /// The runs of a size: one for each seed, and then those with a broker down.
+    pub fn plan(&self, size: Size) -> Result<Vec<Planned>, CommandError> {
+        let SizeArguments { file, seeds, batch, broker_down, .. } = self.arguments;
+        let sets = [self.arguments.sets.clone(), self.subject.sets(size)].concat();
+        let scenario = load(file, &sets)?.scenario;
+        let count = seeds.iter().count();
+        batch::limit(count)?;
+        let more = if size.adds_partitions { "-and-partitions" } else { "" };
+        let stem = format!("{}-{}s{more}", size.count, self.subject.noun());
+        let mut planned = Vec::new();
+        for seed in seeds.iter() {
+            let child = ChildRun { sets: sets.clone(), ..ChildRun::new(file, seed, batch.timeout) };
+            planned.push(Planned { child, scenario: scenario.clone(), stem: stem.clone(), is_down: false });
+        }
+        if *broker_down {
+            let hosts = scenario.cluster.broker_hosts();
+            let seeds: Vec<u64> = seeds.iter().collect();
+            // Every seed and every broker has a turn.
+            for (host, seed) in hosts.iter().cycle().zip(seeds.iter().cycle()).take(count.max(hosts.len())) {
+                let scenario = without(&scenario, host)?;
+                let stem = format!("{stem}-without-{host}");
+                planned.push(Planned { child: self.child(&stem, &scenario, *seed), scenario, stem, is_down: true });
+            }
+        }
+        Ok(planned)
+    }
+
+    /// The runs of a size whose consumers take no time for a record.
+    pub fn plan_instant(&self, size: Size) -> Result<Vec<Planned>, CommandError> {
+        let mut planned = self.plan(size)?;
+        for run in &mut planned {
+            for load in &mut run.scenario.loads {
+                if Some(load.name.value.as_str()) == self.subject.load() {
+                    make_instant(load);
+                }
+            }
+            run.stem.push_str("-instant");
+            run.child = self.child(&run.stem, &run.scenario, run.child.seed);
+        }
+        Ok(planned)
+    }
+
+    pub fn run(&self, planned: &[Planned], terminal: &mut Terminal) -> Result<Vec<Run>, CommandError> {
+        let children: Vec<ChildRun> = planned.iter().map(|run| run.child.clone()).collect();
+        self.stored().run(&children, terminal, |run, result| Run::of(self.scenario, run, result))
+    }
+
+    /// Runs the shortest surge of each run, and then longer ones of those that are too close to tell, until one does
+    /// not keep up. There are none if no writer has a lasting rate.
+    pub fn surges(&self, planned: &[Planned], terminal: &mut Terminal) -> Result<Vec<SurgeRun>, CommandError> {
+        // The runs differ only in their seeds and faults, so their surges have the same lengths and margins.
+        let Some(surge) = planned.first().and_then(|run| self.surge_of(run)) else { return Ok(Vec::new()) };
+        let lengths = surge.lengths();
+        let mut runs = self.run_surges(planned, &surge, lengths[0], terminal)?;
+        if runs.iter().any(|run| run.outcome() > Outcome::Undecided) {
+            return Ok(runs);
+        }
+        for (run, planned) in runs.iter_mut().zip(planned.chunks(1)) {
+            for length in &lengths[1..] {
+                if run.pace() == Some(Pace::TooClose) && !run.finished.is_unsafe() {
+                    *run = self.run_surges(planned, &surge, *length, terminal)?.remove(0);
+                }
+            }
+            if run.outcome() != Outcome::Met {
+                break;
+            }
+        }
+        Ok(runs)
+    }
+
+    fn surge_of(&self, run: &Planned) -> Option<Surge> {
+        Surge::of(&run.scenario, self.subject.load())
+    }
+
+    fn run_surges(
+        &self,
+        planned: &[Planned],
+        surge: &Surge,
+        length: Duration,
+        terminal: &mut Terminal,
+    ) -> Result<Vec<SurgeRun>, CommandError> {
+        let mut children = Vec::new();
+        for run in planned {
+            let plan = self.surge_of(run).expect("all runs have the same writers").plan(length)?;
+            children.push(self.child(&format!("{}-surge-{}s", run.stem, length.as_secs()), &plan, run.child.seed));
+        }
+        let mut runs = self.stored().run(&children, terminal, |finished, result| SurgeRun {
+            finished,
+            measurement: Measurement::of(surge, length, result),
+            is_down: false,
+        })?;
+        for (run, planned) in runs.iter_mut().zip(planned) {
+            run.is_down = planned.is_down;
+        }
+        Ok(runs)
+    }
+
+    fn child(&self, stem: &str, plan: &Scenario, seed: u64) -> ChildRun {
+        self.arguments.batch.child(&self.out.join(format!("{stem}.toml")), plan, seed)
+    }
+
+    fn stored(&self) -> StoredRuns<'_> {
+        StoredRuns { batch: &self.arguments.batch, scenario: &self.scenario.name, out: &self.out }
+    }
+}
+
+/// The scenario with a broker that shuts down at the start, and stays away.
+fn without(scenario: &Scenario, host: &str) -> Result<Scenario, CommandError> {
+    let mut plan = scenario.clone();
+    let stop = ProcessAction::Stop(vec![Spanned::new(NodeTerm::Host(host.to_owned()), 0..0)]);
+    let at = At::Absolute(nanos(DOWN_FROM));
+    plan.faults.push(FaultLine::new(at, Action::Process(stop), "with-broker-down".to_owned()));
+    Ok(cluster::made(&plan.name, &plan.resolved(), &[], false)?.scenario)
+}
