@@ -8,8 +8,8 @@ use scenario::{Load, PhaseRate, RateSource, RateStep, Scenario, SlowRecord, Work
 /// higher. So a peak may be worked off after it. Phases in which the load pauses or follows a ramp do not count.
 pub fn lasting_rate(scenario: &Scenario, load: &Load) -> RateStep {
     let Work::Produce(produce) = &load.work else { return RateStep::default() };
-    let shape = &load.habits.shape;
-    let sharing = scenario.loads.iter().filter(|load| load.habits.shape.rate == RateSource::Phases).count() as u64;
+    let shape = &load.options.shape;
+    let sharing = scenario.loads.iter().filter(|load| load.options.shape.rate == RateSource::Phases).count() as u64;
     let bursts = shape.bursts.map_or(0, |(records, every)| (records as f64 * 1e12 / every as f64).ceil() as u64);
     let mut last = RateStep::default();
     let mut sum = 0_u128;
@@ -68,7 +68,7 @@ impl HandlingTime {
     pub fn of(load: &Load) -> Self {
         const STEP_PPM: u32 = 100;
         const STEPS: u32 = 1_000_000 / STEP_PPM;
-        let handling = &load.habits.shape.handling;
+        let handling = &load.options.shape.handling;
         let mut mean = 0.0;
         let mut square = 0.0;
         if let Some(time) = &handling.time {
@@ -89,8 +89,8 @@ impl HandlingTime {
 
 /// Makes the clients of a load take no time for a record.
 pub fn make_instant(load: &mut Load) {
-    load.habits.shape.handling.time = None;
-    load.habits.shape.handling.slow = None;
+    load.options.shape.handling.time = None;
+    load.options.shape.handling.slow = None;
 }
 
 #[cfg(test)]

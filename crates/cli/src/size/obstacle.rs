@@ -165,7 +165,7 @@ fn record_time(scenario: &Scenario, slo: &Slo, load: &Load) -> Option<Obstacle> 
     {
         return None;
     }
-    let time = load.habits.shape.handling.time.as_ref()?;
+    let time = load.options.shape.handling.time.as_ref()?;
     let takes = match statistic {
         Statistic::Quantile(thousandths) => Duration::from_nanos(time.at(u32::from(thousandths) * 1_000)),
         Statistic::Max => Duration::from_nanos(time.at(990_000)),
@@ -191,7 +191,7 @@ fn too_few(scenario: &Scenario, subject: &Subject, load: &Load) -> Option<Obstac
     }
     let mut offered = 0.0;
     for writer in &scenario.loads {
-        if writer.written().is_some_and(|written| written.value == topic.name.value) && !writer.habits.transacts() {
+        if writer.written().is_some_and(|written| written.value == topic.name.value) && !writer.options.transacts() {
             offered += per_second(lasting_rate(scenario, writer));
         }
     }

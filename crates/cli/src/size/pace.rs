@@ -80,7 +80,7 @@ impl Measurement {
         }
         let mut shed: u64 = delivery.readers.iter().map(|reader| reader.expired).sum();
         for row in result.measured.phases.iter().filter(|row| row.phase == PHASE) {
-            let may_abort = surge.writers().all(|load| load.name.value != row.load || load.habits.transacts());
+            let may_abort = surge.writers().all(|load| load.name.value != row.load || load.options.transacts());
             if !may_abort && row.latency.max_us * 1_000 > OUTAGE_NS {
                 shed += row.errors();
             }

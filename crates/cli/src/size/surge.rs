@@ -63,7 +63,7 @@ impl Surge {
                 rate += per_second(step);
                 tail = tail.max(steady_writer(load, step, scenario.cluster.timers));
             }
-            tail = tail.max(Duration::from_nanos(load.habits.silence));
+            tail = tail.max(Duration::from_nanos(load.options.silence));
         }
         if rate == 0.0 {
             return None;
@@ -119,7 +119,7 @@ impl Surge {
         let from = plan.phase_starts().pop().unwrap_or(0);
         plan.phases.push(phase(PHASE, length * 3 / 2, true));
         for load in &mut plan.loads {
-            if let RateSource::Steps(steps) = &mut load.habits.shape.rate
+            if let RateSource::Steps(steps) = &mut load.options.shape.rate
                 && let [lasting] = steps[..]
             {
                 let surge = RateStep { from, rate: (3 * lasting.rate).div_ceil(2), ..lasting };
@@ -167,7 +167,7 @@ fn has_keys(scenario: &Scenario) -> bool {
 
 /// The time over which brokers measure a rate, if the scenario has quotas.
 fn quota_credit(scenario: &Scenario) -> Duration {
-    if scenario.security().is_none_or(|security| security.quotas.is_empty()) {
+    if scenario.security.as_ref().is_none_or(|security| security.quotas.is_empty()) {
         return Duration::ZERO;
     }
     let number =
@@ -179,9 +179,9 @@ fn quota_credit(scenario: &Scenario) -> Duration {
 /// Takes away what happens to a reader only once.
 fn steady_reader(load: &mut Load) {
     if load.written().is_some() {
-        load.habits.shape.is_sticky = Some(false);
+        load.options.shape.is_sticky = Some(false);
     }
-    let handling = &mut load.habits.shape.handling;
+    let handling = &mut load.options.shape.handling;
     if matches!(handling.slow, Some((SlowRecord::At(_), _))) {
         handling.slow = None;
     }
@@ -194,27 +194,27 @@ fn steady_reader(load: &mut Load) {
 /// Gives a writer this rate, with as little chance as leaves each partition its share. Returns how long its last
 /// transaction may stay open.
 fn steady_writer(load: &mut Load, step: RateStep, timers: Timers) -> Duration {
-    let habits = &mut load.habits;
-    habits.shape.rate = RateSource::Steps(vec![step]);
-    habits.shape.bursts = None;
+    let options = &mut load.options;
+    options.shape.rate = RateSource::Steps(vec![step]);
+    options.shape.bursts = None;
     if let Work::Produce(produce) = &mut load.work {
         produce.pace.arrivals = Arrivals::Uniform;
         if produce.keys == Keys::None {
-            habits.shape.is_sticky = Some(false);
+            options.shape.is_sticky = Some(false);
         }
     }
-    habits.abandons = 0;
-    if habits.transaction <= 1 || step.rate == 0 {
+    options.abandons = 0;
+    if options.transaction <= 1 || step.rate == 0 {
         return Duration::ZERO;
     }
     // The last transaction is not full, and ends after half of its timeout.
-    let own = match habits.transaction_timeout {
+    let own = match options.transaction_timeout {
         0 => Duration::from_secs(if timers == Timers::Fast { 4 } else { 60 }),
         given => Duration::from_nanos(given),
     };
-    let fill = habits.transaction as f64 * f64::from(load.clients) / per_second(step);
+    let fill = options.transaction as f64 * f64::from(load.clients) / per_second(step);
     let timeout = own.min(Duration::from_secs((4.0 * fill).max(4.0).ceil() as u64));
-    habits.transaction_timeout = nanos(timeout);
+    options.transaction_timeout = nanos(timeout);
     timeout / 2
 }
 

@@ -126,13 +126,13 @@ fn take_patience(probe: &mut Load, scenario: &Scenario) {
     let topic = probe.written().map(|topic| topic.value.clone());
     let writers = scenario.loads.iter().filter(|load| load.written().map(|it| &it.value) == topic.as_ref());
     let usual = if scenario.cluster.timers == Timers::Fast { 1_000 * MILLISECOND } else { 30_000 * MILLISECOND };
-    let Some(shape) = writers.map(|load| &load.habits.shape).max_by_key(|shape| match shape.request_timeout {
+    let Some(shape) = writers.map(|load| &load.options.shape).max_by_key(|shape| match shape.request_timeout {
         0 => usual,
         given => given,
     }) else {
         return;
     };
-    let own = &mut probe.habits.shape;
+    let own = &mut probe.options.shape;
     own.request_timeout = shape.request_timeout;
     own.backoff = shape.backoff;
     for (name, value) in &shape.config {
@@ -264,7 +264,7 @@ expect = {}
 "#;
         let scenario = made("patient", text, &[], true).expect("a good scenario").scenario;
         let plan = plan(&scenario, &failures(&scenario)[0], "power_off").expect("a good scenario");
-        let shape = &plan.loads[0].habits.shape;
+        let shape = &plan.loads[0].options.shape;
         assert_eq!((shape.request_timeout, shape.number("metadata.max.age.ms")), (4_000 * MILLISECOND, Some(7_000)));
         assert!(!is_replaced("load.slow.config.request.timeout.ms") && is_replaced("load.slow.rate"));
     }
