@@ -31,7 +31,7 @@ pub struct SurviveArguments {
     /// Replace a property of all nodes, or a value of the scenario
     #[arg(long = "set", value_name = "NAME=VALUE", value_parser = set)]
     pub sets: Vec<String>,
-    /// How hosts fail: kill, stop, power_off or isolate; by default both kill and power_off
+    /// How hosts fail: kill and power_off by default, or stop or isolate
     #[arg(long, value_name = "WORD", value_parser = ["kill", "stop", "power_off", "isolate"], hide_possible_values = true)]
     pub fault: Option<String>,
     /// The seeds of each case; the worst one counts

@@ -170,7 +170,9 @@ fn recovered(row: &FaultRow) -> u64 {
 
 #[test]
 fn a_transaction_that_was_aborted_on_purpose_is_no_error() {
-    let mut run = SyntheticRun::new(&crate::measure::synthetic::steady(), 0..0);
+    let mut arrivals = crate::measure::synthetic::steady();
+    arrivals.retain(|at| *at >= ORIGIN);
+    let mut run = SyntheticRun::new(&arrivals, 0..0);
     // No transaction is committed. The last record has failed by itself.
     for sends in [vec![200, 201], vec![300, 301, 302]] {
         run.history.transactions.push(history::Transaction { sends, ..Default::default() });

@@ -334,6 +334,9 @@ fn every_scenario_in_the_repository_is_good() {
         let printed = text(&check.stderr);
         let is_as_meant = if file.ends_with("/canary.toml") {
             printed.matches("warning[").count() == 1 && printed.contains("S109")
+        } else if file.ends_with("/flush-due-while-closing.toml") {
+            // Its segments are smaller than a full batch, so that logs roll all the time.
+            printed.matches("warning[").count() == 1 && printed.contains("`log.segment.bytes` is 4000")
         } else {
             printed.is_empty()
         };
