@@ -51,14 +51,20 @@ fn trouble() -> impl Strategy<Value = Trouble> {
     )
 }
 
-fn troubled(arrivals: &[u64], trouble: &Trouble) -> SyntheticRun {
+/// A run whose loads begin at `ORIGIN`, as the generator's do.
+fn after_setup(arrivals: &[u64], outage: std::ops::Range<u64>) -> SyntheticRun {
     let arrivals: Vec<u64> = arrivals.iter().copied().filter(|at| *at >= ORIGIN).collect();
-    let start = FAULT + trouble.offset * MS;
-    let outage = start..start + trouble.outage * MS;
-    let mut run = SyntheticRun::new(&arrivals, outage.clone());
-    run.faults[0].start_ns = start;
+    let mut run = SyntheticRun::new(&arrivals, outage);
     run.windows[0].start_ns = ORIGIN;
     run.windows.insert(0, Window { name: "setup".into(), start_ns: 0, end_ns: ORIGIN, measured: false });
+    run
+}
+
+fn troubled(arrivals: &[u64], trouble: &Trouble) -> SyntheticRun {
+    let start = FAULT + trouble.offset * MS;
+    let outage = start..start + trouble.outage * MS;
+    let mut run = after_setup(arrivals, outage.clone());
+    run.faults[0].start_ns = start;
 
     let mut free_ns = outage.end;
     for send in run.history.sends.iter_mut().step_by(3) {
@@ -170,9 +176,7 @@ fn recovered(row: &FaultRow) -> u64 {
 
 #[test]
 fn a_transaction_that_was_aborted_on_purpose_is_no_error() {
-    let mut arrivals = crate::measure::synthetic::steady();
-    arrivals.retain(|at| *at >= ORIGIN);
-    let mut run = SyntheticRun::new(&arrivals, 0..0);
+    let mut run = after_setup(&crate::measure::synthetic::steady(), 0..0);
     // No transaction is committed. The last record has failed by itself.
     for sends in [vec![200, 201], vec![300, 301, 302]] {
         run.history.transactions.push(history::Transaction { sends, ..Default::default() });
