@@ -69,7 +69,7 @@ impl Surge {
             return None;
         }
         // Keys choose their partitions at random, which varies the work as much as exponential times do.
-        let spread = if has_keys(scenario) { 1.0 } else { 0.0 };
+        let spread = if has_keys(scenario) { 1.0 } else { 0.0 } + spread_of_aborts(scenario);
         let mut handling = LEAST_HANDLING;
         let mut variance = spread * LEAST_HANDLING.as_secs_f64();
         for time in steady.loads.iter().map(HandlingTime::of) {
@@ -165,6 +165,17 @@ fn has_keys(scenario: &Scenario) -> bool {
     scenario.loads.iter().any(is_keyed) || scenario.topics.iter().any(|topic| effective.has_policy(topic, "compact"))
 }
 
+/// Transactions are aborted at random, and a reader of committed records skips them. If a share p of transactions of n
+/// records is aborted, that varies its work n × p times as much as exponential times do.
+fn spread_of_aborts(scenario: &Scenario) -> f64 {
+    let mut spread = 0.0;
+    for load in &scenario.loads {
+        let share = load.options.aborts as f64 / 1e6;
+        spread += load.options.transaction as f64 * share;
+    }
+    spread
+}
+
 /// The time over which brokers measure a rate, if the scenario has quotas.
 fn quota_credit(scenario: &Scenario) -> Duration {
     if scenario.security.as_ref().is_none_or(|security| security.quotas.is_empty()) {
@@ -239,6 +250,15 @@ mod tests {
         assert_eq!(keyed.lengths()[0], Duration::from_secs(27));
         let length = Duration::from_secs(40);
         assert_eq!([even.margin(length), keyed.margin(length)].map(|it| it.as_secs_f64().round()), [0.0, 6.0]);
+    }
+
+    #[test]
+    fn aborts_widen_the_margin() {
+        let margin = |aborts: &str| {
+            let scenario = example(&["load.writer.transaction=10", aborts]);
+            Surge::of(&scenario, None).expect("it has a writer").margin(Duration::from_secs(40)).as_secs_f64().round()
+        };
+        assert_eq!([margin("load.writer.aborts=0%"), margin("load.writer.aborts=10%")], [0.0, 6.0]);
     }
 
     #[test]
