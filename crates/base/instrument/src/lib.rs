@@ -1,4 +1,5 @@
-//! Switches for planted bugs, counters of branches worth reaching, and the limits that a world may [`Scale`].
+//! Switches for planted bugs, counters of branches worth reaching, the names of [`Timer`]s, and the limits that a world
+//! may [`Scale`].
 //!
 //! [`planted!`] is `false` unless this build has the feature `planted` *and* the bug was chosen for this process
 //! ([`plant`]). [`sometimes!`] counts a branch that a good sweep should reach. Both are statics of the process: one
@@ -17,9 +18,11 @@ pub mod counters;
 mod disorder;
 mod names;
 mod scale;
+pub mod timers;
 
 pub use counters::{Counter, reached};
 pub use disorder::disorder;
 pub use names::same;
 pub use plants::{CAN_PLANT, chosen, is_planted, plant};
 pub use scale::{Scale, Scaled};
+pub use timers::{Timer, TimerKind};
