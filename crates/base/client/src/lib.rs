@@ -25,6 +25,7 @@ mod murmur2;
 mod producer;
 mod refresh;
 mod transaction;
+mod wake;
 
 #[doc(hidden)]
 pub use admin::ListedOffset as OffsetAnswer;

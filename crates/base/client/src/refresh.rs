@@ -2,10 +2,15 @@
 
 use std::time::Duration;
 
+use instrument::{Timer, TimerKind};
 use protocol::Monotonic;
 use rand_chacha::ChaCha8Rng;
 
 use crate::backoff::Backoff;
+use crate::wake::Wake;
+
+pub(crate) const METADATA_AGE: Timer =
+    Timer::of(TimerKind::Repeat, "metadata.max.age.ms", "the next request for metadata");
 
 /// Decides when to ask again: when a response is wanted, or when the last one is old. There is at most one request at a
 /// time, and a rest after each response.
@@ -15,7 +20,7 @@ pub(crate) struct Refresh {
     pub(crate) wanted: bool,
     running: bool,
     failures: u32,
-    not_before: Monotonic,
+    not_before: Wake,
     last: Monotonic,
 }
 
@@ -26,11 +31,11 @@ impl Refresh {
     }
 
     /// When to ask next, as far as is known.
-    pub(crate) fn due(&self, max_age: Duration) -> Monotonic {
+    pub(crate) fn due(&self, max_age: Duration) -> Wake {
         match (self.running, self.wanted) {
-            (true, _) => Monotonic::NEVER,
+            (true, _) => Wake::NEVER,
             (false, true) => self.not_before,
-            (false, false) => (self.last + max_age).max(self.not_before),
+            (false, false) => Wake::after(self.last, max_age, &METADATA_AGE).max(self.not_before),
         }
     }
 
@@ -46,6 +51,6 @@ impl Refresh {
         self.last = now;
         self.failures = if failed { self.failures + 1 } else { 0 };
         // There is a rest after a success too, because brokers that lag behind would otherwise be asked without pause.
-        self.not_before = now + backoff.after(self.failures.max(1), random);
+        self.not_before = backoff.wake(now, self.failures.max(1), random);
     }
 }

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use instrument::{Timer, TimerKind};
 use metadata::Image;
 use protocol::batch::Batch;
 use protocol::{ErrorCode, Monotonic, Now, Offset, Str, Uuid};
@@ -17,6 +18,9 @@ use crate::journal::{Journal, Limits, Output, TooLarge};
 use crate::record::Record;
 use crate::request::{Response, TransactionEnd};
 use crate::state::{NO_PRODUCER, State};
+
+const COMMIT: Timer =
+    Timer::of(TimerKind::Timeout, "offsets.commit.timeout.ms", "a group's coordinator to give up a write");
 
 /// See the module's documentation.
 #[derive(Debug)]
@@ -163,6 +167,7 @@ impl Core {
     pub fn give_up(&mut self) {
         if self.journal.give_up(self.now) > 0 {
             instrument::sometimes!("group_commit_timed_out");
+            COMMIT.ran_out(self.config.commit_timeout);
         }
     }
 

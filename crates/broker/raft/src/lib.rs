@@ -40,6 +40,7 @@ mod restart;
 #[doc(hidden)]
 pub mod role;
 mod rules;
+mod timers;
 
 pub use ::log::{Snapshot, SnapshotId};
 pub use config::Config;

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use instrument::Timer;
 use protocol::{Monotonic, NodeId};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
@@ -23,7 +24,15 @@ pub(crate) struct Peers {
 #[derive(Clone, Copy, Debug)]
 enum Busy {
     InFlight { correlation: Correlation, fetch: bool },
-    BackingOff { until: Monotonic },
+    BackingOff(Pause),
+}
+
+/// The time in which a node gets no request.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Pause {
+    pub(crate) until: Monotonic,
+    pub(crate) length: Duration,
+    pub(crate) timer: Timer,
 }
 
 impl Peers {
@@ -40,12 +49,12 @@ impl Peers {
         match self.busy.get(&node) {
             None => true,
             Some(Busy::InFlight { .. }) => false,
-            Some(Busy::BackingOff { until }) => *until <= now,
+            Some(Busy::BackingOff(pause)) => pause.until <= now,
         }
     }
 
     pub(crate) fn is_backing_off(&self, node: NodeId, now: Monotonic) -> bool {
-        matches!(self.busy.get(&node), Some(Busy::BackingOff { until }) if *until > now)
+        matches!(self.busy.get(&node), Some(Busy::BackingOff(pause)) if pause.until > now)
     }
 
     pub(crate) fn fetching(&self) -> bool {
@@ -73,8 +82,8 @@ impl Peers {
         Some(node)
     }
 
-    pub(crate) fn back_off(&mut self, node: NodeId, now: Monotonic, rest: Duration) {
-        self.busy.insert(node, Busy::BackingOff { until: now + rest });
+    pub(crate) fn back_off(&mut self, node: NodeId, now: Monotonic, length: Duration, timer: Timer) {
+        self.busy.insert(node, Busy::BackingOff(Pause { until: now + length, length, timer }));
     }
 
     /// A random one of those `nodes` that can be sent a request.
@@ -90,11 +99,15 @@ impl Peers {
 
     /// When the next pause ends.
     pub(crate) fn deadline(&self, now: Monotonic) -> Option<Monotonic> {
-        let rests = self.busy.values().filter_map(|busy| match busy {
-            Busy::BackingOff { until } if *until > now => Some(*until),
-            _ => None,
-        });
-        rests.min()
+        self.pauses().map(|pause| pause.until).filter(|until| *until > now).min()
+    }
+
+    /// The last pause of each node that has got no request since.
+    pub(crate) fn pauses(&self) -> impl Iterator<Item = &Pause> {
+        self.busy.values().filter_map(|busy| match busy {
+            Busy::BackingOff(pause) => Some(pause),
+            Busy::InFlight { .. } => None,
+        })
     }
 
     pub(crate) fn check_invariants(&self) {

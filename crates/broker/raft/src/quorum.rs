@@ -13,6 +13,7 @@ use crate::log::LogView;
 use crate::message::{ErrorCode, Header, Piece, Request, Response, VoteResponse, VoterKey};
 use crate::peers::Peers;
 use crate::role::{Role, RoleName};
+use crate::timers;
 
 /// The state of one node in the quorum.
 #[derive(Debug)]
@@ -45,6 +46,9 @@ pub struct Quorum {
     pub(crate) transitions: u64,
     /// Whether it repeats refused pre-votes and avoids split votes; see [`Config::pre_vote_backoff`].
     pub(crate) shortens_elections: bool,
+    /// The times of the last step and of the last draw of an election timeout, for the reports of timers.
+    pub(crate) stepped_at: Monotonic,
+    pub(crate) election_drawn_at: Monotonic,
 }
 
 /// When the image writes its next snapshot.
@@ -87,7 +91,7 @@ impl Quorum {
             return self.step_stopped(event, out);
         }
         match event {
-            Event::Tick => {}
+            Event::Tick => self.report_timers(now.mono),
             Event::Request { from, request } => self.on_request(now, from, request, out),
             Event::Response { correlation, result } => self.on_outcome(now, correlation, result, out),
             Event::Appended { generation, end } => {
@@ -116,6 +120,7 @@ impl Quorum {
             Event::Shutdown => self.on_shutdown(now, out),
         }
         self.drive(now, out);
+        self.stepped_at = now.mono;
     }
 
     /// When [`Event::Tick`] is due.
@@ -225,7 +230,7 @@ impl Quorum {
             }
         };
         if !good && self.transitions == before {
-            self.peers.back_off(node, now.mono, self.config.retry_backoff);
+            self.peers.back_off(node, now.mono, self.config.retry_backoff, timers::RETRY);
         }
     }
 
@@ -362,6 +367,7 @@ impl Quorum {
 
     /// Draws a new election timeout.
     pub(crate) fn draw_election_deadline(&mut self, now: Now) -> Monotonic {
+        self.election_drawn_at = now.mono;
         let base = u64::try_from(self.config.election_timeout.as_nanos()).unwrap_or(u64::MAX).max(1);
         now.mono + self.config.election_timeout + std::time::Duration::from_nanos(self.rng.random_range(0..base))
     }

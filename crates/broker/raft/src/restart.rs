@@ -42,6 +42,8 @@ impl Quorum {
             stopped: false,
             transitions: 0,
             shortens_elections: true,
+            stepped_at: now.mono,
+            election_drawn_at: now.mono,
         };
         quorum.start(now, out);
         quorum.drive(now, out);

@@ -109,8 +109,10 @@ impl Consuming {
                     for record in records {
                         if self.worker.handling.works() {
                             // A timer that is late adds nothing to the time of the next record.
-                            done_at = done_at + self.worker.time(&partition, record.offset, done_at, &mut rng);
+                            let planned = self.worker.time(&partition, record.offset, done_at, &mut rng);
+                            done_at = done_at + planned;
                             env.sleep_until(done_at).await;
+                            self.worker.report(planned, env.mono().since(now));
                             now = env.mono();
                         }
                         recorder.read(self.load, client, index, record.offset, &written(&record), Time(now.0));

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use client::{Assignor, ClientConfig, CommitOutcome, ConsumerEvent, GroupConsumer, GroupEvent, GroupProtocol};
 use history::{ClientId, GroupAct, GroupInfo, GroupStep, Input};
+use instrument::{Timer, TimerKind};
 use protocol::batch::Record;
 use protocol::run_time::Time;
 use protocol::{ErrorCode, Monotonic, Offset, Str, TopicPartition, Uuid};
@@ -18,6 +19,12 @@ use crate::consumer::{charge_for, written};
 use crate::record::Recorder;
 use crate::transactor::{InputEnd, Transactor};
 use crate::worker::Worker;
+
+const NEXT_COPY: Timer = Timer::of(TimerKind::Repeat, "commit", "a pipeline's next transaction");
+const NEXT_LOOK: Timer = Timer::fixed(TimerKind::Repeat, "a member to look whether it is to join or leave");
+
+/// How often a client that is no member looks whether it is to join.
+const ABSENT_LOOK: Duration = Duration::from_millis(10);
 
 /// How often a member looks whether its load pauses.
 const LOOK: Duration = Duration::from_millis(250);
@@ -122,7 +129,8 @@ impl Member {
                 {
                     pipeline.finish();
                 }
-                env.sleep(Duration::from_millis(10)).await;
+                env.sleep(ABSENT_LOOK).await;
+                NEXT_LOOK.ran_out(ABSENT_LOOK);
             }
             // A new producer ends the transaction of the last one, for which the new member would have to wait.
             if let Some(pipeline) = &mut pipeline {
@@ -171,7 +179,8 @@ impl Member {
                             break;
                         }
                     }
-                    Err(_) => {}
+                    Err(_) if until == copy_at => NEXT_COPY.ran_out(self.config.auto_commit_interval),
+                    Err(_) => NEXT_LOOK.ran_out(LOOK),
                 }
                 self.note_heard(&member, &env, &recorder);
                 if recorder.are_groups_ended() {
@@ -211,11 +220,14 @@ impl Member {
             charge_for(env, &event);
             let ConsumerEvent::Records { partition, topic_id, records, .. } = &event else { continue };
             for record in records {
-                done_at = done_at + self.worker.time(partition, record.offset, done_at, rng);
+                let began = env.mono();
+                let planned = self.worker.time(partition, record.offset, done_at, rng);
+                done_at = done_at + planned;
                 while env.mono() < done_at && !recorder.is_work_stopped() {
                     let stays = member.keep_alive(done_at.min(env.mono() + LOOK)).await;
                     self.note_stays(stays, member, env, recorder);
                 }
+                self.worker.report(planned, env.mono().since(began));
                 self.read_records((partition, *topic_id), std::slice::from_ref(record), env.mono(), recorder);
             }
         }

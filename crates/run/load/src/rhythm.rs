@@ -2,11 +2,14 @@
 
 use std::time::Duration;
 
+use instrument::{Timer, TimerKind};
 use protocol::Monotonic;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use runtime::Env;
 use scenario::LoadOptions;
+
+const SILENCE: Timer = Timer::of(TimerKind::Delay, "silence", "the end of a silence of the load");
 
 /// How often a silent client looks whether it must go on.
 const LOOK: Duration = Duration::from_millis(500);
@@ -34,9 +37,13 @@ impl Rhythm {
         if self.silence == 0 || env.mono() < self.silent_at {
             return false;
         }
-        let until = env.mono() + Duration::from_nanos(self.silence);
+        let began = env.mono();
+        let until = began + Duration::from_nanos(self.silence);
         while env.mono() < until && !is_over() {
             env.sleep_until(until.min(env.mono() + LOOK)).await;
+        }
+        if env.mono() >= until {
+            SILENCE.ran_out(env.mono().since(began));
         }
         self.silent_at = after(env, self.silence, &mut self.rng);
         true

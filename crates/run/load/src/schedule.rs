@@ -3,6 +3,7 @@
 use std::task::Poll;
 use std::time::Duration;
 
+use instrument::{Timer, TimerKind};
 use protocol::Monotonic;
 use protocol::run_time::Time;
 use rand_chacha::ChaCha8Rng;
@@ -12,6 +13,9 @@ use scenario::{Arrivals, RateStep};
 use crate::curve::Curve;
 use crate::poisson::{RATE_PERIOD_NS, exponential, mean_ns};
 use crate::record::Recorder;
+
+const NEXT_RECORD: Timer = Timer::fixed(TimerKind::Repeat, "the next record of the load");
+const PAUSED: Timer = Timer::fixed(TimerKind::Repeat, "a paused load to go on");
 
 /// How often a paused load examines whether it may go on.
 const PAUSE_CHECK: Duration = Duration::from_millis(10);
@@ -152,6 +156,7 @@ impl Schedule {
         while !recorder.is_ended() {
             if recorder.is_paused(load, client) {
                 env.sleep(PAUSE_CHECK).await;
+                PAUSED.ran_out(PAUSE_CHECK);
                 self.restart(env.mono().0);
                 continue;
             }
@@ -175,8 +180,10 @@ impl Schedule {
                     continue;
                 }
             };
-            if intended.0 > env.mono().0 {
+            let now = env.mono();
+            if intended.0 > now.0 {
                 env.sleep_until(Monotonic(intended.0)).await;
+                NEXT_RECORD.ran_out(env.mono().since(now));
             }
             if recorder.is_ended() {
                 break;

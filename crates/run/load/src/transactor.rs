@@ -8,6 +8,7 @@ use std::time::Duration;
 use client::{Admin, ClientConfig, CommitOutcome, Membership, TransactionError, TransactionalProducer};
 use futures_util::future::join;
 use history::{Bookmark, Input, SendOutcome, Takeover, Transaction};
+use instrument::{Timer, TimerKind};
 use protocol::run_time::Time;
 use protocol::{ErrorCode, LeaderEpoch, Offset, Str, TopicPartition};
 use rand::RngExt;
@@ -21,6 +22,9 @@ use crate::record::Recorder;
 use crate::records::Records;
 use crate::rhythm::Rhythm;
 use crate::schedule::Schedule;
+
+const FILLING: Timer = Timer::of(TimerKind::Delay, "transaction", "the other records of a transaction");
+const NEXT_PRODUCER: Timer = Timer::fixed(TimerKind::Repeat, "the next attempt to make a transactional producer");
 
 /// The pause after a producer could not be made.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -91,7 +95,8 @@ impl Transactor {
         {
             let Some(mut open) = self.begin(Vec::new()) else { continue };
             // A slow load ends its transaction early, so that it does not time out.
-            let until = env.mono() + self.own.config.transaction_timeout / 2;
+            let began = env.mono();
+            let until = began + self.own.config.transaction_timeout / 2;
             let mut due = Some(first);
             for number in 1..=options.transaction {
                 let Some(intended) = due else { break };
@@ -99,7 +104,12 @@ impl Transactor {
                     break;
                 }
                 if number % options.burst == 0 && number < options.transaction {
+                    let before = env.mono();
                     due = env.timeout_at(until, schedule.due(&env, &recorder, self.own.load)).await.ok().flatten();
+                    let is_last = due.is_none() || number + options.burst >= options.transaction;
+                    if is_last && before < env.mono() {
+                        FILLING.ran_out(env.mono().since(began));
+                    }
                 }
             }
             if self.happens(options.abandons) {
@@ -164,6 +174,7 @@ impl Transactor {
                     return false;
                 }
                 self.env.sleep(PAUSE).await;
+                NEXT_PRODUCER.ran_out(PAUSE);
             }
         }
         true

@@ -3,10 +3,14 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use instrument::{Timer, TimerKind};
 use protocol::run_time::{Time, nanos};
 use protocol::{Monotonic, Offset, TopicPartition};
 use rand_chacha::ChaCha8Rng;
 use scenario::{Handling, Shape, SlowRecord};
+
+const WORK: Timer = Timer::of(TimerKind::Delay, "process", "the work on records");
+const SLOW_WORK: Timer = Timer::of(TimerKind::Delay, "slow_record", "the work on a slow record");
 
 /// Kafka's default of `max.poll.records`.
 const POLL_RECORDS: u64 = 500;
@@ -42,6 +46,15 @@ impl Worker {
         });
         let usual = || self.handling.time.as_ref().map_or(0, |time| time.draw(rng));
         Duration::from_nanos(slow.map_or_else(usual, |(_, takes)| takes))
+    }
+
+    /// Reports the end of the work on a record, which was to take `planned` and has made the client wait for `waited`.
+    pub(crate) fn report(&self, planned: Duration, waited: Duration) {
+        let is_slow = self.handling.slow.is_some_and(|(_, takes)| takes == nanos(planned));
+        if !waited.is_zero() {
+            let timer = if is_slow { SLOW_WORK } else { WORK };
+            timer.ran_out(waited);
+        }
     }
 
     /// Whether `members` has a client at this time.

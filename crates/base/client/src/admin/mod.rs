@@ -350,13 +350,13 @@ impl<'a> Attempts<'a> {
         let config = self.admin.cluster.config();
         let rest = {
             let mut random = lock(&self.admin.random);
-            config.backoff().after(self.failures, &mut random)
+            config.backoff().wake(env.mono(), self.failures, &mut random)
         };
-        let at = env.mono() + rest;
-        if at >= self.deadline {
+        if rest.at >= self.deadline {
             return Err(self.timed_out());
         }
-        env.sleep_until(at).await;
+        env.sleep_until(rest.at).await;
+        rest.report(env.mono());
         Ok(())
     }
 }

@@ -28,6 +28,7 @@ use crate::cluster::{Cluster, ClusterError};
 use crate::config::ClientConfig;
 use crate::metadata::Metadata;
 use crate::refresh::Refresh;
+use crate::wake::Wake;
 pub use position::Start;
 use position::{Assigned, Position};
 pub(crate) use position::{EARLIEST, LATEST, MAX_TIMESTAMP};
@@ -230,11 +231,11 @@ impl Consumer {
             let wake_at = self.pump();
             match event {
                 Some(event) => return event,
-                None => {
-                    if let Ok(Some(event)) = self.alarm.timeout_at(wake_at, self.inbox.recv()).await {
-                        self.event(event);
-                    }
-                }
+                None => match self.alarm.timeout_at(wake_at.at, self.inbox.recv()).await {
+                    Ok(Some(event)) => self.event(event),
+                    Ok(None) => {}
+                    Err(_) => wake_at.report(self.now()),
+                },
             }
         }
     }
@@ -344,10 +345,10 @@ impl Consumer {
     }
 
     /// Sends every request that can be sent. Returns when to look again.
-    fn pump(&mut self) -> Monotonic {
+    fn pump(&mut self) -> Wake {
         let now = self.now();
         let metadata = self.cluster.metadata();
-        let mut wake_at = Monotonic::NEVER;
+        let mut wake_at = Wake::NEVER;
         let mut wanted = std::mem::take(&mut self.wanted);
         // The nodes whose records have not all been taken.
         let mut unread = BTreeSet::new();
@@ -359,7 +360,7 @@ impl Consumer {
             if assigned.requested.is_some() || assigned.buffered > 0 || assigned.position == Position::Nowhere {
                 continue;
             }
-            if assigned.not_before > now {
+            if assigned.not_before.at > now {
                 wake_at = wake_at.min(assigned.not_before);
                 continue;
             }
@@ -391,12 +392,12 @@ impl Consumer {
     }
 
     /// Asks for metadata if it is time. Returns when to look again.
-    fn send_requests(&mut self, now: Monotonic) -> Monotonic {
+    fn send_requests(&mut self, now: Monotonic) -> Wake {
         let due = self.refresh.due(self.cluster.config().metadata_max_age);
         if self.partitions.is_empty() {
-            return Monotonic::NEVER;
+            return Wake::NEVER;
         }
-        if due > now {
+        if due.at > now {
             return due;
         }
         self.refresh.begin();
@@ -409,7 +410,7 @@ impl Consumer {
             let result = cluster.refresh(&topics).await;
             events.post(Event::Refreshed(result));
         });
-        Monotonic::NEVER
+        Wake::NEVER
     }
 
     /// Notes that a request for these partitions has been sent.
@@ -444,7 +445,7 @@ impl Consumer {
         if let Some(assigned) = self.partitions.get_mut(partition) {
             assigned.failures += 1;
             assigned.follower = None;
-            assigned.not_before = now + backoff.after(assigned.failures, &mut self.random);
+            assigned.not_before = backoff.wake(now, assigned.failures, &mut self.random);
         }
     }
 

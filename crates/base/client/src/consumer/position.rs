@@ -1,5 +1,6 @@
 //! The position of a consumer in a partition.
 
+use crate::wake::Wake;
 use protocol::{LeaderEpoch, Monotonic, NodeId, Offset};
 
 /// The timestamp that stands for the end of the log.
@@ -47,7 +48,7 @@ pub(super) struct Assigned {
     /// The number of consecutive failures.
     pub(super) failures: u32,
     /// The earliest time of the next request, after a failure.
-    pub(super) not_before: Monotonic,
+    pub(super) not_before: Wake,
 }
 
 impl Assigned {
@@ -64,7 +65,7 @@ impl Assigned {
             follower: None,
             buffered: 0,
             failures: 0,
-            not_before: Monotonic::default(),
+            not_before: Wake::default(),
         }
     }
 

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use instrument::{Timer, TimerKind};
 use protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use protocol::messages::leave_group_request::MemberIdentity;
 use protocol::messages::sync_group_request::SyncGroupRequestAssignment;
@@ -18,17 +19,22 @@ use super::subscription::{assigned, assignment, subscriber, subscription};
 use super::{Event, GroupConsumer, GroupEvent, NONE, Phase, RpcResult, milliseconds};
 use crate::config::GroupProtocol;
 use crate::metadata::Metadata;
+use crate::refresh::METADATA_AGE;
+use crate::wake::Wake;
+
+const HEARTBEAT: Timer = Timer::of(TimerKind::Repeat, "heartbeat.interval.ms", "a member's next heartbeat");
+const JOIN: Timer = Timer::of(TimerKind::Timeout, "max.poll.interval.ms", "a response to JoinGroup that does not come");
 
 /// The protocol type of consumers. Kafka Connect has its own.
 const CONSUMER: &str = "consumer";
 
 impl GroupConsumer {
     /// Sends the next request about the membership if it is time. Returns when to look again.
-    pub(super) fn take_part_classic(&mut self, now: Monotonic) -> Monotonic {
+    pub(super) fn take_part_classic(&mut self, now: Monotonic) -> Wake {
         if self.in_flight {
-            return Monotonic::NEVER;
+            return Wake::NEVER;
         }
-        if self.attempts.not_before > now {
+        if self.attempts.not_before.at > now {
             return self.attempts.not_before;
         }
         let holds = self.giving.is_some() || self.target.is_some() || (self.is_eager() && !self.owned.is_empty());
@@ -36,18 +42,18 @@ impl GroupConsumer {
             Phase::Away | Phase::Member if self.leaving && self.owned.is_empty() => self.leave_classic(now),
             Phase::Away => self.join(now),
             Phase::Member if self.rejoins && !holds && self.polled_at.is_none() => self.join(now),
-            Phase::Member if self.heartbeat_at > now => self.heartbeat_at.min(self.watch(now)),
+            Phase::Member if self.heartbeat_at.at > now => self.heartbeat_at.min(self.watch(now)),
             Phase::Member => self.beat(now),
             // The leader still needs the numbers of partitions.
             Phase::Syncing => {
                 self.look(self.subscribed());
-                Monotonic::NEVER
+                Wake::NEVER
             }
-            Phase::Joining | Phase::Over => Monotonic::NEVER,
+            Phase::Joining | Phase::Over => Wake::NEVER,
         }
     }
 
-    fn join(&mut self, now: Monotonic) -> Monotonic {
+    fn join(&mut self, now: Monotonic) -> Wake {
         let channel = match self.channel(now) {
             Ok(channel) => channel,
             Err(wake_at) => return wake_at,
@@ -76,7 +82,7 @@ impl GroupConsumer {
             let ask = async {
                 let connection = channel.connection().await?;
                 let version = connection.version(JoinGroupRequest::KEY)?;
-                connection.send_within(&request, version, patience).await
+                connection.send_timed(&request, version, patience, &JOIN).await
             };
             let result: Result<JoinGroupResponse, RpcError> = ask.await;
             events.post(Event::Joined(result));
@@ -85,7 +91,7 @@ impl GroupConsumer {
         self.rejoins = false;
         self.phase = Phase::Joining;
         self.led.clear();
-        Monotonic::NEVER
+        Wake::NEVER
     }
 
     pub(super) fn joined(&mut self, result: RpcResult<JoinGroupResponse>) {
@@ -157,12 +163,12 @@ impl GroupConsumer {
     }
 
     /// The leader looks from time to time whether its topics have changed. Returns when to look again.
-    fn watch(&mut self, now: Monotonic) -> Monotonic {
+    fn watch(&mut self, now: Monotonic) -> Wake {
         if self.led.is_empty() || self.looking {
-            return Monotonic::NEVER;
+            return Wake::NEVER;
         }
-        if self.watch_at <= now {
-            self.watch_at = now + self.config().metadata_max_age;
+        if self.watch_at.at <= now {
+            self.watch_at = Wake::after(now, self.config().metadata_max_age, &METADATA_AGE);
             self.look(self.subscribed());
         }
         self.watch_at
@@ -170,7 +176,7 @@ impl GroupConsumer {
 
     fn sync(&mut self, assigned: Assignment) {
         let now = self.now();
-        self.watch_at = now + self.config().metadata_max_age;
+        self.watch_at = Wake::after(now, self.config().metadata_max_age, &METADATA_AGE);
         let Ok(channel) = self.channel(now) else {
             self.phase = Phase::Away;
             return;
@@ -214,13 +220,13 @@ impl GroupConsumer {
         let Some(target) = assigned(&response.assignment) else { return self.fail(E::InconsistentGroupProtocol) };
         self.phase = Phase::Member;
         self.heard = sent;
-        self.heartbeat_at = self.now() + self.config().heartbeat_interval;
+        self.heartbeat_at = Wake::after(self.now(), self.config().heartbeat_interval, &HEARTBEAT);
         if !self.leaving {
             self.target = Some(target);
         }
     }
 
-    fn beat(&mut self, now: Monotonic) -> Monotonic {
+    fn beat(&mut self, now: Monotonic) -> Wake {
         let channel = match self.channel(now) {
             Ok(channel) => channel,
             Err(wake_at) => return wake_at,
@@ -233,10 +239,10 @@ impl GroupConsumer {
             ..Default::default()
         };
         self.in_flight = true;
-        self.heartbeat_at = now + self.config().heartbeat_interval;
+        self.heartbeat_at = Wake::after(now, self.config().heartbeat_interval, &HEARTBEAT);
         let events = self.events.clone();
         channel.submit(request, move |result| events.post(Event::ClassicHeartbeat(now, result)));
-        Monotonic::NEVER
+        Wake::NEVER
     }
 
     pub(super) fn on_classic_heartbeat(&mut self, sent: Monotonic, result: RpcResult<HeartbeatResponse>) {
@@ -276,17 +282,17 @@ impl GroupConsumer {
         self.wait_longer();
     }
 
-    fn leave_classic(&mut self, now: Monotonic) -> Monotonic {
+    fn leave_classic(&mut self, now: Monotonic) -> Wake {
         let is_static = self.config().group_instance_id.is_some();
         let (Ok(channel), false) = (self.channel(now), is_static || self.epoch == NONE) else {
             self.end(GroupEvent::Left);
             // The event is taken at once.
-            return now;
+            return Wake::unnamed(now);
         };
         self.in_flight = true;
         let events = self.events.clone();
         channel.submit(self.leave_request(), move |_| events.post(Event::Left));
-        Monotonic::NEVER
+        Wake::NEVER
     }
 
     pub(super) fn leave_request(&self) -> LeaveGroupRequest {

@@ -7,12 +7,19 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use instrument::{Timer, TimerKind};
 use protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use protocol::{ErrorCode, Monotonic, TopicPartition, Uuid};
 
 use super::subscription::by_topic;
 use super::{Event, GroupConsumer, GroupEvent, Phase, RpcResult, milliseconds};
+use crate::wake::Wake;
+
+const HEARTBEAT: Timer =
+    Timer::of(TimerKind::Repeat, "group.consumer.heartbeat.interval.ms", "a member's next heartbeat");
+const TOPICS: Timer =
+    Timer::of(TimerKind::Repeat, "retry.backoff.max.ms", "the next look for the names of assigned topics");
 
 /// The epoch with which a member joins.
 const JOINS: i32 = 0;
@@ -27,29 +34,29 @@ const FULL_EVERY: u8 = 8;
 
 impl GroupConsumer {
     /// Sends a heartbeat if it is time, or if there is something to tell. Returns when to look again.
-    pub(super) fn take_part_consumer(&mut self, now: Monotonic) -> Monotonic {
+    pub(super) fn take_part_consumer(&mut self, now: Monotonic) -> Wake {
         if self.in_flight {
-            return Monotonic::NEVER;
+            return Wake::NEVER;
         }
-        if self.attempts.not_before > now {
+        if self.attempts.not_before.at > now {
             return self.attempts.not_before;
         }
         let leaves = self.leaving && self.owned.is_empty();
         if leaves && self.phase == Phase::Away {
             self.end(GroupEvent::Left);
-            return now;
+            return Wake::unnamed(now);
         }
         let mut wake_at = self.heartbeat_at;
         if self.heartbeats.assigned.is_some() {
-            if self.watch_at <= now {
-                self.watch_at = now + self.config().retry_backoff_max;
+            if self.watch_at.at <= now {
+                self.watch_at = Wake::after(now, self.config().retry_backoff_max, &TOPICS);
                 self.look(self.topics.clone());
             }
             wake_at = wake_at.min(self.watch_at);
         }
         let held = self.held();
         let has_news = self.heartbeats.owned.as_ref().is_none_or(|reported| *reported != held);
-        if self.phase == Phase::Member && !leaves && !has_news && self.heartbeat_at > now {
+        if self.phase == Phase::Member && !leaves && !has_news && self.heartbeat_at.at > now {
             return wake_at;
         }
         let channel = match self.channel(now) {
@@ -65,7 +72,7 @@ impl GroupConsumer {
             self.heartbeats.owned = Some(held);
             channel.submit(request, move |result| events.post(Event::ConsumerHeartbeat(now, result)));
         }
-        Monotonic::NEVER
+        Wake::NEVER
     }
 
     pub(super) fn farewell(&self) -> ConsumerGroupHeartbeatRequest {
@@ -133,11 +140,11 @@ impl GroupConsumer {
         self.epoch = response.member_epoch;
         self.heard = sent;
         let interval = Duration::from_millis(u64::try_from(response.heartbeat_interval_ms).unwrap_or(0));
-        self.heartbeat_at = sent + interval;
+        self.heartbeat_at = Wake::after(sent, interval, &HEARTBEAT);
         if let Some(assignment) = response.assignment {
             let assigned = assignment.topic_partitions.into_iter();
             self.heartbeats.assigned = Some(assigned.map(|topic| (topic.topic_id, topic.partitions)).collect());
-            self.watch_at = sent;
+            self.watch_at = Wake::unnamed(sent);
             self.resolve();
         }
     }

@@ -9,20 +9,21 @@ use transport::client::Channel;
 use super::{Event, GroupConsumer};
 use crate::cluster::ClusterError;
 use crate::metadata::address;
+use crate::wake::Wake;
 
 /// The key type of groups.
 const GROUP: i8 = 0;
 
 impl GroupConsumer {
     /// The way to the coordinator. If it is unknown, a request is sent, and the error says when to look again.
-    pub(super) fn channel(&mut self, now: Monotonic) -> Result<Channel, Monotonic> {
+    pub(super) fn channel(&mut self, now: Monotonic) -> Result<Channel, Wake> {
         if let Some(channel) = &self.coordinator {
             return Ok(channel.clone());
         }
         if self.finding {
-            return Err(Monotonic::NEVER);
+            return Err(Wake::NEVER);
         }
-        if self.finds.not_before > now {
+        if self.finds.not_before.at > now {
             return Err(self.finds.not_before);
         }
         self.finding = true;
@@ -37,7 +38,7 @@ impl GroupConsumer {
             let result = cluster.ask_anybody(&request).await;
             events.post(Event::Found(result));
         });
-        Err(Monotonic::NEVER)
+        Err(Wake::NEVER)
     }
 
     pub(super) fn found(&mut self, result: Result<FindCoordinatorResponse, ClusterError>) {

@@ -5,24 +5,29 @@
 
 use std::collections::BTreeSet;
 
+use instrument::{Timer, TimerKind};
 use protocol::{Monotonic, TopicPartition};
 
 use super::{Giving, GroupConsumer, GroupEvent, NONE, Phase};
 use crate::config::GroupProtocol;
+use crate::wake::Wake;
+
+const LAST_COMMIT: Timer =
+    Timer::of(TimerKind::Timeout, "max.poll.interval.ms", "the last commit before partitions are given up");
 
 impl GroupConsumer {
     /// Goes on as far as that is possible now. Returns when to look again.
-    pub(super) fn hand_over(&mut self, now: Monotonic) -> Monotonic {
+    pub(super) fn hand_over(&mut self, now: Monotonic) -> Wake {
         let commits = (self.commit_wanted || self.committing.is_some()) && self.epoch != NONE;
         if let Some(giving) = &mut self.giving {
             match giving.reported {
-                Some(false) => return Monotonic::NEVER,
-                _ if commits && now < giving.until => return giving.until,
+                Some(false) => return Wake::NEVER,
+                _ if commits && now < giving.until.at => return giving.until,
                 None => {
                     giving.reported = Some(false);
                     let partitions = giving.partitions.iter().cloned().collect();
                     self.ready.push_back(GroupEvent::Revoked { partitions });
-                    return Monotonic::NEVER;
+                    return Wake::NEVER;
                 }
                 Some(true) => {
                     self.owned.retain(|partition, _| !giving.partitions.contains(partition));
@@ -31,7 +36,7 @@ impl GroupConsumer {
                 }
             }
         }
-        let Some(target) = self.target.take() else { return Monotonic::NEVER };
+        let Some(target) = self.target.take() else { return Wake::NEVER };
         // The group counts a partition as owned while its offset is still asked for.
         self.gave |= !self.starting.is_subset(&target);
         self.starting.retain(|partition| target.contains(partition));
@@ -41,16 +46,16 @@ impl GroupConsumer {
                 self.consumer.unassign(partition);
             }
             self.commit_wanted |= self.config().enable_auto_commit;
-            let until = now + self.config().max_poll_interval;
+            let until = Wake::after(now, self.config().max_poll_interval, &LAST_COMMIT);
             self.giving = Some(Giving { partitions, reported: None, until });
             self.target = Some(target);
             // The commit is sent right after this; then there is more to do.
-            return now;
+            return Wake::unnamed(now);
         }
         if !self.leaving && !self.rejoins {
             self.take_over(target);
         }
-        Monotonic::NEVER
+        Wake::NEVER
     }
 
     fn take_over(&mut self, target: BTreeSet<TopicPartition>) {

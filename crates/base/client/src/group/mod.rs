@@ -42,6 +42,7 @@ use crate::cluster::{Cluster, ClusterError};
 use crate::config::{Assignor, ClientConfig, GroupProtocol};
 use crate::consumer::{Consumer, ConsumerEvent};
 use crate::metadata::Metadata;
+use crate::wake::Wake;
 use assignor::Subscriber;
 pub use event::{Commit, CommitOutcome, GroupEvent, Membership};
 
@@ -97,7 +98,7 @@ struct Giving {
     /// Whether the user has taken the event that says so.
     reported: Option<bool>,
     /// The longest wait for commits.
-    until: Monotonic,
+    until: Wake,
 }
 
 /// What the heartbeats of the protocol `consumer` have exchanged so far.
@@ -140,7 +141,7 @@ pub struct GroupConsumer {
     /// Whether a request about the membership is in flight. There is never more than one.
     in_flight: bool,
     attempts: Attempts,
-    heartbeat_at: Monotonic,
+    heartbeat_at: Wake,
     heard: Monotonic,
     /// Classic: whether it must join again.
     rejoins: bool,
@@ -152,7 +153,7 @@ pub struct GroupConsumer {
     /// Classic: the numbers of partitions by which this member assigned as the leader.
     assigned_by: BTreeMap<Str, i32>,
     /// Classic: when this member looks again whether these numbers have changed.
-    watch_at: Monotonic,
+    watch_at: Wake,
     /// Consumer: see [`HeartbeatState`].
     heartbeats: HeartbeatState,
 
@@ -173,7 +174,7 @@ pub struct GroupConsumer {
     committing: Option<Commit>,
     commit_sink: Option<CommitSink>,
     commits: Attempts,
-    commit_at: Monotonic,
+    commit_at: Wake,
 }
 
 impl std::fmt::Debug for GroupConsumer {
@@ -189,7 +190,7 @@ impl GroupConsumer {
         let (events, inbox) = inbox(usize::MAX);
         let purpose = format!("group {}", config.client_id);
         let mut random = env.rng(&purpose);
-        let commit_at = env.mono() + config.auto_commit_interval;
+        let commit_at = Wake::after(env.mono(), config.auto_commit_interval, &offsets::AUTO_COMMIT);
         let id = match config.group_protocol {
             GroupProtocol::Classic => Str::EMPTY,
             GroupProtocol::Consumer => {
@@ -215,14 +216,14 @@ impl GroupConsumer {
             epoch: NONE,
             in_flight: false,
             attempts: Attempts::default(),
-            heartbeat_at: Monotonic::NEVER,
+            heartbeat_at: Wake::NEVER,
             heard: Monotonic::default(),
             rejoins: false,
             leaving: false,
             polled_at: None,
             led: Vec::new(),
             assigned_by: BTreeMap::new(),
-            watch_at: Monotonic::NEVER,
+            watch_at: Wake::NEVER,
             heartbeats: HeartbeatState::default(),
             owned: BTreeMap::new(),
             target: None,
@@ -262,14 +263,19 @@ impl GroupConsumer {
     }
 
     /// Waits for a response of the coordinator or for an event of a partition.
-    async fn wait(&mut self, until: Monotonic) -> Option<Woken> {
+    async fn wait(&mut self, until: Wake) -> Option<Woken> {
+        let env = self.cluster().env().clone();
         let Self { consumer, inbox, alarm, .. } = self;
         let mut read = pin!(consumer.next());
         let woken = poll_fn(|cx| match inbox.poll_recv(cx) {
             Poll::Ready(event) => Poll::Ready(event.map(Woken::Response)),
             Poll::Pending => read.as_mut().poll(cx).map(|event| Some(Woken::Read(event))),
         });
-        alarm.timeout_at(until, woken).await.ok().flatten()
+        let woken = alarm.timeout_at(until.at, woken).await;
+        if woken.is_err() {
+            until.report(env.mono());
+        }
+        woken.ok().flatten()
     }
 
     /// With `true`, the same member with the fetches of Java's consumer; see [`Consumer::like_java`].
@@ -355,16 +361,16 @@ impl GroupConsumer {
     }
 
     /// Does everything that can be done. Returns when to look again.
-    fn pump(&mut self) -> Monotonic {
+    fn pump(&mut self) -> Wake {
         if self.phase == Phase::Over {
-            return Monotonic::NEVER;
+            return Wake::NEVER;
         }
         let now = self.now();
         self.hand_over(now).min(self.move_offsets(now)).min(self.take_part(now))
     }
 
     /// Sends the next request about the membership if it is time. Returns when to look again.
-    fn take_part(&mut self, now: Monotonic) -> Monotonic {
+    fn take_part(&mut self, now: Monotonic) -> Wake {
         match self.config().group_protocol {
             GroupProtocol::Classic => self.take_part_classic(now),
             GroupProtocol::Consumer => self.take_part_consumer(now),

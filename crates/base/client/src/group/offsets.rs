@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use instrument::{Timer, TimerKind};
 use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use protocol::messages::{OffsetCommitRequest, OffsetCommitResponse, OffsetFetchRequest, OffsetFetchResponse};
@@ -11,14 +12,18 @@ use super::subscription::by_topic;
 use super::{Commit, CommitOutcome, Event, GroupConsumer, GroupEvent, NONE, Owned, Phase, RpcResult};
 use crate::config::{AutoOffsetReset, GroupProtocol};
 use crate::consumer::Start;
+use crate::wake::Wake;
+
+pub(super) const AUTO_COMMIT: Timer =
+    Timer::of(TimerKind::Repeat, "auto.commit.interval.ms", "the next commit of offsets");
 
 impl GroupConsumer {
     /// Sends what is due. Returns when to look again.
-    pub(super) fn move_offsets(&mut self, now: Monotonic) -> Monotonic {
-        let mut wake_at = Monotonic::NEVER;
+    pub(super) fn move_offsets(&mut self, now: Monotonic) -> Wake {
+        let mut wake_at = Wake::NEVER;
         if self.config().enable_auto_commit && !self.owned.is_empty() {
-            if self.commit_at <= now {
-                self.commit_at = now + self.config().auto_commit_interval;
+            if self.commit_at.at <= now {
+                self.commit_at = Wake::after(now, self.config().auto_commit_interval, &AUTO_COMMIT);
                 self.commit_wanted = true;
             }
             wake_at = self.commit_at;
@@ -32,18 +37,18 @@ impl GroupConsumer {
         wake_at
     }
 
-    pub(super) fn commit_offsets(&mut self, now: Monotonic) -> Monotonic {
+    pub(super) fn commit_offsets(&mut self, now: Monotonic) -> Wake {
         let places = self.owned.iter().filter_map(|(partition, owned)| Some((partition.clone(), owned.processed?)));
         let places: BTreeMap<TopicPartition, (Offset, LeaderEpoch)> = places.collect();
         if places.is_empty() || self.epoch == NONE {
             self.commit_wanted = false;
-            return Monotonic::NEVER;
+            return Wake::NEVER;
         }
         // While the member joins, its old generation is over and it has no new one.
         if self.phase != Phase::Member {
-            return Monotonic::NEVER;
+            return Wake::NEVER;
         }
-        if self.commits.not_before > now {
+        if self.commits.not_before.at > now {
             return self.commits.not_before;
         }
         let channel = match self.channel(now) {
@@ -84,7 +89,7 @@ impl GroupConsumer {
         let events = self.events.clone();
         let id = self.id.clone();
         channel.submit(request, move |result| events.post(Event::Committed(commit, id, result)));
-        Monotonic::NEVER
+        Wake::NEVER
     }
 
     fn topic_id(&self, name: &str) -> Uuid {
@@ -161,8 +166,8 @@ impl GroupConsumer {
         false
     }
 
-    fn fetch_offsets(&mut self, now: Monotonic) -> Monotonic {
-        if self.fetches.not_before > now {
+    fn fetch_offsets(&mut self, now: Monotonic) -> Wake {
+        if self.fetches.not_before.at > now {
             return self.fetches.not_before;
         }
         // The request names topics by their ids, which only the leader of a classic group knows from the start.
@@ -196,7 +201,7 @@ impl GroupConsumer {
         let events = self.events.clone();
         let epoch = self.epoch;
         channel.submit(request, move |result| events.post(Event::Fetched(now, epoch, result)));
-        Monotonic::NEVER
+        Wake::NEVER
     }
 
     pub(super) fn fetched(&mut self, asked: Monotonic, epoch: i32, result: RpcResult<OffsetFetchResponse>) {

@@ -3,11 +3,16 @@
 //! As with Java's heartbeat thread, the member keeps its session meanwhile, but takes no part in a rebalance and gives
 //! up no partition. If the work takes longer than `max.poll.interval.ms`, it leaves the group: it is evicted.
 
+use instrument::{Timer, TimerKind};
 use protocol::{Monotonic, Str};
 
 use super::{Event, GroupConsumer, GroupEvent, HeartbeatState, Phase, new_id};
 use crate::config::GroupProtocol;
 use crate::consumer::ConsumerEvent;
+use crate::wake::Wake;
+
+const POLL: Timer =
+    Timer::of(TimerKind::Timeout, "max.poll.interval.ms", "a member that works too long to leave its group");
 
 impl GroupConsumer {
     /// The same member with this `max.poll.records`.
@@ -54,10 +59,11 @@ impl GroupConsumer {
     async fn in_background(&mut self, until: Monotonic, commits: bool) -> bool {
         loop {
             let now = self.now();
-            let mut wake_at = until;
+            let mut wake_at = Wake::unnamed(until);
             if !matches!(self.phase, Phase::Away | Phase::Over) {
-                let evicted_at = self.polled_at.map_or(Monotonic::NEVER, |at| at + self.config().max_poll_interval);
-                if now < evicted_at {
+                let evicted_at =
+                    self.polled_at.map_or(Wake::NEVER, |at| Wake::after(at, self.config().max_poll_interval, &POLL));
+                if now < evicted_at.at {
                     wake_at = wake_at.min(evicted_at);
                 } else if !self.in_flight {
                     self.evict();
@@ -71,8 +77,10 @@ impl GroupConsumer {
             if now >= until || commits && !self.is_committing() {
                 return true;
             }
-            if let Ok(Some(event)) = self.alarm.timeout_at(wake_at, self.inbox.recv()).await {
-                self.event(event);
+            match self.alarm.timeout_at(wake_at.at, self.inbox.recv()).await {
+                Ok(Some(event)) => self.event(event),
+                Ok(None) => {}
+                Err(_) => wake_at.report(self.now()),
             }
         }
     }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Mutex;
 use std::time::Duration;
 
+use instrument::{Timer, TimerKind};
 use protocol::batch::BatchBuilder;
 use protocol::{Monotonic, Now, Str};
 use rand_chacha::ChaCha8Rng;
@@ -17,6 +18,9 @@ use super::sticky::Sticky;
 use crate::config::{ClientConfig, Partitioner};
 use crate::metadata::TopicMetadata;
 use crate::murmur2::partition_of_key;
+use crate::wake::Wake;
+
+const BLOCKING: Timer = Timer::of(TimerKind::Timeout, "max.block.ms", "room in the producer's buffer");
 
 /// `max.block.ms`: how long a record waits for room in the buffer of a producer that is like Java's.
 pub const MAX_BLOCK: Duration = Duration::from_secs(60);
@@ -238,8 +242,8 @@ impl Accumulator {
     }
 
     /// When the first blocked record has waited for `max.block.ms`, if any record is blocked.
-    pub(super) fn blocked_until(&self) -> Option<Monotonic> {
-        self.blocked.front().map(|first| first.since + self.max_block())
+    pub(super) fn blocked_until(&self) -> Option<Wake> {
+        self.blocked.front().map(|first| Wake::after(first.since, self.max_block(), &BLOCKING))
     }
 
     fn max_block(&self) -> Duration {

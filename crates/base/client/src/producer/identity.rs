@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use protocol::ErrorCode;
 use protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
-use protocol::{ErrorCode, Monotonic};
 use transport::client::RpcError;
 
 use crate::cluster::{Cluster, ClusterError};
 use crate::refresh::Refresh;
+use crate::wake::Wake;
 
 /// The newest id, and whether another one is wanted.
 #[derive(Default)]
@@ -25,8 +26,8 @@ impl Identity {
     }
 
     /// When to ask for an id.
-    pub(super) fn due(&self) -> Monotonic {
-        if self.requesting.wanted { self.requesting.due(Duration::MAX) } else { Monotonic::NEVER }
+    pub(super) fn due(&self) -> Wake {
+        if self.requesting.wanted { self.requesting.due(Duration::MAX) } else { Wake::NEVER }
     }
 
     /// Takes over a response. Returns an error if no later attempt can succeed.

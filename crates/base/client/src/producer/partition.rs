@@ -3,11 +3,15 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use instrument::{Timer, TimerKind};
 use protocol::batch::{Batch, BatchBuilder};
 use protocol::{Monotonic, NodeId, Str};
 
 use super::numbers::{Number, Numbers};
 use super::outcome::{Completion, SendError};
+use crate::wake::Wake;
+
+const LINGER: Timer = Timer::of(TimerKind::Delay, "linger.ms", "more records for a batch");
 
 /// Records of one partition that are sent together.
 pub(super) struct PendingBatch {
@@ -71,7 +75,7 @@ pub(super) struct PartitionQueue {
     /// The leader to which the last batch was sent.
     pub(super) sent_to: NodeId,
     /// The earliest time of the next attempt, after a failure.
-    pub(super) not_before: Monotonic,
+    pub(super) not_before: Wake,
     /// How many requests in a row had no room for its next batch.
     pub(super) left_out: u32,
     /// The sequence numbers, for an idempotent producer.
@@ -100,7 +104,7 @@ impl PartitionQueue {
             open: None,
             in_flight: 0,
             sent_to: NodeId::NONE,
-            not_before: Monotonic::default(),
+            not_before: Wake::default(),
             left_out: 0,
             numbers: Numbers::new(),
         }
@@ -121,10 +125,10 @@ impl PartitionQueue {
     }
 
     /// When the next batch may be sent, as far as that depends on the time.
-    pub(super) fn due(&self, rules: SendRules) -> Monotonic {
+    pub(super) fn due(&self, rules: SendRules) -> Wake {
         let ready = match &self.open {
-            Some(open) if self.full.is_empty() => open.since + rules.linger,
-            _ => Monotonic::default(),
+            Some(open) if self.full.is_empty() => Wake::after(open.since, rules.linger, &LINGER),
+            _ => Wake::default(),
         };
         ready.max(self.not_before)
     }

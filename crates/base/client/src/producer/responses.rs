@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use instrument::{Timer, TimerKind};
 use protocol::messages::ProduceResponse;
 use protocol::messages::produce_response::PartitionProduceResponse;
 use protocol::{ErrorCode, LeaderEpoch, Monotonic, NodeId, Offset, Timestamp, Uuid};
@@ -11,8 +12,12 @@ use transport::client::RpcError;
 use super::accumulator::with;
 use super::outcome::{Completion, Delivered, Outcome, SendError, is_retriable, proves_absence, rpc_proves_absence};
 use super::partition::PendingBatch;
+use super::sender::DELIVERY;
 use super::sender::{InFlight, Produced, Sender, Sent};
 use crate::metadata::address;
+use crate::wake::Wake;
+
+const THROTTLE: Timer = Timer::fixed(TimerKind::Delay, "the throttle of a quota");
 
 impl Sender {
     /// Handles the outcome of a request.
@@ -35,7 +40,8 @@ impl Sender {
             }
             Ok(Produced::Response(response)) => {
                 if let Ok(wait_ms @ 1..) = u64::try_from(response.throttle_time_ms) {
-                    self.throttled_until.insert(node, self.now() + Duration::from_millis(wait_ms));
+                    self.throttled_until
+                        .insert(node, Wake::after(self.now(), Duration::from_millis(wait_ms), &THROTTLE));
                 }
                 let endpoints: BTreeMap<NodeId, _> = response
                     .node_endpoints
@@ -132,7 +138,7 @@ impl Sender {
             return self.give_up(sent);
         }
         instrument::sometimes!("producer_retried");
-        let not_before = now + config.backoff().after(sent.batch.attempts, &mut self.random);
+        let not_before = config.backoff().wake(now, sent.batch.attempts, &mut self.random);
         with(&self.shared, |accumulator| accumulator.partitions[sent.slot].not_before = not_before);
         self.again(sent);
     }
@@ -188,13 +194,13 @@ impl Sender {
 
     /// Gives the records in flight whose `delivery.timeout.ms` is over their outcome. Their batches stay until their
     /// requests end, and are not sent again. Returns when the time of the next one is over.
-    pub(super) fn expire_in_flight(&mut self, now: Monotonic) -> Monotonic {
+    pub(super) fn expire_in_flight(&mut self, now: Monotonic) -> Wake {
         let timeout = self.cluster.config().delivery_timeout;
-        let mut next = Monotonic::NEVER;
+        let mut next = Wake::NEVER;
         let mut expired = Vec::new();
         for Sent { batch, .. } in self.in_flight.values_mut().flat_map(|request| &mut request.batches) {
             if now < batch.since + timeout {
-                next = next.min(batch.since + timeout);
+                next = next.min(Wake::after(batch.since, timeout, &DELIVERY));
             } else if !matches!(batch.completions.first(), Some(Completion::Reported)) {
                 let attempts = batch.attempts;
                 let first_sent = batch.first_sent;

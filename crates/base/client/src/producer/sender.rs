@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use instrument::{Timer, TimerKind};
 use protocol::batch::Codec;
 use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use protocol::messages::{ProduceRequest, ProduceResponse};
@@ -22,6 +23,10 @@ use crate::cluster::{Cluster, ClusterError};
 use crate::config::Acks;
 use crate::metadata::Metadata;
 use crate::refresh::Refresh;
+use crate::wake::Wake;
+
+pub(super) const DELIVERY: Timer =
+    Timer::of(TimerKind::Timeout, "delivery.timeout.ms", "the producer to give up a record");
 
 /// What wakes the sender.
 pub(super) enum Event {
@@ -86,7 +91,7 @@ struct Look {
     /// Whether more batches may be due after these.
     more: bool,
     /// When to look again if nothing happens before.
-    again: Monotonic,
+    again: Wake,
 }
 
 pub(super) struct Sender {
@@ -102,7 +107,7 @@ pub(super) struct Sender {
     pub(super) busy: BTreeMap<NodeId, usize>,
     /// Until when each node has last told this producer to wait. A request that was made before then would lack the
     /// partitions that become due meanwhile, and those would always come last.
-    pub(super) throttled_until: BTreeMap<NodeId, Monotonic>,
+    pub(super) throttled_until: BTreeMap<NodeId, Wake>,
     flushes: Vec<oneshot::Sender<()>>,
     pub(super) refresh: Refresh,
     pub(super) identity: Identity,
@@ -154,9 +159,12 @@ impl Sender {
 
     pub(super) async fn run(mut self) {
         let mut alarm = Alarm::new(self.cluster.env());
-        let mut wake_at = Monotonic::NEVER;
+        let mut wake_at = Wake::NEVER;
         loop {
-            let first = alarm.timeout_at(wake_at, self.inbox.recv()).await;
+            let first = alarm.timeout_at(wake_at.at, self.inbox.recv()).await;
+            if first.is_err() {
+                wake_at.report(self.now());
+            }
             let mut next = first.ok().flatten();
             while let Some(event) = next {
                 self.event(event);
@@ -192,7 +200,7 @@ impl Sender {
 
     /// Sends every batch that is due. Returns when to look again, which is always later than now: batches that are due
     /// by then have been sent, or wait for an event.
-    fn drain(&mut self) -> Monotonic {
+    fn drain(&mut self) -> Wake {
         let now = self.now();
         let is_like_java = with(&self.shared, |accumulator| accumulator.is_like_java);
         let was_throttled = !self.throttled_until.is_empty();
@@ -211,14 +219,14 @@ impl Sender {
                 break again;
             }
         };
-        again = self.throttled_until.values().copied().filter(|until| *until > now).fold(again, Monotonic::min);
+        again = self.throttled_until.values().copied().filter(|until| until.at > now).fold(again, Wake::min);
         // The timeout of a request does not limit its wait for a quota.
         if is_like_java || was_throttled {
             again = again.min(self.expire_in_flight(now));
         }
-        again = again.min(with(&self.shared, |accumulator| accumulator.blocked_until()).unwrap_or(Monotonic::NEVER));
+        again = again.min(with(&self.shared, |accumulator| accumulator.blocked_until()).unwrap_or(Wake::NEVER));
         let again = again.min(self.request_metadata(now)).min(self.identify(now));
-        assert!(again > now, "the producer would look again at once, for ever");
+        assert!(again.at > now, "the producer would look again at once, for ever");
         again
     }
 
@@ -228,7 +236,7 @@ impl Sender {
         let config = cluster.config();
         let metadata = cluster.metadata();
         let rules = self.rules;
-        let mut look = Look { ended: Vec::new(), more: false, again: Monotonic::NEVER };
+        let mut look = Look { ended: Vec::new(), more: false, again: Wake::NEVER };
         let mut unsent = Vec::new();
         let mut slots = std::mem::take(&mut self.slots);
         let shared = Arc::clone(&self.shared);
@@ -237,7 +245,7 @@ impl Sender {
             self.refresh.wanted |= accumulator.topics_wanted();
             unsent = accumulator.expire_waiting(|since| since + config.delivery_timeout <= now);
             if let Some(oldest) = accumulator.oldest_waiting() {
-                look.again = oldest + config.delivery_timeout;
+                look.again = Wake::after(oldest, config.delivery_timeout, &DELIVERY);
             }
             let is_urgent = !self.flushes.is_empty() || accumulator.blocked_until().is_some();
             let mut lingering = Vec::new();
@@ -270,14 +278,14 @@ impl Sender {
                     accumulator.active.remove(&slot);
                     continue;
                 };
-                look.again = look.again.min(next.since + config.delivery_timeout);
+                look.again = look.again.min(Wake::after(next.since, config.delivery_timeout, &DELIVERY));
                 let due = if is_urgent { queue.not_before } else { queue.due(rules) };
-                if due <= now {
+                if due.at <= now {
                     look.more |= self.load(accumulator, slot, &metadata, Boarding::Due, now);
                     continue;
                 }
                 look.again = look.again.min(due);
-                if accumulator.is_like_java && queue.not_before <= now {
+                if accumulator.is_like_java && queue.not_before.at <= now {
                     lingering.push(slot);
                 }
             }
@@ -313,7 +321,7 @@ impl Sender {
         let busy = self.busy.get(&leader).copied().unwrap_or(0);
         if why == Boarding::Along && place.is_err()
             || busy >= config.max_in_flight_requests_per_connection
-            || self.throttled_until.get(&leader).is_some_and(|until| *until > now)
+            || self.throttled_until.get(&leader).is_some_and(|until| until.at > now)
             || !queue.may_send(leader, rules)
         {
             return false;
@@ -463,9 +471,9 @@ impl Sender {
     }
 
     /// Asks for metadata if it is time. Returns when to look again.
-    fn request_metadata(&mut self, now: Monotonic) -> Monotonic {
+    fn request_metadata(&mut self, now: Monotonic) -> Wake {
         let due = self.refresh.due(self.cluster.config().metadata_max_age);
-        if due > now {
+        if due.at > now {
             return due;
         }
         let topics = with(&self.shared, |accumulator| {
@@ -474,7 +482,7 @@ impl Sender {
             topics
         });
         if topics.is_empty() {
-            return Monotonic::NEVER;
+            return Wake::NEVER;
         }
         self.refresh.begin();
         let cluster = self.cluster.clone();
@@ -483,7 +491,7 @@ impl Sender {
             let result = cluster.refresh(&topics).await;
             events.post(Event::Refreshed(result));
         });
-        Monotonic::NEVER
+        Wake::NEVER
     }
 
     fn refreshed(&mut self, result: &Result<Arc<Metadata>, ClusterError>) {
@@ -510,9 +518,9 @@ impl Sender {
     }
 
     /// Asks for a producer id if one is wanted and it is time. Returns when to look again.
-    fn identify(&mut self, now: Monotonic) -> Monotonic {
+    fn identify(&mut self, now: Monotonic) -> Wake {
         let due = self.identity.due();
-        if due > now {
+        if due.at > now {
             return due;
         }
         self.identity.requesting.begin();
@@ -521,7 +529,7 @@ impl Sender {
         self.cluster.env().spawn_detached("producer-id", async move {
             events.post(Event::Identified(identity::request_id(&cluster).await));
         });
-        Monotonic::NEVER
+        Wake::NEVER
     }
 
     fn identified(&mut self, response: Result<i64, ClusterError>) {

@@ -2,12 +2,17 @@
 
 use std::time::Duration;
 
+use instrument::{Timer, TimerKind};
 use protocol::{ApiKey, ErrorCode, Request, Str};
 use rand_chacha::ChaCha8Rng;
 use transport::client::{Channel, RpcError};
 
+use crate::backoff::RETRY;
 use crate::cluster::{Cluster, ClusterError, Coordinated};
 use crate::producer::SendError;
+use crate::wake::Wake;
+
+const ADD_AGAIN: Timer = Timer::fixed(TimerKind::Repeat, "the next attempt to add a partition to a transaction");
 
 /// The pause of Java's producer while the last transaction keeps a partition from joining the next one.
 const ADD_PARTITIONS_BACKOFF: Duration = Duration::from_millis(20);
@@ -58,14 +63,16 @@ impl Coordinator {
                 return Err(error.into());
             }
             failures += 1;
+            let now = self.cluster.env().mono();
             let pause = match (R::KEY, error) {
-                _ if !self.is_like_java => self.cluster.config().backoff().after(failures, &mut self.random),
+                _ if !self.is_like_java => self.cluster.config().backoff().wake(now, failures, &mut self.random),
                 (ApiKey::AddPartitionsToTxn, ClusterError::Code(ErrorCode::ConcurrentTransactions)) => {
-                    ADD_PARTITIONS_BACKOFF
+                    Wake::after(now, ADD_PARTITIONS_BACKOFF, &ADD_AGAIN)
                 }
-                _ => self.cluster.config().retry_backoff,
+                _ => Wake::after(now, self.cluster.config().retry_backoff, &RETRY),
             };
-            self.cluster.env().sleep(pause).await;
+            self.cluster.env().sleep_until(pause.at).await;
+            pause.report(self.cluster.env().mono());
         }
     }
 

@@ -8,12 +8,21 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use config::{Config, Voter};
-use protocol::{Monotonic, NodeId, Request, Str};
+use instrument::{Timer, TimerKind};
+use protocol::{ApiKey, Monotonic, NodeId, Request, Str};
 use runtime::credentials::Peer;
 use runtime::{Address, Env};
-use transport::client::{Channel, ChannelOptions, ClientOptions, RpcError};
+use transport::client::{Channel, ChannelOptions, ChannelTimers, ClientOptions, RpcError};
 
 use crate::quorum;
+
+const SOCKET: Timer =
+    Timer::of(TimerKind::Timeout, "controller.socket.timeout.ms", "a controller that does not respond");
+const HEARTBEAT: Timer =
+    Timer::of(TimerKind::Timeout, "broker.heartbeat.interval.ms", "a controller that does not respond to a heartbeat");
+const GIVING_UP: Timer = Timer::fixed(TimerKind::Timeout, "a controller that does not respond in time");
+const RETRY: Timer = Timer::fixed(TimerKind::Repeat, "the next attempt to reach a controller");
+const TIMERS: ChannelTimers = ChannelTimers { connect: SOCKET, ..ChannelTimers::of_node(SOCKET) };
 
 /// The options of a channel to the controller.
 #[derive(Clone, Debug)]
@@ -107,18 +116,28 @@ impl ControllerChannel {
             instrument::sometimes!("controller_unknown");
             return Attempt::Again;
         };
-        let until = give_up.min(self.env.mono() + self.options.request_timeout);
+        let began = self.env.mono();
+        let until = give_up.min(began + self.options.request_timeout);
+        let timer = match R::KEY {
+            _ if until < give_up => &SOCKET,
+            ApiKey::BrokerHeartbeat | ApiKey::BrokerRegistration => &HEARTBEAT,
+            _ => &GIVING_UP,
+        };
         let connection = match self.env.timeout_at(until, channel.connection()).await {
             Ok(Ok(connection)) => connection,
             Ok(Err(error)) if !error.is_disconnect() => return Attempt::Hopeless(error),
-            Ok(Err(_)) | Err(_) => return Attempt::Again,
+            Ok(Err(_)) => return Attempt::Again,
+            Err(_) => {
+                timer.ran_out(self.env.mono().since(began));
+                return Attempt::Again;
+            }
         };
         let version = match connection.version(R::KEY) {
             Ok(version) => version,
             Err(error) => return Attempt::Hopeless(error),
         };
         let patience = until.since(self.env.mono());
-        match connection.send_within(request, version, patience).await {
+        match connection.send_timed(request, version, patience, timer).await {
             Ok(response) => Attempt::Answer(response),
             Err(error) if error.is_disconnect() => {
                 instrument::sometimes!("controller_request_lost");
@@ -140,8 +159,12 @@ impl ControllerChannel {
 
     /// Waits before the next attempt. Returns `false` if there is no time left for one.
     pub async fn back_off(&self, give_up: Monotonic) -> bool {
-        let next = self.env.mono() + self.options.retry_backoff;
+        let began = self.env.mono();
+        let next = began + self.options.retry_backoff;
         self.env.sleep_until(next.min(give_up)).await;
+        if began < give_up {
+            RETRY.ran_out(self.env.mono().since(began));
+        }
         next < give_up
     }
 
@@ -164,7 +187,7 @@ impl ControllerChannel {
         if let Some((_, former)) = self.current.take() {
             former.disconnect();
         }
-        let channel = Channel::to(Peer::Controller, &self.env, address, options);
+        let channel = Channel::timed(Peer::Controller, &self.env, address, options, &TIMERS);
         self.current = Some((leader, channel.clone()));
         Some(channel)
     }

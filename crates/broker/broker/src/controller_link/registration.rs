@@ -24,6 +24,7 @@ use std::time::Duration;
 use config::Config;
 use config::release::Release;
 use config::secure::Protocol;
+use instrument::{Timer, TimerKind};
 use metadata::controller::ReplicaLimit;
 use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use protocol::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
@@ -39,6 +40,10 @@ use super::status::{BrokerState, BrokerStatus, Shared};
 use crate::file_budget::FileBudget;
 use crate::image::ImageCell;
 use crate::quorum;
+
+const NEXT_BEAT: Timer =
+    Timer::of(TimerKind::Repeat, "broker.heartbeat.interval.ms", "a broker's next heartbeat or attempt to register");
+const EARLY_BEAT: Timer = Timer::fixed(TimerKind::Repeat, "the next heartbeat of a broker that starts or stops");
 
 /// Called when the broker cannot register. In Kafka the process ends then.
 pub type OnFatal = Box<dyn Fn(String) + Send>;
@@ -227,7 +232,9 @@ impl Life {
                 (self.on_fatal)(why);
                 return false;
             }
-            if !self.wait_until((sent_at + self.interval).min(give_up), inbox).await || self.shutdown.is_some() {
+            if !self.wait_until((sent_at + self.interval).min(give_up), NEXT_BEAT, inbox).await
+                || self.shutdown.is_some()
+            {
                 return false;
             }
         }
@@ -258,7 +265,8 @@ impl Life {
                 );
                 return;
             }
-            if !self.wait_until(sent_at + pause, inbox).await {
+            let timer = if pause == self.interval { NEXT_BEAT } else { EARLY_BEAT };
+            if !self.wait_until(sent_at + pause, timer, inbox).await {
                 return;
             }
         }
@@ -290,7 +298,8 @@ impl Life {
 
     /// Waits and receives messages. Returns early if a message requires a heartbeat, and returns `false` if no message
     /// can arrive any more.
-    async fn wait_until(&mut self, at: Monotonic, inbox: &mut Inbox<Message>) -> bool {
+    async fn wait_until(&mut self, at: Monotonic, timer: Timer, inbox: &mut Inbox<Message>) -> bool {
+        let began = self.env.mono();
         loop {
             match self.env.timeout_at(at, inbox.recv()).await {
                 Ok(Some(message)) => {
@@ -299,7 +308,12 @@ impl Life {
                     }
                 }
                 Ok(None) => return false,
-                Err(_) => return true,
+                Err(_) => {
+                    if began < at {
+                        timer.ran_out(self.env.mono().since(began));
+                    }
+                    return true;
+                }
             }
         }
     }

@@ -4,14 +4,22 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use instrument::{Timer, TimerKind};
 use protocol::NodeId;
 use raft::{Correlation, Failure, Request, Response};
 use runtime::credentials::Peer;
 use runtime::{Address, Env, Post};
-use transport::client::{Channel, ChannelOptions, ClientOptions, RpcError};
+use transport::client::{Channel, ChannelOptions, ChannelTimers, ClientOptions, RpcError};
 
 use super::message::Message;
 use super::wire::{Identity, learn_endpoints};
+
+const REQUEST: Timer =
+    Timer::of(TimerKind::Timeout, "controller.quorum.request.timeout.ms", "a voter that does not respond");
+const RECONNECT: Timer =
+    Timer::of(TimerKind::Repeat, "controller.quorum.retry.backoff.ms", "the next attempt to connect to a voter");
+const TIMERS: ChannelTimers =
+    ChannelTimers { connect: REQUEST, request: REQUEST, backoff: RECONNECT, backoff_max: RECONNECT };
 
 pub struct Peers {
     env: Env,
@@ -48,7 +56,7 @@ impl Peers {
         {
             return Some(channel.clone());
         }
-        let channel = Channel::to(Peer::Controller, &self.env, address.clone(), self.options.clone());
+        let channel = Channel::timed(Peer::Controller, &self.env, address.clone(), self.options.clone(), &TIMERS);
         if let Some((_, former)) = self.channels.insert(node, (address, channel.clone())) {
             former.disconnect();
         }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use config::values::BrokerValues;
 use config::{Config, RecordValidation};
+use instrument::{Timer, TimerKind};
 use log::Retention;
 use log::cleaning::CleaningRules;
 use metadata::configs::{Inherited, set};
@@ -13,6 +14,7 @@ use protocol::batch::{Codec, Rules, TimestampType};
 use protocol::{Str, Timestamp};
 use replication::PartitionConfig;
 use storage::LogConfig;
+use transport::client::ChannelTimers;
 
 // Released names.
 #[doc(hidden)]
@@ -135,6 +137,24 @@ pub fn producer_expiration(image: &Image, config: &Config) -> Duration {
 pub(crate) fn fetch_timeout(config: &Config) -> Duration {
     let request = config.numbers.request_timeout_ms.max(config.numbers.replica_fetch_wait_max_ms * 2);
     Config::ms(config.chosen("replica.socket.timeout.ms").map_or(request, |socket| socket.min(request)))
+}
+
+/// The timers of a follower's connection, with the property that decides [`fetch_timeout`].
+pub(crate) fn fetch_timers(config: &Config) -> &'static ChannelTimers {
+    const WHAT: &str = "a leader that does not respond to its follower";
+    const SOCKET: ChannelTimers =
+        ChannelTimers::of_node(Timer::of(TimerKind::Timeout, "replica.socket.timeout.ms", WHAT));
+    const REQUEST: ChannelTimers = ChannelTimers::of_node(Timer::of(TimerKind::Timeout, "request.timeout.ms", WHAT));
+    const WAIT: ChannelTimers =
+        ChannelTimers::of_node(Timer::of(TimerKind::Timeout, "replica.fetch.wait.max.ms", WHAT));
+    let timeout = fetch_timeout(config);
+    if config.chosen("replica.socket.timeout.ms").map(Config::ms) == Some(timeout) {
+        &SOCKET
+    } else if Config::ms(config.numbers.request_timeout_ms) == timeout {
+        &REQUEST
+    } else {
+        &WAIT
+    }
 }
 
 /// `replica.fetch.backoff.ms`.

@@ -4,6 +4,7 @@
 use std::sync::atomic::Ordering;
 
 use coordinator::{Coordinator, transactions};
+use instrument::{Timer, TimerKind};
 use protocol::Monotonic;
 use replication::Event;
 use runtime::{Alarm, Elapsed, Inbox, Observation, Turn, Work};
@@ -15,6 +16,9 @@ use super::message::ShardMessage;
 use super::partition::waiting::UnverifiedCommit;
 use super::requests::fetch::FetchEvent;
 use super::state::{Shard, Slot};
+
+const DISK_AGAIN: Timer =
+    Timer::fixed(TimerKind::Repeat, "the next attempt to write to a disk that was full or failed");
 
 /// The largest number of messages before the shard looks after the partitions that changed.
 const BATCH: usize = 256;
@@ -205,6 +209,7 @@ impl Shard {
                 hosted.timer = None;
                 hosted.flush_if_due(now.mono);
                 if hosted.retry_at.is_some_and(|due| due <= now.mono) {
+                    DISK_AGAIN.ran_out(super::opening::RETRY);
                     hosted.retry(&mut self.ctx);
                 }
                 hosted.run(&mut self.ctx, Event::Tick);
@@ -214,6 +219,7 @@ impl Shard {
         self.expire_producers();
         self.retain();
         if self.admission.retry_at <= now.mono {
+            DISK_AGAIN.ran_out(super::opening::RETRY);
             self.open_postponed();
         }
         let recovery_points = self.next_recovery_points <= now.mono;

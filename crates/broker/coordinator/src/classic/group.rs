@@ -65,6 +65,8 @@ pub struct Group {
     pub unsynced: BTreeSet<Str>,
     /// When these are removed.
     pub sync_until: Monotonic,
+    /// When the last wait for joins or syncs began.
+    pub reminder_set_at: Monotonic,
     /// When the present state began.
     pub since: Timestamp,
 }
@@ -85,6 +87,7 @@ impl Group {
             joined: 0,
             unsynced: BTreeSet::new(),
             sync_until: Monotonic::NEVER,
+            reminder_set_at: Monotonic::default(),
             since,
         }
     }

@@ -2,12 +2,21 @@
 
 use std::time::Duration;
 
+use instrument::{Timer, TimerKind};
 use protocol::{Bytes, ErrorCode, Monotonic, Str};
 
 use super::group::{First, Group, Phase};
 use crate::alarms::Alarm;
 use crate::core::Core;
 use crate::request::{Response, join_error, sync_error};
+
+const SESSION: Timer = Timer::of(TimerKind::Silence, "session.timeout.ms", "the session of a silent member to end");
+const NEWCOMER: Timer = Timer::fixed(TimerKind::Timeout, "the end of the first JoinGroup of a member");
+const JOINS: Timer = Timer::of(TimerKind::Timeout, "max.poll.interval.ms", "members that do not join again");
+const SYNCS: Timer =
+    Timer::of(TimerKind::Timeout, "max.poll.interval.ms", "members that do not ask for their assignment");
+const FIRST_JOINS: Timer =
+    Timer::of(TimerKind::Delay, "group.initial.rebalance.delay.ms", "more members of a new group");
 
 /// After this time the first JoinGroup request of a member is answered with an error, because its client may be gone:
 /// the coordinator does not notice that while the request waits.
@@ -116,7 +125,8 @@ impl Group {
         }
     }
 
-    fn remind(&self, core: &mut Core, at: Monotonic) {
+    fn remind(&mut self, core: &mut Core, at: Monotonic) {
+        self.reminder_set_at = core.now.mono;
         core.alarm(at, Alarm::Phase { group: self.name.clone() });
     }
 
@@ -126,6 +136,8 @@ impl Group {
         if let Phase::Preparing { until, first } = self.phase
             && until <= now
         {
+            let timer = if first.is_some() { FIRST_JOINS } else { JOINS };
+            timer.ran_out(now.since(self.reminder_set_at));
             match first {
                 Some(First { more_came: true, delay, left }) if left > Duration::ZERO => {
                     let next = core.config.classic.initial_rebalance_delay.min(left);
@@ -142,6 +154,7 @@ impl Group {
             let late = std::mem::take(&mut self.unsynced);
             if !late.is_empty() && !instrument::planted!(no_sync_timeout) {
                 instrument::sometimes!("member_too_late_to_sync");
+                SYNCS.ran_out(now.since(self.reminder_set_at));
                 for id in late.iter() {
                     self.remove(id);
                 }
@@ -201,6 +214,12 @@ impl Group {
             return self.renew_session(core, id);
         }
         instrument::sometimes!("group_session_expired");
+        let late = now.since(member.session_until);
+        if member.is_new {
+            NEWCOMER.ran_out(NEWCOMER_WAITS + late);
+        } else {
+            SESSION.ran_out(member.session_timeout + late);
+        }
         self.drop_member(core, id);
         match self.phase {
             Phase::Completing | Phase::Stable => self.prepare(core),

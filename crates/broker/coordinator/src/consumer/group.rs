@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use instrument::{Timer, TimerKind};
 use protocol::messages::{
     ConsumerGroupCurrentMemberAssignmentValue as Assignment, ConsumerGroupMemberMetadataValue as Subscription,
     ConsumerGroupMetadataValue as Epoch, ConsumerGroupRegularExpressionValue as Resolved,
@@ -19,6 +20,13 @@ use crate::alarms::Alarm;
 use crate::core::Core;
 use crate::event::{GroupChange, GroupState};
 use crate::record::{MemberKey, Record, RegexKey};
+
+const SESSION: Timer =
+    Timer::of(TimerKind::Silence, "group.consumer.session.timeout.ms", "the session of a silent member to end");
+const CLASSIC_SESSION: Timer =
+    Timer::of(TimerKind::Silence, "session.timeout.ms", "the session of a silent member to end");
+const REBALANCE: Timer =
+    Timer::of(TimerKind::Timeout, "max.poll.interval.ms", "a member that does not follow a rebalance");
 
 /// The epoch of a group and of its target assignment before the first record.
 pub const FIRST_EPOCH: i32 = 1;
@@ -212,6 +220,19 @@ impl Group {
         let time = if instrument::planted!(revocation_ends_early) { time / 4 } else { time };
         let until = if must { core.now.mono + time } else { Monotonic::NEVER };
         self.set_clock(core, id, |clock| clock.revocation = until);
+    }
+
+    /// Reports the timer of a member whose first deadline has passed.
+    pub fn report_timer(&self, core: &Core, id: &Str) {
+        let (Some(clock), Some(member)) = (self.clocks.get(id), self.member(core, id)) else { return };
+        let late = core.now.mono.since(clock.first());
+        if clock.session > core.now.mono {
+            REBALANCE.ran_out(late + crate::classic::milliseconds(member.rebalance_timeout_ms));
+        } else if let Some(classic) = &member.classic_member_metadata {
+            CLASSIC_SESSION.ran_out(late + crate::classic::milliseconds(classic.session_timeout_ms));
+        } else {
+            SESSION.ran_out(late + settings::session(core, &self.name));
+        }
     }
 
     /// Changes the deadlines of a member. An alarm rings at the first of them or earlier.

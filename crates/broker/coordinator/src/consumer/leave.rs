@@ -88,6 +88,7 @@ impl Groups {
         } else {
             instrument::sometimes!("consumer_too_late");
         }
+        group.report_timer(core, id);
         self.remove_members(core, classic, name, std::slice::from_ref(id));
         self.end(core, classic, name);
     }

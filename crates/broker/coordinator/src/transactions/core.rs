@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use instrument::{Timer, TimerKind};
 use metadata::Image;
 use metadata::feature::TRANSACTION_VERSION;
 use protocol::{ErrorCode, Monotonic, Now, Offset, Str};
@@ -14,6 +15,9 @@ use super::request::Response;
 use super::table::{Found, Table};
 use crate::event::Token;
 use crate::journal::{Journal, Limits, Oversized};
+
+const COMMIT: Timer =
+    Timer::of(TimerKind::Timeout, "request.timeout.ms", "a transaction's coordinator to give up a write");
 
 /// See the module's documentation.
 #[derive(Debug)]
@@ -143,7 +147,9 @@ impl Core {
     /// Responds to the requests whose commit takes too long. Their ids go on answering CONCURRENT_TRANSACTIONS until
     /// the record is committed or refused.
     pub fn give_up(&mut self) {
-        self.journal.give_up(self.now);
+        if self.journal.give_up(self.now) > 0 {
+            COMMIT.ran_out(self.config.append_timeout);
+        }
     }
 
     /// Responds to all requests that wait.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use instrument::{Timer, TimerKind};
 use metadata::Image;
 use protocol::{ErrorCode, LeaderEpoch, Monotonic, Now, Offset, Str};
 
@@ -18,6 +19,12 @@ use super::table::Found;
 use super::{add, admin, end, init, upkeep};
 use crate::event::Token;
 use crate::journal::Oversized;
+
+const HOLD: Timer = Timer::of(
+    TimerKind::Timeout,
+    "add.partitions.to.txn.retry.backoff.max.ms",
+    "the former transaction of a producer to end",
+);
 
 /// The coordinator of the transactional ids whose records are in one partition of `__transaction_state`. See the
 /// module's documentation.
@@ -254,6 +261,9 @@ impl Coordinator {
             return;
         }
         let now = self.core.now.mono;
+        if self.held.first().is_some_and(|(until, _)| *until <= now) {
+            HOLD.ran_out(self.core.config.hold);
+        }
         self.release_until(now);
         if self.timeouts_at <= now {
             self.timeouts_at = now + self.core.config.timeout_check;

@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use instrument::{Timer, TimerKind};
 use protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use protocol::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use protocol::{ErrorCode, LeaderEpoch, Monotonic, NodeId, Str, TopicPartition};
@@ -13,6 +14,8 @@ use protocol::{ErrorCode, LeaderEpoch, Monotonic, NodeId, Str, TopicPartition};
 use super::core::Core;
 use super::event::{Effect, Flight};
 use super::record::{NO_ID, Phase, Transaction};
+
+const RETRY: Timer = Timer::fixed(TimerKind::Repeat, "the next attempt to write a transaction's markers");
 
 /// The partitions of some transactions, by transactional id.
 type Targets = BTreeMap<Str, BTreeSet<TopicPartition>>;
@@ -138,6 +141,7 @@ impl Markers {
     /// Tries again what has failed.
     pub fn tick(&mut self, core: &mut Core) {
         if self.retry_at.is_some_and(|at| at <= core.now.mono) {
+            RETRY.ran_out(core.config.retry_backoff);
             self.retry_at = None;
             for (id, partitions) in std::mem::take(&mut self.failed) {
                 self.route(core, id, partitions);

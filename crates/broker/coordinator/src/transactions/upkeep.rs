@@ -3,11 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use instrument::{Timer, TimerKind};
 use protocol::{ErrorCode, Monotonic, Str};
 
 use super::core::Core;
 use super::end::prepare;
 use super::record::{NO_EPOCH, Phase, Transaction};
+
+const TRANSACTION: Timer = Timer::of(TimerKind::Timeout, "transaction.timeout.ms", "an open transaction to be aborted");
 
 /// Aborts an open transaction and gives its producer's id a higher epoch, so that the producer can write no more.
 pub fn fence(core: &mut Core, id: &str, before: Transaction) -> Result<(), ErrorCode> {
@@ -44,6 +47,8 @@ pub fn end_overdue(core: &mut Core, open: &mut Open) -> bool {
         open.insert(id.clone(), (which, seen));
         let timeout = Duration::from_millis(it.timeout_ms.unsigned_abs().into());
         if it.started.saturating_add(it.timeout_ms.into()) < now.wall.0 || seen + timeout < now.mono {
+            let by_wall_clock = u64::try_from(now.wall.0.saturating_sub(it.started)).unwrap_or(0);
+            TRANSACTION.ran_out(Duration::from_millis(by_wall_clock).max(now.mono.since(seen)));
             overdue.push((id.clone(), it.clone()));
         }
     }

@@ -15,6 +15,7 @@
 
 use std::collections::BTreeSet;
 
+use instrument::{Timer, TimerKind};
 use protocol::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use protocol::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
 use protocol::messages::broker_registration_change_record::BrokerRegistrationChangeRecord;
@@ -34,6 +35,9 @@ use super::request::{heartbeat_refused, registration_refused};
 use super::session::Session;
 use crate::broker::{FENCE, UNFENCE};
 use crate::feature::{self, METADATA_VERSION};
+
+const SESSION: Timer =
+    Timer::of(TimerKind::Silence, "broker.session.timeout.ms", "the session of a silent broker to end");
 
 /// The state of a broker after a heartbeat.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -303,6 +307,9 @@ impl Work<'_> {
     pub(super) fn fence_one_expired(&mut self) -> bool {
         let Some(id) = self.expired().next() else { return false };
         instrument::sometimes!("broker_session_expired");
+        if let Some(session) = self.active.sessions.get(&id) {
+            SESSION.ran_out_for(id.0, self.now.mono.since(session.contact));
+        }
         self.fence(id);
         true
     }

@@ -50,7 +50,7 @@ mod topics;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use instrument::Scale;
+use instrument::{Scale, Timer, TimerKind};
 use protocol::messages::abort_transaction_record::AbortTransactionRecord;
 use protocol::messages::no_op_record::NoOpRecord;
 use protocol::{ErrorCode, LeaderEpoch, MetadataRecord as Record, Monotonic, NodeId, Now, Offset, Str};
@@ -71,6 +71,16 @@ use crate::level::MetadataVersion;
 // Released names.
 #[doc(hidden)]
 pub use event::AppendId as Ticket;
+
+const IDLE: Timer =
+    Timer::of(TimerKind::Repeat, "metadata.max.idle.interval.ms", "the next record of an idle controller");
+const BALANCE: Timer =
+    Timer::of(TimerKind::Repeat, "leader.imbalance.check.interval.seconds", "the next election of preferred leaders");
+const UNCLEAN: Timer = Timer::of(
+    TimerKind::Repeat,
+    "unclean.leader.election.interval.ms",
+    "the next look for partitions without a leader",
+);
 
 /// The number of ids in a block of producer ids (KIP-730).
 pub const PRODUCER_IDS_BLOCK: i32 = 1000;
@@ -425,6 +435,7 @@ impl Work<'_> {
         if let Some(interval) = self.config.idle_interval
             && now >= self.active.next_idle
         {
+            IDLE.ran_out(interval);
             self.push(NoOpRecord::default().into());
             self.finish(None, out);
             self.active.next_idle = now + interval;
@@ -432,14 +443,17 @@ impl Work<'_> {
         if let Some(interval) = self.config.leader_imbalance_check_interval
             && now >= self.active.next_balance
         {
+            BALANCE.ran_out(interval);
             let more = self.elect_preferred_leaders();
             self.finish(None, out);
             self.active.next_balance = now + if more { MORE_WORK_PAUSE } else { interval };
         }
         if now >= self.active.next_unclean {
+            let interval = Scale::UncleanElectionMs.limit_time(self.config.unclean_election_interval);
+            UNCLEAN.ran_out(interval);
             self.elect_missing_leaders();
             self.finish(None, out);
-            self.active.next_unclean = now + Scale::UncleanElectionMs.limit_time(self.config.unclean_election_interval);
+            self.active.next_unclean = now + interval;
         }
     }
 }

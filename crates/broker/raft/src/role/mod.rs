@@ -11,6 +11,7 @@ pub mod resigned {}
 pub mod unattached {}
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use log::SnapshotId;
 use protocol::{Monotonic, NodeId, Offset};
@@ -95,6 +96,8 @@ pub(crate) struct Candidate {
 pub(crate) struct Follower {
     /// When the voter stands for election. Every valid response of the leader moves the deadline. An observer has none.
     pub(crate) deadline: Option<Monotonic>,
+    /// The length of the wait for the deadline, if the leader has resigned and named its successors.
+    pub(crate) succession_wait: Option<Duration>,
     /// Whether the leader has responded to a valid fetch. The node then refuses pre-votes (KIP-996).
     pub(crate) has_fetched: bool,
     /// The leader's last high watermark, which is applied when the log is settled.

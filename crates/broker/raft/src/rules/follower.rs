@@ -14,7 +14,13 @@ impl Quorum {
     pub(crate) fn become_follower(&mut self, now: Now, epoch: LeaderEpoch, leader: NodeId, out: &mut Effects) {
         let deadline = self.config.is_voter().then(|| now.mono + self.config.fetch_timeout);
         let voted = if epoch == self.election.epoch { self.election.voted } else { None };
-        let role = Follower { deadline, has_fetched: false, leader_high_watermark: None, download: None };
+        let role = Follower {
+            deadline,
+            succession_wait: None,
+            has_fetched: false,
+            leader_high_watermark: None,
+            download: None,
+        };
         self.enter(Role::Follower(role), Election { epoch, leader: Some(leader), voted }, out);
     }
 
@@ -42,6 +48,7 @@ impl Quorum {
         match &mut self.role {
             Role::Follower(role) if self.election.leader == Some(node) => {
                 role.deadline = deadline;
+                role.succession_wait = None;
                 role.has_fetched = true;
                 true
             }
@@ -148,6 +155,7 @@ impl Quorum {
                 && role.deadline.is_some()
             {
                 role.deadline = Some(now.mono + wait);
+                role.succession_wait = Some(wait);
             }
         }
         out.push(Effect::Reply { to: from, response: Response::End(self.header(error)) });

@@ -21,14 +21,20 @@ mod session;
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
+use instrument::{Timer, TimerKind};
 use protocol::{ErrorCode, LeaderEpoch, Monotonic, Now};
 
 use crate::partition::FetchPosition;
 use crate::session::SessionId;
 pub use order::{FetchOrder, FetchPart};
 use session::Session;
+
+const BACKOFF: Timer =
+    Timer::of(TimerKind::Repeat, "replica.fetch.backoff.ms", "a follower's next fetch after an error");
+const THROTTLE: Timer = Timer::fixed(TimerKind::Delay, "the throttle of replication");
 
 /// The configuration of a fetcher.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -117,6 +123,8 @@ pub struct Fetcher<K> {
     busy: usize,
     /// Invariant: the partitions in [`State::RestingUntil`].
     resting: BTreeSet<(Monotonic, K)>,
+    /// The last rest that a throttle has demanded.
+    throttled: Option<Range<Monotonic>>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -160,6 +168,7 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
             forgotten: BTreeSet::new(),
             busy: 0,
             resting: BTreeSet::new(),
+            throttled: None,
         }
     }
 
@@ -191,7 +200,7 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
             }
             FetcherEvent::Rest { partition } => self.rest_until(partition, now.mono + self.config.backoff),
             FetcherEvent::Mistrusted { partition } => self.change(partition, |followed| followed.state = State::Failed),
-            FetcherEvent::Tick => {}
+            FetcherEvent::Tick => self.report_timer(now.mono),
         }
         self.maybe_send(now, out);
     }
@@ -203,6 +212,20 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
                 followed.state = State::RestingUntil(until);
             }
         });
+    }
+
+    /// The same from `now` on, because replication exceeds its rate.
+    pub fn throttle(&mut self, partition: K, now: Monotonic, until: Monotonic) {
+        self.throttled = Some(now..until);
+        self.rest_until(partition, until);
+    }
+
+    fn report_timer(&self, now: Monotonic) {
+        match (self.deadline(), &self.throttled) {
+            (Some(due), Some(rest)) if due <= now && due == rest.end => THROTTLE.ran_out(now.since(rest.start)),
+            (Some(due), _) if due <= now => BACKOFF.ran_out(now.since(due) + self.config.backoff),
+            _ => {}
+        }
     }
 
     /// Whether a Fetch is in flight. Until its end a [`FetcherEvent::Tick`] changes nothing.

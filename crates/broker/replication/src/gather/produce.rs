@@ -2,8 +2,12 @@
 
 use std::time::Duration;
 
+use instrument::{Timer, TimerKind};
 use protocol::{ErrorCode, Monotonic, Now, Offset};
 use smallvec::{SmallVec, smallvec};
+
+const REPLICATION: Timer =
+    Timer::of(TimerKind::Timeout, "request.timeout.ms", "a leader to give up the replication of a batch");
 
 /// The outcome for one partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -72,6 +76,7 @@ impl ProduceGather {
         if self.deadline.is_none_or(|at| now.mono < at) {
             return;
         }
+        REPLICATION.ran_out(self.timeout + now.mono.since(self.deadline.unwrap_or(now.mono)));
         for part in &mut self.parts {
             if let AppendState::Appended(outcome) = *part {
                 instrument::sometimes!("produce_timed_out");

@@ -5,11 +5,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use instrument::{Timer, TimerKind};
 use protocol::{BrokerEpoch, ErrorCode, LeaderEpoch, Monotonic, NodeId, Now, Offset, PartitionEpoch};
 
 use super::effect::{AlterPartition, Effect, Effects, Fired};
 use super::event::{AlterResponse, FollowerFetch, Token, WatchKind};
 use super::replica::{PendingAppend, Replica};
+
+const LAG: Timer = Timer::of(TimerKind::Silence, "replica.lag.time.max.ms", "a follower that lags to leave the ISR");
+const ISR_CHECK: Timer = Timer::of(TimerKind::Repeat, "replica.lag.time.max.ms", "the next check of the ISR");
+const ALTER_AGAIN: Timer = Timer::fixed(TimerKind::Repeat, "the next attempt to change the ISR");
 
 /// The pause after an AlterPartition request whose result is unknown.
 const ALTER_RETRY: Duration = Duration::from_millis(50);
@@ -107,10 +112,12 @@ impl Leader {
         if let Some(pending) = &mut self.pending
             && pending.retry_at.is_some_and(|at| at <= now.mono)
         {
+            ALTER_AGAIN.ran_out(ALTER_RETRY);
             pending.retry_at = None;
             out.push(Effect::AlterPartition(pending.request.clone()));
         }
         if self.next_isr_check <= now.mono {
+            ISR_CHECK.ran_out(replica.config.lag_time_max / 2);
             self.next_isr_check = now.mono + replica.config.lag_time_max / 2;
             self.maybe_shrink(replica, now, out);
             // A replica outside the ISR may have held the high watermark, and be fenced or late by now.
@@ -334,6 +341,11 @@ impl Leader {
         };
         if !replica.isr.iter().all(stays) {
             instrument::sometimes!("isr_shrink_asked");
+            for id in replica.isr.iter().filter(|id| !stays(id)) {
+                if let Some(caught_up) = self.followers.get(id).and_then(|follower| follower.caught_up) {
+                    LAG.ran_out_for(id.0, now.mono.since(caught_up));
+                }
+            }
             let isr = replica.isr.iter().copied().filter(stays).collect();
             self.request_isr(replica, None, isr, out);
         }

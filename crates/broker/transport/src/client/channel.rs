@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex};
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
+use instrument::Timer;
 use protocol::{Monotonic, Request};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
@@ -19,6 +20,7 @@ use tokio::sync::oneshot;
 use super::connection::Connection;
 use super::error::{Reason, RpcError};
 use super::options::ClientOptions;
+use super::timers::ChannelTimers;
 
 /// How a channel connects.
 #[derive(Clone, Debug)]
@@ -92,6 +94,17 @@ impl Channel {
 
     /// The same with the credentials that the process has for this kind of peer.
     pub fn to(peer: Peer, env: &Env, address: Address, options: ChannelOptions) -> Self {
+        Self::timed(peer, env, address, options, &ChannelTimers::CLIENT)
+    }
+
+    /// The same for a user whose timers have other names than those of a client.
+    pub fn timed(
+        peer: Peer,
+        env: &Env,
+        address: Address,
+        options: ChannelOptions,
+        timers: &'static ChannelTimers,
+    ) -> Self {
         let state =
             State { address: address.clone(), connection: None, waiting: VecDeque::new(), task: None, open: true };
         let shared = Arc::new(Mutex::new(state));
@@ -102,6 +115,8 @@ impl Channel {
             backoff: options.backoff,
             not_before: Monotonic::default(),
             options,
+            timers,
+            rest_timer: &timers.backoff,
         };
         env.spawn_detached("channel", reconnect.run(Arc::clone(&shared)));
         Self(Arc::new(Handle(shared)))
@@ -218,16 +233,24 @@ struct Reconnect {
     backoff: Duration,
     /// The earliest time of the next attempt.
     not_before: Monotonic,
+    timers: &'static ChannelTimers,
+    /// The timer that ends at `not_before`.
+    rest_timer: &'static Timer,
 }
 
 impl Reconnect {
     async fn run(mut self, shared: Shared) {
         while needed(&shared).await {
+            let needed_at = self.env.mono();
             self.env.sleep_until(self.not_before).await;
+            if needed_at < self.not_before {
+                self.rest_timer.ran_out(self.env.mono().since(needed_at));
+            }
             let address = with(&shared, |state| state.address.clone());
             let credentials = self.env.credentials(self.peer);
             let outcome =
-                Connection::open_with(&self.env, address.clone(), &self.options.connection, credentials).await;
+                Connection::open_timed(&self.env, address.clone(), &self.options.connection, credentials, self.timers)
+                    .await;
             self.not_before = self.env.mono() + self.rest(outcome.is_ok());
             let callbacks: Vec<_> = with(&shared, |state| {
                 if state.address != address && outcome.is_ok() {
@@ -247,6 +270,8 @@ impl Reconnect {
     /// How long to rest before the next attempt: the back-off, varied at random by up to a fifth.
     fn rest(&mut self, connected: bool) -> Duration {
         let rest = if connected { self.options.backoff } else { self.backoff };
+        let is_longest = !connected && rest >= self.options.backoff_max;
+        self.rest_timer = if is_longest { &self.timers.backoff_max } else { &self.timers.backoff };
         self.backoff = if connected { self.options.backoff } else { (self.backoff * 2).min(self.options.backoff_max) };
         rest.mul_f64(self.random.random_range(0.8..1.2))
     }

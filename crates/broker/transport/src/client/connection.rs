@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use instrument::Timer;
 use protocol::{ApiKey, Chunks, Message, Monotonic, Request};
 use runtime::credentials::{Credentials, Peer};
 use runtime::{Address, Env, Post, inbox, lock};
@@ -15,6 +16,7 @@ use super::login::{log_in, refused};
 use super::negotiate;
 use super::options::ClientOptions;
 use super::request::{self, Done, EncodedRequest, Response};
+use super::timers::{ChannelTimers, Patience};
 use crate::frame::FrameDecoder;
 use crate::ranges::{ApiRanges, VersionRange};
 
@@ -69,17 +71,31 @@ impl Connection {
         options: &ClientOptions,
         credentials: Option<Arc<Credentials>>,
     ) -> Result<Self, RpcError> {
+        Self::open_timed(env, address, options, credentials, &ChannelTimers::CLIENT).await
+    }
+
+    pub(super) async fn open_timed(
+        env: &Env,
+        address: Address,
+        options: &ClientOptions,
+        credentials: Option<Arc<Credentials>>,
+        timers: &'static ChannelTimers,
+    ) -> Result<Self, RpcError> {
         let failed = |reason| RpcError::Connect { address: address.clone(), reason };
+        let timed_out = || {
+            timers.connect.ran_out(options.connect_timeout);
+            failed(Reason::Timeout)
+        };
         let mut stream = match env.timeout(options.connect_timeout, env.connect(address.clone())).await {
             Ok(Ok(stream)) => stream,
             Ok(Err(error)) => return Err(failed(error.into())),
-            Err(_) => return Err(failed(Reason::Timeout)),
+            Err(_) => return Err(timed_out()),
         };
         if let Some(credentials) = &credentials
             && let Some(encryption) = credentials.encryption()
         {
             let handshake = env.timeout(options.connect_timeout, encryption.current().connect(stream, &address.host));
-            let secured = handshake.await.map_err(|_| failed(Reason::Timeout))?;
+            let secured = handshake.await.map_err(|_| timed_out())?;
             stream = secured.map_err(|error| failed(refused(credentials, &address, &error)))?;
         }
         // The inbox has no bound, because callers bound their requests in flight.
@@ -99,6 +115,7 @@ impl Connection {
             next_correlation: 0,
             in_flight: InFlightQueue::default(),
             timer: None,
+            request_timer: &timers.request,
             hold: Hold::default(),
             closed: Arc::clone(&closed),
         };
@@ -149,6 +166,21 @@ impl Connection {
 
     /// Sends a request in this version and with its own timeout, for requests that make the other end wait.
     pub fn send_within<R: Request>(&self, request: &R, version: i16, timeout: Duration) -> Response<R::Response> {
+        self.send_patiently(request, version, timeout.into())
+    }
+
+    /// The same for a timeout that has another name than that of the connection.
+    pub fn send_timed<R: Request>(
+        &self,
+        request: &R,
+        version: i16,
+        timeout: Duration,
+        timer: &'static Timer,
+    ) -> Response<R::Response> {
+        self.send_patiently(request, version, Patience { length: timeout, timer: Some(timer) })
+    }
+
+    fn send_patiently<R: Request>(&self, request: &R, version: i16, timeout: Patience) -> Response<R::Response> {
         match EncodedRequest::new(request, version) {
             Ok(request) => {
                 let (response, done) = Response::waiting(version);
@@ -165,7 +197,7 @@ impl Connection {
         if self.closed() {
             return Err(RpcError::NotSent(Reason::Closed));
         }
-        self.post(request, self.shared.request_timeout, Done::new(|_| ()));
+        self.post(request, self.shared.request_timeout.into(), Done::new(|_| ()));
         Ok(())
     }
 
@@ -188,7 +220,7 @@ impl Connection {
             Ok(encoded) => {
                 let version = encoded.api_version;
                 let done = Done::new(move |outcome| done(outcome.and_then(|body| request::decode(body, version))));
-                self.post(encoded, self.shared.request_timeout, done);
+                self.post(encoded, self.shared.request_timeout.into(), done);
                 Ok(())
             }
             Err(error) => Err((error, done)),
@@ -241,7 +273,7 @@ impl Connection {
         &self.shared.address
     }
 
-    fn post(&self, request: EncodedRequest, timeout: Duration, done: Done) {
+    fn post(&self, request: EncodedRequest, timeout: Patience, done: Done) {
         self.renew_session();
         self.orders.post(Order::Send { request, timeout, done });
     }

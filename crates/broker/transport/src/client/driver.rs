@@ -9,6 +9,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
+use instrument::{Timer, TimerKind};
 use protocol::{ApiKey, Chunks, Monotonic, Str};
 use runtime::{Env, Frame, Inbox, Outgoing, Post, ReadHalf, Sleep, WriteHalf};
 use tokio::sync::oneshot;
@@ -16,8 +17,11 @@ use tokio::sync::oneshot;
 use super::error::{Reason, RpcError};
 use super::request::{Done, EncodedRequest};
 use super::throttle::wait_in;
+use super::timers::Patience;
 use crate::frame::{FrameDecoder, take};
 use crate::header::{RequestHeader, response_is_flexible, take_response_tags};
+
+const THROTTLE: Timer = Timer::fixed(TimerKind::Delay, "the throttle of a quota");
 
 /// The most bytes in one read.
 const READ_MAX: usize = 256 * 1024;
@@ -26,7 +30,7 @@ const READ_MAX: usize = 256 * 1024;
 pub(super) enum Order {
     Send {
         request: EncodedRequest,
-        timeout: Duration,
+        timeout: Patience,
         done: Done,
     },
     /// Whether only the requests of SASL may be sent.
@@ -38,7 +42,7 @@ pub(super) enum Order {
 pub(super) async fn ask(orders: &Post<Order>, request: EncodedRequest, timeout: Duration) -> Result<Chunks, RpcError> {
     let (sender, receiver) = oneshot::channel();
     let done = Done::new(move |outcome| drop(sender.send(outcome)));
-    orders.post(Order::Send { request, timeout, done });
+    orders.post(Order::Send { request, timeout: timeout.into(), done });
     receiver.await.unwrap_or(Err(RpcError::Lost(Reason::Closed)))
 }
 
@@ -47,7 +51,9 @@ struct InFlight {
     api_key: ApiKey,
     api_version: i16,
     correlation_id: i32,
+    sent_at: Monotonic,
     deadline: Monotonic,
+    timer: &'static Timer,
     /// Its position in the stream of all bytes sent.
     begins: u64,
     done: Done,
@@ -70,6 +76,8 @@ pub(super) struct Driver {
     pub(super) in_flight: InFlightQueue,
     /// Invariant: wakes no later than the first deadline of `in_flight`.
     pub(super) timer: Option<(Monotonic, Sleep)>,
+    /// The timer of requests that name none.
+    pub(super) request_timer: &'static Timer,
     pub(super) closed: Arc<AtomicBool>,
     pub(super) hold: Hold,
 }
@@ -79,6 +87,7 @@ pub(super) struct Driver {
 pub(super) struct Hold {
     is_logging_in: bool,
     throttled: Option<Sleep>,
+    throttled_since: Monotonic,
     /// When the last such wait ends.
     pub(super) throttled_until: Arc<AtomicU64>,
     requests: VecDeque<HeldRequest>,
@@ -86,7 +95,7 @@ pub(super) struct Hold {
 
 struct HeldRequest {
     request: EncodedRequest,
-    timeout: Duration,
+    timeout: Patience,
     done: Done,
 }
 
@@ -138,7 +147,9 @@ impl Driver {
                     }
                 }
             }
-            self.hold.throttled.take_if(|wait| Pin::new(wait).poll(cx).is_ready());
+            if self.hold.throttled.take_if(|wait| Pin::new(wait).poll(cx).is_ready()).is_some() {
+                THROTTLE.ran_out(self.env.mono().since(self.hold.throttled_since));
+            }
             while self.hold.requests.front().is_some_and(|held| self.hold.lets_pass(&held.request))
                 && let Some(HeldRequest { request, timeout, done }) = self.hold.requests.pop_front()
             {
@@ -168,7 +179,7 @@ impl Driver {
         }
     }
 
-    fn send(&mut self, request: EncodedRequest, timeout: Duration, mut done: Done) {
+    fn send(&mut self, request: EncodedRequest, timeout: Patience, mut done: Done) {
         let EncodedRequest { api_key, api_version, body, answered } = request;
         let correlation_id = self.next_correlation;
         self.next_correlation = correlation_id.checked_add(1).unwrap_or(0);
@@ -190,8 +201,19 @@ impl Driver {
         }
         if answered {
             done.sent = true;
-            let deadline = self.env.mono() + timeout;
-            self.in_flight.0.push_back(InFlight { api_key, api_version, correlation_id, deadline, begins, done });
+            let sent_at = self.env.mono();
+            let deadline = sent_at + timeout.length;
+            let timer = timeout.timer.unwrap_or(self.request_timer);
+            self.in_flight.0.push_back(InFlight {
+                api_key,
+                api_version,
+                correlation_id,
+                sent_at,
+                deadline,
+                timer,
+                begins,
+                done,
+            });
             if self.timer.as_ref().is_none_or(|(at, _)| deadline < *at) {
                 self.timer = Some((deadline, self.env.sleep_until(deadline)));
             }
@@ -216,6 +238,7 @@ impl Driver {
         let request = self.in_flight.0.pop_front().expect("the front was there");
         if let Some(wait) = wait_in(request.api_key, request.api_version, &frame) {
             self.hold.throttled = Some(self.env.sleep(wait));
+            self.hold.throttled_since = self.env.mono();
             self.hold.throttled_until.store((self.env.mono() + wait).0, Ordering::Relaxed);
             for later in &mut self.in_flight.0 {
                 later.deadline = later.deadline + wait;
@@ -231,11 +254,14 @@ impl Driver {
                 return Ok(());
             }
             let now = self.env.mono();
-            let first = self.in_flight.0.iter().map(|request| request.deadline).min();
-            if first.is_some_and(|first| first <= now) {
+            let first = self.in_flight.0.iter().min_by_key(|request| request.deadline);
+            if let Some(first) = first
+                && first.deadline <= now
+            {
+                first.timer.ran_out(now.since(first.sent_at));
                 return Err(Reason::Timeout);
             }
-            self.timer = first.map(|at| (at, self.env.sleep_until(at)));
+            self.timer = first.map(|first| (first.deadline, self.env.sleep_until(first.deadline)));
         }
         Ok(())
     }

@@ -16,6 +16,7 @@ mod negotiate;
 mod options;
 mod request;
 mod throttle;
+mod timers;
 
 pub use channel::{Channel, ChannelOptions};
 pub use connection::Connection;
@@ -24,3 +25,4 @@ pub use login::sasl_login;
 pub use login_error::TokenError;
 pub use options::ClientOptions;
 pub use request::{EncodedRequest, Response};
+pub use timers::ChannelTimers;

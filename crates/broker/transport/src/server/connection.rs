@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 
+use instrument::{Timer, TimerKind};
 use protocol::{ApiKey, Chunks, Monotonic, Str};
 use runtime::{Address, Sleep, Turn, Work};
 use security::sasl::{Session, Step};
@@ -21,6 +22,8 @@ use super::output::Output;
 use super::service::{ConnectionId, Feedback, Reply, RequestContext, RequestFrame, ServiceResponse};
 use super::shared::Shared;
 use crate::header::RequestHeader;
+
+const MUTE: Timer = Timer::fixed(TimerKind::Delay, "the throttle of a quota");
 
 /// While this much is waiting to be written, no request is taken, and further responses stay in their futures.
 const WRITE_MAX: usize = 1 << 20;
@@ -40,6 +43,7 @@ pub(super) async fn run(shared: &Arc<Shared>, id: ConnectionId, connection: Admi
         principal: connection.principal,
         session,
         muted: None,
+        muted_since: None,
         peer: connection.peer,
         feedback: Arc::default(),
         slots: VecDeque::new(),
@@ -160,6 +164,8 @@ struct ConnectionTask {
     feedback: Arc<Feedback>,
     /// The wait that a quota has caused.
     muted: Option<Sleep>,
+    /// When that wait began, unless it was over by then.
+    muted_since: Option<Monotonic>,
     intake: Intake,
     output: Output,
     /// Requests without a response, in their order.
@@ -309,11 +315,16 @@ impl ConnectionTask {
                     return true;
                 }
                 self.muted = None;
+                if let Some(since) = self.muted_since.take() {
+                    MUTE.ran_out(self.shared.env.mono().since(since));
+                }
             }
             if self.feedback.muted_until.load(Ordering::Relaxed) == 0 {
                 return false;
             }
             let end = Monotonic(self.feedback.muted_until.swap(0, Ordering::Relaxed));
+            let now = self.shared.env.mono();
+            self.muted_since = (now < end).then_some(now);
             self.muted = Some(self.shared.env.sleep_until(end));
         }
     }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use instrument::{Timer, TimerKind};
 use protocol::{Chunks, Now};
 use replication::{FetchGather, FetchGatherEffect, FetchGatherEvent};
 use runtime::Fact;
@@ -12,6 +13,11 @@ use transport::server::{Reply, ServiceResponse};
 use super::Fetching;
 use super::hold::KeptHold;
 use crate::shard::requests::fetch::{Fetch, FetchEvent, FetchReply, FetchTicket, KeptFetch, PartData, Reads, ReplyTo};
+
+const CONSUMER_WAIT: Timer =
+    Timer::of(TimerKind::Repeat, "fetch.max.wait.ms", "the end of a consumer's fetch without enough records");
+const FOLLOWER_WAIT: Timer =
+    Timer::of(TimerKind::Repeat, "replica.fetch.wait.max.ms", "the end of a follower's fetch without enough records");
 
 struct PendingFetch {
     fetching: Box<Fetching>,
@@ -37,7 +43,13 @@ impl KeptFetch for PendingFetch {
             }
             FetchEvent::Reply(FetchReply::Moved { part, readable }) => FetchGatherEvent::Moved { part, readable },
             FetchEvent::Reply(FetchReply::Changed) => FetchGatherEvent::Changed,
-            FetchEvent::Deadline => FetchGatherEvent::Tick,
+            FetchEvent::Deadline => {
+                if self.gather.deadline().is_some() {
+                    let timer = if fetching.replica.is_none() { CONSUMER_WAIT } else { FOLLOWER_WAIT };
+                    timer.ran_out(now.mono.since(fetching.context.arrival));
+                }
+                FetchGatherEvent::Tick
+            }
         };
         // The shard may have read its clock before the request arrived.
         let now = Now { mono: now.mono.max(fetching.context.arrival), ..now };

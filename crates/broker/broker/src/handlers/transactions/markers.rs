@@ -6,6 +6,7 @@ use std::time::Duration;
 use config::Config;
 use coordinator::{Request, Response, TransactionEnd};
 use instrument::Scale;
+use instrument::{Timer, TimerKind};
 use protocol::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };
@@ -21,6 +22,9 @@ use crate::handlers::scatter::ShardRequests;
 use crate::shard::requests::markers::Mark;
 use crate::shard::requests::produce::ProduceReply;
 use crate::shard::{OFFSETS_TOPIC, ShardMessage};
+
+const REPLICATION: Timer =
+    Timer::of(TimerKind::Timeout, "request.timeout.ms", "a leader to give up the replication of a marker");
 
 /// From this level of `transaction.version` on, a producer gets an epoch for each transaction (KIP-890).
 const EPOCH_EACH_FROM: i8 = 2;
@@ -65,7 +69,8 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: &WriteTx
     let broker = broker.clone();
     let context = context.clone();
     let producers: Vec<i64> = request.markers.iter().map(|marker| marker.producer_id).collect();
-    let until = broker.env.mono() + Config::ms(broker.config.numbers.request_timeout_ms);
+    let began = broker.env.mono();
+    let until = began + Config::ms(broker.config.numbers.request_timeout_ms);
     ServiceResponse::later(async move {
         for first in (Scale::TurnItems.limit(TURN)..targets.len()).step_by(Scale::TurnItems.limit(TURN)) {
             broker.env.sleep(PAUSE).await;
@@ -84,6 +89,9 @@ pub fn call(broker: &HandlerContext, context: &RequestContext, request: &WriteTx
                 Ok(None) => return Reply::Close,
                 Err(_) => None,
             };
+        }
+        if broker.env.mono() >= until {
+            REPLICATION.ran_out(broker.env.mono().since(began));
         }
         context.reply(&response(&producers, &targets))
     })

@@ -8,6 +8,7 @@
 
 use std::time::Duration;
 
+use instrument::{Timer, TimerKind};
 use protocol::{Monotonic, Offset};
 use raft::{Event, RoleName};
 use storage::{AppendError, Assigned, QuorumState, Ticket};
@@ -15,6 +16,12 @@ use storage::{AppendError, Assigned, QuorumState, Ticket};
 use super::state::{Appending, Driver, Unwritten};
 use crate::quorum::handle::Ended;
 use crate::quorum::message::Message;
+
+const DISK: Timer = Timer::of(
+    TimerKind::Silence,
+    "controller.quorum.fetch.timeout.ms",
+    "a controller whose disk does not respond to resign",
+);
 
 /// The time between two attempts to write to a full disk.
 pub const RETRY: Duration = Duration::from_millis(250);
@@ -183,6 +190,7 @@ impl Driver {
     pub fn lose_patience(&mut self) {
         if self.patience_ends().is_some_and(|at| at <= self.env.mono()) {
             instrument::sometimes!("quorum_disk_stalled");
+            DISK.ran_out(self.patience);
             let epoch = self.machine.view().epoch;
             self.events.push_back(Event::Resign { epoch });
         }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::{Coordinator, Oversized, Token, transactions};
+use instrument::{Timer, TimerKind};
 use metadata::{Image, LeaderRecovery};
 use protocol::batch::{AnyBatches, BatchError};
 use protocol::{ErrorCode, Monotonic, Str, Uuid};
@@ -22,6 +23,8 @@ use crate::shard::partition::state::HostedPartition;
 use crate::shard::partition::waiting::{Incoming, Purpose};
 use crate::shard::requests::moves::Move;
 use crate::variant::Variant;
+
+const LOAD_AGAIN: Timer = Timer::fixed(TimerKind::Repeat, "the next attempt to read a coordinator's log");
 
 /// The part of a coordinator that works with its partition.
 pub trait Hostable: Machine {
@@ -370,8 +373,10 @@ impl HostedPartition {
 
     fn tick_with<M: Hostable>(&mut self, ctx: &mut Context) {
         // The pause is over even if the log cannot be read now, for example while it closes.
-        if let Some(hosted) = M::of(self) {
-            hosted.retry_at.take_if(|at| *at <= ctx.now.mono);
+        if let Some(hosted) = M::of(self)
+            && hosted.retry_at.take_if(|at| *at <= ctx.now.mono).is_some()
+        {
+            LOAD_AGAIN.ran_out(LOAD_PAUSE);
         }
         self.apply::<M>(ctx, Event::Tick);
     }

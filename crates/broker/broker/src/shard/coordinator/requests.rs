@@ -6,13 +6,15 @@ use std::time::Duration;
 use config::Config;
 use coordinator::partition_of;
 use coordinator::transactions::{Coordinator, Event};
+use instrument::{Timer, TimerKind};
 use metadata::Image;
 use protocol::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ErrorCode, LeaderEpoch, NodeId, TopicIdPartition};
+use runtime::credentials::Peer;
 use runtime::{Env, Post};
 use tokio::sync::oneshot;
-use transport::client::{Channel, ChannelOptions, ClientOptions};
+use transport::client::{Channel, ChannelOptions, ChannelTimers, ClientOptions};
 
 use super::hosted::Hostable;
 use crate::shard::copying::source::address;
@@ -21,6 +23,11 @@ use crate::shard::requests::markers::{Mark, Marked, Markers};
 use crate::shard::requests::produce::ProduceReply;
 use crate::shard::requests::verification::{answers, request};
 use crate::shard::state::{Shard, Slot};
+
+const JOIN_AGAIN: Timer = Timer::fixed(TimerKind::Repeat, "the next attempt to add a partition to a transaction");
+const REQUEST: Timer =
+    Timer::of(TimerKind::Timeout, "request.timeout.ms", "a broker that does not respond about a transaction");
+const TIMERS: ChannelTimers = ChannelTimers::of_node(REQUEST);
 
 /// Kafka's `add.partitions.to.txn.retry.backoff.ms`.
 const JOIN_BACKOFF: Duration = Duration::from_millis(20);
@@ -117,7 +124,7 @@ impl Shard {
         let request_timeout = Config::ms(self.ctx.config.numbers.request_timeout_ms);
         let name = format!("broker-{}-{purpose}", self.ctx.node);
         let options = ClientOptions { request_timeout, ..ClientOptions::new(name) };
-        let channel = Channel::new(&self.ctx.env, address, ChannelOptions::new(options));
+        let channel = Channel::timed(Peer::Broker, &self.ctx.env, address, ChannelOptions::new(options), &TIMERS);
         channels(self).insert(broker, channel.clone());
         Some(channel)
     }
@@ -147,6 +154,7 @@ async fn call_until_settled(
             return Some(response);
         }
         env.sleep(JOIN_BACKOFF).await;
+        JOIN_AGAIN.ran_out(JOIN_BACKOFF);
     }
 }
 

@@ -96,7 +96,7 @@ impl Shard {
         let (Some(source), Some(image)) = (self.sources.get_mut(&from), &self.image) else { return };
         let lags = |id: &&TopicIdPartition| image.partition(**id).is_some_and(|it| !it.isr.contains(&self.ctx.node));
         for partition in throttle.listed.iter().filter(lags) {
-            source.fetcher.rest_until(*partition, until);
+            source.fetcher.throttle(*partition, self.ctx.now.mono, until);
         }
     }
 

@@ -14,6 +14,7 @@ use replication::{
     BatchFacts, Diverging, FetchOrder, FetchOutcome, FetchPart, FetchPosition, Fetched, Fetcher, FetcherConfig,
     FetcherEffect, FetcherEvent,
 };
+use runtime::credentials::Peer;
 use runtime::{Address, Env, effect};
 use transport::client::{Channel, ChannelOptions, ClientOptions, RpcError};
 
@@ -138,7 +139,9 @@ impl Source {
             for (key, newest) in newest {
                 options.speaks.set(key.code(), (*key.versions().start(), newest));
             }
-            self.channel = Some((Channel::new(context.env, address, ChannelOptions::new(options)), version));
+            let timers = rules::fetch_timers(context.config);
+            let channel = Channel::timed(Peer::Broker, context.env, address, ChannelOptions::new(options), timers);
+            self.channel = Some((channel, version));
         }
         self.channel.clone()
     }
