@@ -7,7 +7,7 @@ use clap::Args;
 use computer::exit::{INTERRUPTED, USAGE};
 use computer::folder;
 use gateway::control::port::Port;
-use report::{RunResult, Style};
+use report::Style;
 use scenario::{Life, Reading, Rejection, Scenario};
 use serde_json::{Value, json};
 use server::paths::typed;
@@ -18,10 +18,9 @@ use crate::arguments::commands::CommandArguments;
 use crate::check::read_all_with;
 use crate::shared::commands::APP;
 use crate::shared::load::{load_any, of_text};
-use crate::shared::run_report;
 use crate::shared::terminal::Terminal;
-use crate::test::Test;
 use crate::test::arguments::TestArguments;
+use crate::test::{Test, Tested};
 
 /// The name of the scenario that `--control` has by itself.
 pub const DEFAULT_SCENARIO: &str = "default";
@@ -89,7 +88,7 @@ pub fn serve(arguments: &ServeArguments, file: &Path, terminal: &mut Terminal) -
     let test = Test { arguments, file, scenario, commands: Default::default() };
     let tested = test.run_with(&port, link, terminal)?;
     let code = tested.print(arguments, terminal);
-    port.conclude(&verdict(&tested.played.result, code));
+    port.conclude(&verdict(&tested, code));
     Ok(code)
 }
 
@@ -151,13 +150,14 @@ fn ask_for_verdict(port: &Port) {
     port.env.spawn_detached("verdict", async move { drop(commands.ask(&Request::Verdict).await) });
 }
 
-fn verdict(result: &RunResult, exit_code: u8) -> Value {
+fn verdict(tested: &Tested, exit_code: u8) -> Value {
+    let result = &tested.played.result;
     let style = Style { colour: false, verbose: false };
     json!({
         "verdict": result.verdict.word(),
         "exit_code": exit_code,
         "why": result.why.join(" "),
-        "summary": format!("{}\n{}", run_report::summary(result, None, style, false), report::closing(result, None, None, style)),
+        "summary": format!("{}\n{}", tested.summary(style), report::closing(result, None, None, style)),
         "checks": result.checks,
     })
 }

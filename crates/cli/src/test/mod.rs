@@ -15,7 +15,7 @@ use search::seeds::Seeds;
 use crate::shared::terminal::Terminal;
 use crate::sweep::programs::of_programs;
 use arguments::TestArguments;
-pub use one::Test;
+pub use one::{Test, Tested};
 use prepare::{child, prepare};
 
 /// Runs the command.

@@ -17,7 +17,7 @@ use gateway::control::link::Link;
 use gateway::control::port::{Port, VARIABLE};
 use gateway::{Gateway, Launch, Log, Secure};
 use protocol::run_time::SECOND;
-use report::{Cost, Verdict, closing, duration, shell_word};
+use report::{Cost, Style, Verdict, closing, duration, shell_word};
 use scenario::{Program, Scenario};
 use search::line::Line;
 use search::sweep::export::junit;
@@ -194,10 +194,15 @@ impl Tested {
         }
     }
 
+    /// The report, with the diagnosis of a failure.
+    pub fn summary(&self, style: Style) -> String {
+        run_report::summary(&self.played.result, self.diagnosis.as_ref(), style, style.verbose)
+    }
+
     fn print_summary(&self, verbose: bool, terminal: &mut Terminal) {
         let result = &self.played.result;
         let style = terminal.style(verbose);
-        terminal.print_result(&run_report::summary(result, self.diagnosis.as_ref(), style, verbose));
+        terminal.print_result(&self.summary(style));
         if let Some(folder) = &self.folder {
             let run = shell_word(&folder.display().to_string());
             if let Some(diagnosis) = &self.diagnosis {

@@ -14,6 +14,9 @@ use crate::subject::Subject;
 use crate::view::{Ending, ProgramView};
 use crate::{activity, warnings};
 
+/// Where a program of `simctl test` finds the brokers.
+const BOOTSTRAP: &str = "$KAFKA_BOOTSTRAP_SERVERS";
+
 /// What the judge says of the programs of a run.
 #[derive(Default)]
 #[non_exhaustive]
@@ -23,6 +26,15 @@ pub struct Verdict {
     pub programs: Vec<ProgramRow>,
     /// What keeps the run from passing, although nothing is proved against a program.
     pub obstacles: Vec<String>,
+}
+
+impl Verdict {
+    /// Mends the advice for a cluster of `simctl serve`, which starts no program and so sets no variable.
+    pub fn advise_for_served(&mut self) {
+        for obstacle in &mut self.obstacles {
+            *obstacle = obstacle.replace(BOOTSTRAP, "the `bootstrap` that `simctl serve` has printed");
+        }
+    }
 }
 
 /// `standing`: how far the programs had come when the wait for them ended. `breach`: what the cluster has done wrong.
@@ -62,7 +74,7 @@ fn unconnected(traffic: &Traffic) -> Vec<String> {
         let Subject { name, life, is_guest, .. } = &program.subject;
         let must_connect = !is_guest && (*life == Life::Service || *life == Life::Once && !has_guests);
         if must_connect && program.requests == 0 {
-            obstacles.push(format!("{name} never sent a request: it must connect to $KAFKA_BOOTSTRAP_SERVERS"));
+            obstacles.push(format!("{name} never sent a request: it must connect to {BOOTSTRAP}"));
         }
     }
     obstacles

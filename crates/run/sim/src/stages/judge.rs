@@ -46,7 +46,10 @@ impl Stage<'_> {
             checkers => audit::judge(checkers, &end),
         };
         findings.retain(|finding| self.is_reported(finding));
-        let of_programs = programs::judge::judge(scenario, &watch, &spans(&played.faults), &findings, is_cut_short);
+        let mut of_programs = programs::judge::judge(scenario, &watch, &spans(&played.faults), &findings, is_cut_short);
+        if self.result.is_served {
+            of_programs.verdict.advise_for_served();
+        }
         played.inconclusive_reasons.extend(of_programs.verdict.obstacles);
 
         let mut logs = watch.removals.logs(&end, &self.recorder.deleted_ns());

@@ -136,7 +136,7 @@ fn a_request_without_the_token_or_with_a_mistake_changes_nothing() {
     let (status, response) = served.send(&format!("POST /{token}/v1/faults HTTP/1.1\r\n{own}"), r#"{"kil": "b1"}"#);
     assert!(status == 400 && response.to_string().contains("did you mean `kill`?"), "{response}");
     assert_eq!(served.ask("GET", "cluster", Value::Null)["faults"], json!([]));
-    served.ctl("verdict", 4, "app never sent a request");
+    served.ctl("verdict", 4, "app never sent a request: it must connect to the `bootstrap`");
 }
 
 #[test]
