@@ -13,7 +13,8 @@ use report::measure::RampRow;
 use report::{Judged, Usage, Verdict};
 use runtime::Address;
 use scenario::{Reading, Scenario};
-use search::figures::{self, Figures, Unit};
+use search::amount::{Amount, Ranking};
+use search::figures::{self, Amounts, Unit};
 use server::paths::typed;
 
 use crate::arguments::cluster::ClusterOptions;
@@ -77,7 +78,9 @@ const FIGURES: &[&str] = &[
     "p99",
     "p99.9",
     "e2e-p99",
+    "lag",
     "outage",
+    "recovered",
     "errors",
     "cpu",
     "client-cpu",
@@ -155,10 +158,10 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
             run
         };
         let acked: u64 = run.measured.phases.iter().filter(|row| row.measured).map(|row| row.acked_within).sum();
-        let mut figures = figures::of(&(&run.measured).into(), None);
+        let mut figures = figures::of_measured(&(&run.measured).into(), &run.outages);
         for (key, nanos) in ["cpu", "client-cpu"].into_iter().zip(run.cpu_ns) {
             if acked > 0 && nanos > 0 {
-                figures.insert(key.to_owned(), nanos as f64 / acked as f64 / 1e3);
+                figures.insert(key.to_owned(), Amount::exact(nanos as f64 / acked as f64 / 1e3));
             }
         }
         real.push(figures);
@@ -167,7 +170,7 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
     let children: Vec<_> =
         (1..=simulated_runs).map(|seed| batch.child(&out.join("scenario.toml"), &scenario, seed)).collect();
     let runs = batch.run(&children, terminal)?;
-    let simulated: Vec<Figures> = runs.iter().map(|run| run.line.figures.clone()).collect();
+    let simulated: Vec<Amounts> = runs.iter().map(|run| run.line.amounts()).collect();
 
     let mut sheet = Sheet {
         title: format!("bench {}", scenario.name),
@@ -192,8 +195,8 @@ pub fn bench(arguments: &BenchArguments, terminal: &mut Terminal) -> Result<u8, 
         sheet.notes.push(format!("real: {place}; {checks}"));
         sheet.notes.extend(local::slow_build());
     }
-    if has_ramp {
-        sheet.notes.push("a capacity at the end of the ramp is a lower bound".to_owned());
+    if real.iter().chain(&simulated).flat_map(Amounts::values).any(|amount| amount.is_lower_bound) {
+        sheet.notes.push("> marks a lower bound: the run or its ramp ended before the figure was known".to_owned());
     }
     let expected = expected(&Usage::of(&scenario), &simulated);
     add_table(&mut sheet, &[("real", real), ("simulated", simulated)]);
@@ -219,7 +222,7 @@ fn wanted(plan: &Scenario, mut findings: Findings) -> Findings {
     findings
 }
 
-fn add_table(sheet: &mut Sheet, sides: &[(&str, Vec<Figures>)]) {
+fn add_table(sheet: &mut Sheet, sides: &[(&str, Vec<Amounts>)]) {
     let sides: Vec<_> = sides.iter().filter(|(_, runs)| !runs.is_empty()).collect();
     let mut table = Table {
         hidden: 1,
@@ -239,44 +242,48 @@ fn add_table(sheet: &mut Sheet, sides: &[(&str, Vec<Figures>)]) {
         table.columns.push(("error".to_owned(), meaning.to_owned()));
     }
     table.columns.push(("unit".to_owned(), "Of the figures".to_owned()));
-    for kind in figures::some(FIGURES) {
-        let ranges: Vec<Option<[f64; 3]>> = sides.iter().map(|(_, runs)| figures::range(runs, &kind.key)).collect();
-        let mut row = vec![Cell::text(&kind.key)];
-        for range in &ranges {
-            let values = match *range {
-                Some([least, median, largest]) => [Some(median), Some(least), Some(largest)],
-                None => [None; 3],
-            };
-            row.extend(values.map(|value| Cell::number(value, kind.unit)));
+    for kind in figures::distinct_in(&Vec::from_iter(sides.iter().flat_map(|(_, runs)| runs))) {
+        if kind.is_of_objective() || !FIGURES.contains(&kind.family.as_str()) {
+            continue;
         }
-        match ranges[..] {
-            [Some([_, real, _]), Some([_, simulated, _])] => row.push(Cell::change(real, simulated)),
+        let mut row = vec![Cell::text(&kind.key)];
+        let mut medians = Vec::new();
+        for (_, runs) in &sides {
+            let ranking = ranking(runs, &kind.key);
+            medians.push(ranking.median());
+            row.extend([ranking.median(), ranking.at(0), ranking.largest()].map(|it| Cell::amount(it, kind.unit)));
+        }
+        match medians[..] {
+            [Some(real), Some(simulated)] => row.push(Cell::change_of([real, simulated])),
             [_, _] => row.push(Cell::default()),
             _ => {}
         }
         row.push(Cell::text(kind.unit.word()));
-        if ranges.iter().any(Option::is_some) {
-            table.rows.push(row);
-            sheet.explain(&kind);
-        }
+        table.rows.push(row);
+        sheet.explain(&kind);
     }
     sheet.tables.push(table);
 }
 
+/// A figure in those of the runs that have it.
+fn ranking(runs: &[Amounts], key: &str) -> Ranking {
+    Ranking::of(runs.iter().filter_map(|run| run.get(key).copied()))
+}
+
 /// The ranges that the profile's errors make of the simulated medians. They say nothing of runs with faults.
-fn expected(usage: &Usage, simulated: &[Figures]) -> Option<Table> {
+fn expected(usage: &Usage, simulated: &[Amounts]) -> Option<Table> {
     let columns = [
         ("figure", "In the measured phases"),
         ("from", "The simulated median with the lower error of the profile"),
         ("to", "The same with the upper error"),
     ];
     let mut table = Table::new("expected", "What to expect of real brokers", 1, &columns);
-    let has = |key| figures::range(simulated, key).is_some();
+    let has = |key| ranking(simulated, key).median().is_some();
     for kind in figures::some(if has("capacity") { &["capacity"] } else { &["p50", "p99"] }) {
-        if let Some([_, median, _]) = figures::range(simulated, &kind.key)
-            && let Some(range) = usage.expected(&kind.key, median)
+        if let Some(median) = ranking(simulated, &kind.key).median()
+            && let Some(range) = usage.expected(&kind.key, median.value)
         {
-            let [from, to] = range.map(|end| Cell::number(Some(end.round()), kind.unit));
+            let [from, to] = range.map(|end| Cell::amount(Some(Amount { value: end.round(), ..median }), kind.unit));
             table.rows.push(vec![Cell::text(&kind.key), from, to]);
         }
     }
@@ -295,10 +302,28 @@ fn add_ramp(sheet: &mut Sheet, ramp: &RampRow) {
     for step in &ramp.steps {
         let [offered, acked] =
             [step.offered_per_s, step.acked_per_s].map(|rate| Cell::number(Some(rate), Unit::PerSecond));
-        let [p50, p99] =
-            [step.latency.p50_us, step.latency.p99_us].map(|time| Cell::number(Some(time as f64), Unit::Micros));
+        let [p50, p99] = [step.latency.p50_us, step.latency.p99_us].map(|time| {
+            Cell::amount(Some(Amount { value: time as f64, is_lower_bound: step.has_bounds() }), Unit::Micros)
+        });
         table.rows.push(vec![offered, acked, p50, p99, Cell::text(step.saturated.unwrap_or_default()).toned("bad")]);
     }
     sheet.tables.push(table);
     sheet.plots.extend(["throughput", "latency"].into_iter().zip(plot::of_ramp(ramp)));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lower_bound_is_marked_and_has_no_error() {
+        let run = |amount| vec![Amounts::from([("capacity".to_owned(), amount)])];
+        let texts = |real| {
+            let mut sheet = Sheet::default();
+            add_table(&mut sheet, &[("real", run(real)), ("simulated", run(Amount::exact(30.0)))]);
+            sheet.tables[0].rows[0].iter().map(|cell| cell.text.as_str()).collect::<Vec<_>>().join("|")
+        };
+        assert_eq!(texts(Amount::exact(20.0)), "capacity|20/s|20/s|20/s|30/s|30/s|30/s|+50.0%|per_s");
+        assert_eq!(texts(Amount::at_least(20.0)), "capacity|> 20/s|> 20/s|> 20/s|30/s|30/s|30/s||per_s");
+    }
 }

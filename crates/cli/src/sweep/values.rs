@@ -3,6 +3,7 @@
 use computer::folder::marked;
 use pages::plot::Axis;
 use pages::sheet::{Cell, Sheet, Table};
+use report::svg::SERIES;
 use search::amount::{Amount, Ranking};
 use search::child::{ChildRun, Report};
 use search::figures::{self, Amounts, Figures, NotRecovered, Unit};
@@ -186,17 +187,33 @@ fn fill(sheet: &mut Sheet, key: &str, values: &[&str], runs: &[&[FinishedRun]]) 
     };
     let mut add_plot = |file: &'static str, title: &str, unit: Unit, keys: &[&str]| {
         let mut series = Vec::new();
-        for kind in kinds.iter().filter(|kind| keys.contains(&kind.key.as_str())) {
-            series.push((kind.key.as_str(), points.iter().map(|point| point.get(&kind.key).copied()).collect()));
+        let mut note = "";
+        for key in keys {
+            let medians: Vec<Option<Amount>> = runs.iter().map(|own| median(own, key)).collect();
+            if medians.iter().flatten().any(|it| it.is_lower_bound) {
+                note = ", with lower bounds";
+            }
+            if medians.iter().any(Option::is_some) {
+                series.push((*key, medians.iter().map(|it| it.map(|it| it.value)).collect()));
+            }
         }
-        let is_bound = |key: &&str| runs.iter().any(|own| median(own, key).is_some_and(|it| it.is_lower_bound));
-        let note = if keys.iter().any(is_bound) { ", with lower bounds" } else { "" };
         if !series.is_empty() {
             sheet.plots.push((file, axis.plot(&format!("{title}{note}"), unit, &series)));
         }
     };
     add_plot("throughput", "Throughput", Unit::PerSecond, &["offered", "throughput", "capacity"]);
-    add_plot("latency", "Latency", Unit::Micros, &["p50", "p99", "p99.9"]);
+    let amounts: Vec<Amounts> = runs.iter().copied().flatten().map(|run| run.line.amounts()).collect();
+    let all = figures::distinct_in(&Vec::from_iter(&amounts));
+    let of_loads = all.iter().filter(|kind| kind.is_of_load() && kind.family == "p99");
+    let of_loads: Vec<&str> = of_loads.map(|kind| kind.key.as_str()).collect();
+    if of_loads.is_empty() {
+        add_plot("latency", "Latency", Unit::Micros, &["p50", "p99", "p99.9"]);
+    } else if of_loads.len() <= SERIES.len() {
+        add_plot("latency", "Latency", Unit::Micros, &of_loads);
+    } else {
+        let title = format!("Latency of the first {} loads", SERIES.len());
+        add_plot("latency", &title, Unit::Micros, &of_loads[..SERIES.len()]);
+    }
     add_plot("outage", "Outage", Unit::Micros, &["outage"]);
 }
 

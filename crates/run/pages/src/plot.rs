@@ -159,6 +159,7 @@ pub fn of_ramp(ramp: &RampRow) -> [String; 2] {
     let values = steps.iter().map(|step| Unit::PerSecond.show(step.offered_per_s)).collect();
     let axis = Axis { name: "offered", values, mark: capacity.map(|index| (index, "capacity")) };
     let line = |name, of: fn(&StepRow) -> f64| (name, steps.iter().map(|step| Some(of(step))).collect());
+    let has_bounds = steps.iter().any(StepRow::has_bounds);
     [
         axis.plot(
             "Throughput",
@@ -166,7 +167,7 @@ pub fn of_ramp(ramp: &RampRow) -> [String; 2] {
             &[line("offered", |it| it.offered_per_s), line("acknowledged", |it| it.acked_per_s)],
         ),
         axis.plot(
-            "Latency",
+            if has_bounds { "Latency, with lower bounds" } else { "Latency" },
             Unit::Micros,
             &[line("p50", |it| it.latency.p50_us as f64), line("p99", |it| it.latency.p99_us as f64)],
         ),

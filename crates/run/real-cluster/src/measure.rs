@@ -24,6 +24,7 @@ use crate::run::{self, Abilities, Finished, Means, SurveyError, survey};
 pub struct RealRun {
     pub windows: Vec<Window>,
     pub measured: Measured,
+    pub outages: Vec<report::OutageRow>,
     /// The CPU time of all nodes and of the clients in the measured phases.
     pub cpu_ns: [u64; 2],
     /// The times without any acknowledgement in which a record that was sent waited for one.
@@ -79,6 +80,7 @@ impl RealRun {
         let figures = Self {
             windows: result.windows,
             measured: result.measured,
+            outages: result.outages,
             cpu_ns: [nanos(evidence.cpu_time.nodes), nanos(evidence.cpu_time.clients)],
             gaps: run::gaps(&judged.history),
         };

@@ -20,6 +20,7 @@ mod format;
 pub mod gauges;
 mod headline;
 mod laws;
+mod lower_bounds;
 pub mod markup;
 pub mod measure;
 pub mod meters;
@@ -33,6 +34,7 @@ pub mod released;
 pub mod removals;
 mod result;
 mod shortfall;
+mod step_loads;
 mod stored;
 mod story;
 pub mod svg;
@@ -48,12 +50,14 @@ pub use excuse::Excuse;
 pub use files::{env_json, files, seconds, trace_line};
 pub use format::{bytes, count, duration, percent, rate, words_of, wrap};
 pub use headline::{Headline, KeyFigure};
+pub use lower_bounds::{LowerBounds, PhasesEnd};
 pub use programs::{Activity, Commits, GroupProtocol, GroupUsed, ProcessExit, ProgramRow, TopicRead, TopicWritten};
 pub use real_target::RealTarget;
 pub use result::{
     Build, CheckOutcome, CheckRow, CoreRow, Cost, Crash, EventCount, LossRow, ReachRow, RunResult, SkippedRow, SloRow,
     SloVerdict, StoryRow, StuckRow, Verdict, ViolationRow,
 };
+pub use step_loads::StepLoad;
 pub use stored::measured::{StoredMeasured, StoredRamp, StoredStep};
 pub use stored::read::{ReadError, read_result};
 pub use stored::result::StoredResult;

@@ -109,23 +109,44 @@ fn record_bytes(bins: &BTreeMap<u64, Bins<'_>>) -> Option<f64> {
     (mean > 0.0 && is_even).then_some(mean)
 }
 
-/// `plots/latency.svg`.
+/// `plots/latency.svg`. Several loads have a curve each.
 pub(super) fn latency(result: &RunResult) -> String {
     let bins = by_time(result);
-    let worst = |pick: fn(&Bin) -> (u64, u64)| {
-        move |bin: &Bins<'_>| {
-            let values = bin.iter().map(|bin| pick(bin)).filter(|(samples, _)| *samples > 0).map(|(_, us)| us);
+    let worst = |name: &str, colour, width, load: Option<&str>, pick: fn(&Bin) -> (u64, u64)| {
+        PlotLine::new(name, colour, width, &bins, |bins| {
+            let own = bins.iter().filter(|bin| load.is_none_or(|load| bin.load == load));
+            let values = own.map(|bin| pick(bin)).filter(|(samples, _)| *samples > 0).map(|(_, us)| us);
             values.max().map(|us| us.max(1) as f64 / 1e3)
-        }
+        })
     };
-    let mut series = vec![
-        PlotLine::new("max", IDLE, 1, &bins, worst(|bin| (bin.latency.samples, bin.latency.max_us))),
-        PlotLine::new("p99", SERIES[1], 2, &bins, worst(|bin| (bin.latency.samples, bin.latency.p99_us))),
-        PlotLine::new("p50", SERIES[0], 2, &bins, worst(|bin| (bin.latency.samples, bin.latency.p50_us))),
-    ];
-    if bins.values().flatten().any(|bin| bin.e2e.samples > 0) {
-        series.push(PlotLine::new("e2e p99", SERIES[2], 1, &bins, worst(|bin| (bin.e2e.samples, bin.e2e.p99_us))));
+    let p99 = |bin: &Bin| (bin.latency.samples, bin.latency.p99_us);
+    let e2e = |bin: &Bin| (bin.e2e.samples, bin.e2e.p99_us);
+    let mut loads: Vec<&[Bin]> = result.measured.bins.chunk_by(|one, next| one.load == next.load).collect();
+    loads.retain(|bins| bins.iter().any(|bin| bin.latency.samples > 0));
+    let mut series = vec![worst("max", IDLE, 1, None, |bin| (bin.latency.samples, bin.latency.max_us))];
+    let mut note = String::new();
+    if loads.len() <= 1 {
+        series.push(worst("p99", SERIES[1], 2, None, p99));
+        series.push(worst("p50", SERIES[0], 2, None, |bin| (bin.latency.samples, bin.latency.p50_us)));
+        series.push(worst("e2e p99", SERIES[2], 1, None, e2e));
+    } else {
+        let mut colours = SERIES.into_iter();
+        let names = || loads.iter().map(|bins| bins[0].load.as_str());
+        for (load, colour) in names().zip(colours.by_ref()) {
+            series.push(worst(&format!("p99 of {load}"), colour, 2, Some(load), p99));
+        }
+        if 2 * loads.len() <= SERIES.len() {
+            for (load, colour) in names().zip(colours) {
+                series.push(worst(&format!("e2e p99 of {load}"), colour, 1, Some(load), e2e));
+            }
+        } else {
+            series.push(worst("e2e p99", TEXT, 1, None, e2e));
+        }
+        if loads.len() > SERIES.len() {
+            note = format!("the first {} of {} loads", SERIES.len(), loads.len());
+        }
     }
+    series.retain(|line| !line.pieces.is_empty());
     let values = || series.iter().flat_map(PlotLine::values);
     let low = libm::floor(libm::log10(values().fold(f64::MAX, f64::min).clamp(0.001, 1e6)));
     let high = libm::ceil(libm::log10(values().fold(0.001, f64::max))).max(low + 1.0);
@@ -134,7 +155,7 @@ pub(super) fn latency(result: &RunResult) -> String {
         .map(|exponent| (f64::from(exponent), short(libm::pow(10.0, f64::from(exponent)))))
         .collect();
     let title = "Latency from the intended send, ms";
-    Canvas { result, title, y, ticks, right: None, series, shades: ("", Vec::new()), note: String::new() }.draw()
+    Canvas { result, title, y, ticks, right: None, series, shades: ("", Vec::new()), note }.draw()
 }
 
 /// `plots/lag.svg`: the lag of each reader, with the rebalances of groups behind it.

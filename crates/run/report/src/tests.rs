@@ -347,3 +347,52 @@ fn the_plot_of_throughput_has_an_axis_of_bytes_only_if_records_keep_their_size()
     result.measured.bins.iter_mut().rfind(|bin| bin.acked > 0).unwrap().bytes /= 2;
     assert!(!crate::plot::throughput(&result).contains("MB/s"));
 }
+
+#[test]
+fn the_head_and_the_tables_mark_the_same_lower_bounds() {
+    let mut result = result();
+    assert!(!said(&result, false).contains("> 2.00s"));
+    result.measured.faults[1].span.end_ns = 20 * S;
+    result.measured.faults[1].unavailable_ns = 2 * S;
+    result.outages[0].from_ns = 18 * S;
+    result.outages[0].to_ns = 20 * S;
+    let last = result.measured.phases.len() - 1;
+    result.measured.phases[last].latency.max_us = 3_000_000;
+    result.delivery.phases.resize_with(last + 1, Default::default);
+    result.delivery.phases[last].censored_us = Some((2_500_000, 3_000_000));
+    let text = said(&result, false);
+    for words in ["outage > 2.00s from 18.0s", " 0 > 2.00s ", "up to 2.00s or more", "2.0ms > 3.00s"] {
+        assert!(text.contains(words), "no `{words}` in {text}");
+    }
+    assert_eq!(text.matches("> 2.00s").count(), 2, "the first fault has its own outage: {text}");
+}
+
+#[test]
+fn a_ramp_marks_its_bounds_and_has_the_readers_of_each_step() {
+    let mut result = result();
+    let history = crate::measure::tests::history(2 * S..4 * S);
+    let mut ramp = crate::measure::RampRow::of("steady".into());
+    let mut sends = history.sends.clone();
+    for send in sends.iter_mut().filter(|send| send.done_ns > 3 * S) {
+        send.outcome = history::SendOutcome::Unresolved;
+    }
+    ramp.add(S..2 * S, 1_000.0, sends.iter());
+    ramp.add(2 * S..3 * S, 2_000.0, sends.iter());
+    assert_eq!(Vec::from_iter(ramp.steps.iter().map(|step| step.has_bounds())), [false, true]);
+    result.measured.ramps = vec![ramp];
+    result.measured.bins[7].lag = 77;
+    let text = said(&result, false);
+    for words in ["capacity > 1.0k/s", "p99 e2e p99 lag busiest", " 77 step 2", "> 98"] {
+        assert!(text.contains(words), "no `{words}` in {text}");
+    }
+}
+
+#[test]
+fn the_plot_of_latency_has_a_curve_for_each_load() {
+    let mut result = result();
+    assert!(!crate::plot::latency(&result).contains("p99 of"));
+    let other = result.measured.bins.iter().map(|bin| crate::measure::Bin { load: "other".into(), ..bin.clone() });
+    result.measured.bins.extend(other.collect::<Vec<_>>());
+    let svg = crate::plot::latency(&result);
+    assert!(svg.contains("p99 of writers") && svg.contains("e2e p99 of other"), "{svg}");
+}

@@ -67,6 +67,10 @@ impl Ranking {
         Some(Amount { value, is_lower_bound: self.exact.get(index) != Some(&value) })
     }
 
+    pub fn largest(&self) -> Option<Amount> {
+        self.at(self.least.len().checked_sub(1)?)
+    }
+
     /// The middle amount, or the mean of the two in the middle.
     pub fn median(&self) -> Option<Amount> {
         let count = self.least.len();

@@ -9,7 +9,7 @@ mod timeline;
 use explain::diagnosis::Diagnosis;
 use report::markup::escape;
 use report::measure::RampRow;
-use report::{Headline, RunResult, svg};
+use report::{Headline, LowerBounds, RunResult, StepLoad, svg};
 use serde_json::{Value, json};
 
 use crate::plot;
@@ -38,6 +38,8 @@ pub fn of_run(result: &RunResult, failure: Option<&Diagnosis>, timeline: &Value,
         "result": short,
         "failure": failure,
         "headline": Headline::of(result),
+        "bounds": LowerBounds::of(result),
+        "step_loads": Vec::from_iter(result.measured.ramps.iter().map(|it| StepLoad::all(it, &result.measured.bins))),
         "verdict": result.verdict.word(),
         "command": result.command(),
         // A run with programs needs the journal in its folder.
@@ -45,7 +47,8 @@ pub fn of_run(result: &RunResult, failure: Option<&Diagnosis>, timeline: &Value,
         "command_places": result.command_places,
         "resolved": texts.resolved,
     });
-    data["is_cut"] = cut(&mut data["result"]).into();
+    data["is_cut"] = (cut(&mut data["result"]) | cut(&mut data["step_loads"])).into();
+    cut(&mut data["bounds"]);
     data["timeline"] = timeline.clone();
     data["capacities"] = result.measured.ramps.iter().map(RampRow::range).collect();
     data["plots"] = result.measured.ramps.last().into_iter().flat_map(plot::of_ramp).collect();

@@ -5,16 +5,22 @@ const PARTITIONS = 8;
 /** The most missed objectives in the head. */
 const MISSED = 6;
 
+/** A time, with > before a lower bound. @type {(ns: number, isBound: boolean) => string} */
+const marked = (ns, isBound) => (isBound ? `> ${duration(ns)}` : duration(ns));
+
+/** Gives each row what says which of its figures are lower bounds. @type {(rows: Row[], bounds: Row[]) => Row[]} */
+const bounded = (rows, bounds) => Array.from(rows, (row, index) => ({ ...row, bound: bounds[index] }));
+
 /** @param {Row} result @returns {Child[]} */
 function numbers(result) {
   /** @type {(of: string, key: string) => (row: Row) => string} */
-  const latency = (of, key) => (row) => (row[of].samples > 0 ? duration(row[of][key] * 1e3) : "-");
+  const latency = (of, key) => (row) => (row[of].samples > 0 ? marked(row[of][key] * 1e3, (row.bound[`${of}_from_us`] ?? Infinity) <= row[of][key]) : "-");
   /** @type {(key: string) => (row: Row) => string} */
   const perSecond = (key) => (row) => rate((row[key] * 1e9) / (row.end_ns - row.start_ns || 1));
   /** @type {Record<string, Record<string, Row[]>>} */
   const { delivery } = result.usage;
   /** @type {(key: string) => Row[]} */
-  const joined = (key) => Array.from(result.measured[key], (row, index) => ({ ...row, ...delivery[key][index] }));
+  const joined = (key) => bounded(result.measured[key], data.bounds[key]).map((row, index) => ({ ...row, ...delivery[key][index] }));
   const [phases, faults] = [joined("phases"), joined("faults")];
   const seconds = Array.from(result.windows).reduce((sum, it) => sum + (it.measured ? it.end_ns - it.start_ns : 0), 0) / 1e9;
   const busiest = Math.max(...delivery.partitions.map((row) => row.records));
@@ -36,7 +42,7 @@ function numbers(result) {
       ["lag max", "The most records of the topic that its slowest reader had still to read", (row) => count(row.lag_max)],
       ["expired", "Records that were deleted in the phase before a reader had read them", (row) => count(row.expired)],
     ]),
-    table("Busiest partitions", delivery.partitions.slice(0, PARTITIONS), 2, [
+    table("Busiest partitions", bounded(delivery.partitions, data.bounds.partitions).slice(0, PARTITIONS), 2, [
       ["partition", "A hot one got more than 150 % of an even share", (row) => html("span", {}, row.partition, row.is_hot && toned(" hot", "warn"))],
       ["records", "Its acknowledged records of the measured phases, on one scale", (row) =>
         html("div", { class: "bar", style: `width: ${(100 * row.records) / busiest}%`, title: count(row.records), "data-tone": row.is_hot ? "warn" : "" })],
@@ -45,26 +51,26 @@ function numbers(result) {
       ["share", "Its share of the records of its topic", (row) => percent(row.records / row.topic_records)],
       ["if even", "The share of each partition if all got the same", (row) => percent(1 / row.topic_partitions)],
       ["p99", "99 % of its records were acknowledged within this time", (row) => duration(row.p99_us * 1e3)],
-      ["e2e p99", "99 % of its records were at a consumer within this time", (row) => duration(row.e2e_p99_us && row.e2e_p99_us * 1e3)],
+      ["e2e p99", "99 % of its records were at a consumer within this time", (row) => marked(row.e2e_p99_us && row.e2e_p99_us * 1e3, row.bound)],
     ]),
     table("Faults", faults, 2, [
       ["fault", "Its label in the scenario", (row) => row.label],
       ["what", "What was done to which hosts", (row) => row.what],
       ["at", "When it began, counted from the start of the cluster", (row) => instant(row.start_ns)],
       ["hits", "How often it had an effect; 0 means that it did not matter", (row) => count(row.hits)],
-      ["outage", "The longest time between two acknowledgements of a partition while a send waited", (row) => duration(row.unavailable_ns)],
-      ["no progress", "The longest time in which records of a partition waited and one of its readers read none", (row) => duration(row.no_progress_ns)],
+      ["outage", "The longest time between two acknowledgements of a partition while a send waited", (row) => marked(row.unavailable_ns, row.bound.outage)],
+      ["no progress", "The longest time in which records of a partition waited and one of its readers read none", (row) => marked(row.no_progress_ns, row.bound.no_progress)],
       ["recovered", "From its beginning until no partition or consumer stood still, and errors and p99 were as before for 2 s; - if that is not known", (row) =>
         html("span", { title: row.recover_why_not ?? "" }, row.recover_ns === null && row.recover_after_ns ? `> ${duration(row.recover_after_ns)}` : duration(row.recover_ns))],
       ["dip", "The lowest rate, compared with the rate before", (row) => `${Math.round(row.dip_bp / 100)} %`],
       ["late records", "Records that took longer than any in the 5 s before the fault", (row) => count(row.delayed)],
     ]),
-    table("Outages", result.outages, 1, [
+    table("Outages", bounded(result.outages, data.bounds.outages), 1, [
       ["cause", "What was wrong with the cluster meanwhile", (row) => html("div", {}, Array.from(row.causes, (cause) => html("div", {}, cause)))],
       ["from", "The last acknowledgement before it", (row) => instant(row.from_ns)],
       ["to", "The first acknowledgement after it", (row) => instant(row.to_ns)],
       ["partitions", "Those that acknowledged nothing for more than 500 ms, of all that were written to", (row) => `${row.partitions} of ${row.of}`],
-      ["longest", "The longest wait of one partition", (row) => duration(row.longest_ns)],
+      ["longest", "The longest wait of one partition", (row) => marked(row.longest_ns, row.bound)],
     ]),
     table("Busy resources", Array.from(result.usage.resources).filter((row) => row.busy_bp >= 100), 3, [
       ["phase", "A measured part of the timeline", (row) => row.phase],
@@ -74,7 +80,7 @@ function numbers(result) {
       ["wait", "The mean time that a job waited for it", (row) => duration(row.wait_ns)],
       ["jobs", "Polls of tasks, transfers or fsyncs", (row) => count(row.jobs)],
     ]),
-    table("Records by reader", delivery.readers, 2, [
+    table("Records by reader", bounded(delivery.readers, data.bounds.readers), 2, [
       ["reader", "A consumer group, or a load without a group", (row) => row.reader],
       ["topic", "What it reads", (row) => row.topic],
       ["acknowledged", "Records that were acknowledged before the loads ended", (row) => count(row.acked)],
@@ -82,14 +88,14 @@ function numbers(result) {
       ["expired", "Retention or DeleteRecords removed them unread", (row) => toned(count(row.expired), row.expired > 0 ? "bad" : "")],
       ["otherwise unread", "Compacted, lost, deleted with their topic, or written below its position", (row) => count(row.compacted + row.lost + row.deleted + row.skipped)],
       ["lag", "It had still to read them", (row) => count(row.lag)],
-      ["e2e p99", "It had processed 99 % of the records within this time, in its worst measured phase", latency("e2e", "p99_us")],
+      ["e2e p99", "It had processed 99 % of the records within this time, in its worst measured phase", (row) => (row.e2e.samples > 0 ? marked(row.e2e.p99_us * 1e3, row.bound) : "-")],
     ]),
-    table("Consumer groups", data.timeline.groups, 1, [
+    table("Consumer groups", bounded(data.timeline.groups, data.bounds.groups), 1, [
       ["group", "Its group.id", (row) => row.group],
       ["lag max", "The most records that were acknowledged and that no member had read", (row) => count(row.lag_max)],
       ["rebalances", "How often it shared out its partitions, the first time included", (row) => count(row.rebalances)],
-      ["longest", "The longest rebalance", (row) => duration(row.longest_ns)],
-      ["no progress", "The longest time in which records of a partition waited and the group read none", (row) => duration(row.no_progress_ns)],
+      ["longest", "The longest rebalance", (row) => marked(row.longest_ns, row.bound?.rebalances)],
+      ["no progress", "The longest time in which records of a partition waited and the group read none", (row) => marked(row.no_progress_ns, row.bound?.no_progress)],
     ]),
   ];
 }
@@ -184,15 +190,28 @@ function program(program) {
   ];
 }
 
-/** @param {Row} ramp @returns {Child} */
-function steps(ramp) {
-  return table(`Steps of ${ramp.phase}`, ramp.steps, 0, [
+/** @param {Row} ramp @param {number} index @returns {Child} */
+function stepLoads(ramp, index) {
+  /** @type {(key: string) => (row: Row) => string} */
+  const worst = (key) => (row) => (row[key] ? marked(row[key].micros * 1e3, row[key].is_lower_bound) : "-");
+  return table(`Loads in the steps of ${ramp.phase}`, data.step_loads[index], 1, [
+    ["load", "The clients that sent", (row) => row.load],
+    ["step", "Its number in the ramp", (row) => row.step],
+    ["p99", "Up to the acknowledgement, in the worst 250 ms of the step", worst("p99")],
+    ["e2e p99", "Up to the arrival at a consumer, in the worst 250 ms of the step", worst("e2e_p99")],
+    ["lag", "The records that the slowest reader had still to read at the end of the step", (row) => (row.lag === null ? "-" : count(row.lag))],
+  ]);
+}
+
+/** @param {Row} ramp @param {number} index @returns {Child} */
+function steps(ramp, index) {
+  return table(`Steps of ${ramp.phase}`, bounded(ramp.steps, data.bounds.steps[index]), 0, [
     ["offered", "The rate of the step", (row) => rate(row.offered_per_s)],
     ["throughput", "Records a second that were acknowledged within it", (row) => rate(row.acked_per_s)],
     ["MB/s", "Millions of bytes of their values a second, before compression", (row) => megabytes((row.acked_bytes * 1e9) / (row.end_ns - row.start_ns))],
     ["of due", "Its acknowledgements as a share of the records that were to be sent in it", (row) => (row.due > 0 ? `${Math.floor((row.acked * 1e3) / row.due) / 10} %` : "-")],
-    ["p50", "Half of its records took at most this long; those without a response at its end count with their age", (row) => duration(row.latency.p50_us * 1e3)],
-    ["p99", "99 % of its records took at most this long", (row) => duration(row.latency.p99_us * 1e3)],
+    ["p50", "Half of its records took at most this long; those without a response at its end count with their age", (row) => marked(row.latency.p50_us * 1e3, row.bound)],
+    ["p99", "99 % of its records took at most this long", (row) => marked(row.latency.p99_us * 1e3, row.bound)],
     ["busiest", "The resource that worked for the largest share of the time", (row) => row.busiest],
     ["saturated", "Why the step was too much; two such steps in a row decide", (row) => toned(row.saturated, "bad")],
   ]);
@@ -232,7 +251,7 @@ function runPage() {
   }
   for (const row of usage.programs ?? []) section(`Program ${row.name}`, program(row));
   if (!failure) section("Objectives", expectations(result));
-  section("Capacity", capacities(result.measured.ramps), plots(), result.measured.ramps.map(steps));
+  section("Capacity", capacities(result.measured.ramps), plots(), result.measured.ramps.map(steps), result.measured.ramps.map(stepLoads));
   section("Timeline", parts);
   if (failure?.at_ns) show(...aroundFailure(failure));
   else show(0, windows[windows.length - 1].end_ns);

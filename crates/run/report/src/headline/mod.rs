@@ -7,11 +7,13 @@ mod warnings;
 mod tests;
 
 use history::{Seconds, counted};
+use protocol::run_time::Time;
 use scenario::Statistic;
 use serde::Serialize;
 
 use crate::circumstances::OutageRow;
 use crate::format::{count, duration, megabytes, rate};
+use crate::lower_bounds::{PhasesEnd, marked};
 use crate::measure::{PhaseDelivery, PhaseRow, ReaderRow, Totals, lag_max};
 use crate::result::{CheckOutcome, RunResult, SloVerdict, Verdict};
 
@@ -105,7 +107,8 @@ fn throughput(result: &RunResult, rows: &[&PhaseRow]) -> Option<KeyFigure> {
         let note = format!("in {}: {}", ramp.phase, ramp.range());
         let expected = result.usage.expected("capacity", ramp.capacity_per_s);
         let note = note + &expected.map_or(String::new(), |it| format!("; expect {}", it.map(rate).join(" to ")));
-        return Some(KeyFigure::new("capacity", rate(ramp.capacity_per_s), note));
+        let mark = if ramp.is_saturated { "" } else { "> " };
+        return Some(KeyFigure::new("capacity", format!("{mark}{}", rate(ramp.capacity_per_s)), note));
     }
     let bytes_per_s = rows.iter().map(|row| row.bytes_within).sum::<u64>() as f64 / totals.seconds;
     let offered = rate(totals.offered as f64 / totals.seconds);
@@ -120,7 +123,7 @@ fn worst_p99(result: &RunResult, rows: &[&PhaseRow], is_e2e: bool) -> Option<Key
     let all = || result.delivered_phases().filter(|(it, _)| it.measured);
     let is_open =
         |(it, more): (_, &PhaseDelivery), share| more.unfinished(it, is_e2e, Statistic::Quantile(share)).is_some();
-    let shown = |micros: u64, is_open| format!("{}{}", if is_open { "> " } else { "" }, duration(micros * 1_000));
+    let shown = |micros: u64, is_open| marked(micros * 1_000, is_open);
     // Any row that is only a lower bound may be the worst one.
     let p99 = shown(of(row).p99_us, all().any(|it| is_open(it, 990)));
     let p50 = shown(of(row).p50_us, all().any(|it| it.0 == row && is_open(it, 500)));
@@ -168,7 +171,9 @@ fn outage(result: &RunResult) -> Option<KeyFigure> {
     };
     let partitions = counted(outage.of, "partition");
     let note = format!("from {:.1}, {} of {partitions}", Seconds(outage.from_ns), outage.partitions);
-    Some(KeyFigure::new("outage", duration(outage.longest_ns), note))
+    let end = PhasesEnd::of(&result.measured.phases, &result.measured.faults);
+    let is_bound = result.outages.iter().filter(counts).any(|it| end.cuts(Time(it.from_ns), Time(it.to_ns)));
+    Some(KeyFigure::new("outage", marked(outage.longest_ns, is_bound), note))
 }
 
 fn errors(result: &RunResult, rows: &[&PhaseRow]) -> Option<KeyFigure> {

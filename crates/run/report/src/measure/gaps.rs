@@ -133,7 +133,7 @@ pub(crate) struct Stretch<'a> {
 
 impl Stretch<'_> {
     /// The gaps that reach into it. One that lasts beyond its end is cut there only if it has a later cause.
-    pub(super) fn parts(&self, gaps: &[Gap]) -> impl Iterator<Item = Gap> {
+    pub(crate) fn parts(&self, gaps: &[Gap]) -> impl Iterator<Item = Gap> {
         let later = &gaps[gaps.partition_point(|gap| gap.to_ns <= self.from_ns)..];
         later.iter().take_while(|gap| gap.from_ns < self.to_ns).map(|gap| {
             if gap.to_ns <= self.to_ns || self.has_caused(gap) { *gap } else { Gap { to_ns: self.to_ns, ..*gap } }

@@ -38,7 +38,7 @@ use sends::SortedSends;
 
 pub use delivery::{Delivery, FaultDelivery, PhaseDelivery, ReaderRow, Spill};
 pub use gaps::{Gap, Gaps, OUTAGE_NS, gaps};
-pub use groups::{GroupRow, Rebalance, groups};
+pub use groups::{GroupRow, Rebalance, Stall, groups};
 pub use input::{BIN_NS, Input};
 pub use latency::Latency;
 pub use partitions::PartitionRow;

@@ -2,6 +2,7 @@
 
 use history::{History, Keep, Seconds, Send, SendOutcome, counted};
 use protocol::TopicPartition;
+use protocol::run_time::Time;
 use scenario::timers::{self, Bound};
 use scenario::{Limit, Metric, Op, Scenario, Scope, Slo, Statistic, When};
 
@@ -9,7 +10,7 @@ use crate::measure::{
     BIN_NS, Bin, Delivery, FaultRow, FaultSpan, Gap, Gaps, Latency, Measured, OUTAGE_NS, PhaseDelivery, PhaseRow,
     ReaderRow, Stretch, Totals, Window, lag_max, late_after,
 };
-use crate::{SloRow, SloVerdict, count, duration, percent, rate};
+use crate::{PhasesEnd, SloRow, SloVerdict, count, duration, percent, rate};
 use counts::{Count, Counting};
 
 pub(crate) use counts::Kept;
@@ -115,12 +116,19 @@ impl ObjectiveInput<'_> {
             verdict: SloVerdict::NoSamples,
             why: None,
         };
+        let count = self.count(slo, &slo.when);
+        let (mark, why_bound) = match &count {
+            Some(Count::AtLeast { why, .. }) => (">=", Some(why.clone())),
+            _ => (">", self.why_bound(slo)),
+        };
+        if value.is_some() && why_bound.is_some() {
+            row.value = format!("{mark} {}", row.value);
+        }
         if !safe {
             row.verdict = SloVerdict::NotJudged;
             row.why = Some("not judged: safety failed".to_owned());
             return row;
         }
-        let count = self.count(slo, &slo.when);
         if let Some(Count::Unknown { why }) = count {
             row.why = Some(why);
             return row;
@@ -152,34 +160,48 @@ impl ObjectiveInput<'_> {
         let good_side = if matches!(slo.op, Op::AtLeast | Op::Above) { value - limit } else { limit - value };
         row.margin = (limit != 0.0).then_some(good_side / limit);
         row.verdict = self.verdict(met);
-        if let Some(Count::AtLeast { why, .. }) = count {
-            row.value = format!(">= {}", row.value);
-            row.why = Some(format!("only a lower bound: {why}"));
-            let is_decided = value > limit || value == limit && matches!(slo.op, Op::AtLeast | Op::Below);
-            if !is_decided {
-                row.verdict = SloVerdict::NoSamples;
-                row.margin = None;
-            }
-        } else if met
-            && !matches!(slo.op, Op::AtLeast | Op::Above)
-            && let Some(records) = self.unfinished(slo)
-        {
-            row.verdict = SloVerdict::NoSamples;
-            row.margin = None;
-            row.value = format!("> {}", row.value);
-            row.why = Some(format!(
-                "only a lower bound: {} had not finished in the end; add a last phase with `measure = false` that \
-                 pauses the producers, so that they get time",
-                counted(records, "record")
-            ));
-        } else if !met && slo.metric == Metric::Unavailable {
+        if !met && slo.metric == Metric::Unavailable {
             if good_side <= 0.0 && !matches!(slo.op, Op::AtLeast | Op::Above) {
                 row.why = self.overrun(slo);
             }
         } else {
             row.why = self.other_phase(slo, value);
         }
+        if let Some(why) = why_bound {
+            // A bound decides only what every higher value would.
+            let is_decided = value > limit || value == limit && matches!(slo.op, Op::AtLeast | Op::Below);
+            if !is_decided {
+                row.verdict = SloVerdict::NoSamples;
+                row.margin = None;
+            }
+            if !is_decided || slo.metric.is_count() {
+                row.why = Some(format!("only a lower bound: {why}"));
+            }
+        }
         row
+    }
+
+    /// Why the time or the rate of an objective is only a lower bound, if it is.
+    fn why_bound(&self, slo: &Slo) -> Option<String> {
+        match slo.metric {
+            Metric::Unavailable => {
+                let (from_ns, to_ns) = self.window(slo)?;
+                let stretch = Stretch { from_ns, to_ns, faults: self.faults };
+                let end = PhasesEnd::of(&self.measured.phases, &self.measured.faults);
+                let mut parts = self.gaps_of(Scope::of(slo, self.scenario)?.topic).flat_map(|gaps| stretch.parts(gaps));
+                let is_cut = parts.any(|part| end.cuts(Time(part.from_ns), Time(part.to_ns)));
+                is_cut.then(|| "an outage was not over when the phases ended; make the last one longer".to_owned())
+            }
+            Metric::Capacity => {
+                let ramp = self.measured.ramps.iter().rfind(|ramp| covers(&slo.when, &ramp.phase))?;
+                (!ramp.is_saturated).then(|| "the ramp ended before two steps in a row were saturated".to_owned())
+            }
+            _ => Some(format!(
+                "{} had not finished in the end; add a last phase with `measure = false` that pauses the producers, so \
+                 that they get time",
+                counted(self.unfinished(slo)?, "record")
+            )),
+        }
     }
 
     /// The records that make the latency of an objective a lower bound, if any do.

@@ -53,9 +53,12 @@ struct Events<'a> {
     elections: &'a [u64],
     candidacies: &'a [u64],
     seen: Option<&'a str>,
+    /// When the fault ends.
+    until_ns: u64,
 }
 
-const KILL: Events<'_> = Events { kind: "kill", controller_lost: false, elections: &[], candidacies: &[], seen: None };
+const KILL: Events<'_> =
+    Events { kind: "kill", controller_lost: false, elections: &[], candidacies: &[], seen: None, until_ns: 11 * S };
 
 fn judge(scenario: &Scenario, outage: std::ops::Range<u64>, events: Events<'_>, safe: bool) -> (Vec<SloRow>, Bound) {
     let history = crate::measure::tests::history(outage);
@@ -67,7 +70,7 @@ fn judge(scenario: &Scenario, outage: std::ops::Range<u64>, events: Events<'_>, 
         kind: events.kind.into(),
         what: events.kind.into(),
         start_ns: 10 * S,
-        end_ns: 11 * S,
+        end_ns: events.until_ns,
         hosts: vec!["b1".into()],
         partitions: 1,
     }];
@@ -191,6 +194,17 @@ fn a_lower_bound_of_a_count_decides_only_what_every_higher_count_would() {
     let (rows, _) = judge(&scenario(&["lost <= 5"], ""), 0..0, KILL, true);
     assert_eq!(rows[0].value, ">= 3");
     assert_eq!(rows[0].why.as_deref(), Some("only a lower bound: 10 records could not be read back"));
+}
+
+#[test]
+fn an_outage_that_the_end_of_the_run_has_ended_is_marked_and_meets_no_limit() {
+    use SloVerdict::{Met, Missed, NoSamples};
+    let scenario = scenario(&["outage <= 9s", "outage <= 1s", "outage >= 1s", "outage in steady <= 1s"], "");
+    let (rows, _) = judge(&scenario, 15 * S..20 * S, Events { until_ns: 20 * S, ..KILL }, true);
+    assert_eq!(Vec::from_iter(rows.iter().map(|row| row.verdict)), [NoSamples, Missed, Met, Met]);
+    assert_eq!(Vec::from_iter(rows.iter().map(|row| row.value.starts_with("> "))), [true, true, true, false]);
+    let (rows, _) = judge(&scenario, 15 * S..20 * S, Events { until_ns: 19 * S, ..KILL }, true);
+    assert_eq!((rows[0].value.as_str(), rows[0].verdict), ("5.00s", Met), "it has ended by itself");
 }
 
 #[test]

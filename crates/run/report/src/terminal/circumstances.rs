@@ -1,6 +1,7 @@
 //! The context of a run's figures in a terminal: timeouts, hardware, outages, and records with acks=0 or acks=1.
 
 use crate::format::{count, duration, words_of, wrap};
+use crate::lower_bounds::LowerBounds;
 use crate::result::RunResult;
 use crate::terminal::page::{Style, WIDTH, push, seconds};
 
@@ -39,17 +40,19 @@ const OUTAGES: usize = 3;
 const CAUSES: usize = 4;
 
 /// When partitions were unavailable, and why.
-pub(super) fn outages(out: &mut String, result: &RunResult, style: Style) {
+pub(super) fn outages(out: &mut String, result: &RunResult, bounds: &LowerBounds, style: Style) {
     let mut lengths: Vec<u64> = result.outages.iter().map(|outage| outage.longest_ns).collect();
     lengths.sort_unstable_by(|a, b| b.cmp(a));
     let least = if style.verbose { 0 } else { lengths.get(OUTAGES - 1).copied().unwrap_or(0) };
-    let shown = result.outages.iter().filter(|outage| outage.longest_ns >= least);
-    for outage in shown {
+    let shown = result.outages.iter().zip(&bounds.outages).filter(|(outage, _)| outage.longest_ns >= least);
+    for (outage, is_bound) in shown {
         let from = seconds(outage.from_ns);
         let to = seconds(outage.to_ns);
         let partitions = outage.partitions;
         let of = history::counted(outage.of, "partition");
-        push(out, &format!("  outage   {from} to {to}  {partitions} of {of}, up to {}", duration(outage.longest_ns)));
+        let longest = duration(outage.longest_ns);
+        let more = if *is_bound { " or more: it was not over when the phases ended" } else { "" };
+        push(out, &format!("  outage   {from} to {to}  {partitions} of {of}, up to {longest}{more}"));
         let most = if style.verbose { usize::MAX } else { CAUSES };
         for cause in outage.causes.iter().take(most) {
             for line in wrap("           ", &words_of(cause), " ", WIDTH) {

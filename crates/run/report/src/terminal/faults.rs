@@ -4,6 +4,7 @@ use history::grouped;
 use unicode_width::UnicodeWidthStr;
 
 use crate::format::{count, duration, words_of, wrap};
+use crate::lower_bounds::{FaultBounds, LowerBounds, marked};
 use crate::measure::FaultRow;
 use crate::result::RunResult;
 use crate::terminal::page::{Style, WIDTH, push, seconds, story_time, table};
@@ -13,12 +14,17 @@ const WHAT_WIDTH: usize = 24;
 /// For how many faults the summary explains without `-v` why their recovery could not be determined.
 const UNKNOWN: usize = 3;
 
-pub(super) fn faults(out: &mut String, result: &RunResult, style: Style) {
+pub(super) fn faults(out: &mut String, result: &RunResult, bounds: &LowerBounds, style: Style) {
     if result.measured.faults.is_empty() {
         return;
     }
     let stall = |index: usize| result.delivery.faults.get(index)?.no_progress_ns;
-    let rows = result.measured.faults.iter().enumerate().map(|(index, row)| fault_cells(row, stall(index)));
+    let rows = result
+        .measured
+        .faults
+        .iter()
+        .enumerate()
+        .map(|(index, row)| fault_cells(row, stall(index), bounds.faults[index]));
     let mut head = vec!["fault", "at", "what", "hits", "outage"];
     if stall(0).is_some() {
         head.push("no progress");
@@ -51,7 +57,7 @@ pub(super) fn faults(out: &mut String, result: &RunResult, style: Style) {
     out.push('\n');
 }
 
-fn fault_cells(row: &FaultRow, no_progress_ns: Option<u64>) -> Vec<String> {
+fn fault_cells(row: &FaultRow, no_progress_ns: Option<u64>, bounds: FaultBounds) -> Vec<String> {
     let what = if row.span.what.width() > WHAT_WIDTH {
         let what = &row.span.what;
         let mut beginnings = what.char_indices().rev().map(|(at, _)| &what[..at]);
@@ -64,9 +70,9 @@ fn fault_cells(row: &FaultRow, no_progress_ns: Option<u64>) -> Vec<String> {
         seconds(row.span.start_ns),
         what,
         count(row.span.hits),
-        duration(row.unavailable_ns),
+        marked(row.unavailable_ns, bounds.outage),
     ];
-    cells.extend(no_progress_ns.map(duration));
+    cells.extend(no_progress_ns.map(|nanos| marked(nanos, bounds.no_progress)));
     cells.extend([
         match (row.recover_ns, row.recover_after_ns) {
             (Some(nanos), _) => duration(nanos),

@@ -22,7 +22,8 @@ use unicode_width::UnicodeWidthStr;
 
 use crate::format::{self, bytes, count, duration, megabytes, rate, words_of, wrap};
 use crate::headline::{Headline, KeyFigure};
-use crate::measure::{GroupRow, PhaseRow, Rebalance, Totals};
+use crate::lower_bounds::{LowerBounds, is_open, marked};
+use crate::measure::{Latency, PhaseRow, Rebalance, Totals};
 use crate::result::{CheckOutcome, Cost, RunResult, Verdict, ViolationRow};
 use checks::Checks;
 use page::{WIDTH, micros, push, seconds};
@@ -80,13 +81,14 @@ fn write(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -
     out.push('\n');
     circumstances::conditions(&mut out, result, style);
     timeline(&mut out, result, style);
-    phases(&mut out, result, style);
-    hot_partitions(&mut out, result);
+    let bounds = &LowerBounds::of(result);
+    phases(&mut out, result, bounds, style);
+    hot_partitions(&mut out, result, bounds);
     capacity::ramps(&mut out, result);
     capacity::resources(&mut out, result);
-    faults::faults(&mut out, result, style);
-    groups(&mut out, result);
-    circumstances::outages(&mut out, result, style);
+    faults::faults(&mut out, result, bounds, style);
+    groups(&mut out, result, bounds);
+    circumstances::outages(&mut out, result, bounds, style);
     faults::skipped(&mut out, result, style);
     sparklines::sparklines(&mut out, result);
     // The failure of a program is at the top.
@@ -223,9 +225,9 @@ fn first_wrong_times(result: &RunResult) -> Vec<u64> {
     broken.chain(result.crashes.iter().map(|crash| crash.at_ns)).collect()
 }
 
-fn phases(out: &mut String, result: &RunResult, style: Style) {
-    let rows: Vec<&PhaseRow> =
-        result.measured.phases.iter().filter(|row| row.measured && row.latency.samples > 0).collect();
+fn phases(out: &mut String, result: &RunResult, bounds: &LowerBounds, style: Style) {
+    let is_shown = |row: &PhaseRow| row.measured && row.latency.samples > 0;
+    let rows: Vec<&PhaseRow> = result.measured.phases.iter().filter(|row| is_shown(row)).collect();
     if rows.is_empty() {
         return;
     }
@@ -247,37 +249,39 @@ fn phases(out: &mut String, result: &RunResult, style: Style) {
     if consumed {
         head.extend(["e2e p99", "lag max"]);
     }
-    let body: Vec<Vec<String>> = rows
-        .iter()
-        .map(|row| {
-            let mut cells = vec![row.phase.clone()];
-            if several {
-                cells.push(row.load.clone());
-            }
-            let seconds = row.seconds();
-            let per_second = |number: u64| if seconds > 0.0 { number as f64 / seconds } else { 0.0 };
-            cells.push(rate(per_second(row.offered)));
-            cells.push(rate(row.throughput()));
-            cells.push(megabytes(per_second(row.bytes_within)));
-            cells.push(count(row.errors()));
-            let latency = &row.latency;
-            for value in [latency.p50_us, latency.p99_us, latency.p999_us, latency.max_us] {
-                cells.push(micros(value, latency));
-            }
-            if style.verbose {
-                cells.push(micros(row.service.p99_us, &row.service));
-                cells.push(micros(row.schedule_lag.p99_us, &row.schedule_lag));
-            }
-            if has_e2e_p50 {
-                cells.push(micros(row.e2e.p50_us, &row.e2e));
-            }
-            if consumed {
-                cells.push(micros(row.e2e.p99_us, &row.e2e));
-                cells.push(count(row.lag_max));
-            }
-            cells
-        })
-        .collect();
+    let percentile = |value: u64, latency: &Latency, from_us| micros(value, latency, is_open(value, from_us));
+    let mut body = Vec::new();
+    for (row, open) in result.measured.phases.iter().zip(&bounds.phases) {
+        if !is_shown(row) {
+            continue;
+        }
+        let mut cells = vec![row.phase.clone()];
+        if several {
+            cells.push(row.load.clone());
+        }
+        let seconds = row.seconds();
+        let per_second = |number: u64| if seconds > 0.0 { number as f64 / seconds } else { 0.0 };
+        cells.push(rate(per_second(row.offered)));
+        cells.push(rate(row.throughput()));
+        cells.push(megabytes(per_second(row.bytes_within)));
+        cells.push(count(row.errors()));
+        let latency = &row.latency;
+        for value in [latency.p50_us, latency.p99_us, latency.p999_us, latency.max_us] {
+            cells.push(percentile(value, latency, open.latency_from_us));
+        }
+        if style.verbose {
+            cells.push(percentile(row.service.p99_us, &row.service, open.latency_from_us));
+            cells.push(micros(row.schedule_lag.p99_us, &row.schedule_lag, false));
+        }
+        if has_e2e_p50 {
+            cells.push(percentile(row.e2e.p50_us, &row.e2e, open.e2e_from_us));
+        }
+        if consumed {
+            cells.push(percentile(row.e2e.p99_us, &row.e2e, open.e2e_from_us));
+            cells.push(count(row.lag_max));
+        }
+        body.push(cells);
+    }
     table(out, &head, &body, if several { 2 } else { 1 });
     let censored: u64 = rows.iter().map(|row| row.latency.censored).sum();
     if censored > 0 {
@@ -289,11 +293,11 @@ fn phases(out: &mut String, result: &RunResult, style: Style) {
 /// How many hot partitions are shown.
 const HOT: usize = 5;
 
-fn hot_partitions(out: &mut String, result: &RunResult) {
+fn hot_partitions(out: &mut String, result: &RunResult, bounds: &LowerBounds) {
     let seconds = Totals::of(result.measured.phases.iter().filter(|row| row.measured)).seconds;
     let share = |part: u64, whole: u64| format!("{:.1} %", 100.0 * part as f64 / whole as f64);
-    let hot = result.delivery.partitions.iter().filter(|row| row.is_hot).take(HOT);
-    let rows = hot.map(|row| {
+    let hot = result.delivery.partitions.iter().zip(&bounds.partitions).filter(|(row, _)| row.is_hot).take(HOT);
+    let rows = hot.map(|(row, is_bound)| {
         vec![
             row.partition.clone(),
             rate(row.records as f64 / seconds),
@@ -301,7 +305,7 @@ fn hot_partitions(out: &mut String, result: &RunResult) {
             share(row.records, row.topic_records),
             share(1, row.topic_partitions),
             duration(row.p99_us * 1_000),
-            row.e2e_p99_us.map_or("-".to_owned(), |micros| duration(micros * 1_000)),
+            row.e2e_p99_us.map_or("-".to_owned(), |micros| marked(micros * 1_000, *is_bound)),
         ]
     });
     let rows: Vec<Vec<String>> = rows.collect();
@@ -312,27 +316,28 @@ fn hot_partitions(out: &mut String, result: &RunResult) {
 }
 
 /// How far each consumer group was behind, and why.
-fn groups(out: &mut String, result: &RunResult) {
+fn groups(out: &mut String, result: &RunResult, bounds: &LowerBounds) {
     if result.measured.groups.is_empty() {
         return;
     }
-    let row = |row: &GroupRow| {
+    let mut rows = Vec::new();
+    for (row, open) in result.measured.groups.iter().zip(&bounds.groups) {
         let lengths = row.rebalances.iter().map(Rebalance::length_ns);
         let stall = row.stall().filter(|stall| stall.length_ns > 0);
-        let own = result.delivery.readers.iter().filter(|reader| reader.reader == row.group);
-        let e2e = own.map(|reader| reader.e2e).max_by_key(|e2e| e2e.p99_us).unwrap_or_default();
-        vec![
+        let readers = result.delivery.readers.iter().zip(&bounds.readers);
+        let mut own = readers.filter(|(reader, _)| reader.reader == row.group);
+        let e2e = own.clone().map(|(reader, _)| reader.e2e).max_by_key(|e2e| e2e.p99_us).unwrap_or_default();
+        rows.push(vec![
             row.group.clone(),
             count(row.lag_max()),
-            micros(e2e.p99_us, &e2e),
+            micros(e2e.p99_us, &e2e, own.any(|(_, is_bound)| *is_bound)),
             count(row.rebalances.len() as u64),
-            duration(lengths.clone().max().unwrap_or(0)),
-            duration(lengths.sum()),
-            duration(stall.map_or(0, |stall| stall.length_ns)),
+            marked(lengths.clone().max().unwrap_or(0), open.rebalances),
+            marked(lengths.sum(), open.rebalances),
+            marked(stall.map_or(0, |stall| stall.length_ns), open.no_progress),
             stall.map_or("-".to_owned(), |stall| format!("{} at {}", stall.partition, seconds(stall.start_ns))),
-        ]
-    };
-    let rows: Vec<Vec<String>> = result.measured.groups.iter().map(row).collect();
+        ]);
+    }
     table(out, &["group", "lag max", "e2e p99", "rebalances", "longest", "in all", "no progress", "of"], &rows, 1);
     out.push('\n');
 }

@@ -3,7 +3,7 @@
 use history::Seconds;
 use unicode_width::UnicodeWidthStr;
 
-use crate::format::duration;
+use crate::lower_bounds::marked;
 use crate::measure::Latency;
 
 /// How a report is shown.
@@ -47,8 +47,8 @@ pub(super) fn seconds(nanos: u64) -> String {
     format!("{:.1}", Seconds(nanos))
 }
 
-pub(super) fn micros(value: u64, latency: &Latency) -> String {
-    if latency.samples == 0 { "-".to_owned() } else { duration(value * 1_000) }
+pub(super) fn micros(value: u64, latency: &Latency, is_bound: bool) -> String {
+    if latency.samples == 0 { "-".to_owned() } else { marked(value * 1_000, is_bound) }
 }
 
 /// Writes a table. The first `left` columns are left-aligned, the others right-aligned.

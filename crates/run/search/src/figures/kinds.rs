@@ -70,7 +70,7 @@ impl Kind {
         let unit = match (whole, metric) {
             (Some(whole), _) => whole.unit,
             (None, "availability") => Unit::Percent,
-            (None, "rebalances") => Unit::Count,
+            (None, _) if is_count(figure) => Unit::Count,
             (None, _) => Unit::Micros,
         };
         let family = whole.map_or(OBJECTIVES, |whole| whole.key).to_owned();
@@ -93,6 +93,11 @@ impl Kind {
     pub const fn is_more_better(&self) -> bool {
         matches!(self.unit, Unit::PerSecond | Unit::Percent)
     }
+}
+
+/// Whether the left side of an objective is a number of records or events.
+fn is_count(figure: &str) -> bool {
+    scenario::slo::read(&format!("{figure} <= 1")).is_ok_and(|slo| slo.metric.is_count())
 }
 
 /// The key of a figure of one load or group.

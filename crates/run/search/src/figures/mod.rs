@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use crate::amount::Amount;
 pub use kinds::{Kind, OBJECTIVES, Unit, key_of, kinds, some};
-pub use of_run::{Amounts, Figures, of, of_result};
+pub use of_run::{Amounts, Figures, of_measured, of_result};
 
 /// All kinds that these runs have, in the order of reports: each figure with those of its loads, then the objectives.
 pub fn all_in(runs: &[&Amounts]) -> Vec<Kind> {
@@ -56,11 +56,4 @@ impl NotRecovered {
         }
         count
     }
-}
-
-/// The least, the median and the largest value of a figure in these runs.
-pub fn range<'a>(runs: impl IntoIterator<Item = &'a Figures>, key: &str) -> Option<[f64; 3]> {
-    let mut values: Vec<f64> = runs.into_iter().filter_map(|run| run.get(key).copied()).collect();
-    values.sort_by(f64::total_cmp);
-    Some([*values.first()?, values[(values.len() - 1) / 2].midpoint(values[values.len() / 2]), *values.last()?])
 }

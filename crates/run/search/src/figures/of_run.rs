@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use protocol::run_time::Time;
 use report::measure::{Delivery, FaultRow, Latency, OUTAGE_NS, PhaseRow, Totals};
-use report::{OutageRow, SloRow, StoredMeasured, StoredResult, StoredUsage};
+use report::{OutageRow, PhasesEnd, SloRow, StoredMeasured, StoredResult, StoredUsage};
 
 use super::kinds::{Kind, Unit, load_key, objective_key};
 use crate::amount::Amount;
@@ -14,9 +15,9 @@ pub type Figures = BTreeMap<String, f64>;
 /// The same, each with whether it is only a lower bound.
 pub type Amounts = BTreeMap<String, Amount>;
 
-/// The values of a run without its objectives. `bench` has no `usage` of real brokers.
-pub fn of(measured: &StoredMeasured, usage: Option<&StoredUsage>) -> Figures {
-    Taken::from_run(measured, usage, &[]).amounts.into_iter().map(|(key, amount)| (key, amount.value)).collect()
+/// The figures of a run of which only these are known, as of one of `bench` on real brokers.
+pub fn of_measured(measured: &StoredMeasured, outages: &[OutageRow]) -> Amounts {
+    Taken::from_run(measured, None, outages).amounts
 }
 
 /// The figures of a run, of its loads and of its objectives. One that the run does not have is absent: older releases
@@ -207,7 +208,8 @@ impl<'a> Taken<'a> {
 
     fn add_faults(&mut self, outages: &[OutageRow]) {
         let is_unserved = self.measured.unserved.as_ref().is_some_and(|partitions| !partitions.is_empty());
-        let is_out = is_unserved || outages.iter().any(|it| it.from_ns < self.end_ns && self.end_ns <= it.to_ns);
+        let end = PhasesEnd::of(&self.measured.phases, &self.measured.faults);
+        let is_out = is_unserved || outages.iter().any(|it| end.cuts(Time(it.from_ns), Time(it.to_ns)));
         for FaultRow { span, unavailable_ns, .. } in &self.measured.faults {
             self.add_time("outage", *unavailable_ns, is_out);
             if span.kind == "roll" {
@@ -306,7 +308,7 @@ impl<'a> Taken<'a> {
             Unit::Percent => raw * 100.0,
             Unit::PerSecond | Unit::Count => raw,
         };
-        // The row marks a bound only where that decides its verdict.
+        // The rows of older builds mark a bound only where that decides their verdict.
         let is_same = |whole: &Amount| whole.is_lower_bound && (whole.value - value).abs() < 1e-3;
         let mut is_lower_bound = row.value.starts_with('>') || self.amounts.get(&kind.family).is_some_and(is_same);
         if kind.unit == Unit::Micros {

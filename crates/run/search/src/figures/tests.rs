@@ -115,6 +115,7 @@ fn a_recovery_that_was_not_seen_is_a_bound() {
 fn an_outage_up_to_the_end_is_a_bound() {
     let mut result = result();
     result.measured.faults = vec![fault(None, None)];
+    result.measured.faults[0].span.end_ns = 30 * SECOND;
     for (to_s, expected) in [(29, "3.00s"), (30, "> 3.00s")] {
         let to_ns = to_s * SECOND;
         let from_ns = to_ns - 3 * SECOND;
@@ -122,6 +123,8 @@ fn an_outage_up_to_the_end_is_a_bound() {
         result.outages = Some(vec![outage]);
         assert_eq!(shown(&result, "outage"), expected);
     }
+    result.measured.faults[0].span.end_ns = 29 * SECOND;
+    assert_eq!(shown(&result, "outage"), "3.00s", "the end of the run has not healed the fault");
 }
 
 #[test]
@@ -133,6 +136,17 @@ fn a_percentile_that_unfinished_records_may_raise_is_a_bound_also_in_a_missed_ob
     result.measured.phases[1].latency.censored = 9;
     delivery(&mut result).phases[1].censored_us = Some((3_000_000, 4_000_000));
     assert_eq!(keys.map(|key| shown(&result, key)), ["1.00ms", "> 4.00s", "2.00ms", "> 4.00s", "> 4.00s"]);
+}
+
+#[test]
+fn each_objective_that_counts_is_shown_as_a_count() {
+    for metric in ["errors", "lag", "expired", "lost", "evicted", "repeated", "rebalances"] {
+        let text = format!("{metric} <= 3");
+        assert!(scenario::slo::read(&text).unwrap().metric.is_count());
+        let mut result = result();
+        result.slo = vec![objective(&text, ">= 7", Some(7.0))];
+        assert_eq!(shown(&result, &format!("slo: {metric}")), "> 7");
+    }
 }
 
 #[test]
