@@ -6,9 +6,11 @@ use history::counted;
 use pages::sheet::Sheet;
 use protocol::run_time::nanos;
 use report::{Verdict, duration};
+use scenario::Slo;
 
 use super::obstacle::Obstacle;
 use super::pace::Pace;
+use super::run::Worst;
 use super::subject::Subject;
 use super::trial::{Outcome, SurgeRun, Trial, deciding, slowest};
 
@@ -16,6 +18,7 @@ use super::trial::{Outcome, SurgeRun, Trial, deciding, slowest};
 pub fn add(
     sheet: &mut Sheet,
     subject: &Subject,
+    slos: &[Slo],
     trials: &[Trial],
     why_no_fewer: Option<String>,
     obstacle: Option<&Obstacle>,
@@ -28,8 +31,9 @@ pub fn add(
     if let Some(obstacle) = obstacle
         && let Some(last) = trials.last()
     {
-        sheet.set_verdict(&format!("no number of {}s is enough", subject.noun()).to_uppercase(), "bad");
-        sheet.answer.extend([obstacle.sentence(), sentence(subject, last)?]);
+        let tried = if matches!(obstacle, Obstacle::Outage { .. }) { " that was tried" } else { "" };
+        sheet.set_verdict(&format!("no number of {}s{tried} is enough", subject.noun()).to_uppercase(), "bad");
+        sheet.answer.extend([obstacle.sentence(), sentence(subject, slos, last)?]);
         if matches!(obstacle, Obstacle::Instant { .. }) {
             sheet.answer.extend(other_readers(subject));
         }
@@ -52,7 +56,7 @@ pub fn add(
     let is_unknown = |trial: &&Trial| matches!(trial.outcome(), Outcome::Inconclusive | Outcome::Undecided);
     let open = below.iter().rev().skip(1).find(is_unknown);
     for trial in enough.into_iter().chain(below.last()).chain(open) {
-        sheet.answer.push(sentence(subject, trial)?);
+        sheet.answer.push(sentence(subject, slos, trial)?);
     }
     if below.is_empty()
         && let Some(why) = why_no_fewer
@@ -69,7 +73,7 @@ pub fn add(
 }
 
 /// What the runs of a size have shown.
-fn sentence(subject: &Subject, trial: &Trial) -> io::Result<String> {
+fn sentence(subject: &Subject, slos: &[Slo], trial: &Trial) -> io::Result<String> {
     let size = subject.show(trial.size);
     let all = trial.runs.len();
     let outcome = Outcome::of_all(&trial.runs);
@@ -89,8 +93,14 @@ fn sentence(subject: &Subject, trial: &Trial) -> io::Result<String> {
         Outcome::Missed => {
             let is_down = has_down && Outcome::of_all(&trial.runs[..trial.whole]) == Outcome::Met;
             let down = if is_down { ", only while one broker is down" } else { "" };
-            let missed = run.line.objectives.iter().filter(|it| it.is_missed);
-            let missed: Vec<String> = missed.map(|it| format!("{} (one has {})", it.text, it.shown)).collect();
+            let mut missed = Vec::new();
+            for (index, slo) in slos.iter().enumerate() {
+                if let Some(worst) = Worst::of(&trial.runs, index, slo)
+                    && worst.objective.is_missed
+                {
+                    missed.push(format!("{} (one has {})", worst.objective.text, worst.shown()));
+                }
+            }
             format!("With {size} an objective is missed in {runs}{down}: {}.", missed.join("; "))
         }
         _ => format!(
@@ -126,10 +136,39 @@ fn pace(surge: &SurgeRun) -> io::Result<String> {
             format!("But the writers fall behind: the records of {length} take {} to write{down}.", it.writers.show())
         }
     };
+    if let Some(throttled) = &surge.throttled {
+        text.push_str(&format!(" A quota has throttled the user {}.", throttled.user));
+    }
     if it.evictions > 0 {
         text.push_str(&format!(" That run has {} by max.poll.interval.ms.", counted(it.evictions, "eviction")));
     }
     Ok(text)
+}
+
+/// Says so if the readers that were not sized do not keep up. `surge` is that of the answer with all readers.
+pub fn add_other_readers(sheet: &mut Sheet, surge: &SurgeRun) -> io::Result<()> {
+    if surge.outcome() == Outcome::Met {
+        return Ok(());
+    }
+    let command = surge.finished.keep()?;
+    let text = match surge.measurement {
+        Some(it) if it.pace() == Pace::ReadersBehind => {
+            let names = &surge.readers_behind;
+            let quota = surge.throttled.as_ref().map(|it| format!(", and a quota has throttled the user {}", it.user));
+            format!(
+                "But the lag of {} grows without end: with all readers the records of {} take {}{}. Size their \
+                 consumers too, with --load. See {command}",
+                if names.is_empty() { "other readers".to_owned() } else { names.join(", ") },
+                duration(nanos(it.length)),
+                it.all.show(),
+                quota.unwrap_or_default()
+            )
+        }
+        _ => format!("Whether the other readers keep up could not be told. See {command}"),
+    };
+    sheet.tone = "warn";
+    sheet.answer.insert(sheet.answer.len().min(1), text);
+    Ok(())
 }
 
 /// A hint for a scenario in which other loads read too.

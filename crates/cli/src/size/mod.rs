@@ -7,6 +7,7 @@ mod demand;
 mod obstacle;
 mod pace;
 mod planner;
+mod quota;
 mod run;
 mod search;
 mod subject;
@@ -25,14 +26,12 @@ use crate::shared::answers::cluster::describe;
 use crate::shared::load::load;
 use crate::shared::terminal::Terminal;
 use arguments::SizeArguments;
-use obstacle::{Miss, Obstacle};
+use obstacle::{Miss, Obstacle, VOTERS};
 use pace::Pace;
 use planner::Planner;
 use subject::{Size, Subject};
-use trial::{Outcome, Trial};
+use trial::{Outcome, SurgeRun, Trial};
 
-/// The least quorum that survives the loss of a voter.
-const VOTERS: u32 = 3;
 /// The most clients of a load.
 const CLIENTS_MAX: u32 = 1_000;
 
@@ -51,13 +50,15 @@ pub fn size(arguments: &SizeArguments, terminal: &mut Terminal) -> Result<u8, Co
     let most = max.unwrap_or(subject.most(own));
     let (least, why_no_fewer) = least_possible(&planner, most.min(own.max(VOTERS)))?;
 
-    let mut search = Search { planner, terminal, trials: Vec::new(), instant: None };
-    let obstacle = match search.all(least, most) {
+    let mut search =
+        Search { planner, terminal, most, trials: Vec::new(), has_tried_instant: false, further: Vec::new() };
+    let obstacle = match search.all(least) {
         Ok(()) | Err(Stop::Unsafe) => None,
         Err(Stop::Obstacle(obstacle)) => Some(*obstacle),
         Err(Stop::Error(error)) => return Err(error),
     };
-    let Search { mut trials, instant, .. } = search;
+    let of_all = search.surge_of_all()?;
+    let Search { mut trials, further, .. } = search;
     trials.sort_by_key(|trial| trial.size);
 
     let objectives: Vec<&str> = scenario.expect.slo.iter().map(|slo| slo.text.value.as_str()).collect();
@@ -73,11 +74,15 @@ pub fn size(arguments: &SizeArguments, terminal: &mut Terminal) -> Result<u8, Co
         Sheet { title: format!("size {} in {}", subject.title(), scenario.name), notes, ..Sheet::default() };
     // A run that broke a guarantee leaves the search without an answer.
     let mut code = 0;
-    if !instant.iter().flatten().any(FinishedRun::is_unsafe) {
-        code = answer::add(&mut sheet, &subject, &trials, why_no_fewer, obstacle.as_ref())?;
+    if !further.iter().chain(of_all.iter().map(|surge| &surge.finished)).any(FinishedRun::is_unsafe) {
+        code = answer::add(&mut sheet, &subject, &scenario.expect.slo, &trials, why_no_fewer, obstacle.as_ref())?;
+        if let Some(surge) = &of_all {
+            answer::add_other_readers(&mut sheet, surge)?;
+        }
     }
     table::add(&mut sheet, &subject, &scenario.expect.slo, &trials)?;
-    let mut runs = instant.unwrap_or_default();
+    let mut runs = further;
+    runs.extend(of_all.map(|surge| surge.finished));
     for trial in trials {
         runs.extend(trial.runs.into_iter().map(|run| run.finished));
         runs.extend(trial.surges.into_iter().map(|run| run.finished));
@@ -131,13 +136,17 @@ impl From<CommandError> for Stop {
 struct Search<'a> {
     planner: Planner<'a>,
     terminal: &'a mut Terminal,
+    /// The largest number to try.
+    most: u32,
     trials: Vec<Trial>,
-    /// The runs with consumers that take no time, once they have been made.
-    instant: Option<Vec<FinishedRun>>,
+    has_tried_instant: bool,
+    /// The runs with consumers that take no time.
+    further: Vec<FinishedRun>,
 }
 
 impl Search<'_> {
-    fn all(&mut self, least: u32, most: u32) -> Result<(), Stop> {
+    fn all(&mut self, least: u32) -> Result<(), Stop> {
+        let most = self.most;
         let Subject::Consumers { partitions, .. } = *self.planner.subject else {
             return self.finds(least..=most, false).map(drop);
         };
@@ -149,6 +158,19 @@ impl Search<'_> {
             self.finds(spare..=most, true)?;
         }
         Ok(())
+    }
+
+    /// The surge of the answer with the readers that are not sized, if there are any.
+    fn surge_of_all(&mut self) -> Result<Option<SurgeRun>, CommandError> {
+        let Planner { scenario, subject, .. } = self.planner;
+        let sized = scenario.loads.iter().find(|load| Some(load.name.value.as_str()) == subject.load());
+        let enough = self.trials.iter().filter(|trial| trial.outcome() == Outcome::Met).map(|trial| trial.size).min();
+        if let (Some(sized), Some(size)) = (sized, enough)
+            && scenario.loads.iter().any(|load| load.consumed().is_some() && !surge::work_together(sized, load))
+        {
+            return self.planner.surge_of_all(size, self.terminal);
+        }
+        Ok(None)
     }
 
     /// Searches these numbers, and returns whether one is enough.
@@ -186,14 +208,45 @@ impl Search<'_> {
         if let Some(obstacle) = Obstacle::of_arithmetic(scenario, subject, &obstacle::missed(scenario, last)) {
             return Ok(Some(obstacle));
         }
-        let Subject::Consumers { load, partitions, .. } = subject else { return Ok(None) };
+        if let Some(obstacle) = self.try_quota()? {
+            return Ok(Some(obstacle));
+        }
+        let Some(last) = self.trials.last() else { return Ok(None) };
+        let Subject::Consumers { load, partitions, .. } = subject else {
+            let is_largest = last.size.count == self.most;
+            return Ok(Obstacle::of_outage(scenario, subject, &self.trials, is_largest).map_err(CommandError::from)?);
+        };
         if last.surges.iter().any(|surge| surge.pace() == Some(Pace::WritersBehind)) {
             return Ok(Some(Obstacle::Writers));
         }
-        if self.instant.is_none() && *partitions < CLIENTS_MAX && obstacle::is_doubtful(scenario, &self.trials) {
+        if !self.has_tried_instant && *partitions < CLIENTS_MAX && obstacle::is_doubtful(scenario, &self.trials) {
             return self.try_instant(load, partitions + 1);
         }
         Ok(None)
+    }
+
+    /// If a quota has throttled the last trial, tries whether it also holds back readers that take no time.
+    fn try_quota(&mut self) -> Result<Option<Obstacle>, Stop> {
+        let Some(last) = self.trials.last() else { return Ok(None) };
+        let is_throttled = match last.outcome() {
+            Outcome::Missed => last.runs.iter().any(|run| run.is_throttled),
+            _ => last.surges.iter().any(|surge| surge.throttled.is_some()),
+        };
+        if !is_throttled {
+            return Ok(None);
+        }
+        let planned = self.planner.plan_instant(last.size)?;
+        let Some(surge) = self.planner.surges(&planned[..1], self.terminal)?.pop() else { return Ok(None) };
+        let obstacle = Obstacle::of_quota(self.planner.subject, &surge).map_err(CommandError::from)?;
+        self.keep(vec![surge.finished])?;
+        Ok(obstacle)
+    }
+
+    /// Keeps runs that belong to no trial.
+    fn keep(&mut self, runs: Vec<FinishedRun>) -> Result<(), Stop> {
+        let is_unsafe = runs.iter().any(FinishedRun::is_unsafe);
+        self.further.extend(runs);
+        if is_unsafe { Err(Stop::Unsafe) } else { Ok(()) }
     }
 
     /// Tries the most that consumers can do: each partition has its own, one is spare, and none takes any time.
@@ -211,8 +264,8 @@ impl Search<'_> {
             made.extend(surges.into_iter().map(|surge| surge.finished));
         }
         made.extend(runs.into_iter().map(|run| run.finished));
-        let is_unsafe = made.iter().any(FinishedRun::is_unsafe);
-        self.instant = Some(made);
-        if is_unsafe { Err(Stop::Unsafe) } else { Ok(obstacle) }
+        self.has_tried_instant = true;
+        self.keep(made)?;
+        Ok(obstacle)
     }
 }

@@ -7,12 +7,19 @@ use protocol::run_time::nanos;
 use report::measure::OUTAGE_NS;
 use report::{duration, rate};
 use scenario::{Effective, Limit, Load, Metric, Op, Scenario, Scope, Slo, Statistic};
+use search::amount::Amount;
+use search::figures::Unit;
 
 use super::demand::{HandlingTime, is_measured, lasting_rate, per_second};
-use super::run::Run;
+use super::pace::Took;
+use super::run::{Run, Worst};
 use super::subject::{Subject, most_partitions};
 use super::surge::work_together;
-use super::trial::{Outcome, Trial};
+use super::trial::{Outcome, SurgeRun, Trial};
+use crate::shared::answers::batch::FinishedRun;
+
+/// The least quorum that survives the loss of a voter.
+pub const VOTERS: u32 = 3;
 
 #[derive(PartialEq, Debug)]
 pub enum Obstacle {
@@ -22,6 +29,10 @@ pub enum Obstacle {
     TooFewConsumers { load: String, working: u32, can_do: f64, offered: f64, lacks_partitions: bool },
     /// The writers fall behind, which consumers do not change.
     Writers,
+    /// A load falls behind because of its quota, even if no reader takes time for a record.
+    Quota { user: String, load: String, length: Duration, took: Took, command: String },
+    /// The outage of a fault is longer than an objective allows, and twice the size has hardly changed that.
+    Outage { objective: String, smaller: String, outages: [String; 2], command: String },
     /// An objective is missed with a spare consumer and one for each partition, which take no time.
     Instant { consumers: u32, objective: String, shown: String, seed: u64, outage: Option<Duration>, command: String },
 }
@@ -42,6 +53,17 @@ impl Obstacle {
             Self::Writers => {
                 "Consumers do not make writers faster. Try --of brokers, or the settings of the writers.".to_owned()
             }
+            Self::Quota { user, load, length, took, command } => format!(
+                "The limit is the quota of the user {user}, which throttles {load}: the records of {} take {}, even if \
+                 readers take no time. A quota holds for each broker, and all clients of a user share it. Raise it, \
+                 or spread the records over more brokers. See {command}",
+                duration(nanos(*length)),
+                took.show()
+            ),
+            Self::Outage { objective, smaller, outages: [before, now], command } => format!(
+                "{objective} is missed with an outage that is longer than this limit: {before} with {smaller}, and \
+                 {now} with the larger size. So no further size was tried. See {command}"
+            ),
             Self::Instant { consumers, objective, shown, seed, outage, command } => {
                 let outage = outage.map_or(String::new(), |it| format!(", and an outage of {}", duration(nanos(it))));
                 format!(
@@ -65,6 +87,62 @@ impl Obstacle {
         })
     }
 
+    /// What a surge in which no reader takes time has shown of a quota.
+    pub fn of_quota(subject: &Subject, surge: &SurgeRun) -> std::io::Result<Option<Self>> {
+        let (Some(throttled), Some(measurement)) = (&surge.throttled, surge.measurement) else { return Ok(None) };
+        if !measurement.stays_behind(throttled.most_gain(subject)) {
+            return Ok(None);
+        }
+        Ok(Some(Self::Quota {
+            user: throttled.user.clone(),
+            load: throttled.load.clone(),
+            length: measurement.length,
+            took: measurement.all,
+            command: surge.finished.keep()?,
+        }))
+    }
+
+    /// What the last two trials have shown of an outage. `is_largest`: no larger size is to be tried anyway.
+    pub fn of_outage(
+        scenario: &Scenario,
+        subject: &Subject,
+        trials: &[Trial],
+        is_largest: bool,
+    ) -> std::io::Result<Option<Self>> {
+        let [.., smaller, larger] = trials else { return Ok(None) };
+        // Further brokers may still give the quorum a majority.
+        if matches!(subject, Subject::Brokers) && smaller.size.count < VOTERS {
+            return Ok(None);
+        }
+        // A percentile also depends on the share of the records that an outage catches.
+        let has_least_share =
+            is_largest || !matches!(subject, Subject::Brokers) && smaller.size.count >= scenario.cluster.brokers;
+        for (index, slo) in scenario.expect.slo.iter().enumerate() {
+            let follows_outage = match slo.metric {
+                Metric::Unavailable => true,
+                Metric::Produce(statistic) | Metric::EndToEnd(statistic) => {
+                    statistic == Statistic::Max || has_least_share
+                }
+                _ => false,
+            };
+            if follows_outage
+                && matches!(slo.op, Op::AtMost | Op::Below)
+                && let Some(before) = LongOutage::of(smaller, index, slo)
+                && let Some(now) = LongOutage::of(larger, index, slo)
+                && now.figure > 0.9 * before.figure
+                && now.outage.value > 0.9 * before.outage.value
+            {
+                return Ok(Some(Self::Outage {
+                    objective: slo.text.value.clone(),
+                    smaller: subject.show(smaller.size),
+                    outages: [before.outage, now.outage].map(|it| Unit::Micros.show_amount(it)),
+                    command: now.run.keep()?,
+                }));
+            }
+        }
+        Ok(None)
+    }
+
     /// `objective` is the index of the one that the run has missed.
     pub fn of_instant(consumers: u32, objective: usize, run: &Run) -> std::io::Result<Self> {
         let line = &run.finished.line;
@@ -79,6 +157,26 @@ impl Obstacle {
             outage: line.unavailable_ns.filter(|outage| has_ended && *outage > OUTAGE_NS).map(Duration::from_nanos),
             command: run.finished.keep()?,
         })
+    }
+}
+
+/// The worst miss of a limit of time, if a fault in its run had an outage beyond that limit.
+struct LongOutage<'a> {
+    run: &'a FinishedRun,
+    /// That of the objective, in ns.
+    figure: f64,
+    /// In µs.
+    outage: Amount,
+}
+
+impl<'a> LongOutage<'a> {
+    fn of(trial: &'a Trial, index: usize, slo: &Slo) -> Option<Self> {
+        let Worst { run, objective, .. } = Worst::of(&trial.runs, index, slo)?;
+        let outage = run.line.amount("outage")?;
+        if !objective.is_missed || outage.value * 1e3 <= objective.limit?.max(OUTAGE_NS as f64) {
+            return None;
+        }
+        Some(Self { run, figure: objective.value?, outage })
     }
 }
 

@@ -1,10 +1,11 @@
 //! Whether a size keeps up with its load, judged by how long it took for the records of a surge.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use protocol::run_time::nanos;
 use report::StoredResult;
-use report::measure::{BIN_NS, Bin, OUTAGE_NS};
+use report::measure::{BIN_NS, Bin, GroupRow, OUTAGE_NS};
 
 use super::surge::{PHASE, Surge};
 
@@ -32,6 +33,13 @@ impl Took {
     /// Until the end of the last bin with work. `bins` are those from the beginning of the surge, at `from_ns`.
     fn of(bins: &[&Bin], from_ns: u64, end_ns: u64, has_work: impl Fn(&Bin) -> bool) -> Self {
         let until_ns = bins.iter().filter(|bin| has_work(bin)).map(|bin| bin.at_ns + BIN_NS).max().unwrap_or(from_ns);
+        Self { time: Duration::from_nanos(until_ns.min(end_ns) - from_ns), is_bound: until_ns >= end_ns }
+    }
+
+    /// Until a group had read all. It reads the last records in the bin after the last one with a lag.
+    fn of_group(group: &GroupRow, from_ns: u64, end_ns: u64) -> Self {
+        let last = group.lag.iter().rfind(|(_, records)| *records > 0);
+        let until_ns = last.map_or(0, |(at_ns, _)| at_ns + 2 * BIN_NS).max(from_ns);
         Self { time: Duration::from_nanos(until_ns.min(end_ns) - from_ns), is_bound: until_ns >= end_ns }
     }
 
@@ -87,9 +95,17 @@ impl Measurement {
         }
         // First records that wait for this long have waited in a queue.
         let first = Duration::from_micros(first_us).min(length / 4);
+        let mut groups = result.measured.groups.iter().flatten();
+        let all = match groups.find(|row| Some(row.group.as_str()) == surge.only_group()) {
+            Some(group) => {
+                let both = [took(&writes), Took::of_group(group, window.start_ns, window.end_ns)];
+                both.into_iter().max_by_key(|it| it.time)?
+            }
+            None => took(&|bin| writes(bin) || bin.consumed + bin.lag > 0),
+        };
         Some(Self {
             length,
-            all: took(&|bin| writes(bin) || bin.consumed + bin.lag > 0),
+            all,
             writers: took(&|bin| is_writer(bin) && writes(bin)),
             margin: surge.margin(length),
             idle: first + surge.tail + Duration::from_nanos(BIN_NS),
@@ -98,8 +114,33 @@ impl Measurement {
         })
     }
 
+    /// The time beyond which a size is behind.
+    fn limit(&self) -> Duration {
+        self.length + self.margin + self.idle
+    }
+
+    /// Whether it would still be behind if it were faster by this factor.
+    pub fn stays_behind(&self, gain: f64) -> bool {
+        self.all.time > self.limit().mul_f64(gain)
+    }
+
+    /// The groups that are behind, and the other readers that had records left in the end.
+    pub fn readers_behind(&self, result: &StoredResult) -> Vec<String> {
+        let mut names = BTreeSet::new();
+        if let Some(window) = result.windows.iter().find(|window| window.name == PHASE) {
+            for group in result.measured.groups.iter().flatten() {
+                if Took::of_group(group, window.start_ns, window.end_ns).time > self.limit() {
+                    names.insert(group.group.clone());
+                }
+            }
+        }
+        let readers = result.usage.iter().flat_map(|usage| &usage.delivery).flat_map(|delivery| &delivery.readers);
+        names.extend(readers.filter(|row| row.lag > 0).map(|row| row.reader.clone()));
+        names.into_iter().collect()
+    }
+
     pub fn pace(&self) -> Pace {
-        let is_behind = |took: Took| took.time > self.length + self.margin + self.idle;
+        let is_behind = |took: Took| took.time > self.limit();
         if is_behind(self.writers) {
             Pace::WritersBehind
         } else if is_behind(self.all) {

@@ -10,6 +10,7 @@ use search::child::ChildRun;
 use super::arguments::SizeArguments;
 use super::demand::make_instant;
 use super::pace::{Measurement, Pace};
+use super::quota::Throttled;
 use super::run::Run;
 use super::subject::{Size, Subject};
 use super::surge::Surge;
@@ -31,6 +32,8 @@ pub struct Planned {
     /// What the names of its files begin with.
     stem: String,
     is_down: bool,
+    /// Whether all readers take their time in its surge, and not only those that are sized.
+    has_all_readers: bool,
 }
 
 pub struct Planner<'a> {
@@ -54,7 +57,13 @@ impl Planner<'_> {
         let mut planned = Vec::new();
         for seed in seeds.iter() {
             let child = ChildRun { sets: sets.clone(), ..ChildRun::new(file, seed, batch.timeout) };
-            planned.push(Planned { child, scenario: scenario.clone(), stem: stem.clone(), is_down: false });
+            planned.push(Planned {
+                child,
+                scenario: scenario.clone(),
+                stem: stem.clone(),
+                is_down: false,
+                has_all_readers: false,
+            });
         }
         if *broker_down {
             let hosts = scenario.cluster.broker_hosts();
@@ -63,7 +72,8 @@ impl Planner<'_> {
             for (host, seed) in hosts.iter().cycle().zip(seeds.iter().cycle()).take(count.max(hosts.len())) {
                 let scenario = without(&scenario, host)?;
                 let stem = format!("{stem}-without-{host}");
-                planned.push(Planned { child: self.child(&stem, &scenario, *seed), scenario, stem, is_down: true });
+                let child = self.child(&stem, &scenario, *seed);
+                planned.push(Planned { child, scenario, stem, is_down: true, has_all_readers: false });
             }
         }
         Ok(planned)
@@ -74,7 +84,7 @@ impl Planner<'_> {
         let mut planned = self.plan(size)?;
         for run in &mut planned {
             for load in &mut run.scenario.loads {
-                if Some(load.name.value.as_str()) == self.subject.load() {
+                if self.subject.load().is_none_or(|sized| sized == load.name.value) {
                     make_instant(load);
                 }
             }
@@ -84,9 +94,20 @@ impl Planner<'_> {
         Ok(planned)
     }
 
+    /// The surge of a size's first run, in which the readers that are not sized take their time, too.
+    pub fn surge_of_all(&self, size: Size, terminal: &mut Terminal) -> Result<Option<SurgeRun>, CommandError> {
+        let mut planned = self.plan(size)?;
+        planned.truncate(1);
+        for run in &mut planned {
+            run.has_all_readers = true;
+            run.stem.push_str("-all-readers");
+        }
+        Ok(self.surges(&planned, terminal)?.pop())
+    }
+
     pub fn run(&self, planned: &[Planned], terminal: &mut Terminal) -> Result<Vec<Run>, CommandError> {
         let children: Vec<ChildRun> = planned.iter().map(|run| run.child.clone()).collect();
-        self.stored().run(&children, terminal, |run, result| Run::of(self.scenario, run, result))
+        self.stored().run(&children, terminal, Run::of)
     }
 
     /// Runs the shortest surge of each run, and then longer ones of those that are too close to tell, until one does
@@ -113,7 +134,7 @@ impl Planner<'_> {
     }
 
     fn surge_of(&self, run: &Planned) -> Option<Surge> {
-        Surge::of(&run.scenario, self.subject.load())
+        Surge::of(&run.scenario, if run.has_all_readers { None } else { self.subject.load() })
     }
 
     fn run_surges(
@@ -128,10 +149,15 @@ impl Planner<'_> {
             let plan = self.surge_of(run).expect("all runs have the same writers").plan(length)?;
             children.push(self.child(&format!("{}-surge-{}s", run.stem, length.as_secs()), &plan, run.child.seed));
         }
-        let mut runs = self.stored().run(&children, terminal, |finished, result| SurgeRun {
-            finished,
-            measurement: Measurement::of(surge, length, result),
-            is_down: false,
+        let mut runs = self.stored().run(&children, terminal, |finished, result| {
+            let measurement = Measurement::of(surge, length, result);
+            SurgeRun {
+                finished,
+                measurement,
+                readers_behind: measurement.map(|it| it.readers_behind(result)).unwrap_or_default(),
+                throttled: measurement.and_then(|it| Throttled::of(surge, &it, result)),
+                is_down: false,
+            }
         })?;
         for (run, planned) in runs.iter_mut().zip(planned) {
             run.is_down = planned.is_down;

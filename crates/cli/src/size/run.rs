@@ -1,65 +1,66 @@
-//! One run of the user's scenario, with what only its `result.json` knows: lower bounds, and faults without recovery.
+//! One run of the user's scenario, with what only its `result.json` knows: faults without recovery, and quotas.
 
 use report::StoredResult;
-use report::measure::OUTAGE_NS;
-use scenario::{Metric, Scenario, Scope, Slo, Statistic, When};
+use scenario::{Op, Slo};
 use search::line::Objective;
 
 use crate::shared::answers::batch::FinishedRun;
-
-/// What a lower bound begins with.
-const BOUND: &str = "> ";
 
 pub struct Run {
     pub finished: FinishedRun,
     /// Whether the service was still not normal after a fault when its observation ended.
     pub is_unrecovered: bool,
+    /// Whether a quota made a request wait.
+    pub is_throttled: bool,
     /// The hosts that faults hit.
     pub struck: Vec<String>,
 }
 
 impl Run {
-    pub fn of(scenario: &Scenario, mut finished: FinishedRun, result: &StoredResult) -> Self {
-        for (objective, slo) in finished.line.objectives.iter_mut().zip(&scenario.expect.slo) {
-            if !is_bound(objective) && has_unfinished(scenario, slo, objective, result) {
-                objective.shown.insert_str(0, BOUND);
-            }
-        }
+    pub fn of(finished: FinishedRun, result: &StoredResult) -> Self {
         let faults = &result.measured.faults;
         Self {
             finished,
             is_unrecovered: faults.iter().any(|row| row.recover_ns.is_none() && row.recover_after_ns.is_some()),
+            is_throttled: result.usage.iter().flat_map(|usage| &usage.users).any(|user| user.throttled > 0),
             struck: faults.iter().flat_map(|row| row.span.hosts.clone()).collect(),
         }
     }
 }
 
-/// Whether the true figure may be higher.
-pub fn is_bound(objective: &Objective) -> bool {
-    objective.shown.starts_with(BOUND)
+/// An objective in the run that did worst by it.
+pub struct Worst<'a> {
+    pub run: &'a FinishedRun,
+    pub objective: &'a Objective,
+    /// The worst figure is not known if that of any run is not.
+    pub is_bound: bool,
 }
 
-/// Whether a latency counts records that had not arrived in the end, with an age that is not above it.
-fn has_unfinished(scenario: &Scenario, slo: &Slo, objective: &Objective, result: &StoredResult) -> bool {
-    let (Metric::Produce(statistic) | Metric::Echo(statistic) | Metric::EndToEnd(statistic)) = slo.metric else {
-        return false;
-    };
-    let Some(delivery) = result.usage.as_ref().and_then(|usage| usage.delivery.as_ref()) else { return false };
-    let (Some(scope), Some(value_ns)) = (Scope::of(slo, scenario), objective.value) else { return false };
-    if let Some(name) = scope.reader
-        && delivery.readers.iter().all(|row| row.reader != name || row.e2e.censored == 0)
-    {
-        return false;
+impl<'a> Worst<'a> {
+    /// `index` is that of `slo` among the objectives.
+    pub fn of(runs: &'a [Run], index: usize, slo: &Slo) -> Option<Self> {
+        let sign = if matches!(slo.op, Op::AtLeast | Op::Above) { -1.0 } else { 1.0 };
+        let badness = |it: &Objective| it.value.map_or(f64::INFINITY, |value| sign * value);
+        let all = || runs.iter().filter_map(|run| Some((&run.finished, run.finished.line.objectives.get(index)?)));
+        let (run, objective) = all().max_by(|(_, one), (_, other)| {
+            one.is_missed.cmp(&other.is_missed).then(badness(one).total_cmp(&badness(other)))
+        })?;
+        // If more is better, a bound of another run hides no worse figure.
+        let is_bound = is_bound(objective) || sign > 0.0 && all().any(|(_, it)| is_bound(it));
+        Some(Self { run, objective, is_bound })
     }
-    result.measured.phases.iter().zip(&delivery.phases).any(|(row, more)| {
-        let is_meant = match &slo.when {
-            When::Phase(name) => row.phase == name.value,
-            _ => row.measured,
-        };
-        let ages = if matches!(slo.metric, Metric::EndToEnd(_)) { more.censored_e2e_us } else { more.censored_us };
-        let may_rise = ages.is_some_and(|(youngest_us, oldest_us)| {
-            oldest_us * 1_000 > OUTAGE_NS && (statistic == Statistic::Mean || youngest_us as f64 * 1e3 <= value_ns)
-        });
-        is_meant && scope.has_writer(&row.load, &row.topic) && may_rise
-    })
+
+    pub fn shown(&self) -> String {
+        let Objective { shown, value, .. } = self.objective;
+        if self.is_bound && !is_bound(self.objective) && value.is_some() {
+            format!(">= {shown}")
+        } else {
+            shown.clone()
+        }
+    }
+}
+
+/// Whether the true figure may be higher.
+fn is_bound(objective: &Objective) -> bool {
+    objective.shown.starts_with('>')
 }

@@ -30,7 +30,9 @@ const LEAST_HANDLING: Duration = Duration::from_millis(2);
 /// The surges of one scenario.
 pub struct Surge {
     /// Its writers have their lasting rates as their only step.
-    steady: Scenario,
+    pub steady: Scenario,
+    /// The load whose group is sized. Without one all readers are judged.
+    sized: Option<String>,
     /// Records a second of all writers.
     rate: f64,
     /// The longest mean time for a record.
@@ -76,7 +78,8 @@ impl Surge {
             handling = handling.max(time.mean);
             variance = variance.max((spread + time.variation) * time.mean.as_secs_f64());
         }
-        Some(Self { steady, rate, handling, variance, tail, credit: quota_credit(scenario) })
+        let sized = sized.map(|load| load.name.value.clone());
+        Some(Self { steady, sized, rate, handling, variance, tail, credit: quota_credit(scenario) })
     }
 
     /// The lengths to try, the shortest first. The first one has a margin of about a fifth, if that is affordable.
@@ -128,6 +131,23 @@ impl Surge {
             }
         }
         Ok(cluster::made(&plan.name, &plan.resolved(), &[], false)?.scenario)
+    }
+
+    /// Whether the pace of a reader counts.
+    pub fn is_judged(&self, load: &Load) -> bool {
+        self.sized_load().is_none_or(|sized| work_together(sized, load))
+    }
+
+    /// The group that is sized, if other readers could hide its pace.
+    pub fn only_group(&self) -> Option<&str> {
+        if self.steady.loads.iter().all(|load| load.consumed().is_none() || self.is_judged(load)) {
+            return None;
+        }
+        Some(&self.sized_load()?.group()?.name)
+    }
+
+    fn sized_load(&self) -> Option<&Load> {
+        self.steady.loads.iter().find(|load| Some(&load.name.value) == self.sized.as_ref())
     }
 
     /// The loads that write at a rate of their own.

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use pages::plot::Axis;
 use pages::sheet::{Cell, Sheet, Table};
-use scenario::{Metric, Op, Slo};
+use scenario::{Metric, Slo};
 use search::figures::Unit;
 use search::line::Objective;
 
-use super::run::{Run, is_bound};
+use super::run::{Run, Worst};
 use super::subject::Subject;
 use super::trial::{Outcome, SurgeRun, Trial, deciding, slowest};
 
@@ -24,14 +24,6 @@ const fn unit(slo: &Slo) -> (Unit, f64) {
         Metric::Availability => (Unit::Count, 100.0),
         _ => (Unit::Micros, 1e-3),
     }
-}
-
-/// The objective with this index in the run that did worst by it.
-fn worst<'a>(runs: &'a [Run], index: usize, slo: &Slo) -> Option<&'a Objective> {
-    let sign = if matches!(slo.op, Op::AtLeast | Op::Above) { -1.0 } else { 1.0 };
-    let badness = |it: &Objective| it.value.map_or(f64::INFINITY, |value| sign * value);
-    let all = runs.iter().filter_map(|run| run.finished.line.objectives.get(index));
-    all.max_by(|one, other| one.is_missed.cmp(&other.is_missed).then(badness(one).total_cmp(&badness(other))))
 }
 
 /// The runs with all brokers, and those with one down.
@@ -146,18 +138,15 @@ fn results(runs: &[Run], surge: Option<&SurgeRun>, slos: &[Slo]) -> io::Result<V
     let mut cells = vec![result(outcome).of_run(&command), Cell::text(format!("{passed} of {}", runs.len()))];
     let mut bounds = Vec::new();
     for (index, slo) in slos.iter().enumerate() {
-        let Some(it) = worst(runs, index, slo) else {
+        let Some(worst) = Worst::of(runs, index, slo) else {
             cells.push(Cell::default());
             continue;
         };
-        let mut cell = Cell::text(&it.shown).toned(if it.is_missed { "bad" } else { "" });
+        let it = worst.objective;
+        let mut cell = Cell::text(worst.shown()).toned(if it.is_missed { "bad" } else { "" });
         cell.value = it.value.map(|value| value * unit(slo).1);
-        // The worst figure is not known if that of any run is not.
-        if runs.iter().any(|run| run.finished.line.objectives.get(index).is_some_and(is_bound)) {
+        if worst.is_bound {
             bounds.push(it.text.as_str());
-            if !is_bound(it) && it.value.is_some() {
-                cell.text.insert_str(0, ">= ");
-            }
         }
         cells.push(cell);
     }
@@ -175,7 +164,10 @@ fn add_plots(sheet: &mut Sheet, head: &str, slos: &[Slo], trials: &[Trial]) {
     for ((index, slo), file) in slos.iter().enumerate().zip(PLOTS) {
         let (unit, factor) = unit(slo);
         let line = |half: usize, of: fn(&Objective) -> Option<f64>| -> Vec<Option<f64>> {
-            trials.iter().map(|trial| Some(of(worst(halves(trial)[half].1, index, slo)?)? * factor)).collect()
+            trials
+                .iter()
+                .map(|trial| Some(of(Worst::of(halves(trial)[half].1, index, slo)?.objective)? * factor))
+                .collect()
         };
         let mut series = vec![
             (if has_down { "all up" } else { "worst run" }, line(0, |it| it.value)),

@@ -3,6 +3,7 @@
 use report::Verdict;
 
 use super::pace::{Measurement, Pace};
+use super::quota::Throttled;
 use super::run::Run;
 use super::subject::Size;
 use crate::shared::answers::batch::FinishedRun;
@@ -37,6 +38,9 @@ pub struct SurgeRun {
     pub finished: FinishedRun,
     /// `None` if it has measured nothing.
     pub measurement: Option<Measurement>,
+    /// The groups, and the loads without a group, that fell behind.
+    pub readers_behind: Vec<String>,
+    pub throttled: Option<Throttled>,
     /// Whether one broker was down.
     pub is_down: bool,
 }
@@ -99,6 +103,7 @@ mod tests {
             let run = |code: &u8| Run {
                 finished: FinishedRun { line: Line::default(), code: *code, child: child.clone() },
                 is_unrecovered: false,
+                is_throttled: false,
                 struck: Vec::new(),
             };
             Outcome::of_all(&codes.iter().map(run).collect::<Vec<_>>())

@@ -98,6 +98,31 @@ fn an_outage_that_is_longer_than_the_limit_ends_the_search() {
 }
 
 #[test]
+fn more_partitions_are_not_tried_against_an_outage() {
+    let workdir = workdir();
+    let command = r#"size jobs.toml --seeds 1 --of partitions --set expect.slo=["outage<=1s"]
+        --set timeline.faults=[{at="500ms",pause="b1",for="2s"}]"#;
+    let printed = workdir.run(&words(command), 3, "NO NUMBER OF PARTITIONS THAT WAS TRIED IS ENOUGH");
+    assert!(words(&printed).contains("an outage that is longer than this limit"), "{printed}");
+    assert_eq!(workdir.read(&format!("{}/sizes.csv", folder(&printed))).lines().count(), 3, "{printed}");
+}
+
+#[test]
+fn a_quota_that_holds_the_readers_back_ends_the_search() {
+    let command = r#"size jobs.toml --seeds 1 --set quota.window.num=2
+        --set security.quotas={workers={consumer_byte_rate="300B/s"}}"#;
+    let printed = words(&workdir().run(&words(command), 3, "NO NUMBER OF CONSUMERS IS ENOUGH"));
+    assert!(printed.contains("the quota of the user workers") && !printed.contains("2 consumers"), "{printed}");
+}
+
+#[test]
+fn another_reader_that_falls_behind_is_named() {
+    let command = r#"size jobs.toml --seeds 1 --load workers --set load.archive={consume="jobs",process="400ms"}"#;
+    let printed = words(&workdir().run(command, 0, "\n1 CONSUMER\n"));
+    assert!(printed.contains("But the lag of archive grows without end"), "{printed}");
+}
+
+#[test]
 fn a_latency_of_records_that_never_arrived_is_a_lower_bound() {
     let workdir = workdir();
     let command = r#"size jobs.toml --seeds 1 --max 1 --set load.source.rate=100/s --set expect.slo=["e2e.max<=1s"]"#;
