@@ -1,6 +1,7 @@
 //! The two clocks of a host, as functions of true time.
 
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
 
 use protocol::{Monotonic, Now, Timestamp};
 
@@ -122,6 +123,12 @@ impl HostClock {
             at += 1;
         }
         at
+    }
+
+    /// The true time in which the monotonic clock advances by `length`, at its present rate.
+    pub fn true_length(&self, length: Duration) -> Duration {
+        let rate = (1_000_000 + self.drift_ppm.load(Relaxed)) as u128;
+        Duration::from_nanos(u64::try_from(length.as_nanos() * 1_000_000 / rate).unwrap_or(u64::MAX))
     }
 
     fn mono(&self, now: u64) -> u64 {

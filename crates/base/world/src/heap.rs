@@ -4,6 +4,9 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::task::Waker;
 
+use protocol::run_time::Time;
+use runtime::cause::{self, Cause};
+
 use crate::disk::event::DiskEvent;
 use crate::hardware::cores::Step;
 use crate::ids::{FaultId, HostId};
@@ -45,6 +48,17 @@ pub(crate) enum Scheduled {
     PauseEnds(HostId),
 }
 
+/// What set a future event going, and when.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Origin {
+    pub cause: Cause,
+    pub at: Time,
+}
+
+impl Origin {
+    pub const NONE: Self = Self { cause: Cause::NONE, at: Time::ZERO };
+}
+
 /// The number of turns without an event that are always allowed.
 const TURNS_FEW: usize = 64;
 
@@ -58,6 +72,10 @@ pub(crate) struct Heap {
     places: Vec<Option<Entry>>,
     free: Vec<usize>,
     seq: u64,
+    /// The present time.
+    pub now: u64,
+    /// The cause of new events while the world carries out its own. Otherwise it is that of the running task.
+    pub cause: Option<Cause>,
 }
 
 /// When the event with the number `seq`, at `place`, is due. The number orders the events of one instant.
@@ -71,6 +89,7 @@ struct Turn {
 struct Entry {
     at: u64,
     seq: u64,
+    origin: Origin,
     event: Scheduled,
 }
 
@@ -81,11 +100,16 @@ impl Entry {
 }
 
 impl Heap {
+    /// The origin of what is set going now.
+    pub fn origin(&self) -> Origin {
+        Origin { cause: self.cause.unwrap_or_else(cause::current), at: Time(self.now) }
+    }
+
     pub fn push(&mut self, at: u64, event: Scheduled) -> Key {
         self.seq += 1;
         let seq = self.seq;
         let place = self.free.pop().unwrap_or(self.places.len());
-        let entry = Some(Entry { at, seq, event });
+        let entry = Some(Entry { at, seq, origin: self.origin(), event });
         match self.places.get_mut(place) {
             Some(empty) => *empty = entry,
             None => self.places.push(entry),
@@ -113,7 +137,7 @@ impl Heap {
     }
 
     /// Removes the next event if its time is `now`.
-    pub fn pop_due(&mut self, now: u64) -> Option<Scheduled> {
+    pub fn pop_due(&mut self, now: u64) -> Option<(Origin, Scheduled)> {
         if self.next()? > now {
             return None;
         }
@@ -121,13 +145,13 @@ impl Heap {
         let entry = self.places[turn.place].take().expect("the first turn is that of an event");
         self.free.push(turn.place);
         self.drop_lost_turns();
-        Some(entry.event)
+        Some((entry.origin, entry.event))
     }
 
     /// Moves the timers of `host` to the times that `time` gives for what its clock will show then.
     pub fn move_timers(&mut self, host: HostId, time: impl Fn(u64) -> u64) {
         for (place, entry) in self.places.iter_mut().enumerate() {
-            if let Some(Entry { at, seq, event: Scheduled::Timer { host: Some(owner), mono, .. } }) = entry
+            if let Some(Entry { at, seq, event: Scheduled::Timer { host: Some(owner), mono, .. }, .. }) = entry
                 && *owner == host
             {
                 *at = time(*mono);
@@ -220,7 +244,7 @@ mod tests {
                         prop_assert_eq!(heap.next(), next);
                         let now = next.unwrap_or(0);
                         let expected = plain.pop_first().map(|(_, (_, mono))| mono);
-                        prop_assert_eq!(shown(heap.pop_due(now)), expected);
+                        prop_assert_eq!(shown(heap.pop_due(now).map(|(_, event)| event)), expected);
                     }
                 }
                 prop_assert_eq!(heap.len(), plain.len());

@@ -13,6 +13,7 @@ use runtime::cause::Cause;
 use runtime::observation::ProcessEnd;
 use runtime::{Completion, DiskResult, Observation};
 
+use crate::causes::CauseLog;
 use crate::disk::event::ReadyCompletion;
 use crate::disk::profile::DiskProfile;
 use crate::event::{Event, FactEvent};
@@ -112,6 +113,7 @@ pub(crate) struct Inner {
     pub kernel: Kernel,
     /// The number of the event that is happening.
     pub current: u64,
+    pub causes: Option<Box<CauseLog>>,
 }
 
 impl Inner {
@@ -130,6 +132,10 @@ impl Inner {
     /// Counts an event, numbers it and makes it the current cause.
     pub fn begin(&mut self, host: Option<HostId>, kind: Kind, size: u64) -> u64 {
         self.current = self.trace.event(self.now, host.map_or(NO_HOST, |host| host.0), kind as u8, size);
+        self.note_event(host, kind, size);
+        if let Some(cause) = &mut self.heap.cause {
+            *cause = Cause(self.current);
+        }
         self.current
     }
 
@@ -169,16 +175,27 @@ impl Inner {
     pub fn advance(&mut self) -> bool {
         let Some(next) = self.heap.next() else { return false };
         assert!(next >= self.now, "time went back: {} -> {next}", self.now);
-        self.now = next;
+        self.move_to(next);
         self.counters.instants += 1;
         let mut events = 0_u64;
-        while let Some(event) = self.heap.pop_due(next) {
+        while let Some((origin, event)) = self.heap.pop_due(next) {
+            self.heap.cause = Some(origin.cause);
+            self.note_due(origin, &event);
             self.carry_out(event);
             events += 1;
             assert!(events < 100_000_000, "the world's own events do not let time move at {next} ns");
         }
+        self.heap.cause = None;
+        self.note_idle();
         self.counters.events += events;
         true
+    }
+
+    /// Sets the time.
+    pub fn move_to(&mut self, now: u64) {
+        self.take_ended_timers();
+        self.now = now;
+        self.heap.now = now;
     }
 
     fn carry_out(&mut self, event: Scheduled) {

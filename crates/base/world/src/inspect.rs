@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use protocol::Chunks;
+use protocol::run_time::Time;
 
+use crate::causes::Causes;
 use crate::disk::device::{Damage, Device};
 use crate::disk::profile::DiskProfile;
 use crate::executor::{KEEPS_BACKTRACES, LAST_BACKTRACE, RUNNING};
 use crate::ids::HostId;
-use crate::inner::Counters;
+use crate::inner::{Counters, Inner};
 use crate::kernel::Kernel;
 use crate::net::link::LinkProfile;
 use crate::tape::{SentFrame, Tape};
@@ -61,6 +63,18 @@ impl World {
     /// Takes the frames from their tape.
     pub fn take_frames(&self) -> Vec<SentFrame> {
         self.with(|inner| inner.trace.frames.take())
+    }
+
+    /// Keeps the causes of the last `most` events up to `until`.
+    #[doc(hidden)]
+    pub fn record_causes(&self, most: usize, until: Time) {
+        self.with(|inner| inner.record_causes(most, until));
+    }
+
+    /// Ends [`World::record_causes`], and returns what was kept.
+    #[doc(hidden)]
+    pub fn take_causes(&self) -> Causes {
+        self.with(Inner::take_causes)
     }
 
     /// The counters so far.

@@ -14,6 +14,9 @@
 #![doc(hidden)]
 #![allow(unexpected_cfgs, reason = "the users of madsim set `madsim`")]
 
+mod cause_log;
+#[doc(hidden)]
+pub mod causes;
 mod clock;
 mod descriptors;
 mod disk;

@@ -24,7 +24,7 @@ impl Inner {
     pub fn arrive(&mut self, at: Time, digest: u64) -> u64 {
         let is_in_order = self.now <= at.0 && self.heap.next().is_none_or(|next| at.0 < next);
         assert!(is_in_order, "an input at {} ns is out of order at {} ns", at.0, self.now);
-        self.now = at.0;
+        self.move_to(at.0);
         self.counters.instants += 1;
         self.counters.events += 1;
         self.begin(None, Kind::Input, digest)

@@ -16,6 +16,7 @@ use rand_chacha::ChaCha8Rng;
 use runtime::cause::{self, Cause};
 use runtime::{Observation, lock};
 
+use crate::cause_log;
 use crate::clock::{ClockSetting, EPOCH_MS, HostClock};
 use crate::disk::event::ReadyCompletion;
 use crate::disk::profile::DiskProfile;
@@ -150,6 +151,7 @@ impl World {
         let mut out = Out::default();
         let output = self.0.executor.block_on(streams.get("scheduler"), || self.idle(&mut out, &mut pace), main);
         self.clear();
+        cause_log::stop_listening();
         match output {
             Ok(Ok(())) => Ok(()),
             Ok(Err(payload)) => resume_unwind(payload),
@@ -177,6 +179,7 @@ impl World {
                 disk_profile: config.disk,
                 kernel: Kernel::default(),
                 current: 0,
+                causes: None,
             }),
             now: AtomicU64::new(0),
             executor: Executor::default(),

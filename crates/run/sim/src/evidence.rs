@@ -7,14 +7,16 @@ use audit::event::Stamped;
 use history::History;
 use history::hosts::{DEVICE, partition_of_file};
 use transcript::{Moment, Recorder};
+use world::causes::Causes;
 use world::{SentFrame, World};
 
-/// How much of its traffic a run keeps: the last `most` events and the last `most` messages up to `until_ns`. The
-/// default keeps none.
+/// How much of its traffic a run keeps: the last `most` events and the last `most` messages up to `until_ns`, and
+/// the last `causes` causes. The default keeps none.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Detail {
     pub most: usize,
     pub until_ns: u64,
+    pub causes: usize,
 }
 
 /// What happened in a run. All lists are in order of time.
@@ -26,6 +28,8 @@ pub struct Evidence {
     pub traffic: Vec<Stamped>,
     /// Requests and responses, as far as [`Detail`] asked for them.
     pub messages: Vec<SentFrame>,
+    /// What set each event of the world going, as far as [`Detail`] asked for it.
+    pub causes: Causes,
     /// The name and the node id of each host, by the number that it has in `messages`.
     pub hosts: BTreeMap<u32, (Arc<str>, protocol::NodeId)>,
     pub history: History,

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use protocol::FilePart;
 use runtime::{Completion, DiskOp, Observation, OpenFile, RawDisk, Work, cause::Cause};
 
+use crate::causes::Harm;
 use crate::disk::device::Device;
 use crate::disk::event::{DiskEvent, ReadyCompletion};
 use crate::disk::glob::Glob;
@@ -150,7 +151,7 @@ impl Inner {
         let at = ends.max(*last);
         *last = at;
         if let Some(fault) = slowed_by {
-            self.faults.hit(fault);
+            self.harms(fault, disk.host, disk.host, Harm::Delays);
         }
         at
     }
@@ -201,6 +202,9 @@ impl Inner {
     /// Counts the effects of faults on an operation, and reports failed operations and corrupted bytes as observations.
     fn report_hits(&mut self, disk: &SimDisk, path: &str, error: Option<&io::Error>) {
         for fault in self.count_hits(disk.host) {
+            if error.is_some() {
+                self.note_effect(fault, disk.host, disk.host, Harm::Blocks);
+            }
             let word = self.faults.word(fault);
             let device = self.device_mut(disk.host, &disk.device);
             // A full disk is reported once for each process, because it makes all further writes fail.
@@ -245,8 +249,9 @@ impl Inner {
         if let Some(device) = state.devices.get_mut(&event.device)
             && let Some(fault) = device.troubles.stalls()
         {
+            let host = event.host;
             device.held.push_back(event);
-            self.faults.hit(fault);
+            self.harms(fault, host, host, Harm::Blocks);
             return;
         }
         let DiskEvent { host, start, device, boot, syncs, code, bytes, done, result } = *event;

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use protocol::run_time::nanos;
 
+use crate::causes::Harm;
 use crate::heap::Scheduled;
 use crate::inner::Inner;
 use crate::net::aim::Blow;
@@ -76,6 +77,8 @@ impl Inner {
             flight.depart = depart;
             flight.arrive = arrive;
             flight.lost = loss.is_some();
+            flight.origin = self.heap.origin();
+            flight.api = pipe.api;
         }
         let first = &mut pipe.flights[first_new];
         for mark in &marks {
@@ -83,9 +86,6 @@ impl Inner {
                 first.arrive = first.arrive.max(arrive.saturating_add(most));
                 first.hold = mark.message.clone().map(|message| Hold { message, due: arrive });
             }
-        }
-        for fault in slowed.into_iter().chain(late.into_iter().chain(loss).map(|(fault, _)| fault)) {
-            self.faults.hit(fault);
         }
         if !pipe.unsent.is_empty() && pipe.transmit.is_none() {
             pipe.transmit = Some(self.heap.push(pipe.card_free, Scheduled::Transmit(id)));
@@ -96,6 +96,12 @@ impl Inner {
         }
         let from = pipe.from;
         let to = pipe.to;
+        for fault in [slowed, late.map(|(fault, _)| fault)].into_iter().flatten() {
+            self.harms(fault, from, to, Harm::Delays);
+        }
+        if let Some((fault, _)) = loss {
+            self.harms(fault, from, to, Harm::Loses);
+        }
         for mark in marks.iter() {
             self.struck(mark, from, to);
         }
@@ -123,13 +129,16 @@ impl Inner {
             flight.depart = depart;
             flight.arrive = arrive;
             flight.lost = false;
-        }
-        if let Some((fault, _)) = late {
-            self.faults.hit(fault);
+            flight.origin = self.heap.origin();
         }
         if pipe.deliver.is_none() {
             let at = pipe.flights.front().map_or(arrive, |first| first.arrive);
             pipe.deliver = Some(self.heap.push(at, Scheduled::Deliver(id)));
+        }
+        let from = pipe.from;
+        let to = pipe.to;
+        if let Some((fault, _)) = late {
+            self.harms(fault, from, to, Harm::Delays);
         }
     }
 
@@ -202,7 +211,7 @@ impl Inner {
         if self.is_hung(id.conn, 1 - id.side) {
             let hung = self.host(to).net.hung.clone();
             for (fault, _) in hung.iter() {
-                self.faults.hit(*fault);
+                self.harms(*fault, to, to, Harm::Blocks);
             }
         }
         if self.drops(to, from) {

@@ -10,6 +10,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use protocol::Chunks;
 use runtime::{Outgoing, WireMessage};
 
+use crate::causes::Harm;
 use crate::fault::forced::StandIn;
 use crate::inner::Inner;
 use crate::net::aim::{Blow, Effect, Forced, Mark};
@@ -66,12 +67,16 @@ impl Inner {
 
     /// A server will write this response. If that is for a stand-in, returns the forced response.
     pub fn force_response(&mut self, id: PipeId, response: &Outgoing<'_>) -> Option<ForcedResponse> {
-        let forced = &mut self.net.get(id.conn)?.forced;
+        let conn = self.net.get(id.conn)?;
+        let server = conn.pipes[id.side].from;
+        let client = conn.pipes[id.side].to;
+        let forced = &mut conn.forced;
         forced.front().filter(|it| response.frame.is_answer && it.request.correlation_id == response.correlation_id)?;
         let Forced { request, fault, error, respond } = forced.pop_front()?;
         let api = request.frame.api;
         let route = &request.route;
-        self.count_strike(fault, format!("{api} request {} -> {} with {error}", route.from, route.to));
+        self.harms(fault, client, server, Harm::Blocks);
+        self.report_strike(fault, format!("{api} request {} -> {} with {error}", route.from, route.to));
         let body = respond(response.body);
         let has_tags = api.response_header_version(request.version) >= 1;
         let frame = frame(has_tags, &body, |header| header.put_i32(request.correlation_id));

@@ -4,6 +4,7 @@ use std::io;
 
 use protocol::run_time::nanos;
 
+use crate::causes::Harm;
 use crate::heap::Scheduled;
 use crate::ids::HostId;
 use crate::inner::{Garbage, Inner};
@@ -50,7 +51,7 @@ impl Inner {
         let refusing = if from == to { Vec::new() } else { self.host(to).net.refusing.clone() };
         if !refusing.is_empty() {
             for fault in refusing.iter() {
-                self.faults.hit(*fault);
+                self.harms(*fault, from, to, Harm::Blocks);
             }
             let at = self.now + self.latency(to, from);
             self.heap.push(at, Scheduled::ConnectResult(id, ConnectOutcome::Refused));

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::task::Waker;
 
 use bytes::Bytes;
-use protocol::Chunks;
+use protocol::{ApiKey, Chunks};
 use runtime::WireMessage;
 
-use crate::heap::Key;
+use crate::heap::{Key, Origin};
 use crate::ids::HostId;
 use crate::net::aim::{Mark, Swap};
 
@@ -33,12 +33,16 @@ pub(crate) struct Flight {
     /// Whether both ends of the connection get an RST instead of it.
     pub resets: bool,
     pub hold: Option<Hold>,
+    /// What made it leave, the last time.
+    pub origin: Origin,
+    /// That of the last message that was written before it left.
+    pub api: Option<ApiKey>,
 }
 
 impl Flight {
     /// A flight without times.
     pub const fn of(bytes: Bytes) -> Self {
-        Self { bytes, depart: 0, arrive: 0, lost: false, resets: false, hold: None }
+        Self { bytes, depart: 0, arrive: 0, lost: false, resets: false, hold: None, origin: Origin::NONE, api: None }
     }
 }
 
@@ -79,6 +83,8 @@ pub(crate) struct Pipe {
     pub unread: VecDeque<UnreadMessage>,
     /// The number of bytes that were read.
     pub read: u64,
+    /// That of the last message that was written.
+    pub api: Option<ApiKey>,
     pub fin: Fin,
     pub flights: VecDeque<Flight>,
     /// When the last bytes of this pipe will have left the network card.
@@ -113,6 +119,7 @@ impl Pipe {
             swaps: VecDeque::new(),
             unread: VecDeque::new(),
             read: 0,
+            api: None,
             fin: Fin::No,
             flights: VecDeque::new(),
             card_free: 0,

@@ -1,5 +1,6 @@
 //! Whether a flight gets from one host to another, and how long it takes.
 
+use crate::causes::Harm;
 use crate::ids::HostId;
 use crate::inner::Inner;
 use crate::net::link::LinkProfile;
@@ -14,8 +15,8 @@ impl Inner {
         if link.cuts.is_empty() && depart >= link.healed_at {
             return false;
         }
-        for fault in &link.cuts {
-            self.faults.hit(*fault);
+        for fault in link.cuts.clone() {
+            self.harms(fault, from, to, Harm::Blocks);
         }
         true
     }
@@ -30,7 +31,7 @@ impl Inner {
     pub fn is_struck(&mut self, from: HostId, to: HostId) -> bool {
         let struck = self.net.links.get(self.streams, &self.hosts, from, to).loss.draw();
         if let Some((fault, _)) = struck {
-            self.faults.hit(fault);
+            self.harms(fault, from, to, Harm::Loses);
         }
         struck.is_some()
     }

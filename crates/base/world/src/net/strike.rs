@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use runtime::{Fact, Frame, Observation, WireMessage, cause::Cause};
 
+use crate::causes::Harm;
 use crate::ids::{FaultId, HostId};
 use crate::inner::Inner;
 use crate::net::aim::{Blow, Effect, Mark};
@@ -19,7 +20,8 @@ impl Inner {
     pub fn announced(&mut self, id: PipeId, frame: Frame, message: Option<&Arc<WireMessage>>, at: u64) {
         self.hardware.totals.requests += u64::from(!frame.is_answer);
         if let Some(conn) = self.net.get(id.conn) {
-            let pipe = &conn.pipes[id.side];
+            let pipe = &mut conn.pipes[id.side];
+            pipe.api = Some(frame.api);
             self.trace.frames.push(self.now, SentFrame { at_ns: self.now, from: pipe.from, to: pipe.to, frame });
         }
         if self.net.aims.is_empty() {
@@ -51,12 +53,13 @@ impl Inner {
             let label = self.faults.label(mark.fault).to_owned();
             self.report(from, Fact::MessageHeld { label, message: Arc::clone(message) });
         }
-        self.count_strike(mark.fault, what);
+        let harm = if mark.blow == Blow::Lost { Harm::Blocks } else { Harm::Delays };
+        self.harms(mark.fault, from, to, harm);
+        self.report_strike(mark.fault, what);
     }
 
-    /// Counts and reports that a fault has struck the message which `what` describes.
-    pub fn count_strike(&mut self, fault: FaultId, what: String) {
-        self.faults.hit(fault);
+    /// Reports that a fault has struck the message which `what` describes.
+    pub fn report_strike(&mut self, fault: FaultId, what: String) {
         let label = self.faults.label(fault).to_owned();
         self.observe(None, Cause(self.current), Observation::FaultStruck { label, what });
     }

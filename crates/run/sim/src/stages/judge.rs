@@ -191,6 +191,7 @@ impl Stage<'_> {
             milestones: take(&mut watch.milestones),
             traffic: watch.traffic.take(),
             messages: self.world.take_frames(),
+            causes: self.world.take_causes(),
             hosts: watch.hosts.clone(),
             ..Evidence::default()
         }

@@ -54,7 +54,10 @@ pub(super) async fn carry_out(
         stage.result.is_served = commands.verdict.is_some() && commands.bridge.is_some();
         stage.driver.take_commands(commands);
     }
-    let Detail { most, until_ns, .. } = retain.detail;
+    let Detail { most, until_ns, causes } = retain.detail;
+    if causes > 0 {
+        world.record_causes(causes, world::Time(until_ns));
+    }
     lock(&stage.watch).programs.traffic = traffic;
     world.record_frames(Tape::new(most, until_ns));
     lock(&stage.watch).traffic = Tape::new(most, until_ns);

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use runtime::{EffectPoint, Observation, Side, cause::Cause};
 
+use crate::causes::Harm;
 use crate::disk::device::Device;
 use crate::fault::process::{CrashPoint, ProcessFault};
 use crate::host::End;
@@ -36,7 +37,7 @@ impl Inner {
                 if let Some(process) = &self.host(host).process {
                     let start = process.start;
                     self.faults.paused.push((id, start));
-                    self.faults.hit(id);
+                    self.harms(id, host, host, Harm::Blocks);
                     self.pause(host);
                 }
             }
