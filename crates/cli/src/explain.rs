@@ -8,7 +8,8 @@ use clap::Args;
 use computer::exit::USAGE;
 use computer::{columns, folder};
 use explain::diagnosis::Diagnosis;
-use explain::played::USUAL;
+use explain::played::for_report;
+use explain::waits;
 use report::{command_options, command_places, shell_word, words_of, wrap};
 use scenario::{Plan, Scenario};
 use server::paths::typed;
@@ -118,13 +119,14 @@ fn of_run(arguments: &ExplainArguments, terminal: &mut Terminal) -> io::Result<u
             Ok(subject) => subject,
             Err(error) => return Ok(terminal.refuse(&error)),
         };
-        let mut played = match subject.play(USUAL) {
+        let mut played = match subject.play(for_report(&subject.plan)) {
             Ok(played) => played,
             Err(error) => return Ok(terminal.refuse(&error)),
         };
         if let Some(why) = subject.other_trace(&played) {
             return Ok(terminal.refuse(&why));
         }
+        waits::name_in_result(&mut played);
         (Diagnosis::of(&mut played), run_report::summary(&played.result, None, style, false))
     };
     let run = shell_word(&file.display().to_string());

@@ -14,14 +14,15 @@ use computer::machine::{Meter, Uptime, random_seed};
 use computer::program::build;
 use computer::{folder, interrupt, times};
 use explain::diagnosis::Diagnosis;
-use explain::played::{Played, USUAL};
+use explain::played::{Played, for_report};
+use explain::waits;
 use report::{Cost, RunResult, Verdict, closing, shell_word};
 use scenario::{Reading, Scenario, timers};
 use search::child;
 use search::divergence::{self, Divergence};
 use search::line::Line;
 use search::seeds::Seeds;
-use sim::{Detail, Extras, Options, TraceOf, check_trace};
+use sim::{Extras, Options, TraceOf, check_trace};
 
 use crate::check::{plant, read_all_with};
 use crate::shared::load::{load, load_again};
@@ -130,6 +131,7 @@ fn one(arguments: &RunArguments, reading: &Reading, file: &Path, seed: u64, term
             }
         }
     }
+    waits::name_in_result(&mut played);
     let diagnosis = Diagnosis::of(&mut played);
     judge_determinism(arguments, &second, &mut played.result);
     // The result is printed before the report is written, since that may fail.
@@ -184,7 +186,9 @@ fn play(
             }
         };
         let mut extras = Extras::default();
-        extras.detail = if arguments.no_report { Detail::default() } else { USUAL };
+        if !arguments.no_report {
+            extras.detail = for_report(&scenario.derive(seed));
+        }
         extras.keeps_history = arguments.history.is_some();
         Played::run(scenario, options, extras, &mut progress)
     };
@@ -266,6 +270,7 @@ fn one_of_many(arguments: &RunArguments, mut played: Played, cost: &Cost, termin
     let code = played.result.verdict.exit_code();
     let has_folder = arguments.keep || code != 0 && !arguments.no_report;
     if has_folder {
+        waits::name_in_result(&mut played);
         line.diagnosis = Diagnosis::of(&mut played);
     }
     terminal.print(&line.to_json())?;

@@ -1,5 +1,6 @@
 //! Explains a run. `played` makes it with its evidence, `symptom` says what went wrong, `diagnosis` finds the first
-//! wrong step and tells its story, and `way` follows one record from wait to wait.
+//! wrong step and tells its story, `waits` names what an outage, a record or a rebalance waited for, and `way` lists
+//! the steps of one record.
 
 #![doc(hidden)]
 
@@ -7,5 +8,7 @@ pub mod diagnosis;
 pub mod focus;
 pub mod journal;
 pub mod played;
+pub mod setting;
 pub mod symptom;
+pub mod waits;
 pub mod way;

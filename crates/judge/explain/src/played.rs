@@ -13,11 +13,18 @@ use transcript::{Recorder, Transcript};
 use crate::journal::{Journal, UnusableJournal};
 
 /// What a run with a report keeps of its traffic. That is all of most runs, and some megabytes.
-pub const USUAL: Detail = Detail { most: 1 << 16, until_ns: u64::MAX };
+pub const USUAL: Detail = Detail { most: 1 << 16, until_ns: u64::MAX, causes: 0 };
+/// The same with the causes from which waits are named: at most 50 MB more.
+pub const WITH_CAUSES: Detail = Detail { causes: 1 << 20, ..USUAL };
 /// What a run with a transcript keeps.
-pub const WHOLE: Detail = Detail { most: 1 << 18, until_ns: u64::MAX };
+pub const WHOLE: Detail = Detail { most: 1 << 18, ..USUAL };
 /// The time before and after an instant that is shown with it, in ns.
 pub const AROUND: u64 = 250 * MILLISECOND;
+
+/// What a run of this plan keeps for its report. One without faults is there for its figures, and keeps no causes.
+pub fn for_report(plan: &Scenario) -> Detail {
+    if plan.faults.is_empty() { USUAL } else { WITH_CAUSES }
+}
 
 /// Why a run has no result.
 #[derive(Debug, thiserror::Error)]
@@ -157,7 +164,11 @@ impl Played {
         if self.has(&time) {
             return;
         }
-        let detail = Detail { most, until_ns: time.end };
+        self.keep(Detail { most, until_ns: time.end, causes: 0 });
+    }
+
+    /// Runs it once more for this evidence.
+    pub(crate) fn keep(&mut self, detail: Detail) {
         if let Some(again) = self.once_more(detail, false) {
             self.evidence = again.evidence;
             self.detail = detail;

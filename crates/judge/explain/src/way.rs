@@ -15,14 +15,14 @@ use runtime::observation::ReplicaRole;
 use crate::played::{Message, Played};
 
 /// A part of a record's time.
-pub struct Wait {
+pub struct Step {
     pub time: Range<u64>,
     /// What ended it.
     pub until: String,
 }
 
-/// The waits of a record. They follow each other without a gap, from the intended send to `end_ns`.
-pub fn waits(played: &Played, send: &Send, read: Option<&Read>, end_ns: u64) -> Vec<Wait> {
+/// The steps of a record. They follow each other without a gap, from the intended send to `end_ns`.
+pub fn steps(played: &Played, send: &Send, read: Option<&Read>, end_ns: u64) -> Vec<Step> {
     let end = Time(end_ns);
     let history = &played.evidence.history;
     let client = history.member(send.load, send.client);
@@ -92,13 +92,13 @@ pub fn waits(played: &Played, send: &Send, read: Option<&Read>, end_ns: u64) -> 
         (None, SendOutcome::Unresolved) => "the run ends".to_owned(),
     };
     steps.push((end, last));
-    let mut waits = Vec::new();
+    let mut parts = Vec::new();
     let mut from = Time(send.intended_ns);
     for (at, until) in steps {
-        waits.push(Wait { time: from.0..at.0, until });
+        parts.push(Step { time: from.0..at.0, until });
         from = at;
     }
-    waits
+    parts
 }
 
 /// The Produce requests of a client since a broker had last answered all of them.

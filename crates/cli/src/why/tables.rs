@@ -1,0 +1,70 @@
+//! The tables of `simctl why`: the waits of a figure, and the steps of a record.
+
+use std::ops::Range;
+
+use computer::times::exact_time;
+use explain::played::Played;
+use explain::waits::{Account, Wait};
+use explain::way;
+use history::{Read, Send};
+use protocol::run_time::Time;
+use report::{duration, story_time, words_of, wrap};
+
+/// The columns of a line.
+pub const WIDTH: usize = 100;
+
+/// A row for each wait that took a hundredth of the time, and one for the shorter ones between two of these.
+pub fn of_waits(account: &Account) -> Vec<String> {
+    let total_ns = account.time.end.0 - account.time.start.0;
+    let is_long = |wait: &Wait| wait.length() * 100 >= account.length();
+    let mut lines = vec![heading("for")];
+    for waits in account.waits.chunk_by(|one, next| !is_long(one) && !is_long(next)) {
+        let head = head(waits[0].time.start.0..waits[waits.len() - 1].time.end.0, total_ns);
+        let text = match waits {
+            [wait] => wait.reason.to_string(),
+            _ => several(waits),
+        };
+        lines.extend(wrap(&head, &words_of(&text), " ", WIDTH));
+    }
+    lines
+}
+
+/// Short waits that follow each other, with the name that took most of their time.
+fn several(waits: &[Wait]) -> String {
+    let time = waits[0].time.start..waits[waits.len() - 1].time.end;
+    let shares = Account { time, waits: waits.to_vec() }.shares();
+    let largest = shares.iter().max_by_key(|share| share.length).expect("there are several");
+    format!("{} short waits, mostly {}", waits.len(), largest.name)
+}
+
+/// A row for each step of a record. A step that took a tenth of the time also names the faults that acted meanwhile.
+pub fn of_steps(played: &Played, send: &Send, read: Option<&Read>, end: Time) -> Vec<String> {
+    let total_ns = end.0 - send.intended_ns;
+    let mut lines = vec![heading("until")];
+    for way::Step { time, until } in way::steps(played, send, read, end.0) {
+        let head = head(time.clone(), total_ns);
+        lines.extend(wrap(&head, &words_of(&until), " ", WIDTH));
+        let mut faults = Vec::new();
+        for span in played.result.measured.faults.iter().map(|row| &row.span) {
+            if span.hits > 0 && span.start_ns < time.end && span.end_ns > time.start {
+                faults.push(format!("{} since {}", span.what, story_time(span.start_ns)));
+            }
+        }
+        if (time.end - time.start) * 10 >= total_ns && !faults.is_empty() {
+            let head = format!("{}  meanwhile: ", " ".repeat(head.len()));
+            lines.extend(wrap(&head, &words_of(&faults.join("; ")), " ", WIDTH));
+        }
+    }
+    lines
+}
+
+fn heading(last: &str) -> String {
+    format!("{:>12} {:>8} {:>6}  {last}", "from", "waited", "share")
+}
+
+/// The first three columns of a row.
+fn head(time_ns: Range<u64>, total_ns: u64) -> String {
+    let length = time_ns.end - time_ns.start;
+    let share = length as f64 * 100.0 / total_ns.max(1) as f64;
+    format!("{:>12} {:>8} {share:>4.0} %  ", exact_time(time_ns.start), duration(length))
+}

@@ -1,0 +1,292 @@
+//! The changes without which an attempt could not have succeeded.
+//!
+//! Code that tries again and again is woken by its own timer each time, so the causes alone would blame that timer for
+//! all of the wait. But the timer explains only the time since the last condition of success was met: the partition
+//! had a leader, its ISR was large enough, the host at the other end was there, a fault had let the link go.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use audit::event::Stamped;
+use history::hosts::host_of;
+use history::topics::named;
+use protocol::run_time::Time;
+use protocol::{ApiKey, NodeId, Offset, TopicPartition};
+use runtime::Observation;
+use runtime::cause::Cause;
+use runtime::observation::{QuorumRole, ReplicaRole};
+use scenario::node::CONTROLLER_PORT;
+use scenario::setup::setup;
+use world::causes::{Harm, Way};
+use world::{FaultId, HostId};
+
+use crate::waits::past::Past;
+
+const TRANSACTION_STATE: &str = "__transaction_state";
+
+/// What the end of a figure needed of the cluster.
+#[derive(Default)]
+pub struct Needs {
+    pub partition: Option<TopicPartition>,
+    /// Whether a record had to be committed, so that the followers were needed too.
+    pub needs_isr: bool,
+    /// The offset that was read, if the figure ends with a read.
+    pub offset: Option<Offset>,
+    pub group: Option<String>,
+    /// The host at which the figure ends.
+    pub host: Option<HostId>,
+}
+
+/// A message on the way from a change to the end of a figure.
+#[derive(Clone, Copy, Debug)]
+pub struct Contact {
+    pub way: Way,
+    pub api: ApiKey,
+    /// When it arrived.
+    pub at: Time,
+}
+
+/// Something that had to happen first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct Condition {
+    /// When it was met.
+    pub at: Time,
+    pub by: Change,
+}
+
+/// How a condition was met.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Change {
+    /// By what a host did in this event of the world.
+    Event(Cause),
+    /// A fault ended, or had its last effect.
+    FaultOver(FaultId),
+}
+
+impl Condition {
+    pub const fn of(event: &Stamped) -> Self {
+        Self { at: Time(event.at_ns), by: Change::Event(Cause(event.cause)) }
+    }
+}
+
+impl Contact {
+    /// The other end, if this host is one.
+    pub fn peer(&self, host: HostId) -> Option<HostId> {
+        if self.way.from == host {
+            Some(self.way.to)
+        } else if self.way.to == host {
+            Some(self.way.from)
+        } else {
+            None
+        }
+    }
+}
+
+/// Whether any broker could have answered a request of this API.
+pub const fn is_for_anybody(api: ApiKey) -> bool {
+    matches!(
+        api,
+        ApiKey::ApiVersions
+            | ApiKey::SaslHandshake
+            | ApiKey::SaslAuthenticate
+            | ApiKey::Metadata
+            | ApiKey::FindCoordinator
+    )
+}
+
+/// The leader and the ISR of the figure's partition from some time on.
+struct Replicas<'a> {
+    since: Time,
+    leader: NodeId,
+    isr: &'a [NodeId],
+}
+
+/// The conditions that were met during one figure.
+pub struct Conditions<'a> {
+    past: &'a Past<'a>,
+    time: Range<Time>,
+    /// Those of the partition and the group.
+    of_figure: Vec<Condition>,
+    /// When each fault blocked something, by the two hosts concerned, the smaller one first.
+    blocked: BTreeMap<(HostId, HostId), BTreeMap<FaultId, Vec<Time>>>,
+}
+
+impl<'a> Conditions<'a> {
+    pub fn of(past: &'a Past<'a>, time: Range<Time>, needs: &Needs) -> Self {
+        let mut blocked: BTreeMap<_, BTreeMap<FaultId, Vec<Time>>> = BTreeMap::new();
+        // A pause has one effect, at its beginning, and that may lie before the figure.
+        for effect in past.effects(Time::ZERO, time.end) {
+            let has_lasted = past.causes.faults[effect.fault.0 as usize].ended.is_none_or(|ended| ended > time.start);
+            if effect.harm == Harm::Blocks && has_lasted {
+                let of_pair = blocked.entry(pair(effect.from, effect.to)).or_default();
+                of_pair.entry(effect.fault).or_default().push(effect.at);
+            }
+        }
+        let mut conditions = Self { past, time, of_figure: Vec::new(), blocked };
+        if let Some(partition) = &needs.partition {
+            conditions.add_partition(partition, needs);
+        }
+        if let Some(group) = &needs.group {
+            conditions.add_group(group);
+        }
+        conditions
+    }
+
+    fn add_partition(&mut self, partition: &TopicPartition, needs: &Needs) {
+        let topics = setup(&self.past.played.plan).topics;
+        let topic = topics.iter().find(|topic| topic.name == *partition.topic);
+        let least = topic.map_or(1, |topic| topic.min_isr.min(topic.replicas.into()).unsigned_abs() as usize);
+        let mut states: Vec<Replicas<'_>> = Vec::new();
+        let mut last_record = Offset::NONE;
+        // By leader: the size of the ISR that it knows.
+        let mut sizes: BTreeMap<NodeId, usize> = BTreeMap::new();
+        for event in self.past.milestones(Time::ZERO, self.time.end) {
+            let is_met = match &event.what {
+                // A controller that restarts reports the past again.
+                Observation::PartitionCommitted { partition: it, leader, isr, offset, .. }
+                    if named(it) == *partition && *offset > last_record =>
+                {
+                    last_record = *offset;
+                    let is_new = states.last().is_none_or(|old| old.leader != *leader);
+                    states.push(Replicas { since: Time(event.at_ns), leader: *leader, isr });
+                    if is_new {
+                        sizes.insert(*leader, isr.len());
+                    }
+                    is_new && !leader.is_none()
+                }
+                Observation::ReplicaRole { partition: it, role: ReplicaRole::Leader, .. } => named(it) == *partition,
+                Observation::Isr { partition: it, committed, .. } if named(it) == *partition => {
+                    let before = sizes.insert(event.node, committed.len()).unwrap_or(committed.len());
+                    // A follower that is removed has kept the high watermark back until then.
+                    needs.needs_isr && committed.len() >= least && (committed.len() < before || before < least)
+                }
+                _ => false,
+            };
+            if is_met {
+                self.of_figure.push(Condition::of(event));
+            }
+        }
+        self.add_faults_among(&states, needs);
+        for event in &self.past.played.evidence.traffic {
+            if let Observation::HighWatermark { partition: it, role: ReplicaRole::Leader, from, to, .. } = &event.what
+                && needs.offset.is_some_and(|offset| (*from..*to).contains(&offset))
+                && named(it) == *partition
+            {
+                self.of_figure.push(Condition::of(event));
+                break;
+            }
+        }
+    }
+
+    /// Adds the ends of faults that blocked hosts which the partition still needed then.
+    fn add_faults_among(&mut self, states: &[Replicas<'_>], needs: &Needs) {
+        for ((one, other), faults) in &self.blocked {
+            for fault in faults.keys() {
+                let Some(ended) = self.past.causes.faults[fault.0 as usize].ended else { continue };
+                let Some(state) = states.iter().rfind(|state| state.since <= ended) else { continue };
+                let leads = |host: HostId| !state.leader.is_none() && self.past.node(host) == state.leader;
+                let is_needed = |host: HostId| {
+                    leads(host)
+                        || needs.host == Some(host)
+                        || needs.needs_isr && state.isr.contains(&self.past.node(host))
+                };
+                let is_used = one == other || leads(*one) || leads(*other);
+                if is_used && is_needed(*one) && is_needed(*other) {
+                    self.of_figure.push(Condition { at: ended, by: Change::FaultOver(*fault) });
+                }
+            }
+        }
+    }
+
+    /// Adds the steps of a group's rebalances, and the starts of its coordinators.
+    fn add_group(&mut self, name: &str) {
+        let mut home = None;
+        for event in self.past.milestones(Time::ZERO, self.time.end) {
+            let is_met = match &event.what {
+                Observation::GroupState { partition, group, .. } if **group == *name => {
+                    home = Some(partition);
+                    true
+                }
+                Observation::ReplicaRole { partition, role: ReplicaRole::Leader, .. } => home == Some(partition),
+                _ => false,
+            };
+            if is_met {
+                self.of_figure.push(Condition::of(event));
+            }
+        }
+    }
+
+    /// What had to happen before the attempt of `host` that went on with these messages could succeed. `until` is the
+    /// time at which it did.
+    pub fn of_attempt(&self, host: HostId, contacts: &[Contact], until: Time) -> Vec<Condition> {
+        let mut conditions = self.of_figure.clone();
+        for contact in contacts {
+            if let Some(peer) = contact.peer(host) {
+                conditions.extend(self.of_link(host, peer, until));
+            }
+            for event in self.past.milestones(self.time.start, until) {
+                if self.is_needed_for(contact, host, event) {
+                    conditions.push(Condition::of(event));
+                }
+            }
+        }
+        conditions.retain(|condition| self.time.start < condition.at && condition.at <= until);
+        conditions
+    }
+
+    /// Whether the exchange of `contact` could not have succeeded without an event.
+    fn is_needed_for(&self, contact: &Contact, host: HostId, event: &Stamped) -> bool {
+        let Way { from, to, port } = contact.way;
+        let is_own = contact.peer(host).is_some();
+        let is_there = event.host == self.past.name(from) || event.host == self.past.name(to);
+        match &event.what {
+            Observation::QuorumState { role: QuorumRole::Leader, .. } => is_own && is_there && port == CONTROLLER_PORT,
+            // A broker registers again only after its old session has ended, and rejoins an ISR only when unfenced.
+            Observation::BrokerCommitted { broker, .. } => {
+                let is_about = host_of(*broker) == *self.past.name(from) || host_of(*broker) == *self.past.name(to);
+                let is_replication =
+                    contact.api == ApiKey::Fetch && port != CONTROLLER_PORT && !self.has_client(contact);
+                is_own && is_about && (contact.api == ApiKey::BrokerRegistration || is_replication)
+            }
+            Observation::ReplicaRole { partition, role: ReplicaRole::Leader, .. } => {
+                let is_of_transaction = matches!(
+                    contact.api,
+                    ApiKey::InitProducerId | ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn | ApiKey::EndTxn
+                );
+                is_there && is_of_transaction && partition.topic == *TRANSACTION_STATE
+            }
+            _ => false,
+        }
+    }
+
+    fn has_client(&self, contact: &Contact) -> bool {
+        self.past.node(contact.way.from).is_none() || self.past.node(contact.way.to).is_none()
+    }
+
+    /// What had to happen before something could pass from one host to the other at the time `until`.
+    pub fn of_link(&self, host: HostId, peer: HostId, until: Time) -> Vec<Condition> {
+        let mut conditions = Vec::new();
+        for hosts in [pair(host, peer), pair(host, host), pair(peer, peer)] {
+            for (fault, times) in self.blocked.get(&hosts).into_iter().flatten() {
+                let ended = self.past.causes.faults[fault.0 as usize].ended.filter(|ended| *ended <= until);
+                // A fault that lasts may strike only some messages, or only for a part of its time.
+                let last = times[..times.partition_point(|at| *at <= until)].last().copied();
+                if let Some(at) = ended.or(last) {
+                    conditions.push(Condition { at, by: Change::FaultOver(*fault) });
+                }
+            }
+        }
+        let name = self.past.name(peer);
+        for event in self.past.milestones(self.time.start, until) {
+            if event.what == Observation::ProcessStarted && event.host == name {
+                conditions.push(Condition::of(event));
+            }
+        }
+        conditions.retain(|condition| self.time.start < condition.at);
+        conditions
+    }
+}
+
+fn pair(one: HostId, other: HostId) -> (HostId, HostId) {
+    (one.min(other), one.max(other))
+}

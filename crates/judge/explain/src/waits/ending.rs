@@ -1,0 +1,96 @@
+//! Finds the event of the world that ended a figure, and what that needed of the cluster.
+
+use history::{LoadInfo, Send};
+use instrument::TimerKind;
+use protocol::ApiKey;
+use protocol::run_time::Time;
+use runtime::Observation;
+use runtime::cause::Cause;
+use world::HostId;
+use world::causes::{CausedEvent, Occurrence};
+
+use crate::waits::conditions::Needs;
+use crate::waits::figure::{Figure, Topic};
+use crate::waits::past::{Past, receiver};
+
+/// The end of a figure.
+pub struct Ending<'a> {
+    pub event: Cause,
+    pub needs: Needs,
+    /// The load for which it ends.
+    pub load: Option<&'a LoadInfo>,
+}
+
+impl<'a> Ending<'a> {
+    /// `None` if the figure has not ended, or the run has not kept that event.
+    pub fn of(past: &Past<'a>, figure: &Figure) -> Option<Self> {
+        if !figure.has_ended() {
+            return None;
+        }
+        let history = &past.played.evidence.history;
+        match &figure.topic {
+            Topic::Record { send, read: None } => Self::of_send(past, send, figure),
+            Topic::Outage { ended_by, .. } => Self::of_send(past, ended_by.as_ref()?, figure),
+            Topic::Record { send, read: Some(read) } => {
+                let host = past.host(&history.client(read.load, read.client))?;
+                let event = last_event(past, host, figure, |event| {
+                    let is_work = past.timer(event.id).is_some_and(|ended| ended.timer.kind == TimerKind::Delay);
+                    is_work || has_api(event, &[ApiKey::Fetch])
+                })?;
+                let needs = Needs {
+                    partition: Some(send.partition.clone()),
+                    needs_isr: false,
+                    offset: Some(read.offset),
+                    group: history.group_of(read.load).map(|group| group.name.clone()),
+                    host: Some(host),
+                };
+                Some(Self { event, needs, load: past.load(host) })
+            }
+            Topic::Rebalance { group: name, .. } => {
+                let mut events = past.milestones(Time(figure.time.end.0.saturating_sub(1)), figure.time.end).iter();
+                let last = events
+                    .rfind(|it| matches!(&it.what, Observation::GroupState { group, .. } if **group == **name))?;
+                let load = history.loads.iter().find(|load| load.group.as_ref().is_some_and(|it| it.name == *name));
+                Some(Self {
+                    event: Cause(last.cause),
+                    needs: Needs { group: Some(name.clone()), ..Needs::default() },
+                    load,
+                })
+            }
+        }
+    }
+
+    fn of_send(past: &Past<'a>, send: &Send, figure: &Figure) -> Option<Self> {
+        let host = past.host(&past.played.evidence.history.client(send.load, send.client))?;
+        let has_response = send.acks != 0 && matches!(send.outcome, history::SendOutcome::Ok(_));
+        let event =
+            last_event(past, host, figure, |event| has_response && has_api(event, &[ApiKey::Produce, ApiKey::EndTxn]))?;
+        let needs = Needs {
+            partition: Some(send.partition.clone()),
+            needs_isr: send.acks == -1,
+            host: Some(host),
+            ..Needs::default()
+        };
+        Some(Self { event, needs, load: past.load(host) })
+    }
+}
+
+fn has_api(event: &CausedEvent, apis: &[ApiKey]) -> bool {
+    matches!(event.what, Occurrence::Segment { api: Some(api), .. } if apis.contains(&api))
+}
+
+/// The last event of a host within a figure that `fits`, or else its last one. On a busy host other events arrive
+/// before the code has reacted to that one.
+fn last_event(past: &Past<'_>, host: HostId, figure: &Figure, fits: impl Fn(&CausedEvent) -> bool) -> Option<Cause> {
+    let mut last = None;
+    for event in past.back(figure.time.start, figure.time.end) {
+        if receiver(event) != Some(host) {
+            continue;
+        }
+        if fits(event) {
+            return Some(event.id);
+        }
+        last = last.or(Some(event.id));
+    }
+    last
+}

@@ -1,0 +1,214 @@
+//! Chooses the outage, record or rebalance of a run whose time is to be explained.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use history::{Read, Send, SendOutcome};
+use protocol::TopicPartition;
+use protocol::run_time::Time;
+use report::measure::{Gap, OUTAGE_NS, gaps};
+use report::{duration, story_time};
+
+use crate::played::Played;
+
+/// Which kind of time.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Slowest {
+    /// From the instant at which a record was due to its outcome.
+    Produce,
+    /// From that instant to its first read by the reader that came last.
+    E2e,
+    Outage,
+    Rebalance,
+}
+
+/// Which of a run's figures is meant: the longest that fits.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Choice {
+    pub slowest: Slowest,
+    /// It begins in this phase; otherwise in any measured one.
+    pub phase: Option<String>,
+    /// It is the record at this partition and offset.
+    pub record: Option<(String, i64)>,
+    /// It overlaps this time, whatever its phase.
+    pub during: Option<Range<Time>>,
+}
+
+/// A length of time in a run.
+#[derive(Clone, Debug)]
+pub struct Figure {
+    pub time: Range<Time>,
+    pub topic: Topic,
+}
+
+/// What a figure is about.
+#[derive(Clone, Debug)]
+pub enum Topic {
+    /// `read` is the read that ends the time, if it ends with one.
+    Record {
+        send: Send,
+        read: Option<Read>,
+    },
+    /// `ended_by` is the send whose acknowledgement ended the outage, if one did.
+    Outage {
+        partition: TopicPartition,
+        ended_by: Option<Send>,
+    },
+    Rebalance {
+        group: String,
+        has_ended: bool,
+    },
+}
+
+impl Choice {
+    fn fits(&self, played: &Played, time: &Range<Time>) -> bool {
+        if let Some(during) = &self.during {
+            return time.start < during.end && during.start < time.end;
+        }
+        played.result.windows.iter().any(|window| {
+            let is_asked = self.phase.as_ref().map_or(window.measured, |phase| *phase == window.name);
+            // An outage begins with the last acknowledgement, which may come just before its phase.
+            let at_ns = time.start.0 + if self.slowest == Slowest::Outage { OUTAGE_NS } else { 0 };
+            is_asked && (window.start_ns..window.end_ns).contains(&at_ns)
+        })
+    }
+}
+
+impl Figure {
+    /// `None` if the run has none that fits.
+    pub fn choose(played: &Played, choice: &Choice) -> Option<Self> {
+        match choice.slowest {
+            Slowest::Produce | Slowest::E2e => record(played, choice),
+            Slowest::Outage => {
+                let mut longest: Option<(&TopicPartition, Gap)> = None;
+                for (partition, gap) in outages(played) {
+                    let is_longer =
+                        longest.is_none_or(|(_, other)| gap.to_ns - gap.from_ns > other.to_ns - other.from_ns);
+                    if is_longer && choice.fits(played, &(Time(gap.from_ns)..Time(gap.to_ns))) {
+                        longest = Some((partition, gap));
+                    }
+                }
+                longest.map(|(partition, gap)| Self::of_outage(played, partition, gap))
+            }
+            Slowest::Rebalance => rebalance(played, choice),
+        }
+    }
+
+    pub(super) fn of_outage(played: &Played, partition: &TopicPartition, gap: Gap) -> Self {
+        let mut sends = played.evidence.history.sends.iter();
+        let ended_by = sends.find(|send| {
+            send.done_ns == gap.to_ns && send.partition == *partition && matches!(send.outcome, SendOutcome::Ok(_))
+        });
+        let topic = Topic::Outage { partition: partition.clone(), ended_by: ended_by.cloned() };
+        Self { time: Time(gap.from_ns)..Time(gap.to_ns), topic }
+    }
+
+    /// Whether its end was seen. Otherwise its length is a lower bound, and no event leads back from its end.
+    pub const fn has_ended(&self) -> bool {
+        match &self.topic {
+            Topic::Record { send, read } => read.is_some() || !matches!(send.outcome, SendOutcome::Unresolved),
+            Topic::Outage { ended_by, .. } => ended_by.is_some(),
+            Topic::Rebalance { has_ended, .. } => *has_ended,
+        }
+    }
+
+    /// One sentence that says what it is, when it began, and how long it took.
+    pub fn headline(&self, played: &Played) -> String {
+        let start = story_time(self.time.start.0);
+        let length = duration(self.time.end.0 - self.time.start.0);
+        let history = &played.evidence.history;
+        match &self.topic {
+            Topic::Record { send, read } => {
+                let (place, end) = match send.outcome {
+                    SendOutcome::Ok(offset) if offset.is_none() => (String::new(), "sent"),
+                    SendOutcome::Ok(offset) => (format!(" offset {}", offset.0), "acknowledged"),
+                    SendOutcome::Failed(_) | SendOutcome::Unknown(_) => (String::new(), "given up"),
+                    SendOutcome::Unresolved => (String::new(), "still without a response"),
+                };
+                let end = if read.is_some() { "read" } else { end };
+                let client = history.client(send.load, send.client);
+                format!("record {}{place} of {client}, due at {start}, {end} after {length}", send.partition)
+            }
+            Topic::Outage { partition, ended_by: Some(send) } => {
+                let client = history.client(send.load, send.client);
+                format!("outage of {partition} from {start}, ended after {length} by an acknowledgement to {client}")
+            }
+            Topic::Outage { partition, ended_by: None } => {
+                format!("outage of {partition} from {start}, still without an acknowledgement after {length}")
+            }
+            Topic::Rebalance { group, has_ended: true } => {
+                format!("rebalance of {group} from {start}, ended after {length}")
+            }
+            Topic::Rebalance { group, has_ended: false } => {
+                format!("rebalance of {group} from {start}, still under way after {length}")
+            }
+        }
+    }
+}
+
+/// Each time of more than [`OUTAGE_NS`] in which a partition acknowledged nothing although a client waited.
+pub(super) fn outages(played: &Played) -> Vec<(&TopicPartition, Gap)> {
+    let mut outages = Vec::new();
+    let end_ns = played.result.outages.iter().map(|outage| outage.to_ns).max().unwrap_or(0);
+    for (partition, gaps) in gaps(&played.evidence.history, end_ns) {
+        for gap in gaps {
+            if gap.to_ns - gap.from_ns > OUTAGE_NS {
+                outages.push((partition, gap));
+            }
+        }
+    }
+    outages
+}
+
+fn record(played: &Played, choice: &Choice) -> Option<Figure> {
+    let history = &played.evidence.history;
+    // By send: the first read of the reader that came last.
+    let mut arrivals: Vec<Option<&Read>> = vec![None; history.sends.len()];
+    let mut seen = BTreeSet::new();
+    if choice.slowest == Slowest::E2e {
+        for read in &history.reads {
+            let reader = history.group_of(read.load).map(|group| &group.name).ok_or(read.load);
+            if let Some(send) = history.send_of(read.value)
+                && seen.insert((send.id, reader))
+            {
+                arrivals[send.id as usize] = Some(read);
+            }
+        }
+    }
+    let mut slowest: Option<Figure> = None;
+    for (send, read) in history.sends.iter().zip(arrivals) {
+        let end_ns = match read {
+            Some(read) => read.at_ns,
+            None if choice.slowest == Slowest::E2e => continue,
+            None => send.done_ns.min(played.result.virtual_ns),
+        };
+        let time = Time(send.intended_ns)..Time(end_ns.max(send.intended_ns));
+        let is_meant = match (&choice.record, send.outcome) {
+            (Some((partition, offset)), SendOutcome::Ok(at)) => {
+                at.0 == *offset && send.partition.to_string() == *partition
+            }
+            (Some(_), _) => false,
+            (None, _) => choice.fits(played, &time),
+        };
+        if is_meant && slowest.as_ref().is_none_or(|other| time.end - time.start >= other.time.end - other.time.start) {
+            slowest = Some(Figure { time, topic: Topic::Record { send: send.clone(), read: read.cloned() } });
+        }
+    }
+    slowest
+}
+
+fn rebalance(played: &Played, choice: &Choice) -> Option<Figure> {
+    let mut longest: Option<Figure> = None;
+    for row in &played.result.measured.groups {
+        for rebalance in &row.rebalances {
+            let time = Time(rebalance.start_ns)..Time(rebalance.end_ns);
+            let is_longer =
+                longest.as_ref().is_none_or(|other| time.end - time.start > other.time.end - other.time.start);
+            if is_longer && choice.fits(played, &time) {
+                let topic = Topic::Rebalance { group: row.group.clone(), has_ended: rebalance.generation >= 0 };
+                longest = Some(Figure { time, topic });
+            }
+        }
+    }
+    longest
+}

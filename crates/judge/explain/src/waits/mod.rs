@@ -1,0 +1,41 @@
+//! Names what an outage, a slow record or a rebalance waited for, from the causes that the world has recorded.
+//!
+//! | file | has |
+//! |---|---|
+//! | `reason` | what a wait was for, and the setting behind it |
+//! | `account` | the waits of one figure, their shares, and the line that sums them up |
+//! | `past` | a run's causes and events, in a form that can be searched |
+//! | `figure` | the outage, record or rebalance that is meant |
+//! | `conditions` | the changes without which an attempt could not have succeeded |
+//! | `ending` | the event that ended the figure |
+//! | `walk` | follows the causes back from that event |
+//! | `report` | adds the line of each outage to a run's result |
+
+mod account;
+mod conditions;
+mod ending;
+mod figure;
+mod past;
+mod reason;
+mod report;
+mod walk;
+
+use sim::Detail;
+
+use crate::played::Played;
+pub use account::{Account, Share, Wait};
+pub use figure::{Choice, Figure, Slowest, Topic};
+use past::Past;
+pub use reason::Reason;
+pub use report::name_in_result;
+
+/// The most causes that a run keeps for one figure: some 400 MB.
+const CAUSES_MOST: usize = 1 << 23;
+
+/// The waits of a figure. If the run has not kept its causes, it is run once more.
+pub fn account(played: &mut Played, figure: &Figure) -> Account {
+    if !past::is_kept(&played.evidence, &figure.time) {
+        played.keep(Detail { most: 1 << 20, until_ns: figure.time.end.0 + 1, causes: CAUSES_MOST });
+    }
+    walk::account(&Past::of(played), figure)
+}

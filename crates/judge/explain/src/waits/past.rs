@@ -1,0 +1,116 @@
+//! The causes and events of a run, in a form that can be searched quickly.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use audit::event::Stamped;
+use history::LoadInfo;
+use history::hosts::original_of;
+use protocol::NodeId;
+use protocol::run_time::Time;
+use runtime::cause::Cause;
+use sim::Evidence;
+use world::causes::{CausedEvent, Causes, EndedTimer, FaultEffect, Occurrence};
+use world::{FaultId, HostId};
+
+use crate::played::Played;
+use crate::waits::reason::Reason;
+
+/// Whether the evidence has the causes of all of this time.
+pub fn is_kept(evidence: &Evidence, time: &Range<Time>) -> bool {
+    match evidence.causes.events.as_slice() {
+        [first, .., last] => first.at <= time.start && time.end <= last.at,
+        _ => false,
+    }
+}
+
+pub struct Past<'a> {
+    pub played: &'a Played,
+    pub causes: &'a Causes,
+    /// Ordered by their events. Of those of one event, the one that explains most comes last.
+    timers: Vec<&'a EndedTimer>,
+}
+
+impl<'a> Past<'a> {
+    pub fn of(played: &'a Played) -> Self {
+        let causes = &played.evidence.causes;
+        let mut timers: Vec<&EndedTimer> = causes.timers.iter().collect();
+        timers.sort_by_key(|ended| (ended.event, ended.timer.kind, std::cmp::Reverse(ended.began)));
+        Self { played, causes, timers }
+    }
+
+    pub fn event(&self, id: Cause) -> Option<&'a CausedEvent> {
+        let events = &self.causes.events;
+        events.binary_search_by_key(&id, |event| event.id).ok().map(|place| &events[place])
+    }
+
+    /// The timer that ran out in an event.
+    pub fn timer(&self, event: Cause) -> Option<&'a EndedTimer> {
+        let end = self.timers.partition_point(|ended| ended.event <= event);
+        self.timers[..end].last().copied().filter(|ended| ended.event == event)
+    }
+
+    /// The events from `from` to `to`, both included, the last one first.
+    pub fn back(&self, from: Time, to: Time) -> impl Iterator<Item = &'a CausedEvent> + use<'a> {
+        let events = &self.causes.events;
+        let events = &events[..events.partition_point(|event| event.at <= to)];
+        events.iter().rev().take_while(move |event| event.at >= from)
+    }
+
+    /// The effects of faults from `from` to `to`, both included.
+    pub fn effects(&self, from: Time, to: Time) -> &'a [FaultEffect] {
+        let effects = &self.causes.effects;
+        let effects = &effects[..effects.partition_point(|effect| effect.at <= to)];
+        &effects[effects.partition_point(|effect| effect.at < from)..]
+    }
+
+    /// The rare events after `from`, up to `to`.
+    pub fn milestones(&self, from: Time, to: Time) -> &'a [Stamped] {
+        let events = &self.played.evidence.milestones;
+        let events = &events[..events.partition_point(|event| event.at_ns <= to.0)];
+        &events[events.partition_point(|event| event.at_ns <= from.0)..]
+    }
+
+    pub fn name(&self, host: HostId) -> Arc<str> {
+        self.played.evidence.hosts.get(&host.0).map_or_else(|| Arc::from("?"), |(name, _)| Arc::clone(name))
+    }
+
+    pub fn host(&self, name: &str) -> Option<HostId> {
+        let mut hosts = self.played.evidence.hosts.iter();
+        hosts.find(|(_, (known, _))| **known == *name).map(|(number, _)| HostId(*number))
+    }
+
+    /// [`NodeId::NONE`] for a client.
+    pub fn node(&self, host: HostId) -> NodeId {
+        self.played.evidence.hosts.get(&host.0).map_or(NodeId::NONE, |(_, node)| *node)
+    }
+
+    /// The load of which a host is a client.
+    pub fn load(&self, host: HostId) -> Option<&'a LoadInfo> {
+        let name = self.name(host);
+        let (load, _) = original_of(&name).unwrap_or(&name).rsplit_once('-')?;
+        self.played.evidence.history.loads.iter().find(|known| known.name == load)
+    }
+
+    pub fn fault(&self, id: FaultId) -> Reason {
+        self.fault_called(&self.causes.faults[id.0 as usize].label)
+    }
+
+    pub fn fault_called(&self, label: &str) -> Reason {
+        let row = self.played.result.measured.faults.iter().find(|row| row.span.label == label);
+        Reason::Fault { label: label.to_owned(), what: row.map_or(label, |row| &row.span.what).to_owned() }
+    }
+}
+
+/// The host whose code an event wakes.
+pub const fn receiver(event: &CausedEvent) -> Option<HostId> {
+    match event.what {
+        Occurrence::Segment { way, .. } | Occurrence::Retransmission(way) => Some(way.to),
+        Occurrence::Timer(host)
+        | Occurrence::Disk(host)
+        | Occurrence::Started(host)
+        | Occurrence::Paused(host)
+        | Occurrence::Resumed(host) => Some(host),
+        Occurrence::Outside => None,
+    }
+}

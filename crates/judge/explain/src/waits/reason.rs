@@ -1,0 +1,107 @@
+//! What a wait was for, and the setting that decides its length.
+
+use std::fmt;
+use std::sync::Arc;
+
+use instrument::Timer;
+
+use crate::setting::Setting;
+
+/// What a wait was for.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Reason {
+    /// A timer of this host ran out. `owner` names whose property it is, if that is a client's: "the producer's".
+    Timer {
+        host: Arc<str>,
+        timer: Timer,
+        setting: Option<Setting>,
+        owner: &'static str,
+    },
+    /// A fault kept a host or a link from working, or slowed it. `what` has its targets: `kill b2`.
+    Fault {
+        label: String,
+        what: String,
+    },
+    /// No process ran on this host, and no fault is known to have ended it.
+    Down {
+        host: Arc<str>,
+    },
+    /// TCP waited before it sent something again.
+    Retransmission {
+        from: Arc<str>,
+        to: Arc<str>,
+    },
+    Network {
+        from: Arc<str>,
+        to: Arc<str>,
+    },
+    Disk {
+        host: Arc<str>,
+    },
+    /// A task worked, or waited for a core.
+    Cores {
+        host: Arc<str>,
+    },
+    /// The host tried again and again, and nothing was seen that made the last attempt succeed.
+    Attempts {
+        host: Arc<str>,
+    },
+    Unknown,
+}
+
+impl Reason {
+    /// What a user can change, if anything.
+    pub fn setting(&self) -> Option<Setting> {
+        match self {
+            Self::Timer { setting, .. } => setting.clone(),
+            Self::Fault { label, .. } => Some(Setting::Fault { label: label.clone() }),
+            Self::Down { .. }
+            | Self::Retransmission { .. }
+            | Self::Network { .. }
+            | Self::Disk { .. }
+            | Self::Cores { .. }
+            | Self::Attempts { .. }
+            | Self::Unknown => None,
+        }
+    }
+
+    /// Whether a cause was seen.
+    pub const fn is_named(&self) -> bool {
+        !matches!(self, Self::Attempts { .. } | Self::Unknown)
+    }
+
+    /// A few words for the line that sums up. Waits with the same words are added there.
+    pub fn name(&self) -> String {
+        match self {
+            Self::Timer { timer, owner, .. } => match timer.property {
+                Some(property) if owner.is_empty() => format!("`{property}`"),
+                Some(property) => format!("{owner} `{property}`"),
+                None => format!("waiting for {}", timer.what),
+            },
+            Self::Fault { label, .. } => format!("the fault `{label}`"),
+            Self::Down { host } => format!("{host} being down"),
+            Self::Retransmission { .. } => "TCP's retransmission timer".to_owned(),
+            Self::Network { .. } => "the network".to_owned(),
+            Self::Disk { host } => format!("the disk of {host}"),
+            Self::Cores { host } => format!("the cores of {host}"),
+            Self::Attempts { .. } | Self::Unknown => "no cause was seen".to_owned(),
+        }
+    }
+}
+
+impl fmt::Display for Reason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Timer { host, timer, .. } if timer.property.is_some() => {
+                write!(f, "{}: {host} waits for {}", self.name(), timer.what)
+            }
+            Self::Timer { host, timer, .. } => write!(f, "{host} waits for {}", timer.what),
+            Self::Fault { what, .. } => write!(f, "{}: {what}", self.name()),
+            Self::Down { host } => write!(f, "no process runs on {host}"),
+            Self::Retransmission { from, to } => write!(f, "{}, from {from} to {to}", self.name()),
+            Self::Network { from, to } => write!(f, "the network from {from} to {to}"),
+            Self::Attempts { host } => write!(f, "no cause was seen: {host} tries again and again"),
+            Self::Disk { .. } | Self::Cores { .. } | Self::Unknown => f.write_str(&self.name()),
+        }
+    }
+}

@@ -1,0 +1,362 @@
+//! Follows the causes back from the end of a figure to its beginning, and gives each part of the time its reason.
+//!
+//! Each event was set going by an earlier one, so the chain of causes fills the time with messages, disk operations and
+//! timers. At a timer that repeats an attempt, the walk goes on at the last [`Condition`] of that attempt instead.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::time::Duration;
+
+use history::LoadInfo;
+use history::hosts::host_of;
+use instrument::{Timer, TimerKind};
+use protocol::run_time::Time;
+use protocol::{ApiKey, NodeId};
+use runtime::Observation;
+use runtime::cause::Cause;
+use runtime::observation::{QuorumRole, ReplicaRole};
+use scenario::node::CONTROLLER_PORT;
+use world::HostId;
+use world::causes::{CausedEvent, EndedTimer, Harm, Occurrence, Way};
+
+use crate::setting::Setting;
+use crate::waits::account::{Account, Wait};
+use crate::waits::conditions::{Change, Condition, Conditions, Contact, is_for_anybody};
+use crate::waits::ending::Ending;
+use crate::waits::figure::Figure;
+use crate::waits::past::{Past, receiver};
+use crate::waits::reason::Reason;
+
+/// A host may need so many rounds of one period or back-off to react to a change. Further ones explain nothing.
+const ROUNDS: u32 = 3;
+/// A host that takes on a role begins to measure the silence of others within this time.
+const TAKING_ON: Duration = Duration::from_secs(1);
+/// Two instants that are so close are one, rounded by a clock that drifts.
+const ROUNDING: Duration = Duration::from_micros(1);
+/// The properties of clients by which a broker sets a timer for them.
+const SENT_BY_CLIENTS: [&str; 4] =
+    ["session.timeout.ms", "max.poll.interval.ms", "fetch.max.wait.ms", "transaction.timeout.ms"];
+
+pub fn account(past: &Past<'_>, figure: &Figure) -> Account {
+    let time = figure.time.clone();
+    let mut waits = Vec::new();
+    let mut now = time.end;
+    if let Some(ending) = Ending::of(past, figure) {
+        let conditions = Conditions::of(past, time.clone(), &ending.needs);
+        let mut walk =
+            Walk { past, conditions, load: ending.load, time: time.clone(), now, waits, followed: BTreeSet::new() };
+        walk.follow(ending.event, time.end);
+        now = walk.now;
+        waits = walk.waits;
+    }
+    if now > time.start {
+        waits.push(Wait { time: time.start..now, reason: Reason::Unknown });
+    }
+    waits.reverse();
+    Account { time, waits }
+}
+
+struct Walk<'a> {
+    past: &'a Past<'a>,
+    conditions: Conditions<'a>,
+    /// The load for which the figure ends.
+    load: Option<&'a LoadInfo>,
+    time: Range<Time>,
+    /// The time from this instant on has its reasons.
+    now: Time,
+    /// The last one first.
+    waits: Vec<Wait>,
+    /// Each condition is followed once, so the walk ends.
+    followed: BTreeSet<Condition>,
+}
+
+/// What the walk knows of one chain of causes.
+struct Chain {
+    /// When its last event happened.
+    end: Time,
+    /// Its messages, with the earliest one of each way and API.
+    contacts: Vec<Contact>,
+    /// For each host that has repeated an attempt: the conditions of the one that succeeded, the last one last.
+    conditions: BTreeMap<HostId, Vec<Condition>>,
+    /// Whether the walk has come to a time at which a condition was not met.
+    is_blocked: bool,
+    rounds: BTreeMap<(HostId, Timer), u32>,
+    /// The host of the event that was looked at before, which is the later one.
+    host: Option<HostId>,
+}
+
+impl<'a> Walk<'a> {
+    /// Gives the time from `from` on a reason, as far as it has none.
+    fn give(&mut self, from: Time, reason: impl FnOnce(&Past<'a>) -> Reason) {
+        let from = from.max(self.time.start);
+        if from >= self.now {
+            return;
+        }
+        let reason = reason(self.past);
+        match self.waits.last_mut() {
+            Some(later) if later.reason == reason => later.time.start = from,
+            _ => self.waits.push(Wait { time: from..self.now, reason }),
+        }
+        self.now = from;
+    }
+
+    /// Follows the causes from the event `last`, which had its effect at the time `end`.
+    fn follow(&mut self, last: Cause, end: Time) {
+        let mut chain = Chain {
+            end,
+            contacts: Vec::new(),
+            conditions: BTreeMap::new(),
+            is_blocked: false,
+            rounds: BTreeMap::new(),
+            host: None,
+        };
+        let mut next = self.past.event(last);
+        while let Some(event) = next
+            && self.now > self.time.start
+        {
+            if let Some(host) = receiver(event).or(chain.host) {
+                self.before_reaction(host, event.at);
+            }
+            next = self.step(event, &mut chain);
+        }
+    }
+
+    /// Explains the time of one event. Returns the event before it.
+    fn step(&mut self, event: &'a CausedEvent, chain: &mut Chain) -> Option<&'a CausedEvent> {
+        // Code may notice that a long time is over when something else has woken it.
+        if let Some(ended) = self.past.timer(event.id)
+            && (matches!(event.what, Occurrence::Timer(_)) || ended.timer.kind >= TimerKind::Timeout)
+        {
+            return self.timer(event, ended, chain);
+        }
+        match event.what {
+            Occurrence::Segment { way, api } => {
+                if let Some(api) = api
+                    && !is_for_anybody(api)
+                {
+                    chain.contacts.retain(|known| known.way != way || known.api != api);
+                    chain.contacts.push(Contact { way, api, at: event.at });
+                }
+                chain.host = Some(way.from);
+                let network = |past: &Past<'_>| Reason::Network { from: past.name(way.from), to: past.name(way.to) };
+                self.give(event.since, |past| delay(past, event, way.from, way.to).unwrap_or_else(|| network(past)));
+            }
+            Occurrence::Disk(host) => {
+                chain.host = Some(host);
+                let disk = |past: &Past<'_>| Reason::Disk { host: past.name(host) };
+                self.give(event.since, |past| delay(past, event, host, host).unwrap_or_else(|| disk(past)));
+            }
+            Occurrence::Retransmission(way) => self.retransmission(event, way, chain),
+            Occurrence::Timer(host) => {
+                chain.host = Some(host);
+                self.attempt(host, event.since, &Reason::Unknown, chain);
+            }
+            Occurrence::Started(host) => {
+                self.downtime(host, event.at);
+                return None;
+            }
+            Occurrence::Outside | Occurrence::Paused(_) | Occurrence::Resumed(_) => {
+                self.until_fault_ended(chain.host?, event.at);
+                return None;
+            }
+        }
+        self.past.event(event.cause)
+    }
+
+    /// Explains the time from an event to the reaction of its host, which was paused or had no free core.
+    fn before_reaction(&mut self, host: HostId, at: Time) {
+        if at >= self.now {
+            return;
+        }
+        let cores = |past: &Past<'_>| Reason::Cores { host: past.name(host) };
+        for fault in self.past.causes.faults.iter().rev() {
+            let Some(ended) = fault.ended.filter(|ended| at < *ended && *ended <= self.now) else { continue };
+            let mut beginning = self.past.back(fault.began, fault.began);
+            if beginning.any(|event| event.what == Occurrence::Paused(host)) {
+                self.give(ended, cores);
+                self.give(fault.began.max(at), |past| past.fault_called(&fault.label));
+            }
+        }
+        self.give(at, cores);
+    }
+
+    /// The host went on at this instant without a cause of its own: a fault that held it may have ended.
+    fn until_fault_ended(&mut self, host: HostId, at: Time) {
+        for condition in self.conditions.of_link(host, host, at) {
+            if condition.at == at && matches!(condition.by, Change::FaultOver(_)) {
+                self.meet(condition);
+            }
+        }
+    }
+
+    /// Explains the time until a condition was met.
+    fn meet(&mut self, condition: Condition) {
+        if !self.followed.insert(condition) {
+            return;
+        }
+        match condition.by {
+            Change::Event(event) => self.follow(event, condition.at),
+            Change::FaultOver(id) => self.give(self.past.causes.faults[id.0 as usize].began, |past| past.fault(id)),
+        }
+    }
+
+    /// Explains the time until a process started.
+    fn downtime(&mut self, host: HostId, started: Time) {
+        let name = self.past.name(host);
+        let mut events = self.past.milestones(Time::ZERO, started).iter();
+        let Some(end) = events.rfind(|it| it.host == name && matches!(it.what, Observation::ProcessEnded { .. }))
+        else {
+            return;
+        };
+        let mut spans = self.past.played.result.measured.faults.iter().map(|row| &row.span);
+        // The fault that has kept the host down lasted from the end of the process until its start.
+        let span = spans.rfind(|span| {
+            span.hosts.iter().any(|it| **it == *name) && span.start_ns <= end.at_ns && started.0 <= span.end_ns
+        });
+        match span {
+            Some(span) => self.give(Time(end.at_ns), |past| past.fault_called(&span.label)),
+            None => self.give(Time(end.at_ns), |_| Reason::Down { host: name }),
+        }
+    }
+
+    fn retransmission(&mut self, event: &CausedEvent, way: Way, chain: &mut Chain) {
+        let Way { from, to, .. } = way;
+        chain.host = Some(from);
+        let of_link = self.conditions.of_link(from, to, event.at);
+        let conditions = self.conditions_of(from, chain);
+        conditions.extend(of_link);
+        conditions.sort();
+        conditions.dedup();
+        let mut effects = self.past.effects(event.since - TAKING_ON, event.since).iter();
+        let loss = effects.rfind(|it| it.harm == Harm::Loses && [(from, to), (to, from)].contains(&(it.from, it.to)));
+        let reason = match loss {
+            Some(effect) => self.past.fault(effect.fault),
+            None => Reason::Retransmission { from: self.past.name(from), to: self.past.name(to) },
+        };
+        self.attempt(from, event.since, &reason, chain);
+    }
+
+    fn timer(&mut self, event: &CausedEvent, ended: &EndedTimer, chain: &mut Chain) -> Option<&'a CausedEvent> {
+        let EndedTimer { timer, host, began, .. } = *ended;
+        chain.host = Some(host);
+        let reason = self.reason_of(ended, chain);
+        match timer.kind {
+            TimerKind::Silence => {
+                self.silence(ended, &reason);
+                return None;
+            }
+            TimerKind::Delay => self.give(began, |_| reason),
+            TimerKind::Timeout => self.attempt(host, began, &reason, chain),
+            TimerKind::Repeat => {
+                let rounds = chain.rounds.entry((host, timer)).or_default();
+                *rounds += u32::from(began < self.now);
+                let reason = if *rounds <= ROUNDS { reason } else { Reason::Attempts { host: self.past.name(host) } };
+                self.attempt(host, began, &reason, chain);
+            }
+        }
+        if event.since.since(began).max(began.since(event.since)) <= ROUNDING {
+            return self.past.event(event.cause);
+        }
+        // The alarm was set again since then, or for another deadline. The host began the timer in its last event.
+        let mut earlier = self.past.back(Time::ZERO, began + ROUNDING);
+        earlier.find(|it| it.id < event.id && receiver(it) == Some(host))
+    }
+
+    /// The conditions of the attempt with which a host has succeeded. Its earlier attempts add none.
+    fn conditions_of<'c>(&self, host: HostId, chain: &'c mut Chain) -> &'c mut Vec<Condition> {
+        chain.conditions.entry(host).or_insert_with(|| {
+            let own = chain.contacts.iter().filter(|contact| contact.peer(host).is_some());
+            let until = own.map(|contact| contact.at).min().unwrap_or(chain.end);
+            let mut conditions = self.conditions.of_attempt(host, &chain.contacts, until);
+            conditions.sort();
+            conditions.dedup();
+            conditions
+        })
+    }
+
+    /// Explains the time for which a host has waited, from `began` on, before it tried again.
+    fn attempt(&mut self, host: HostId, began: Time, reason: &Reason, chain: &mut Chain) {
+        while let Some(condition) = self.conditions_of(host, chain).pop_if(|it| it.at > began) {
+            if !self.followed.contains(&condition) {
+                self.give(condition.at, |_| reason.clone());
+                self.meet(condition);
+                chain.is_blocked = true;
+            }
+        }
+        // Before a condition was met, the attempts were in vain, unless the wait had begun with another condition.
+        if chain.is_blocked && self.conditions_of(host, chain).is_empty() {
+            self.give(began, |_| Reason::Unknown);
+        } else {
+            self.give(began, |_| reason.clone());
+        }
+    }
+
+    /// Explains the time until a host decided that another one was gone. The last sign of life is no cause of that. But
+    /// a host that has just taken on its role could not have begun earlier.
+    fn silence(&mut self, ended: &EndedTimer, reason: &Reason) {
+        self.give(ended.began, |_| reason.clone());
+        let name = self.past.name(ended.host);
+        let events = self.past.milestones(ended.began - TAKING_ON, ended.began + ROUNDING);
+        let role = events.iter().rfind(|event| {
+            event.host == name
+                && match event.what {
+                    Observation::QuorumState { role, .. } => role == QuorumRole::Leader,
+                    Observation::ReplicaRole { role, .. } => role == ReplicaRole::Leader,
+                    Observation::ProcessStarted => true,
+                    _ => false,
+                }
+        });
+        let Some(role) = role else { return };
+        self.give(Time(role.at_ns), |_| reason.clone());
+        self.meet(Condition::of(role));
+        // An earlier controller had waited for the same broker.
+        if let Some(node) = ended.node
+            && matches!(role.what, Observation::QuorumState { .. })
+        {
+            let heard = self.last_heartbeat(NodeId(node));
+            self.give(heard, |_| reason.clone());
+        }
+    }
+
+    /// When a controller had last heard from a broker, before the time that has its reasons.
+    fn last_heartbeat(&self, broker: NodeId) -> Time {
+        let host = self.past.host(&host_of(broker));
+        for event in self.past.back(self.time.start, self.now) {
+            if let Occurrence::Segment { way, api: Some(ApiKey::BrokerHeartbeat) } = event.what
+                && way.port == CONTROLLER_PORT
+                && Some(way.from) == host
+            {
+                return event.at;
+            }
+        }
+        self.time.start
+    }
+
+    /// A timer with the setting behind it, which is that of a node or of a load.
+    fn reason_of(&self, ended: &EndedTimer, chain: &Chain) -> Reason {
+        let EndedTimer { timer, host, .. } = *ended;
+        let name = self.past.name(host);
+        let Some(key) = timer.property else { return Reason::Timer { host: name, timer, setting: None, owner: "" } };
+        let mut peers = chain.contacts.iter().rev().filter_map(|contact| contact.peer(host));
+        let client = peers.next().and_then(|peer| self.past.load(peer));
+        let load = match self.past.load(host) {
+            Some(_) if key.starts_with("group.consumer.") => None,
+            Some(own) => Some(own),
+            None if SENT_BY_CLIENTS.contains(&key) => client.or(self.load),
+            None if key == "request.timeout.ms" => client,
+            None => None,
+        };
+        let Some(load) = load else {
+            return Reason::Timer { host: name, timer, setting: Some(Setting::Node { property: key }), owner: "" };
+        };
+        let owner = if load.produces { "the producer's" } else { "the consumer's" };
+        Reason::Timer { host: name, timer, setting: Some(Setting::Load { load: load.name.clone(), key }), owner }
+    }
+}
+
+/// The fault that has delayed a segment or a disk operation, if one has.
+fn delay(past: &Past<'_>, event: &CausedEvent, from: HostId, to: HostId) -> Option<Reason> {
+    let mut effects = past.effects(event.since, event.since).iter();
+    let effect = effects.find(|effect| effect.harm == Harm::Delays && effect.from == from && effect.to == to)?;
+    Some(past.fault(effect.fault))
+}
