@@ -206,6 +206,15 @@ fn read_value(ty: &Type, f: &str) -> String {
     }
 }
 
+/// Like [`read_value`]. The decoder notes error codes and throttle times.
+fn read_field(field: &Field, f: &str) -> String {
+    match field.ty {
+        Type::Int16 if field.name.ends_with("ErrorCode") => "d.error_code()".into(),
+        Type::Int32 if field.name == "ThrottleTimeMs" => "d.throttle_time_ms()".into(),
+        _ => read_value(&field.ty, f),
+    }
+}
+
 fn read_nullable(ty: &Type, f: &str, nullable: &str, tagged: bool) -> String {
     match ty {
         Type::String => format!("d.nullable_string({f}, {nullable})"),
@@ -315,7 +324,7 @@ fn reader(scope: &Scope, out: &mut String) {
         let value = if scope.optional(field) {
             read_nullable(&field.ty, f, scope.nullable(field).expr(), false)
         } else {
-            read_value(&field.ty, f)
+            read_field(field, f)
         };
         let statement = format!("d.at({:?}); out.{} = {value}?;", scope.path(field), ident(&field.name));
         let _ = match plain {
@@ -337,7 +346,7 @@ fn reader(scope: &Scope, out: &mut String) {
             let value = if scope.optional(field) {
                 read_nullable(&field.ty, "f", scope.nullable(field).expr(), true)
             } else {
-                read_value(&field.ty, "f")
+                read_field(field, "f")
             };
             let _ = writeln!(
                 out,

@@ -1,5 +1,5 @@
 //! Generates Rust from `schemas/`: `messages.rs` (structs and codecs), `api_keys.rs`, `error_codes.rs`,
-//! `any_request.rs`, `metadata_record.rs`, and `json.rs` and `random.rs`, which only the tests include.
+//! `any_request.rs`, `any_response.rs`, `metadata_record.rs`, and `json.rs` and `random.rs`, which only tests include.
 //! `build/parse.rs` has the grammar of the schemas, `build/emit.rs` the form of the generated code.
 
 #![expect(
@@ -151,7 +151,8 @@ fn generate() -> Result<(), BuildError> {
     write(&out.join("json.rs"), &json::converters(&messages))?;
     write(&out.join("random.rs"), &random::generators(&messages))?;
     write(&out.join("api_keys.rs"), &tables::api_keys(&api_versions)?)?;
-    write(&out.join("any_request.rs"), &tables::any_request(APIS))?;
+    write(&out.join("any_request.rs"), &tables::any_message(APIS, "Request"))?;
+    write(&out.join("any_response.rs"), &tables::any_message(APIS, "Response"))?;
     write(&out.join("error_codes.rs"), &tables::error_codes(&errors)?)
 }
 

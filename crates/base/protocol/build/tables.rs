@@ -108,11 +108,11 @@ pub fn api_keys(table: &Csv) -> Result<String, BuildError> {
     ))
 }
 
-/// A function that reads a request of any of `apis` and drops it.
-pub fn any_request(apis: &[&str]) -> String {
+/// A function that reads a message of any of `apis` and drops it. `kind` is `Request` or `Response`.
+pub fn any_message(apis: &[&str], kind: &str) -> String {
     let mut arms = String::new();
     for api in apis {
-        let _ = writeln!(arms, "        ApiKey::{api} => messages::{api}Request::decode(input, version).map(drop),");
+        let _ = writeln!(arms, "        ApiKey::{api} => messages::{api}{kind}::decode(input, version).map(drop),");
     }
     format!(
         "fn read_any(api: ApiKey, version: i16, input: &mut Decoder) -> Result<(), DecodeError> {{\n    \

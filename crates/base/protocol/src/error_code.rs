@@ -57,3 +57,25 @@ impl fmt::Display for ErrorCode {
 }
 
 impl std::error::Error for ErrorCode {}
+
+/// Shows the number of an error as its name, or like `error 999` if Kafka 4.3.1 has none for it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct ErrorName(pub i16);
+
+impl fmt::Display for ErrorName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let known = ErrorCode::from_code(self.0);
+        if known.code() == self.0 { f.write_str(known.name()) } else { write!(f, "error {}", self.0) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unknown_code_is_shown_as_its_number() {
+        let shown = [-1, 6, -192, 999].map(|code| ErrorName(code).to_string());
+        assert_eq!(shown, ["UNKNOWN_SERVER_ERROR", "NOT_LEADER_OR_FOLLOWER", "error -192", "error 999"]);
+    }
+}

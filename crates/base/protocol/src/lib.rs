@@ -7,6 +7,7 @@
 #![doc(hidden)]
 #![warn(missing_docs)]
 
+mod any_response;
 mod api;
 pub mod batch;
 mod chunks;
@@ -22,6 +23,7 @@ pub mod messages;
 mod metadata_record;
 mod pieces;
 mod released;
+mod remarks;
 pub mod run_time;
 mod spare;
 mod str;
@@ -30,15 +32,17 @@ pub mod topics;
 pub mod versioned;
 mod weight;
 
+pub use any_response::remarks_of;
 pub use api::ApiKey;
 pub use bytes::Bytes;
 pub use chunks::{Chunk, Chunks, FilePart, FileRun};
 pub use codec::{DecodeError, Decoder, EncodeError, Encoder};
 pub use commit::CommitOutcome;
-pub use error_code::ErrorCode;
+pub use error_code::{ErrorCode, ErrorName};
 pub use ids::{BrokerEpoch, LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicIdPartition, TopicPartition, Uuid};
 pub use messages::{Message, Request};
 pub use metadata_record::MetadataRecord;
+pub use remarks::Remarks;
 pub use str::Str;
 pub use time::{Monotonic, Now, Timestamp};
 pub use weight::Weight;

@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use protocol::{CommitOutcome, ErrorCode, LeaderEpoch, NodeId, Offset, Str, Timestamp, TopicPartition};
+use protocol::{CommitOutcome, ErrorCode, ErrorName, LeaderEpoch, NodeId, Offset, Str, Timestamp, TopicPartition};
 
 use crate::ids::{ClientId, PartitionIndex};
 use crate::topics::{name_of, named};
@@ -46,9 +46,9 @@ impl fmt::Display for SendOutcome {
             Self::Ok(Offset::NONE) => f.write_str("sent without a response"),
             Self::Ok(offset) => write!(f, "acknowledged at offset {}", offset.0),
             Self::Failed(-1) => f.write_str("refused"),
-            Self::Failed(code) => write!(f, "refused with {}", ErrorCode::from_code(code)),
+            Self::Failed(code) => write!(f, "refused with {}", ErrorName(code)),
             Self::Unknown(-1) => f.write_str("given up"),
-            Self::Unknown(code) => write!(f, "given up with {}", ErrorCode::from_code(code)),
+            Self::Unknown(code) => write!(f, "given up with {}", ErrorName(code)),
             Self::Unresolved => f.write_str("left without an outcome"),
         }
     }

@@ -11,6 +11,7 @@ mod clients;
 mod coordinators;
 pub mod counts;
 mod ending;
+pub mod exchanges;
 pub mod file;
 pub mod hosts;
 mod ids;

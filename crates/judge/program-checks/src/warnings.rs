@@ -85,12 +85,12 @@ fn never_stored(view: ProgramView<'_>, findings: &mut Findings) {
             missing.remove(&view.records[id].content);
         }
     }
-    let mut by_cause: BTreeMap<&str, usize> = BTreeMap::new();
+    let mut by_cause: BTreeMap<String, usize> = BTreeMap::new();
     for send in missing.values() {
         let cause = match send.response {
             Some((_, code)) => error(code),
-            None if send.acks == 0 => "acks=0",
-            None => "no response",
+            None if send.acks == 0 => "acks=0".to_owned(),
+            None => "no response".to_owned(),
         };
         *by_cause.entry(cause).or_default() += 1;
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use check::{StoryLine, Violation};
 use history::{counted, grouped};
-use protocol::ErrorCode;
+use protocol::ErrorName;
 use protocol::run_time::{Time, nanos};
 
 /// The most characters of a program's text in a sentence.
@@ -41,8 +41,8 @@ pub(crate) fn duration(length: Duration) -> String {
     report::duration(nanos(length))
 }
 
-pub(crate) fn error(code: i16) -> &'static str {
-    ErrorCode::from_code(code).name()
+pub(crate) fn error(code: i16) -> String {
+    ErrorName(code).to_string()
 }
 
 pub(crate) fn line(at: Time, host: &str, text: impl Into<String>) -> StoryLine {

@@ -1,6 +1,7 @@
 //! Starts the loads of a scenario on the hosts of their clients.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use client::ClientConfig;
@@ -10,6 +11,7 @@ use protocol::batch::Codec;
 use rand_chacha::ChaCha8Rng;
 use runtime::{Address, Env};
 use scenario::{Conduct, Effective, Group, Load, Produce, RateSource, Scenario, Work, client_host, setup};
+use transport::client::{Meters, install_meters};
 
 use crate::consumer::Consuming;
 use crate::curve::Curve;
@@ -40,6 +42,27 @@ impl ClientHosts for Env {
 
     fn run_client(&mut self, _host: &str, program: ClientProgram) {
         program(self);
+    }
+}
+
+/// Gives the meters to each process in which a client begins anew.
+struct MeteredHosts<'a> {
+    hosts: &'a mut dyn ClientHosts,
+    meters: Arc<dyn Meters>,
+}
+
+impl ClientHosts for MeteredHosts<'_> {
+    fn env(&self, host: &str) -> Option<&Env> {
+        self.hosts.env(host)
+    }
+
+    fn run_client(&mut self, host: &str, program: ClientProgram) {
+        let meters = Arc::clone(&self.meters);
+        let run = move |env: &Env| {
+            install_meters(env, Arc::clone(&meters));
+            program(env);
+        };
+        self.hosts.run_client(host, Box::new(run));
     }
 }
 
@@ -140,6 +163,7 @@ impl Loads<'_> {
         let partitions: Vec<TopicPartition> = setup::setup(scenario).partitions().collect();
         self.start_ends(hosts, &partitions);
         let effective = Effective::of(scenario);
+        let hosts = &mut MeteredHosts { hosts, meters: self.recorder.meters(scenario) };
         for (index, load) in scenario.loads.iter().enumerate() {
             let index = u16::try_from(index).expect("fewer loads than that");
             let clients = u16::try_from(load.clients).expect("at most 1,000");
@@ -156,6 +180,7 @@ impl Loads<'_> {
             for number in 0..clients {
                 let host = client_host(&load.name.value, u32::from(number));
                 let Some(env) = hosts.env(&host).cloned() else { continue };
+                install_meters(&env, Arc::clone(&hosts.meters));
                 let config = config::config_of(load, config::config(scenario, &host, bootstrap.to_vec()));
                 let id = ClientId::new(index, number);
                 let mut client =

@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::format::{duration, rate};
 use crate::usage::{ResourceRow, Usage};
-use crate::users::UserRow;
 
 /// The timeouts and the hardware of a run. Figures of runs with other ones cannot be compared.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -167,12 +166,6 @@ impl OverloadRow {
         text
     }
 
-    /// Whether the records that were offered while this user waited are as many as were not acknowledged.
-    pub(crate) fn is_due_to(&self, user: &UserRow) -> bool {
-        let share = user.waited_ns(self.from_ns, self.to_ns) as f64 / (self.to_ns - self.from_ns) as f64;
-        !user.topics.is_empty() && !self.is_certain() && share >= 1.0 - self.acked_per_s / self.offered_per_s
-    }
-
     /// Both rates, with the time over which they are the mean.
     pub(crate) fn rates(&self) -> String {
         format!(
@@ -204,23 +197,5 @@ impl AcksRow {
     /// Records that are lost.
     pub const fn gone(&self) -> u64 {
         self.acked - self.there - self.unread - self.deleted
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn waits_explain_only_as_much_of_an_overload_as_they_lasted() {
-        const S: u64 = 1_000_000_000;
-        let user = String::new();
-        let topics = vec![String::new()];
-        let waits = vec![0..11 * S, 18 * S..30 * S];
-        let user = UserRow { user, topics, waits, failed_logins: 0, denied: 0, throttled: 2, mean_wait_ns: 0 };
-        let overload = |acked| OverloadRow::of(10 * S, 20 * S, 100, acked).unwrap();
-        assert_eq!([71, 69].map(|acked| overload(acked).is_due_to(&user)), [true, false]);
-        assert!(!OverloadRow { link_busy_bp: OverloadRow::FULL_BP, ..overload(71) }.is_due_to(&user));
-        assert!(!overload(71).is_due_to(&UserRow { topics: Vec::new(), ..user }));
     }
 }

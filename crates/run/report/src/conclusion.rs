@@ -17,7 +17,7 @@ use crate::objective::{Kept, ObjectiveInput, ProgramRecovery};
 use crate::outage::{self, OutageFacts, Pipelines};
 use crate::played::{PlayedFault, spans};
 use crate::result::{Build, CheckOutcome, RunResult, Verdict};
-use crate::shortfall::{Outcomes, Reason, Shortfall};
+use crate::shortfall::{Holds, Outcomes, Reason, Shortfall};
 use crate::stored::read::SCHEMA_VERSION;
 use crate::usage::Usage;
 use crate::{acks, laws};
@@ -108,6 +108,7 @@ pub fn blank(scenario: &Scenario, path: &str, sets: &[String], seed: u64, build:
         delivery: Delivery::default(),
         excused: Vec::new(),
         users: Vec::new(),
+        exchanges: None,
         themes: Vec::new(),
         is_plant_unreached: false,
         programs: Vec::new(),
@@ -289,9 +290,10 @@ fn shortfall(result: &mut RunResult, source: Source<'_>) -> Option<Shortfall> {
     let rates = result.overload.take()?;
     let outcomes = match source {
         Source::Records(records) => Outcomes::of_history(records.responses, &rates),
-        Source::Counts(_) => Outcomes::of_bins(&result.measured.bins, &rates),
+        Source::Counts(counts) => Outcomes::of_counts(counts, &result.measured.bins, &rates),
     };
-    Shortfall::of(rates, &outcomes, &result.users)
+    let holds = Holds::of(result.exchanges.as_ref(), &result.measured.bins, &rates);
+    Shortfall::of(rates, &outcomes, &holds)
 }
 
 fn is_safe(result: &RunResult) -> bool {

@@ -7,6 +7,7 @@ use serde::Serialize;
 use crate::csv::csv;
 use crate::measure::Latency;
 use crate::plot;
+use crate::responses::Responses;
 use crate::result::{Build, Cost, RunResult, SloVerdict};
 use crate::terminal::record;
 
@@ -33,6 +34,14 @@ pub fn files(result: &RunResult, resolved: &str) -> Vec<(&'static str, Vec<u8>)>
         list.push(("lag.csv", lag(result)));
         list.push(("rebalances.csv", rebalances(result)));
         list.push(("stalls.csv", stalls(result)));
+    }
+    if let Some(exchanges) = &result.exchanges
+        && !exchanges.is_empty()
+    {
+        let responses = Responses::of(exchanges);
+        list.push(("errors.csv", errors(&responses)));
+        list.push(("throttled.csv", throttled(&responses)));
+        list.push(("brokers.csv", brokers(&responses)));
     }
     if !result.delivery.readers.is_empty() {
         list.push(("plots/lag.svg", plot::lag(result).into_bytes()));
@@ -328,6 +337,47 @@ fn stalls(result: &RunResult) -> Vec<u8> {
         &["group", "partition", "start_s", "no_progress_s"],
         rows.map(|(row, it)| {
             vec![row.group.clone(), it.partition.clone(), seconds(it.start_ns), seconds(it.length_ns)]
+        }),
+    )
+}
+
+fn errors(responses: &Responses) -> Vec<u8> {
+    csv(
+        &["load", "api", "code", "error", "times", "first_s", "last_s"],
+        responses.errors.iter().map(|row| {
+            vec![
+                row.load.clone(),
+                row.api.clone().unwrap_or_default(),
+                row.code.map_or(String::new(), |code| code.to_string()),
+                row.error.clone(),
+                row.times.to_string(),
+                seconds(row.first_ns),
+                seconds(row.last_ns),
+            ]
+        }),
+    )
+}
+
+fn throttled(responses: &Responses) -> Vec<u8> {
+    csv(
+        &["load", "responses", "throttled_s", "sum_s", "longest_s"],
+        responses.throttled.iter().map(|row| {
+            let mut cells = vec![row.load.clone(), row.responses.to_string()];
+            cells.extend([row.throttled_ns, row.sum_ns, row.longest_ns].map(seconds));
+            cells
+        }),
+    )
+}
+
+fn brokers(responses: &Responses) -> Vec<u8> {
+    csv(
+        &["broker", "api", "requests", "errors", "unanswered", "p50_us", "p99_us", "max_us", "mean_us"],
+        responses.brokers.iter().map(|row| {
+            let latency = &row.latency;
+            let mut cells = vec![row.broker.clone(), row.api.clone()];
+            cells.extend([row.requests, row.errors, row.unanswered].map(|number| number.to_string()));
+            cells.extend([latency.p50_us, latency.p99_us, latency.max_us, latency.mean_us].map(|it| of(latency, it)));
+            cells
         }),
     )
 }

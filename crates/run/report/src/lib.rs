@@ -32,6 +32,7 @@ mod programs;
 mod real_target;
 pub mod released;
 pub mod removals;
+mod responses;
 mod result;
 mod shortfall;
 mod step_loads;
@@ -53,6 +54,7 @@ pub use headline::{Headline, KeyFigure};
 pub use lower_bounds::{LowerBounds, PhasesEnd};
 pub use programs::{Activity, Commits, GroupProtocol, GroupUsed, ProcessExit, ProgramRow, TopicRead, TopicWritten};
 pub use real_target::RealTarget;
+pub use responses::{BrokerRow, ErrorRow, Responses, ThrottleRow};
 pub use result::{
     Build, CheckOutcome, CheckRow, CoreRow, Cost, Crash, EventCount, LossRow, ReachRow, RunResult, SkippedRow, SloRow,
     SloVerdict, StoryRow, StuckRow, Verdict, ViolationRow,

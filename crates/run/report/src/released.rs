@@ -1,5 +1,6 @@
 //! The result of a run as it was released, and the functions that took it. Only the paths of releases lead here.
 
+use history::exchanges::Exchanges;
 use scenario::released::Scenario;
 use scenario::timers::Bound;
 use serde::{Serialize, Serializer};
@@ -90,6 +91,7 @@ struct Unreleased {
     delivery: Delivery,
     excused: Vec<Excuse>,
     users: Vec<UserRow>,
+    exchanges: Option<Exchanges>,
     themes: Vec<String>,
     is_plant_unreached: bool,
     programs: Vec<ProgramRow>,
@@ -184,6 +186,7 @@ impl RunResult {
             delivery: unreleased.delivery,
             excused: unreleased.excused,
             users: unreleased.users,
+            exchanges: unreleased.exchanges,
             themes: unreleased.themes,
             is_plant_unreached: unreleased.is_plant_unreached,
             programs: unreleased.programs,
@@ -203,6 +206,7 @@ impl From<result::RunResult> for RunResult {
             delivery: result.delivery,
             excused: result.excused,
             users: result.users,
+            exchanges: result.exchanges,
             themes: result.themes,
             is_plant_unreached: result.is_plant_unreached,
             programs: result.programs,

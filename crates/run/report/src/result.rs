@@ -1,5 +1,6 @@
 //! The result of a run, and its rows.
 
+use history::exchanges::Exchanges;
 use history::topics::named;
 use history::{Loss, Stuck};
 use scenario::timers::Bound;
@@ -373,6 +374,8 @@ pub struct RunResult {
     pub excused: Vec<Excuse>,
     /// The users that logins, ACLs or quotas have held up.
     pub users: Vec<UserRow>,
+    /// How the requests of the loads and programs have ended; `None` if that was not recorded.
+    pub exchanges: Option<Exchanges>,
     /// The themes that the seed has drawn.
     pub themes: Vec<String>,
     /// Whether a bug is planted at a place that the run never came to.

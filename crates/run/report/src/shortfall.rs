@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use history::counts::{BIN_NS, Counts};
+use history::exchanges::{Exchanges, Periods};
 use history::{History, Seconds, SendOutcome};
-use protocol::ErrorCode;
+use protocol::run_time::Time;
+use protocol::{ErrorCode, ErrorName};
 
 use crate::circumstances::OverloadRow;
 use crate::format::rate;
 use crate::measure::{Bin, OUTAGE_NS};
-use crate::users::UserRow;
 
 /// A time without faults in which too little was acknowledged.
 pub(crate) struct Shortfall {
@@ -21,8 +23,8 @@ pub(crate) struct Shortfall {
 pub(crate) enum Reason {
     /// Producers waited for a quota.
     Throttled,
-    /// Brokers refused the records, most of them with this error.
-    Refused(ErrorCode),
+    /// Brokers refused the records, most of them with this error code.
+    Refused(i16),
     /// A queue grew, and nothing else explains it.
     Overloaded,
     /// The records failed without a queue, and their errors are not known to be refusals.
@@ -56,8 +58,7 @@ impl Outcomes {
             }
             if let SendOutcome::Failed(code) = send.outcome
                 && time.contains(&send.intended_ns)
-                && code != -1
-                && code != ErrorCode::RequestTimedOut.code()
+                && is_refusal(code)
                 && send.outcome != SendOutcome::NOT_TAKEN
             {
                 *outcomes.refused.entry(code).or_default() += 1;
@@ -66,9 +67,15 @@ impl Outcomes {
         outcomes
     }
 
-    /// The bins of the load generator have no error codes.
-    pub(crate) fn of_bins(bins: &[Bin], rates: &OverloadRow) -> Self {
+    /// Those of the load generator, whose `bins` are made of its `counts`.
+    pub(crate) fn of_counts(counts: &Counts, bins: &[Bin], rates: &OverloadRow) -> Self {
         let mut outcomes = Self::default();
+        let earlier_bins = (rates.from_ns.saturating_sub(counts.origin_ns) / BIN_NS) as usize;
+        for (code, by_bin) in counts.loads.iter().flat_map(|load| &load.refused) {
+            if is_refusal(*code) {
+                *outcomes.refused.entry(*code).or_default() += by_bin.iter().skip(earlier_bins).sum::<u64>();
+            }
+        }
         for bin in bins.iter().filter(|bin| bin.at_ns >= rates.from_ns) {
             outcomes.acked += bin.acked;
             outcomes.failed += bin.errors;
@@ -79,9 +86,63 @@ impl Outcomes {
     }
 }
 
+/// Whether a record that has failed with this code was refused. It has -1 if no response had a known code.
+const fn is_refusal(code: i16) -> bool {
+    code != -1 && code != ErrorCode::RequestTimedOut.code()
+}
+
+/// The shares of the missing records that the waits of their loads explain. A wait explains at most as many records as
+/// its load has offered meanwhile.
+#[derive(Default)]
+pub(crate) struct Holds {
+    throttled: f64,
+    /// By error code: the rests before a producer tried again.
+    retrying: BTreeMap<i16, f64>,
+}
+
+/// The records of one load in the time of an [`OverloadRow`].
+#[derive(Default)]
+struct LoadRecords {
+    offered: u64,
+    acked: u64,
+}
+
+impl LoadRecords {
+    const fn missing(&self) -> f64 {
+        self.offered.saturating_sub(self.acked) as f64
+    }
+}
+
+impl Holds {
+    pub(crate) fn of(exchanges: Option<&Exchanges>, bins: &[Bin], rates: &OverloadRow) -> Self {
+        let mut loads: BTreeMap<&str, LoadRecords> = BTreeMap::new();
+        for bin in bins.iter().filter(|bin| (rates.from_ns..rates.to_ns).contains(&bin.at_ns)) {
+            let records = loads.entry(&bin.load).or_default();
+            records.offered += bin.offered;
+            records.acked += bin.acked;
+        }
+        let missing = loads.values().map(LoadRecords::missing).sum::<f64>().max(1.0);
+        let from = Time(rates.from_ns);
+        let to = Time(rates.to_ns);
+        let mut holds = Self::default();
+        for (name, load) in exchanges.into_iter().flatten() {
+            let Some(records) = loads.get(name.as_str()) else { continue };
+            let share = |waits: &Periods| {
+                let offered_meanwhile = records.offered as f64 * waits.within(from, to).div_duration_f64(to - from);
+                offered_meanwhile.min(records.missing()) / missing
+            };
+            holds.throttled += share(&load.throttled.periods);
+            for (code, rests) in &load.retrying {
+                *holds.retrying.entry(*code).or_default() += share(rests);
+            }
+        }
+        holds
+    }
+}
+
 impl Shortfall {
     /// `None` if the partitions acknowledged enough, and only commits are missing.
-    pub(crate) fn of(rates: OverloadRow, outcomes: &Outcomes, users: &[UserRow]) -> Option<Self> {
+    pub(crate) fn of(rates: OverloadRow, outcomes: &Outcomes, holds: &Holds) -> Option<Self> {
         let offered = (rates.offered_per_s * Seconds(rates.to_ns - rates.from_ns).as_f64()).round() as u64;
         let is_enough = |more: u64| OverloadRow::is_enough(offered, outcomes.acked + more);
         if is_enough(0) {
@@ -91,14 +152,20 @@ impl Shortfall {
         let is_long = outcomes.waiting as f64 > rates.offered_per_s * Seconds(OUTAGE_NS).as_f64();
         let has_queue = is_long || !is_enough(outcomes.failed);
         let refusal = outcomes.refused.iter().max_by_key(|(_, records)| **records);
-        let reason = if users.iter().any(|user| rates.is_due_to(user)) {
+        let retried = holds.retrying.iter().max_by(|one, other| one.1.total_cmp(other.1));
+        let explains = |share: f64| is_enough((share * (offered - outcomes.acked) as f64).round() as u64);
+        let reason = if !rates.is_certain() && explains(holds.throttled) {
             Reason::Throttled
         } else if has_queue && rates.is_certain() {
             Reason::Overloaded
         } else if let Some((code, _)) = refusal
             && is_enough(outcomes.refused.values().sum())
         {
-            Reason::Refused(ErrorCode::from_code(*code))
+            Reason::Refused(*code)
+        } else if let Some((code, share)) = retried
+            && explains(*share)
+        {
+            Reason::Refused(*code)
         } else if has_queue {
             Reason::Overloaded
         } else {
@@ -113,7 +180,7 @@ impl fmt::Display for Shortfall {
         let rates = self.rates.rates();
         match self.reason {
             Reason::Throttled => write!(f, "throttled by a quota: {rates}"),
-            Reason::Refused(error) => write!(f, "refused with {}: {rates}", error.name()),
+            Reason::Refused(code) => write!(f, "refused with {}: {rates}", ErrorName(code)),
             Reason::Overloaded => f.write_str(&self.rates.sentence()),
             Reason::Failed => {
                 let missing = rate(self.rates.offered_per_s - self.rates.acked_per_s);
@@ -125,7 +192,11 @@ impl fmt::Display for Shortfall {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use history::Send;
+    use history::counts::LoadCounts;
+    use protocol::{ApiKey, Remarks};
 
     use super::*;
     use crate::measure::synthetic::{END, MS, S, SyntheticRun, steady};
@@ -138,7 +209,7 @@ mod tests {
         }
         let rates = OverloadRow { link_busy_bp, ..OverloadRow::of(20 * S, END, 400, 200).unwrap() };
         let outcomes = Outcomes::of_history(&history, &rates);
-        Shortfall::of(rates, &outcomes, &[])
+        Shortfall::of(rates, &outcomes, &Holds::default())
     }
 
     fn reason(link_busy_bp: u64, outcome: SendOutcome, after_ns: u64) -> Reason {
@@ -151,16 +222,65 @@ mod tests {
 
     #[test]
     fn an_overload_needs_a_queue_and_no_better_explanation() {
-        let denied = ErrorCode::TopicAuthorizationFailed;
+        let denied = ErrorCode::TopicAuthorizationFailed.code();
         let full = OverloadRow::FULL_BP;
         assert_eq!(reason(0, SendOutcome::Unresolved, u64::MAX), Reason::Overloaded);
         assert_eq!(reason(0, SendOutcome::Failed(-1), 5 * S), Reason::Overloaded, "the records time out");
         assert_eq!(reason(0, SendOutcome::Failed(-1), MS), Reason::Failed);
-        assert_eq!(reason(0, SendOutcome::Failed(denied.code()), MS), Reason::Refused(denied));
-        assert_eq!(reason(0, SendOutcome::Failed(denied.code()), 5 * S), Reason::Refused(denied));
-        assert_eq!(reason(full, SendOutcome::Failed(denied.code()), MS), Reason::Refused(denied));
-        assert_eq!(reason(full, SendOutcome::Failed(denied.code()), 5 * S), Reason::Overloaded);
+        assert_eq!(reason(0, SendOutcome::Failed(denied), MS), Reason::Refused(denied));
+        assert_eq!(reason(0, SendOutcome::Failed(denied), 5 * S), Reason::Refused(denied));
+        assert_eq!(reason(full, SendOutcome::Failed(denied), MS), Reason::Refused(denied));
+        assert_eq!(reason(full, SendOutcome::Failed(denied), 5 * S), Reason::Overloaded);
         assert!(shortfall(0, |_| {}).is_none(), "the partitions have acknowledged all");
+    }
+
+    /// For 10 s the loads `a` and `b` offer 100 records a second each, and `a` gets half of them acknowledged.
+    fn half_of_one_load() -> Vec<Bin> {
+        let bin = |load: &str, acked| Bin { load: load.to_owned(), offered: 1_000, acked, ..Bin::default() };
+        vec![bin("a", 500), bin("b", 1_000)]
+    }
+
+    /// The reason if a load gets such a response at the beginning of each of the first seconds.
+    fn reason_with(load: &str, remarks: &Remarks, seconds: u64, link_busy_bp: u64) -> Reason {
+        let mut exchanges = Exchanges::new();
+        for second in 0..seconds {
+            exchanges.entry(load.to_owned()).or_default().remarked(ApiKey::Produce, Time(second * S), remarks);
+        }
+        let bins = half_of_one_load();
+        let rates = OverloadRow { link_busy_bp, ..OverloadRow::of(0, 10 * S, 2_000, 1_500).unwrap() };
+        let outcomes = Outcomes::of_counts(&Counts::default(), &bins, &rates);
+        let holds = Holds::of(Some(&exchanges), &bins, &rates);
+        Shortfall::of(rates, &outcomes, &holds).unwrap().reason
+    }
+
+    #[test]
+    fn waits_explain_only_the_records_that_their_own_load_offered_meanwhile() {
+        let throttle = Remarks { throttle: Duration::from_secs(1), ..Remarks::default() };
+        assert_eq!(reason_with("a", &throttle, 4, 0), Reason::Throttled);
+        assert_eq!(reason_with("a", &throttle, 3, 0), Reason::Overloaded);
+        assert_eq!(reason_with("b", &throttle, 10, 0), Reason::Overloaded);
+        assert_eq!(reason_with("a", &throttle, 10, OverloadRow::FULL_BP), Reason::Overloaded);
+
+        let code = ErrorCode::NotEnoughReplicas.code();
+        let refusal = Remarks { errors: vec![code], ..Remarks::default() };
+        assert_eq!(reason_with("a", &refusal, 4, 0), Reason::Refused(code));
+        assert_eq!(reason_with("a", &refusal, 3, 0), Reason::Overloaded);
+    }
+
+    #[test]
+    fn the_generator_names_a_refusal_by_the_records_of_the_same_time() {
+        let reason = |by_bin: Vec<u64>| {
+            let mut load = LoadCounts::default();
+            load.refused.insert(29, by_bin);
+            let mut counts = Counts::default();
+            counts.loads.push(load);
+            let bins = [Bin { at_ns: BIN_NS, offered: 1_000, acked: 500, errors: 500, ..Bin::default() }];
+            let rates = OverloadRow::of(BIN_NS, 10 * S, 1_000, 500).unwrap();
+            let outcomes = Outcomes::of_counts(&counts, &bins, &rates);
+            Shortfall::of(rates, &outcomes, &Holds::default()).unwrap().reason
+        };
+        assert_eq!(reason(vec![0, 500]), Reason::Refused(29));
+        assert_eq!(reason(vec![500]), Reason::Failed);
     }
 
     #[test]

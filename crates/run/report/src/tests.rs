@@ -76,6 +76,7 @@ pub(crate) fn result() -> RunResult {
         delivery: measure::Delivery::default(),
         excused: Vec::new(),
         users: Vec::new(),
+        exchanges: None,
         themes: Vec::new(),
         is_plant_unreached: false,
         programs: Vec::new(),

@@ -121,7 +121,7 @@ impl Admin {
                 Ok(response) => match ErrorCode::from_code(code(&response)) {
                     ErrorCode::None => return Ok(response),
                     error if worth_another(error) => error.to_string(),
-                    error => return Err(refusal(error, None)),
+                    _ => return Err(refusal(code(&response), None)),
                 },
                 Err(why) => why,
             };

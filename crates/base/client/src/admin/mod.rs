@@ -178,7 +178,7 @@ impl Admin {
                         });
                     }
                     code if worth_another(code) => code.to_string(),
-                    code => return Err(refusal(code, response.error_message.as_deref())),
+                    _ => return Err(refusal(response.error_code, response.error_message.as_deref())),
                 },
                 Err(error) => error.to_string(),
             };
@@ -244,7 +244,7 @@ impl Admin {
                                     match ErrorCode::from_code(code) {
                                         ErrorCode::None => drop(found.insert(partition, result)),
                                         code if worth_another(code) => why = code.to_string(),
-                                        code => return Err(refusal(code, None)),
+                                        _ => return Err(refusal(code, None)),
                                     }
                                 }
                             }
@@ -410,7 +410,7 @@ fn settle(
                 why = code.to_string();
                 return true;
             }
-            code => Err(refusal(code, outcome.error_message.as_deref())),
+            _ => Err(refusal(outcome.error_code, outcome.error_message.as_deref())),
         };
         results.insert(topic.name.clone(), result);
         false
@@ -418,8 +418,14 @@ fn settle(
     why
 }
 
-fn refusal(code: ErrorCode, message: Option<&str>) -> AdminError {
-    AdminError::Code { code, message: message.unwrap_or_default().to_owned() }
+/// An [`ErrorCode`] cannot hold a number that this build does not know, so the message begins with it.
+fn refusal(number: i16, message: Option<&str>) -> AdminError {
+    let code = ErrorCode::from_code(number);
+    let mut message = message.unwrap_or_default().to_owned();
+    if code.code() != number {
+        message.insert_str(0, &format!("(the broker's code is {number}) "));
+    }
+    AdminError::Code { code, message }
 }
 
 /// Whether a later attempt may succeed, also because brokers may still be starting.

@@ -6,7 +6,7 @@ use protocol::messages::leave_group_request::MemberIdentity;
 use protocol::messages::{
     ConsumerGroupHeartbeatRequest, DeleteGroupsRequest, DeleteGroupsResponse, LeaveGroupRequest, ListGroupsRequest,
 };
-use protocol::{ErrorCode, Str};
+use protocol::{ErrorCode, ErrorName, Str};
 
 use super::{Admin, AdminError, Attempts};
 
@@ -24,7 +24,7 @@ impl Admin {
                 for channel in metadata.brokers.keys().filter_map(|node| self.cluster.channel(*node)) {
                     let response = channel.send(ListGroupsRequest::default()).await.map_err(|it| it.to_string())?;
                     if response.error_code != 0 {
-                        return Err(ErrorCode::from_code(response.error_code).to_string());
+                        return Err(ErrorName(response.error_code).to_string());
                     }
                     groups.extend(response.groups.iter().map(|group| group.group_id.detached()));
                 }

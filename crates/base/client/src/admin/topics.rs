@@ -210,7 +210,7 @@ impl Admin {
                         ErrorCode::None => return Ok(()),
                         code if done.contains(&code) => return Ok(()),
                         code if worth_another(code) => code.to_string(),
-                        code => return Err(refusal(code, message.as_deref())),
+                        _ => return Err(refusal(code, message.as_deref())),
                     },
                 },
                 Err(error) => error.to_string(),

@@ -5,6 +5,8 @@
 //! can make the decoder allocate more than a small multiple of the input's size. Nothing here panics, whatever the
 //! bytes are.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 
 use super::error::{DecodeError, DecodeProblem};
@@ -12,6 +14,7 @@ use super::tagged::RawTaggedField;
 use super::varint;
 use crate::chunks::Chunks;
 use crate::ids::Uuid;
+use crate::remarks::Remarks;
 use crate::str::Str;
 
 /// A cursor over a rope of bytes.
@@ -40,6 +43,7 @@ pub(crate) struct Tally {
     /// More entries are an error.
     pub entries_max: usize,
     pub record_bytes: usize,
+    pub remarks: Remarks,
 }
 
 type Read<T> = Result<T, DecodeError>;
@@ -54,7 +58,7 @@ impl Decoder {
             rest: input,
             passed: 0,
             memory,
-            tally: Tally { entries: 0, entries_max: usize::MAX, record_bytes: 0 },
+            tally: Tally { entries: 0, entries_max: usize::MAX, record_bytes: 0, remarks: Remarks::default() },
             message: "bytes",
             version: 0,
             field: "start",
@@ -225,6 +229,29 @@ impl Decoder {
     /// Two bytes, signed.
     pub fn i16(&mut self) -> Read<i16> {
         self.fixed().map(i16::from_be_bytes)
+    }
+
+    /// An error code, which is noted among the [`Self::remarks`] unless it is 0.
+    pub fn error_code(&mut self) -> Read<i16> {
+        let code = self.i16()?;
+        if code != 0 {
+            self.tally.remarks.errors.push(code);
+        }
+        Ok(code)
+    }
+
+    /// A `throttle_time_ms`, which is noted among the [`Self::remarks`].
+    pub fn throttle_time_ms(&mut self) -> Read<i32> {
+        let ms = self.i32()?;
+        if let Ok(ms @ 1..) = u64::try_from(ms) {
+            self.tally.remarks.throttle = Duration::from_millis(ms);
+        }
+        Ok(ms)
+    }
+
+    /// The errors and the throttle time that were read so far.
+    pub const fn remarks(&self) -> &Remarks {
+        &self.tally.remarks
     }
 
     /// Two bytes, unsigned.

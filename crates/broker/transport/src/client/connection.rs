@@ -13,6 +13,7 @@ use runtime::{Address, Env, Post, inbox, lock};
 use super::driver::{self, Driver, Hold, InFlightQueue, Order};
 use super::error::{Reason, RpcError};
 use super::login::{log_in, refused};
+use super::meter::{Stopwatch, Tap, conclude};
 use super::negotiate;
 use super::options::ClientOptions;
 use super::request::{self, Done, EncodedRequest, Response};
@@ -37,6 +38,7 @@ struct Shared {
     peer_speaks: ApiRanges,
     closed: Arc<AtomicBool>,
     session: Option<Arc<Session>>,
+    tap: Option<Arc<Tap>>,
 }
 
 /// A login that runs out.
@@ -82,13 +84,21 @@ impl Connection {
         timers: &'static ChannelTimers,
     ) -> Result<Self, RpcError> {
         let failed = |reason| RpcError::Connect { address: address.clone(), reason };
+        let tap = Tap::find(env, options.client_id.as_deref(), &address);
+        // Once the driver runs, it tells the meter.
+        let not_connected = |reason| {
+            if let Some(tap) = &tap {
+                tap.meter.not_connected(env.mono());
+            }
+            failed(reason)
+        };
         let timed_out = || {
             timers.connect.ran_out(options.connect_timeout);
-            failed(Reason::Timeout)
+            not_connected(Reason::Timeout)
         };
         let mut stream = match env.timeout(options.connect_timeout, env.connect(address.clone())).await {
             Ok(Ok(stream)) => stream,
-            Ok(Err(error)) => return Err(failed(error.into())),
+            Ok(Err(error)) => return Err(not_connected(error.into())),
             Err(_) => return Err(timed_out()),
         };
         if let Some(credentials) = &credentials
@@ -96,7 +106,7 @@ impl Connection {
         {
             let handshake = env.timeout(options.connect_timeout, encryption.current().connect(stream, &address.host));
             let secured = handshake.await.map_err(|_| timed_out())?;
-            stream = secured.map_err(|error| failed(refused(credentials, &address, &error)))?;
+            stream = secured.map_err(|error| not_connected(refused(credentials, &address, &error)))?;
         }
         // The inbox has no bound, because callers bound their requests in flight.
         let (orders, inbox) = inbox(usize::MAX);
@@ -118,6 +128,7 @@ impl Connection {
             request_timer: &timers.request,
             hold: Hold::default(),
             closed: Arc::clone(&closed),
+            tap: tap.clone(),
         };
         let throttled_until = Arc::clone(&driver.hold.throttled_until);
         env.spawn_detached("rpc-connection", driver.run());
@@ -129,6 +140,7 @@ impl Connection {
             peer_speaks: ApiRanges::new(),
             closed,
             session: None,
+            tap,
         };
         shared.peer_speaks = match &options.peer_speaks {
             Some(ranges) => ranges.clone(),
@@ -183,7 +195,7 @@ impl Connection {
     fn send_patiently<R: Request>(&self, request: &R, version: i16, timeout: Patience) -> Response<R::Response> {
         match EncodedRequest::new(request, version) {
             Ok(request) => {
-                let (response, done) = Response::waiting(version);
+                let (response, done) = Response::waiting(version, self.stopwatch(R::KEY));
                 self.post(request, timeout, done);
                 response
             }
@@ -219,7 +231,8 @@ impl Connection {
         match encoded {
             Ok(encoded) => {
                 let version = encoded.api_version;
-                let done = Done::new(move |outcome| done(outcome.and_then(|body| request::decode(body, version))));
+                let stopwatch = self.stopwatch(R::KEY);
+                let done = Done::new(move |outcome| done(conclude(outcome, version, stopwatch)));
                 self.post(encoded, self.shared.request_timeout.into(), done);
                 Ok(())
             }
@@ -271,6 +284,10 @@ impl Connection {
     /// The address of the other end.
     pub fn address(&self) -> &Address {
         &self.shared.address
+    }
+
+    fn stopwatch(&self, api: ApiKey) -> Option<Stopwatch> {
+        Some(self.shared.tap.as_ref()?.start(api))
     }
 
     fn post(&self, request: EncodedRequest, timeout: Patience, done: Done) {

@@ -10,11 +10,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use instrument::{Timer, TimerKind};
-use protocol::{ApiKey, Chunks, Monotonic, Str};
+use protocol::{ApiKey, Chunks, Monotonic, Str, remarks_of};
 use runtime::{Env, Frame, Inbox, Outgoing, Post, ReadHalf, Sleep, WriteHalf};
 use tokio::sync::oneshot;
 
 use super::error::{Reason, RpcError};
+use super::meter::Tap;
 use super::request::{Done, EncodedRequest};
 use super::throttle::wait_in;
 use super::timers::Patience;
@@ -80,6 +81,7 @@ pub(super) struct Driver {
     pub(super) request_timer: &'static Timer,
     pub(super) closed: Arc<AtomicBool>,
     pub(super) hold: Hold,
+    pub(super) tap: Option<Arc<Tap>>,
 }
 
 /// Why requests are not sent yet, and these requests.
@@ -101,12 +103,12 @@ struct HeldRequest {
 
 impl Hold {
     const fn lets_pass(&self, request: &EncodedRequest) -> bool {
-        self.throttled.is_none() && (!self.is_logging_in || is_sasl(request))
+        self.throttled.is_none() && (!self.is_logging_in || is_sasl(request.api_key))
     }
 }
 
-const fn is_sasl(request: &EncodedRequest) -> bool {
-    matches!(request.api_key, ApiKey::SaslHandshake | ApiKey::SaslAuthenticate)
+const fn is_sasl(api: ApiKey) -> bool {
+    matches!(api, ApiKey::SaslHandshake | ApiKey::SaslAuthenticate)
 }
 
 /// Requests in the order in which they were sent.
@@ -139,7 +141,7 @@ impl Driver {
                     Poll::Ready(Some(Order::Send { request, timeout, done })) => {
                         if self.hold.requests.is_empty() && self.hold.lets_pass(&request) {
                             self.send(request, timeout, done);
-                        } else if is_sasl(&request) {
+                        } else if is_sasl(request.api_key) {
                             self.hold.requests.push_front(HeldRequest { request, timeout, done });
                         } else {
                             self.hold.requests.push_back(HeldRequest { request, timeout, done });
@@ -244,6 +246,12 @@ impl Driver {
                 later.deadline = later.deadline + wait;
             }
         }
+        if let Some(tap) = &self.tap
+            && is_sasl(request.api_key)
+        {
+            let remarks = remarks_of(request.api_key, request.api_version, frame.clone());
+            tap.meter.login_responded(request.api_key, self.env.mono(), &remarks);
+        }
         request.done.call(Ok(frame));
         Ok(())
     }
@@ -269,6 +277,15 @@ impl Driver {
     /// Fails every request that is in flight or queued. The error says whether the request may have been sent.
     fn fail(mut self, reason: Reason) {
         self.closed.store(true, Ordering::Release);
+        if let Some(tap) = &self.tap
+            && reason != Reason::Closed
+        {
+            let request = match reason {
+                Reason::Timeout => self.in_flight.0.iter().min_by_key(|request| request.deadline),
+                _ => self.in_flight.0.front(),
+            };
+            tap.meter.disconnected(request.map(|request| request.api_key), self.env.mono(), reason);
+        }
         let unwritten: usize = self.out.iter().map(Bytes::len).sum();
         let written = self.queued - unwritten as u64;
         // The socket is closed first, because code that learns of the failure may connect again at once.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use protocol::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
-use protocol::{ErrorCode, Monotonic, Request};
+use protocol::{ErrorCode, ErrorName, Monotonic, Request};
 use rand::RngExt as _;
 use runtime::credentials::{Credentials, LoginSource, SaslError, SaslExchange, SaslLogin};
 use runtime::{Address, Env, Post};
@@ -74,7 +74,7 @@ pub(super) async fn log_in(
         ErrorCode::UnsupportedSaslMechanism => {
             return Err(LoginError::UnsupportedMechanism { mechanism, offered: offered.mechanisms });
         }
-        code => return Err(LoginError::NoSasl { code }),
+        _ => return Err(LoginError::NoSasl { code: ErrorName(offered.error_code) }),
     }
     let (mut exchange, mut message) = login.begin(env.rng(&format!("nonce {}", env.serial("nonce"))).random());
     loop {
@@ -82,7 +82,7 @@ pub(super) async fn log_in(
         let request = SaslAuthenticateRequest { auth_bytes: message.into(), ..Default::default() };
         let response = ask(orders, &request, timeout).await?;
         if response.error_code != 0 {
-            let code = ErrorCode::from_code(response.error_code);
+            let code = ErrorName(response.error_code);
             return Err(LoginError::Refused { code, message: response.error_message.unwrap_or_default() });
         }
         match (exchange.take(&response.auth_bytes)?, u32::try_from(response.session_lifetime_ms)) {

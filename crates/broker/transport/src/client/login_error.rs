@@ -1,6 +1,6 @@
 //! Why a client has not logged in.
 
-use protocol::{ApiKey, ErrorCode, Str};
+use protocol::{ApiKey, ErrorName, Str};
 use runtime::credentials::SaslError;
 use security::jwt::IssuedError;
 
@@ -28,7 +28,7 @@ pub(super) enum LoginError {
     #[error("the listener lacks {mechanism}; it has {}", offered.join(", "))]
     UnsupportedMechanism { mechanism: &'static str, offered: Vec<Str> },
     #[error("the listener takes no login ({code}): compare security.protocol")]
-    NoSasl { code: ErrorCode },
+    NoSasl { code: ErrorName },
     #[error("{code}: {}", message.escape_debug())]
-    Refused { code: ErrorCode, message: Str },
+    Refused { code: ErrorName, message: Str },
 }

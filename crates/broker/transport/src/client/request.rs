@@ -9,6 +9,7 @@ use protocol::{ApiKey, Chunks, Decoder, Encoder, Message, Request};
 use tokio::sync::oneshot;
 
 use super::error::{Reason, RpcError};
+use super::meter::{Stopwatch, conclude};
 
 /// The outcome of a request: the body of its response.
 pub(super) type Outcome = Result<Chunks, RpcError>;
@@ -73,7 +74,7 @@ pub struct Response<M> {
 
 enum State {
     Failed(Option<RpcError>),
-    Waiting { version: i16, receiver: oneshot::Receiver<Outcome> },
+    Waiting { version: i16, receiver: oneshot::Receiver<Outcome>, stopwatch: Option<Stopwatch> },
 }
 
 impl<M> Response<M> {
@@ -82,10 +83,10 @@ impl<M> Response<M> {
     }
 
     /// A waiting response, and the callback that completes it.
-    pub(super) fn waiting(version: i16) -> (Self, Done) {
+    pub(super) fn waiting(version: i16, stopwatch: Option<Stopwatch>) -> (Self, Done) {
         let (sender, receiver) = oneshot::channel();
         let done = Done::new(move |outcome| drop(sender.send(outcome)));
-        (Self { state: State::Waiting { version, receiver }, message: PhantomData }, done)
+        (Self { state: State::Waiting { version, receiver, stopwatch }, message: PhantomData }, done)
     }
 }
 
@@ -101,10 +102,10 @@ impl<M: Message> Future for Response<M> {
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         match &mut self.state {
             State::Failed(error) => Poll::Ready(Err(error.take().expect("polled after its end"))),
-            State::Waiting { version, receiver } => {
+            State::Waiting { version, receiver, stopwatch } => {
                 let version = *version;
                 Pin::new(receiver).poll(cx).map(|outcome| match outcome {
-                    Ok(outcome) => decode(outcome?, version),
+                    Ok(outcome) => conclude(outcome, version, stopwatch.take()),
                     // The driver's task ended together with its process.
                     Err(_) => Err(RpcError::Lost(Reason::Closed)),
                 })

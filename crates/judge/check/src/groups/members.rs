@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use history::{GroupAct, Run, Seconds};
-use protocol::ErrorCode;
+use protocol::ErrorName;
 
 use crate::groups::steps::{nothing_in_the_end, obstacle_of};
 use crate::judgement::{Judgement, Violation};
@@ -18,7 +18,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             continue;
         }
         let why = match step.what {
-            GroupAct::Failed(code) => format!("the group refused it with {}", ErrorCode::from_code(code)),
+            GroupAct::Failed(code) => format!("the group refused it with {}", ErrorName(code)),
             _ if step.heard_ns + group.session_ns >= run.groups_ended_ns => {
                 tally.judged += 1;
                 continue;

@@ -14,6 +14,8 @@ pub struct Histogram<const DIGITS: u8 = 3> {
     censored_us: Option<(u64, u64)>,
 }
 
+impl<const DIGITS: u8> Eq for Histogram<DIGITS> {}
+
 /// Only the buckets that have samples, each with its highest value.
 #[derive(Serialize, Deserialize)]
 struct Sparse {

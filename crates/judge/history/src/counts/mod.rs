@@ -6,6 +6,8 @@ mod histogram;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
+
 use protocol::TopicPartition;
 use serde::{Deserialize, Serialize};
 
@@ -100,6 +102,9 @@ pub struct LoadCounts {
     pub latency: Vec<Histogram<2>>,
     /// The same for the arrivals at all readers.
     pub e2e: Vec<Histogram<2>>,
+    /// By error code, and by the bin of the intended send: the records that certainly failed with that code.
+    #[serde(default)]
+    pub refused: BTreeMap<i16, Vec<u64>>,
 }
 
 /// One load in one bin.
@@ -263,6 +268,9 @@ impl LoadCounts {
     pub fn add(&mut self, other: &Self) {
         add_each(&mut self.latency, &other.latency, Histogram::add);
         add_each(&mut self.e2e, &other.e2e, Histogram::add);
+        for (code, by_bin) in &other.refused {
+            add_each(self.refused.entry(*code).or_default(), by_bin, |own, other| *own += other);
+        }
         add_each(&mut self.bins, &other.bins, |own, other| {
             own.offered += other.offered;
             own.unacked += other.unacked;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use check::StoryLine;
+use history::exchanges::LoadExchanges;
 use program_host::{Exit, Happening};
 use protocol::run_time::Time;
 use protocol::{ApiKey, Str};
@@ -52,6 +53,7 @@ pub(crate) struct Program {
     pub subject: Subject,
     pub requests: u64,
     pub first_request_at: Option<Time>,
+    pub exchanges: LoadExchanges,
     pub said: Vec<Said>,
     pub exits: Vec<ProcessExit>,
     /// Why bytes that it has sent were no request.
@@ -90,6 +92,7 @@ impl Instances {
                 subject,
                 requests: 0,
                 first_request_at: None,
+                exchanges: LoadExchanges::default(),
                 said: Vec::new(),
                 exits: Vec::new(),
                 no_requests: BTreeSet::new(),

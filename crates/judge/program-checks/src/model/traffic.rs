@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use history::exchanges::LoadExchanges;
 use program_host::Happening;
 use protocol::batch::{Batch, ControlRecord, ControlType};
-use protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, MetadataResponse};
+use protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, MetadataResponse, ProduceRequest};
 use protocol::run_time::Time;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-use protocol::{ApiKey, ErrorCode, LeaderEpoch, NodeId};
+use protocol::{ApiKey, ErrorCode, LeaderEpoch, NodeId, remarks_of};
 use runtime::{Fact, Observation, WireMessage};
 
 use crate::model::fetches::Fetches;
@@ -49,6 +50,11 @@ impl Traffic {
     /// A topic that no program creates is compacted.
     pub fn compacts(&mut self, topic: &str) {
         self.logs.compacted.insert(topic.to_owned());
+    }
+
+    /// The name of each program, and how its requests have ended.
+    pub fn exchanges(&self) -> impl Iterator<Item = (&str, &LoadExchanges)> {
+        self.instances.programs.iter().map(|program| (program.subject.name.as_str(), &program.exchanges))
     }
 
     /// Something has happened outside the world.
@@ -93,6 +99,12 @@ impl Traffic {
         let program = &mut self.instances.programs[by.program];
         program.requests += 1;
         program.first_request_at.get_or_insert(Time(request.written_ns));
+        let is_awaited =
+            request.frame.api != ApiKey::Produce || request.decode::<ProduceRequest>().is_some_and(|it| it.acks != 0);
+        // It counts as unanswered until its response is read.
+        if is_awaited && let Some(timed) = program.exchanges.timed(&request.route.to, request.frame.api) {
+            timed.unanswered += 1;
+        }
         match request.frame.api {
             ApiKey::Produce => self.sends.sent(by, request, &self.logs, &mut self.records),
             ApiKey::Fetch => self.fetches.asked(by, request, &self.logs),
@@ -154,6 +166,15 @@ impl Traffic {
 
     fn response_read(&mut self, at: Time, response: &WireMessage) -> Option<()> {
         let by = self.instances.on(&response.route.to)?;
+        if let Some(request) = &response.request {
+            let exchanges = &mut self.instances.programs[by.program].exchanges;
+            let api = response.frame.api;
+            let remarks = remarks_of(api, response.version, response.body.clone());
+            exchanges.responded(&request.route.to, api, at, at - Time(request.written_ns), &remarks);
+            if let Some(timed) = exchanges.timed(&request.route.to, api) {
+                timed.unanswered = timed.unanswered.saturating_sub(1);
+            }
+        }
         match response.frame.api {
             ApiKey::Produce => self.sends.responded(at, response, &self.logs),
             ApiKey::Fetch => self.fetches.got(at, by, response, &self.logs),

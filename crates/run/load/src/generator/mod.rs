@@ -26,6 +26,7 @@ use history::counts::{BIN_NS, Counts, Span, Step, slot};
 use protocol::Monotonic;
 use runtime::os::OwnThread;
 use runtime::{Env, TaskHandle, lock};
+use transport::client::install_meters;
 
 use crate::config::config;
 use crate::start::Loads;
@@ -67,6 +68,7 @@ impl Drop for Running {
 impl Generator {
     /// Starts the loads of a scenario that has no [`obstacle`]. Its topics exist and are empty.
     pub fn start(env: &Env, loads: Loads<'_>) -> Self {
+        install_meters(env, loads.recorder.meters(loads.scenario));
         let clients::Clients { shared, producers, consumers } = clients::make(env, loads);
         let shared = Arc::new(shared);
         let mut threads = OwnThread::start(env, "wavetank-write", CORES_OF_A_THREAD, producers.len());

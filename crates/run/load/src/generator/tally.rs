@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use check::runs::{Log, Observed, Run};
-use client::Outcome;
+use client::{Outcome, SendError};
 use history::counts::{BIN_NS, BinCounts, Counts, OUTAGE_NS, PartitionGaps, SpanCounts, slot};
 use protocol::TopicPartition;
 use protocol::run_time::SECOND;
@@ -214,6 +214,10 @@ impl Tally {
                 Some(Outcome::Failed { .. }) => span.failed += count,
                 Some(Outcome::Unknown { .. }) => span.unknown += count,
                 None => {}
+            }
+            if let Some(Outcome::Failed { error: SendError::Code(code) }) = outcome {
+                let by_bin = self.counts.loads[load].refused.entry(code.code()).or_default();
+                *slot(by_bin, (intended / BIN_NS) as usize) += count;
             }
             let seconds = &mut self.counts.loads[load].latency;
             slot(seconds, (intended / SECOND) as usize).record(latency, count, outcome.is_none());

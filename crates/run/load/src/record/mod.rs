@@ -1,6 +1,7 @@
 //! Records the history. The clients of all loads share the recorder; they run on one thread.
 
 mod control;
+mod exchanges;
 mod groups;
 mod lag;
 mod records;

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
+use history::exchanges::LoadExchanges;
 use history::topics::TopicNames;
 use history::{ClientId, GroupAct, GroupStep, History, LoadInfo, PartitionIndex, SendOutcome};
 use protocol::run_time::Time;
@@ -60,6 +61,8 @@ pub(super) struct RecorderState {
     /// By member: the commit that has no outcome yet, with its generation.
     pub committing: BTreeMap<ClientId, (i32, GroupAct)>,
     pub owned: BTreeSet<Ownership>,
+    /// By the name of the load. Its brokers are known by their addresses.
+    pub exchanges: BTreeMap<String, Arc<Mutex<LoadExchanges>>>,
 }
 
 /// A member of a group has a partition.

@@ -64,8 +64,8 @@ fn shown(message: &dyn Debug) -> String {
         match field {
             Some((name, value)) if UNSET.contains(&value) || name == "throttle_time_ms" => {}
             Some(("error_code", code)) => {
-                let name = protocol::ErrorCode::from_code(code.parse().unwrap_or(-1)).name();
-                text.extend([name, ", "]);
+                let name = protocol::ErrorName(code.parse().unwrap_or(-1)).to_string();
+                text.extend([name.as_str(), ", "]);
             }
             _ if line.ends_with(" {") => {
                 text.extend([line.trim_end_matches(" {").trim_end_matches(char::is_alphanumeric), "{"]);

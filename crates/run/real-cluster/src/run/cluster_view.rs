@@ -149,9 +149,10 @@ impl ClusterView {
         setup
     }
 
-    pub fn set_group(&mut self, at: Time, group: &str, is_stable: bool, generation: i32, members: u32) {
+    /// The groups of different shards have one name, and differ in the partition that stands for their coordinator.
+    pub fn set_group(&mut self, at: Time, group: &str, shard: i32, is_stable: bool, generation: i32, members: u32) {
         let state = if is_stable { "Stable" } else { "Rebalancing" };
-        let partition = TopicPartition::new("", 0);
+        let partition = TopicPartition::new("", shard);
         self.event(
             at,
             "its members",
@@ -194,8 +195,8 @@ impl ClusterView {
         }
         for ((group, number), Generation { began, settled, members }) in generations {
             self.happened.push(Occurrence { kind: ReachKind::Rebalancing, partition: None, at: began });
-            self.set_group(began, group, false, number, members);
-            self.set_group(settled, group, true, number, members);
+            self.set_group(began, group, 0, false, number, members);
+            self.set_group(settled, group, 0, true, number, members);
         }
         self.milestones.sort_by_key(|event| event.at_ns);
     }

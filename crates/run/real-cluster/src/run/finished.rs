@@ -7,6 +7,7 @@ use std::ops::Range;
 use audit::event::Stamped;
 use check::{CHECKS, Findings, Judgement};
 use history::counts::Counts;
+use history::exchanges::Exchanges;
 use history::{History, Run, SendOutcome};
 use protocol::TopicPartition;
 use protocol::run_time::{Time, nanos};
@@ -45,6 +46,7 @@ pub struct Finished {
     deleted_ns: Vec<Option<u64>>,
     work_stopped_ns: Option<u64>,
     aborted_on_purpose: Vec<usize>,
+    exchanges: Exchanges,
     loads_ended: Time,
     ended: Time,
     cpu_time: CpuTime,
@@ -86,6 +88,7 @@ impl Finished {
         }
         Self {
             records,
+            exchanges: exchanges(&target),
             played: target.timeline.finish(),
             view: std::mem::take(&mut lock(&target.view)),
             deleted_ns: target.recorder.deleted_ns(),
@@ -104,6 +107,7 @@ impl Finished {
         result.reached = goals.map(|goal| self.view.reached(goal, origin)).collect();
         result.happened = self.view.counts(origin, self.loads_ended).into_iter().map(EventCount::from).collect();
         result.virtual_ns = self.ended.0;
+        result.exchanges = Some(self.exchanges);
         for (of, cpu_time) in [("nodes", self.cpu_time.nodes), ("clients", self.cpu_time.clients)] {
             if !cpu_time.is_zero() {
                 let mut row = WorkRow::default();
@@ -169,6 +173,18 @@ impl Finished {
         }
         Evidence { milestones: self.view.milestones, ..evidence }
     }
+}
+
+/// Loads and brokers have the names of the scenario. An address that no known broker has stands for itself.
+fn exchanges(target: &RealCluster<'_>) -> Exchanges {
+    let mut hosts = BTreeMap::new();
+    for node in &target.site.nodes {
+        if let Some(address) = &node.address {
+            hosts.insert(address.to_string(), node.host.as_str());
+        }
+    }
+    let all = target.recorder.exchanges(&|address| hosts.get(address).copied().unwrap_or(address).to_owned());
+    all.into_iter().map(|(load, counts)| (target.site.names.shown(&load).to_owned(), counts)).collect()
 }
 
 fn logs(run: &Run<'_>, view: &ClusterView, deleted_ns: &[Option<u64>]) -> Logs {

@@ -12,11 +12,35 @@ use super::cluster_view::ClusterView;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum SavedEvent {
-    Partition { topic: String, partition: i32, leader: i32, epoch: i32, isr: Vec<i32>, replicas: Vec<i32> },
-    Controller { leader: i32, epoch: i32 },
-    Group { name: String, is_stable: bool, generation: i32, members: u32 },
-    Started { host: String },
-    Ended { host: String, is_killed: bool, why: String },
+    Partition {
+        topic: String,
+        partition: i32,
+        leader: i32,
+        epoch: i32,
+        isr: Vec<i32>,
+        replicas: Vec<i32>,
+    },
+    Controller {
+        leader: i32,
+        epoch: i32,
+    },
+    Group {
+        name: String,
+        is_stable: bool,
+        generation: i32,
+        members: u32,
+        /// Each shard has a group of its own under this name. They are numbered when shards are added.
+        #[serde(skip)]
+        shard: i32,
+    },
+    Started {
+        host: String,
+    },
+    Ended {
+        host: String,
+        is_killed: bool,
+        why: String,
+    },
 }
 
 impl SavedEvent {
@@ -38,6 +62,7 @@ impl SavedEvent {
                 is_stable: *state == "Stable",
                 generation: *generation,
                 members: *members,
+                shard: 0,
             },
             Observation::ProcessStarted => Self::Started { host },
             Observation::ProcessEnded { how, why } => {
@@ -61,8 +86,8 @@ impl SavedEvent {
                 view.set_partition(at, TopicPartition::new(topic.as_str(), partition), Uuid::default(), state);
             }
             Self::Controller { leader, epoch } => view.set_controller(at, NodeId(leader), LeaderEpoch(epoch)),
-            Self::Group { name, is_stable, generation, members } => {
-                view.set_group(at, &name, is_stable, generation, members);
+            Self::Group { name, is_stable, generation, members, shard } => {
+                view.set_group(at, &name, shard, is_stable, generation, members);
             }
             Self::Started { host } => view.event(at, &host, Observation::ProcessStarted),
             Self::Ended { host, is_killed, why } => {

@@ -2,6 +2,7 @@
 
 use audit::event::Stamped;
 use history::counts::Counts;
+use history::exchanges::Exchanges;
 use protocol::run_time::Time;
 use report::conclusion::Course;
 use report::measure::{FaultSpan, Window};
@@ -27,6 +28,11 @@ pub struct Share {
     controller_lost: Vec<bool>,
     reached: Vec<ReachRow>,
     end_ns: u64,
+    /// `None` if an earlier build has written a shard.
+    exchanges: Option<Exchanges>,
+    /// How many shards were added to this one.
+    #[serde(skip)]
+    added: i32,
 }
 
 impl Share {
@@ -48,16 +54,30 @@ impl Share {
             controller_lost: course.faults.iter().map(|fault| fault.hit_controller).collect(),
             reached: result.reached.clone(),
             end_ns: course.end_ns,
+            exchanges: result.exchanges.clone(),
+            added: 0,
         }
     }
 
-    /// Adds another shard. The clock, the faults and the rebalances stay those of this one.
+    /// Adds another shard. The clock and the faults stay those of this one.
     pub fn add(&mut self, other: Self) {
-        for (at_ns, event) in other.events {
-            if matches!(event, SavedEvent::Partition { .. }) {
-                let on_own_clock = (at_ns + self.counts.origin_ns).saturating_sub(other.counts.origin_ns);
-                self.events.push((on_own_clock, event));
+        let own_clock = |at: Time| Time((at.0 + self.counts.origin_ns).saturating_sub(other.counts.origin_ns));
+        self.added += 1;
+        for (at_ns, mut event) in other.events {
+            match &mut event {
+                SavedEvent::Partition { .. } => {}
+                SavedEvent::Group { shard, .. } => *shard = self.added,
+                _ => continue,
             }
+            self.events.push((own_clock(Time(at_ns)).0, event));
+        }
+        match (&mut self.exchanges, &other.exchanges) {
+            (Some(own), Some(others)) => {
+                for (load, exchanges) in others {
+                    own.entry(load.clone()).or_default().add(exchanges, &own_clock);
+                }
+            }
+            _ => self.exchanges = None,
         }
         self.counts.add(&other.counts);
         self.excused.extend(other.excused);
@@ -83,6 +103,7 @@ impl Share {
         result.checks = self.checks;
         result.reached = self.reached;
         result.virtual_ns = self.end_ns;
+        result.exchanges = self.exchanges;
         for excuse in self.excused {
             match result.excused.iter_mut().find(|own| own.slug == excuse.slug && own.why == excuse.why) {
                 Some(own) => own.items += excuse.items,
@@ -123,5 +144,86 @@ fn add_outcome(own: &mut CheckOutcome, other: CheckOutcome) {
         (CheckOutcome::Violated(_), _) => {}
         (own, other @ (CheckOutcome::Violated(_) | CheckOutcome::Held { .. })) => *own = other,
         _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use history::counts::ReaderCounts;
+    use history::exchanges::Trouble;
+    use protocol::run_time::SECOND;
+    use report::Build;
+    use report::conclusion::blank;
+
+    use super::*;
+
+    const PLAN: &str = r#"schema = 2
+name = "shared"
+about = "A group."
+cluster.brokers = 1
+topics.t = { partitions = 2 }
+load.w = { produce = "t", rate = "10/s" }
+load.r = { consume = "t", group = "g" }
+timeline.phases = [{ name = "work", for = "9s" }]
+expect = {}"#;
+
+    /// Its group rebalances for 2 s, and its writer loses a connection when that begins.
+    fn shard(origin_ns: u64, after_ns: u64) -> Share {
+        let began_ns = origin_ns + after_ns;
+        let end_ns = origin_ns + 9 * SECOND;
+        let group = |is_stable| SavedEvent::Group { name: "g".into(), is_stable, generation: 1, members: 1, shard: 0 };
+        let mut reader = ReaderCounts::default();
+        reader.name = "g".to_owned();
+        reader.is_group = true;
+        let mut counts = Counts::default();
+        counts.origin_ns = origin_ns;
+        counts.end_ns = 9 * SECOND;
+        counts.readers.push(reader);
+        counts.loads.push(Default::default());
+        let mut exchanges = Exchanges::new();
+        exchanges.entry("w".to_owned()).or_default().troubled(None, Time(began_ns), Trouble::ConnectionLost);
+        Share {
+            counts,
+            checks: Vec::new(),
+            excused: Vec::new(),
+            inconclusive_reasons: Vec::new(),
+            windows: vec![
+                Window { name: "setup".to_owned(), start_ns: 0, end_ns: origin_ns, measured: false },
+                Window { name: "work".to_owned(), start_ns: origin_ns, end_ns, measured: true },
+            ],
+            faults: Vec::new(),
+            sides: Vec::new(),
+            events: vec![(began_ns, group(false)), (began_ns + 2 * SECOND, group(true))],
+            controller_lost: Vec::new(),
+            reached: Vec::new(),
+            end_ns,
+            exchanges: Some(exchanges),
+            added: 0,
+        }
+    }
+
+    fn merged(second: Share) -> RunResult {
+        let plan = scenario::good(PLAN);
+        let build = Build { version: String::new(), commit: String::new(), profile: String::new() };
+        let mut result = blank(&plan, "", &[], 1, &build);
+        let mut sum = shard(SECOND, 0);
+        sum.add(second);
+        sum.conclude(&plan, &mut result, Vec::new());
+        result
+    }
+
+    #[test]
+    fn the_rebalances_and_errors_of_all_shards_count_on_the_clock_of_the_first() {
+        let result = merged(shard(5 * SECOND, SECOND));
+        let rebalances = result.measured.groups[0].rebalances.iter();
+        let seconds: Vec<_> = rebalances.map(|it| it.start_ns / SECOND..it.end_ns / SECOND).collect();
+        assert_eq!(seconds, [1..3, 2..4]);
+        let lost = &result.exchanges.unwrap()["w"].errors[0];
+        assert_eq!([lost.times, lost.first_ns, lost.last_ns], [2, SECOND, 2 * SECOND]);
+    }
+
+    #[test]
+    fn a_sum_is_absent_if_a_shard_has_not_recorded_its_part() {
+        assert_eq!(merged(Share { exchanges: None, ..shard(SECOND, 0) }).exchanges, None);
     }
 }

@@ -97,12 +97,16 @@ fn group(input: &Input<'_>, milestones: &[Stamped], readers: &[&Reader]) -> Grou
 
 pub(super) fn rebalances(milestones: &[Stamped], name: &str, end_ns: u64) -> Vec<Rebalance> {
     let mut found: Vec<Rebalance> = Vec::new();
-    let mut open = None;
+    // By the partition of the coordinator. Merged shards have a group each, and they rebalance at the same time.
+    let mut opened = BTreeMap::new();
     for event in milestones.iter().filter(|event| event.at_ns <= end_ns) {
-        let Observation::GroupState { group, state, generation, members, .. } = &event.what else { continue };
+        let Observation::GroupState { partition, group, state, generation, members, .. } = &event.what else {
+            continue;
+        };
         if *group != *name {
             continue;
         }
+        let open: &mut Option<_> = opened.entry(partition.partition).or_default();
         let at_ns = event.at_ns;
         let generation = *generation;
         let members = *members;
@@ -111,9 +115,12 @@ pub(super) fn rebalances(milestones: &[Stamped], name: &str, end_ns: u64) -> Vec
             found.push(Rebalance { start_ns, end_ns: at_ns, generation, members });
         }
         if !is_over && open.is_none() {
-            open = Some((at_ns, event.node));
+            *open = Some((at_ns, event.node));
         }
     }
-    found.extend(open.map(|(start_ns, _)| Rebalance { start_ns, end_ns, generation: -1, members: 0 }));
+    for (start_ns, _) in opened.into_values().flatten() {
+        found.push(Rebalance { start_ns, end_ns, generation: -1, members: 0 });
+    }
+    found.sort_by_key(|rebalance| rebalance.start_ns);
     found
 }

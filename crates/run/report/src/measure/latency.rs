@@ -87,7 +87,7 @@ impl Latency {
         }
     }
 
-    pub(super) fn of<const DIGITS: u8>(histogram: &history::counts::Histogram<DIGITS>) -> Self {
+    pub(crate) fn of<const DIGITS: u8>(histogram: &history::counts::Histogram<DIGITS>) -> Self {
         let at = |quantile| histogram.quantile_us(quantile);
         Self {
             samples: histogram.samples(),

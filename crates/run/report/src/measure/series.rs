@@ -13,7 +13,7 @@ use crate::measure::latency::{Latency, Samples, Times};
 use crate::measure::rows::{Gauge, Window};
 
 /// One load in one bin. Counts are of events within the bin; latencies are of operations that were *intended* in it.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Bin {
     pub at_ns: u64,
     /// The phase in which the bin begins.

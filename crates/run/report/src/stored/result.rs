@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize, Serializer};
 use crate::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
 use crate::measure::Window;
 use crate::real_target::RealTarget;
+use crate::responses::Responses;
 use crate::result::{
     Build, CheckRow, CoreRow, Crash, LossRow, ReachRow, RunResult, SkippedRow, SloRow, StuckRow, Verdict,
 };
@@ -55,6 +56,9 @@ pub struct StoredResult {
     pub overload: Option<OverloadRow>,
     pub acks: Option<Vec<AcksRow>>,
     pub usage: Option<StoredUsage>,
+    /// `None` if the build that ran did not record them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub responses: Option<Responses>,
 }
 
 impl StoredResult {
@@ -104,6 +108,7 @@ impl From<&RunResult> for StoredResult {
             overload: result.overload.clone(),
             acks: Some(result.acks.clone()),
             usage: Some(StoredUsage::from(result)),
+            responses: result.exchanges.as_ref().map(Responses::of),
         }
     }
 }

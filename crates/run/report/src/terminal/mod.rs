@@ -13,6 +13,7 @@ mod judged;
 mod notes;
 mod page;
 mod programs;
+mod responses;
 mod sparklines;
 
 use std::fmt::Write;
@@ -63,6 +64,7 @@ fn write(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -
     if !result.programs.is_empty() {
         out.push('\n');
         if !style.verbose && !result.blames_cluster() {
+            responses::responses(&mut out, result, style, false);
             judged::crashes(&mut out, result, style);
             judged::slos(&mut out, result, style);
             judged::reached(&mut out, result, style);
@@ -88,6 +90,7 @@ fn write(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -
     capacity::resources(&mut out, result);
     faults::faults(&mut out, result, bounds, style);
     groups(&mut out, result, bounds);
+    responses::responses(&mut out, result, style, true);
     circumstances::outages(&mut out, result, bounds, style);
     faults::skipped(&mut out, result, style);
     sparklines::sparklines(&mut out, result);

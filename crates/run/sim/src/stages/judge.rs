@@ -5,6 +5,8 @@ use std::mem::take;
 
 use audit::RunEnd;
 use check::{Finding, Judgement};
+use history::exchanges::Exchanges;
+use load::record::Recorder;
 use load::refusals;
 use protocol::TopicPartition;
 use protocol::run_time::nanos;
@@ -21,6 +23,17 @@ use crate::stages::play::LoadsEnd;
 use crate::stages::stage::Stage;
 use crate::stages::verdict::{Observed, Unmeasured};
 use crate::{overload, programs, stuck};
+
+/// Those of the loads and of the programs. A load that is judged as a program counts once.
+fn exchanges(recorder: &Recorder, programs: &programs::observed::Observed) -> Exchanges {
+    let mut all = recorder.exchanges(&|address| address.split_once(':').map_or(address, |(host, _)| host).to_owned());
+    if let Some(traffic) = &programs.traffic {
+        for (name, exchanges) in lock(traffic).exchanges() {
+            all.entry(name.to_owned()).or_insert_with(|| exchanges.clone());
+        }
+    }
+    all
+}
 
 impl Stage<'_> {
     pub fn judge(mut self, loads_end: LoadsEnd, ended: SimulatedEnd, keeps_history: bool) -> Unmeasured {
@@ -66,6 +79,7 @@ impl Stage<'_> {
         // The judge of programs tells its stories by itself.
         result.checks.extend(check_rows(of_programs.verdict.findings, &[], safety, &result.allowed));
         result.programs = of_programs.verdict.programs;
+        result.exchanges = Some(exchanges(&self.recorder, &watch.programs));
         result.users = UserRow::all(scenario, &checkers);
         for audit::ExcusedItems { slug, items, why, .. } in audit::excused(&checkers) {
             if report::is_wanted(safety, slug) {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use check::{Findings, Judgement};
 use client::{Admin, ClientConfig, NewTopic};
 use history::counts::Counts;
+use history::exchanges::Trouble;
 use load::curve::Curve;
 use load::generator::{Generator, obstacle};
 use load::producer::RunningProducers;
@@ -79,6 +80,9 @@ fn play(loads: &'static str) -> Played {
         recorder.end(env.mono().0);
         let (mut counts, seen) = generator.finish(Duration::from_secs(20)).await;
         assert_eq!(seen.logs[0].epoch_starts.len(), 1, "one election");
+        let exchanges = &recorder.exchanges(&str::to_owned)["w"];
+        assert!(exchanges.errors.iter().any(|it| it.trouble == Trouble::ConnectionLost), "{:?}", exchanges.errors);
+        assert!(exchanges.brokers.len() == 3 && exchanges.brokers["b1:9092"]["Produce"].latency.samples() > 0);
         let (findings, lost) = check::runs::judge(&seen);
         counts.lost = lost;
         let at = |seconds| origin + seconds * SECOND;

@@ -2,6 +2,7 @@
 
 mod consumers;
 mod properties;
+mod responses;
 mod values;
 
 use report::measure::PhaseRow;
