@@ -112,6 +112,41 @@ impl Lineage {
         }
     }
 
+    /// Whether a node's last copy of a batch stems from a replica that had compacted it.
+    pub fn has_copied_gap(&self, node: NodeId, batch: Stamp) -> bool {
+        let mut has_copied = false;
+        self.follow_gaps(batch.offset, batch, |gaps, lacks| {
+            if gaps.node == node && matches!(gaps.how, Gaps::Copied(_)) {
+                has_copied = lacks;
+            }
+        });
+        has_copied
+    }
+
+    /// Tells `visit` of each copy and compaction of an offset in order of time, and whether its node may lack the record
+    /// then. Only compactions count of logs that had the `later` record.
+    fn follow_gaps(&self, offset: Offset, later: Stamp, mut visit: impl FnMut(&NodeGaps, bool)) {
+        // A response may arrive when its sender has another log, so no node leaves this set.
+        let mut have_lacked = BTreeSet::<NodeId>::new();
+        for gaps in self.gaps.iter().filter(|it| it.offsets.contains(&offset)) {
+            let lacks = match gaps.how {
+                Gaps::Compacted(last, end) => {
+                    if end <= later.offset || last.and_then(|it| self.view(it)?.holds(later)) == Some(false) {
+                        continue;
+                    }
+                    true
+                }
+                Gaps::Copied(None) => !have_lacked.is_empty(),
+                Gaps::Copied(Some((first, last))) => {
+                    let mut epochs = self.epochs.range(first.min(last)..=last);
+                    epochs.any(|(_, epoch)| have_lacked.contains(&epoch.leader))
+                }
+            };
+            have_lacked.extend(lacks.then_some(gaps.node));
+            visit(gaps, lacks);
+        }
+    }
+
     pub fn leaders(&self) -> impl Iterator<Item = NodeId> {
         self.epochs.values().map(|epoch| epoch.leader)
     }
@@ -170,28 +205,12 @@ impl View<'_> {
 
     /// Whether the leader's copy of an offset stems from a replica that compacted it while it had the `later` record.
     pub fn may_lack(self, offset: Offset, later: Stamp) -> bool {
-        // A response may arrive when its sender has another log, so no node leaves this set.
-        let mut have_lacked = BTreeSet::<NodeId>::new();
         let mut leader_lacks = false;
-        for NodeGaps { node, how, .. } in self.lineage.gaps.iter().filter(|it| it.offsets.contains(&offset)) {
-            let lacks = match *how {
-                Gaps::Compacted(last, end) => {
-                    if end <= later.offset || last.and_then(|it| self.lineage.view(it)?.holds(later)) == Some(false) {
-                        continue;
-                    }
-                    true
-                }
-                Gaps::Copied(None) => !have_lacked.is_empty(),
-                Gaps::Copied(Some((first, last))) => {
-                    let mut epochs = self.lineage.epochs.range(first.min(last)..=last);
-                    epochs.any(|(_, epoch)| have_lacked.contains(&epoch.leader))
-                }
-            };
-            have_lacked.extend(lacks.then_some(*node));
-            if *node == self.epoch.leader {
+        self.lineage.follow_gaps(offset, later, |gaps, lacks| {
+            if gaps.node == self.epoch.leader {
                 leader_lacks = lacks;
             }
-        }
+        });
         leader_lacks
     }
 

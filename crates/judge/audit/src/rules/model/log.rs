@@ -5,7 +5,7 @@ use std::fmt;
 
 use protocol::batch::Batch;
 use protocol::run_time::Time;
-use protocol::{Bytes, LeaderEpoch, Offset};
+use protocol::{Bytes, LeaderEpoch, NodeId, Offset};
 
 use crate::groups::log::{LogRecord, batch_records};
 use crate::rules::model::lineage::{Lineage, Stamp, View};
@@ -89,10 +89,27 @@ pub fn records(batch: &Batch) -> Option<Vec<LogRecord>> {
     Some(records)
 }
 
+/// The batch that ends a transaction.
+#[derive(Clone, Copy)]
+pub struct Marker {
+    pub stamp: Stamp,
+    pub commits: bool,
+}
+
+/// What a log says about the end of a transaction.
+pub enum TransactionEnd {
+    Marker(Marker),
+    Open,
+    /// The epochs of the log are not known that far back.
+    Unknown,
+}
+
 #[derive(Default)]
 pub struct Log {
     pub lineage: Lineage,
     pub producers: BTreeMap<i64, Versions<Written>>,
+    /// Every marker that a leader has written, by producer and offset. One offset may have several in different logs.
+    markers: BTreeMap<(i64, Offset), Vec<Marker>>,
     /// The open transactions, each with its producer and first offset, the oldest first. A tombstone: not known.
     open: Versions<Vec<(i64, Offset)>>,
     /// The highest offset to which a leader has moved its high watermark.
@@ -108,6 +125,9 @@ pub struct Log {
 impl Log {
     pub fn add(&mut self, stamp: Stamp, producer: i64, written: Written) {
         self.producers.entry(producer).or_default().push(stamp, Some(written));
+        if let Kind::Marker { commits, .. } = written.kind {
+            self.markers.entry((producer, stamp.offset)).or_default().push(Marker { stamp, commits });
+        }
         if matches!(written.kind, Kind::Records { is_transactional: false, .. }) {
             return;
         }
@@ -153,6 +173,26 @@ impl Log {
             }
         }
         Some(first)
+    }
+
+    /// How the transaction of a record ends in the part of a log below `end`, however long ago that was.
+    pub fn end_of(&self, view: View<'_>, producer: i64, record: Offset, end: Offset) -> TransactionEnd {
+        for (_, markers) in self.markers.range((producer, record)..(producer, end.max(record))) {
+            for marker in markers {
+                match view.holds(marker.stamp) {
+                    Some(true) => return TransactionEnd::Marker(*marker),
+                    Some(false) => {}
+                    None => return TransactionEnd::Unknown,
+                }
+            }
+        }
+        TransactionEnd::Open
+    }
+
+    /// Whether a node may have batches of a transaction without its marker. Its own cleaner removes the marker last, so
+    /// that needs a copy from a replica which had compacted the marker.
+    pub fn may_have_missed(&self, node: NodeId, marker: Marker) -> bool {
+        self.lineage.has_copied_gap(node, marker.stamp)
     }
 
     /// Why a leader may not know this batch of a producer any more.

@@ -43,7 +43,7 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetche
             part.judge_divergence();
             part.judge_records(room, is_first, fetched);
             if reader.reads_committed {
-                aborted::judge(&part.x, replica, asked.offset, data);
+                aborted::judge(&part.x, replica, data);
             }
             part.judge_wait(request, held.max(x.muted.excuse(Duration::ZERO)));
         }

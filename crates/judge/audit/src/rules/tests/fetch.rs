@@ -8,6 +8,7 @@ use protocol::{Chunks, ErrorCode, LeaderEpoch, NodeId, Offset, Timestamp, Uuid};
 use runtime::observation::ReplicaRole;
 use runtime::{Fact, Hindrance, Observation};
 
+use crate::rules::judge::Promise;
 use crate::rules::tests::lab::{Lab, ORDERS, ORDERS_ID, batch, excused, marker, partition, pick, rule};
 
 /// A Fetch of one partition of `orders`. By default the request is at offset 2 of a log that is committed to there.
@@ -160,6 +161,11 @@ fn an_open_transaction_holds_readers_back() {
 /// Producer 7 has written transactions of one batch with these outcomes. A consumer gets the first `count` batches and
 /// markers, with a list of aborted transactions that begin at these offsets.
 fn read_committed(lab: &mut Lab, commits: &[bool], count: usize, listed: &[i64]) {
+    transactions(lab, commits, count, listed).play(lab);
+}
+
+/// Writes the transactions of [`read_committed`], and returns its Fetch.
+fn transactions(lab: &mut Lab, commits: &[bool], count: usize, listed: &[i64]) -> Fetch {
     lab.orders(0);
     let mut batches = Vec::new();
     for (sequence, commits) in (0..).zip(commits) {
@@ -180,7 +186,7 @@ fn read_committed(lab: &mut Lab, commits: &[bool], count: usize, listed: &[i64])
         data.aborted_transactions = Some(listed.iter().map(entry).collect());
     });
     fetch.request.isolation_level = 1;
-    fetch.play(lab);
+    fetch
 }
 
 #[test]
@@ -193,6 +199,69 @@ fn a_reader_is_told_to_drop_exactly_the_aborted_batches() {
     let claim = "a Fetch response lists a committed transaction as aborted";
     rule(claim, |lab, wrong| read_committed(lab, &[true, false], 4, pick(wrong, &[0], &[2])));
     rule(claim, |lab, wrong| read_committed(lab, &[false, true], 4, pick(wrong, &[0, 2], &[0])));
+}
+
+const UNLISTED: &str = "a Fetch response does not list an aborted transaction";
+
+#[test]
+fn each_transaction_of_a_response_is_counted() {
+    let counts = |count: usize, change: fn(&mut Lab, &mut Fetch)| {
+        let mut lab = Lab::new();
+        let mut fetch = transactions(&mut lab, &[true; 3], count, &[]);
+        change(&mut lab, &mut fetch);
+        fetch.play(&mut lab);
+        let tally = &lab.dispatcher.tallies.get_mut()[Promise::State as usize];
+        (tally.judged, tally.excused.values().sum::<u64>())
+    };
+    let (with_one, _) = counts(2, |_, _| {});
+    assert_eq!(counts(6, |_, _| {}), (with_one + 2, 0));
+    let unknown_epoch = |_: &mut Lab, fetch: &mut Fetch| {
+        let batch = batch(0, 0, true).assign(Offset(0), LeaderEpoch(0));
+        fetch.response.responses[0].partitions[0].records = Some(batch.bytes);
+    };
+    assert_eq!(counts(2, unknown_epoch), (with_one - 1, 1));
+    let garbage = |_: &mut Lab, fetch: &mut Fetch| {
+        let records = fetch.response.responses[0].partitions[0].records.as_mut().unwrap();
+        *records = protocol::Bytes::from([records.to_vec(), vec![0xff; 70]].concat()).into();
+    };
+    assert_eq!(counts(2, garbage), (with_one, 1));
+}
+
+#[test]
+fn an_aborted_transaction_is_listed_however_old_it_is_and_after_the_replica_has_compacted() {
+    rule(UNLISTED, |lab, wrong| {
+        let mut commits = [true; 100];
+        commits[0] = false;
+        let fetch = transactions(lab, &commits, 1, pick(wrong, &[], &[0]));
+        lab.compact(ORDERS, 200);
+        fetch.play(lab);
+    });
+}
+
+#[test]
+fn only_a_copy_from_a_compacted_log_may_lack_a_marker() {
+    excused(UNLISTED, "the replica had copied the marker's offset", |lab, wrong| {
+        let fetch = transactions(lab, &[false], 1, &[]);
+        lab.compact(ORDERS, pick(wrong, 1, 2));
+        lab.copy(ORDERS, 1, 1, 1);
+        fetch.play(lab);
+    });
+}
+
+#[test]
+fn only_a_cut_during_a_fetch_excuses_its_list() {
+    excused(UNLISTED, "the replica cut its log", |lab, wrong| {
+        let fetch = transactions(lab, &[false], 1, &[]);
+        if wrong {
+            lab.copy(ORDERS, 1, 1, 1);
+        }
+        let meanwhile = |lab: &mut Lab| {
+            if !wrong {
+                lab.copy(ORDERS, 1, 1, 1);
+            }
+        };
+        lab.serve(&fetch.request, meanwhile, &fetch.response);
+    });
 }
 
 #[test]

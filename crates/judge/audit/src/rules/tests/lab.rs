@@ -115,7 +115,7 @@ pub struct LogState {
 
 impl Lab {
     /// The cluster has three voters, and node 1 has an empty replica of `orders`.
-    fn new() -> Self {
+    pub fn new() -> Self {
         let mut dispatcher = Dispatcher::default();
         dispatcher.cluster.voters = ids(&[1, 2, 3]);
         let number = |name: &str| match name {
