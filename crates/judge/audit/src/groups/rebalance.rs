@@ -22,9 +22,9 @@ const HANDLED: Duration = Duration::from_millis(100);
 struct Waiting {
     since: Stamped,
     partition: TopicPartition,
-    /// When the timeouts end by the coordinator's clock, counted from its first step in this state.
-    due_at: Option<Monotonic>,
-    /// That clock at its first step after that.
+    /// The coordinator's clock at its first step in this state.
+    began_at: Option<Monotonic>,
+    /// That clock at its first step after the end of the timeouts.
     overdue_at: Option<Monotonic>,
     /// Whether it has gone on working after that.
     was_running: bool,
@@ -33,8 +33,8 @@ struct Waiting {
 /// C-GRP-LIVE: a coordinator waits for the members of a group no longer than their timeouts allow. A fault may hold
 /// the coordinator itself up, or its clock.
 pub struct RebalanceEnds {
-    /// The longest time that a group may spend in one state of a rebalance.
-    most: Duration,
+    /// The longest time that a group of loads may spend in one state of a rebalance.
+    of_loads: Duration,
     /// Faults that act now.
     faults: BTreeSet<String>,
     /// When the last fault ended; `Time::NEVER` while one acts.
@@ -48,7 +48,7 @@ pub struct RebalanceEnds {
 impl RebalanceEnds {
     pub fn new(setup: &Setup, witness: &Shared) -> Self {
         Self {
-            most: Duration::from_nanos(setup.rebalance_ns),
+            of_loads: Duration::from_nanos(setup.rebalance_ns),
             faults: BTreeSet::new(),
             calm_since: Time::ZERO,
             open: BTreeMap::new(),
@@ -57,16 +57,17 @@ impl RebalanceEnds {
         }
     }
 
-    fn left(&mut self, waiting: &Waiting, at: Time) {
+    fn left(&mut self, group: &Str, waiting: &Waiting, at: Time) {
         let took = at - waiting.since.at();
-        if took <= self.most {
+        let most = longest_wait(&self.witness, group, self.of_loads);
+        if took <= most {
             self.tally.judged += 1;
             return;
         }
         let was_held_up = waiting.since.at() < self.calm_since && !waiting.was_running;
         self.tally.count_breach(was_held_up.then_some("a fault held the coordinator up"), || {
             Violation::new("a group waited too long for its members")
-                .with("took", format!("{}, the timeouts allow {}", Seconds(nanos(took)), Seconds(nanos(self.most))))
+                .with("took", format!("{}, the timeouts allow {}", Seconds(nanos(took)), Seconds(nanos(most))))
                 .at(&waiting.since)
         });
     }
@@ -75,12 +76,19 @@ impl RebalanceEnds {
     fn end(&mut self, at: Time, ends: impl Fn(&str, &Waiting) -> bool) {
         for (key, waiting) in std::mem::take(&mut self.open) {
             if ends(&key.0, &waiting) {
-                self.left(&waiting, at);
+                self.left(&key.1, &waiting, at);
             } else {
                 self.open.insert(key, waiting);
             }
         }
     }
+}
+
+/// The longest time that a group may spend in one state, by the timeouts that its members have sent. Those of a user's
+/// program may be longer than those of the loads. Static members that are away may hold it up twice.
+fn longest_wait(witness: &Shared, group: &Str, of_loads: Duration) -> Duration {
+    let asked = witness.lock().join_timeouts(group);
+    of_loads.max(2 * asked.rebalance + asked.session)
 }
 
 impl Checker for RebalanceEnds {
@@ -103,13 +111,15 @@ impl Checker for RebalanceEnds {
             Observation::GroupState { partition, group, state, .. } => {
                 let key = (Arc::clone(&event.host), group.clone());
                 if let Some(waiting) = self.open.remove(&key) {
-                    self.left(&waiting, event.at());
+                    self.left(group, &waiting, event.at());
                 }
                 if matches!(*state, "PreparingRebalance" | "CompletingRebalance") {
                     let since = event.clone();
                     let partition = partition.clone();
-                    self.open
-                        .insert(key, Waiting { since, partition, due_at: None, overdue_at: None, was_running: false });
+                    self.open.insert(
+                        key,
+                        Waiting { since, partition, began_at: None, overdue_at: None, was_running: false },
+                    );
                 }
             }
             Observation::ProcessEnded { .. } => self.end(event.at(), |_, it| it.since.node == event.node),
@@ -124,8 +134,8 @@ impl Checker for RebalanceEnds {
             return self.end(fact.at(), is_own);
         }
         let now = now.mono;
-        for (_, waiting) in self.open.iter_mut().filter(|((host, _), waiting)| is_own(host, waiting)) {
-            if now > *waiting.due_at.get_or_insert(now + self.most) {
+        for ((_, group), waiting) in self.open.iter_mut().filter(|((host, _), waiting)| is_own(host, waiting)) {
+            if now > *waiting.began_at.get_or_insert(now) + longest_wait(&self.witness, group, self.of_loads) {
                 waiting.was_running = now >= *waiting.overdue_at.get_or_insert(now) + HANDLED;
             }
         }

@@ -353,6 +353,24 @@ fn a_fault_excuses_a_long_rebalance_only_while_the_coordinator_does_not_run() {
 }
 
 #[test]
+fn a_group_may_wait_as_long_as_its_own_members_have_asked_for() {
+    let holds = |group: &'static str, stable_ms: u64| {
+        let mut scene = Scene::new(OFFSETS_TOPIC);
+        let join = protocol::messages::JoinGroupRequest {
+            group_id: group.into(),
+            session_timeout_ms: 200,
+            rebalance_timeout_ms: 150,
+            ..Default::default()
+        };
+        scene.arrives(&join, 5, 1, 2);
+        scene.state(10, "PreparingRebalance", 1);
+        scene.state(stable_ms, "Stable", 1);
+        scene.judge("C-GRP-LIVE").excused().is_some()
+    };
+    assert_eq!([holds("billing", 510), holds("billing", 511), holds("other", 510)], [true, false, false]);
+}
+
+#[test]
 fn a_response_is_compared_with_the_log_but_for_what_was_removed_after_it() {
     // The log is empty. The response was asked for at 200 ms, and has a member or an offset.
     let judge = |has_member: bool, after: &dyn Fn(&mut Scene)| {

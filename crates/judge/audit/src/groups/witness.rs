@@ -16,7 +16,7 @@ use crate::disk::parsed::ParsedDisks;
 use crate::event::{Stamped, StampedFact, partition_of};
 use crate::groups::coordinator::{Change, Coordinator, Step};
 use crate::groups::lost::{BatchId, Lost, LostBatch};
-use crate::groups::requests::{Begun, Requests};
+use crate::groups::requests::{Begun, JoinTimeouts, Requests};
 use crate::groups::succession::{CoordinatorInstance, Succession};
 use crate::known;
 use crate::run_end::RunEnd;
@@ -82,6 +82,11 @@ fn is_internal(partition: &TopicPartition) -> bool {
 }
 
 impl Witness {
+    /// What the members of a group have asked for so far.
+    pub fn join_timeouts(&self, group: &Str) -> JoinTimeouts {
+        self.requests.join_timeouts.get(group).copied().unwrap_or_default()
+    }
+
     pub fn observe(&mut self, event: &Stamped) {
         match partition_of(&event.what) {
             Some(partition) if is_internal(partition) => {
