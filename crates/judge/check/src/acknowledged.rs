@@ -35,7 +35,11 @@ pub fn judge_and_explain(
 }
 
 fn gone(run: &Run<'_>, send: &Send, offset: Offset, found: Option<Value>) -> Violation {
-    let read = &run.read_back.partitions[&send.partition];
+    let missing = match (found, run.read_back.partitions.get(&send.partition)) {
+        (Some(other), _) => format!("its offset holds {}", run.show(other)),
+        (None, Some(read)) => format!("from the final read-back, which ends at {}", read.end.0),
+        (None, None) => "with its topic, whose deletion the run has not ordered".to_owned(),
+    };
     let mut violation = Violation::new("an acknowledged record is gone")
         .with(
             "record",
@@ -47,13 +51,7 @@ fn gone(run: &Run<'_>, send: &Send, offset: Offset, found: Option<Value>) -> Vio
                 Seconds(send.done_ns)
             ),
         )
-        .with(
-            "missing",
-            match found {
-                None => format!("from the final read-back, which ends at {}", read.end.0),
-                Some(other) => format!("its offset holds {}", run.show(other)),
-            },
-        );
+        .with("missing", missing);
     violation.partition = Some(send.partition.clone());
     violation.at_ns = Some(send.done_ns);
     violation

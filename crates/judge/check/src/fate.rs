@@ -5,16 +5,18 @@
 //! record may be gone if a later one may have its key; C-CMP-KEY judges whether that one is there.
 
 use std::cell::OnceCell;
+use std::collections::BTreeSet;
 
 use history::topics::{name_of, named};
-use history::{PartitionRead, Run, Send, SendOutcome, Value};
-use protocol::Offset;
+use history::{PartitionRead, Premise, Run, Send, SendOutcome, Value};
 use protocol::run_time::Time;
+use protocol::{Offset, TopicPartition};
 
 use crate::age::{Due, WRONG_CLOCK, is_due};
 use crate::keyed::{COMPACTED, Keyed};
 use crate::lost::taken_acknowledged;
 use crate::mistaken::MISTAKEN;
+use crate::premise::missing;
 use crate::sizes::Sizes;
 
 pub(crate) const TOPIC_DELETED: &str = "its topic was deleted";
@@ -38,19 +40,31 @@ pub struct RecordOutcomes<'a> {
     sizes: OnceCell<Sizes<'a>>,
     /// By send: whether a consumer got it at the offset of its acknowledgement.
     consumed: OnceCell<Vec<bool>>,
+    /// The partitions whose topics the run has deleted.
+    deleted: BTreeSet<&'a TopicPartition>,
 }
 
 impl<'a> RecordOutcomes<'a> {
     pub fn new(run: &'a Run<'a>) -> Self {
-        Self { run, keyed: Keyed::new(run), sizes: OnceCell::new(), consumed: OnceCell::new() }
+        let mut deleted = BTreeSet::new();
+        for (partition, is_gone) in run.history.partitions.iter().zip(&run.history.gone) {
+            if *is_gone {
+                deleted.insert(partition);
+            }
+        }
+        Self { run, keyed: Keyed::new(run), sizes: OnceCell::new(), consumed: OnceCell::new(), deleted }
     }
 
     /// What became of a record that was acknowledged at this offset.
     pub fn of(&self, send: &Send, offset: Offset) -> RecordOutcome {
         let run = self.run;
         let Some(read) = run.read_back.partitions.get(&send.partition) else {
-            let exists = run.setup.topics.iter().any(|topic| send.partition.topic == *topic.name);
-            return RecordOutcome::Excused(if exists { UNREAD } else { TOPIC_DELETED });
+            if run.setup.topics.iter().any(|topic| send.partition.topic == *topic.name) {
+                return RecordOutcome::Excused(UNREAD);
+            }
+            // In a simulated run every client belongs to the run.
+            let is_ordered = run.log_facts.are_complete || self.deleted.contains(&send.partition);
+            return if is_ordered { RecordOutcome::Excused(TOPIC_DELETED) } else { RecordOutcome::Gone(None) };
         };
         if is_beyond(read, offset) {
             return RecordOutcome::Excused(UNREAD);
@@ -91,6 +105,8 @@ impl<'a> RecordOutcomes<'a> {
             if is_seen || self.was_consumed(send) { RecordOutcome::There } else { RecordOutcome::Excused(UNSEEN) }
         } else if due.is_some() {
             RecordOutcome::Excused(WRONG_CLOCK)
+        } else if let Some(why) = missing(run, &send.partition, Premise::Retention) {
+            RecordOutcome::Excused(why)
         } else {
             RecordOutcome::DeletedEarly(at)
         }

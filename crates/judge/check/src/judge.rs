@@ -7,6 +7,7 @@ use protocol::TopicPartition;
 
 use crate::groups::{commits, fencing, members, owners, reads};
 use crate::judgement::{Finding, Judgement};
+use crate::premise::Reason;
 use crate::table::Check;
 use crate::tally::{Excused, Tally};
 use crate::transactions::{self, Judged};
@@ -42,6 +43,16 @@ pub fn judge_of(id: &str) -> Option<Judge> {
     JUDGES.iter().find(|(known, _)| *known == id).map(|(_, judge)| *judge)
 }
 
+/// Items that a check has not judged, because a premise of its promise was missing.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Unjudged {
+    /// That of the check.
+    pub slug: &'static str,
+    pub items: u64,
+    pub reason: Reason,
+}
+
 /// What the black-box checks have found in a history.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
@@ -52,6 +63,8 @@ pub struct Findings {
     pub excused: Vec<(&'static str, u64, &'static str)>,
     /// The partitions with acknowledged records that were not read back to their end. Records may be lost there.
     pub unread: Vec<TopicPartition>,
+    /// The items for which the cluster was not seen to make the promise.
+    pub not_judged: Vec<Unjudged>,
 }
 
 impl Findings {
@@ -60,16 +73,23 @@ impl Findings {
         self.checks.iter().filter(|check| matches!(check.judgement, Judgement::Violated(_)))
     }
 
-    /// Whether no promise was broken, something was judged, and all that was acknowledged was read back.
+    /// Whether no promise was broken, something was judged, all that was acknowledged was read back, and no item that
+    /// may be harm was left unjudged.
     pub fn passed(&self) -> bool {
         let has_judged = self.checks.iter().any(|check| matches!(check.judgement, Judgement::Held { .. }));
-        has_judged && self.broken().next().is_none() && self.unread.is_empty()
+        let is_in_doubt = self.not_judged.iter().any(|it| it.reason.prevents_pass);
+        has_judged && self.broken().next().is_none() && self.unread.is_empty() && !is_in_doubt
     }
 
     pub(crate) fn add(&mut self, id: &str, judgement: Judgement, excused: Excused) {
         let Check { id, slug, unit, .. } = *Check::of(id).expect("a row of the table");
         self.checks.push(Finding { id, slug, unit, judgement });
-        self.excused.extend(excused.into_iter().map(|(why, items)| (slug, items, why)));
+        for (why, items) in excused {
+            match Reason::named(why) {
+                Some(reason) => self.not_judged.push(Unjudged { slug, items, reason }),
+                None => self.excused.push((slug, items, why)),
+            }
+        }
     }
 }
 

@@ -24,6 +24,7 @@ pub mod mistaken;
 mod observed;
 pub mod obstacle;
 mod order;
+pub mod premise;
 pub mod progress;
 pub mod runs;
 pub mod shown;
@@ -34,12 +35,14 @@ mod timestamps;
 pub mod transactions;
 pub mod vanished;
 
-pub use judge::{Findings, Judge, judge, judge_of};
+pub use judge::{Findings, Judge, Unjudged, judge, judge_of};
 pub use judgement::{Event, Finding, Judgement, StoryLine, Violation};
 pub use table::{CHECKS, Check, Input, NAMES};
 pub use tally::{Excused, Tally};
 
 #[cfg(test)]
 mod excuse_tests;
+#[cfg(test)]
+mod premise_tests;
 #[cfg(test)]
 mod tests;

@@ -4,12 +4,16 @@
 //! its disk, which needs the budget `keep = "nothing"`. A history that does not name all such elections may name the
 //! losses of copies instead. With eligible leader replicas (KIP-966) one promise remains even then: a committed record
 //! survives as long as fewer than `min.insync.replicas` of its replicas have crashed since it was sent.
+//!
+//! A real cluster may not have shown that it forbids such elections. What one may have taken is not judged.
 
 use std::ops::{Range, RangeInclusive};
 
 use history::{Keep, Loss, LossyElection, Run, Send};
 use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
+
+use crate::premise::{Reason, guards_records};
 
 pub const UNCLEAN: &str = "an unclean election took the offset";
 pub const FROM_DISK: &str = "a replica that had lost the offset from its disk was elected";
@@ -58,7 +62,8 @@ pub(crate) struct LegalLoss {
     pub why: &'static str,
 }
 
-/// The losses of copies that stand for elections, for a record that was sent at `sent_at`.
+/// The losses of copies that stand for elections, for a record that was sent at `sent_at`, and then the offsets that
+/// lack a premise.
 pub(crate) fn copies<'a>(
     run: &'a Run<'_>,
     partition: &'a TopicPartition,
@@ -69,7 +74,13 @@ pub(crate) fn copies<'a>(
     };
     let stand_for_elections = !run.log_facts.are_complete && run.setup.keep == Keep::Nothing;
     let losses = if stand_for_elections { &run.losses[..] } else { &[] };
-    losses.iter().filter(counts).map(|loss| LegalLoss { offsets: loss.from..loss.to, at: Time(loss.at_ns), why: COPY })
+    let of_copy = |loss: &Loss| LegalLoss { offsets: loss.from..loss.to, at: Time(loss.at_ns), why: COPY };
+    let unguarded = run.log_facts.of(partition).missing_premises.iter().filter(|it| guards_records(it.premise));
+    losses.iter().filter(counts).map(of_copy).chain(unguarded.map(|it| LegalLoss {
+        offsets: it.offsets.clone(),
+        at: Time::NEVER,
+        why: Reason::without(it.premise).why,
+    }))
 }
 
 /// The losses by elections, and then those of copies.

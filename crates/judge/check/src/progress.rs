@@ -8,12 +8,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use history::{CoreEnd, Keep, Recovery, Run, Seconds, Send, SendOutcome, Stuck, StuckClass};
-use protocol::TopicPartition;
+use history::{CoreEnd, Keep, Premise, Recovery, Run, Seconds, Send, SendOutcome, Stuck, StuckClass};
 use protocol::run_time::{Time, nanos};
+use protocol::{ErrorCode, TopicPartition};
 
 use crate::forgotten;
 use crate::judgement::{Judgement, Violation};
+use crate::premise::{NO_READ_RIGHT, missing};
 use crate::tally::Tally;
 
 const OVERLOAD: &str = "it depends on a link or machine that was full before any fault";
@@ -55,6 +56,8 @@ pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicParti
         tally.judged += 1;
         let Some(problem) = problem else { return };
         let excuse = class(partition).and_then(excuse).or_else(|| overload(partition));
+        let is_denied = problem.ends_with(ErrorCode::TopicAuthorizationFailed.name());
+        let excuse = excuse.or(is_denied.then_some(NO_READ_RIGHT.why));
         tally.breach_unless(excuse, || not_recovered(run, recovery, partition, &problem, class(partition)));
     };
     for partition in run.setup.partitions() {
@@ -121,7 +124,8 @@ fn service(run: &Run<'_>, tally: &mut Tally, bound: Duration, overload: Overload
             continue;
         }
         let expired = || if Time(send.done_ns) <= due(send) { forgotten::given_up(run, send) } else { None };
-        tally.breach_unless(overload(&send.partition).or_else(expired), || {
+        let unpromised = || missing(run, &send.partition, Premise::EnoughReplicas);
+        tally.breach_unless(overload(&send.partition).or_else(expired).or_else(unpromised), || {
             let became = match send.outcome {
                 SendOutcome::Ok(_) => format!("acknowledged at {}", Seconds(send.done_ns)),
                 outcome => outcome.to_string(),

@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 
 use crate::judgement::{Judgement, Violation};
+use crate::premise::Reason;
 
-/// How many items were excused, by the kind of event that excuses each.
+/// How many items were excused, by the kind of event that excuses each. It also has the items that lack a premise, by
+/// the sentence of their [`Reason`].
 pub type Excused = BTreeMap<&'static str, u64>;
 
 #[derive(Default, Debug)]
@@ -62,7 +64,10 @@ impl Tally {
         match self.first.take() {
             Some(first) => Judgement::Violated(Box::new(Violation { count: self.broken, ..first })),
             None if self.excused.is_empty() => Judgement::held(self.judged, nothing),
-            None => Judgement::held(self.judged, "every item was excused"),
+            None => {
+                let without_premise = self.excused.keys().find(|why| Reason::named(why).is_some());
+                Judgement::held(self.judged, without_premise.unwrap_or(&"every item was excused"))
+            }
         }
     }
 }

@@ -5,11 +5,12 @@
 //! right after which they were asked.
 
 use history::topics::named;
-use history::{Lookup, PartitionRead, Run, Send, SendOutcome};
+use history::{Lookup, PartitionRead, Premise, Run, Send, SendOutcome};
 use protocol::{Offset, Timestamp, TopicPartition};
 
 use crate::judgement::{Judgement, Violation};
 use crate::lost::taken;
+use crate::premise::missing;
 use crate::tally::Tally;
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
@@ -37,6 +38,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                 let mut all = read.records.iter().zip(&read.times);
                 let is_copy = lacks_offset && all.any(|((_, it), at)| it == value && *at == stamped);
                 let excuse = excuse.or_else(|| is_copy.then_some("another copy of the record has that timestamp"));
+                let excuse = excuse.or_else(|| missing(run, partition, Premise::TimestampType));
                 tally.breach_unless(excuse, || {
                     let mut violation = Violation::new("a record does not have the timestamp that it was given")
                         .with("record", format!("{partition} offset {}: {}", offset.0, run.show(*value)))
@@ -49,6 +51,13 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         }
         let lookups = if read.incomplete.is_none() { &read.lookups[..] } else { &[] };
         for lookup in lookups {
+            // An older broker takes the request for one with a time, so its response says nothing.
+            if lookup.asked.is_none()
+                && let Some(why) = missing(run, partition, Premise::NewestLookup)
+            {
+                tally.excuse(1, why);
+                continue;
+            }
             tally.judged += 1;
             let right = right_lookup(read, lookup.asked);
             if (lookup.offset, lookup.timestamp) != right {

@@ -8,6 +8,7 @@ use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 use crate::clients::Value;
 use crate::coordinators::Upset;
 use crate::ids::ClientId;
+use crate::premises::MissingPremise;
 
 /// The facts of a run.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -41,6 +42,8 @@ pub struct PartitionFacts {
     pub of_programs: Vec<Range<Offset>>,
     /// The committed markers that elections took: the offset of each, and its transaction.
     pub lost_markers: Vec<(Offset, Upset)>,
+    /// What a real cluster has not shown of it.
+    pub missing_premises: Vec<MissingPremise>,
 }
 
 /// A leader was elected that lacked committed records.
@@ -161,6 +164,7 @@ impl LogFacts {
             deleted: Vec::new(),
             of_programs: Vec::new(),
             lost_markers: Vec::new(),
+            missing_premises: Vec::new(),
         };
         self.partitions.get(partition).unwrap_or(&NONE)
     }

@@ -2,20 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::run::Survey;
+use crate::run::{Survey, TOPIC_KEYS};
 use history::counted;
 use history::hosts::is_broker;
 use scenario::node::{FAST, number, properties};
 use scenario::{Effective, NodeTerm, Scenario, Severity, Target, Timers, quoted};
 
-/// The properties that topics inherit and checks depend on.
-const INHERITED: &[&str] = &[
-    "min.insync.replicas",
-    "unclean.leader.election.enable",
-    "log.cleanup.policy",
-    "log.retention.bytes",
-    "log.message.timestamp.type",
-];
+/// The properties that checks depend on, besides timeouts and the defaults of topics.
+const LIFETIMES: &[&str] = &["producer.id.expiration.ms", "offsets.retention.minutes"];
+
+/// A cluster counts as fast only if it shows these, and no timeout that differs.
+const SIGNS_OF_FAST: &[&str] = &["broker.session.timeout.ms", "group.min.session.timeout.ms"];
+
+/// The keys that a topic gets as its own if the cluster hides their defaults. Many checks depend on them.
+const STATED_KEYS: &[&str] = &["cleanup.policy", "delete.retention.ms"];
 
 /// The retention of a run's topics, after which the cluster frees their space even if nobody cleans up.
 const DAY_MS: u64 = 86_400_000;
@@ -47,7 +47,8 @@ pub fn adapt(plan: &Scenario, survey: &Survey) -> Result<(Scenario, Vec<String>)
     plain.cluster.host_config.clear();
     let own = properties(&plain, "b1");
     let known = scenario::property_names(false);
-    let names = FAST.iter().map(|(name, _)| *name).chain(INHERITED.iter().copied());
+    let names = FAST.iter().map(|(name, _)| *name).chain(LIFETIMES.iter().copied());
+    let names = names.chain(TOPIC_KEYS.iter().map(|(_, property)| *property));
     let names: BTreeSet<&str> = names.chain(plan.cluster.config.keys().map(String::as_str)).collect();
     let mut timeouts = 0;
     for (name, value) in survey.properties.iter().flatten().filter(|(name, _)| names.contains(name.as_str())) {
@@ -64,15 +65,23 @@ pub fn adapt(plan: &Scenario, survey: &Survey) -> Result<(Scenario, Vec<String>)
             sets.push(format!("cluster.config.{}={}", quoted(name), quoted(value)));
         }
     }
+    let is_shown = |name: &str| survey.properties.as_ref().is_some_and(|shown| shown.contains_key(name));
+    // No bound may follow from a short timeout that the cluster has not shown. A least value is no part of a bound.
+    for (name, _) in FAST {
+        if !is_shown(name) && !name.contains(".min.") && number(&own, name) < number(&BTreeMap::new(), name) {
+            plain.cluster.config.remove(*name);
+        }
+    }
     if timeouts > 0 {
         sets.push("cluster.timers=kafka".to_owned());
         differences
             .push(format!("{timeouts} timeouts are not those of timers = \"fast\", so the clients have Kafka's"));
+    } else if plan.cluster.timers == Timers::Fast && !SIGNS_OF_FAST.iter().all(|name| is_shown(name)) {
+        sets.push("cluster.timers=kafka".to_owned());
+        differences.push("it does not show the timeouts of timers = \"fast\", so the clients have Kafka's".to_owned());
     }
     match &survey.properties {
-        None => {
-            differences.push("it does not show its settings, so bounds and checks assume those of [cluster]".to_owned())
-        }
+        None => differences.push("it does not show its settings, so bounds follow from Kafka's defaults".to_owned()),
         Some(shown) => {
             let unknown =
                 plan.cluster.config.keys().filter(|name| !shown.contains_key(*name) && !name.starts_with("wavetank."));
@@ -106,6 +115,16 @@ pub fn adapt(plan: &Scenario, survey: &Survey) -> Result<(Scenario, Vec<String>)
             retention_ms = own.min(DAY_MS);
         }
         topic.config.insert("retention.ms".to_owned(), retention_ms.to_string());
+        for (key, property) in TOPIC_KEYS {
+            let is_needed = *key == "cleanup.policy" || effective.has_policy(wanted, "compact");
+            if STATED_KEYS.contains(key)
+                && is_needed
+                && !is_shown(property)
+                && let Some(value) = effective.at_first(Some(wanted), key).pop_first()
+            {
+                topic.config.insert((*key).to_owned(), value);
+            }
+        }
     }
     Ok((adapted, differences))
 }
@@ -117,4 +136,48 @@ fn names_voters(plan: &Scenario) -> bool {
         Target::Link(link) => link.value.from.iter().chain(&link.value.to).any(is_of_voters),
         Target::Nobody => false,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::NodeId;
+    use scenario::timers;
+
+    use super::*;
+    use crate::run::Node;
+
+    const PLAN: &str = r#"schema = 2
+name = "fast"
+about = "Short timeouts."
+cluster = { brokers = 1, timers = "fast", config = { "replica.lag.time.max.ms" = 2000 } }
+topics.t = { partitions = 1, replicas = 1 }
+load.w = { produce = "t", rate = "10/s" }
+timeline.phases = [{ name = "work", for = "1s" }]
+expect = {}"#;
+
+    fn adapted(properties: Option<BTreeMap<String, String>>) -> Scenario {
+        let survey = Survey {
+            cluster_id: String::new(),
+            nodes: vec![Node::new("b1".to_owned(), NodeId(1), None)],
+            voters: Vec::new(),
+            racks: BTreeMap::new(),
+            properties,
+            topics: Vec::new(),
+        };
+        adapt(&scenario::good(PLAN), &survey).unwrap().0
+    }
+
+    #[test]
+    fn timeouts_are_kafkas_unless_the_cluster_shows_others() {
+        let few = BTreeMap::from([("log.cleanup.policy".to_owned(), "delete".to_owned())]);
+        for shown in [None, Some(few)] {
+            let plan = adapted(shown.clone());
+            assert_eq!(plan.cluster.timers, Timers::Kafka);
+            assert_eq!(timers::number(&plan, "replica.lag.time.max.ms"), 30_000);
+            assert_eq!(plan.topics[0].config.contains_key("cleanup.policy"), shown.is_none());
+        }
+        let plan = adapted(Some(properties(&scenario::good(PLAN), "b1")));
+        assert_eq!(plan.cluster.timers, Timers::Fast);
+        assert_eq!(timers::number(&plan, "replica.lag.time.max.ms"), 2_000);
+    }
 }

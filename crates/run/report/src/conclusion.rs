@@ -107,6 +107,7 @@ pub fn blank(scenario: &Scenario, path: &str, sets: &[String], seed: u64, build:
         happened: Vec::new(),
         delivery: Delivery::default(),
         excused: Vec::new(),
+        not_judged: Vec::new(),
         users: Vec::new(),
         exchanges: None,
         themes: Vec::new(),
@@ -186,6 +187,7 @@ impl Course<'_> {
 
     /// Gives a result that has its figures the verdict. A broken law overrides any other.
     fn check_laws_and_decide(&self, result: &mut RunResult, source: Source<'_>, misses: Vec<String>) {
+        let misses = [crate::not_judged::obstacles(&result.not_judged, &result.allowed), misses].concat();
         let broken_laws = laws::broken(&LawInput {
             measured: &result.measured,
             delivery: &result.delivery,

@@ -8,6 +8,7 @@ use serde::{Serialize, Serializer};
 use crate::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
 use crate::excuse::Excuse;
 use crate::measure::{Delivery, Measured, Window};
+use crate::not_judged::NotJudged;
 use crate::programs::ProgramRow;
 use crate::real_target::RealTarget;
 use crate::result::{
@@ -90,6 +91,7 @@ struct Unreleased {
     is_served: bool,
     delivery: Delivery,
     excused: Vec<Excuse>,
+    not_judged: Vec<NotJudged>,
     users: Vec<UserRow>,
     exchanges: Option<Exchanges>,
     themes: Vec<String>,
@@ -185,6 +187,7 @@ impl RunResult {
             is_served: unreleased.is_served,
             delivery: unreleased.delivery,
             excused: unreleased.excused,
+            not_judged: unreleased.not_judged,
             users: unreleased.users,
             exchanges: unreleased.exchanges,
             themes: unreleased.themes,
@@ -205,6 +208,7 @@ impl From<result::RunResult> for RunResult {
             is_served: result.is_served,
             delivery: result.delivery,
             excused: result.excused,
+            not_judged: result.not_judged,
             users: result.users,
             exchanges: result.exchanges,
             themes: result.themes,

@@ -10,11 +10,13 @@ use crate::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
 use crate::command::{command_options, shell_word};
 use crate::excuse::Excuse;
 use crate::measure::{Delivery, Measured, PhaseDelivery, PhaseRow, Window};
+use crate::not_judged::NotJudged;
 use crate::programs::ProgramRow;
 use crate::real_target::RealTarget;
 use crate::usage::Usage;
 use crate::users::UserRow;
 use crate::whose::Whose;
+use check::premise::Reason;
 
 /// The verdict on a run. Only the command line can find [`Self::Nondeterminism`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -220,12 +222,20 @@ pub struct StuckRow {
     pub phase: String,
     /// `None` means the cluster.
     pub partition: Option<String>,
-    /// `no quorum`, `no eligible leader`, `rotten data`, `overload` or `bug`.
+    /// `no quorum`, `no eligible leader`, `rotten data`, `overload`, `no cause was seen`, or with a broken check `bug`.
     pub class: String,
     /// Whether the fault budget or the scenario allows it.
     pub allowed: bool,
     /// The reason in a sentence.
     pub why: String,
+}
+
+impl StuckRow {
+    /// The class that a run may name. Only a broken check shows a bug.
+    #[doc(hidden)]
+    pub fn class_given(&self, has_broken_check: bool) -> &str {
+        if self.class == "bug" && !has_broken_check { "no cause was seen" } else { &self.class }
+    }
 }
 
 impl From<&Stuck> for StuckRow {
@@ -372,6 +382,8 @@ pub struct RunResult {
     /// What became of the records on their way to the consumers, in all phases.
     pub delivery: Delivery,
     pub excused: Vec<Excuse>,
+    /// The items for which the target was not seen to make the promise of their check.
+    pub not_judged: Vec<NotJudged>,
     /// The users that logins, ACLs or quotas have held up.
     pub users: Vec<UserRow>,
     /// How the requests of the loads and programs have ended; `None` if that was not recorded.
@@ -387,6 +399,22 @@ pub struct RunResult {
 }
 
 impl RunResult {
+    /// Adds items that a check has not judged: they lack a premise if `why` names one, and are excused otherwise.
+    #[doc(hidden)]
+    pub fn set_aside(&mut self, slug: &str, items: u64, why: &str) {
+        if let Some(reason) = Reason::named(why) {
+            match self.not_judged.iter_mut().find(|own| own.slug == slug && own.why == why) {
+                Some(own) => own.items += items,
+                None => self.not_judged.push(NotJudged::new(slug, items, reason)),
+            }
+        } else {
+            match self.excused.iter_mut().find(|own| own.slug == slug && own.why == why) {
+                Some(own) => own.items += items,
+                None => self.excused.push(Excuse::new(slug, items, why)),
+            }
+        }
+    }
+
     /// The command that repeats the run.
     pub fn command(&self) -> String {
         let options = command_options(&self.sets, self.plant.as_deref());

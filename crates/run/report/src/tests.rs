@@ -75,6 +75,7 @@ pub(crate) fn result() -> RunResult {
         happened: Vec::new(),
         delivery: measure::Delivery::default(),
         excused: Vec::new(),
+        not_judged: Vec::new(),
         users: Vec::new(),
         exchanges: None,
         themes: Vec::new(),
@@ -240,6 +241,21 @@ fn the_summary_of_a_failing_run() {
 /// The summary without its line breaks.
 fn said(result: &RunResult, verbose: bool) -> String {
     summary(result, Style { colour: false, verbose }).split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn what_was_not_judged_is_listed_with_its_reason() {
+    let mut result = result();
+    let why = check::premise::Reason::without(history::Premise::TimestampType).why;
+    result.set_aside("timestamps", 5, why);
+    result.set_aside("timestamps", 2, why);
+    result.checks[1].outcome = CheckOutcome::NotJudged { why: "the scenario does not ask for it".into() };
+    let said = |verbose| said(&result, verbose);
+    for words in ["excused 0; 1 had nothing to judge; 1 not judged", &format!("unjudged timestamps: 7 items, as {why}")]
+    {
+        assert!(said(false).contains(words), "{}", said(false));
+    }
+    assert!(said(true).contains("unjudged one-value-per-offset: the scenario does not ask for it"), "{}", said(true));
 }
 
 #[test]

@@ -6,6 +6,26 @@ use report::{CheckOutcome, RunResult, count, words_of, wrap};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+/// What the checks of a run have not judged, each as `check: reason`.
+pub(crate) fn not_judged(result: &RunResult) -> Vec<String> {
+    let mut lines: Vec<String> = result.not_judged.iter().map(ToString::to_string).collect();
+    let mut left_out: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for check in &result.checks {
+        if let CheckOutcome::NotJudged { why } = &check.outcome
+            && result.not_judged.iter().all(|row| row.slug != check.slug)
+        {
+            left_out.entry(why).or_default().push(&check.slug);
+        }
+    }
+    for (why, slugs) in left_out {
+        lines.push(format!("{}: {why}", slugs.join(", ")));
+    }
+    for program in &result.programs {
+        lines.extend(program.unjudged.iter().map(|text| format!("{}, {text}", program.name)));
+    }
+    lines
+}
+
 /// The items of one check.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 struct Items {

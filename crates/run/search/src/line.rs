@@ -102,6 +102,9 @@ pub struct Line {
     pub struck: Vec<Struck>,
     /// The explanation of the failure, if the run wrote a report.
     pub diagnosis: Option<Diagnosis>,
+    /// What checks have not judged, each as `check: reason`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_judged: Vec<String>,
     /// When the first phase began.
     pub origin_ns: u64,
     /// The simulated time in ns.
@@ -177,6 +180,7 @@ impl Line {
             symptoms,
             struck,
             diagnosis: None,
+            not_judged: crate::judged::not_judged(result),
             origin_ns: result.windows.first().map_or(0, |setup| setup.end_ns),
             virtual_ns: result.virtual_ns,
             events: result.events,

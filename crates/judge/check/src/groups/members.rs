@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use history::{GroupAct, Run, Seconds};
 use protocol::ErrorName;
 
+use crate::groups::refusals;
 use crate::groups::steps::{nothing_in_the_end, obstacle_of};
 use crate::judgement::{Judgement, Violation};
 use crate::tally::Tally;
@@ -12,9 +13,14 @@ use crate::tally::Tally;
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let history = &run.history;
     let last: BTreeMap<_, _> = history.groups.iter().map(|step| (step.client_id(), step)).collect();
+    let refused = refusals::of_members(run);
     for (client, step) in last {
         let Some(group) = history.group_of(client.load) else { continue };
         if history.paused[usize::from(client.load)] {
+            continue;
+        }
+        if let Some(Some(why)) = refused.get(&client) {
+            tally.excuse(1, why);
             continue;
         }
         let why = match step.what {

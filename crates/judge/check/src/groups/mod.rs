@@ -9,6 +9,7 @@
 //! | `members` | whether every client has its place in the end: C-GRP-LIVE |
 //! | `expiry` | nothing: it says when offsets and groups have expired |
 //! | `ownership` | nothing: it says when a member owned a partition for certain |
+//! | `refusals` | nothing: it says which members the rights or settings of a cluster have kept out |
 //! | `steps` | what the others share |
 
 pub(crate) mod commits;
@@ -18,6 +19,7 @@ pub mod members;
 pub(crate) mod owners;
 mod ownership;
 pub(crate) mod reads;
+mod refusals;
 pub mod steps;
 
 #[cfg(test)]

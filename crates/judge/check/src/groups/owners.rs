@@ -11,6 +11,7 @@ use history::{
 use protocol::run_time::Time;
 
 use crate::groups::ownership::{Membership, Overlap, Ownership, Ownerships};
+use crate::groups::refusals;
 use crate::groups::steps::{NO_GROUP, ROLLED_BACK, by_group, facts_of, nothing_in_the_end, obstacle_of, transacts};
 use crate::judgement::{Judgement, Violation};
 use crate::tally::Tally;
@@ -199,6 +200,7 @@ fn undecided(run: &Run<'_>, group: &str) -> BTreeSet<u32> {
 pub(crate) fn all_owned(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let history = &run.history;
     let no_facts = GroupFacts::default();
+    let refused = refusals::of_members(run);
     for (group, steps) in by_group(history) {
         let after = |steps: &[&GroupStep]| {
             Ownerships::of(steps, session_of(run, steps), Time(run.groups_ended_ns), Membership::new(&no_facts, true))
@@ -219,6 +221,8 @@ pub(crate) fn all_owned(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                 tally.judged += 1;
             } else if owned.contains(&index) {
                 tally.excuse(1, "its owner gave it up only after the groups had ended");
+            } else if let Some(why) = refusals::of_readers(run, &refused, group, &partition.topic) {
+                tally.excuse(1, why);
             } else {
                 tally.count_breach(obstacle.or(undecided.contains(&index).then_some(UpsetBy::Loss.reason())), || {
                     let members = ownerships.present.keys().map(|(_, owner)| *owner).collect::<BTreeSet<_>>().len();

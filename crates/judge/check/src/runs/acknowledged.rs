@@ -10,6 +10,7 @@ use super::model::{Log, Observed, Run};
 use super::outcome::{RunOutcome, outcomes};
 use crate::fate::{self, RecordOutcomes};
 use crate::judge::{Findings, UNPROTECTED};
+use crate::premise::Reason;
 
 const ELECTED: &str = "a later leader epoch began at or below the record's offset";
 const NO_ACKS_ONE: &str = "no record that was acknowledged with acks=1 was read back";
@@ -87,7 +88,13 @@ fn of_writer(
                 count.tally.judged += run.count;
                 kept.push(run);
             }
-            RunOutcome::Excused(why) => count.tally.excuse(run.count as usize, why),
+            RunOutcome::Excused(why) => {
+                // Without its premise a record is gone all the same.
+                if Reason::named(why).is_some() {
+                    lost += run.count;
+                }
+                count.tally.excuse(run.count as usize, why);
+            }
             RunOutcome::DeletedEarly => {
                 lost += run.count;
                 let claim = "an acknowledged record was deleted within the retention of its topic";

@@ -109,6 +109,12 @@ fn no_gap_no_step_back(seen: &Observed) -> Count {
     for ReadRuns { log, name, runs } in all_readings(seen) {
         count.tally.judged += runs.iter().map(|run| run.count).sum::<u64>();
         for pair in runs.windows(2).filter(|pair| pair[0].end() != pair[1].offset) {
+            if pair[1].offset < pair[0].end()
+                && let Some(why) = seen.logs[log].why_lost(pair[1].offset)
+            {
+                count.tally.excuse_judged(why);
+                continue;
+            }
             let claim =
                 if pair[0].end() < pair[1].offset { "a consumer skipped offsets" } else { "a consumer stepped back" };
             count.breach(1, claim, (&seen.logs[log], pair[1].offset), ("read by", name));

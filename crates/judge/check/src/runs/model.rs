@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use history::Retention;
+use history::{MissingPremise, Retention};
 use protocol::TopicPartition;
 
 /// The writer of a value that nobody has made.
@@ -102,6 +102,8 @@ pub struct Log {
     pub runs: Vec<Run>,
     /// The offsets at which a leader epoch followed another, rising.
     pub epoch_starts: Vec<u64>,
+    /// What the cluster has not shown of it.
+    pub missing_premises: Vec<MissingPremise>,
     /// The highest log start that was seen.
     pub(super) seen_start: u64,
     /// The offsets below it that were not due when it passed them, rising.
@@ -120,6 +122,7 @@ impl Log {
             is_complete: false,
             runs: Vec::new(),
             epoch_starts: Vec::new(),
+            missing_premises: Vec::new(),
             seen_start: 0,
             deleted_early: Vec::new(),
             marks: vec![Mark::default()],

@@ -1,6 +1,10 @@
 //! What has become of the records of a run in the final log.
 
+use history::Premise;
+use protocol::Offset;
+
 use super::model::{Log, Mark, Run};
+use crate::premise::{Reason, guards_records};
 
 const EXPIRED: &str = "it was old enough, or had enough bytes behind it, when the log start had passed it";
 
@@ -38,10 +42,34 @@ pub(super) fn outcomes(run: &Run, log: &Log) -> Vec<(Run, RunOutcome)> {
         up_to(there.end(), if there.agrees_with(run) { RunOutcome::There } else { RunOutcome::Replaced });
     }
     up_to(end, RunOutcome::Missing);
+    for (part, outcome) in &mut parts {
+        let unpromised = match outcome {
+            RunOutcome::DeletedEarly => log.why_deleted(),
+            RunOutcome::Replaced | RunOutcome::Missing => log.why_lost(part.offset),
+            RunOutcome::There | RunOutcome::Excused(_) => None,
+        };
+        if let Some(why) = unpromised {
+            *outcome = RunOutcome::Excused(why);
+        }
+    }
     parts
 }
 
 impl Log {
+    /// Why an early deletion is not judged.
+    fn why_deleted(&self) -> Option<&'static str> {
+        let missing = self.missing_premises.iter().find(|it| it.premise == Premise::Retention)?;
+        Some(Reason::without(missing.premise).why)
+    }
+
+    /// Why a loss from this offset on is not judged.
+    pub(super) fn why_lost(&self, offset: u64) -> Option<&'static str> {
+        let offset = Offset(offset.cast_signed());
+        let mut all = self.missing_premises.iter();
+        let missing = all.find(|it| guards_records(it.premise) && it.offsets.contains(&offset))?;
+        Some(Reason::without(missing.premise).why)
+    }
+
     /// Judges a log start that a response has shown by `now_ns`. The log has got at most `sent_bytes` so far.
     pub fn note_start(&mut self, start: u64, now_ns: u64, sent_bytes: u64) {
         let deleted = self.seen_start..start;

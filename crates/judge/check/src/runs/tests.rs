@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use history::Retention;
-use protocol::TopicPartition;
+use history::{MissingPremise, Premise, Retention};
+use protocol::{Offset, TopicPartition};
 
 use super::*;
 use crate::Judgement;
@@ -65,6 +65,24 @@ fn only_a_later_epoch_excuses_a_loss_and_only_with_acks_one() {
     assert_eq!(lost(false, &[96]), (vec![("C-ACK1", 3)], 0), "the new leader has acknowledged them");
     assert_eq!(lost(false, &[98]), (vec![("C-ACK1", 1)], 2));
     assert_eq!(lost(true, &[97]), (vec![("C-ACK", 3)], 0));
+}
+
+#[test]
+fn a_loss_without_its_premise_is_not_judged_and_does_not_pass() {
+    let outcome = |premise, from: i64, left: Range<u64>| {
+        let mut seen = sound();
+        seen.logs[0].note_start(left.start, 0, 0);
+        keep(&mut seen, left);
+        seen.logs[0].missing_premises.push(MissingPremise::new(premise, Offset(from)..Offset(100)));
+        let (findings, _) = judge(&seen);
+        assert!(!findings.passed());
+        (findings.broken().count(), findings.not_judged.iter().any(|it| it.slug == "acked-durable"))
+    };
+    assert_eq!(outcome(Premise::CleanElections, 97, 0..97), (0, true));
+    assert_eq!(outcome(Premise::CleanElections, 98, 0..97), (2, false));
+    assert_eq!(outcome(Premise::Retention, 0, 3..100), (0, true));
+    assert_eq!(outcome(Premise::Retention, 0, 0..97), (2, false));
+    assert_eq!(outcome(Premise::CleanElections, 0, 3..100), (2, false));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use crate::coordinators::UpsetBy;
 use crate::ending::StuckClass;
 use crate::log_facts::Forgetting;
+use crate::premises::Premise;
 use crate::setup::Keep;
 
 pub const VERSION: u64 = 1;
@@ -21,6 +22,15 @@ pub const CLASSES: [(&str, StuckClass); 5] = [
     ("rotten_data", StuckClass::RottenData),
     ("overload", StuckClass::Overload),
     ("bug", StuckClass::Bug),
+];
+
+pub const PREMISES: [(&str, Premise); 6] = [
+    ("timestamp_type", Premise::TimestampType),
+    ("newest_lookup", Premise::NewestLookup),
+    ("retention", Premise::Retention),
+    ("clean_elections", Premise::CleanElections),
+    ("several_copies", Premise::SeveralCopies),
+    ("enough_replicas", Premise::EnoughReplicas),
 ];
 
 pub fn word_of<T: PartialEq>(words: &[(&'static str, T)], value: T) -> &'static str {

@@ -7,10 +7,12 @@ use protocol::topics::OFFSETS_TOPIC;
 use protocol::{CommitOutcome, Offset, Timestamp, TopicPartition};
 use serde::Serialize;
 
-use super::words::{CLASSES, FORGETTINGS, KEEPS, PROTOCOLS, UPSETS, VERSION, word_of};
+use super::words::{CLASSES, FORGETTINGS, KEEPS, PREMISES, PROTOCOLS, UPSETS, VERSION, word_of};
 use crate::clients::{GroupAct, GroupStep, Send, SendOutcome, Transaction, Value};
 use crate::coordinators::GroupFacts;
+use crate::ending::StuckClass;
 use crate::ids::ClientId;
+use crate::premises::MissingPremise;
 use crate::run::{Run, ValueName};
 use crate::topics::name_of;
 
@@ -119,7 +121,7 @@ impl Writer<'_> {
         let mut topics: BTreeMap<&str, _> =
             infos.iter().map(|(name, topic)| (*name, (topic.partitions, false))).collect();
         for (partition, gone) in history.partitions.iter().zip(&history.gone) {
-            let (count, is_deleted) = topics.entry(&partition.topic).or_insert((0, true));
+            let (count, is_deleted) = topics.entry(&partition.topic).or_insert((0, self.run.log_facts.are_complete));
             *count = (*count).max(partition.partition + 1);
             *is_deleted |= gone;
         }
@@ -128,6 +130,7 @@ impl Writer<'_> {
             let kept = setup.kept.get(name_of(name)).copied().unwrap_or_default();
             let tombstones_ms = setup.compacted.get(name_of(name)).copied();
             self.begin("topic").field("name", name).field("partitions", count).flag("deleted", is_deleted);
+            self.flag("vanished", !is_deleted && info.is_none());
             self.maybe("replicas", info.map(|info| info.replicas)).maybe("min_isr", info.map(|info| info.min_isr));
             self.maybe("retention_ms", kept.ms).maybe("retention_bytes", kept.bytes);
             self.flag("compacted", tombstones_ms.is_some()).maybe("delete_retention_ms", tombstones_ms);
@@ -310,6 +313,13 @@ impl Writer<'_> {
             for (at_ns, below) in &facts.cleanings {
                 self.begin("compaction").partition(partition).field("below", below.0).field("at_ns", *at_ns).done()?;
             }
+            for MissingPremise { premise, offsets } in &facts.missing_premises {
+                self.begin("missing_premise").partition(partition).field("premise", word_of(&PREMISES, *premise));
+                if *offsets != MissingPremise::ALL_OFFSETS {
+                    self.field("from", offsets.start.0).field("to", offsets.end.0);
+                }
+                self.done()?;
+            }
             for (offset, upset) in &facts.lost_markers {
                 self.begin("lost_marker").partition(partition).field("offset", offset.0);
                 self.field("producer", upset.producer).field("at_ns", upset.at_ns).done()?;
@@ -405,7 +415,10 @@ impl Writer<'_> {
             self.begin("unbootable").field("node", node.0).done()?;
         }
         for stuck in &run.stuck {
-            self.begin("stuck").field("class", word_of(&CLASSES, stuck.class)).flag("allowed", stuck.allowed);
+            self.begin("stuck").flag("allowed", stuck.allowed);
+            if stuck.class != StuckClass::Bug {
+                self.field("class", word_of(&CLASSES, stuck.class));
+            }
             if let Some(partition) = &stuck.partition {
                 self.partition(partition);
             }

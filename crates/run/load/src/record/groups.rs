@@ -1,11 +1,16 @@
 //! What the members of groups do, and whether their groups are whole.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use check::premise::Reason;
 use history::{ClientId, GroupAct, GroupStep, History, PartitionIndex};
+use protocol::ErrorCode;
 use protocol::run_time::Time;
 
 use crate::record::state::{Ownership, Recorder};
+
+const REFUSED_LATELY: Duration = Duration::from_secs(2);
 
 impl Recorder {
     /// A member is about to send this commit. It stays without an outcome unless a step follows that has one.
@@ -35,6 +40,10 @@ impl Recorder {
                 }
                 GroupAct::Assigned { partitions, .. } => {
                     state.owned.extend(partitions.iter().map(|(partition, _)| own(partition)));
+                    state.refused.remove(&step.client_id());
+                }
+                GroupAct::Failed(code) if Reason::of_refusal(ErrorCode::from_code(*code)).is_some() => {
+                    state.refused.insert(step.client_id(), Time(step.at_ns));
                 }
                 GroupAct::Revoked(list) | GroupAct::Lost(list) => {
                     for partition in list {
@@ -50,17 +59,38 @@ impl Recorder {
 
     /// Whether every partition of each group has an owner, and every member has been heard lately.
     pub fn are_groups_whole(&self, now_ns: u64) -> bool {
+        self.are_groups_whole_without(Time(now_ns), &BTreeMap::new())
+    }
+
+    /// The same without the members that the rights or settings of the cluster keep out. Waiting does not help them.
+    pub fn are_admitted_groups_whole(&self, now: Time) -> bool {
+        let refused = self.with(|state| state.refused.clone());
+        self.are_groups_whole_without(now, &refused)
+    }
+
+    fn are_groups_whole_without(&self, now: Time, refused: &BTreeMap<ClientId, Time>) -> bool {
         self.with(|state| {
             let History { loads, partitions, .. } = &state.history;
+            // By load.
+            let mut has_refused = vec![false; loads.len()];
+            let mut has_admitted = vec![false; loads.len()];
             for (member, heard_at) in &state.heard {
                 let load = usize::from(member.load);
                 let session = Duration::from_nanos(loads[load].group.as_ref().map_or(0, |group| group.session_ns));
-                if !state.paused[load] && !state.absent.contains(member) && *heard_at + session / 2 <= Time(now_ns) {
+                if state.paused[load] || state.absent.contains(member) {
+                    continue;
+                }
+                // A member that is still refused asks again and again.
+                if refused.get(member).is_some_and(|at| now < *at + REFUSED_LATELY) {
+                    has_refused[load] = true;
+                } else if *heard_at + session / 2 <= now {
                     return false;
+                } else {
+                    has_admitted[load] = true;
                 }
             }
             for (index, load) in loads.iter().enumerate() {
-                if load.group.is_none() || state.paused[index] {
+                if load.group.is_none() || state.paused[index] || has_refused[index] && !has_admitted[index] {
                     continue;
                 }
                 for ((number, partition), gone) in (0u32..).zip(partitions).zip(&state.gone) {

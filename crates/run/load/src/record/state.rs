@@ -58,6 +58,8 @@ pub(super) struct RecorderState {
     pub groups_ended: bool,
     /// When each member was last certainly in its group.
     pub heard: BTreeMap<ClientId, Time>,
+    /// When the rights or settings of the cluster last kept each member out, if it has got no assignment since.
+    pub refused: BTreeMap<ClientId, Time>,
     /// By member: the commit that has no outcome yet, with its generation.
     pub committing: BTreeMap<ClientId, (i32, GroupAct)>,
     pub owned: BTreeSet<Ownership>,

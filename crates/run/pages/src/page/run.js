@@ -149,6 +149,10 @@ function checks(result) {
   const order = ["violated", "held", "nothing-to-judge", "not-judged"];
   /** @type {[string, number, string][]} */
   const excused = data.result.usage.excused ?? [];
+  /** @type {Row[]} */
+  const notJudged = data.result.usage.not_judged ?? [];
+  // Results of earlier releases have the class `bug` without a broken check.
+  const isBroken = result.checks.some((row) => row.outcome === "violated" && !row.allowed);
   return [
     table("", order.flatMap((outcome) => result.checks.filter((row) => row.outcome === outcome)), 4, [
       ["check", "One promise of Kafka's, with its id in the manual", (row) => html("span", {}, row.slug, toned(` ${row.id}`, "dim"))],
@@ -160,6 +164,11 @@ function checks(result) {
       ["excused", "The items that an observed event excuses, by reason. They are not among the judged ones", (row) =>
         excuses(excused.filter(([slug]) => slug === row.slug).map(([, items, why]) => ({ items, why })))],
     ]),
+    table("Not judged", notJudged, 2, [
+      ["check", "The cluster was not seen to make its promise for these items", (row) => row.slug],
+      ["why", "The premise that is missing", (row) => row.why],
+      ["items", "How many items", (row) => count(row.items)],
+    ]),
     table("Processes that ended by themselves", [...result.crashes, ...result.stops], 3, [
       ["host", "Where the process ran", (row) => row.host],
       ["verdict", "A process may stop if its disk fails", (row) => (result.crashes.includes(row) ? toned("crash", "bad") : "allowed")],
@@ -168,7 +177,7 @@ function checks(result) {
     ]),
     table("Not recovered", result.stuck, 2, [
       ["what", "What did not serve again in time", (row) => row.partition ?? "the cluster"],
-      ["why", "The class of the cause, and the cause", (row) => `${row.class}${row.allowed ? " (allowed)" : ""}: ${row.why}`],
+      ["why", "The class of the cause, and the cause", (row) => `${row.class === "bug" && !isBroken ? "no cause was seen" : row.class}${row.allowed ? " (allowed)" : ""}: ${row.why}`],
     ]),
   ];
 }

@@ -1,11 +1,12 @@
 //! Faults that change the run's own topics. The changes of one topic are made one after the other.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use audit::topics::Topics;
 use client::{Admin, AdminError, NewTopic};
+use history::History;
 use load::administrator::{TopicRequest, carry_out};
 use load::record::Recorder;
 use load::topics::new_topic;
@@ -48,6 +49,8 @@ struct State {
     queues: BTreeMap<Str, Vec<Arc<Change>>>,
     /// The faults whose changes are made or refused.
     finished: Vec<ChangeOutcome>,
+    /// The topics whose deletion the run has ordered, as the history calls them.
+    deleted: BTreeSet<Str>,
 }
 
 #[derive(Clone)]
@@ -77,6 +80,14 @@ impl Changes {
         lock(&self.state).queues.values().any(|queue| !queue.is_empty())
     }
 
+    /// Marks what the run has deleted. Clients may learn of a topic only after its deletion was ordered.
+    pub fn mark_deleted(&self, history: &mut History) {
+        let state = lock(&self.state);
+        for (partition, is_gone) in history.partitions.iter().zip(&mut history.gone) {
+            *is_gone |= state.deleted.contains(&partition.topic);
+        }
+    }
+
     pub fn take_finished(&self) -> Vec<ChangeOutcome> {
         std::mem::take(&mut lock(&self.state).finished)
     }
@@ -103,7 +114,9 @@ impl Changes {
         let numbers = || present().map(|known| known.partitions.keys().copied().collect::<Vec<i32>>());
         let delete = || {
             self.recorder.forget(name, self.admin.cluster().env().mono().0);
-            known.map(|known| TopicRequest::Delete(known.id))
+            let id = known?.id;
+            lock(&self.state).deleted.insert(self.ids.checker_name(name, id));
+            Some(TopicRequest::Delete(id))
         };
         let create = || topic.as_ref().map(|topic| TopicRequest::Create(new_topic(topic)));
         let brokers: Vec<NodeId> = metadata.brokers.keys().copied().collect();

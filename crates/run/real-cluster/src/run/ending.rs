@@ -101,7 +101,7 @@ impl Ending for Recovering<'_, '_> {
 
     async fn await_groups(&mut self) -> Result<(), Halt> {
         let bound = Duration::from_nanos(timers::group_bound(self.cluster.plan));
-        self.cluster.wait_for(bound, |cluster| cluster.recorder.are_groups_whole(cluster.now().0)).await
+        self.cluster.wait_for(bound, |cluster| cluster.recorder.are_admitted_groups_whole(cluster.now())).await
     }
 
     async fn describe_groups(&mut self) -> Vec<GroupEnd> {

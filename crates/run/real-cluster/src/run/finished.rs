@@ -13,7 +13,7 @@ use protocol::TopicPartition;
 use protocol::run_time::{Time, nanos};
 use report::conclusion::{self, Course};
 use report::measure::Logs;
-use report::{CheckOutcome, CheckRow, EventCount, Excuse, RunResult, WorkRow, check_rows};
+use report::{CheckOutcome, CheckRow, EventCount, RunResult, WorkRow, check_rows};
 use runtime::lock;
 use scenario::Scenario;
 
@@ -50,6 +50,8 @@ pub struct Finished {
     loads_ended: Time,
     ended: Time,
     cpu_time: CpuTime,
+    /// What the topics have shown of their settings, in words.
+    topics_note: String,
 }
 
 /// What a result does not have.
@@ -97,6 +99,7 @@ impl Finished {
             loads_ended,
             ended,
             cpu_time: target.state.cpu_time,
+            topics_note: target.settings.note(target.plan),
         }
     }
 
@@ -108,6 +111,11 @@ impl Finished {
         result.happened = self.view.counts(origin, self.loads_ended).into_iter().map(EventCount::from).collect();
         result.virtual_ns = self.ended.0;
         result.exchanges = Some(self.exchanges);
+        if let Some(real) = &mut result.real
+            && !self.topics_note.is_empty()
+        {
+            real.notes.push(("topics".to_owned(), self.topics_note));
+        }
         for (of, cpu_time) in [("nodes", self.cpu_time.nodes), ("clients", self.cpu_time.clients)] {
             if !cpu_time.is_zero() {
                 let mut row = WorkRow::default();
@@ -228,14 +236,23 @@ fn add_checks(
     result.checks = check_rows(found, events, safety, &result.allowed);
     for check in CHECKS.iter().filter(|check| findings.checks.iter().all(|it| it.id != check.id)) {
         if concerns(check.id) || is_named(check.slug) {
-            let outcome =
-                CheckOutcome::NotJudged { why: "what the clients of this run saw does not decide it".to_owned() };
+            let why = if findings.checks.is_empty() {
+                "the records were not read back"
+            } else {
+                "what the clients of this run saw does not decide it"
+            };
+            let outcome = CheckOutcome::NotJudged { why: why.to_owned() };
             result.checks.push(CheckRow { id: check.id.to_owned(), slug: check.slug.to_owned(), outcome });
         }
     }
     for &(slug, items, why) in &findings.excused {
         if report::is_wanted(safety, slug) {
-            result.excused.push(Excuse::new(slug, items, why));
+            result.set_aside(slug, items, why);
+        }
+    }
+    for row in &findings.not_judged {
+        if report::is_wanted(safety, row.slug) {
+            result.set_aside(row.slug, row.items, row.reason.why);
         }
     }
     if let Some(partition) = findings.unread.first() {

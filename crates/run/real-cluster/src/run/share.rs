@@ -7,7 +7,7 @@ use protocol::run_time::Time;
 use report::conclusion::Course;
 use report::measure::{FaultSpan, Window};
 use report::played::{PlayedFault, spans};
-use report::{CheckOutcome, CheckRow, Excuse, ReachRow, RunResult};
+use report::{CheckOutcome, CheckRow, Excuse, NotJudged, ReachRow, RunResult};
 use scenario::{Scenario, Sides};
 use serde::{Deserialize, Serialize};
 
@@ -19,6 +19,8 @@ pub struct Share {
     counts: Counts,
     checks: Vec<CheckRow>,
     excused: Vec<Excuse>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    not_judged: Vec<NotJudged>,
     #[serde(rename = "misses")]
     inconclusive_reasons: Vec<String>,
     windows: Vec<Window>,
@@ -46,6 +48,7 @@ impl Share {
             counts,
             checks: result.checks.clone(),
             excused: result.excused.clone(),
+            not_judged: result.not_judged.clone(),
             inconclusive_reasons,
             windows: course.windows.to_vec(),
             faults: spans(course.faults),
@@ -81,6 +84,7 @@ impl Share {
         }
         self.counts.add(&other.counts);
         self.excused.extend(other.excused);
+        self.not_judged.extend(other.not_judged);
         let mut new_reasons = other.inconclusive_reasons;
         new_reasons.retain(|reason| !self.inconclusive_reasons.contains(reason));
         self.inconclusive_reasons.extend(new_reasons);
@@ -105,10 +109,10 @@ impl Share {
         result.virtual_ns = self.end_ns;
         result.exchanges = self.exchanges;
         for excuse in self.excused {
-            match result.excused.iter_mut().find(|own| own.slug == excuse.slug && own.why == excuse.why) {
-                Some(own) => own.items += excuse.items,
-                None => result.excused.push(excuse),
-            }
+            result.set_aside(&excuse.slug, excuse.items, &excuse.why);
+        }
+        for row in self.not_judged {
+            result.set_aside(&row.slug, row.items, &row.why);
         }
         let mut view = ClusterView::default();
         self.events.sort_by_key(|(at_ns, _)| *at_ns);

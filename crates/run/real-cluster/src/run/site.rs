@@ -29,6 +29,8 @@ pub(crate) struct Site {
     pub is_interrupted: Option<fn() -> bool>,
     /// When the phases begin, if not at once.
     pub start_at: Option<Timestamp>,
+    /// The properties that a broker of others has shown. `None` for our own brokers, which have those of the plan.
+    pub shown_properties: Option<BTreeMap<String, String>>,
 }
 
 impl Site {

@@ -32,6 +32,8 @@ use super::error::{Halt, RunError, StopReason};
 use super::finished::{Finished, Records};
 use super::machines::Machines;
 use super::observer::{Observer, with_short_timeouts};
+use super::premises::Premises;
+use super::settings::Settings;
 use super::site::Site;
 use super::target::{FaultState, RealCluster, TIMEOUT};
 use player::Target;
@@ -92,6 +94,7 @@ pub(crate) async fn play(
         view: Arc::new(Mutex::new(ClusterView::default())),
         offered: Box::new(move || offered.bytes_offered()),
         state,
+        settings: Settings::default(),
         recorder,
     };
     let played = target.play(&admin, &ids, is_judged).await;
@@ -114,7 +117,7 @@ impl RealCluster<'_> {
                     && matches!(it.order, TopicOrder::DeleteRecords { .. } | TopicOrder::AlterConfig(_)))
             })
         };
-        let whole = setup(self.plan);
+        let whole = setup(&self.settings.applied_to(self.plan));
         let expires = |topic: &str| whole.kept.get(topic).is_some_and(Retention::may_act);
         let mut shrinking: Vec<TopicPartition> = Vec::new();
         // The generator follows the starts itself, and a shard may meet the faults of the first one.
@@ -187,6 +190,7 @@ impl RealCluster<'_> {
         // A leader answers only once it has opened its log.
         let partitions: Vec<TopicPartition> = setup(self.real).partitions().collect();
         load::read_back::ends(admin, &partitions, env.mono() + TIMEOUT).await;
+        self.settings = Settings::read(admin, self.plan, self.site).await;
         self.observe(ids);
         // A follower that asked before its leader was ready waits for a back-off. Simulated phases begin later, too.
         let back_off = if brokers > 1 { timers::ms(self.plan, "replica.fetch.backoff.ms") } else { 0 };
@@ -220,8 +224,9 @@ impl RealCluster<'_> {
                 world::stream(self.seed, &name.replace(self.site.names.prefix(), ""))
             }
         };
+        let shown_plan = self.settings.applied_to(self.plan);
         let loads = Loads {
-            scenario: self.real,
+            scenario: &self.site.names.real_plan(&shown_plan),
             recorder: &self.recorder,
             producers: &RunningProducers::default(),
             bootstrap: &self.site.bootstrap(),
@@ -254,7 +259,7 @@ impl RealCluster<'_> {
         }
 
         let mut run = Run::default();
-        run.setup = setup(self.plan);
+        run.setup = setup(&shown_plan);
         run.loads_ended_ns = self.recorder.ended_ns().unwrap_or(0);
         let ended = if is_judged {
             self.end(&mut run, admin, ids).await
@@ -268,10 +273,16 @@ impl RealCluster<'_> {
         env.sleep(TICK).await;
         let pending = self.recorder.pending();
         *run.history.to_mut() = self.recorder.take();
+        self.changes.mark_deleted(run.history.to_mut());
         run.ended_ns = self.now().0;
         self.site.names.show(&mut run);
+        self.premises().add_to(&mut run);
         lock(&self.view).add_rebalances(&run.history, self.plan, &self.timeline.windows);
         Ok(Records::Each { run: Box::new(run), pending, is_read, epoch_starts })
+    }
+
+    fn premises(&self) -> Premises {
+        Premises::of(self.plan, &self.settings, &lock(&self.view).milestones)
     }
 
     /// If a record was sent with acks=1: where the leader epochs began, by the partitions of the history.
@@ -315,6 +326,7 @@ impl RealCluster<'_> {
         let (mut counts, findings) = match finished {
             Some((mut counts, mut runs)) => {
                 names.show_runs(&mut runs);
+                self.premises().add_to_runs(&mut runs);
                 let (findings, lost) = check::runs::judge(&runs);
                 counts.lost = lost;
                 (counts, findings)

@@ -22,6 +22,7 @@ use super::error::{Halt, RunError, StopReason};
 use super::links::Rule;
 use super::machines::{CpuTime, Machines, Node, Step};
 use super::means::{Means, word_of};
+use super::settings::Settings;
 use super::site::Site;
 use player::Timeline;
 use player::faults::{self, TICK};
@@ -69,6 +70,8 @@ pub(super) struct RealCluster<'a> {
     /// The bytes that the loads have offered.
     pub offered: Box<dyn Fn() -> u64>,
     pub state: FaultState,
+    /// They are read when the topics have been created.
+    pub settings: Settings,
 }
 
 /// The state of faults and meters.

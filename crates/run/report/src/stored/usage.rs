@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::excuse::Excuse;
 use crate::measure::Delivery;
+use crate::not_judged::NotJudged;
 use crate::programs::ProgramRow;
 use crate::real_target::RealTarget;
 use crate::result::RunResult;
@@ -33,6 +34,8 @@ pub struct StoredUsage {
     pub delivery: Option<Delivery>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub excused: Vec<Excuse>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_judged: Vec<NotJudged>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub users: Vec<UserRow>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -72,6 +75,7 @@ impl From<&RunResult> for StoredUsage {
             happened: result.happened.iter().map(|count| (count.event.to_owned(), count.times)).collect(),
             delivery: Some(result.delivery.clone()),
             excused: result.excused.clone(),
+            not_judged: result.not_judged.clone(),
             users: result.users.clone(),
             themes: result.themes.clone(),
             is_plant_unreached: result.is_plant_unreached,

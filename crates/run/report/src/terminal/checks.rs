@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::excuse::Excuse;
 use crate::format::{count, words_of, wrap};
+use crate::not_judged::NotJudged;
 use crate::result::{CheckOutcome, CheckRow};
 use crate::terminal::page::{Style, WIDTH, push, table};
 
@@ -21,6 +22,7 @@ struct Held<'a> {
 pub(super) struct Checks<'a> {
     pub rows: &'a [CheckRow],
     pub excused: &'a [Excuse],
+    pub not_judged: &'a [NotJudged],
 }
 
 impl Checks<'_> {
@@ -38,6 +40,26 @@ impl Checks<'_> {
             _ => None,
         });
         idle.partition(|(slug, _)| self.excused.iter().any(|excuse| excuse.slug == *slug))
+    }
+
+    /// The checks that judged nothing for want of a premise or a request: each reason with its slugs.
+    fn left_out(&self) -> BTreeMap<&str, Vec<&str>> {
+        let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        for row in self.rows {
+            if let CheckOutcome::NotJudged { why } = &row.outcome {
+                by_reason.entry(why).or_default().push(&row.slug);
+            }
+        }
+        by_reason
+    }
+
+    /// The items that lack a premise.
+    fn list_not_judged(&self, out: &mut String) {
+        for row in self.not_judged {
+            for line in wrap("  unjudged ", &words_of(&row.to_string()), " ", WIDTH) {
+                push(out, &line);
+            }
+        }
     }
 
     /// The counts in a line, and the broken promises. `is_listed`: whether [`Self::list`] follows.
@@ -58,6 +80,10 @@ impl Checks<'_> {
                 text.push_str(&format!("; {} {what}", checks.len()));
             }
         }
+        let left_out: usize = self.left_out().values().map(Vec::len).sum();
+        if left_out > 0 {
+            text.push_str(&format!("; {left_out} not judged"));
+        }
         text.push_str(if is_listed { "" } else { " (-v lists all)" });
         for line in wrap("  checks   ", &words_of(&text), " ", WIDTH) {
             push(out, &line);
@@ -69,7 +95,11 @@ impl Checks<'_> {
                 push(out, &style.bad(&line));
             }
         }
-        if is_listed || self.excused.is_empty() {
+        if is_listed {
+            return;
+        }
+        self.list_not_judged(out);
+        if self.excused.is_empty() {
             return;
         }
         let mut by_check: BTreeMap<&str, u64> = BTreeMap::new();
@@ -98,6 +128,14 @@ impl Checks<'_> {
         for Excuse { slug, items, why } in self.excused {
             for line in wrap("  excused  ", &words_of(&format!("{slug}: {}, as {why}", count(*items))), " ", WIDTH) {
                 push(out, &line);
+            }
+        }
+        self.list_not_judged(out);
+        for (why, slugs) in self.left_out() {
+            if self.not_judged.iter().all(|row| row.why != why) {
+                for line in wrap("  unjudged ", &words_of(&format!("{}: {why}", slugs.join(", "))), " ", WIDTH) {
+                    push(out, &style.dim(&line));
+                }
             }
         }
         let (mut told, empty) = self.idle();

@@ -5,6 +5,7 @@ use serde::Serialize;
 
 use crate::excuse::Excuse;
 use crate::format::{words_of, wrap};
+use crate::not_judged::{NotJudged, obstacles};
 use crate::result::{CheckOutcome, CheckRow, Verdict};
 use crate::story::check_rows;
 use crate::terminal::checks::Checks;
@@ -25,20 +26,26 @@ pub struct Judged {
     pub excused: Vec<Excuse>,
     /// The partitions with acknowledged records that were not read back.
     pub unread: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub not_judged: Vec<NotJudged>,
 }
 
 impl Judged {
     pub fn of(findings: Findings) -> Self {
         let unread: Vec<String> = findings.unread.iter().map(ToString::to_string).collect();
+        let not_judged: Vec<_> =
+            findings.not_judged.iter().map(|it| NotJudged::new(it.slug, it.items, it.reason)).collect();
+        let doubts = obstacles(&not_judged, &[]);
         let (verdict, why) = match findings.broken().count() {
             1 => (Verdict::Safety, "1 promise broken".to_owned()),
             broken @ 2.. => (Verdict::Safety, format!("{broken} promises broken")),
             _ if findings.passed() => (Verdict::Pass, "black-box checks only".to_owned()),
+            _ if !doubts.is_empty() => (Verdict::Inconclusive, doubts.join("; ")),
             _ if unread.is_empty() => (Verdict::Inconclusive, "nothing was judged".to_owned()),
             _ => (Verdict::Inconclusive, "acknowledged records were not read back".to_owned()),
         };
         let excused = findings.excused.iter().map(|&(slug, items, why)| Excuse::new(slug, items, why)).collect();
-        Self { verdict, why, checks: check_rows(findings.checks, &[], &[], &[]), excused, unread }
+        Self { verdict, why, checks: check_rows(findings.checks, &[], &[], &[]), excused, unread, not_judged }
     }
 
     /// Each broken promise with its evidence, what held, and the verdict on `subject` as the last line.
@@ -50,7 +57,7 @@ impl Judged {
                 push(&mut out, "");
             }
         }
-        let checks = Checks { rows: &self.checks, excused: &self.excused };
+        let checks = Checks { rows: &self.checks, excused: &self.excused, not_judged: &self.not_judged };
         checks.list(&mut out, style);
         checks.brief(&mut out, style, true);
         if !self.unread.is_empty() {

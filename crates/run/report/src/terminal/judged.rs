@@ -82,8 +82,8 @@ pub(super) fn stuck(out: &mut String, result: &RunResult, style: Style) {
         let allowed = if row.allowed { " (allowed)" } else { "" };
         let whom = row.partition.as_deref().unwrap_or("the cluster");
         let when = if row.phase == "core" { " in the core" } else { "" };
-        // Only a broken check shows a bug.
-        let class = if row.class == "bug" && result.violation().is_none() { "no cause was seen" } else { &row.class };
+        // Results of earlier releases have `bug` without a broken check.
+        let class = row.class_given(result.violation().is_some());
         let words = words_of(&format!("{whom}{when} — {class}{allowed}: {}", row.why));
         for line in wrap("  stuck    ", &words, " ", WIDTH) {
             push(out, &if row.allowed { line } else { style.bad(&line) });

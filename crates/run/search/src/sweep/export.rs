@@ -82,9 +82,12 @@ pub fn junit<'a>(
 ) -> Vec<u8> {
     let mut suite = TestSuite::new(scenario);
     let mut total = Duration::ZERO;
-    let mut add = |name: &str, time: Duration, status: TestCaseStatus| {
+    let mut add = |name: &str, time: Duration, status: TestCaseStatus, not_judged: &[String]| {
         let mut case = TestCase::new(name, status);
         case.set_classname(scenario).set_time(time);
+        if !not_judged.is_empty() {
+            case.set_system_out(legal(&format!("not judged: {}", not_judged.join("\nnot judged: "))));
+        }
         suite.add_test_case(case);
         total += time;
     };
@@ -95,12 +98,13 @@ pub fn junit<'a>(
             SweepVerdict::Pass => TestCaseStatus::success(),
             _ => not_passed(verdict.name(), why, format!("{}\n{command}", story.trim_end()).trim()),
         };
-        add(&name, Duration::from_millis(wall_ms.unwrap_or(0)), status);
+        let not_judged = line.as_ref().map_or(&[][..], |line| &line.not_judged);
+        add(&name, Duration::from_millis(wall_ms.unwrap_or(0)), status, not_judged);
     }
     if !incomplete.is_empty() {
         let message = incomplete.join("; ");
         let description = format!("{message}\n{command}");
-        add("the whole sweep", Duration::ZERO, not_passed("incomplete", &message, &description));
+        add("the whole sweep", Duration::ZERO, not_passed("incomplete", &message, &description), &[]);
     }
     suite.set_time(total);
     let mut report = Report::new("simctl");
@@ -154,6 +158,14 @@ mod tests {
         assert_eq!(json["runs"][0]["wall_ms"], 1_500);
         assert_eq!(json["failures"][0]["seed"], 2);
         assert_eq!(json["failures"][1]["verdict"], "hung");
+    }
+
+    #[test]
+    fn junit_says_what_a_run_that_passed_has_not_judged() {
+        let mut record = runs()[0].clone();
+        record.line = Some(crate::line::Line { not_judged: vec!["stalled: it left".to_owned()], ..Default::default() });
+        let xml = String::from_utf8(junit("echo", [("seed 1".to_owned(), &record)], &[], "")).unwrap();
+        assert!(xml.contains("<system-out>not judged: stalled: it left</system-out>"), "{xml}");
     }
 
     #[test]

@@ -12,7 +12,7 @@ use protocol::TopicPartition;
 use protocol::run_time::nanos;
 use report::played::spans;
 use report::users::UserRow;
-use report::{Excuse, ReachRow, check_rows};
+use report::{ReachRow, check_rows};
 use runtime::lock;
 use scenario::timers;
 
@@ -83,11 +83,15 @@ impl Stage<'_> {
         result.users = UserRow::all(scenario, &checkers);
         for audit::ExcusedItems { slug, items, why, .. } in audit::excused(&checkers) {
             if report::is_wanted(safety, slug) {
-                result.excused.push(Excuse::new(slug, items, why));
+                result.set_aside(slug, items, why);
             }
         }
         let in_core = end.core.iter().flat_map(|core| &core.stuck);
         result.stuck = in_core.chain(&end.stuck).map(Into::into).collect();
+        let has_broken_check = result.violation().is_some();
+        for row in &mut result.stuck {
+            row.class = row.class_given(has_broken_check).to_owned();
+        }
         result.losses = end.losses.iter().map(Into::into).collect();
         drop(watch);
 

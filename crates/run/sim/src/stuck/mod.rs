@@ -1,10 +1,11 @@
-//! Classifies partitions that did not recover: by a reason that the fault budget or the scenario may allow, or as a
-//! bug.
+//! Classifies partitions that did not recover: by a reason that the fault budget or the scenario may allow, or as
+//! unexplained.
 //!
 //! A class follows from facts about the nodes. `no quorum`: fewer voters than a majority can act. `no eligible
 //! leader`: every member of the last in-sync replicas is frozen, down, or lost its data. `rotten data`: bytes on a
 //! disk have changed where they are needed. `overload`: a link or machine that it depends on was full before any
-//! fault. If none of these applies, the class is `bug`.
+//! fault. If none of these applies, the class is `bug`, which a report says only if a check is broken. Otherwise it
+//! says `no cause was seen`.
 
 use std::collections::BTreeSet;
 

@@ -123,8 +123,8 @@ impl Lineage {
         has_copied
     }
 
-    /// Tells `visit` of each copy and compaction of an offset in order of time, and whether its node may lack the record
-    /// then. Only compactions count of logs that had the `later` record.
+    /// Tells `visit` of each copy and compaction of an offset in order of time, and whether its node may lack the
+    /// record then. Only compactions count of logs that had the `later` record.
     fn follow_gaps(&self, offset: Offset, later: Stamp, mut visit: impl FnMut(&NodeGaps, bool)) {
         // A response may arrive when its sender has another log, so no node leaves this set.
         let mut have_lacked = BTreeSet::<NodeId>::new();

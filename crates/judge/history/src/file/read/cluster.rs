@@ -56,7 +56,10 @@ pub fn topic(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let setup = &mut reader.run.setup;
     let replicas = fields.maybe("replicas", |field| field.within(1..=i16::MAX.into()))?.unwrap_or(1);
     let min_isr = fields.maybe("min_isr", |field| field.within(1..=i32::MAX.into()))?.unwrap_or(1);
-    setup.topics.extend((!is_deleted).then(|| TopicInfo { name: name.to_string(), partitions, replicas, min_isr }));
+    let has_vanished = fields.flag("vanished")?;
+    if !is_deleted && !has_vanished {
+        setup.topics.push(TopicInfo { name: name.to_string(), partitions, replicas, min_isr });
+    }
     let ms = fields.limit("retention_ms")?;
     let kept = Retention { ms, bytes: fields.limit("retention_bytes")? };
     let tombstones_ms = fields.maybe("delete_retention_ms", Field::amount)?.unwrap_or(TOMBSTONES_MS);

@@ -4,8 +4,9 @@ use protocol::{LeaderEpoch, NodeId};
 
 use super::state::{Reader, any_partition};
 use crate::file::fields::{Field, Fields, Read};
-use crate::file::words::FORGETTINGS;
+use crate::file::words::{FORGETTINGS, PREMISES};
 use crate::log_facts::{ForgottenProducer, LogFacts, LogStart, LossyElection, PartitionFacts, WrongClock};
+use crate::premises::MissingPremise;
 
 /// The facts of the line's partition.
 fn facts<'r>(reader: &'r mut Reader, fields: &Fields<'_>) -> Read<&'r mut PartitionFacts> {
@@ -60,6 +61,14 @@ pub fn compaction(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
 pub fn deleted(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     let record = (fields.need("offset")?.offset()?, reader.value(fields)?);
     facts(reader, fields)?.deleted.push(record);
+    Ok(())
+}
+
+pub fn missing_premise(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
+    let premise = fields.need("premise")?.word(&PREMISES)?;
+    let from = fields.maybe("from", Field::offset)?.unwrap_or(MissingPremise::ALL_OFFSETS.start);
+    let to = fields.maybe("to", Field::offset)?.unwrap_or(MissingPremise::ALL_OFFSETS.end);
+    facts(reader, fields)?.missing_premises.push(MissingPremise::new(premise, from..to));
     Ok(())
 }
 

@@ -66,6 +66,7 @@ pub(super) const TYPES: &[(&str, Line)] = &[
     ("compaction", logs::compaction),
     ("lost_marker", coordinators::lost_marker),
     ("deleted_record", logs::deleted),
+    ("missing_premise", logs::missing_premise),
     ("wrong_clock", logs::wrong_clock),
     ("loss", cluster::loss),
     ("crash", cluster::crash),

@@ -1,0 +1,102 @@
+//! Why a check does not judge an item: the cluster was not seen to make the promise.
+//!
+//! A check sets such an item aside in its [`Tally`](crate::Tally) as it does an excused one, with the sentence of a
+//! [`Reason`]. Reports list it as not judged. To add a premise, add its reason to [`REASONS`] and to docs/targets.md.
+
+use history::{Premise, Run};
+use protocol::{ErrorCode, TopicPartition};
+
+/// A reason for which items are not judged.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Reason {
+    /// The end of a sentence.
+    pub why: &'static str,
+    /// Whether such an item may be harm, like a record that is gone. Then its run does not pass.
+    pub prevents_pass: bool,
+}
+
+const fn harmless(why: &'static str) -> Reason {
+    Reason { why, prevents_pass: false }
+}
+
+const fn doubtful(why: &'static str) -> Reason {
+    Reason { why, prevents_pass: true }
+}
+
+const TIMESTAMP_TYPE: Reason = harmless("the topic's message.timestamp.type is not known");
+const NEWEST_LOOKUP: Reason = harmless("a broker has no ListOffsets 7, which the lookup of the newest record needs");
+const RETENTION: Reason = doubtful("the record was deleted, and the topic's retention.bytes is not known");
+const CLEAN_ELECTIONS: Reason =
+    doubtful("a replica outside the ISR was elected, and unclean.leader.election.enable is not known to be false");
+const SEVERAL_COPIES: Reason =
+    doubtful("a leader was elected after the ISR had one member, and min.insync.replicas is not known");
+const ENOUGH_REPLICAS: Reason = doubtful("the ISR lacked a replica, and min.insync.replicas is not known");
+const NO_GROUP_RIGHT: Reason = doubtful("the members were refused with GROUP_AUTHORIZATION_FAILED");
+const NO_TOPIC_RIGHT: Reason = doubtful("the members were refused with TOPIC_AUTHORIZATION_FAILED");
+const SESSION: Reason =
+    doubtful("the members were refused with INVALID_SESSION_TIMEOUT (see group.min.session.timeout.ms and its max)");
+const GROUP_SIZE: Reason = doubtful("the members were refused with GROUP_MAX_SIZE_REACHED");
+const GROUP_PROTOCOL: Reason = doubtful("the members were refused with UNSUPPORTED_VERSION");
+const ASSIGNOR: Reason = doubtful("the members were refused with UNSUPPORTED_ASSIGNOR");
+pub(crate) const NO_READ_RIGHT: Reason = doubtful("the read-back was refused with TOPIC_AUTHORIZATION_FAILED");
+
+/// All reasons.
+pub const REASONS: &[Reason] = &[
+    TIMESTAMP_TYPE,
+    NEWEST_LOOKUP,
+    RETENTION,
+    CLEAN_ELECTIONS,
+    SEVERAL_COPIES,
+    ENOUGH_REPLICAS,
+    NO_GROUP_RIGHT,
+    NO_TOPIC_RIGHT,
+    SESSION,
+    GROUP_SIZE,
+    GROUP_PROTOCOL,
+    ASSIGNOR,
+    NO_READ_RIGHT,
+];
+
+impl Reason {
+    /// The reason with this sentence. `None` for that of an excuse.
+    pub fn named(why: &str) -> Option<Self> {
+        REASONS.iter().find(|reason| reason.why == why).copied()
+    }
+
+    /// The reason for the items that need a missing premise.
+    pub const fn without(premise: Premise) -> Self {
+        match premise {
+            Premise::TimestampType => TIMESTAMP_TYPE,
+            Premise::NewestLookup => NEWEST_LOOKUP,
+            Premise::Retention => RETENTION,
+            Premise::CleanElections => CLEAN_ELECTIONS,
+            Premise::SeveralCopies => SEVERAL_COPIES,
+            Premise::EnoughReplicas => ENOUGH_REPLICAS,
+        }
+    }
+
+    /// If a group refuses a member with this error because of the cluster's rights or settings: the reason.
+    pub const fn of_refusal(error: ErrorCode) -> Option<Self> {
+        match error {
+            ErrorCode::GroupAuthorizationFailed => Some(NO_GROUP_RIGHT),
+            ErrorCode::TopicAuthorizationFailed => Some(NO_TOPIC_RIGHT),
+            ErrorCode::InvalidSessionTimeout => Some(SESSION),
+            ErrorCode::GroupMaxSizeReached => Some(GROUP_SIZE),
+            ErrorCode::UnsupportedVersion => Some(GROUP_PROTOCOL),
+            ErrorCode::UnsupportedAssignor => Some(ASSIGNOR),
+            _ => None,
+        }
+    }
+}
+
+/// Why an item of a partition that needs this premise is not judged. `None` if the premise is not missing.
+pub(crate) fn missing(run: &Run<'_>, partition: &TopicPartition, premise: Premise) -> Option<&'static str> {
+    let is_missing = run.log_facts.of(partition).missing_premises.iter().any(|it| it.premise == premise);
+    is_missing.then_some(Reason::without(premise).why)
+}
+
+/// Whether committed records may be lost without this premise.
+pub(crate) const fn guards_records(premise: Premise) -> bool {
+    matches!(premise, Premise::CleanElections | Premise::SeveralCopies)
+}

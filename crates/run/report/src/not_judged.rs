@@ -1,0 +1,66 @@
+//! Items that a check did not judge, because the target was not seen to make its promise.
+
+use std::fmt;
+
+use check::premise::Reason;
+use history::counted;
+use serde::{Deserialize, Serialize};
+
+/// The items of one check that lack one premise.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct NotJudged {
+    /// That of the check.
+    pub slug: String,
+    pub items: u64,
+    /// The end of a sentence.
+    pub why: String,
+    /// Whether such an item may be harm, like a record that is gone.
+    pub prevents_pass: bool,
+}
+
+impl NotJudged {
+    pub(crate) fn new(slug: &str, items: u64, reason: Reason) -> Self {
+        Self { slug: slug.to_owned(), items, why: reason.why.to_owned(), prevents_pass: reason.prevents_pass }
+    }
+}
+
+impl fmt::Display for NotJudged {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}, as {}", self.slug, counted(self.items, "item"), self.why)
+    }
+}
+
+/// A sentence for each reason that keeps a run from passing. The promises that are `allowed` to break need no proof.
+pub(crate) fn obstacles(rows: &[NotJudged], allowed: &[String]) -> Vec<String> {
+    let doubtful: Vec<&NotJudged> =
+        rows.iter().filter(|row| row.prevents_pass && !allowed.contains(&row.slug)).collect();
+    let mut sentences = Vec::new();
+    for row in &doubtful {
+        let slugs: Vec<&str> = doubtful.iter().filter(|it| it.why == row.why).map(|it| it.slug.as_str()).collect();
+        let sentence = format!("{} not judged: {}", slugs.join(", "), row.why);
+        if !sentences.contains(&sentence) {
+            sentences.push(sentence);
+        }
+    }
+    sentences
+}
+
+#[cfg(test)]
+mod tests {
+    use history::Premise;
+
+    use super::*;
+
+    #[test]
+    fn only_what_may_be_harm_and_is_not_allowed_keeps_a_run_from_passing() {
+        let retention = Reason::without(Premise::Retention);
+        let rows = [
+            NotJudged::new("timestamps", 9, Reason::without(Premise::TimestampType)),
+            NotJudged::new("acked-durable", 2, retention),
+            NotJudged::new("acks-one", 1, retention),
+        ];
+        assert_eq!(obstacles(&rows, &[]), [format!("acked-durable, acks-one not judged: {}", retention.why)]);
+        assert!(obstacles(&rows[..2], &["acked-durable".to_owned()]).is_empty());
+    }
+}
