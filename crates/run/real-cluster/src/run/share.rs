@@ -190,6 +190,7 @@ expect = {}"#;
             counts,
             checks: Vec::new(),
             excused: Vec::new(),
+            not_judged: Vec::new(),
             inconclusive_reasons: Vec::new(),
             windows: vec![
                 Window { name: "setup".to_owned(), start_ns: 0, end_ns: origin_ns, measured: false },
