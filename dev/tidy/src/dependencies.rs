@@ -109,8 +109,10 @@ const MAY_USE: &[(&str, &[&str])] = &[
         "explain",
         &[
             "audit",
+            "client",
             "history",
             "instrument",
+            "load",
             "program_host",
             "protocol",
             "report",

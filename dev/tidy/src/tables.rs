@@ -69,3 +69,17 @@ fn every_effect_is_used_by_a_driver() {
     let table = "crates/base/runtime/src/effect.rs";
     assert_same("runtime::effect::EFFECTS", &rows(&root().join(table), "effect("), &used("effect!(", table));
 }
+
+#[test]
+fn every_setting_of_a_timer_is_tried_by_the_tests_of_halving() {
+    let rows = rows(&root().join("crates/judge/explain/src/halving/tests.rs"), "named(");
+    let mut used = BTreeSet::new();
+    for (path, text) in all_rust() {
+        if path.starts_with(root().join("crates")) && !path.components().any(|it| it.as_os_str() == "tests") {
+            for arguments in without_tests(&text).split("Timer::of(").skip(1) {
+                used.extend(arguments.split('"').nth(1).map(str::to_owned));
+            }
+        }
+    }
+    assert_same("NAMED", &rows, &used);
+}

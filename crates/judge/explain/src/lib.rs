@@ -6,6 +6,7 @@
 
 pub mod diagnosis;
 pub mod focus;
+pub mod halving;
 pub mod journal;
 pub mod played;
 pub mod setting;

@@ -150,7 +150,7 @@ pub(super) fn distribution(text: &str, unit: Unit) -> Result<Quantiles, ParseErr
 }
 
 /// A distribution as [`distribution`] reads it.
-pub(super) fn show_distribution(table: &Quantiles, show: fn(u64) -> String) -> String {
+pub fn show_distribution(table: &Quantiles, show: fn(u64) -> String) -> String {
     let p50 = table.median();
     let p99 = table.at(990_000);
     if table.points().len() == 1 {

@@ -55,7 +55,7 @@ pub use fault::{
     Heal, MessageTerm, NetworkAction, ProcessAction, SecurityFault, Slower, Target, TopicAction, TopicOrder, Trigger,
     TriggerEvent, Until, Upgrade, forced_errors, is_here as fault_is_here, words as fault_words,
 };
-pub use formula::show_price;
+pub use formula::{show_distribution, show_price};
 pub use hardware::prices;
 pub use include::{Files, Setting};
 pub use model::chaos::{Chaos, ChaosWord};
@@ -78,7 +78,7 @@ pub use schema::json_schema;
 pub use scope::Scope;
 pub use slo::{Limit, Metric, Op, Placed, Slo, Statistic, When};
 pub use term::{LinkTerm, NodeTerm, Sides};
-pub use toml_text::quoted;
+pub use toml_text::{key as toml_key, quoted};
 pub use workload::is_workload;
 pub use world::Price;
 

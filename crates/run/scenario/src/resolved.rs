@@ -26,6 +26,11 @@ impl Scenario {
         out
     }
 
+    /// The value of `timeline.faults`, in one line.
+    pub fn resolved_faults(&self) -> String {
+        list(self.faults.iter().map(fault_line))
+    }
+
     fn write(&self, out: &mut String) -> std::fmt::Result {
         writeln!(out, "schema = {}", self.schema)?;
         writeln!(out, "name = {}", quoted(&self.name))?;

@@ -21,7 +21,7 @@ pub(super) fn list(items: impl Iterator<Item = String>) -> String {
 }
 
 /// A key, quoted if it needs that.
-pub(super) fn key(text: &str) -> String {
+pub fn key(text: &str) -> String {
     let bare =
         !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-');
     if bare { text.to_owned() } else { quoted(text) }

@@ -1,0 +1,135 @@
+//! The value that a setting has in a plan, and the word for `--set` that halves it.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use load::config::{config, config_of};
+use protocol::run_time::{MILLISECOND, SECOND, nanos};
+use scenario::units::show_duration;
+use scenario::{Load, Scenario, Work, node, show_distribution, toml_key};
+use world::Quantiles;
+
+use super::Unchangeable;
+use crate::setting::Setting;
+
+/// A setting at half of its value.
+pub(super) struct Halved {
+    /// The former value: a time in ns, or a count.
+    pub before: u64,
+    pub from: String,
+    pub to: String,
+    /// The word for `--set`.
+    pub set: String,
+}
+
+pub(super) fn halved(plan: &Scenario, setting: &Setting) -> Result<Halved, Unchangeable> {
+    match setting {
+        Setting::Node { property } => of_nodes(plan, property),
+        Setting::Load { load, key } => match plan.loads.iter().find(|known| known.name.value == *load) {
+            Some(load) => of_load(plan, load, key),
+            None => Err(Unchangeable::NotSettable),
+        },
+        Setting::Fault { label } => of_fault(plan, label),
+    }
+}
+
+/// Halves a time to a whole number of units. `set` gets that number.
+fn of_time(before: u64, unit: u64, set: impl FnOnce(u64) -> String) -> Result<Halved, Unchangeable> {
+    let units = before / unit / 2;
+    if units == 0 {
+        return Err(Unchangeable::TooSmall);
+    }
+    Ok(Halved { before, from: show_duration(before), to: show_duration(units * unit), set: set(units) })
+}
+
+/// The same for a key that takes a time with its unit.
+fn of_key(path: &str, before: u64) -> Result<Halved, Unchangeable> {
+    of_time(before, 1_000, |micros| format!("{path}={}", show_duration(micros * 1_000)))
+}
+
+fn of_nodes(plan: &Scenario, property: &str) -> Result<Halved, Unchangeable> {
+    let mut values = BTreeSet::new();
+    for host in plan.cluster.hosts() {
+        let mut properties = node::properties(plan, &host);
+        // The lifetimes that a world scales are not among the properties of a node.
+        if let Some(value) = plan.cluster.config.get(property) {
+            properties.entry(property.to_owned()).or_insert_with(|| value.clone());
+        }
+        values.insert(node::number(&properties, property));
+    }
+    let (Some(value), 1) = (values.first(), values.len()) else { return Err(Unchangeable::NodesDiffer) };
+    let unit = if property.ends_with(".seconds") { SECOND } else { MILLISECOND };
+    let before = u64::try_from(*value).unwrap_or(0).saturating_mul(unit);
+    of_time(before, unit, |units| format!("{property}={units}"))
+}
+
+fn of_load(plan: &Scenario, load: &Load, key: &str) -> Result<Halved, Unchangeable> {
+    let path = format!("load.{}", toml_key(&load.name.value));
+    let client = config_of(load, config(plan, "", Vec::new()));
+    let handling = &load.options.shape.handling;
+    let produces = matches!(load.work, Work::Produce(_));
+    let own = |key: &str, time: Duration| of_key(&format!("{path}.{key}"), nanos(time));
+    let property = |time: Duration| of_time(nanos(time), MILLISECOND, |ms| format!("{path}.config.{key}={ms}"));
+    match key {
+        "request.timeout.ms" => own("request_timeout", client.request_timeout),
+        "delivery.timeout.ms" if produces => own("timeout", client.delivery_timeout),
+        "linger.ms" if produces => own("linger", client.linger),
+        "transaction.timeout.ms" => own("transaction_timeout", client.transaction_timeout),
+        "fetch.max.wait.ms" if !produces => own("fetch_wait", client.fetch_max_wait),
+        "silence" => own(key, Duration::from_nanos(load.options.silence)),
+        "slow_record" => own("slow_record.takes", Duration::from_nanos(handling.slow.map_or(0, |(_, takes)| takes))),
+        "linger.ms" if load.written().is_some() => property(client.linger),
+        "socket.connection.setup.timeout.ms" => property(client.connection_setup_timeout),
+        "reconnect.backoff.ms" => property(client.reconnect_backoff),
+        "reconnect.backoff.max.ms" => property(client.reconnect_backoff_max),
+        "retry.backoff.ms" => property(client.retry_backoff),
+        "retry.backoff.max.ms" => property(client.retry_backoff_max),
+        "metadata.max.age.ms" => property(client.metadata_max_age),
+        "session.timeout.ms" => property(client.session_timeout),
+        "heartbeat.interval.ms" => property(client.heartbeat_interval),
+        "max.poll.interval.ms" => property(client.max_poll_interval),
+        "max.block.ms" => property(load.options.shape.number(key).map_or(client::MAX_BLOCK, Duration::from_millis)),
+        "commit" | "auto.commit.interval.ms" => match load.group() {
+            Some(group) if handling.commit.is_none() => {
+                of_time(group.commit, MILLISECOND, |ms| format!("{path}.commit=every {ms}ms"))
+            }
+            _ => Err(Unchangeable::NotSettable),
+        },
+        "transaction" => match load.options.transaction {
+            ..2 => Err(Unchangeable::TooSmall),
+            before => {
+                let to = (before / 2).to_string();
+                Ok(Halved { before, from: before.to_string(), set: format!("{path}.transaction={to}"), to })
+            }
+        },
+        "process" => {
+            of_distribution(&format!("{path}.process"), handling.time.as_ref().ok_or(Unchangeable::NotSettable)?)
+        }
+        _ => Err(Unchangeable::NotSettable),
+    }
+}
+
+/// Halves every quantile. The values that are shown are the medians.
+fn of_distribution(path: &str, times: &Quantiles) -> Result<Halved, Unchangeable> {
+    let median = times.median();
+    let p99 = times.at(990_000);
+    let half = if Quantiles::lognormal(median, p99).as_ref() == Some(times) {
+        Quantiles::lognormal(median / 2, p99 / 2)
+    } else {
+        Quantiles::new(times.points().iter().map(|(share, time)| (*share, time / 2)).collect())
+    };
+    let half = half.ok_or(Unchangeable::TooSmall)?;
+    let set = format!("{path}={}", show_distribution(&half, show_duration));
+    Ok(Halved { before: median, from: show_duration(median), to: show_duration(half.median()), set })
+}
+
+/// `--set` replaces all faults at once, so the word has the others too.
+fn of_fault(plan: &Scenario, label: &str) -> Result<Halved, Unchangeable> {
+    let mut changed = plan.clone();
+    let fault = changed.faults.iter_mut().find(|fault| fault.label == label).ok_or(Unchangeable::NotSettable)?;
+    let before = fault.lasts.max(fault.restart_after).ok_or(Unchangeable::NoLength)?;
+    for length in [&mut fault.lasts, &mut fault.restart_after].into_iter().flatten() {
+        *length = *length / 2_000 * 1_000;
+    }
+    of_time(before, 1_000, |_| format!("timeline.faults={}", changed.resolved_faults()))
+}
