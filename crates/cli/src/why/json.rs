@@ -7,6 +7,18 @@ use protocol::run_time::nanos;
 use serde_json::{Value, json};
 
 pub fn of_account(played: &Played, figure: &Figure, account: &Account) -> Value {
+    json!({
+        "figure": figure.headline(played),
+        "from_ns": figure.time.start.0,
+        "length_ns": nanos(account.length()),
+        "has_ended": figure.has_ended(),
+        "named_ns": nanos(account.named()),
+        "line": account.line(),
+        "shares": of_shares(account),
+    })
+}
+
+pub fn of_shares(account: &Account) -> Vec<Value> {
     let mut shares = Vec::new();
     for share in account.shares() {
         shares.push(json!({
@@ -16,15 +28,7 @@ pub fn of_account(played: &Played, figure: &Figure, account: &Account) -> Value 
             "setting": share.setting.as_ref().map(of_setting),
         }));
     }
-    json!({
-        "figure": figure.headline(played),
-        "from_ns": figure.time.start.0,
-        "length_ns": nanos(account.length()),
-        "has_ended": figure.has_ended(),
-        "named_ns": nanos(account.named()),
-        "line": account.line(),
-        "shares": shares,
-    })
+    shares
 }
 
 fn of_setting(setting: &Setting) -> Value {

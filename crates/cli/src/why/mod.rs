@@ -1,6 +1,7 @@
 //! `simctl why`: where the time of one record, outage or rebalance went, wait by wait.
 
 mod json;
+mod prove;
 mod tables;
 
 use std::io;
@@ -8,12 +9,14 @@ use std::io;
 use clap::{Args, ValueEnum};
 use computer::times::exact_time;
 use explain::played::WITH_CAUSES;
+use explain::proof::Proof;
 use explain::waits::{self, Choice, Figure, Topic};
-use report::{Verdict, words_of, wrap};
+use report::{Verdict, shell_word, words_of, wrap};
 
 use crate::arguments::values::record;
 use crate::shared::subject::{Subject, SubjectArguments};
 use crate::shared::terminal::Terminal;
+use prove::Trials;
 
 /// Which time is explained.
 #[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
@@ -35,6 +38,7 @@ pub enum Format {
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   simctl why leader-failover --seed 42 --slowest outage    the longest outage
+  simctl why results/runs/latest --slowest outage --prove  the same with each of its settings halved
   simctl why leader-failover --seed 42 --slowest produce   the slowest acknowledgement
   simctl why results/runs/latest --slowest e2e             the slowest way to a consumer
   simctl why FILE --seed 7 --phase steady                  the slowest record of one phase
@@ -51,6 +55,9 @@ pub struct WhyArguments {
     /// Follow this record instead: TOPIC/PARTITION@OFFSET
     #[arg(long, value_name = "PLACE", value_parser = record, conflicts_with = "phase")]
     pub record: Option<(String, i64)>,
+    /// Run the seed again with each setting that was waited for halved
+    #[arg(long)]
+    pub prove: bool,
     /// Write the answer for people or for programs
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     pub format: Format,
@@ -68,6 +75,19 @@ impl WhyArguments {
             Slowest::Rebalance => waits::Slowest::Rebalance,
         };
         Choice { slowest, phase: self.phase.clone(), record: self.record.clone(), during: None }
+    }
+
+    /// The options that make this choice, each after a blank.
+    fn choice_words(&self) -> String {
+        let slowest = self.slowest.to_possible_value().expect("no value is skipped");
+        let mut words = format!(" --slowest {}", slowest.get_name());
+        if let Some(phase) = &self.phase {
+            words.push_str(&format!(" --phase {}", shell_word(phase)));
+        }
+        if let Some((partition, offset)) = &self.record {
+            words.push_str(&format!(" --record {partition}@{offset}"));
+        }
+        words
     }
 }
 
@@ -87,11 +107,15 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> io::Result<u8> 
     if !subject.plan.needs_cluster() {
         return Ok(terminal.refuse("this scenario has only echoes, and no records"));
     }
+    if arguments.prove && !subject.plan.programs.is_empty() {
+        return Ok(terminal.refuse(prove::HAS_PROGRAMS));
+    }
     let mut played = subject.play(WITH_CAUSES)?;
     if let Some(why) = subject.other_trace(&played) {
         terminal.error(&format!("warning: {why}"));
     }
-    let Some(figure) = Figure::choose(&played, &arguments.choice()) else {
+    let choice = arguments.choice();
+    let Some(figure) = Figure::choose(&played, &choice) else {
         terminal.error(match arguments.slowest {
             Slowest::Produce => "no such record was sent in this run",
             Slowest::E2e => "no such record was read in this run",
@@ -102,7 +126,12 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> io::Result<u8> 
     };
     let account = waits::account(&mut played, &figure);
     if arguments.format == Format::Json {
-        terminal.print(&format!("{:#}", json::of_account(&played, &figure, &account)))?;
+        let mut answer = json::of_account(&played, &figure, &account);
+        if arguments.prove {
+            let proof = Proof { played: &played, choice: &choice, account: &account };
+            answer["trials"] = Trials::run(proof, &subject, arguments.choice_words()).json();
+        }
+        terminal.print(&format!("{answer:#}"))?;
         return Ok(0);
     }
     terminal.print(&format!("{}\n\n", figure.headline(&played)))?;
@@ -115,6 +144,10 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> io::Result<u8> 
     if let Topic::Record { send, read } = &figure.topic {
         played.look_at(figure.time.start.0..figure.time.end.0 + 1, 1 << 20);
         terminal.print(&format!("\n{}", tables::of_steps(&played, send, read.as_ref(), figure.time.end).join("\n")))?;
+    }
+    if arguments.prove {
+        let proof = Proof { played: &played, choice: &choice, account: &account };
+        terminal.print(&format!("\n{}", Trials::run(proof, &subject, arguments.choice_words()).text()))?;
     }
     if let Some(longest) = account.waits.iter().max_by_key(|wait| wait.length()) {
         let from = exact_time(longest.time.start.0);

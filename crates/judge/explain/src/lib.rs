@@ -9,6 +9,7 @@ pub mod focus;
 pub mod halving;
 pub mod journal;
 pub mod played;
+pub mod proof;
 pub mod setting;
 pub mod symptom;
 pub mod waits;

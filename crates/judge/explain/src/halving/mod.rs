@@ -51,7 +51,7 @@ pub fn halve(plan: &Scenario, setting: &Setting) -> Result<Change, Unchangeable>
     match scenario::read("plan.toml", plan.resolved().as_bytes(), &sets) {
         Ok(reading) => Ok(Change { from: halved.from, to: halved.to, sets, plan: reading.scenario }),
         Err(rejection) => {
-            let mut errors = rejection.problems.iter().filter(|it| it.severity == scenario::Severity::Error);
+            let mut errors = rejection.problems.list.iter().filter(|it| it.severity == scenario::Severity::Error);
             let error = errors.next().expect("a rejection has an error");
             let label = error.label.as_ref().map_or(String::new(), |label| format!(" ({label})"));
             Err(Unchangeable::Refused { why: format!("{}{label}", error.title) })

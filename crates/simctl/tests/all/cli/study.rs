@@ -60,6 +60,30 @@ fn the_longest_wait_of_a_record_is_the_slow_disk() {
 }
 
 #[test]
+fn half_a_session_shortens_an_outage_and_its_command_repeats_that() {
+    let workdir = Workdir::new();
+    let scenario = r#"schema = 2
+name = "short"
+about = "A leader is killed."
+cluster = { brokers = 2, controllers = 1, timers = "fast" }
+topics.orders = { partitions = 1, replicas = 2 }
+load.writers = { produce = "orders", rate = "20/s", backoff = "20ms" }
+timeline.phases = [{ name = "steady", for = "3s" }]
+timeline.faults = [{ at = "500ms", kill = "leader(orders/0)" }]
+"#;
+    workdir.write("short.toml", scenario);
+    let answer = |command: &str| -> serde_json::Value {
+        serde_json::from_str(&workdir.run(&format!("{command} --format json"), 0, "")).unwrap()
+    };
+    let proved = answer("why short.toml --seed 1 --slowest outage --prove");
+    let trial = &proved["trials"][0];
+    assert_eq!(trial["sets"], serde_json::json!(["broker.session.timeout.ms=750"]), "{proved:#}");
+    assert_eq!(trial["effect"], "shorter", "{proved:#}");
+    let repeated = answer(trial["command"].as_str().unwrap().strip_prefix("simctl ").unwrap());
+    assert_eq!(repeated["length_ns"], trial["after"]["length_ns"]);
+}
+
+#[test]
 fn shrinking_keeps_the_fault_that_matters() {
     let workdir = Workdir::new();
     let faults = "{at='1s',clock_jump='b1',by='1s'},{at='2s',cut='b1|b2',for='400ms'},{at='4s',pause='c1',for='9ms'}";

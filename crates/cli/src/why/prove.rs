@@ -1,0 +1,151 @@
+//! `simctl why --prove`: what the figure becomes when each of the settings that it waited for is halved.
+
+use std::path::Path;
+
+use explain::halving::Change;
+use explain::proof::{Effect, Measured, Proof, Trial, TrialError};
+use explain::waits::Share;
+use protocol::run_time::nanos;
+use report::{command_options, duration, shell_word, table, words_of, wrap};
+use serde_json::{Value, json};
+
+use super::tables::WIDTH;
+use crate::shared::load::load_any;
+use crate::shared::subject::Subject;
+
+/// Why a run with programs is refused.
+pub const HAS_PROGRAMS: &str = "`--prove` needs a run without programs: the journal of a program has only what it did \
+                                in this run, and not what it would do with another setting";
+
+/// The file to which a command writes the plan of a seed.
+const PLAN_FILE: &str = "plan.toml";
+
+/// The trials of one figure.
+pub struct Trials<'a> {
+    proof: Proof<'a>,
+    subject: &'a Subject,
+    /// The options of the command that choose the figure.
+    choice_words: String,
+    rows: Vec<Row>,
+}
+
+struct Row {
+    share: Share,
+    trial: Result<Trial, TrialError>,
+}
+
+impl<'a> Trials<'a> {
+    /// Makes one run for each setting.
+    pub fn run(proof: Proof<'a>, subject: &'a Subject, choice_words: String) -> Self {
+        let mut rows = Vec::new();
+        for share in proof.shares() {
+            rows.push(Row { trial: proof.try_halved(&share), share });
+        }
+        Self { proof, subject, choice_words, rows }
+    }
+
+    pub fn text(&self) -> String {
+        let before = self.proof.account.length();
+        let mut cells = Vec::new();
+        let mut lines = Vec::new();
+        for Row { share, trial } in &self.rows {
+            lines.push(String::new());
+            let trial = match trial {
+                Ok(trial) => trial,
+                Err(why) => {
+                    lines.extend(wrap("", &words_of(&format!("not tried: {}: {why}", share.name)), " ", WIDTH));
+                    continue;
+                }
+            };
+            let Trial { change, verdict, after } = trial;
+            cells.push(vec![
+                share.name.clone(),
+                change.from.clone(),
+                change.to.clone(),
+                duration(nanos(before)),
+                after.as_ref().map_or_else(|| "none".to_owned(), length),
+                Effect::of(before, after.as_ref()).words().to_owned(),
+            ]);
+            let mut head = format!("with {} at {}", share.name, change.to);
+            if change.sets.len() > 1 {
+                head.push_str(&format!(", and {} to stay below it", change.sets[1..].join(" and ")));
+            }
+            if *verdict != self.proof.played.result.verdict {
+                head.push_str(&format!("; the run's verdict becomes {}", verdict.word()));
+            }
+            lines.extend(wrap("", &words_of(&head), " ", WIDTH));
+            lines.extend(wrap("  ", &words_of(&line(after.as_ref())), " ", WIDTH));
+            lines.push(format!("  {}", self.command(change)));
+        }
+        let mut text = String::new();
+        if cells.is_empty() {
+            text.push_str("No wait has a setting that can be halved, so nothing was run again.\n");
+        } else {
+            text.push_str("The same seed with one setting halved:\n\n");
+            table(&mut text, &["setting", "from", "to", "before", "after", "effect"], &cells, 1);
+        }
+        text + &lines.join("\n")
+    }
+
+    pub fn json(&self) -> Value {
+        let mut rows = Vec::new();
+        for Row { share, trial } in &self.rows {
+            rows.push(match trial {
+                Err(why) => {
+                    json!({ "name": share.name, "length_ns": nanos(share.length), "not_tried": why.to_string() })
+                }
+                Ok(Trial { change, verdict, after }) => json!({
+                    "name": share.name,
+                    "length_ns": nanos(share.length),
+                    "from": change.from,
+                    "to": change.to,
+                    "sets": change.sets,
+                    "command": self.command(change),
+                    "verdict": verdict,
+                    "effect": Effect::of(self.proof.account.length(), after.as_ref()).words(),
+                    "after": after.as_ref().map(|after| json!({
+                        "length_ns": nanos(after.account.length()),
+                        "has_ended": after.has_ended,
+                        "line": line(Some(after)),
+                        "shares": super::json::of_shares(&after.account),
+                    })),
+                }),
+            });
+        }
+        Value::Array(rows)
+    }
+
+    /// The command that makes a trial's run. A `--set` can change what a seed draws, or miss what it has drawn; then
+    /// the command starts from the plan.
+    fn command(&self, change: &Change) -> String {
+        let Subject { path, seed, sets, plant, folder, .. } = self.subject;
+        let why = |path: &str, sets: &[String]| {
+            let options = command_options(sets, plant.as_deref());
+            format!("simctl why {} --seed {seed}{}{options}", shell_word(path), self.choice_words)
+        };
+        let all = [&sets[..], &change.sets].concat();
+        let reading = load_any(Path::new(path), &all);
+        if reading.is_ok_and(|reading| reading.scenario.derive(*seed).resolved() == change.plan.resolved()) {
+            return why(path, &all);
+        }
+        if let Some(folder) = folder {
+            return why(&folder.join("scenario.resolved.toml").display().to_string(), &change.sets);
+        }
+        let write =
+            format!("simctl explain {} --seed {seed}{} -o {PLAN_FILE}", shell_word(path), command_options(sets, None));
+        format!("{write} && {}", why(PLAN_FILE, &change.sets))
+    }
+}
+
+fn length(after: &Measured) -> String {
+    let length = duration(nanos(after.account.length()));
+    if after.has_ended { length } else { format!("> {length}") }
+}
+
+fn line(after: Option<&Measured>) -> String {
+    match after {
+        Some(after) if after.has_ended => after.account.line(),
+        Some(after) => format!("{}: no event ended it", length(after)),
+        None => "that run has no such figure".to_owned(),
+    }
+}
