@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use protocol::run_time::nanos;
-use scenario::{Action, At, FaultLine, NodeTerm, ProcessAction, Scenario, Spanned};
+use scenario::{Action, At, FaultLine, NodeTerm, Owed, ProcessAction, Scenario, Spanned};
 use search::child::ChildRun;
 
 use super::arguments::SizeArguments;
@@ -177,6 +177,9 @@ impl Planner<'_> {
 /// The scenario with a broker that shuts down at the start, and stays away.
 fn without(scenario: &Scenario, host: &str) -> Result<Scenario, CommandError> {
     let mut plan = scenario.clone();
+    for fault in &scenario.faults {
+        plan.expect.allow.push(Owed::Effect(&fault.label).allowance("its broker may be the one that is down"));
+    }
     let stop = ProcessAction::Stop(vec![Spanned::new(NodeTerm::Host(host.to_owned()), 0..0)]);
     let at = At::Absolute(nanos(DOWN_FROM));
     plan.faults.push(FaultLine::new(at, Action::Process(stop), "with-broker-down".to_owned()));

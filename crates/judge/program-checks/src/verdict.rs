@@ -50,13 +50,16 @@ pub fn judge(traffic: &Traffic, ending: Ending<'_>, standing: Option<&Standing>,
     let by_check: Vec<_> =
         PROGRAM_CHECKS.iter().map(|check| finding(check, &mut by_program, excuse.as_deref())).collect();
     let mut obstacles = Vec::from_iter(excuse);
-    obstacles.extend(unconnected(traffic));
+    obstacles.extend(unconnected(traffic, ending));
     if obstacles.is_empty() {
         for findings in &by_program {
             obstacles.extend_from_slice(&findings.obstacles);
         }
     }
-    if obstacles.is_empty() && by_check.iter().all(|it| matches!(it.judgement, Judgement::NothingToJudge { .. })) {
+    let is_none_judged = by_check.iter().all(|it| matches!(it.judgement, Judgement::NothingToJudge { .. }));
+    let may_all_idle =
+        !by_program.is_empty() && by_program.iter().all(|it| ending.may_idle.contains(&it.row.name.as_str()));
+    if obstacles.is_empty() && is_none_judged && !may_all_idle {
         obstacles.push("no program has written a record or read in a group, so none was judged".to_owned());
     }
     if let (Some(last), Some(busy)) = (obstacles.last_mut(), warnings::busy_machine(&traffic.instances)) {
@@ -66,14 +69,14 @@ pub fn judge(traffic: &Traffic, ending: Ending<'_>, standing: Option<&Standing>,
 }
 
 /// A check at the end may look elsewhere, and a test suite may use only clients that it has added.
-fn unconnected(traffic: &Traffic) -> Vec<String> {
+fn unconnected(traffic: &Traffic, ending: Ending<'_>) -> Vec<String> {
     let programs = &traffic.instances.programs;
     let has_guests = programs.iter().any(|program| program.subject.is_guest && program.requests > 0);
     let mut obstacles = Vec::new();
     for program in programs {
         let Subject { name, life, is_guest, .. } = &program.subject;
         let must_connect = !is_guest && (*life == Life::Service || *life == Life::Once && !has_guests);
-        if must_connect && program.requests == 0 {
+        if must_connect && program.requests == 0 && !ending.may_idle.contains(&name.as_str()) {
             obstacles.push(format!("{name} never sent a request: it must connect to {BOOTSTRAP}"));
         }
     }

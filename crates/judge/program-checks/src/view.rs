@@ -31,6 +31,8 @@ pub struct Ending<'a> {
     pub consumer_session: Duration,
     /// Whether the run was ended early, so that programs could not finish what they had begun.
     pub is_cut_short: bool,
+    /// The programs that the scenario allows to do no work.
+    pub may_idle: &'a [&'a str],
 }
 
 /// A record in a log.

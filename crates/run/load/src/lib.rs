@@ -22,7 +22,6 @@ pub mod producer;
 pub mod read_back;
 pub mod record;
 pub mod records;
-pub mod refusals;
 mod rhythm;
 mod schedule;
 mod stamper;

@@ -7,6 +7,7 @@ use history::hosts::node_id;
 use protocol::run_time::Time;
 use report::SkippedRow;
 use report::measure::FaultSpan;
+use report::played::MissedFault;
 use scenario::{Action, FaultLine, Heal, Sides};
 
 use crate::resolve::{Resolved, Resolver};
@@ -147,7 +148,9 @@ pub fn leave_out<'a>(target: &mut impl Target<'a>, line: &FaultLine, what: Strin
 /// Records for the result that a fault of the plan has not begun.
 pub fn record(timeline: &mut Timeline<'_>, not_begun: NotBegun) {
     match not_begun {
-        NotBegun::NoHost { .. } => timeline.inconclusive_reasons.push(not_begun.to_string()),
+        NotBegun::NoHost { label, at } => {
+            timeline.missed_faults.push(MissedFault { label, why: format!("found no host at {}", Seconds(at.0)) });
+        }
         NotBegun::LeftOut(row) => timeline.skipped.push(row),
     }
 }

@@ -92,13 +92,16 @@ fn faults_happen_at_their_times_unless_the_target_refuses_them() {
         RecordingTarget { timeline: Timeline::new(&plan, Recorder::default()), now: Time::ZERO, lines: Vec::new() };
     assert!(pin!(phases::play(&mut target)).poll(&mut Context::from_waker(Waker::noop())).is_ready());
     assert_eq!(target.lines, ["500 kill b1", "1500 start b1", "3000 kill b2", "4000 start b2"]);
-    let Timeline { windows, skipped, inconclusive_reasons, .. } = &target.timeline;
+    let Timeline { windows, skipped, missed_faults, .. } = &target.timeline;
     assert_eq!(windows.iter().map(|window| window.end_ns / MILLISECOND).collect::<Vec<_>>(), [2_000, 5_000]);
     assert_eq!(
         skipped.iter().map(|row| (&*row.label, row.at_ns / MILLISECOND)).collect::<Vec<_>>(),
         [("refused", 1_000)]
     );
-    assert_eq!(inconclusive_reasons, &["the fault lost found no host at 2.000s"]);
+    assert_eq!(
+        missed_faults.iter().map(ToString::to_string).collect::<Vec<_>>(),
+        ["the fault lost found no host at 2.000s"]
+    );
 }
 
 impl Roles for Metadata {

@@ -11,8 +11,8 @@ use load::record::Recorder;
 use protocol::run_time::Time;
 use report::SkippedRow;
 use report::measure::{FaultSpan, RampRow, Window};
-use report::played::PlayedFault;
-use scenario::{Scenario, Sides};
+use report::played::{MissedFault, PlayedFault};
+use scenario::{FaultLine, Scenario, Sides};
 
 use crate::pacer::Pacer;
 
@@ -72,6 +72,8 @@ pub struct Timeline<'a> {
     /// The faults as they happened.
     pub faults: Vec<BegunFault>,
     /// Faults that found no host, or could not happen.
+    pub missed_faults: Vec<MissedFault>,
+    /// What else has kept the run from being what its plan says.
     pub inconclusive_reasons: Vec<String>,
     /// Faults of a random plan that were left out.
     pub skipped: Vec<SkippedRow>,
@@ -82,7 +84,10 @@ pub struct Timeline<'a> {
 pub struct Played {
     pub windows: Vec<Window>,
     pub faults: Vec<PlayedFault>,
-    /// Why the run is not what its plan says.
+    /// Those of the scenario, and those that were added while it ran.
+    pub fault_lines: Vec<FaultLine>,
+    pub missed_faults: Vec<MissedFault>,
+    /// What else has kept the run from being what its plan says.
     pub inconclusive_reasons: Vec<String>,
     pub skipped: Vec<SkippedRow>,
     pub ramps: Vec<RampRow>,
@@ -100,6 +105,7 @@ impl<'a> Timeline<'a> {
             in_phase: false,
             windows: Vec::new(),
             faults: Vec::new(),
+            missed_faults: Vec::new(),
             inconclusive_reasons: Vec::new(),
             skipped: Vec::new(),
         }
@@ -116,6 +122,11 @@ impl<'a> Timeline<'a> {
         let delay = self.current_plan.faults[cue.line].on.as_ref().map_or(0, |trigger| trigger.delay);
         self.plan(cue.at + Duration::from_nanos(delay), Todo::Follow(self.cues.len()));
         self.cues.push(cue);
+    }
+
+    /// Records that the fault with this index could not do what its line says. `why` ends a sentence about it.
+    pub fn miss(&mut self, index: usize, why: String) {
+        self.missed_faults.push(MissedFault { label: self.faults[index].span.label.clone(), why });
     }
 
     /// Cancels everything that is planned.
@@ -142,6 +153,8 @@ impl<'a> Timeline<'a> {
         Played {
             windows: take(&mut self.windows),
             faults,
+            fault_lines: self.current_plan.faults.clone(),
+            missed_faults: take(&mut self.missed_faults),
             inconclusive_reasons: take(&mut self.inconclusive_reasons),
             skipped: take(&mut self.skipped),
             ramps: take(&mut self.pacer.ramps),

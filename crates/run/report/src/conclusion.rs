@@ -3,7 +3,7 @@
 use audit::event::Stamped;
 use history::counts::{BIN_NS, Counts};
 use history::{History, ReadBack, Setup};
-use scenario::{Load, Scenario};
+use scenario::{FaultLine, Load, Scenario};
 
 use crate::circumstances::{AcksRow, Conditions, OverloadRow};
 use crate::controllers::ActiveControllers;
@@ -15,11 +15,12 @@ use crate::measure::{
 };
 use crate::objective::{Kept, ObjectiveInput, ProgramRecovery};
 use crate::outage::{self, OutageFacts, Pipelines};
-use crate::played::{PlayedFault, spans};
+use crate::played::{MissedFault, PlayedFault, spans};
 use crate::result::{Build, CheckOutcome, RunResult, Verdict};
 use crate::shortfall::{Holds, Outcomes, Reason, Shortfall};
 use crate::stored::read::SCHEMA_VERSION;
 use crate::usage::Usage;
+use crate::work::{self, LoadSource, WorkInput};
 use crate::{acks, laws};
 
 /// What happened in a run, apart from its records.
@@ -28,6 +29,9 @@ pub struct Course<'a> {
     pub setup: &'a Setup,
     pub windows: &'a [Window],
     pub faults: &'a [PlayedFault],
+    /// Those of the scenario, and those that commands have added.
+    pub fault_lines: &'a [FaultLine],
+    pub missed_faults: &'a [MissedFault],
     pub active_controllers: &'a ActiveControllers,
     pub elections: &'a [u64],
     pub candidacies: &'a [u64],
@@ -51,6 +55,8 @@ pub struct Records<'a> {
     pub ramps: Vec<RampRow>,
     /// One for each objective, or none without programs.
     pub recoveries: Vec<ProgramRecovery>,
+    /// By load: the responses that its unusual clients have judged.
+    pub judged_responses: &'a [u64],
 }
 
 /// What objectives and outages are derived from, beside the figures.
@@ -112,6 +118,8 @@ pub fn blank(scenario: &Scenario, path: &str, sets: &[String], seed: u64, build:
         exchanges: None,
         themes: Vec::new(),
         is_plant_unreached: false,
+        idle: Vec::new(),
+        lacks_only_work: false,
         programs: Vec::new(),
         real: None,
     }
@@ -149,6 +157,12 @@ impl Course<'_> {
             pending: records.pending,
             is_sound: records.is_sound,
         });
+        let judged_responses = records.judged_responses;
+        self.find_idle(
+            result,
+            LoadSource::Records { history: &history, responses: &responses, judged_responses },
+            &misses,
+        );
         self.check_laws_and_decide(result, source, misses);
     }
 
@@ -169,6 +183,7 @@ impl Course<'_> {
             real.notes.push(("generator".to_owned(), counted.sentence));
         }
         misses.extend(counted.limited.clone());
+        course.find_idle(result, LoadSource::Counts(counts), &misses);
         course.check_laws_and_decide(result, Source::Counts(counts), misses);
         // An objective that the generator has missed says nothing about the cluster.
         if result.verdict == Verdict::Slo
@@ -177,6 +192,12 @@ impl Course<'_> {
             result.verdict = Verdict::Inconclusive;
             result.why = vec![limited];
         }
+    }
+
+    fn find_idle(&self, result: &mut RunResult, loads: LoadSource<'_>, misses: &[String]) {
+        let Self { scenario, fault_lines, missed_faults, .. } = *self;
+        let input = WorkInput { scenario, fault_lines, missed_faults, loads, has_obstacle: !misses.is_empty() };
+        result.idle = work::idle(&input, result);
     }
 
     /// Whether a phase pauses all loads of a group, or a load without a group.

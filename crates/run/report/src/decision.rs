@@ -1,4 +1,4 @@
-//! Decides the verdict of a run from its checks, objectives and goals.
+//! Decides the verdict of a run from its checks, objectives, goals and work.
 
 use history::counted;
 
@@ -6,6 +6,9 @@ use crate::format::{count, duration};
 use crate::measure::Totals;
 use crate::result::{CheckOutcome, CheckRow, RunResult, SloVerdict, Verdict};
 use crate::shortfall::{Reason, Shortfall};
+
+/// How many loads and faults without work the verdict names. The warnings of the report have the others.
+pub(crate) const MISSING_SHOWN: usize = 3;
 
 /// The number of broken promises that the scenario does not allow.
 pub(crate) fn broken(checks: &[CheckRow]) -> usize {
@@ -41,8 +44,19 @@ fn without_objectives(result: &RunResult) -> Option<String> {
     Some(format!("promises only: no objective was set, so no figure was judged{remarks}"))
 }
 
-/// Decides the verdict: broken promises count before missed objectives, and these before goals that were not reached.
-/// An empty run never passes.
+/// The work and the effects that are missing without an excuse.
+fn missing_work(result: &RunResult) -> Vec<String> {
+    let missing = result.idle.iter().filter(|row| row.excuse.is_none());
+    let mut sentences: Vec<String> = missing.map(|row| row.missing.clone()).collect();
+    if sentences.len() > MISSING_SHOWN {
+        let more = sentences.split_off(MISSING_SHOWN).len();
+        sentences.push(format!("{more} more without work or effect"));
+    }
+    sentences
+}
+
+/// Decides the verdict: broken promises count before missed objectives, and these before missing work and goals that
+/// were not reached. An empty run never passes.
 pub(crate) fn decide(result: &mut RunResult, misses: Vec<String>, shortfall: Option<&Shortfall>) {
     let broken = broken(&result.checks);
     let judged = result
@@ -81,12 +95,17 @@ pub(crate) fn decide(result: &mut RunResult, misses: Vec<String>, shortfall: Opt
         if judged == 0 && met == 0 {
             why.push("nothing was judged".to_owned());
         }
+        // Missing work often explains what could not be judged, and an obstacle explains missing work.
+        let work = missing_work(result);
+        let work_at = if misses.is_empty() { 0 } else { why.len() + misses.len() };
         why.extend(misses);
         // If an objective was met, figures were judged nevertheless. A ramp or a quota is meant to do this.
         let may_overload = met > 0 || is_throttled || !result.measured.ramps.is_empty();
         if !may_overload {
             why.extend(overload.clone());
         }
+        result.lacks_only_work = why.is_empty() && !work.is_empty();
+        why.splice(work_at..work_at, work);
         if why.is_empty() {
             why.extend(without_objectives(result));
         } else {

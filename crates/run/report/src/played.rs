@@ -1,6 +1,7 @@
 //! The timeline of a run as it was played.
 
 use scenario::Sides;
+use serde::{Deserialize, Serialize};
 
 use crate::measure::FaultSpan;
 
@@ -12,6 +13,20 @@ pub struct PlayedFault {
     pub sides: Option<Sides>,
     /// Whether it hit the active controller.
     pub hit_controller: bool,
+}
+
+/// A fault that could not do what its line says, at one time or on one host.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct MissedFault {
+    pub label: String,
+    /// The rest of a sentence about it: `found no host at 2.000s`.
+    pub why: String,
+}
+
+impl std::fmt::Display for MissedFault {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "the fault {} {}", self.label, self.why)
+    }
 }
 
 /// The spans of these faults.

@@ -7,6 +7,7 @@ use serde::{Serialize, Serializer};
 
 use crate::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
 use crate::excuse::Excuse;
+use crate::idle::IdleRow;
 use crate::measure::{Delivery, Measured, Window};
 use crate::not_judged::NotJudged;
 use crate::programs::ProgramRow;
@@ -96,6 +97,8 @@ struct Unreleased {
     exchanges: Option<Exchanges>,
     themes: Vec<String>,
     is_plant_unreached: bool,
+    idle: Vec<IdleRow>,
+    lacks_only_work: bool,
     programs: Vec<ProgramRow>,
     real: Option<RealTarget>,
 }
@@ -192,6 +195,8 @@ impl RunResult {
             exchanges: unreleased.exchanges,
             themes: unreleased.themes,
             is_plant_unreached: unreleased.is_plant_unreached,
+            idle: unreleased.idle,
+            lacks_only_work: unreleased.lacks_only_work,
             programs: unreleased.programs,
             real: unreleased.real,
         }
@@ -213,6 +218,8 @@ impl From<result::RunResult> for RunResult {
             exchanges: result.exchanges,
             themes: result.themes,
             is_plant_unreached: result.is_plant_unreached,
+            idle: result.idle,
+            lacks_only_work: result.lacks_only_work,
             programs: result.programs,
             real: result.real,
         };

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
 use crate::command::{command_options, shell_word};
 use crate::excuse::Excuse;
+use crate::idle::IdleRow;
 use crate::measure::{Delivery, Measured, PhaseDelivery, PhaseRow, Window};
 use crate::not_judged::NotJudged;
 use crate::programs::ProgramRow;
@@ -24,7 +25,7 @@ use check::premise::Reason;
 pub enum Verdict {
     /// Everything that was judged held.
     Pass,
-    /// Nothing was judged, a goal was not reached, or an objective had no samples.
+    /// Nothing was judged, work was missing, a goal was not reached, or an objective had no samples.
     Inconclusive,
     /// The run was safe, but an objective was missed.
     Slo,
@@ -392,6 +393,10 @@ pub struct RunResult {
     pub themes: Vec<String>,
     /// Whether a bug is planted at a place that the run never came to.
     pub is_plant_unreached: bool,
+    /// The loads and programs that did no work, and the written faults that had no effect.
+    pub idle: Vec<IdleRow>,
+    /// Whether nothing but these keeps the run from passing.
+    pub lacks_only_work: bool,
     /// The programs of the user.
     pub programs: Vec<ProgramRow>,
     /// `None` for a simulated run.

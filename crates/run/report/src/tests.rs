@@ -80,6 +80,8 @@ pub(crate) fn result() -> RunResult {
         exchanges: None,
         themes: Vec::new(),
         is_plant_unreached: false,
+        idle: Vec::new(),
+        lacks_only_work: false,
         programs: Vec::new(),
         real: None,
         hardware: "ideal".into(),

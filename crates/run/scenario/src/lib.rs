@@ -24,6 +24,7 @@ mod lint;
 mod load_options;
 mod model;
 pub mod node;
+mod owed;
 mod precedence;
 mod presets;
 mod property;
@@ -72,6 +73,7 @@ pub use model::{
     Allow, Arrivals, Cluster, DiskSpec, Expect, GROUP_PROTOCOLS, Group, GroupAssignor, Hardware, Keys, LinkSpec, Load,
     Pace, Phase, Produce, Reach, Scenario, Timers, Topic, Work, client_host,
 };
+pub use owed::Owed;
 pub use reach::{EventTerm, ReachKind};
 pub use reader::added::BadAddition;
 pub use schema::json_schema;

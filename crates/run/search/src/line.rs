@@ -141,6 +141,9 @@ pub struct Line {
     /// The partitions that served no writes when the loads ended.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unserved: Vec<String>,
+    /// Whether it would have passed if all its loads had worked and all its faults had an effect.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_only_work: bool,
     /// CPU seconds of the run itself.
     #[serde(deserialize_with = "read_seconds")]
     pub cpu_s: f64,
@@ -198,6 +201,7 @@ impl Line {
             checks: JudgedItems::of(result),
             objectives: result.slo.iter().map(Objective::of).collect(),
             unserved: measured.unserved.clone(),
+            lacks_only_work: result.lacks_only_work,
             cpu_s: cost.cpu_s,
             peak_bytes: cost.peak_bytes,
             checkpoints: Vec::new(),

@@ -18,6 +18,7 @@ pub struct Candidate<'a> {
 #[derive(Clone, Debug, Default)]
 pub struct Trial {
     pub failure: Option<Failure>,
+    /// Also if only work is missing: in a smaller plan a load may have none, and a fault no effect.
     pub has_passed: bool,
     /// What it counts for in a budget of CPU time.
     pub cpu: Duration,

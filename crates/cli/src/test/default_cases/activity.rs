@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use report::{Activity, Commits, GroupProtocol, GroupUsed};
-use scenario::quoted;
+use scenario::{Allow, Owed, quoted};
+use search::plan::valid;
 
 /// The seconds before the first fault; and those for a program that has not begun its work by then.
 const WARMUP_S: u64 = 2;
@@ -164,8 +165,20 @@ safety = "all"
 "#,
             faults.iter().map(|fault| format!("  {{ {fault} }},\n")).collect::<String>()
         );
+        let mut allowed = Vec::new();
         if self.is_job() {
-            text += "allow  = [{ what = \"stalled\", why = \"a job may have nothing left to do\" }]\n";
+            allowed.push(Allow { what: "stalled".to_owned(), why: "a job may have nothing left to do".to_owned() });
+        }
+        // The command leaves out a case in which no fault has an effect.
+        for fault in valid(&text).map_or_else(Vec::new, |scenario| scenario.faults) {
+            allowed.push(Owed::Effect(&fault.label).allowance("it was chosen without knowing the program's pace"));
+        }
+        if !allowed.is_empty() {
+            text += "allow  = [\n";
+            for Allow { what, why } in allowed {
+                text += &format!("  {{ what = {}, why = {} }},\n", quoted(&what), quoted(&why));
+            }
+            text += "]\n";
         }
         text
     }

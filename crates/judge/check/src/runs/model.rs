@@ -25,6 +25,19 @@ impl Run {
         Self { offset, count, writer, sequence }
     }
 
+    pub const fn writer(&self) -> u32 {
+        self.writer
+    }
+
+    pub const fn count(&self) -> u64 {
+        self.count
+    }
+
+    /// How many of its records have a lower offset.
+    pub fn count_below(&self, offset: u64) -> u64 {
+        offset.saturating_sub(self.offset).min(self.count)
+    }
+
     pub(super) const fn end(&self) -> u64 {
         self.offset + self.count
     }

@@ -105,6 +105,9 @@ pub struct LoadCounts {
     /// By error code, and by the bin of the intended send: the records that certainly failed with that code.
     #[serde(default)]
     pub refused: BTreeMap<i16, Vec<u64>>,
+    /// With acks=0, after a read-back: its records that were found, or that lie below the start of their log.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub in_logs: Option<u64>,
 }
 
 /// One load in one bin.
@@ -270,6 +273,9 @@ impl LoadCounts {
         add_each(&mut self.e2e, &other.e2e, Histogram::add);
         for (code, by_bin) in &other.refused {
             add_each(self.refused.entry(*code).or_default(), by_bin, |own, other| *own += other);
+        }
+        if let Some(records) = other.in_logs {
+            *self.in_logs.get_or_insert(0) += records;
         }
         add_each(&mut self.bins, &other.bins, |own, other| {
             own.offered += other.offered;

@@ -13,6 +13,7 @@ mod stream;
 mod tally;
 #[cfg(test)]
 mod tests;
+mod unanswered;
 mod unread;
 mod values;
 mod writer;
@@ -209,6 +210,7 @@ impl Generator {
         lock(threads).clear();
         let mut tally = shared.tally();
         tally.count_never_read();
+        tally.count_unanswered();
         (tally.counts.clone(), std::mem::take(&mut tally.seen))
     }
 

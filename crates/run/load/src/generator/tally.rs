@@ -9,6 +9,7 @@ use protocol::TopicPartition;
 use protocol::run_time::SECOND;
 
 use super::stream::Records;
+use super::unanswered::{self, Unanswered};
 use super::unread::never_read;
 
 /// Records of one writer that are sent together.
@@ -71,6 +72,8 @@ pub(super) struct Tally {
     partitions: Vec<Partition>,
     /// By reader and load: the records of each bin that have an end-to-end latency.
     arrivals: BTreeMap<(usize, usize), Vec<u64>>,
+    /// By writer.
+    unanswered: BTreeMap<u32, Unanswered>,
     /// The bytes of the values that were given to producers.
     pub bytes: u64,
     /// When the counting ended.
@@ -91,6 +94,7 @@ impl Tally {
         Self {
             partitions: partitions.iter().map(state).collect(),
             arrivals: BTreeMap::new(),
+            unanswered: BTreeMap::new(),
             counts,
             seen,
             bytes: 0,
@@ -157,6 +161,8 @@ impl Tally {
                 let offset = u64::try_from(offset.0).ok();
                 if let Some(offset) = offset {
                     Run::new(offset, count, writer, sequence).append_to(&mut known.acked);
+                } else {
+                    self.unanswered.entry(writer).or_insert(Unanswered { load, records: 0 }).records += count;
                 }
                 if offset.is_none_or(|offset| offset >= partition.highest_end) {
                     self.seen.logs[known.log].note_batch(
@@ -300,6 +306,11 @@ impl Tally {
                 }
             }
         }
+    }
+
+    /// Counts what the read-back has found of the records with acks=0.
+    pub(super) fn count_unanswered(&mut self) {
+        unanswered::count(&self.unanswered, &self.seen, &mut self.counts);
     }
 
     /// By reader: the acknowledged records of its topic, and those that it has still to read.

@@ -132,6 +132,8 @@ impl Finished {
             setup: &setup,
             windows: &self.played.windows,
             faults: &self.played.faults,
+            fault_lines: &self.played.fault_lines,
+            missed_faults: &self.played.missed_faults,
             active_controllers: &self.view.active_controllers,
             elections: &self.view.elections,
             candidacies: &[],
@@ -145,13 +147,13 @@ impl Finished {
             inconclusive_reasons: inconclusive_reasons.clone(),
             ..Evidence::default()
         };
+        evidence.inconclusive_reasons.extend(course.missed_faults.iter().map(ToString::to_string));
         match self.records {
             Records::Each { run, pending, is_read, epoch_starts } => {
                 let mut findings = if is_read { check::judge(&run) } else { Findings::default() };
                 if let Some(starts) = &epoch_starts {
                     check::runs::judge_acks_one(&run, starts, &mut findings);
                 }
-                inconclusive_reasons.extend(load::refusals::find(&run.history));
                 add_checks(result, plan, &findings, course.milestones, &mut inconclusive_reasons);
                 let mut logs = logs(&run, &self.view, &self.deleted_ns);
                 logs.work_stopped_ns = self.work_stopped_ns;
@@ -169,6 +171,7 @@ impl Finished {
                     is_sound: false,
                     ramps: self.played.ramps,
                     recoveries: Vec::new(),
+                    judged_responses: &[],
                 };
                 course.conclude(result, records, inconclusive_reasons);
                 evidence.judged = Some((*run, findings));

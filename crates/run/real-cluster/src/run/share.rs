@@ -6,7 +6,7 @@ use history::exchanges::Exchanges;
 use protocol::run_time::Time;
 use report::conclusion::Course;
 use report::measure::{FaultSpan, Window};
-use report::played::{PlayedFault, spans};
+use report::played::{MissedFault, PlayedFault, spans};
 use report::{CheckOutcome, CheckRow, Excuse, NotJudged, ReachRow, RunResult};
 use scenario::{Scenario, Sides};
 use serde::{Deserialize, Serialize};
@@ -25,6 +25,8 @@ pub struct Share {
     inconclusive_reasons: Vec<String>,
     windows: Vec<Window>,
     faults: Vec<FaultSpan>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    missed_faults: Vec<MissedFault>,
     sides: Vec<Option<Sides>>,
     events: Vec<(u64, SavedEvent)>,
     controller_lost: Vec<bool>,
@@ -52,6 +54,7 @@ impl Share {
             inconclusive_reasons,
             windows: course.windows.to_vec(),
             faults: spans(course.faults),
+            missed_faults: course.missed_faults.to_vec(),
             sides: course.faults.iter().map(|fault| fault.sides.clone()).collect(),
             events: course.milestones.iter().filter_map(|it| Some((it.at_ns, SavedEvent::of(it)?))).collect(),
             controller_lost: course.faults.iter().map(|fault| fault.hit_controller).collect(),
@@ -129,6 +132,8 @@ impl Share {
             setup: &view.setup(plan),
             windows: &self.windows,
             faults: &faults,
+            fault_lines: &plan.faults,
+            missed_faults: &self.missed_faults,
             active_controllers: &view.active_controllers,
             elections: &view.elections,
             candidacies: &[],
@@ -187,6 +192,7 @@ expect = {}"#;
         let mut exchanges = Exchanges::new();
         exchanges.entry("w".to_owned()).or_default().troubled(None, Time(began_ns), Trouble::ConnectionLost);
         Share {
+            missed_faults: Vec::new(),
             counts,
             checks: Vec::new(),
             excused: Vec::new(),

@@ -328,7 +328,7 @@ impl RealCluster<'_> {
                 names.show_runs(&mut runs);
                 self.premises().add_to_runs(&mut runs);
                 let (findings, lost) = check::runs::judge(&runs);
-                counts.lost = lost;
+                counts.lost += lost;
                 (counts, findings)
             }
             None => (generator.stop(), Findings::default()),

@@ -401,12 +401,9 @@ impl<'a> Target<'a> for RealCluster<'a> {
             if self.rolls_on(&mut roll) { self.state.rolls.push(roll) } else { faults::end(self, roll.index) }
         }
         for ChangeOutcome { index, result } in self.changes.take_finished() {
-            let fault = &mut self.timeline.faults[index].span;
             match result {
-                Ok(()) => fault.hits += 1,
-                Err(why) => {
-                    self.timeline.inconclusive_reasons.push(format!("the fault {} was refused: {why}", fault.label))
-                }
+                Ok(()) => self.timeline.faults[index].span.hits += 1,
+                Err(why) => self.timeline.miss(index, format!("was refused: {why}")),
             }
         }
     }

@@ -1,12 +1,13 @@
 //! Sentences that keep a run from being misread: figures of a measured phase that have their cause outside of it,
-//! lower bounds, users that were held up, and a planted bug that had no part in the run.
+//! lower bounds, users that were held up, missing work, and a planted bug that had no part in the run.
 
 use history::{Seconds, counted};
 use scenario::Statistic;
 
+use crate::decision::MISSING_SHOWN;
 use crate::format::duration;
 use crate::measure::{FaultRow, GroupRow, OUTAGE_NS, PhaseRow, Spill, Window, late_after};
-use crate::result::RunResult;
+use crate::result::{RunResult, Verdict};
 
 /// What reaches less far into a phase is not worth a warning.
 const REACH_NS: u64 = 100_000_000;
@@ -18,6 +19,7 @@ pub(super) fn of(result: &RunResult) -> Vec<String> {
     {
         warnings.push(format!("the code of the planted bug {plant} never ran, so this run says nothing about it"));
     }
+    warnings.extend(of_idle(result));
     warnings.extend(result.users.iter().map(ToString::to_string));
     let rows = &result.measured.phases;
     let several = rows.iter().any(|row| row.load != rows[0].load);
@@ -44,6 +46,20 @@ pub(super) fn of(result: &RunResult) -> Vec<String> {
         }
     }
     warnings.extend(result.measured.groups.iter().filter_map(|group| open_stall(result, group)));
+    warnings
+}
+
+/// The missing work that the verdict does not name, and how a scenario says that it is intended.
+pub(crate) fn of_idle(result: &RunResult) -> Vec<String> {
+    let (excused, missing): (Vec<_>, Vec<_>) = result.idle.iter().partition(|row| row.excuse.is_some());
+    let mut warnings: Vec<String> = excused.iter().map(|row| row.sentence()).collect();
+    if result.verdict == Verdict::Inconclusive
+        && let Some(first) = missing.first()
+    {
+        warnings.extend(missing.iter().skip(MISSING_SHOWN).map(|row| row.sentence()));
+        let allowance = format!(r#"allow = [{{ what = "{}", why = "…" }}]"#, first.what);
+        warnings.push(format!("if the missing work or effect is intended, say so in [expect]: {allowance}"));
+    }
     warnings
 }
 

@@ -144,6 +144,8 @@ fn results_with(run: &SyntheticRun, aborted_on_purpose: &[usize]) -> [RunResult;
         setup: &scenario::setup::setup(scenario),
         windows: &run.windows,
         faults: &[PlayedFault { span: run.faults[0].clone(), sides: None, hit_controller: false }],
+        fault_lines: &scenario.faults,
+        missed_faults: &[],
         active_controllers: &ActiveControllers::default(),
         elections: &[],
         candidacies: &[],
@@ -160,6 +162,7 @@ fn results_with(run: &SyntheticRun, aborted_on_purpose: &[usize]) -> [RunResult;
         is_sound: true,
         ramps: Vec::new(),
         recoveries: Vec::new(),
+        judged_responses: &[],
     };
     let build = Build { version: String::new(), commit: String::new(), profile: String::new() };
     let mut exact = blank(scenario, "", &[], 1, &build);

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::excuse::Excuse;
+use crate::idle::IdleRow;
 use crate::measure::Delivery;
 use crate::not_judged::NotJudged;
 use crate::programs::ProgramRow;
@@ -43,6 +44,8 @@ pub struct StoredUsage {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_plant_unreached: bool,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub idle: Vec<IdleRow>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub programs: Vec<ProgramRow>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub real: Option<RealTarget>,
@@ -79,6 +82,7 @@ impl From<&RunResult> for StoredUsage {
             users: result.users.clone(),
             themes: result.themes.clone(),
             is_plant_unreached: result.is_plant_unreached,
+            idle: result.idle.clone(),
             programs: result.programs.clone(),
             real: result.real.clone(),
             work: usage.work.iter().map(StoredWork::from).collect(),

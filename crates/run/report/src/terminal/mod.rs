@@ -68,6 +68,7 @@ fn write(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -
             judged::crashes(&mut out, result, style);
             judged::slos(&mut out, result, style);
             judged::reached(&mut out, result, style);
+            notes::warnings(&mut out, &crate::headline::warnings::of_idle(result), style);
             programs::surroundings(&mut out, result, &headline);
             judged::stuck(&mut out, result, style);
             head(&mut out, result, style);

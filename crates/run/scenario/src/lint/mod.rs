@@ -1,6 +1,7 @@
 //! Finds mistakes in scenarios that are valid in form: names of things that do not exist, objectives without samples,
 //! a quorum that loses its majority.
 
+mod allowances;
 mod clients;
 mod context;
 mod contradictions;
@@ -27,6 +28,7 @@ use context::Lint;
 /// Reports everything that makes no sense for at least one seed.
 pub(super) fn lint(scenario: &Scenario, root: &[Entry], problems: &mut Problems, source: &Source) {
     once(scenario, problems, source);
+    Lint { scenario, problems, source, starts: Vec::new() }.allowances();
     Lint { scenario, problems, source, starts: Vec::new() }.properties(root);
     seeded::check_chaos(scenario, problems);
     seeded::check_swarm(scenario, problems);

@@ -6,6 +6,7 @@ use crate::fault::Action;
 use crate::lint::context::Lint;
 use crate::model::shape::RateSource;
 use crate::model::{DiskSpec, Work};
+use crate::owed::Owed;
 use crate::scope::Scope;
 use crate::slo::{Limit, Metric, Op, Slo, When};
 use crate::units::{show_duration, show_rate};
@@ -110,6 +111,7 @@ impl Lint<'_> {
                 && self.scenario.topic(&topic.value).is_some()
                 && !written(&topic.value)
                 && self.scenario.programs.is_empty()
+                && self.scenario.why_not_owed(Owed::Work(&load.name.value)).is_none()
             {
                 found.push((topic.span.clone(), load.name.value.clone(), topic.value.clone()));
             }

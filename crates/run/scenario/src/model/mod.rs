@@ -458,7 +458,7 @@ pub struct Reach {
 /// One line of `allow`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Allow {
-    /// `quorum-loss`, `slo`, or a check's slug.
+    /// `quorum-loss`, `slo`, a check's slug, `work(NAME)` or `effect(LABEL)`.
     pub what: String,
     /// Why it may be missed.
     pub why: String,

@@ -10,6 +10,7 @@ use crate::document::{Entry, Fields, TomlNode, TomlValue, read_at, table, text};
 use crate::model::program_checks::PROGRAM_CHECKS;
 use crate::model::shape::Pacing;
 use crate::model::{Allow, Expect, Phase, Reach};
+use crate::owed::Owed;
 use crate::reach::{self, EventTerm};
 use crate::reader::context::{Context, file_name};
 use crate::units::{self, ParseError};
@@ -195,10 +196,16 @@ fn allow_line(node: &TomlNode, cx: &mut Context<'_>) -> Option<Allow> {
     let why = fields.require("why", why, cx.problems);
     fields.finish(cx.problems);
     let what = what?;
-    let known = matches!(what.value, "quorum-loss" | "slo").then(|| what.value.to_owned());
-    let what = match known {
-        Some(what) => what,
-        None => check_name(what.value, what.span, cx)?,
+    let what = if matches!(what.value, "quorum-loss" | "slo") || Owed::read(what.value).is_some() {
+        what.value.to_owned()
+    } else {
+        let slug = check_name(what.value, what.span, cx);
+        if slug.is_none()
+            && let Some(problem) = cx.problems.list.last_mut()
+        {
+            problem.note("`allow` also takes `slo`, `quorum-loss`, `work(NAME)` and `effect(LABEL)`");
+        }
+        slug?
     };
     Some(Allow { what, why: why?.value.to_owned() })
 }

@@ -28,7 +28,8 @@ impl Runner for ChildRunner {
         }
         let outcome = child.run()?;
         let failure = outcome.line.as_ref().and_then(failure_of);
-        Ok(Trial { failure, has_passed: outcome.code == 0, cpu: outcome.cpu() })
+        let has_passed = outcome.code == 0 || outcome.line.as_ref().is_some_and(|line| line.lacks_only_work);
+        Ok(Trial { failure, has_passed, cpu: outcome.cpu() })
     }
 
     fn in_order<T: Send>(

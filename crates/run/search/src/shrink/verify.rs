@@ -34,8 +34,12 @@ pub fn twice(case: &Case, child: &ChildRun) -> io::Result<Option<Verified>> {
     }
     let mut facts = vec!["it fails twice with the same trace".to_owned()];
     if child.plant.is_some() {
-        let passes = ChildRun { plant: None, ..child.clone() }.run()?.code == 0;
-        facts.push(format!("it {} without the planted bug", if passes { "passes" } else { "does NOT pass" }));
+        let control = ChildRun { plant: None, ..child.clone() }.run()?;
+        facts.push(match control.line {
+            _ if control.code == 0 => "it passes without the planted bug".to_owned(),
+            Some(line) if line.lacks_only_work => format!("it does not fail without the planted bug ({})", line.why),
+            _ => "it does NOT pass without the planted bug".to_owned(),
+        });
     }
     if second.cpu() < Duration::from_secs(1) && !interrupt::is_requested() {
         let mut failed = 0;

@@ -10,7 +10,7 @@ use report::measure::FaultSpan;
 use report::objective::ProgramRecovery;
 use runtime::lock;
 use scenario::timers::{self, SECOND};
-use scenario::{Load, LoadOptions, Scenario, Work, client_host, setup};
+use scenario::{Load, LoadOptions, Owed, Scenario, Work, client_host, setup};
 use world::World;
 
 use crate::control::is_open;
@@ -117,6 +117,9 @@ pub(crate) fn judge(
     let Some(traffic) = watch.programs.traffic.as_deref().map(lock) else { return Judged::default() };
     let mut ending = ending_of(scenario, faults);
     ending.is_cut_short = is_cut_short;
+    let mut may_idle: Vec<&str> = scenario.programs.iter().map(|program| program.name.value.as_str()).collect();
+    may_idle.retain(|name| scenario.why_not_owed(Owed::Work(name)).is_some());
+    ending.may_idle = &may_idle;
     let broken = findings.iter().find(|finding| matches!(finding.judgement, Judgement::Violated(_)));
     let breach = broken.map(|finding| format!("{} is broken", finding.slug));
     let breach = breach.or_else(|| Some(format!("{} has crashed", watch.processes.crashes.first()?.host)));

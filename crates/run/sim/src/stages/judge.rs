@@ -7,7 +7,6 @@ use audit::RunEnd;
 use check::{Finding, Judgement};
 use history::exchanges::Exchanges;
 use load::record::Recorder;
-use load::refusals;
 use protocol::TopicPartition;
 use protocol::run_time::nanos;
 use report::played::spans;
@@ -41,7 +40,6 @@ impl Stage<'_> {
         let SimulatedEnd { stopped, is_cut_short, .. } = ended;
         let mut end = self.run_end(&loads_end, ended);
         let mut played = self.driver.finish();
-        played.inconclusive_reasons.extend(refusals::find(&end.history));
         let overloaded = self.find_overload(&loads_end, &mut end);
 
         let mut watch = lock(&self.watch);
@@ -192,8 +190,16 @@ impl Stage<'_> {
     }
 
     fn observed(&self, loads_end: LoadsEnd) -> Observed {
-        let cluster = &mut lock(&self.watch).cluster;
+        let mut watch = lock(&self.watch);
+        let mut judged_responses = vec![0; self.scenario.loads.len()];
+        for (host, responses) in &watch.judged_responses {
+            if let Some((load, _)) = watch.hosts.get(host).and_then(|(name, _)| self.scenario.client_on(name)) {
+                judged_responses[usize::from(load)] += responses;
+            }
+        }
+        let cluster = &mut watch.cluster;
         Observed {
+            judged_responses,
             active_controllers: take(&mut cluster.active_controllers),
             gauges: cluster.gauges.over_time().to_vec(),
             elections: cluster.elections.clone(),

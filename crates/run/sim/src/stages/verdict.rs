@@ -42,6 +42,8 @@ pub(super) struct Observed {
     pub elections: Vec<u64>,
     pub candidacies: Vec<u64>,
     pub without_coordinator: Vec<String>,
+    /// By load: the responses that its unusual clients have judged.
+    pub judged_responses: Vec<u64>,
 }
 
 impl Unmeasured {
@@ -63,6 +65,8 @@ impl Unmeasured {
             setup: &end.setup,
             windows: &played.windows,
             faults: &played.faults,
+            fault_lines: &played.fault_lines,
+            missed_faults: &played.missed_faults,
             active_controllers: &observed.active_controllers,
             elections: &observed.elections,
             candidacies: &observed.candidacies,
@@ -79,6 +83,7 @@ impl Unmeasured {
             is_sound: self.is_sound,
             ramps: played.ramps,
             recoveries: self.recoveries,
+            judged_responses: &observed.judged_responses,
         };
         course.conclude(&mut result, records, played.inconclusive_reasons);
         result.measured.unserved.extend(observed.without_coordinator);

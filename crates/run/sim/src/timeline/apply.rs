@@ -32,6 +32,7 @@ impl Driver<'_> {
     ) -> (Applied, Vec<String>) {
         let mut down = Vec::new();
         let mut resting = Vec::new();
+        let were_down = hosts.iter().filter(|host| !self.cluster.is_up(host)).cloned().collect();
         let faults = match &line.action {
             Action::Network(action) => self.network(action, line, hosts, links),
             Action::Process(action) => self.process(action, line, hosts, index, &mut down),
@@ -56,7 +57,8 @@ impl Driver<'_> {
             Action::Heal(_) => Vec::new(),
         };
         let apply = |fault| self.world.begin_fault(line.label.clone(), fault, self.refinement(line));
-        (Applied { ids: faults.into_iter().map(apply).collect(), resting, counted: false, is_instant: false }, down)
+        let ids = faults.into_iter().map(apply).collect();
+        (Applied { ids, resting, were_down, counted: false, is_instant: false }, down)
     }
 
     /// The details of a fault, as the world takes them.

@@ -1,6 +1,7 @@
 //! The end of the timeline: nothing more is begun, and everything is healed.
 
 use player::{SkipReason, Target, faults};
+use report::played::MissedFault;
 
 use crate::timeline::driver::Driver;
 
@@ -49,9 +50,8 @@ impl Driver<'_> {
                 let left_out = faults::leave_out(self, fault, fault.action.word().to_owned(), refusal);
                 faults::record(&mut self.timeline, left_out);
             } else {
-                self.timeline
-                    .inconclusive_reasons
-                    .push(format!("the fault {} waited for `{event}`, which did not happen", fault.label));
+                let why = format!("waited for `{event}`, which did not happen");
+                self.timeline.missed_faults.push(MissedFault { label: fault.label.clone(), why });
             }
         }
     }

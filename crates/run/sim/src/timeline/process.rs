@@ -42,7 +42,7 @@ impl Driver<'_> {
             }
             if let Some(id) = self.cluster.id(&host) {
                 // The world does not count the effects of `stop`, so they are counted here.
-                if self.applied[index].ids.is_empty() {
+                if self.applied[index].ids.is_empty() && !self.applied[index].were_down.contains(&host) {
                     self.timeline.faults[index].span.hits += 1;
                 }
                 self.world.stop(id, Stop::Exit);
@@ -145,12 +145,7 @@ impl Driver<'_> {
     }
 
     fn missed(&mut self, index: usize, host: &str) {
-        if !self.timeline.faults[index].within_budget {
-            let label = &self.timeline.faults[index].span.label;
-            self.timeline
-                .inconclusive_reasons
-                .push(format!("the fault {label} waited for an effect on {host} that did not come"));
-        }
+        self.timeline.miss(index, format!("waited for an effect on {host} that did not come"));
     }
 
     /// The fault ends, so crashes and restarts that have not happened are cancelled.

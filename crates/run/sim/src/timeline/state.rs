@@ -14,6 +14,8 @@ pub(super) struct Applied {
     pub(super) ids: Vec<FaultId>,
     /// Clients that rest while the fault lasts: the indexes of the load and of the client.
     pub(super) resting: Vec<ClientId>,
+    /// Those of its hosts that had no process when it began.
+    pub(super) were_down: Vec<String>,
     /// Whether the fault counts for `max_concurrent`.
     pub(super) counted: bool,
     /// Whether the fault has no duration.

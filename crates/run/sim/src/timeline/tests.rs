@@ -137,10 +137,10 @@ fn a_fault_without_a_host_is_recorded() {
     let drawn = r#"at = "first", kill = "leader(orders/0)", within_budget = true, label = "drawn""#;
     driven(1, &[miss, drawn], async |driver, _| {
         assert!(
-            driver.timeline.inconclusive_reasons.len() == 1
-                && driver.timeline.inconclusive_reasons[0].contains("the fault miss found no host"),
+            driver.timeline.missed_faults.len() == 1
+                && driver.timeline.missed_faults[0].to_string().contains("the fault miss found no host"),
             "{:?}",
-            driver.timeline.inconclusive_reasons
+            driver.timeline.missed_faults
         );
         assert_eq!(
             driver.timeline.skipped.iter().map(|row| (&*row.label, &*row.reason)).collect::<Vec<_>>(),

@@ -109,12 +109,8 @@ impl Driver<'_> {
                         fault.span.hits += 1;
                     }
                 }
-                (JobState::Refused(why), Some(index)) if !self.timeline.faults[index].within_budget => {
-                    self.timeline
-                        .inconclusive_reasons
-                        .push(format!("the fault {} was refused: {why}", self.timeline.faults[index].span.label));
-                }
-                (JobState::Done | JobState::Refused(_), _) => {}
+                (JobState::Refused(why), Some(index)) => self.timeline.miss(index, format!("was refused: {why}")),
+                (JobState::Done | JobState::Refused(_), None) => {}
             }
         }
     }

@@ -74,6 +74,8 @@ pub struct Watch {
     pub(crate) programs: Observed,
     /// By API: when the last wait for a quota ends.
     pub(crate) muted_until: BTreeMap<ApiKey, Time>,
+    /// By the world's number of a host: the responses that its unusual client has judged.
+    pub(crate) judged_responses: BTreeMap<u32, u64>,
     /// Nodes that did not stop cleanly.
     pub fallen: Crashes,
     /// The lines of the trace, if one is wanted.
@@ -85,6 +87,7 @@ impl Watch {
     pub fn new(checkers: Vec<Box<dyn Checker>>, budget: Budget, reach: &[Reach], trace: Option<TraceOf>) -> Self {
         Self {
             muted_until: BTreeMap::new(),
+            judged_responses: BTreeMap::new(),
             hosts: BTreeMap::new(),
             world_name: Arc::from("world"),
             following: (0..checkers.len()).filter(|index| checkers[*index].follows_records()).collect(),
@@ -284,6 +287,9 @@ impl Watch {
         if let Fact::Muted { api, wait, .. } = fact.what {
             let until = self.muted_until.entry(api).or_default();
             *until = (*until).max(fact.at + wait);
+        }
+        if let Fact::ResponseJudged(_) = fact.what {
+            *self.judged_responses.entry(fact.host.0).or_default() += 1;
         }
         let Some((host, node)) = self.hosts.get(&fact.host.0).cloned() else { return };
         if let Some(recorder) = &self.transcript {

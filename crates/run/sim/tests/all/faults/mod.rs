@@ -17,3 +17,4 @@ mod security;
 mod support;
 mod topics;
 mod two_phases;
+mod work;

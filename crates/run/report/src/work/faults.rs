@@ -1,0 +1,123 @@
+//! Finds the written faults that had no effect.
+
+use std::collections::BTreeMap;
+
+use scenario::{
+    Action, ClientAction, ClockAction, DiskAction, FaultLine, NetworkAction, Owed, ProcessAction, SecurityFault,
+};
+
+use crate::idle::IdleRow;
+use crate::result::RunResult;
+use crate::work::input::{WorkInput, is_shard};
+
+pub(super) fn idle(input: &WorkInput<'_>, result: &RunResult) -> Vec<IdleRow> {
+    let hits = hits_by_label(result);
+    let mut missed = BTreeMap::new();
+    for fault in input.missed_faults {
+        missed.entry(fault.label.as_str()).or_insert(&fault.why);
+    }
+    let mut rows = Vec::new();
+    for line in input.fault_lines.iter().filter(|line| !line.is_drawn()) {
+        let label = line.label.as_str();
+        let why = match (missed.get(label), hits.get(label)) {
+            (Some(why), _) => Some((*why).clone()),
+            (None, Some(1..)) => None,
+            (None, Some(0)) => without_effect(&line.action).map(|why| format!("had no effect: {why}")),
+            (None, None) => not_begun(line, result),
+        };
+        if let Some(why) = why {
+            rows.push(IdleRow::new(input.scenario, Owed::Effect(label), format!("the fault {label} {why}")));
+        }
+    }
+    rows
+}
+
+/// Whether a fault that a seed drew had an effect.
+pub(super) fn has_drawn_effect(lines: &[FaultLine], result: &RunResult) -> bool {
+    let hits = hits_by_label(result);
+    lines.iter().any(|line| line.is_drawn() && hits.get(line.label.as_str()).is_some_and(|hits| *hits > 0))
+}
+
+/// Of the faults that have begun. One that follows events may begin several times.
+fn hits_by_label(result: &RunResult) -> BTreeMap<&str, u64> {
+    let mut hits = BTreeMap::new();
+    for row in &result.measured.faults {
+        *hits.entry(row.span.label.as_str()).or_default() += row.span.hits;
+    }
+    hits
+}
+
+fn not_begun(line: &FaultLine, result: &RunResult) -> Option<String> {
+    if matches!(line.action, Action::Heal(_)) || is_shard(result) {
+        return None;
+    }
+    if let Some(skipped) = result.skipped.iter().find(|row| row.label == line.label) {
+        return Some(format!("was left out: {}", skipped.why));
+    }
+    Some(match &line.on {
+        Some(trigger) => format!("never began: it follows `{}`", trigger.event.value),
+        None => "never began: the phases ended before its time".to_owned(),
+    })
+}
+
+/// What it means that a fault has no hits. `None` if it owes no effect.
+const fn without_effect(action: &Action) -> Option<&'static str> {
+    Some(match action {
+        Action::Heal(_) => return None,
+        Action::Network(action) => of_network(action),
+        Action::Process(action) => of_process(action),
+        Action::Disk(action) => of_disk(action),
+        Action::Clock(
+            ClockAction::Offset { .. } | ClockAction::Drift { .. } | ClockAction::Jump { .. } | ClockAction::Freeze(_),
+        ) => "no process read a wrong time",
+        Action::Client(ClientAction::Rest(_)) => "it names no client of a load",
+        Action::ForceError(_) => "no request got the error",
+        Action::Security(SecurityFault::ExpireCertificate(_)) => "no certificate expired",
+        Action::Topic(_)
+        | Action::Upgrade(_)
+        | Action::Security(SecurityFault::ChangePassword(_) | SecurityFault::Revoke(_)) => {
+            "the cluster did not confirm the change"
+        }
+    })
+}
+
+const fn of_network(action: &NetworkAction) -> &'static str {
+    match action {
+        NetworkAction::Cut(_)
+        | NetworkAction::Isolate(_)
+        | NetworkAction::Flap { .. }
+        | NetworkAction::Swizzle(_)
+        | NetworkAction::Hang(_) => "it met no traffic",
+        NetworkAction::SlowLink { .. } | NetworkAction::DelayMessages { .. } => "it delayed no traffic",
+        NetworkAction::Loss { .. } => "it dropped no traffic",
+        NetworkAction::ResetLink(_) | NetworkAction::ResetHosts(_) => "no connection was open",
+        NetworkAction::RefuseConnections(_) => "nobody tried to connect",
+        NetworkAction::LateMessage { .. } | NetworkAction::LostMessage { .. } => "no such message came",
+    }
+}
+
+const fn of_process(action: &ProcessAction) -> &'static str {
+    match action {
+        ProcessAction::Kill(_)
+        | ProcessAction::Stop(_)
+        | ProcessAction::PowerOff { .. }
+        | ProcessAction::CrashAt { .. } => "it ended no running process",
+        ProcessAction::Pause(_) => "no process was running",
+        ProcessAction::Roll { .. } => "it restarted no process",
+        ProcessAction::Wipe(_) => "it erased nothing",
+        ProcessAction::Twin(_) => "no twin started",
+    }
+}
+
+const fn of_disk(action: &DiskAction) -> &'static str {
+    match action {
+        DiskAction::Slow { .. } | DiskAction::Stall(_) => "it delayed no operation",
+        DiskAction::ReadError(..) => "no read failed",
+        DiskAction::WriteError(..) | DiskAction::Full(..) => "no write failed",
+        DiskAction::SyncError(..) => "no fsync failed",
+        DiskAction::SyncLie(_) => "no fsync lied",
+        DiskAction::ShortWrite(..) | DiskAction::MisdirectedWrite(..) => "it changed no write",
+        DiskAction::LostRename(_) => "no rename was lost",
+        DiskAction::BitRot { .. } | DiskAction::ZeroTail(_) => "it changed no file",
+    }
+}

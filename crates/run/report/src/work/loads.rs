@@ -1,0 +1,77 @@
+//! Finds the loads that did not do what they are there for.
+
+use std::collections::BTreeSet;
+
+use scenario::{Load, Owed, Work};
+
+use crate::idle::{IdleExcuse, IdleRow};
+use crate::result::RunResult;
+use crate::work::faults::has_drawn_effect;
+use crate::work::input::{LoadSource, WorkInput, is_shard};
+use crate::work::lack::{Lack, LackKind, with_refusal};
+use crate::work::reading::Reading;
+use crate::work::writing::Writing;
+
+/// In a run with drawn faults, the loads of one role may stand in for each other.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Role {
+    Writer,
+    Reader,
+    /// Its work needs that of a writer, or it has topics of its own.
+    Other,
+}
+
+pub(super) fn idle(input: &WorkInput<'_>, result: &RunResult) -> Vec<IdleRow> {
+    let scenario = input.scenario;
+    let mut working = BTreeSet::new();
+    let mut idle = Vec::new();
+    for (index, load) in scenario.loads.iter().enumerate() {
+        match lack(input, result, index) {
+            None => working.extend([role(load), Role::Other]),
+            Some(lack) if lack.kind == LackKind::Unasked && is_shard(result) => {}
+            Some(lack) => idle.push((load, lack)),
+        }
+    }
+    let is_drawn = !idle.is_empty() && has_drawn_effect(input.fault_lines, result);
+    let mut rows = Vec::new();
+    for (load, lack) in idle {
+        let name = &load.name.value;
+        let mut row = IdleRow::new(scenario, Owed::Work(name), with_refusal(lack.sentence, name, result));
+        if is_drawn && lack.kind != LackKind::RuledOut && working.contains(&role(load)) {
+            row.excuse.get_or_insert(IdleExcuse::Drawn);
+        }
+        rows.push(row);
+    }
+    rows
+}
+
+const fn role(load: &Load) -> Role {
+    match load.work {
+        Work::Produce(_) | Work::Echo { .. } => Role::Writer,
+        Work::Consume { .. } if load.options.copies_to.is_none() => Role::Reader,
+        Work::Consume { .. } | Work::Unusual { .. } => Role::Other,
+    }
+}
+
+fn lack(input: &WorkInput<'_>, result: &RunResult, index: usize) -> Option<Lack> {
+    let load = &input.scenario.loads[index];
+    match &load.work {
+        Work::Produce(produce) if produce.acks == 0 => Writing::of(load, input.loads, result).lack_in_log(load),
+        Work::Produce(_) => Writing::of(load, input.loads, result).lack(load),
+        Work::Echo { .. } => Writing::of(load, input.loads, result).lack_of_echoes(load),
+        Work::Consume { topic, .. } => {
+            let reading = Reading::of(input.scenario, load, input.loads, result);
+            match reading.lack(load, &topic.value) {
+                None if load.options.copies_to.is_some() => Writing::of(load, input.loads, result).lack(load),
+                lack => lack,
+            }
+        }
+        Work::Unusual { .. } => match input.loads {
+            LoadSource::Records { judged_responses, .. } if judged_responses.get(index) > Some(&0) => None,
+            _ => {
+                let sentence = format!("`{}` got no response that was judged", load.name.value);
+                Some(Lack { sentence, kind: LackKind::Undone })
+            }
+        },
+    }
+}
