@@ -97,6 +97,18 @@ expect.reach = ["leader_changed(orders/0)"]"#;
 }
 
 #[test]
+fn a_member_that_the_settings_keep_out_is_not_judged_and_not_waited_for() {
+    let workdir = Workdir::new();
+    let text = scenario(1, &format!("{GROUP}\n{SHORT}"));
+    workdir.write("t.toml", &text.replace("timers =", r#"config = { "group.max.size" = 1 }, timers ="#));
+    workdir.run("run t.toml --seed 1 --on local", 4, "GROUP_MAX_SIZE_REACHED");
+    let result = workdir.json("results/runs/t/1-local/result.json");
+    assert_eq!(result["usage"]["not_judged"][0]["slug"], "rebalance-ends");
+    let owned = result["checks"].as_array().unwrap().iter().find(|it| it["slug"] == "all-owned").unwrap();
+    assert_eq!(owned["outcome"], "held");
+}
+
+#[test]
 fn a_loss_on_real_brokers_is_found() {
     let workdir = Workdir::new();
     let wipe = r#"timeline.phases = [{ name = "work", for = "3s" }]
