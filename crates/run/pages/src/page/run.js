@@ -14,7 +14,7 @@ const bounded = (rows, bounds) => Array.from(rows, (row, index) => ({ ...row, bo
 /** @param {Row} result @returns {Child[]} */
 function numbers(result) {
   /** @type {(of: string, key: string) => (row: Row) => string} */
-  const latency = (of, key) => (row) => (row[of].samples > 0 ? marked(row[of][key] * 1e3, (row.bound[`${of}_from_us`] ?? Infinity) <= row[of][key]) : "-");
+  const latency = (of, key) => (row) => (row[of].samples > 0 ? marked(row[of][key] * 1e3, (row.bound?.[`${of}_from_us`] ?? Infinity) <= row[of][key]) : "-");
   /** @type {(key: string) => (row: Row) => string} */
   const perSecond = (key) => (row) => rate((row[key] * 1e9) / (row.end_ns - row.start_ns || 1));
   /** @type {Record<string, Record<string, Row[]>>} */

@@ -1,5 +1,7 @@
 //! How much a cluster takes, in a terminal: the steps of ramps, and the busiest resources.
 
+use unicode_width::UnicodeWidthStr;
+
 use crate::format::{count, megabytes, rate, words_of, wrap};
 use crate::lower_bounds::marked;
 use crate::measure::RampRow;
@@ -13,12 +15,14 @@ const BUSIEST: usize = 4;
 pub(super) fn ramps(out: &mut String, result: &RunResult) {
     for ramp in &result.measured.ramps {
         let loads = StepLoad::all(ramp, &result.measured.bins);
-        if loads.iter().any(|row| row.load != loads[0].load) {
+        let mut joint = String::new();
+        steps(&mut joint, ramp, &loads);
+        if loads.iter().any(|row| row.load != loads[0].load) || joint.lines().any(|line| line.width() > WIDTH) {
             steps(out, ramp, &[]);
             out.push('\n');
             each_load(out, ramp, &loads);
         } else {
-            steps(out, ramp, &loads);
+            out.push_str(&joint);
         }
         push(out, &format!("  capacity {}", ramp.range()));
         if let Some(limit) = &ramp.limit {

@@ -51,7 +51,7 @@ pub(super) fn outages(out: &mut String, result: &RunResult, bounds: &LowerBounds
         let partitions = outage.partitions;
         let of = history::counted(outage.of, "partition");
         let longest = duration(outage.longest_ns);
-        let more = if *is_bound { " or more: it was not over when the phases ended" } else { "" };
+        let more = if *is_bound { " or more: not over at the end" } else { "" };
         push(out, &format!("  outage   {from} to {to}  {partitions} of {of}, up to {longest}{more}"));
         let most = if style.verbose { usize::MAX } else { CAUSES };
         for cause in outage.causes.iter().take(most) {
