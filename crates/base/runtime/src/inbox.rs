@@ -83,7 +83,8 @@ fn take<T>(mut state: MutexGuard<'_, State<T>>) -> Option<T> {
             waker.wake();
         }
     }
-    cause::set(cause);
+    // A message that has waited for its receiver is handled because of the later event that has woken that.
+    cause::set(cause.max(cause::current()));
     Some(message)
 }
 
@@ -189,7 +190,8 @@ impl<T> std::fmt::Debug for Inbox<T> {
 }
 
 impl<T> Inbox<T> {
-    /// The next message. Its cause becomes the current cause. `None` when every [`Post`] has been dropped.
+    /// The next message. Its cause becomes the current one, unless that is later. `None` when every [`Post`] has been
+    /// dropped.
     pub fn recv(&mut self) -> impl Future<Output = Option<T>> {
         poll_fn(|cx| self.poll_recv(cx))
     }
@@ -207,7 +209,7 @@ impl<T> Inbox<T> {
         Poll::Pending
     }
 
-    /// The next message if there is one. Its cause becomes the current cause.
+    /// The next message if there is one. Its cause becomes the current one, unless that is later.
     pub fn try_recv(&mut self) -> Option<T> {
         take(lock(&self.shared.state))
     }

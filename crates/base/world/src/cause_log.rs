@@ -3,10 +3,12 @@
 use std::cell::RefCell;
 
 use instrument::timers::{self, RanOut};
-use protocol::run_time::Time;
+use protocol::run_time::{MILLISECOND, Time};
 use runtime::cause::{self, Cause};
 
-use crate::causes::{CauseLog, CausedEvent, Causes, EndedTimer, FaultEffect, FaultTime, Harm, Occurrence, Way};
+use crate::causes::{
+    CauseLog, CausedEvent, Causes, CoreTime, EndedTimer, FaultEffect, FaultTime, Harm, Occurrence, Way,
+};
 use crate::executor::RUNNING;
 use crate::heap::{Origin, Scheduled};
 use crate::ids::{FaultId, HostId};
@@ -45,6 +47,7 @@ impl Inner {
             events: Tape::new(most, until.0),
             timers: Tape::new(most, until.0),
             effects: Tape::new(most, until.0),
+            core_times: Tape::new(most, until.0),
             due: None,
         }));
     }
@@ -57,7 +60,13 @@ impl Inner {
         for fault in &self.faults.all {
             faults.push(FaultTime { label: fault.label.clone(), began: fault.began, ended: fault.ended });
         }
-        Causes { events: log.events.take(), timers: log.timers.take(), effects: log.effects.take(), faults }
+        Causes {
+            events: log.events.take(),
+            timers: log.timers.take(),
+            effects: log.effects.take(),
+            core_times: log.core_times.take(),
+            faults,
+        }
     }
 
     /// Takes the reports of this instant. The time must not have moved since they were made.
@@ -141,6 +150,16 @@ impl Inner {
     pub fn note_idle(&mut self) {
         if let Some(log) = &mut self.causes {
             log.due = None;
+        }
+    }
+
+    /// A task has waited for a core until now, or works on one from now on.
+    pub fn note_core_time(&mut self, host: HostId, from: u64, until: u64) {
+        self.report_if_busy(host, from, until);
+        if let Some(log) = &mut self.causes
+            && until - from >= MILLISECOND
+        {
+            log.core_times.push(self.now, CoreTime { host, from: Time(from), until: Time(until) });
         }
     }
 

@@ -84,6 +84,14 @@ pub enum Harm {
     Blocks,
 }
 
+/// A time in which a task of a host waited for a core, or worked on one. Only those of a millisecond are kept.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct CoreTime {
+    pub host: HostId,
+    pub from: Time,
+    pub until: Time,
+}
+
 /// The label and the time of a fault.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FaultTime {
@@ -98,6 +106,8 @@ pub struct Causes {
     pub events: Vec<CausedEvent>,
     pub timers: Vec<EndedTimer>,
     pub effects: Vec<FaultEffect>,
+    /// In the order in which they became known: waits at their end, work at its beginning.
+    pub core_times: Vec<CoreTime>,
     /// By [`FaultId`].
     pub faults: Vec<FaultTime>,
 }
@@ -107,6 +117,7 @@ pub(crate) struct CauseLog {
     pub events: Tape<CausedEvent>,
     pub timers: Tape<EndedTimer>,
     pub effects: Tape<FaultEffect>,
+    pub core_times: Tape<CoreTime>,
     /// The event that the world has taken from its list and has not numbered yet.
     pub due: Option<(Origin, Occurrence)>,
 }

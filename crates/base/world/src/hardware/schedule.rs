@@ -135,7 +135,7 @@ impl Inner {
             let waited = self.now - ready_since;
             lane.account.begin(waited);
             self.cpu(host).0.account.begin(waited);
-            self.report_if_busy(host, ready_since, self.now);
+            self.note_core_time(host, ready_since, self.now);
             return true;
         }
         false
@@ -161,7 +161,7 @@ impl Inner {
         let spent = self.hardware.polling.take_if(|polling| polling.lane == id).map_or(0, |polling| polling.spent);
         lane.account.busy_ns += spent;
         self.cpu(host).0.account.busy_ns += spent;
-        self.report_if_busy(host, self.now, self.now + spent);
+        self.note_core_time(host, self.now, self.now + spent);
         self.heap.push(self.now + spent, Scheduled::Thread(Step { host, since, lane: Some(id) }));
         let ends = self.now + spent;
         let threads = self.cpu(host).1;
