@@ -1,6 +1,8 @@
 //! Finds the event of the world that ended a figure, and what that needed of the cluster.
 
-use history::{LoadInfo, Send};
+use std::collections::BTreeSet;
+
+use history::{ClientId, LoadInfo, Send, SendOutcome};
 use instrument::TimerKind;
 use protocol::ApiKey;
 use protocol::run_time::Time;
@@ -32,11 +34,11 @@ impl<'a> Ending<'a> {
             Topic::Record { send, read: None } => Self::of_send(past, send, figure),
             Topic::Outage { ended_by, .. } => Self::of_send(past, ended_by.as_ref()?, figure),
             Topic::Record { send, read: Some(read) } => {
-                let host = past.host(&history.client(read.load, read.client))?;
-                let event = last_event(past, host, figure, |event| {
+                let event = last_event(past, ClientId::new(read.load, read.client), figure, |event| {
                     let is_work = past.timer(event.id).is_some_and(|ended| ended.timer.kind == TimerKind::Delay);
                     is_work || has_api(event, &[ApiKey::Fetch])
                 })?;
+                let host = receiver(event)?;
                 let needs = Needs {
                     partition: Some(send.partition.clone()),
                     needs_isr: false,
@@ -44,7 +46,7 @@ impl<'a> Ending<'a> {
                     group: history.group_of(read.load).map(|group| group.name.clone()),
                     host: Some(host),
                 };
-                Some(Self { event, needs, load: past.load(host) })
+                Some(Self { event: event.id, needs, load: past.load(host) })
             }
             Topic::Rebalance { group: name, .. } => {
                 let mut events = past.milestones(Time(figure.time.end.0.saturating_sub(1)), figure.time.end).iter();
@@ -61,17 +63,18 @@ impl<'a> Ending<'a> {
     }
 
     fn of_send(past: &Past<'a>, send: &Send, figure: &Figure) -> Option<Self> {
-        let host = past.host(&past.played.evidence.history.client(send.load, send.client))?;
-        let has_response = send.acks != 0 && matches!(send.outcome, history::SendOutcome::Ok(_));
-        let event =
-            last_event(past, host, figure, |event| has_response && has_api(event, &[ApiKey::Produce, ApiKey::EndTxn]))?;
+        let has_response = send.acks != 0 && matches!(send.outcome, SendOutcome::Ok(_));
+        let event = last_event(past, ClientId::new(send.load, send.client), figure, |event| {
+            has_response && has_api(event, &[ApiKey::Produce, ApiKey::EndTxn])
+        })?;
+        let host = receiver(event)?;
         let needs = Needs {
             partition: Some(send.partition.clone()),
             needs_isr: send.acks == -1,
             host: Some(host),
             ..Needs::default()
         };
-        Some(Self { event, needs, load: past.load(host) })
+        Some(Self { event: event.id, needs, load: past.load(host) })
     }
 }
 
@@ -79,18 +82,38 @@ fn has_api(event: &CausedEvent, apis: &[ApiKey]) -> bool {
     matches!(event.what, Occurrence::Segment { api: Some(api), .. } if apis.contains(&api))
 }
 
-/// The last event of a host within a figure that `fits`, or else its last one. On a busy host other events arrive
+/// The last event of a client within a figure that `fits`, or else its last one. On a busy host other events arrive
 /// before the code has reacted to that one.
-fn last_event(past: &Past<'_>, host: HostId, figure: &Figure, fits: impl Fn(&CausedEvent) -> bool) -> Option<Cause> {
+fn last_event<'a>(
+    past: &Past<'a>,
+    client: ClientId,
+    figure: &Figure,
+    fits: impl Fn(&CausedEvent) -> bool,
+) -> Option<&'a CausedEvent> {
+    let hosts = hosts_of(past, client);
     let mut last = None;
     for event in past.back(figure.time.start, figure.time.end) {
-        if receiver(event) != Some(host) {
+        if receiver(event).is_none_or(|host| !hosts.contains(&host)) {
             continue;
         }
         if fits(event) {
-            return Some(event.id);
+            return Some(event);
         }
-        last = last.or(Some(event.id));
+        last = last.or(Some(event));
     }
     last
+}
+
+/// The hosts on which a client of the history may run. A member of a group counts as a new client there with each
+/// assignment, and a transactional producer with each start, so these can be any host of their load.
+fn hosts_of(past: &Past<'_>, client: ClientId) -> BTreeSet<HostId> {
+    let history = &past.played.evidence.history;
+    let load = &history.loads[usize::from(client.load)];
+    if load.group.is_none()
+        && let Some(host) = past.host(&history.host(client))
+    {
+        return BTreeSet::from([host]);
+    }
+    let all = past.played.evidence.hosts.keys().map(|number| HostId(*number));
+    all.filter(|host| past.load(*host).is_some_and(|it| it.name == load.name)).collect()
 }

@@ -130,8 +130,8 @@ impl Figure {
                 format!("record {}{place} of {client}, due at {start}, {end} after {length}", send.partition)
             }
             Topic::Outage { partition, ended_by: Some(send) } => {
-                let client = history.client(send.load, send.client);
-                format!("outage of {partition} from {start}, ended after {length} by an acknowledgement to {client}")
+                let load = &history.loads[usize::from(send.load)].name;
+                format!("outage of {partition} from {start}, ended after {length} by an acknowledgement to {load}")
             }
             Topic::Outage { partition, ended_by: None } => {
                 format!("outage of {partition} from {start}, still without an acknowledgement after {length}")

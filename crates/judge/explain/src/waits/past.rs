@@ -1,7 +1,9 @@
 //! The causes and events of a run, in a form that can be searched quickly.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use audit::event::Stamped;
 use history::LoadInfo;
@@ -10,7 +12,7 @@ use protocol::NodeId;
 use protocol::run_time::Time;
 use runtime::cause::Cause;
 use sim::Evidence;
-use world::causes::{CausedEvent, Causes, EndedTimer, FaultEffect, Occurrence};
+use world::causes::{CausedEvent, Causes, CoreTime, EndedTimer, FaultEffect, Occurrence};
 use world::{FaultId, HostId};
 
 use crate::played::Played;
@@ -29,6 +31,8 @@ pub struct Past<'a> {
     pub causes: &'a Causes,
     /// Ordered by their events. Of those of one event, the one that explains most comes last.
     timers: Vec<&'a EndedTimer>,
+    /// Ordered by their ends.
+    core_times: BTreeMap<HostId, Vec<&'a CoreTime>>,
 }
 
 impl<'a> Past<'a> {
@@ -36,7 +40,14 @@ impl<'a> Past<'a> {
         let causes = &played.evidence.causes;
         let mut timers: Vec<&EndedTimer> = causes.timers.iter().collect();
         timers.sort_by_key(|ended| (ended.event, ended.timer.kind, std::cmp::Reverse(ended.began)));
-        Self { played, causes, timers }
+        let mut core_times: BTreeMap<HostId, Vec<&CoreTime>> = BTreeMap::new();
+        for time in &causes.core_times {
+            core_times.entry(time.host).or_default().push(time);
+        }
+        for times in core_times.values_mut() {
+            times.sort_by_key(|time| time.until);
+        }
+        Self { played, causes, timers, core_times }
     }
 
     pub fn event(&self, id: Cause) -> Option<&'a CausedEvent> {
@@ -69,6 +80,19 @@ impl<'a> Past<'a> {
         let events = &self.played.evidence.milestones;
         let events = &events[..events.partition_point(|event| event.at_ns <= to.0)];
         &events[events.partition_point(|event| event.at_ns <= from.0)..]
+    }
+
+    /// For how much of a time the tasks of a host are known to have worked or waited for cores, counted for each task.
+    pub fn on_cores(&self, host: HostId, time: Range<Time>) -> Duration {
+        let Some(all) = self.core_times.get(&host) else { return Duration::ZERO };
+        let mut sum = Duration::ZERO;
+        for it in &all[all.partition_point(|it| it.until <= time.start)..] {
+            if sum >= time.end - time.start || it.until > time.end + (time.end - time.start) {
+                break;
+            }
+            sum += it.until.min(time.end).since(it.from.max(time.start));
+        }
+        sum
     }
 
     pub fn name(&self, host: HostId) -> Arc<str> {

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
+use audit::event::Stamped;
 use history::LoadInfo;
 use history::hosts::host_of;
 use instrument::{Timer, TimerKind};
@@ -31,6 +32,8 @@ use crate::waits::reason::Reason;
 const ROUNDS: u32 = 3;
 /// A host that takes on a role begins to measure the silence of others within this time.
 const TAKING_ON: Duration = Duration::from_secs(1);
+/// A task reacts within this time, with the ticks of its timers, unless it waits for a core for long.
+const SCHEDULING: Duration = Duration::from_millis(5);
 /// Two instants that are so close are one, rounded by a clock that drifts.
 const ROUNDING: Duration = Duration::from_micros(1);
 /// The properties of clients by which a broker sets a timer for them.
@@ -70,14 +73,22 @@ struct Walk<'a> {
     followed: BTreeSet<Condition>,
 }
 
+/// What the walk knows of a host that has repeated its attempts.
+#[derive(Default)]
+struct Attempts {
+    /// The conditions of their success, the last one last.
+    conditions: Vec<Condition>,
+    /// The APIs whose conditions are there. The last request of each is the one that succeeded.
+    apis: BTreeSet<ApiKey>,
+}
+
 /// What the walk knows of one chain of causes.
 struct Chain {
     /// When its last event happened.
     end: Time,
     /// Its messages, with the earliest one of each way and API.
     contacts: Vec<Contact>,
-    /// For each host that has repeated an attempt: the conditions of the one that succeeded, the last one last.
-    conditions: BTreeMap<HostId, Vec<Condition>>,
+    attempts: BTreeMap<HostId, Attempts>,
     /// Whether the walk has come to a time at which a condition was not met.
     is_blocked: bool,
     rounds: BTreeMap<(HostId, Timer), u32>,
@@ -105,7 +116,7 @@ impl<'a> Walk<'a> {
         let mut chain = Chain {
             end,
             contacts: Vec::new(),
-            conditions: BTreeMap::new(),
+            attempts: BTreeMap::new(),
             is_blocked: false,
             rounds: BTreeMap::new(),
             host: None,
@@ -156,7 +167,7 @@ impl<'a> Walk<'a> {
                 return None;
             }
             Occurrence::Outside | Occurrence::Paused(_) | Occurrence::Resumed(_) => {
-                self.until_fault_ended(chain.host?, event.at);
+                self.let_go(chain.host?, event.at);
                 return None;
             }
         }
@@ -168,22 +179,31 @@ impl<'a> Walk<'a> {
         if at >= self.now {
             return;
         }
-        let cores = |past: &Past<'_>| Reason::Cores { host: past.name(host) };
         for fault in self.past.causes.faults.iter().rev() {
             let Some(ended) = fault.ended.filter(|ended| at < *ended && *ended <= self.now) else { continue };
             let mut beginning = self.past.back(fault.began, fault.began);
             if beginning.any(|event| event.what == Occurrence::Paused(host)) {
-                self.give(ended, cores);
-                self.give(fault.began.max(at), |past| past.fault_called(&fault.label));
+                self.on_cores(host, ended);
+                self.give(fault.began, |past| past.fault_called(&fault.label));
             }
         }
-        self.give(at, cores);
+        self.on_cores(host, at);
     }
 
-    /// The host went on at this instant without a cause of its own: a fault that held it may have ended.
-    fn until_fault_ended(&mut self, host: HostId, at: Time) {
+    /// Gives the time from `from` on to the cores of a host, if it is short or they were seen to be busy.
+    fn on_cores(&mut self, host: HostId, from: Time) {
+        let length = self.now.since(from);
+        if length <= SCHEDULING || self.past.on_cores(host, from..self.now) * 2 >= length {
+            self.give(from, |past| Reason::Cores { host: past.name(host) });
+        } else {
+            self.give(from, |_| Reason::Unknown);
+        }
+    }
+
+    /// The host went on at this instant without a cause of its own: it was started, or a fault that held it has ended.
+    fn let_go(&mut self, host: HostId, at: Time) {
         for condition in self.conditions.of_link(host, host, at) {
-            if condition.at == at && matches!(condition.by, Change::FaultOver(_)) {
+            if condition.at == at {
                 self.meet(condition);
             }
         }
@@ -262,16 +282,20 @@ impl<'a> Walk<'a> {
         earlier.find(|it| it.id < event.id && receiver(it) == Some(host))
     }
 
-    /// The conditions of the attempt with which a host has succeeded. Its earlier attempts add none.
+    /// The conditions of the attempts with which a host has succeeded. Its earlier attempts add none.
     fn conditions_of<'c>(&self, host: HostId, chain: &'c mut Chain) -> &'c mut Vec<Condition> {
-        chain.conditions.entry(host).or_insert_with(|| {
-            let own = chain.contacts.iter().filter(|contact| contact.peer(host).is_some());
-            let until = own.map(|contact| contact.at).min().unwrap_or(chain.end);
-            let mut conditions = self.conditions.of_attempt(host, &chain.contacts, until);
+        let is_first = !chain.attempts.contains_key(&host);
+        let Attempts { conditions, apis } = chain.attempts.entry(host).or_default();
+        let is_new = |contact: &&Contact| contact.peer(host).is_some() && !apis.contains(&contact.api);
+        let own: Vec<Contact> = chain.contacts.iter().filter(is_new).copied().collect();
+        if is_first || !own.is_empty() {
+            let until = own.iter().map(|contact| contact.at).min().unwrap_or(chain.end);
+            apis.extend(own.iter().map(|contact| contact.api));
+            conditions.extend(self.conditions.of_attempt(host, if is_first { &chain.contacts } else { &own }, until));
             conditions.sort();
             conditions.dedup();
-            conditions
-        })
+        }
+        conditions
     }
 
     /// Explains the time for which a host has waited, from `began` on, before it tried again.
@@ -308,23 +332,36 @@ impl<'a> Walk<'a> {
         });
         let Some(role) = role else { return };
         self.give(Time(role.at_ns), |_| reason.clone());
+        let (Some(node), Observation::QuorumState { .. }) = (ended.node, &role.what) else {
+            return self.meet(Condition::of(role));
+        };
+        // The election explains the time since the last controller was heard. That one had waited for the same broker.
+        let start = self.time.start;
+        self.time.start = self.last_word_of_controller(role, ended.host);
         self.meet(Condition::of(role));
-        // An earlier controller had waited for the same broker.
-        if let Some(node) = ended.node
-            && matches!(role.what, Observation::QuorumState { .. })
-        {
-            let heard = self.last_heartbeat(NodeId(node));
-            self.give(heard, |_| reason.clone());
-        }
+        self.time.start = start;
+        let broker = self.past.host(&host_of(NodeId(node)));
+        let heard = self.last_message(|way, api| Some(way.from) == broker && api == ApiKey::BrokerHeartbeat);
+        self.give(heard, |_| reason.clone());
     }
 
-    /// When a controller had last heard from a broker, before the time that has its reasons.
-    fn last_heartbeat(&self, broker: NodeId) -> Time {
-        let host = self.past.host(&host_of(broker));
+    /// When the controller that `host` has followed before its `election` had last answered it.
+    fn last_word_of_controller(&self, election: &Stamped, host: HostId) -> Time {
+        let mut earlier = self.past.milestones(Time::ZERO, Time(election.at_ns)).iter();
+        let before = earlier.rfind(|it| it.id < election.id && matches!(it.what, Observation::QuorumState { .. }));
+        let before = before.and_then(|it| self.past.host(&it.host));
+        if before == Some(host) {
+            return self.last_message(|way, api| way.from == host && api == ApiKey::BrokerHeartbeat);
+        }
+        self.last_message(|way, api| Some(way.from) == before && way.to == host && api == ApiKey::Fetch)
+    }
+
+    /// When the last such message arrived at or from a controller's port, before the time that has its reasons.
+    fn last_message(&self, fits: impl Fn(Way, ApiKey) -> bool) -> Time {
         for event in self.past.back(self.time.start, self.now) {
-            if let Occurrence::Segment { way, api: Some(ApiKey::BrokerHeartbeat) } = event.what
+            if let Occurrence::Segment { way, api: Some(api) } = event.what
                 && way.port == CONTROLLER_PORT
-                && Some(way.from) == host
+                && fits(way, api)
             {
                 return event.at;
             }

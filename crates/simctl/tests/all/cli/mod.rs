@@ -17,6 +17,7 @@ mod study;
 mod support;
 mod sweeps;
 mod targets;
+mod waits;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};

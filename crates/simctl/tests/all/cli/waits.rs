@@ -1,0 +1,119 @@
+//! What outages, records and rebalances waited for, against the arithmetic of Kafka's default timers.
+
+use std::ops::Range;
+
+use crate::cli::support::{Workdir, words};
+
+const SCENARIO: &str = r#"
+schema = 2
+name = "waits"
+about = "One partition with Kafka's timers."
+cluster = { brokers = 3, controllers = 3, config = { "min.insync.replicas" = 2 } }
+topics.orders = { partitions = 1, replicas = 3 }
+load.shop = { produce = "orders", rate = "5/s" }
+load.billing = { consume = "orders", group = "billing", clients = 2, config = { "session.timeout.ms" = 10000 } }
+timeline.phases = [{ name = "start", for = "6s", measure = false }, { name = "main", for = "16s" }]
+expect = { slo = ["outage(orders) <= 5s"], allow = [{ what = "quorum-loss", why = "It is a case." }] }
+"#;
+
+const LEADER: &str = "leader(orders/0)";
+const SESSION: &str = "`broker.session.timeout.ms`";
+/// A session ends 9 s after the last heartbeat, which came up to 2 s before the fault.
+const REST_OF_SESSION: Range<f64> = 6.9..9.1;
+
+fn workdir() -> Workdir {
+    let workdir = Workdir::new();
+    workdir.write("waits.toml", SCENARIO);
+    workdir
+}
+
+/// Asserts that the figure has these waits, with lengths in seconds, and that nearly all of it is named.
+#[track_caller]
+fn waits(slowest: &str, faults: &str, sets: &str, expected: &[(&str, Range<f64>)]) {
+    let command = format!("why waits.toml --seed 1 --format json --slowest {slowest} --set timeline.faults=[{faults}]");
+    let printed = workdir().run(&format!("{command} {sets}"), 0, "shares");
+    let answer: serde_json::Value = serde_json::from_str(&printed).unwrap();
+    let seconds = |value: &serde_json::Value| value.as_f64().unwrap() / 1e9;
+    let shares = answer["shares"].as_array().unwrap();
+    let line = &answer["line"];
+    for (name, length) in expected {
+        let share = shares.iter().find(|share| share["name"] == *name);
+        assert!(share.is_some_and(|share| length.contains(&seconds(&share["length_ns"]))), "{name}: {line}");
+    }
+    assert_eq!(shares.iter().map(|share| share["length_ns"].as_u64().unwrap()).sum::<u64>(), answer["length_ns"]);
+    assert!(seconds(&answer["named_ns"]) > 0.99 * seconds(&answer["length_ns"]), "{line}");
+}
+
+#[test]
+fn a_producer_is_charged_only_from_the_time_at_which_another_broker_led() {
+    let timeout = ("the producer's `request.timeout.ms`", 2.9..5.1);
+    let faults = format!("{{at='8s',power_off='{LEADER}'}}");
+    waits("outage", &faults, "--set load.shop.request_timeout='12s'", &[(SESSION, REST_OF_SESSION), timeout]);
+}
+
+#[test]
+fn a_back_off_is_not_blamed_for_a_failover() {
+    waits("outage", &format!("{{at='8s',kill='{LEADER}'}}"), "", &[(SESSION, REST_OF_SESSION)]);
+    waits("e2e", &format!("{{at='8s',kill='{LEADER}'}}"), "", &[(SESSION, REST_OF_SESSION)]);
+    waits("outage", &format!("{{at='8s',kill='{LEADER}'}}"), "--set load.shop.transaction=5", &[(SESSION, 6.0..9.1)]);
+}
+
+#[test]
+fn a_new_controller_begins_the_session_anew() {
+    let faults = format!("{{at='8s',kill='{LEADER}'}},{{at='12s',power_off='controller'}}");
+    waits("outage", &faults, "", &[(SESSION, 12.4..13.1)]);
+    let faults = format!("{{at='8s',kill='{LEADER}'}},{{at='8s',kill='majority',restart_after='5s',label='voters'}}");
+    waits("outage", &faults, "", &[("the fault `voters`", 4.9..5.1), (SESSION, 8.9..9.1)]);
+}
+
+#[test]
+fn a_broker_that_restarts_waits_for_its_own_session() {
+    let faults = format!("{{at='8s',kill='{LEADER}',restart_after='3s'}}");
+    waits("outage", &faults, "--set topics.orders.replicas=1", &[(SESSION, REST_OF_SESSION)]);
+}
+
+#[test]
+fn a_fault_is_named_for_the_time_in_which_it_held_the_way() {
+    for word in ["pause", "hang", "stall_disk"] {
+        let faults = format!("{{at='8s',{word}='{LEADER}',for='4s',label='it'}}");
+        waits("outage", &faults, "", &[("the fault `it`", 3.7..4.01)]);
+    }
+    let faults = format!("{{at='8s',kill='except({LEADER})',restart_after='12s',label='it'}}");
+    waits("outage", &faults, "", &[("the fault `it`", 11.7..12.01)]);
+    let faults = format!("{{at='8s',slow_link='shop-1|{LEADER}',latency='100ms',for='2s',label='it'}}");
+    waits("produce", &faults, "", &[("the fault `it`", 0.199..0.202), ("the producer's `linger.ms`", 0.0049..0.007)]);
+}
+
+#[test]
+fn a_fault_that_did_not_hold_the_way_is_not_named() {
+    // The follower goes on, and the old leader starts again, while the partition has no leader anyway.
+    let faults =
+        format!("{{at='8s',pause='follower(orders/0)',for='1s'}},{{at='8s',kill='{LEADER}',restart_after='4s'}}");
+    waits("outage", &faults, "", &[(SESSION, REST_OF_SESSION)]);
+}
+
+#[test]
+fn a_follower_that_is_cut_off_leaves_the_isr_late() {
+    let faults = format!("{{at='8s',cut='{LEADER}|follower(orders/0)'}}");
+    let sets = "--set cluster.config={'replica.lag.time.max.ms'=4000}";
+    waits("outage", &faults, sets, &[("`replica.lag.time.max.ms`", 3.5..6.1)]);
+}
+
+#[test]
+fn a_group_waits_for_the_session_of_a_member_that_was_killed() {
+    let session = "the consumer's `session.timeout.ms`";
+    waits("rebalance", "{at='8s',kill='billing-1',restart_after='1s'}", "", &[(session, 5.9..9.1)]);
+    waits(
+        "e2e",
+        "{at='8s',kill='billing-1'},{at='8s',kill='billing-2',restart_after='1s'}",
+        "",
+        &[(session, 6.7..10.1)],
+    );
+}
+
+#[test]
+fn the_report_of_a_run_has_the_line_below_the_outage_and_the_objective() {
+    let printed =
+        workdir().run(&format!("run waits.toml --seed 1 --set timeline.faults=[{{at='8s',kill='{LEADER}'}}]"), 3, "");
+    assert_eq!(words(&printed).matches(SESSION).count(), 2, "{printed}");
+}
