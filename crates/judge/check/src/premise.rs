@@ -3,7 +3,7 @@
 //! A check sets such an item aside in its [`Tally`](crate::Tally) as it does an excused one, with the sentence of a
 //! [`Reason`]. Reports list it as not judged. To add a premise, add its reason to [`REASONS`] and to docs/targets.md.
 
-use history::{Premise, Run};
+use history::{PartitionRead, Premise, Run};
 use protocol::{ErrorCode, TopicPartition};
 
 /// A reason for which items are not judged.
@@ -94,6 +94,11 @@ impl Reason {
 pub(crate) fn missing(run: &Run<'_>, partition: &TopicPartition, premise: Premise) -> Option<&'static str> {
     let is_missing = run.log_facts.of(partition).missing_premises.iter().any(|it| it.premise == premise);
     is_missing.then_some(Reason::without(premise).why)
+}
+
+/// Whether a reading has ended for want of the right on its topic.
+pub fn is_denied(read: &PartitionRead) -> bool {
+    read.incomplete.as_ref().is_some_and(|why| why.contains(ErrorCode::TopicAuthorizationFailed.name()))
 }
 
 /// Whether committed records may be lost without this premise.

@@ -9,12 +9,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use history::{CoreEnd, Keep, Premise, Recovery, Run, Seconds, Send, SendOutcome, Stuck, StuckClass};
+use protocol::TopicPartition;
 use protocol::run_time::{Time, nanos};
-use protocol::{ErrorCode, TopicPartition};
 
 use crate::forgotten;
 use crate::judgement::{Judgement, Violation};
-use crate::premise::{NO_READ_RIGHT, missing};
+use crate::premise::{NO_READ_RIGHT, is_denied, missing};
 use crate::tally::Tally;
 
 const OVERLOAD: &str = "it depends on a link or machine that was full before any fault";
@@ -43,7 +43,12 @@ pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicParti
         judge_core(core, tally, &overload);
     }
     let due = recovery.healed_ns + recovery.bound_ns;
+    let denied: BTreeSet<_> = run.read_back.all().filter(|(_, read)| is_denied(read)).map(|(it, _)| it).collect();
+    tally.excuse(denied.len(), NO_READ_RIGHT.why);
     if run.ended_ns < due && tally.first().is_none() {
+        if !denied.is_empty() {
+            return Judgement::NothingToJudge { why: NO_READ_RIGHT.why.to_owned() };
+        }
         return Judgement::NothingToJudge {
             why: format!(
                 "the run ended {:.1} after all was healed; the cluster may take {:.1}",
@@ -56,11 +61,9 @@ pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicParti
         tally.judged += 1;
         let Some(problem) = problem else { return };
         let excuse = class(partition).and_then(excuse).or_else(|| overload(partition));
-        let is_denied = problem.ends_with(ErrorCode::TopicAuthorizationFailed.name());
-        let excuse = excuse.or(is_denied.then_some(NO_READ_RIGHT.why));
         tally.breach_unless(excuse, || not_recovered(run, recovery, partition, &problem, class(partition)));
     };
-    for partition in run.setup.partitions() {
+    for partition in run.setup.partitions().filter(|it| !denied.contains(it)) {
         let problem = problem(&partition).or_else(|| match run.read_back.partitions.get(&partition) {
             None => Some("could not be read at the end".to_owned()),
             Some(read) => read.incomplete.as_ref().map(|why| format!("could not be read to its end: {why}")),

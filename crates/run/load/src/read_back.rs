@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use check::premise::is_denied;
 use client::{Admin, ClientConfig, Consumer, ConsumerEvent, IsolationLevel, OffsetSpec, Start};
 use history::{Lookup, PartitionRead, ReadBack};
 use protocol::{Monotonic, Offset, Timestamp, TopicPartition};
@@ -124,7 +125,7 @@ async fn read(
         .map(|(partition, read)| (partition.clone(), Start::At(read.start)))
         .collect();
     let mut consumer = Consumer::new(env, admin.cluster().config().clone(), wanted);
-    while back.partitions.values().any(|read| read.incomplete.is_some()) {
+    while back.partitions.values().any(|read| read.incomplete.is_some() && !is_denied(read)) {
         let until = if has_gaps { deadline.min(env.mono() + QUIET) } else { deadline };
         let Ok(event) = env.timeout_at(until, consumer.next()).await else {
             if until == deadline {

@@ -1,6 +1,6 @@
 //! What the members of groups do, and whether their groups are whole.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use check::premise::Reason;
@@ -66,6 +66,23 @@ impl Recorder {
     pub fn are_admitted_groups_whole(&self, now: Time) -> bool {
         let refused = self.with(|state| state.refused.clone());
         self.are_groups_whole_without(now, &refused)
+    }
+
+    /// The groups whose members were refused for want of a right on the group, and never got an assignment.
+    pub fn denied_groups(&self) -> BTreeSet<String> {
+        self.with(|state| {
+            let mut denied = BTreeSet::new();
+            let mut admitted = BTreeSet::new();
+            for step in &state.history.groups {
+                let Some(group) = state.history.group_of(step.load) else { continue };
+                if step.what == GroupAct::Failed(ErrorCode::GroupAuthorizationFailed.code()) {
+                    denied.insert(&group.name);
+                } else if matches!(step.what, GroupAct::Assigned { .. }) {
+                    admitted.insert(&group.name);
+                }
+            }
+            denied.difference(&admitted).map(|name| (*name).clone()).collect()
+        })
     }
 
     fn are_groups_whole_without(&self, now: Time, refused: &BTreeMap<ClientId, Time>) -> bool {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use check::premise::is_denied;
 use client::Admin;
 use history::GroupEnd;
 use load::groups::{WRITTEN, describe};
@@ -23,11 +24,13 @@ pub(super) struct Recovering<'r, 'a> {
     admin: &'r Admin,
     /// What the observer saw before this says nothing about the recovery.
     faults_ended: Time,
+    /// Whether the read-back lacked the right on a topic.
+    is_denied: bool,
 }
 
 impl<'r, 'a> Recovering<'r, 'a> {
     pub fn new(cluster: &'r mut RealCluster<'a>, admin: &'r Admin) -> Self {
-        Self { cluster, admin, faults_ended: Time::NEVER }
+        Self { cluster, admin, faults_ended: Time::NEVER, is_denied: false }
     }
 
     /// The end of a run with the generator, which reads its records back by itself.
@@ -59,7 +62,9 @@ impl Ending for Recovering<'_, '_> {
     }
 
     async fn wait_until(&mut self, at: Time) -> Result<(), Halt> {
-        self.cluster.sleep(at - self.now()).await
+        // No time brings a right, and the recovery is not judged without the read-back.
+        let most = if self.is_denied { WRITTEN } else { Duration::MAX };
+        self.cluster.sleep(most.min(at - self.now())).await
     }
 
     async fn heal(&mut self) -> Result<Healed, Halt> {
@@ -96,6 +101,7 @@ impl Ending for Recovering<'_, '_> {
         let ends = ends(self.admin, partitions, env.mono() + Duration::from_secs(5)).await;
         let is_consistent =
             ends.iter().all(|(it, (_, end))| read_back.partitions.get(it).is_none_or(|read| read.end == *end));
+        self.is_denied = read_back.all().any(|(_, read)| is_denied(read));
         Reading { read_back, is_consistent }
     }
 
@@ -105,8 +111,12 @@ impl Ending for Recovering<'_, '_> {
     }
 
     async fn describe_groups(&mut self) -> Vec<GroupEnd> {
-        let RealCluster { env, real, site, .. } = &*self.cluster;
+        let RealCluster { env, real, site, recorder, .. } = &*self.cluster;
         env.sleep(WRITTEN).await;
-        describe(real, env, site.bootstrap(), &|| env.mono().0).await
+        // A client would look for the coordinator of such a group until its time is over.
+        let denied = recorder.denied_groups();
+        let mut admitted = (*real).clone();
+        admitted.loads.retain(|load| load.group().is_none_or(|group| !denied.contains(&group.name)));
+        describe(&admitted, env, site.bootstrap(), &|| env.mono().0).await
     }
 }

@@ -8,9 +8,10 @@ use audit::event::Stamped;
 use check::{CHECKS, Findings, Judgement};
 use history::counts::Counts;
 use history::exchanges::Exchanges;
-use history::{History, Run, SendOutcome};
-use protocol::TopicPartition;
+use history::topics::{is_first_of_its_name, named};
+use history::{History, PartitionRead, ReadBack, Run, SendOutcome};
 use protocol::run_time::{Time, nanos};
+use protocol::{Offset, TopicPartition};
 use report::conclusion::{self, Course};
 use report::measure::Logs;
 use report::{CheckOutcome, CheckRow, EventCount, RunResult, WorkRow, check_rows};
@@ -158,12 +159,12 @@ impl Finished {
                 let mut logs = logs(&run, &self.view, &self.deleted_ns);
                 logs.work_stopped_ns = self.work_stopped_ns;
                 let mut history = Cow::Borrowed(&*run.history);
-                if history.gone.contains(&true) {
+                if history.partitions.iter().any(|it| !is_first_of_its_name(&it.topic)) {
                     history.to_mut().name();
                 }
                 let records = conclusion::Records {
                     history: &history,
-                    read_back: &run.read_back,
+                    read_back: &with_vanished(&run),
                     logs: &logs,
                     pending,
                     aborted_on_purpose: &self.aborted_on_purpose,
@@ -196,6 +197,18 @@ fn exchanges(target: &RealCluster<'_>) -> Exchanges {
     }
     let all = target.recorder.exchanges(&|address| hosts.get(address).copied().unwrap_or(address).to_owned());
     all.into_iter().map(|(load, counts)| (target.site.names.shown(&load).to_owned(), counts)).collect()
+}
+
+/// The read-back with an empty log for each partition that somebody else has deleted, whose records are lost.
+fn with_vanished<'a>(run: &'a Run<'_>) -> Cow<'a, ReadBack> {
+    let mut read_back = Cow::Borrowed(&*run.read_back);
+    for (partition, is_ordered) in run.history.partitions.iter().zip(&run.history.gone) {
+        if !is_ordered && run.setup.topics.iter().all(|topic| partition.topic != *topic.name) {
+            let empty = PartitionRead::new(Offset::ZERO, Offset::ZERO);
+            read_back.to_mut().partitions.entry(named(partition)).or_insert(empty);
+        }
+    }
+    read_back
 }
 
 fn logs(run: &Run<'_>, view: &ClusterView, deleted_ns: &[Option<u64>]) -> Logs {
