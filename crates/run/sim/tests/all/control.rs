@@ -163,9 +163,10 @@ fn every_fault_word_works_as_a_command() {
         });
         let kinds: Vec<&str> = result.measured.faults.iter().map(|row| row.span.kind.as_str()).collect();
         assert_eq!(kinds, Vec::from_iter((word != "heal").then_some(word)));
-        // The example waits for an election, and there is none.
-        let verdict = if word == "crash_at" { Verdict::Inconclusive } else { Verdict::Pass };
-        assert_eq!(result.verdict, verdict, "{keys}: {:?}", result.why);
+        // Some examples need what this run lacks, such as an election or a power failure.
+        let has_effect = result.measured.faults.iter().all(|row| row.span.hits > 0);
+        assert_eq!(result.verdict == Verdict::Pass, has_effect, "{keys}: {:?}", result.why);
+        assert_eq!(result.lacks_only_work, !has_effect, "{keys}: {:?}", result.why);
     }
 }
 
