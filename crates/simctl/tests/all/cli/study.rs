@@ -70,6 +70,7 @@ topics.orders = { partitions = 1, replicas = 2 }
 load.writers = { produce = "orders", rate = "20/s", backoff = "20ms" }
 timeline.phases = [{ name = "steady", for = "3s" }]
 timeline.faults = [{ at = "500ms", kill = "leader(orders/0)" }]
+expect.safety = "all"
 "#;
     workdir.write("short.toml", scenario);
     let answer = |command: &str| -> serde_json::Value {
