@@ -97,8 +97,9 @@ pub(crate) fn decide(result: &mut RunResult, misses: Vec<String>, shortfall: Opt
         }
         // Missing work often explains what could not be judged, and an obstacle explains missing work.
         let work = missing_work(result);
-        let work_at = if misses.is_empty() { 0 } else { why.len() + misses.len() };
-        why.extend(misses);
+        let work_at = if work.is_empty() { 0 } else { misses.len() };
+        let misses_at = if work.is_empty() { why.len() } else { 0 };
+        why.splice(misses_at..misses_at, misses);
         // If an objective was met, figures were judged nevertheless. A ramp or a quota is meant to do this.
         let may_overload = met > 0 || is_throttled || !result.measured.ramps.is_empty();
         if !may_overload {
