@@ -24,6 +24,8 @@ pub struct Detail {
 pub struct Evidence {
     /// The rare events of the whole run ([`audit::event::is_milestone`]).
     pub milestones: Vec<Stamped>,
+    /// Each time in the whole run that the quorum fenced or unfenced a broker. These are among the other events, too.
+    pub fencings: Vec<Stamped>,
     /// The other events, as far as [`Detail`] asked for them.
     pub traffic: Vec<Stamped>,
     /// Requests and responses, as far as [`Detail`] asked for them.

@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use audit::event::Stamped;
-use history::hosts::host_of;
 use history::topics::named;
 use protocol::run_time::Time;
 use protocol::{ApiKey, NodeId, Offset, TopicPartition};
@@ -223,6 +222,7 @@ impl<'a> Conditions<'a> {
         for contact in contacts {
             if let Some(peer) = contact.peer(host) {
                 conditions.extend(self.of_link(host, peer, until));
+                conditions.extend(self.of_fencing(contact));
             }
             for event in self.past.milestones(self.time.start, until) {
                 if self.is_needed_for(contact, host, event) {
@@ -241,13 +241,6 @@ impl<'a> Conditions<'a> {
         let is_there = event.host == self.past.name(from) || event.host == self.past.name(to);
         match &event.what {
             Observation::QuorumState { role: QuorumRole::Leader, .. } => is_own && is_there && port == CONTROLLER_PORT,
-            // A broker registers again only after its old session has ended, and rejoins an ISR only when unfenced.
-            Observation::BrokerCommitted { broker, .. } => {
-                let is_about = host_of(*broker) == *self.past.name(from) || host_of(*broker) == *self.past.name(to);
-                let is_replication =
-                    contact.api == ApiKey::Fetch && port != CONTROLLER_PORT && !self.has_client(contact);
-                is_own && is_about && (contact.api == ApiKey::BrokerRegistration || is_replication)
-            }
             Observation::ReplicaRole { partition, role: ReplicaRole::Leader, .. } => {
                 let is_of_transaction = matches!(
                     contact.api,
@@ -259,8 +252,27 @@ impl<'a> Conditions<'a> {
         }
     }
 
-    fn has_client(&self, contact: &Contact) -> bool {
-        self.past.node(contact.way.from).is_none() || self.past.node(contact.way.to).is_none()
+    /// A broker registers again only after its old session has ended, and joins an ISR only when it is unfenced.
+    fn of_fencing(&self, contact: &Contact) -> Vec<Condition> {
+        let brokers = [self.past.node(contact.way.from), self.past.node(contact.way.to)];
+        let is_replication = contact.api == ApiKey::Fetch && contact.way.port != CONTROLLER_PORT;
+        let mut conditions = Vec::new();
+        if brokers.contains(&NodeId::NONE) || !is_replication && contact.api != ApiKey::BrokerRegistration {
+            return conditions;
+        }
+        // A controller that restarts reports the past again.
+        let mut last_record = Offset::NONE;
+        for event in &self.past.played.evidence.fencings {
+            if let Observation::BrokerCommitted { broker, fenced, offset, .. } = event.what
+                && offset > last_record
+            {
+                last_record = offset;
+                if brokers.contains(&broker) && fenced != is_replication {
+                    conditions.push(Condition::of(event));
+                }
+            }
+        }
+        conditions
     }
 
     /// What had to happen before something could pass from one host to the other at the time `until`.

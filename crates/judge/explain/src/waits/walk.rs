@@ -134,9 +134,9 @@ impl<'a> Walk<'a> {
 
     /// Explains the time of one event. Returns the event before it.
     fn step(&mut self, event: &'a CausedEvent, chain: &mut Chain) -> Option<&'a CausedEvent> {
-        // Code may notice that a long time is over when something else has woken it.
+        // Code may notice that a time is over when something else has woken it just before its alarm.
         if let Some(ended) = self.past.timer(event.id)
-            && (matches!(event.what, Occurrence::Timer(_)) || ended.timer.kind >= TimerKind::Timeout)
+            && (matches!(event.what, Occurrence::Timer(_)) || ended.timer.kind != TimerKind::Repeat)
         {
             return self.timer(event, ended, chain);
         }

@@ -213,6 +213,7 @@ impl Stage<'_> {
         let mut watch = lock(&self.watch);
         Evidence {
             milestones: take(&mut watch.milestones),
+            fencings: take(&mut watch.fencings),
             traffic: watch.traffic.take(),
             messages: self.world.take_frames(),
             causes: self.world.take_causes(),

@@ -67,6 +67,8 @@ pub struct Watch {
     pub(crate) log: Option<Log>,
     /// Rare events, for the stories.
     pub milestones: Vec<Stamped>,
+    /// Each time that the quorum has fenced or unfenced a broker.
+    pub(crate) fencings: Vec<Stamped>,
     /// The last of the other events.
     pub traffic: world::Tape<Stamped>,
     /// Gets the facts of a run that is played again.
@@ -104,6 +106,7 @@ impl Watch {
             triggers: Triggers::default(),
             log: None,
             milestones: Vec::new(),
+            fencings: Vec::new(),
             traffic: world::Tape::default(),
             transcript: None,
             programs: Observed::default(),
@@ -270,6 +273,9 @@ impl Watch {
             }
         {
             lines.push(trace_line(&stamped));
+        }
+        if matches!(stamped.what, Observation::BrokerCommitted { .. }) {
+            self.fencings.push(stamped.clone());
         }
         if is_milestone(&stamped.what) {
             self.milestones.push(stamped);
