@@ -30,6 +30,21 @@ fn what_only_a_failed_leader_has_acknowledged_is_lost() {
 }
 
 #[test]
+fn errors_and_unanswered_requests_are_counted_by_what_the_program_has_read() {
+    let mut lab = Lab::new("");
+    for then in [Acked, Refused, Refused, Unanswered] {
+        lab.send("orders", "a", then);
+    }
+    lab.acks = 0;
+    lab.send("orders", "b", Acked);
+    let (_, exchanges) = lab.traffic.exchanges().next().expect("a program");
+    let errors: Vec<String> = exchanges.errors.iter().map(|it| format!("{} {}", it.trouble, it.times)).collect();
+    assert_eq!(errors, ["NOT_LEADER_OR_FOLLOWER 2"]);
+    let timed = &exchanges.brokers["b1"]["Produce"];
+    assert_eq!([timed.latency.samples(), timed.with_error, timed.unanswered], [3, 2, 1]);
+}
+
+#[test]
 fn a_record_that_the_program_writes_again_is_not_lost() {
     let mut lab = alone("");
     lab.elect("orders", 1, true);

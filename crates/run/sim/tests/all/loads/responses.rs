@@ -43,7 +43,8 @@ fn a_timeout_and_a_lost_connection_have_no_code() {
         { at = "steady + 500ms", pause = "b1", for = "700ms" },
         { at = "steady + 3s", kill = "b1", restart_after = "500ms" },
     ]"#;
-    let responses = responses(&played(&[FEW, "load.writers.request_timeout=500ms", faults]));
+    let allow = r#"expect.allow=[{ what = "quorum-loss", why = "It has one node." }]"#;
+    let responses = responses(&played(&[FEW, "load.writers.request_timeout=500ms", allow, faults]));
     let times = |error: &str| -> u64 {
         let is_it = |row: &&ErrorRow| row.load == "writers" && row.code.is_none() && row.error == error;
         responses.errors.iter().filter(is_it).map(|row| row.times).sum()
