@@ -84,7 +84,7 @@ fn each_load_owes_its_work() {
     assert_eq!(why("", Done { acked_of_even: 0, ..ALL_DONE }), "no record of `even` was acknowledged");
     let dropped = "no record that `odd` sent with acks=0 was found in the log";
     assert_eq!(why("", Done { found_of_odd: 0, ..ALL_DONE }), dropped);
-    assert_eq!(why("", Done { read: 200, ..ALL_DONE }), "`readers` read 200 of 2,002 records in orders");
+    assert_eq!(why("", Done { read: 200, ..ALL_DONE }), "`readers` read 200 of 2 002 records in orders");
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn an_allowance_excuses_only_what_it_names() {
     let allow = r#"expect.allow = [{ what = "work(readers)", why = "they sleep" }]"#;
     let result = judged(&scenario(allow), Done { read: 0, ..ALL_DONE }, |_| {});
     assert_eq!(result.verdict, Verdict::Pass);
-    let shown = "`readers` read 0 of 2,002 records in orders, as intended: they sleep";
+    let shown = "`readers` read 0 of 2 002 records in orders, as intended: they sleep";
     assert!(crate::Headline::of(&result).warnings.iter().any(|warning| warning == shown));
     assert_eq!(why(allow, Done { acked_of_even: 0, ..ALL_DONE }), "no record of `even` was acknowledged");
 }

@@ -15,7 +15,7 @@ fn missing(lines: &[&str]) -> String {
         r#"schema = 1
 name = "work"
 about = "Three seconds."
-cluster.brokers = 3
+cluster = {{ brokers = 3, controllers = 1 }}
 topics.orders = {{ partitions = 1, replicas = 3 }}
 topics.empty = {{ partitions = 1, replicas = 1 }}
 expect.safety = "all"
@@ -33,11 +33,10 @@ expect.safety = "all"
 #[test]
 fn a_fault_without_a_target_is_no_pass_unless_that_is_intended() {
     let faults = r#"timeline.faults = [
-  { at = "first", kill = "b3", restart_after = "2s" },
-  { at = "first + 1s", stop = "b3", restart_after = "1s", on = "struck(kill)", label = "waits" },
+  { at = "first", stop = "follower(empty/0)", restart_after = "1s", label = "nobody" },
   { at = "first + 1s", lost_message = "EndTxn requests writers-1 -> b1" },
 ]"#;
-    let allow = r#"expect.allow = [{ what = "effect(waits)", why = "a test" }]"#;
+    let allow = r#"expect.allow = [{ what = "effect(nobody)", why = "a test" }]"#;
     assert_eq!(missing(&[WRITER, faults, allow]), "the fault lost_message had no effect: no such message came");
 }
 
@@ -72,7 +71,7 @@ timeline.phases = [
   { name = "last", for = "1s", pause = ["denied", "deaf"] },
 ]"#;
     let why = missing(&[WRITER, denied]);
-    assert!(why.starts_with("no record of `denied` was acknowledged: TOPIC_AUTHORIZATION_FAILED"), "{why}");
+    assert!(why.starts_with("no record of `denied` was acknowledged: CLUSTER_AUTHORIZATION_FAILED"), "{why}");
     assert!(why.contains("no record that `deaf` sent with acks=0 was found in the log"), "{why}");
 }
 
