@@ -55,6 +55,11 @@ fn wait_until(holds: impl Fn() -> bool) {
 
 /// A broker, and the option that names it.
 pub(super) fn foreign(workdir: &Workdir) -> (Process, String) {
+    foreign_with(workdir, "")
+}
+
+/// The same with a further line of properties.
+fn foreign_with(workdir: &Workdir, more: &str) -> (Process, String) {
     let free = [(); 2].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
     let [port, controller] = free.map(|listener| listener.local_addr().unwrap().port());
     let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}");
@@ -63,7 +68,7 @@ pub(super) fn foreign(workdir: &Workdir) -> (Process, String) {
     let small =
         "offsets.topic.replication.factor=1\noffsets.topic.num.partitions=1\ngroup.initial.rebalance.delay.ms=0";
     let rest = "controller.listener.names=CONTROLLER\nlog.dirs=data\ncluster.id=wavetank-simulated-000";
-    workdir.write("server.properties", &[&listeners, &others, small, rest].join("\n"));
+    workdir.write("server.properties", &[&listeners, &others, small, rest, more].join("\n"));
     let broker = Process::start(workdir, "serve --config server.properties");
     let on = format!("--on kafka:127.0.0.1:{port}");
     workdir.write("probe.toml", &scenario(1, SHORT));
@@ -99,10 +104,10 @@ expect.reach = ["leader_changed(orders/0)"]"#;
 #[test]
 fn a_member_that_the_settings_keep_out_is_not_judged_and_not_waited_for() {
     let workdir = Workdir::new();
-    let text = scenario(1, &format!("{GROUP}\n{SHORT}"));
-    workdir.write("t.toml", &text.replace("timers =", r#"config = { "group.max.size" = 1 }, timers ="#));
-    workdir.run("run t.toml --seed 1 --on local", 4, "GROUP_MAX_SIZE_REACHED");
-    let result = workdir.json("results/runs/t/1-local/result.json");
+    let (_broker, on) = foreign_with(&workdir, "group.max.size=1");
+    workdir.write("t.toml", &scenario(1, &format!("{GROUP}\n{SHORT}")));
+    workdir.run(&format!("run t.toml --seed 1 {on}"), 4, "GROUP_MAX_SIZE_REACHED");
+    let result = workdir.json("results/runs/t/1-kafka/result.json");
     assert_eq!(result["usage"]["not_judged"][0]["slug"], "rebalance-ends");
     let owned = result["checks"].as_array().unwrap().iter().find(|it| it["slug"] == "all-owned").unwrap();
     assert_eq!(owned["outcome"], "held");
