@@ -6,13 +6,18 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use instrument::Timer;
+use instrument::{Timer, TimerKind};
 use protocol::{Monotonic, NodeId};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
 use crate::event::{Correlation, Effect, Effects};
 use crate::message::Request;
+
+pub(crate) const RETRY: Timer =
+    Timer::of(TimerKind::Repeat, "controller.quorum.retry.backoff.ms", "the next request to a voter");
+pub(crate) const PRE_VOTE_AGAIN: Timer =
+    Timer::of(TimerKind::Repeat, "controller.quorum.election.timeout.ms", "the next request for a pre-vote");
 
 #[derive(Debug)]
 pub(crate) struct Peers {

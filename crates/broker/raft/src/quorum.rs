@@ -11,9 +11,8 @@ use crate::config::Config;
 use crate::event::{Effect, Effects, Election, Event, Failure, RequestId};
 use crate::log::LogView;
 use crate::message::{ErrorCode, Header, Piece, Request, Response, VoteResponse, VoterKey};
-use crate::peers::Peers;
+use crate::peers::{self, Peers};
 use crate::role::{Role, RoleName};
-use crate::timers;
 
 /// The state of one node in the quorum.
 #[derive(Debug)]
@@ -230,7 +229,7 @@ impl Quorum {
             }
         };
         if !good && self.transitions == before {
-            self.peers.back_off(node, now.mono, self.config.retry_backoff, timers::RETRY);
+            self.peers.back_off(node, now.mono, self.config.retry_backoff, peers::RETRY);
         }
     }
 

@@ -29,10 +29,6 @@ const SUCCESSION: Timer = Timer::of(
 const LINGER: Timer =
     Timer::of(TimerKind::Delay, "controller.quorum.append.linger.ms", "more metadata records to append together");
 const LONG_POLL: Timer = Timer::fixed(TimerKind::Repeat, "the end of a fetch of metadata without news");
-pub(crate) const RETRY: Timer =
-    Timer::of(TimerKind::Repeat, "controller.quorum.retry.backoff.ms", "the next request to a voter");
-pub(crate) const PRE_VOTE_AGAIN: Timer =
-    Timer::of(TimerKind::Repeat, "controller.quorum.election.timeout.ms", "the next request for a pre-vote");
 
 impl Quorum {
     /// Reports the deadlines that have passed since the last step.

@@ -2,20 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use instrument::{Timer, TimerKind};
 use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use protocol::messages::{OffsetCommitRequest, OffsetCommitResponse, OffsetFetchRequest, OffsetFetchResponse};
 use protocol::{ErrorCode, LeaderEpoch, Monotonic, Offset, Str, TopicPartition, Uuid};
 
 use super::subscription::by_topic;
-use super::{Commit, CommitOutcome, Event, GroupConsumer, GroupEvent, NONE, Owned, Phase, RpcResult};
+use super::{AUTO_COMMIT, Commit, CommitOutcome, Event, GroupConsumer, GroupEvent, NONE, Owned, Phase, RpcResult};
 use crate::config::{AutoOffsetReset, GroupProtocol};
 use crate::consumer::Start;
 use crate::wake::Wake;
-
-pub(super) const AUTO_COMMIT: Timer =
-    Timer::of(TimerKind::Repeat, "auto.commit.interval.ms", "the next commit of offsets");
 
 impl GroupConsumer {
     /// Sends what is due. Returns when to look again.

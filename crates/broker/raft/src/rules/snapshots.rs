@@ -10,9 +10,9 @@ use protocol::{NodeId, Now, Offset};
 
 use crate::event::{Effect, Effects, RequestId};
 use crate::message::{ErrorCode, FetchSnapshotRequest, FetchSnapshotResponse, Piece, Request, Response};
+use crate::peers;
 use crate::quorum::{Pace, Quorum};
 use crate::role::{Download, Role, RoleName};
-use crate::timers;
 
 impl Quorum {
     pub(crate) fn on_replayed(&mut self, now: Now, end: Offset, bytes: u64, out: &mut Effects) {
@@ -49,7 +49,7 @@ impl Quorum {
         self.storing = false;
         self.forget_download();
         if let Some(leader) = self.election.leader.filter(|leader| self.peers.is_ready(*leader, now.mono)) {
-            self.peers.back_off(leader, now.mono, self.config.retry_backoff, timers::RETRY);
+            self.peers.back_off(leader, now.mono, self.config.retry_backoff, peers::RETRY);
         }
     }
 

@@ -4,9 +4,9 @@ use protocol::{NodeId, Now};
 
 use crate::event::{Effect, Effects, RequestId};
 use crate::message::{ErrorCode, Request, Response, VoteRequest, VoteResponse};
+use crate::peers;
 use crate::quorum::Quorum;
 use crate::role::{Prospective, Role, Tally, Unattached};
-use crate::timers;
 
 impl Quorum {
     /// Asks every voter that can be sent a request, unless it has responded. A voter that refused a pre-vote is asked
@@ -35,7 +35,7 @@ impl Quorum {
             Role::Prospective(role) => {
                 role.tally.revise(node, response.granted);
                 if !response.granted && self.shortens_elections {
-                    self.peers.back_off(node, now.mono, self.config.pre_vote_backoff(), timers::PRE_VOTE_AGAIN);
+                    self.peers.back_off(node, now.mono, self.config.pre_vote_backoff(), peers::PRE_VOTE_AGAIN);
                 }
                 self.count_pre_votes(now, out);
             }

@@ -8,6 +8,7 @@ use scenario::Scenario;
 
 use crate::setting::Setting;
 use value::Halved;
+pub use value::Unchangeable;
 
 /// A plan with one setting at half of its value.
 #[derive(Clone, Debug)]
@@ -19,21 +20,6 @@ pub struct Change {
     /// must stay below it.
     pub sets: Vec<String>,
     pub plan: Scenario,
-}
-
-/// Why a setting cannot be halved.
-#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-pub enum Unchangeable {
-    #[error("a scenario cannot set it here")]
-    NotSettable,
-    #[error("the nodes have different values")]
-    NodesDiffer,
-    #[error("it is too small to be halved")]
-    TooSmall,
-    #[error("the fault has no `for` and no `restart_after`")]
-    NoLength,
-    #[error("the scenario would be refused: {why}")]
-    Refused { why: String },
 }
 
 /// One setting must stay below another.

@@ -73,6 +73,7 @@ fn plan(timers: &str, more: &str) -> Scenario {
         r#"schema = 2
 name = "halves"
 about = "Has every timer."
+expect.safety = "all"
 cluster = {{ brokers = 3, timers = "{timers}" }}
 topics.orders = {{ partitions = 1, replicas = 3 }}
 load.writers = {{ produce = "orders", rate = "10/s", transaction = 4, silence = "2s" }}
@@ -128,6 +129,13 @@ fn of_the_faults_of_a_seed_only_one_is_halved() {
     fault.lasts = fault.lasts.map(|lasts| lasts / 2);
     let change = halve(&plan, &Setting::Fault { label: fault.label.clone() }).unwrap();
     assert_eq!(change.plan.resolved(), expected.resolved());
+}
+
+#[test]
+fn of_a_flap_each_cut_is_halved() {
+    let plan = plan("fast", r#"faults = [{ at = "steady", flap = "b1 | b2", every = "2s", for = "9s" }]"#);
+    let change = halve(&plan, &Setting::Fault { label: "flap".to_owned() }).unwrap();
+    assert_eq!(change.plan.resolved(), plan.resolved().replace(r#"every = "2s""#, r#"every = "1s""#));
 }
 
 #[test]

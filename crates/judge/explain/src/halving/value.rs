@@ -6,11 +6,25 @@ use std::time::Duration;
 use load::config::{config, config_of};
 use protocol::run_time::{MILLISECOND, SECOND, nanos};
 use scenario::units::show_duration;
-use scenario::{Load, Scenario, Work, node, show_distribution, toml_key};
+use scenario::{Action, Load, NetworkAction, Scenario, Work, node, show_distribution, toml_key};
 use world::Quantiles;
 
-use super::Unchangeable;
 use crate::setting::Setting;
+
+/// Why a setting cannot be halved.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum Unchangeable {
+    #[error("a scenario cannot set it here")]
+    NotSettable,
+    #[error("the nodes have different values")]
+    NodesDiffer,
+    #[error("it is too small to be halved")]
+    TooSmall,
+    #[error("the fault has no `for` and no `restart_after`")]
+    NoLength,
+    #[error("the scenario would be refused: {why}")]
+    Refused { why: String },
+}
 
 /// A setting at half of its value.
 pub(super) struct Halved {
@@ -127,6 +141,12 @@ fn of_distribution(path: &str, times: &Quantiles) -> Result<Halved, Unchangeable
 fn of_fault(plan: &Scenario, label: &str) -> Result<Halved, Unchangeable> {
     let mut changed = plan.clone();
     let fault = changed.faults.iter_mut().find(|fault| fault.label == label).ok_or(Unchangeable::NotSettable)?;
+    // What waits for a link that flaps waits for one of its cuts.
+    if let Action::Network(NetworkAction::Flap { every, .. }) = &mut fault.action {
+        let before = *every;
+        *every = before / 2_000 * 1_000;
+        return of_time(before, 1_000, |_| format!("timeline.faults={}", changed.resolved_faults()));
+    }
     let before = fault.lasts.max(fault.restart_after).ok_or(Unchangeable::NoLength)?;
     for length in [&mut fault.lasts, &mut fault.restart_after].into_iter().flatten() {
         *length = *length / 2_000 * 1_000;
