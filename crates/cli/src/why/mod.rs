@@ -38,7 +38,7 @@ pub enum Format {
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   simctl why leader-failover --seed 42 --slowest outage    the longest outage
-  simctl why results/runs/latest --slowest outage --prove  the same with each of its settings halved
+  simctl why results/runs/latest --slowest outage --prove  also with each of its settings halved
   simctl why leader-failover --seed 42 --slowest produce   the slowest acknowledgement
   simctl why results/runs/latest --slowest e2e             the slowest way to a consumer
   simctl why FILE --seed 7 --phase steady                  the slowest record of one phase
@@ -46,8 +46,8 @@ pub enum Format {
 pub struct WhyArguments {
     #[command(flatten)]
     pub subject: SubjectArguments,
-    /// Which latency, or the longest outage or rebalance
-    #[arg(long, value_name = "WHAT", default_value = "produce")]
+    /// What is explained: produce, e2e, outage or rebalance
+    #[arg(long, value_name = "WHAT", default_value = "produce", hide_possible_values = true)]
     pub slowest: Slowest,
     /// Look only at this phase; by default at all measured ones
     #[arg(long, value_name = "NAME")]
@@ -58,7 +58,7 @@ pub struct WhyArguments {
     /// Run the seed again with each setting that was waited for halved
     #[arg(long)]
     pub prove: bool,
-    /// Write the answer for people or for programs
+    /// The form of the answer
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     pub format: Format,
     /// Run although the build or the scenario differs

@@ -76,11 +76,8 @@ const IDLE: Timer =
     Timer::of(TimerKind::Repeat, "metadata.max.idle.interval.ms", "the next record of an idle controller");
 const BALANCE: Timer =
     Timer::of(TimerKind::Repeat, "leader.imbalance.check.interval.seconds", "the next election of preferred leaders");
-const UNCLEAN: Timer = Timer::of(
-    TimerKind::Repeat,
-    "unclean.leader.election.interval.ms",
-    "the next look for partitions without a leader",
-);
+const UNCLEAN: Timer =
+    Timer::of(TimerKind::Repeat, "wavetank.world.unclean.election.ms", "the next look for partitions without a leader");
 
 /// The number of ids in a block of producer ids (KIP-730).
 pub const PRODUCER_IDS_BLOCK: i32 = 1000;

@@ -65,7 +65,7 @@ const NAMED: &[Named] = &[
     named("socket.connection.setup.timeout.ms", Owner::Writers),
     named("transaction", Owner::Writers),
     named("transaction.timeout.ms", Owner::Writers),
-    named("unclean.leader.election.interval.ms", Owner::Nodes),
+    named("wavetank.world.unclean.election.ms", Owner::Nodes),
 ];
 
 fn plan(timers: &str, more: &str) -> Scenario {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use instrument::Scale;
 use load::config::{config, config_of};
 use protocol::run_time::{MILLISECOND, SECOND, nanos};
 use scenario::units::show_duration;
@@ -10,6 +11,9 @@ use scenario::{Action, Load, NetworkAction, Scenario, Work, node, show_distribut
 use world::Quantiles;
 
 use crate::setting::Setting;
+
+/// The time between two searches for unclean leaders, unless a world scales it.
+const UNCLEAN_ELECTION_MS: i64 = 300_000;
 
 /// Why a setting cannot be halved.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
@@ -64,12 +68,12 @@ fn of_key(path: &str, before: u64) -> Result<Halved, Unchangeable> {
 fn of_nodes(plan: &Scenario, property: &str) -> Result<Halved, Unchangeable> {
     let mut values = BTreeSet::new();
     for host in plan.cluster.hosts() {
-        let mut properties = node::properties(plan, &host);
-        // The lifetimes that a world scales are not among the properties of a node.
-        if let Some(value) = plan.cluster.config.get(property) {
-            properties.entry(property.to_owned()).or_insert_with(|| value.clone());
-        }
-        values.insert(node::number(&properties, property));
+        // What a world scales is not among the properties of a node.
+        values.insert(if property == Scale::UncleanElectionMs.property() {
+            node::scaled(plan, Scale::UncleanElectionMs).map_or(UNCLEAN_ELECTION_MS, i64::from)
+        } else {
+            node::number(&node::properties(plan, &host), property)
+        });
     }
     let (Some(value), 1) = (values.first(), values.len()) else { return Err(Unchangeable::NodesDiffer) };
     let unit = if property.ends_with(".seconds") { SECOND } else { MILLISECOND };
