@@ -246,6 +246,15 @@ fn said(result: &RunResult, verbose: bool) -> String {
 }
 
 #[test]
+fn no_loss_is_claimed_if_the_read_back_was_refused() {
+    let mut result = result();
+    let has_lost = |result: &RunResult| said(result, false).contains("lost 0");
+    assert!(has_lost(&result));
+    result.set_aside("progress", 1, "the read-back was refused with TOPIC_AUTHORIZATION_FAILED");
+    assert!(!has_lost(&result));
+}
+
+#[test]
 fn what_was_not_judged_is_listed_with_its_reason() {
     let mut result = result();
     let why = check::premise::Reason::without(history::Premise::TimestampType).why;

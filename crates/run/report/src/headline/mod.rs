@@ -191,7 +191,8 @@ fn lost(result: &RunResult) -> Option<KeyFigure> {
     let lost = result.measured.lost;
     // A cluster that is broken or stuck may not have been read to its end, and then 0 would claim too much.
     let is_judged = result.checks.iter().any(|row| matches!(row.outcome, CheckOutcome::Held { .. }));
-    let is_read = result.stuck.is_empty() && (is_judged || result.real.is_none());
+    let is_refused = result.not_judged.iter().any(|row| row.slug == "progress");
+    let is_read = result.stuck.is_empty() && !is_refused && (is_judged || result.real.is_none());
     let is_known = lost > 0 || result.verdict != Verdict::Safety && is_read;
     let has_logs = result.conditions.timers.is_some();
     let note = "acknowledged records, compacted topics aside".to_owned();
