@@ -1,6 +1,6 @@
 //! Faults of disks.
 
-use super::support::{with_config, with_fsynced_logs as disks};
+use super::support::{with_config, with_fsynced_logs as disks, with_fsynced_logs_expecting};
 
 #[test]
 fn a_slow_disk_delays_only_acknowledgements_that_need_fsyncs() {
@@ -38,7 +38,9 @@ fn a_broker_starts_once_its_log_is_readable() {
         r#"at = "storm", read_error = "b2", share = "100%", for = "2s", restart_after = "3s", label = "b2""#,
         r#"at = "storm", read_error = "b3", share = "100%", for = "2s", restart_after = "3s", label = "b3""#,
     ];
-    let run = disks("committed", &faults, &["isr_shrunk(orders)", "isr_expanded(orders)"], 8, 3);
+    let idle = ["b1", "b2", "b3"].map(|label| format!(r#"{{ what = "effect({label})", why = "only one reads" }}"#));
+    let allow = format!("allow = [{}]", idle.join(", "));
+    let run = with_fsynced_logs_expecting(&allow, &faults, &["isr_shrunk(orders)", "isr_expanded(orders)"], 8, 3);
     assert_eq!(run.hits("b1") + run.hits("b2") + run.hits("b3"), 1, "only who starts reads; it stops at once");
     let stops = &run.0.stops;
     assert_eq!(stops.len(), 1, "{stops:?}");

@@ -1,6 +1,6 @@
 //! Faults of links and connections.
 
-use super::support::{small, with_controllers};
+use super::support::{inconclusive, small, with_controllers};
 
 const ALL: &str = "b1 | {b2, b3}";
 
@@ -66,7 +66,8 @@ fn requests_are_repeated_after_a_reset() {
 fn refused_connections_do_not_affect_open_ones() {
     let refuse = r#"at = "storm", refuse_connections = "leader(orders/0)", for = "3s", label = "refuse""#;
     let reset = r#"at = "storm+1s", reset_connections = "leader(orders/0)", label = "reset""#;
-    let alone = small(&[refuse], &[], 4, 5);
+    let alone = inconclusive(&[refuse], 4, 5);
+    assert_eq!(alone.0.why, ["the fault refuse had no effect: nobody tried to connect"]);
     assert!(alone.slowest_ms("storm") < 100, "{} ms", alone.slowest_ms("storm"));
     let both = small(&[refuse, reset], &["producer_retried"], 4, 5);
     assert!(both.hits("refuse") > 0, "no client tried to connect");

@@ -37,9 +37,13 @@ pub fn with_config(config: &str, faults: &[&str], reach: &[&str], storm_s: u32, 
 /// The same with separate controllers, a fault budget, and logs that are fsynced every 20 records, so that there is
 /// data on the disks.
 pub fn with_fsynced_logs(keep: &str, faults: &[&str], reach: &[&str], storm_s: u32, seed: u64) -> Run {
-    let keep = format!("keep = \"{keep}\"");
+    with_fsynced_logs_expecting(&format!("keep = \"{keep}\""), faults, reach, storm_s, seed)
+}
+
+/// The same with these lines of `[expect]`.
+pub fn with_fsynced_logs_expecting(expect: &str, faults: &[&str], reach: &[&str], storm_s: u32, seed: u64) -> Run {
     let topic = "config = { \"flush.messages\" = 20 }";
-    let small = Small { cluster: "controllers = 3", topic, expect: &keep, ..Small::default() };
+    let small = Small { cluster: "controllers = 3", topic, expect, ..Small::default() };
     run_text(&text(&small, faults, reach, storm_s), seed)
 }
 
