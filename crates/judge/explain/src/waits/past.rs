@@ -10,13 +10,19 @@ use history::LoadInfo;
 use history::hosts::original_of;
 use protocol::NodeId;
 use protocol::run_time::Time;
+use report::measure::FaultSpan;
+use runtime::Observation;
 use runtime::cause::Cause;
+use runtime::observation::ProcessEnd;
 use sim::Evidence;
-use world::causes::{CausedEvent, Causes, CoreTime, EndedTimer, FaultEffect, Occurrence};
+use world::causes::{CausedEvent, Causes, CoreTime, EndedTimer, FaultEffect, Harm, Occurrence, Way};
 use world::{FaultId, HostId};
 
 use crate::played::Played;
 use crate::waits::reason::Reason;
+
+/// A segment that a fault loses when it leaves is missed when it should have arrived, within this time.
+const LOSS_IS_NOTICED: Duration = Duration::from_secs(1);
 
 /// Whether the evidence has the causes of all of this time.
 pub fn is_kept(evidence: &Evidence, time: &Range<Time>) -> bool {
@@ -114,6 +120,33 @@ impl<'a> Past<'a> {
         let name = self.name(host);
         let (load, _) = original_of(&name).unwrap_or(&name).rsplit_once('-')?;
         self.played.evidence.history.loads.iter().find(|known| known.name == load)
+    }
+
+    /// The fault of a host that began before an instant and lasted until then. Of several it is the one that ended
+    /// first, since the host would have stayed down if a later end had mattered.
+    pub fn fault_on(&self, host: HostId, at: Time) -> Option<&'a FaultSpan> {
+        let name = self.name(host);
+        let spans = self.played.result.measured.faults.iter().map(|row| &row.span);
+        let own = spans.filter(|span| span.hosts.iter().any(|it| **it == *name));
+        own.filter(|span| span.start_ns < at.0 && at.0 <= span.end_ns).min_by_key(|span| span.end_ns)
+    }
+
+    /// The label of the fault that has lost a segment or its acknowledgement at this instant, if one has.
+    pub fn fault_that_lost(&self, way: Way, at: Time) -> Option<String> {
+        for effect in self.effects(at - LOSS_IS_NOTICED, at).iter().rev() {
+            let is_there = [(way.from, way.to), (way.to, way.from)].contains(&(effect.from, effect.to));
+            if is_there && effect.harm != Harm::Delays {
+                return Some(self.causes.faults[effect.fault.0 as usize].label.clone());
+            }
+        }
+        let name = self.name(way.to);
+        let mut events = self.milestones(Time::ZERO, at).iter().rev().filter(|event| event.host == name);
+        let last =
+            events.find(|it| matches!(it.what, Observation::ProcessStarted | Observation::ProcessEnded { .. }))?;
+        if matches!(last.what, Observation::ProcessEnded { how: ProcessEnd::PowerLost, .. }) {
+            return self.fault_on(way.to, at).map(|span| span.label.clone());
+        }
+        None
     }
 
     pub fn fault(&self, id: FaultId) -> Reason {

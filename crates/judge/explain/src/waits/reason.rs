@@ -26,10 +26,12 @@ pub enum Reason {
     Down {
         host: Arc<str>,
     },
-    /// TCP waited before it sent something again.
+    /// TCP waited before it sent something again, twice as long after each loss. `fault` is the label of the fault that
+    /// had lost it.
     Retransmission {
         from: Arc<str>,
         to: Arc<str>,
+        fault: Option<String>,
     },
     Network {
         from: Arc<str>,
@@ -54,9 +56,11 @@ impl Reason {
     pub fn setting(&self) -> Option<Setting> {
         match self {
             Self::Timer { setting, .. } => setting.clone(),
-            Self::Fault { label, .. } => Some(Setting::Fault { label: label.clone() }),
+            Self::Fault { label, .. } | Self::Retransmission { fault: Some(label), .. } => {
+                Some(Setting::Fault { label: label.clone() })
+            }
             Self::Down { .. }
-            | Self::Retransmission { .. }
+            | Self::Retransmission { fault: None, .. }
             | Self::Network { .. }
             | Self::Disk { .. }
             | Self::Cores { .. }
@@ -80,7 +84,8 @@ impl Reason {
             },
             Self::Fault { label, .. } => format!("the fault `{label}`"),
             Self::Down { host } => format!("{host} being down"),
-            Self::Retransmission { .. } => "TCP's retransmission timer".to_owned(),
+            Self::Retransmission { fault: Some(label), .. } => format!("TCP's back-off after the fault `{label}`"),
+            Self::Retransmission { fault: None, .. } => "TCP's back-off".to_owned(),
             Self::Network { .. } => "the network".to_owned(),
             Self::Disk { host } => format!("the disk of {host}"),
             Self::Cores { host } => format!("the cores of {host}"),
@@ -98,7 +103,7 @@ impl fmt::Display for Reason {
             Self::Timer { host, timer, .. } => write!(f, "{host} waits for {}", timer.what),
             Self::Fault { what, .. } => write!(f, "{}: {what}", self.name()),
             Self::Down { host } => write!(f, "no process runs on {host}"),
-            Self::Retransmission { from, to } => write!(f, "{}, from {from} to {to}", self.name()),
+            Self::Retransmission { from, to, .. } => write!(f, "{}, from {from} to {to}", self.name()),
             Self::Network { from, to } => write!(f, "the network from {from} to {to}"),
             Self::Attempts { host } => write!(f, "no cause was seen: {host} tries again and again"),
             Self::Disk { .. } | Self::Cores { .. } | Self::Unknown => f.write_str(&self.name()),

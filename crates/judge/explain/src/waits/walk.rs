@@ -228,15 +228,16 @@ impl<'a> Walk<'a> {
         else {
             return;
         };
-        let mut spans = self.past.played.result.measured.faults.iter().map(|row| &row.span);
-        // The fault that has kept the host down lasted from the end of the process until its start.
-        let span = spans.rfind(|span| {
-            span.hosts.iter().any(|it| **it == *name) && span.start_ns <= end.at_ns && started.0 <= span.end_ns
-        });
-        match span {
-            Some(span) => self.give(Time(end.at_ns), |past| past.fault_called(&span.label)),
-            None => self.give(Time(end.at_ns), |_| Reason::Down { host: name }),
+        let ended = Time(end.at_ns);
+        let mut until = started;
+        // A second fault may have kept the host down beyond the end of the first.
+        while until > ended
+            && let Some(span) = self.past.fault_on(host, until)
+        {
+            until = Time(span.start_ns).max(ended);
+            self.give(until, |past| past.fault_called(&span.label));
         }
+        self.give(ended, |_| Reason::Down { host: name });
     }
 
     fn retransmission(&mut self, event: &CausedEvent, way: Way, chain: &mut Chain) {
@@ -247,12 +248,8 @@ impl<'a> Walk<'a> {
         conditions.extend(of_link);
         conditions.sort();
         conditions.dedup();
-        let mut effects = self.past.effects(event.since - TAKING_ON, event.since).iter();
-        let loss = effects.rfind(|it| it.harm == Harm::Loses && [(from, to), (to, from)].contains(&(it.from, it.to)));
-        let reason = match loss {
-            Some(effect) => self.past.fault(effect.fault),
-            None => Reason::Retransmission { from: self.past.name(from), to: self.past.name(to) },
-        };
+        let fault = self.past.fault_that_lost(way, event.since);
+        let reason = Reason::Retransmission { from: self.past.name(from), to: self.past.name(to), fault };
         self.attempt(from, event.since, &reason, chain);
     }
 

@@ -80,8 +80,8 @@ fn a_fault_is_named_for_the_time_in_which_it_held_the_way() {
     }
     let faults = format!("{{at='8s',kill='except({LEADER})',restart_after='12s',label='it'}}");
     waits("outage", &faults, "", &[("the fault `it`", 11.7..12.01)]);
-    let faults = format!("{{at='8s',slow_link='shop-1|{LEADER}',latency='100ms',for='2s',label='it'}}");
-    waits("produce", &faults, "", &[("the fault `it`", 0.199..0.202), ("the producer's `linger.ms`", 0.0049..0.007)]);
+    let faults = format!("{{at='8s',slow_link='shop-1|{LEADER}',latency='70ms',for='2s',label='it'}}");
+    waits("produce", &faults, "", &[("the fault `it`", 0.139..0.142), ("the producer's `linger.ms`", 0.0049..0.007)]);
 }
 
 #[test]
