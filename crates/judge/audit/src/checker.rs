@@ -1,13 +1,12 @@
 //! The trait of a check that follows a simulated run.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 use std::time::Duration;
 
 use check::{Check, Excused, Judgement, Violation};
 use history::{LogFacts, Run};
-use protocol::run_time::{Time, nanos};
-use protocol::{ApiKey, Str};
+use protocol::Str;
+use protocol::run_time::nanos;
 
 use crate::event::{Stamped, StampedFact};
 use crate::run_end::{HostDisk, RunEnd};
@@ -22,21 +21,12 @@ pub struct Hindered {
     /// Requests with a wait, and the sum of these.
     pub throttled: u64,
     pub throttled_ns: u64,
-    /// The times in which one of its connections waited after another request than Fetch, in order and apart.
-    pub waits: Vec<Range<u64>>,
 }
 
 impl Hindered {
-    pub(crate) fn muted(&mut self, api: ApiKey, at: Time, wait: Duration) {
+    pub(crate) fn muted(&mut self, wait: Duration) {
         self.throttled += 1;
         self.throttled_ns = self.throttled_ns.saturating_add(nanos(wait));
-        let Time(at_ns) = at;
-        let Time(end_ns) = at + wait;
-        match self.waits.last_mut() {
-            _ if api == ApiKey::Fetch => {}
-            Some(last) if at_ns <= last.end => last.end = last.end.max(end_ns),
-            _ => self.waits.push(at_ns..end_ns),
-        }
     }
 }
 

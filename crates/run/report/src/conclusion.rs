@@ -14,7 +14,7 @@ use crate::measure::{
     from_sources, gaps, groups_of, measure_with,
 };
 use crate::objective::{Kept, ObjectiveInput, ProgramRecovery};
-use crate::outage::{self, OutageFacts, Pipelines};
+use crate::outage::{self, OutageFacts, Pipelines, ThrottledWriter};
 use crate::played::{MissedFault, PlayedFault, spans};
 use crate::result::{Build, CheckOutcome, RunResult, Verdict};
 use crate::shortfall::{Holds, Outcomes, Reason, Shortfall};
@@ -254,8 +254,8 @@ impl Course<'_> {
     ) {
         let Self { scenario, setup, windows, faults, milestones, active_controllers, .. } = *self;
         let Self { elections, candidacies, end_ns, .. } = *self;
-        let users = &result.users;
-        let facts = &OutageFacts { setup, gaps, milestones, active_controllers, faults, pipelines, users, end_ns };
+        let throttled = &ThrottledWriter::all(scenario, result.exchanges.as_ref());
+        let facts = &OutageFacts { setup, gaps, milestones, active_controllers, faults, pipelines, throttled, end_ns };
         let objectives = ObjectiveInput {
             scenario,
             history,

@@ -33,12 +33,17 @@ fn without_objectives(result: &RunResult) -> Option<String> {
     if result.measured.lost > 0 {
         remarks.push(format!("{} lost", counted(result.measured.lost, "record")));
     }
-    let throttled = result.users.iter().filter(|user| user.throttled > 0).count();
-    if throttled > 0 {
-        remarks.push(format!("{} waited for a quota", counted(throttled, "user")));
+    let throttled = result.exchanges.iter().flatten().filter(|(_, load)| load.throttled.responses > 0).count();
+    let users = result.users.iter().filter(|user| user.throttled > 0).count();
+    // Only a simulated run knows the users, and the waits of those that get no response.
+    if users > 0 {
+        remarks.push(format!("{} waited for a quota", counted(users, "user")));
+    } else if throttled > 0 {
+        remarks.push(format!("{} waited for a quota", counted(throttled, "load")));
     }
     if let Some(longest) = result.outages.iter().map(|outage| outage.longest_ns).max() {
-        remarks.push(format!("partitions were unavailable for up to {}", duration(longest)));
+        let what = if throttled > 0 { "acknowledged nothing" } else { "were unavailable" };
+        remarks.push(format!("partitions {what} for up to {}", duration(longest)));
     }
     let remarks = if remarks.is_empty() { String::new() } else { format!(" ({})", remarks.join(", ")) };
     Some(format!("promises only: no objective was set, so no figure was judged{remarks}"))

@@ -6,18 +6,20 @@
 use std::collections::BTreeMap;
 
 use audit::event::{Stamped, nodes};
+use history::exchanges::{Exchanges, Periods};
 use history::hosts::{host_of, node_name};
 use history::topics::named;
 use history::{History, Seconds, Setup};
+use protocol::run_time::{Time, nanos};
 use protocol::{NodeId, TopicPartition, Uuid};
 use runtime::Observation;
+use scenario::Scenario;
 
 use crate::OutageRow;
 use crate::controllers::ActiveControllers;
 use crate::format::duration;
 use crate::measure::{FaultSpan, Gap, Gaps, OUTAGE_NS, gaps, pipelines};
 use crate::played::PlayedFault;
-use crate::users::UserRow;
 
 #[cfg(test)]
 mod tests;
@@ -34,9 +36,31 @@ pub struct OutageFacts<'a> {
     /// As they happened.
     pub faults: &'a [PlayedFault],
     pub pipelines: &'a Pipelines<'a>,
-    pub users: &'a [UserRow],
+    pub throttled: &'a [ThrottledWriter<'a>],
     /// When the loads ended.
     pub end_ns: u64,
+}
+
+/// A load that writes, and was told to wait for a quota.
+pub struct ThrottledWriter<'a> {
+    pub load: &'a str,
+    pub topic: &'a str,
+    pub periods: &'a Periods,
+}
+
+impl<'a> ThrottledWriter<'a> {
+    pub(crate) fn all(scenario: &'a Scenario, exchanges: Option<&'a Exchanges>) -> Vec<Self> {
+        let mut writers = Vec::new();
+        for load in &scenario.loads {
+            if let Some(topic) = load.written()
+                && let Some(own) = exchanges.and_then(|all| all.get(&load.name.value))
+                && own.throttled.responses > 0
+            {
+                writers.push(Self { load: &load.name.value, topic: &topic.value, periods: &own.throttled.periods });
+            }
+        }
+        writers
+    }
 }
 
 /// What tells a pipeline that stalled from a partition that did not answer it.
@@ -134,9 +158,10 @@ pub(crate) fn causes_of(scene: &OutageFacts<'_>, gap: &Gap, partition: &TopicPar
 impl OutageFacts<'_> {
     /// The reason, if a producer of the partition waited for a quota during most of a gap.
     fn quota(&self, gap: &Gap, partition: &TopicPartition) -> Option<String> {
-        let mut producers = self.users.iter().filter(|it| it.topics.iter().any(|topic| **topic == *partition.topic));
-        let throttled = producers.find(|it| it.waited_ns(gap.from_ns, gap.to_ns) > gap.length_ns() / 2)?;
-        Some(format!("a quota throttled the user {}", throttled.user))
+        let mut producers = self.throttled.iter().filter(|it| *it.topic == *partition.topic);
+        let throttled =
+            producers.find(|it| nanos(it.periods.within(Time(gap.from_ns), Time(gap.to_ns))) > gap.length_ns() / 2)?;
+        Some(format!("a quota throttled the load {}", throttled.load))
     }
 }
 

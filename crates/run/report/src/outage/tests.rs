@@ -85,7 +85,7 @@ fn causes_with(hits: u64, events: Vec<Stamped>, kind: &str, hosts: &[&str], side
         active_controllers: &active_controllers,
         faults: &faults,
         pipelines: &Pipelines::default(),
-        users: &[],
+        throttled: &[],
         end_ns: 20 * S,
     };
     let rows = find(&scene);
@@ -146,7 +146,12 @@ fn a_fault_of_the_leader_is_a_cause_only_if_it_had_an_effect() {
 }
 
 /// Looks at a run in which orders/0 of b3 is out from 10 s to 14 s.
-fn with_facts<T>(events: Vec<Stamped>, users: &[UserRow], end_ns: u64, look: impl Fn(&OutageFacts<'_>) -> T) -> T {
+fn with_facts<T>(
+    events: Vec<Stamped>,
+    throttled: &[ThrottledWriter<'_>],
+    end_ns: u64,
+    look: impl Fn(&OutageFacts<'_>) -> T,
+) -> T {
     let mut milestones = vec![event(0, "b3", Observation::ProcessStarted), committed(1, 0, 0, 3, &[3])];
     milestones.extend(events);
     let history = crate::measure::tests::history(10 * S..14 * S);
@@ -157,7 +162,7 @@ fn with_facts<T>(events: Vec<Stamped>, users: &[UserRow], end_ns: u64, look: imp
         active_controllers: &ActiveControllers::default(),
         faults: &[],
         pipelines: &Pipelines::default(),
-        users,
+        throttled,
         end_ns,
     })
 }
@@ -177,18 +182,12 @@ fn a_gap_has_the_stages_that_were_seen_within_it() {
 
 #[test]
 fn a_pause_of_a_throttle_after_the_loads_is_no_outage() {
-    let user = UserRow {
-        user: "shop".into(),
-        topics: vec!["orders".into()],
-        waits: vec![0..S, 10 * S..14 * S],
-        failed_logins: 0,
-        denied: 0,
-        throttled: 2,
-        mean_wait_ns: 0,
-    };
-    let users = [user];
-    let outages = |users: &[UserRow], end_ns| with_facts(Vec::new(), users, end_ns, find).len();
-    assert_eq!(outages(&users, 9 * S), 0);
-    assert_eq!(outages(&users, 11 * S), 1);
+    let mut periods = Periods::default();
+    periods.add(Time(0), Time(S) - Time(0));
+    periods.add(Time(10 * S), Time(14 * S) - Time(10 * S));
+    let writers = [ThrottledWriter { load: "shop", topic: "orders", periods: &periods }];
+    let outages = |writers: &[ThrottledWriter<'_>], end_ns| with_facts(Vec::new(), writers, end_ns, find).len();
+    assert_eq!(outages(&writers, 9 * S), 0);
+    assert_eq!(outages(&writers, 11 * S), 1);
     assert_eq!(outages(&[], 9 * S), 1);
 }

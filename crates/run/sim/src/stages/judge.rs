@@ -78,7 +78,7 @@ impl Stage<'_> {
         result.checks.extend(check_rows(of_programs.verdict.findings, &[], safety, &result.allowed));
         result.programs = of_programs.verdict.programs;
         result.exchanges = Some(exchanges(&self.recorder, &watch.programs));
-        result.users = UserRow::all(scenario, &checkers);
+        result.users = UserRow::all(&checkers);
         for audit::ExcusedItems { slug, items, why, .. } in audit::excused(&checkers) {
             if report::is_wanted(safety, slug) {
                 result.set_aside(slug, items, why);

@@ -119,9 +119,9 @@ impl Access {
                 process.applied = Some(*last);
                 self.newest.set(fact.at(), self.committed.newest());
             }
-            Fact::Muted { principal, api, wait } => {
+            Fact::Muted { principal, wait, .. } => {
                 let hindered = self.users.entry(principal.strip_prefix("User:")?.into()).or_default();
-                hindered.muted(*api, fact.at(), *wait);
+                hindered.muted(*wait);
             }
             Fact::ProduceTaken { principal, client_id, bytes } => {
                 let user = principal.strip_prefix("User:")?.into();

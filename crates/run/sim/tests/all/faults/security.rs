@@ -69,7 +69,7 @@ fn the_waits_for_a_quota_are_not_blamed_on_a_harmless_fault() {
     let drift = "at = 'storm', for = '10s', clock_drift = ['b1', 'b2', 'b3'], ppm = 100";
     let result = run("quotas.writers.producer_byte_rate = '10KB/s'", &[drift], &[("128B", "1KB")]);
     let causes = Vec::from_iter(result.outages.iter().flat_map(|it| &it.causes));
-    let is_quota = |cause: &&String| cause.ends_with("a quota throttled the user writers");
+    let is_quota = |cause: &&String| cause.ends_with("a quota throttled the load writers");
     assert!(!causes.is_empty() && causes.iter().all(is_quota), "{causes:?}");
     assert!(result.why[0].contains("1 user waited for a quota"), "{:?}", result.why);
 }
