@@ -1,5 +1,6 @@
 //! Halves one setting of a plan, and keeps the plan valid and otherwise as it is.
 
+mod fault;
 #[cfg(test)]
 mod tests;
 mod value;

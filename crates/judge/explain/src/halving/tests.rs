@@ -139,6 +139,22 @@ fn of_a_flap_each_cut_is_halved() {
 }
 
 #[test]
+fn of_a_fault_that_slows_or_loses_the_strength_is_halved() {
+    let cases = [
+        (r#"slow_link = "b1 | b2", latency = "80ms""#, r#"latency = "80ms""#, r#"latency = "40ms""#),
+        (r#"slow_link = "b1 | b2", mbit_s = 8"#, "mbit_s = 8", "mbit_s = 16"),
+        (r#"loss = "b1 | b2", share = "30%""#, "30%", "15%"),
+        (r#"slow_disk = "b1", write = "70ms""#, r#"write = "70ms""#, r#"write = "35ms""#),
+    ];
+    for (fault, from, to) in cases {
+        let plan = plan("fast", &format!(r#"faults = [{{ at = "steady", {fault}, for = "9s", label = "it" }}]"#));
+        let change = halve(&plan, &Setting::Fault { label: "it".to_owned() }).unwrap();
+        assert!(plan.resolved().contains(from), "{}", plan.resolved());
+        assert_eq!(change.plan.resolved(), plan.resolved().replace(from, to));
+    }
+}
+
+#[test]
 fn what_cannot_be_halved_says_why() {
     let plan = plan("fast", r#"faults = [{ at = "steady+1s", kill = "b1" }]"#);
     let why = |setting| halve(&plan, &setting).map(|change| change.sets).unwrap_err();

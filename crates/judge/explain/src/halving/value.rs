@@ -7,9 +7,10 @@ use instrument::Scale;
 use load::config::{config, config_of};
 use protocol::run_time::{MILLISECOND, SECOND, nanos};
 use scenario::units::show_duration;
-use scenario::{Action, Load, NetworkAction, Scenario, Work, node, show_distribution, toml_key};
+use scenario::{Load, Scenario, Work, node, show_distribution, toml_key};
 use world::Quantiles;
 
+use crate::halving::fault::{Weakened, weaken};
 use crate::setting::Setting;
 
 /// The time between two searches for unclean leaders, unless a world scales it.
@@ -145,15 +146,10 @@ fn of_distribution(path: &str, times: &Quantiles) -> Result<Halved, Unchangeable
 fn of_fault(plan: &Scenario, label: &str) -> Result<Halved, Unchangeable> {
     let mut changed = plan.clone();
     let fault = changed.faults.iter_mut().find(|fault| fault.label == label).ok_or(Unchangeable::NotSettable)?;
-    // What waits for a link that flaps waits for one of its cuts.
-    if let Action::Network(NetworkAction::Flap { every, .. }) = &mut fault.action {
-        let before = *every;
-        *every = before / 2_000 * 1_000;
-        return of_time(before, 1_000, |_| format!("timeline.faults={}", changed.resolved_faults()));
+    let Weakened { from, to, show } = weaken(fault).ok_or(Unchangeable::NoLength)?;
+    if to == 0 {
+        return Err(Unchangeable::TooSmall);
     }
-    let before = fault.lasts.max(fault.restart_after).ok_or(Unchangeable::NoLength)?;
-    for length in [&mut fault.lasts, &mut fault.restart_after].into_iter().flatten() {
-        *length = *length / 2_000 * 1_000;
-    }
-    of_time(before, 1_000, |_| format!("timeline.faults={}", changed.resolved_faults()))
+    let set = format!("timeline.faults={}", changed.resolved_faults());
+    Ok(Halved { before: from, from: show(from), to: show(to), set })
 }

@@ -8,6 +8,7 @@
 //! | `figure` | the outage, record or rebalance that is meant |
 //! | `conditions` | the changes without which an attempt could not have succeeded |
 //! | `ending` | the event that ended the figure |
+//! | `silence`, `timer_reason` | since when a host was silent; whose setting a timer has |
 //! | `walk` | follows the causes back from that event |
 //! | `report` | adds the line of each outage to a run's result |
 
@@ -18,6 +19,8 @@ mod figure;
 mod past;
 mod reason;
 mod report;
+mod silence;
+mod timer_reason;
 mod walk;
 
 use sim::Detail;

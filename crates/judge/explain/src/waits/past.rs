@@ -21,6 +21,8 @@ use world::{FaultId, HostId};
 use crate::played::Played;
 use crate::waits::reason::Reason;
 
+/// Two instants that are so close are one, rounded by a clock that drifts.
+pub const ROUNDING: Duration = Duration::from_micros(1);
 /// A segment that a fault loses when it leaves is missed when it should have arrived, within this time.
 const LOSS_IS_NOTICED: Duration = Duration::from_secs(1);
 
@@ -147,6 +149,13 @@ impl<'a> Past<'a> {
             return self.fault_on(way.to, at).map(|span| span.label.clone());
         }
         None
+    }
+
+    /// The fault that has delayed a segment or a disk operation, if one has.
+    pub fn delay(&self, event: &CausedEvent, from: HostId, to: HostId) -> Option<Reason> {
+        let mut effects = self.effects(event.since, event.since).iter();
+        let effect = effects.find(|effect| effect.harm == Harm::Delays && effect.from == from && effect.to == to)?;
+        Some(self.fault(effect.fault))
     }
 
     pub fn fault(&self, id: FaultId) -> Reason {

@@ -7,38 +7,27 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
-use audit::event::Stamped;
 use history::LoadInfo;
-use history::hosts::host_of;
 use instrument::{Timer, TimerKind};
 use protocol::run_time::Time;
 use protocol::{ApiKey, NodeId};
 use runtime::Observation;
 use runtime::cause::Cause;
-use runtime::observation::{QuorumRole, ReplicaRole};
-use scenario::node::CONTROLLER_PORT;
 use world::HostId;
-use world::causes::{CausedEvent, EndedTimer, Harm, Occurrence, Way};
+use world::causes::{CausedEvent, EndedTimer, Occurrence, Way};
 
-use crate::setting::Setting;
 use crate::waits::account::{Account, Wait};
 use crate::waits::conditions::{Change, Condition, Conditions, Contact, is_for_anybody};
 use crate::waits::ending::Ending;
 use crate::waits::figure::Figure;
-use crate::waits::past::{Past, receiver};
+use crate::waits::past::{Past, ROUNDING, receiver};
 use crate::waits::reason::Reason;
+use crate::waits::{silence, timer_reason};
 
 /// A host may need so many rounds of one period or back-off to react to a change. Further ones explain nothing.
 const ROUNDS: u32 = 3;
-/// A host that takes on a role begins to measure the silence of others within this time.
-const TAKING_ON: Duration = Duration::from_secs(1);
 /// A task reacts within this time, with the ticks of its timers, unless it waits for a core for long.
 const SCHEDULING: Duration = Duration::from_millis(5);
-/// Two instants that are so close are one, rounded by a clock that drifts.
-const ROUNDING: Duration = Duration::from_micros(1);
-/// The properties of clients by which a broker sets a timer for them.
-const SENT_BY_CLIENTS: [&str; 4] =
-    ["session.timeout.ms", "max.poll.interval.ms", "fetch.max.wait.ms", "transaction.timeout.ms"];
 
 pub fn account(past: &Past<'_>, figure: &Figure) -> Account {
     let time = figure.time.clone();
@@ -150,12 +139,12 @@ impl<'a> Walk<'a> {
                 }
                 chain.host = Some(way.from);
                 let network = |past: &Past<'_>| Reason::Network { from: past.name(way.from), to: past.name(way.to) };
-                self.give(event.since, |past| delay(past, event, way.from, way.to).unwrap_or_else(|| network(past)));
+                self.give(event.since, |past| past.delay(event, way.from, way.to).unwrap_or_else(|| network(past)));
             }
             Occurrence::Disk(host) => {
                 chain.host = Some(host);
                 let disk = |past: &Past<'_>| Reason::Disk { host: past.name(host) };
-                self.give(event.since, |past| delay(past, event, host, host).unwrap_or_else(|| disk(past)));
+                self.give(event.since, |past| past.delay(event, host, host).unwrap_or_else(|| disk(past)));
             }
             Occurrence::Retransmission(way) => self.retransmission(event, way, chain),
             Occurrence::Timer(host) => {
@@ -256,7 +245,7 @@ impl<'a> Walk<'a> {
     fn timer(&mut self, event: &CausedEvent, ended: &EndedTimer, chain: &mut Chain) -> Option<&'a CausedEvent> {
         let EndedTimer { timer, host, began, .. } = *ended;
         chain.host = Some(host);
-        let reason = self.reason_of(ended, chain);
+        let reason = timer_reason::of(self.past, ended, &chain.contacts, self.load);
         match timer.kind {
             TimerKind::Silence => {
                 self.silence(ended, &reason);
@@ -316,81 +305,16 @@ impl<'a> Walk<'a> {
     /// a host that has just taken on its role could not have begun earlier.
     fn silence(&mut self, ended: &EndedTimer, reason: &Reason) {
         self.give(ended.began, |_| reason.clone());
-        let name = self.past.name(ended.host);
-        let events = self.past.milestones(ended.began - TAKING_ON, ended.began + ROUNDING);
-        let role = events.iter().rfind(|event| {
-            event.host == name
-                && match event.what {
-                    Observation::QuorumState { role, .. } => role == QuorumRole::Leader,
-                    Observation::ReplicaRole { role, .. } => role == ReplicaRole::Leader,
-                    Observation::ProcessStarted => true,
-                    _ => false,
-                }
-        });
-        let Some(role) = role else { return };
+        let Some(role) = silence::role_before(self.past, ended) else { return };
         self.give(Time(role.at_ns), |_| reason.clone());
         let (Some(node), Observation::QuorumState { .. }) = (ended.node, &role.what) else {
             return self.meet(Condition::of(role));
         };
         // The election explains the time since the last controller was heard. That one had waited for the same broker.
         let start = self.time.start;
-        self.time.start = self.last_word_of_controller(role, ended.host);
+        self.time.start = silence::of_last_controller(self.past, role, ended.host, start..self.now);
         self.meet(Condition::of(role));
         self.time.start = start;
-        let broker = self.past.host(&host_of(NodeId(node)));
-        let heard = self.last_message(|way, api| Some(way.from) == broker && api == ApiKey::BrokerHeartbeat);
-        self.give(heard, |_| reason.clone());
+        self.give(silence::of_broker(self.past, NodeId(node), start..self.now), |_| reason.clone());
     }
-
-    /// When the controller that `host` has followed before its `election` had last answered it.
-    fn last_word_of_controller(&self, election: &Stamped, host: HostId) -> Time {
-        let mut earlier = self.past.milestones(Time::ZERO, Time(election.at_ns)).iter();
-        let before = earlier.rfind(|it| it.id < election.id && matches!(it.what, Observation::QuorumState { .. }));
-        let before = before.and_then(|it| self.past.host(&it.host));
-        if before == Some(host) {
-            return self.last_message(|way, api| way.from == host && api == ApiKey::BrokerHeartbeat);
-        }
-        self.last_message(|way, api| Some(way.from) == before && way.to == host && api == ApiKey::Fetch)
-    }
-
-    /// When the last such message arrived at or from a controller's port, before the time that has its reasons.
-    fn last_message(&self, fits: impl Fn(Way, ApiKey) -> bool) -> Time {
-        for event in self.past.back(self.time.start, self.now) {
-            if let Occurrence::Segment { way, api: Some(api) } = event.what
-                && way.port == CONTROLLER_PORT
-                && fits(way, api)
-            {
-                return event.at;
-            }
-        }
-        self.time.start
-    }
-
-    /// A timer with the setting behind it, which is that of a node or of a load.
-    fn reason_of(&self, ended: &EndedTimer, chain: &Chain) -> Reason {
-        let EndedTimer { timer, host, .. } = *ended;
-        let name = self.past.name(host);
-        let Some(key) = timer.property else { return Reason::Timer { host: name, timer, setting: None, owner: "" } };
-        let mut peers = chain.contacts.iter().rev().filter_map(|contact| contact.peer(host));
-        let client = peers.next().and_then(|peer| self.past.load(peer));
-        let load = match self.past.load(host) {
-            Some(_) if key.starts_with("group.consumer.") => None,
-            Some(own) => Some(own),
-            None if SENT_BY_CLIENTS.contains(&key) => client.or(self.load),
-            None if key == "request.timeout.ms" => client,
-            None => None,
-        };
-        let Some(load) = load else {
-            return Reason::Timer { host: name, timer, setting: Some(Setting::Node { property: key }), owner: "" };
-        };
-        let owner = if load.produces { "the producer's" } else { "the consumer's" };
-        Reason::Timer { host: name, timer, setting: Some(Setting::Load { load: load.name.clone(), key }), owner }
-    }
-}
-
-/// The fault that has delayed a segment or a disk operation, if one has.
-fn delay(past: &Past<'_>, event: &CausedEvent, from: HostId, to: HostId) -> Option<Reason> {
-    let mut effects = past.effects(event.since, event.since).iter();
-    let effect = effects.find(|effect| effect.harm == Harm::Delays && effect.from == from && effect.to == to)?;
-    Some(past.fault(effect.fault))
 }

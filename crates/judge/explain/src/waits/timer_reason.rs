@@ -1,0 +1,35 @@
+//! Finds whose setting a timer has: that of the nodes, or that of a load.
+
+use history::LoadInfo;
+use world::causes::EndedTimer;
+
+use crate::setting::Setting;
+use crate::waits::conditions::Contact;
+use crate::waits::past::Past;
+use crate::waits::reason::Reason;
+
+/// The properties of clients by which a broker sets a timer for them.
+const SENT_BY_CLIENTS: [&str; 4] =
+    ["session.timeout.ms", "max.poll.interval.ms", "fetch.max.wait.ms", "transaction.timeout.ms"];
+
+/// `contacts` are the messages that followed from the timer, the last one first. `waiting` is the load whose figure it
+/// is.
+pub fn of(past: &Past<'_>, ended: &EndedTimer, contacts: &[Contact], waiting: Option<&LoadInfo>) -> Reason {
+    let EndedTimer { timer, host, .. } = *ended;
+    let name = past.name(host);
+    let Some(key) = timer.property else { return Reason::Timer { host: name, timer, setting: None, owner: "" } };
+    let peer = contacts.iter().rev().find_map(|contact| contact.peer(host));
+    let client = peer.and_then(|peer| past.load(peer));
+    let load = match past.load(host) {
+        Some(_) if key.starts_with("group.consumer.") => None,
+        Some(own) => Some(own),
+        None if SENT_BY_CLIENTS.contains(&key) => client.or(waiting),
+        None if key == "request.timeout.ms" => client,
+        None => None,
+    };
+    let Some(load) = load else {
+        return Reason::Timer { host: name, timer, setting: Some(Setting::Node { property: key }), owner: "" };
+    };
+    let owner = if load.produces { "the producer's" } else { "the consumer's" };
+    Reason::Timer { host: name, timer, setting: Some(Setting::Load { load: load.name.clone(), key }), owner }
+}
