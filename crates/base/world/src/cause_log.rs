@@ -7,7 +7,7 @@ use protocol::run_time::{MILLISECOND, Time};
 use runtime::cause::{self, Cause};
 
 use crate::causes::{
-    CauseLog, CausedEvent, Causes, CoreTime, EndedTimer, FaultEffect, FaultTime, Harm, Occurrence, Way,
+    CauseLog, CausedEvent, Causes, CoreTime, EndedTimer, FaultEffect, FaultTime, Harm, LatePoll, Occurrence, Way,
 };
 use crate::executor::RUNNING;
 use crate::heap::{Origin, Scheduled};
@@ -48,6 +48,8 @@ impl Inner {
             timers: Tape::new(most, until.0),
             effects: Tape::new(most, until.0),
             core_times: Tape::new(most, until.0),
+            late_polls: Tape::new(most, until.0),
+            last_events: Vec::new(),
             due: None,
         }));
     }
@@ -65,6 +67,7 @@ impl Inner {
             timers: log.timers.take(),
             effects: log.effects.take(),
             core_times: log.core_times.take(),
+            late_polls: log.late_polls.take(),
             faults,
         }
     }
@@ -143,7 +146,21 @@ impl Inner {
             _ => {}
         }
         let Origin { cause, at: since } = origin;
-        log.events.push(self.now, CausedEvent { id: Cause(self.current), at: Time(self.now), since, cause, what });
+        let event = CausedEvent { id: Cause(self.current), at: Time(self.now), since, cause, what };
+        if let Some(host) = event.receiver() {
+            log.last_events.resize(self.hosts.len(), Cause::NONE);
+            log.last_events[host.index()] = event.id;
+        }
+        log.events.push(self.now, event);
+    }
+
+    /// A task has been polled on a core.
+    pub fn note_poll(&mut self, host: HostId) {
+        if let Some(log) = &mut self.causes
+            && log.last_events.get(host.index()) != Some(&cause::current())
+        {
+            log.late_polls.push(self.now, LatePoll { host, at: Time(self.now), cause: cause::current() });
+        }
     }
 
     /// The world has carried out all events of an instant, of which the last may have come to nothing.

@@ -21,6 +21,21 @@ pub struct CausedEvent {
     pub what: Occurrence,
 }
 
+impl CausedEvent {
+    /// The host whose code it wakes.
+    pub const fn receiver(&self) -> Option<HostId> {
+        match self.what {
+            Occurrence::Segment { way, .. } | Occurrence::Retransmission(way) => Some(way.to),
+            Occurrence::Timer(host)
+            | Occurrence::Disk(host)
+            | Occurrence::Started(host)
+            | Occurrence::Paused(host)
+            | Occurrence::Resumed(host) => Some(host),
+            Occurrence::Outside => None,
+        }
+    }
+}
+
 /// What kind of thing has come to its end in an event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Occurrence {
@@ -92,6 +107,14 @@ pub struct CoreTime {
     pub until: Time,
 }
 
+/// A task of a busy host ran at this instant because of another event than the host's last one.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct LatePoll {
+    pub host: HostId,
+    pub at: Time,
+    pub cause: Cause,
+}
+
 /// The label and the time of a fault.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FaultTime {
@@ -106,6 +129,7 @@ pub struct Causes {
     pub events: Vec<CausedEvent>,
     pub timers: Vec<EndedTimer>,
     pub effects: Vec<FaultEffect>,
+    pub late_polls: Vec<LatePoll>,
     /// In the order in which they became known: waits at their end, work at its beginning.
     pub core_times: Vec<CoreTime>,
     /// By [`FaultId`].
@@ -118,6 +142,9 @@ pub(crate) struct CauseLog {
     pub timers: Tape<EndedTimer>,
     pub effects: Tape<FaultEffect>,
     pub core_times: Tape<CoreTime>,
+    pub late_polls: Tape<LatePoll>,
+    /// By host: the last event that it has received.
+    pub last_events: Vec<Cause>,
     /// The event that the world has taken from its list and has not numbered yet.
     pub due: Option<(Origin, Occurrence)>,
 }

@@ -161,6 +161,7 @@ impl Inner {
         let spent = self.hardware.polling.take_if(|polling| polling.lane == id).map_or(0, |polling| polling.spent);
         lane.account.busy_ns += spent;
         self.cpu(host).0.account.busy_ns += spent;
+        self.note_poll(host);
         self.note_core_time(host, self.now, self.now + spent);
         self.heap.push(self.now + spent, Scheduled::Thread(Step { host, since, lane: Some(id) }));
         let ends = self.now + spent;

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use audit::event::Stamped;
+use audit::event::{Stamped, partition_of};
 use history::topics::named;
 use protocol::run_time::Time;
 use protocol::{ApiKey, NodeId, Offset, TopicPartition};
@@ -93,6 +93,10 @@ pub const fn is_for_anybody(api: ApiKey) -> bool {
     )
 }
 
+const fn is_of_transaction(api: ApiKey) -> bool {
+    matches!(api, ApiKey::InitProducerId | ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn | ApiKey::EndTxn)
+}
+
 /// The leader and the ISR of the figure's partition from some time on.
 struct Replicas<'a> {
     since: Time,
@@ -106,6 +110,8 @@ pub struct Conditions<'a> {
     time: Range<Time>,
     /// Those of the partition and the group.
     of_figure: Vec<Condition>,
+    /// Where the controller has removed a replica from the ISR of a coordinator's log, for which that had to wait.
+    coordinators_freed: Vec<&'a Stamped>,
     /// When each fault blocked something, by the two hosts concerned, the smaller one first.
     blocked: BTreeMap<(HostId, HostId), BTreeMap<FaultId, Vec<Time>>>,
 }
@@ -121,7 +127,8 @@ impl<'a> Conditions<'a> {
                 of_pair.entry(effect.fault).or_default().push(effect.at);
             }
         }
-        let mut conditions = Self { past, time, of_figure: Vec::new(), blocked };
+        let coordinators_freed = shrinks_of_coordinators(past.milestones(Time::ZERO, time.end));
+        let mut conditions = Self { past, time, of_figure: Vec::new(), coordinators_freed, blocked };
         if let Some(partition) = &needs.partition {
             conditions.add_partition(partition, needs);
         }
@@ -213,6 +220,11 @@ impl<'a> Conditions<'a> {
                 self.of_figure.push(Condition::of(event));
             }
         }
+        for event in &self.coordinators_freed {
+            if partition_of(&event.what) == home {
+                self.of_figure.push(Condition::of(event));
+            }
+        }
     }
 
     /// What had to happen before the attempt of `host` that went on with these messages could succeed. `until` is the
@@ -223,6 +235,15 @@ impl<'a> Conditions<'a> {
             if let Some(peer) = contact.peer(host) {
                 conditions.extend(self.of_link(host, peer, until));
                 conditions.extend(self.of_fencing(contact));
+            }
+            for event in &self.coordinators_freed {
+                if let Observation::PartitionCommitted { partition, leader, .. } = &event.what
+                    && is_of_transaction(contact.api)
+                    && partition.topic == *TRANSACTION_STATE
+                    && [contact.way.from, contact.way.to].iter().any(|host| self.past.node(*host) == *leader)
+                {
+                    conditions.push(Condition::of(event));
+                }
             }
             for event in self.past.milestones(self.time.start, until) {
                 if self.is_needed_for(contact, host, event) {
@@ -242,11 +263,7 @@ impl<'a> Conditions<'a> {
         match &event.what {
             Observation::QuorumState { role: QuorumRole::Leader, .. } => is_own && is_there && port == CONTROLLER_PORT,
             Observation::ReplicaRole { partition, role: ReplicaRole::Leader, .. } => {
-                let is_of_transaction = matches!(
-                    contact.api,
-                    ApiKey::InitProducerId | ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn | ApiKey::EndTxn
-                );
-                is_there && is_of_transaction && partition.topic == *TRANSACTION_STATE
+                is_there && is_of_transaction(contact.api) && partition.topic == *TRANSACTION_STATE
             }
             _ => false,
         }
@@ -297,6 +314,24 @@ impl<'a> Conditions<'a> {
         conditions.retain(|condition| self.time.start < condition.at);
         conditions
     }
+}
+
+/// The events in which the ISR of a partition of an internal topic became smaller.
+fn shrinks_of_coordinators(milestones: &[Stamped]) -> Vec<&Stamped> {
+    let mut shrinks = Vec::new();
+    // By partition: its last record, and the size of its ISR.
+    let mut known: BTreeMap<&TopicPartition, (Offset, usize)> = BTreeMap::new();
+    for event in milestones {
+        if let Observation::PartitionCommitted { partition, isr, offset, .. } = &event.what
+            && partition.topic.starts_with("__")
+            && known.get(partition).is_none_or(|(last, _)| offset > last)
+            && let Some((_, size)) = known.insert(partition, (*offset, isr.len()))
+            && isr.len() < size
+        {
+            shrinks.push(event);
+        }
+    }
+    shrinks
 }
 
 fn pair(one: HostId, other: HostId) -> (HostId, HostId) {

@@ -13,7 +13,7 @@ use world::causes::{CausedEvent, Occurrence};
 
 use crate::waits::conditions::Needs;
 use crate::waits::figure::{Figure, Topic};
-use crate::waits::past::{Past, receiver};
+use crate::waits::past::Past;
 
 /// The end of a figure.
 pub struct Ending<'a> {
@@ -38,7 +38,7 @@ impl<'a> Ending<'a> {
                     let is_work = past.timer(event.id).is_some_and(|ended| ended.timer.kind == TimerKind::Delay);
                     is_work || has_api(event, &[ApiKey::Fetch])
                 })?;
-                let host = receiver(event)?;
+                let host = event.receiver()?;
                 let needs = Needs {
                     partition: Some(send.partition.clone()),
                     needs_isr: false,
@@ -67,7 +67,7 @@ impl<'a> Ending<'a> {
         let event = last_event(past, ClientId::new(send.load, send.client), figure, |event| {
             has_response && has_api(event, &[ApiKey::Produce, ApiKey::EndTxn])
         })?;
-        let host = receiver(event)?;
+        let host = event.receiver()?;
         let needs = Needs {
             partition: Some(send.partition.clone()),
             needs_isr: send.acks == -1,
@@ -93,7 +93,7 @@ fn last_event<'a>(
     let hosts = hosts_of(past, client);
     let mut last = None;
     for event in past.back(figure.time.start, figure.time.end) {
-        if receiver(event).is_none_or(|host| !hosts.contains(&host)) {
+        if event.receiver().is_none_or(|host| !hosts.contains(&host)) {
             continue;
         }
         if fits(event) {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use audit::event::Stamped;
 use history::LoadInfo;
 use history::hosts::original_of;
+use instrument::TimerKind;
 use protocol::NodeId;
 use protocol::run_time::Time;
 use report::measure::FaultSpan;
@@ -15,7 +16,7 @@ use runtime::Observation;
 use runtime::cause::Cause;
 use runtime::observation::ProcessEnd;
 use sim::Evidence;
-use world::causes::{CausedEvent, Causes, CoreTime, EndedTimer, FaultEffect, Harm, Occurrence, Way};
+use world::causes::{CausedEvent, Causes, CoreTime, EndedTimer, FaultEffect, Harm, Way};
 use world::{FaultId, HostId};
 
 use crate::played::Played;
@@ -74,6 +75,22 @@ impl<'a> Past<'a> {
         let events = &self.causes.events;
         let events = &events[..events.partition_point(|event| event.at <= to)];
         events.iter().rev().take_while(move |event| event.at >= from)
+    }
+
+    /// The event that a host was handling at an instant. Of several at that instant, a timeout is taken first.
+    pub fn handled(&self, host: HostId, at: Time) -> Option<&'a CausedEvent> {
+        let polls = &self.causes.late_polls;
+        let polls = polls[..polls.partition_point(|poll| poll.at <= at + ROUNDING)].iter().rev();
+        if let Some(poll) = polls.take_while(|poll| poll.at + ROUNDING >= at).find(|poll| poll.host == host) {
+            return self.event(poll.cause);
+        }
+        let last = self.back(Time::ZERO, at + ROUNDING).find(|event| event.receiver() == Some(host))?;
+        for event in self.back(last.at, last.at) {
+            if self.timer(event.id).is_some_and(|ended| ended.host == host && ended.timer.kind >= TimerKind::Timeout) {
+                return Some(event);
+            }
+        }
+        Some(last)
     }
 
     /// The effects of faults from `from` to `to`, both included.
@@ -165,18 +182,5 @@ impl<'a> Past<'a> {
     pub fn fault_called(&self, label: &str) -> Reason {
         let row = self.played.result.measured.faults.iter().find(|row| row.span.label == label);
         Reason::Fault { label: label.to_owned(), what: row.map_or(label, |row| &row.span.what).to_owned() }
-    }
-}
-
-/// The host whose code an event wakes.
-pub const fn receiver(event: &CausedEvent) -> Option<HostId> {
-    match event.what {
-        Occurrence::Segment { way, .. } | Occurrence::Retransmission(way) => Some(way.to),
-        Occurrence::Timer(host)
-        | Occurrence::Disk(host)
-        | Occurrence::Started(host)
-        | Occurrence::Paused(host)
-        | Occurrence::Resumed(host) => Some(host),
-        Occurrence::Outside => None,
     }
 }

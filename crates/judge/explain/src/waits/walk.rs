@@ -20,7 +20,7 @@ use crate::waits::account::{Account, Wait};
 use crate::waits::conditions::{Change, Condition, Conditions, Contact, is_for_anybody};
 use crate::waits::ending::Ending;
 use crate::waits::figure::Figure;
-use crate::waits::past::{Past, ROUNDING, receiver};
+use crate::waits::past::{Past, ROUNDING};
 use crate::waits::reason::Reason;
 use crate::waits::{silence, timer_reason};
 
@@ -114,7 +114,7 @@ impl<'a> Walk<'a> {
         while let Some(event) = next
             && self.now > self.time.start
         {
-            if let Some(host) = receiver(event).or(chain.host) {
+            if let Some(host) = event.receiver().or(chain.host) {
                 self.before_reaction(host, event.at);
             }
             next = self.step(event, &mut chain);
@@ -169,7 +169,10 @@ impl<'a> Walk<'a> {
             return;
         }
         for fault in self.past.causes.faults.iter().rev() {
-            let Some(ended) = fault.ended.filter(|ended| at < *ended && *ended <= self.now) else { continue };
+            let ended = fault.ended.unwrap_or(Time::NEVER);
+            if ended <= at || self.now <= fault.began {
+                continue;
+            }
             let mut beginning = self.past.back(fault.began, fault.began);
             if beginning.any(|event| event.what == Occurrence::Paused(host)) {
                 self.on_cores(host, ended);
@@ -263,9 +266,8 @@ impl<'a> Walk<'a> {
         if event.since.since(began).max(began.since(event.since)) <= ROUNDING {
             return self.past.event(event.cause);
         }
-        // The alarm was set again since then, or for another deadline. The host began the timer in its last event.
-        let mut earlier = self.past.back(Time::ZERO, began + ROUNDING);
-        earlier.find(|it| it.id < event.id && receiver(it) == Some(host))
+        // The alarm was set again since then, or for another deadline.
+        self.past.handled(host, began).filter(|earlier| earlier.id < event.id)
     }
 
     /// The conditions of the attempts with which a host has succeeded. Its earlier attempts add none.

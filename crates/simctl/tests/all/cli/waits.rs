@@ -52,6 +52,20 @@ fn a_producer_is_charged_only_from_the_time_at_which_another_broker_led() {
 }
 
 #[test]
+fn a_producer_that_is_busy_with_other_partitions_has_still_waited_for_its_timeout() {
+    let timeout = ("the producer's `request.timeout.ms`", 2.9..5.1);
+    let sets = "--set load.shop.request_timeout='12s' --set load.shop.rate='50/s' --set topics.orders.partitions=6 \
+                --set cluster.brokers=6 --set topics.orders.replicas=2 --set cluster.config={} --set cluster.conduct=kafka";
+    waits("outage", &format!("{{at='8s',power_off='{LEADER}'}}"), sets, &[(SESSION, REST_OF_SESSION), timeout]);
+}
+
+#[test]
+fn a_pause_is_not_taken_for_busy_cores_when_another_fault_follows() {
+    let faults = format!("{{at='8s',pause='{LEADER}',for='4s'}},{{at='11s',cut='shop-1|{LEADER}',for='3s'}}");
+    waits("outage", &faults, "", &[("the fault `pause`", 2.7..4.01)]);
+}
+
+#[test]
 fn a_back_off_is_not_blamed_for_a_failover() {
     waits("outage", &format!("{{at='8s',kill='{LEADER}'}}"), "", &[(SESSION, REST_OF_SESSION)]);
     waits("e2e", &format!("{{at='8s',kill='{LEADER}'}}"), "", &[(SESSION, REST_OF_SESSION)]);
