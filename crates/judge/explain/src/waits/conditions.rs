@@ -4,7 +4,7 @@
 //! all of the wait. But the timer explains only the time since the last condition of success was met: the partition
 //! had a leader, its ISR was large enough, the host at the other end was there, a fault had let the link go.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use audit::event::{Stamped, partition_of};
@@ -24,7 +24,7 @@ use crate::waits::past::Past;
 const TRANSACTION_STATE: &str = "__transaction_state";
 
 /// What the end of a figure needed of the cluster.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Needs {
     pub partition: Option<TopicPartition>,
     /// Whether a record had to be committed, so that the followers were needed too.
@@ -34,6 +34,8 @@ pub struct Needs {
     pub group: Option<String>,
     /// The host at which the figure ends.
     pub host: Option<HostId>,
+    /// The hosts of the client that has waited longest, which may be another one.
+    pub waiting: BTreeSet<HostId>,
 }
 
 /// A message on the way from a change to the end of a figure.
@@ -108,6 +110,9 @@ struct Replicas<'a> {
 pub struct Conditions<'a> {
     past: &'a Past<'a>,
     time: Range<Time>,
+    needs: Needs,
+    /// In order of time.
+    states: Vec<Replicas<'a>>,
     /// Those of the partition and the group.
     of_figure: Vec<Condition>,
     /// Where the controller has removed a replica from the ISR of a coordinator's log, for which that had to wait.
@@ -128,7 +133,15 @@ impl<'a> Conditions<'a> {
             }
         }
         let coordinators_freed = shrinks_of_coordinators(past.milestones(Time::ZERO, time.end));
-        let mut conditions = Self { past, time, of_figure: Vec::new(), coordinators_freed, blocked };
+        let mut conditions = Self {
+            past,
+            time,
+            needs: needs.clone(),
+            states: Vec::new(),
+            of_figure: Vec::new(),
+            coordinators_freed,
+            blocked,
+        };
         if let Some(partition) = &needs.partition {
             conditions.add_partition(partition, needs);
         }
@@ -142,7 +155,6 @@ impl<'a> Conditions<'a> {
         let topics = setup(&self.past.played.plan).topics;
         let topic = topics.iter().find(|topic| topic.name == *partition.topic);
         let least = topic.map_or(1, |topic| topic.min_isr.min(topic.replicas.into()).unsigned_abs() as usize);
-        let mut states: Vec<Replicas<'_>> = Vec::new();
         let mut last_record = Offset::NONE;
         // By leader: the size of the ISR that it knows.
         let mut sizes: BTreeMap<NodeId, usize> = BTreeMap::new();
@@ -153,8 +165,8 @@ impl<'a> Conditions<'a> {
                     if named(it) == *partition && *offset > last_record =>
                 {
                     last_record = *offset;
-                    let is_new = states.last().is_none_or(|old| old.leader != *leader);
-                    states.push(Replicas { since: Time(event.at_ns), leader: *leader, isr });
+                    let is_new = self.states.last().is_none_or(|old| old.leader != *leader);
+                    self.states.push(Replicas { since: Time(event.at_ns), leader: *leader, isr });
                     if is_new {
                         sizes.insert(*leader, isr.len());
                     }
@@ -172,7 +184,7 @@ impl<'a> Conditions<'a> {
                 self.of_figure.push(Condition::of(event));
             }
         }
-        self.add_faults_among(&states, needs);
+        self.add_faults();
         for event in &self.past.played.evidence.traffic {
             if let Observation::HighWatermark { partition: it, role: ReplicaRole::Leader, from, to, .. } = &event.what
                 && needs.offset.is_some_and(|offset| (*from..*to).contains(&offset))
@@ -185,23 +197,44 @@ impl<'a> Conditions<'a> {
     }
 
     /// Adds the ends of faults that blocked hosts which the partition still needed then.
-    fn add_faults_among(&mut self, states: &[Replicas<'_>], needs: &Needs) {
-        for ((one, other), faults) in &self.blocked {
+    fn add_faults(&mut self) {
+        for (hosts, faults) in &self.blocked {
             for fault in faults.keys() {
-                let Some(ended) = self.past.causes.faults[fault.0 as usize].ended else { continue };
-                let Some(state) = states.iter().rfind(|state| state.since <= ended) else { continue };
-                let leads = |host: HostId| !state.leader.is_none() && self.past.node(host) == state.leader;
-                let is_needed = |host: HostId| {
-                    leads(host)
-                        || needs.host == Some(host)
-                        || needs.needs_isr && state.isr.contains(&self.past.node(host))
-                };
-                let is_used = one == other || leads(*one) || leads(*other);
-                if is_used && is_needed(*one) && is_needed(*other) {
+                if let Some(ended) = self.past.causes.faults[fault.0 as usize].ended
+                    && self.was_needed(*hosts, ended, |client| self.needs.host == Some(client))
+                {
                     self.of_figure.push(Condition { at: ended, by: Change::FaultOver(*fault) });
                 }
             }
         }
+    }
+
+    /// Whether the partition needed a link, or one host, at some instant.
+    fn was_needed(&self, hosts: (HostId, HostId), at: Time, is_client: impl Fn(HostId) -> bool) -> bool {
+        let Some(state) = self.states.iter().rfind(|state| state.since < at) else { return false };
+        let leads = |host: HostId| !state.leader.is_none() && self.past.node(host) == state.leader;
+        let is_needed = |host: HostId| {
+            leads(host) || is_client(host) || self.needs.needs_isr && state.isr.contains(&self.past.node(host))
+        };
+        let (one, other) = hosts;
+        (one == other || leads(one) || leads(other)) && is_needed(one) && is_needed(other)
+    }
+
+    /// What kept the figure from ending, as late as possible within a time that no chain of causes explains: a
+    /// condition that was not met until then, or a fault that blocked what the partition needed then.
+    pub fn last_obstacle(&self, time: Range<Time>, followed: &BTreeSet<Condition>) -> Option<Condition> {
+        let mut obstacles = Vec::new();
+        for (hosts, faults) in &self.blocked {
+            for (fault, effects) in faults {
+                let at = self.past.causes.faults[fault.0 as usize].ended.map_or(time.end, |it| it.min(time.end));
+                if effects[0] < at && self.was_needed(*hosts, at, |client| self.needs.waiting.contains(&client)) {
+                    obstacles.push(Condition { at, by: Change::FaultOver(*fault) });
+                }
+            }
+        }
+        obstacles.extend(self.of_figure.iter().filter(|it| matches!(it.by, Change::Event(_))).rev());
+        obstacles.retain(|it| it.at > time.start && !followed.contains(it));
+        obstacles.into_iter().max_by_key(|it| it.at.min(time.end))
     }
 
     /// Adds the steps of a group's rebalances, and the starts of its coordinators.

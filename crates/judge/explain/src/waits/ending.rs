@@ -1,6 +1,7 @@
 //! Finds the event of the world that ended a figure, and what that needed of the cluster.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use history::{ClientId, LoadInfo, Send, SendOutcome};
 use instrument::TimerKind;
@@ -14,6 +15,9 @@ use world::causes::{CausedEvent, Occurrence};
 use crate::waits::conditions::Needs;
 use crate::waits::figure::{Figure, Topic};
 use crate::waits::past::Past;
+
+/// A busy client reacts to an event within this time.
+const REACTION: Duration = Duration::from_millis(100);
 
 /// The end of a figure.
 pub struct Ending<'a> {
@@ -45,6 +49,7 @@ impl<'a> Ending<'a> {
                     offset: Some(read.offset),
                     group: history.group_of(read.load).map(|group| group.name.clone()),
                     host: Some(host),
+                    waiting: BTreeSet::from([host]),
                 };
                 Some(Self { event: event.id, needs, load: past.load(host) })
             }
@@ -68,10 +73,18 @@ impl<'a> Ending<'a> {
             has_response && has_api(event, &[ApiKey::Produce, ApiKey::EndTxn])
         })?;
         let host = event.receiver()?;
+        let was_waiting = |other: &&Send| {
+            other.partition == send.partition && (other.intended_ns..other.done_ns).contains(&figure.time.start.0)
+        };
+        let first = match figure.topic {
+            Topic::Outage { .. } => past.played.evidence.history.sends.iter().find(was_waiting).unwrap_or(send),
+            Topic::Record { .. } | Topic::Rebalance { .. } => send,
+        };
         let needs = Needs {
             partition: Some(send.partition.clone()),
             needs_isr: send.acks == -1,
             host: Some(host),
+            waiting: hosts_of(past, ClientId::new(first.load, first.client)),
             ..Needs::default()
         };
         Some(Self { event: event.id, needs, load: past.load(host) })
@@ -95,6 +108,9 @@ fn last_event<'a>(
     for event in past.back(figure.time.start, figure.time.end) {
         if event.receiver().is_none_or(|host| !hosts.contains(&host)) {
             continue;
+        }
+        if figure.time.end - event.at > REACTION && last.is_some() {
+            break;
         }
         if fits(event) {
             return Some(event);

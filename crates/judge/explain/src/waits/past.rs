@@ -9,14 +9,14 @@ use audit::event::Stamped;
 use history::LoadInfo;
 use history::hosts::original_of;
 use instrument::TimerKind;
-use protocol::NodeId;
 use protocol::run_time::Time;
+use protocol::{ApiKey, NodeId};
 use report::measure::FaultSpan;
 use runtime::Observation;
 use runtime::cause::Cause;
 use runtime::observation::ProcessEnd;
 use sim::Evidence;
-use world::causes::{CausedEvent, Causes, CoreTime, EndedTimer, FaultEffect, Harm, Way};
+use world::causes::{CausedEvent, Causes, CoreTime, EndedTimer, FaultEffect, Harm, Occurrence, Way};
 use world::{FaultId, HostId};
 
 use crate::played::Played;
@@ -91,6 +91,29 @@ impl<'a> Past<'a> {
             }
         }
         Some(last)
+    }
+
+    /// A controller collects records for a short time before it appends them. If one of them came of a session's end,
+    /// or of a broker's request while a periodic record had begun that time, this is the event that brought it.
+    pub fn decision_during(&self, ended: &EndedTimer, until: Time) -> Option<&'a CausedEvent> {
+        if ended.timer.property != Some("controller.quorum.append.linger.ms") {
+            return None;
+        }
+        let kind_of = |event: &CausedEvent| self.timer(event.id).map(|it| it.timer.kind);
+        let is_periodic = self.handled(ended.host, ended.began).and_then(kind_of) == Some(TimerKind::Repeat);
+        let mut change = None;
+        let mut heartbeat = None;
+        for event in self.back(ended.began, until).filter(|event| event.receiver() == Some(ended.host)) {
+            match event.what {
+                _ if kind_of(event) == Some(TimerKind::Silence) => return Some(event),
+                Occurrence::Segment { api: Some(ApiKey::AlterPartition | ApiKey::BrokerRegistration), .. } => {
+                    change = Some(event);
+                }
+                Occurrence::Segment { api: Some(ApiKey::BrokerHeartbeat), .. } => heartbeat = Some(event),
+                _ => {}
+            }
+        }
+        if is_periodic { change.or(heartbeat) } else { None }
     }
 
     /// The effects of faults from `from` to `to`, both included.

@@ -13,6 +13,7 @@ use protocol::run_time::Time;
 use protocol::{ApiKey, NodeId};
 use runtime::Observation;
 use runtime::cause::Cause;
+use runtime::observation::ProcessEnd;
 use world::HostId;
 use world::causes::{CausedEvent, EndedTimer, Occurrence, Way};
 
@@ -31,21 +32,23 @@ const SCHEDULING: Duration = Duration::from_millis(5);
 
 pub fn account(past: &Past<'_>, figure: &Figure) -> Account {
     let time = figure.time.clone();
-    let mut waits = Vec::new();
-    let mut now = time.end;
     if let Some(ending) = Ending::of(past, figure) {
         let conditions = Conditions::of(past, time.clone(), &ending.needs);
-        let mut walk =
-            Walk { past, conditions, load: ending.load, time: time.clone(), now, waits, followed: BTreeSet::new() };
+        let mut walk = Walk {
+            past,
+            conditions,
+            load: ending.load,
+            time: time.clone(),
+            now: time.end,
+            waits: Vec::new(),
+            followed: BTreeSet::new(),
+        };
         walk.follow(ending.event, time.end);
-        now = walk.now;
-        waits = walk.waits;
+        walk.unexplained(time.start, &Reason::Unknown);
+        walk.waits.reverse();
+        return Account { time, waits: walk.waits };
     }
-    if now > time.start {
-        waits.push(Wait { time: time.start..now, reason: Reason::Unknown });
-    }
-    waits.reverse();
-    Account { time, waits }
+    Account { waits: vec![Wait { time: time.clone(), reason: Reason::Unknown }], time }
 }
 
 struct Walk<'a> {
@@ -98,6 +101,18 @@ impl<'a> Walk<'a> {
             _ => self.waits.push(Wait { time: from..self.now, reason }),
         }
         self.now = from;
+    }
+
+    /// The causes do not explain the time from `from` on. It gets this reason where no obstacle was seen either.
+    fn unexplained(&mut self, from: Time, reason: &Reason) {
+        let from = from.max(self.time.start);
+        while from < self.now
+            && let Some(obstacle) = self.conditions.last_obstacle(from..self.now, &self.followed)
+        {
+            self.give(obstacle.at, |_| reason.clone());
+            self.meet(obstacle);
+        }
+        self.give(from, |_| reason.clone());
     }
 
     /// Follows the causes from the event `last`, which had its effect at the time `end`.
@@ -188,7 +203,7 @@ impl<'a> Walk<'a> {
         if length <= SCHEDULING || self.past.on_cores(host, from..self.now) * 2 >= length {
             self.give(from, |past| Reason::Cores { host: past.name(host) });
         } else {
-            self.give(from, |_| Reason::Unknown);
+            self.unexplained(from, &Reason::Unknown);
         }
     }
 
@@ -221,12 +236,14 @@ impl<'a> Walk<'a> {
             return;
         };
         let ended = Time(end.at_ns);
+        let has_exited = matches!(end.what, Observation::ProcessEnded { how: ProcessEnd::Exited, .. });
         let mut until = started;
         // A second fault may have kept the host down beyond the end of the first.
         while until > ended
             && let Some(span) = self.past.fault_on(host, until)
         {
-            until = Time(span.start_ns).max(ended);
+            // A process that ends by itself has been stopping since the fault began.
+            until = if has_exited { Time(span.start_ns) } else { Time(span.start_ns).max(ended) };
             self.give(until, |past| past.fault_called(&span.label));
         }
         self.give(ended, |_| Reason::Down { host: name });
@@ -254,7 +271,13 @@ impl<'a> Walk<'a> {
                 self.silence(ended, &reason);
                 return None;
             }
-            TimerKind::Delay => self.give(began, |_| reason),
+            TimerKind::Delay => match self.past.decision_during(ended, event.at) {
+                Some(decision) => {
+                    self.give(decision.at, |_| reason);
+                    return Some(decision);
+                }
+                None => self.give(began, |_| reason),
+            },
             TimerKind::Timeout => self.attempt(host, began, &reason, chain),
             TimerKind::Repeat => {
                 let rounds = chain.rounds.entry((host, timer)).or_default();
@@ -297,7 +320,9 @@ impl<'a> Walk<'a> {
         }
         // Before a condition was met, the attempts were in vain, unless the wait had begun with another condition.
         if chain.is_blocked && self.conditions_of(host, chain).is_empty() {
-            self.give(began, |_| Reason::Unknown);
+            self.unexplained(began, &Reason::Unknown);
+        } else if !reason.is_named() {
+            self.unexplained(began, reason);
         } else {
             self.give(began, |_| reason.clone());
         }
