@@ -42,20 +42,24 @@ impl Scenario {
         let allow = self.expect.allow.iter().find(|allow| Owed::read(&allow.what) == Some(owed))?;
         Some(&allow.why)
     }
-}
 
-impl FaultLine {
-    /// Whether a seed drew it. The plans of all builds show that by `within_budget` and the label: `chaos-07-kill` from
-    /// a seed, `copy-4711-kill` from a mutation, and `kill-3` after shrinking.
-    pub fn is_drawn(&self) -> bool {
+    /// Whether a seed drew this fault. The plans of all builds show that by `within_budget` and the label:
+    /// `chaos-07-kill` from a seed, `copy-4711-kill` from a mutation, and in a shrunk plan also `kill-3`.
+    pub fn has_drawn(&self, fault: &FaultLine) -> bool {
         let is_number = |text: &str| text.parse::<u32>().is_ok();
-        let Some((first, rest)) = self.label.split_once('-') else { return false };
-        let is_made = match first {
-            "chaos" | "copy" => true,
+        let parts: Vec<&str> = fault.label.split('-').collect();
+        let is_made = match parts[..] {
+            ["chaos" | "copy", number, _, ..] => is_number(number),
             // Shrinking may have made the fault a plainer one since it gave the label.
-            word => crate::fault::is_here(word) && is_number(rest),
+            [word, number] => self.is_shrunk() && is_number(number) && crate::fault::is_here(word),
+            _ => false,
         };
-        self.within_budget && is_made
+        fault.within_budget && is_made
+    }
+
+    /// Shrinking gives a plan both marks. One is enough, since a plan that is kept often gets a better name or text.
+    fn is_shrunk(&self) -> bool {
+        self.name.ends_with("-shrunk") || self.about.starts_with("Shrunk from seed ")
     }
 }
 
@@ -75,20 +79,30 @@ timeline.faults = [{ at = "work", kill = "b1", restart_after = "1s", label = "fi
 
     #[test]
     fn a_drawn_fault_has_the_budget_and_a_label_that_was_made() {
-        let mut fault = crate::good(&format!("{SCENARIO}expect = {{}}")).faults.remove(0);
+        let mut scenario = crate::good(&format!("{SCENARIO}expect = {{}}"));
+        let mut fault = scenario.faults.remove(0);
         for (label, is_made) in [
             ("chaos-07-kill", true),
             ("copy-4711-kill", true),
-            ("power_off-3", true),
+            ("chaos-monkey", false),
+            ("power_off-3", false),
             ("kill", false),
-            ("kill-leader", false),
-            ("rack-2", false),
         ] {
             fault.label = label.to_owned();
             fault.within_budget = true;
-            assert_eq!(fault.is_drawn(), is_made, "{label}");
+            assert_eq!(scenario.has_drawn(&fault), is_made, "{label}");
             fault.within_budget = false;
-            assert!(!fault.is_drawn(), "{label}");
+            assert!(!scenario.has_drawn(&fault), "{label}");
+        }
+
+        let mut named = scenario.clone();
+        named.name = "storm-7-shrunk".to_owned();
+        scenario.about = "Shrunk from seed 7 of storm: a record is lost.".to_owned();
+        fault.within_budget = true;
+        for (label, is_made) in [("power_off-3", true), ("kill-leader", false), ("rack-2", false)] {
+            fault.label = label.to_owned();
+            assert_eq!(scenario.has_drawn(&fault), is_made, "{label}");
+            assert_eq!(named.has_drawn(&fault), is_made, "{label}");
         }
     }
 
@@ -99,9 +113,14 @@ timeline.faults = [{ at = "work", kill = "b1", restart_after = "1s", label = "fi
         assert_eq!(scenario.why_not_owed(Owed::Effect("first")), Some("so"));
         assert_eq!(scenario.why_not_owed(Owed::Effect("second")), None);
         assert_eq!(scenario.why_not_owed(Owed::Work("first")), None);
-        for (what, meant) in
-            [("work(writer)", "mean `writers`"), ("effect(firsd)", "mean `first`"), ("writers", "`work(NAME)`")]
-        {
+        for (what, meant) in [
+            ("work(writer)", "mean `writers`"),
+            ("effect(firsd)", "mean `first`"),
+            ("writers", "`work(NAME)`"),
+            ("efect(first)", "did you mean `effect(first)`?"),
+            ("wrok(writers)", "did you mean `work(writers)`?"),
+            ("idle(writers)", "write `work(writers)` or `effect(writers)`"),
+        ] {
             let problems = match crate::read("owed", text(what).as_bytes(), &[]) {
                 Ok(reading) => reading.problems,
                 Err(rejection) => rejection.problems,

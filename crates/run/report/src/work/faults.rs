@@ -17,7 +17,7 @@ pub(super) fn idle(input: &WorkInput<'_>, result: &RunResult) -> Vec<IdleRow> {
         missed.entry(fault.label.as_str()).or_insert(&fault.why);
     }
     let mut rows = Vec::new();
-    for line in input.fault_lines.iter().filter(|line| !line.is_drawn()) {
+    for line in input.fault_lines.iter().filter(|line| !input.scenario.has_drawn(line)) {
         let label = line.label.as_str();
         let why = match (missed.get(label), hits.get(label)) {
             (Some(why), _) => Some((*why).clone()),
@@ -33,9 +33,10 @@ pub(super) fn idle(input: &WorkInput<'_>, result: &RunResult) -> Vec<IdleRow> {
 }
 
 /// Whether a fault that a seed drew had an effect.
-pub(super) fn has_drawn_effect(lines: &[FaultLine], result: &RunResult) -> bool {
+pub(super) fn has_drawn_effect(input: &WorkInput<'_>, result: &RunResult) -> bool {
     let hits = hits_by_label(result);
-    lines.iter().any(|line| line.is_drawn() && hits.get(line.label.as_str()).is_some_and(|hits| *hits > 0))
+    let mut drawn = input.fault_lines.iter().filter(|line| input.scenario.has_drawn(line));
+    drawn.any(|line| hits.get(line.label.as_str()).is_some_and(|hits| *hits > 0))
 }
 
 /// Of the faults that have begun. One that follows events may begin several times.

@@ -32,7 +32,7 @@ pub(super) fn idle(input: &WorkInput<'_>, result: &RunResult) -> Vec<IdleRow> {
             Some(lack) => idle.push((load, lack)),
         }
     }
-    let is_drawn = !idle.is_empty() && has_drawn_effect(input.fault_lines, result);
+    let is_drawn = !idle.is_empty() && has_drawn_effect(input, result);
     let mut rows = Vec::new();
     for (load, lack) in idle {
         let name = &load.name.value;

@@ -5,7 +5,7 @@ use std::ops::Range;
 use check::NAMES;
 use history::Keep;
 
-use crate::diagnostic::{Spanned, Suggest, code};
+use crate::diagnostic::{Spanned, Suggest, closest, code};
 use crate::document::{Entry, Fields, TomlNode, TomlValue, read_at, table, text};
 use crate::model::program_checks::PROGRAM_CHECKS;
 use crate::model::shape::Pacing;
@@ -198,6 +198,14 @@ fn allow_line(node: &TomlNode, cx: &mut Context<'_>) -> Option<Allow> {
     let what = what?;
     let what = if matches!(what.value, "quorum-loss" | "slo") || Owed::read(what.value).is_some() {
         what.value.to_owned()
+    } else if let Some((word, name)) = what.value.split_once('(') {
+        let name = name.trim_end_matches(')');
+        let label = match closest(word.trim(), &["work", "effect"]) {
+            Some(meant) => format!("did you mean `{meant}({name})`?"),
+            None => format!("write `{}` or `{}`", Owed::Work(name), Owed::Effect(name)),
+        };
+        cx.problems.error(code::NOT_A_CHECK, what.span, format!("`allow` does not take `{}`", what.value)).label(label);
+        return None;
     } else {
         let slug = check_name(what.value, what.span, cx);
         if slug.is_none()

@@ -4,6 +4,8 @@ use report::{CheckOutcome, Headline, RunResult, SloVerdict, Verdict};
 
 use super::{assert_near, passed, played, problems_of, row};
 
+const IDLE_READERS: &str = r#"expect.allow=[{ what = "work(readers)", why = "only the pipeline is to read" }]"#;
+
 /// The lag of the first group so many seconds after the records have begun.
 fn lag_after(result: &RunResult, seconds: u64) -> f64 {
     let at_ns = row(result, "steady").start_ns + seconds * 1_000_000_000;
@@ -52,6 +54,7 @@ fn littles_law_holds_for_a_pipeline() {
         "topics.other={}",
         "topics.copies={}",
         "load.readers.consume=other",
+        IDLE_READERS,
         r#"load.copiers={ transact = { from = "orders", to = "copies" }, group = "a-pipeline", process = "2ms" }"#,
         "load.writers.rate=steps(0s: 0/s)",
         "load.writers.arrivals=burst(200, 730ms)",
@@ -146,6 +149,7 @@ fn a_lower_bound_meets_no_objective() {
             "topics.copies={}",
             "topics.other={}",
             "load.readers.consume=other",
+            IDLE_READERS,
             copiers,
             &phases,
             &format!(r#"expect.slo=["{slo}"]"#),
