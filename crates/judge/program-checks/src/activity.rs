@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use report::{Activity, GroupUsed, TopicRead, TopicWritten};
 
+use crate::model::log::BatchOutcome;
 use crate::view::ProgramView;
 
 pub(crate) fn of(view: ProgramView<'_>) -> Activity {
@@ -41,10 +42,19 @@ fn writes(view: ProgramView<'_>) -> Vec<TopicWritten> {
             let mut row = TopicWritten::default();
             row.topic = log.topic().to_owned();
             (row.acks, row.is_idempotent, row.is_transactional) = way;
+            row.committed = row.is_transactional.then_some(0);
             row
         });
         add(&mut row.partitions, log.partition.partition);
-        row.records += send.records.len() as u64;
+        let records = send.records.len() as u64;
+        row.records += records;
+        let acked = if send.acked_at().is_some() { records } else { 0 };
+        *row.acked.get_or_insert(0) += acked;
+        match view.write_of(send) {
+            Some((_, BatchOutcome::Visible(_))) => row.committed = row.committed.map(|sum| sum + records),
+            Some((_, BatchOutcome::Lost)) => row.committed = None,
+            _ => {}
+        }
     }
     rows.into_values().collect()
 }

@@ -17,6 +17,9 @@ use crate::{activity, warnings};
 /// Where a program of `simctl test` finds the brokers.
 const BOOTSTRAP: &str = "$KAFKA_BOOTSTRAP_SERVERS";
 
+const NONE_JUDGED: &str = "no check of programs had anything to judge: that takes an acknowledged record, progress in \
+                           a group, or an exit code with `once = true`; reading alone is not judged";
+
 /// What the judge says of the programs of a run.
 #[derive(Default)]
 #[non_exhaustive]
@@ -60,7 +63,7 @@ pub fn judge(traffic: &Traffic, ending: Ending<'_>, standing: Option<&Standing>,
     let may_all_idle =
         !by_program.is_empty() && by_program.iter().all(|it| ending.may_idle.contains(&it.row.name.as_str()));
     if obstacles.is_empty() && is_none_judged && !may_all_idle {
-        obstacles.push("no program has written a record or read in a group, so none was judged".to_owned());
+        obstacles.push(NONE_JUDGED.to_owned());
     }
     if let (Some(last), Some(busy)) = (obstacles.last_mut(), warnings::busy_machine(&traffic.instances)) {
         last.push_str(&format!("; {busy}"));

@@ -64,6 +64,12 @@ pub struct TopicWritten {
     pub is_transactional: bool,
     /// Sent, with retries.
     pub records: u64,
+    /// Those whose acknowledgement has arrived. `None` if that was not counted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub acked: Option<u64>,
+    /// Those of committed transactions. `None` without transactions, and if the cluster has lost any of the records.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub committed: Option<u64>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]

@@ -220,3 +220,25 @@ fn a_program_that_never_connects_cannot_pass() {
     lab.exit(0, false);
     assert_eq!(lab.verdict().obstacles, ["app never sent a request: it must connect to $KAFKA_BOOTSTRAP_SERVERS"]);
 }
+
+#[test]
+fn only_records_of_committed_transactions_count_as_committed() {
+    let mut lab = Lab::new("");
+    lab.producer = Some((7, true));
+    lab.send("orders", "a", Acked);
+    lab.end_transaction(false);
+    lab.send("orders", "b", Refused);
+    lab.send("orders", "b c", Acked);
+    let written = lab.row().activity.writes.remove(0);
+    assert_eq!((written.acked, written.committed), (Some(3), Some(0)));
+    lab.end_transaction(true);
+    assert_eq!(lab.row().activity.writes[0].committed, Some(2));
+}
+
+#[test]
+fn reading_alone_is_not_judged() {
+    let mut lab = Lab::new("");
+    lab.load("a b");
+    lab.fetch(0..2, true);
+    lab.assert_clean("reading alone is not judged");
+}

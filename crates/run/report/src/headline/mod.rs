@@ -82,21 +82,31 @@ fn reason(result: &RunResult) -> String {
         return result.why.join(" ");
     }
     let met = result.slo.iter().filter(|row| row.verdict == SloVerdict::Met).count();
-    let checks = result.checks.iter().filter(|row| programs.is_empty() || row.is_of_programs());
+    let mut names = Vec::new();
+    let mut unjudged = Vec::new();
+    for program in programs {
+        if program.held.is_empty() && program.broken.is_empty() {
+            unjudged.push(program.name.as_str());
+        } else {
+            names.push(program.name.as_str());
+        }
+    }
+    let checks = result.checks.iter().filter(|row| names.is_empty() || row.is_of_programs());
     let held = counted(checks.filter(|row| matches!(row.outcome, CheckOutcome::Held { .. })).count(), "check");
     if programs.is_empty() {
         return format!("{held} held, {} met", counted(met, "objective"));
     }
-    let names: Vec<&str> = programs.iter().map(|program| program.name.as_str()).collect();
     let warnings: usize = programs.iter().map(|program| program.warnings.len()).sum();
-    let mut parts = vec![format!("{}: {held} held", names.join(", "))];
+    let subject = if names.is_empty() { "the cluster".to_owned() } else { names.join(", ") };
+    let mut parts = vec![format!("{subject}: {held} held")];
     if met > 0 {
         parts.push(format!("{} met", counted(met, "objective")));
     }
     if warnings > 0 {
         parts.push(counted(warnings, "warning"));
     }
-    parts.join(", ")
+    let passed = parts.join(", ");
+    if unjudged.is_empty() { passed } else { format!("{passed}; not judged: {}", unjudged.join(", ")) }
 }
 
 /// The mean over a ramp says nothing, so a ramp has its capacity instead.

@@ -8,23 +8,23 @@ use crate::result::RunResult;
 use crate::work::input::WorkInput;
 use crate::work::lack::with_refusal;
 
-/// The check that judges each acknowledged record of a program.
-const OF_ACKED: &str = "acked-lost";
-
 pub(super) fn idle(input: &WorkInput<'_>, result: &RunResult) -> Vec<IdleRow> {
     let scenario = input.scenario;
     let program_of = |row: &ProgramRow| scenario.programs.iter().find(|program| program.name.value == row.name);
     let has_guests = result.programs.iter().any(|row| program_of(row).is_none() && row.activity.requests > 0);
     let mut rows = Vec::new();
     for row in &result.programs {
-        let owes_work = match program_of(row).map(|program| program.life) {
-            Some(Life::Service) => true,
+        let lack = match program_of(row).map(|program| program.life) {
+            Some(Life::Service) => lack(row),
+            Some(Life::Once) if !has_guests => lack(row),
             // A test suite may leave the work to clients that it has added.
-            Some(Life::Once) => !has_guests,
-            // The exit code of a check is its work.
-            _ => false,
+            Some(Life::Once) => lack_of_writes(row),
+            // A client that a command has added may stay unused.
+            None if !scenario.loads.iter().any(|load| load.name.value == row.name) => lack_of_writes(row),
+            // The exit code of a check is its work, and loads have their own rules.
+            _ => None,
         };
-        if owes_work && let Some(lack) = lack(row) {
+        if let Some(lack) = lack {
             let missing = with_refusal(format!("{} {lack}", row.name), &row.name, result);
             let idle = IdleRow::new(scenario, Owed::Work(&row.name), missing);
             // The judge of programs reports one that never connects, and a run in which it judged none.
@@ -39,17 +39,28 @@ pub(super) fn idle(input: &WorkInput<'_>, result: &RunResult) -> Vec<IdleRow> {
 
 pub(super) fn lack(row: &ProgramRow) -> Option<&'static str> {
     let activity = &row.activity;
-    let is_acked = row.held.iter().any(|(slug, _)| slug == OF_ACKED);
-    if !row.broken.is_empty() || is_acked {
-        None
-    } else if activity.writes.iter().any(|it| it.records > 0 && it.acks != 0) {
-        Some("had no record acknowledged")
-    } else if activity.writes.iter().any(|it| it.records > 0) || activity.reads.iter().any(|it| it.records > 0) {
+    if activity.writes.iter().any(|it| it.records > 0) {
+        lack_of_writes(row)
+    } else if !row.broken.is_empty() || activity.reads.iter().any(|it| it.records > 0) {
         None
     } else if !activity.reads.is_empty() {
         Some("read no record")
     } else if row.held.is_empty() && activity.created.is_empty() {
         Some("neither wrote nor read a record")
+    } else {
+        None
+    }
+}
+
+/// What a program owes for the records that it has sent, if any.
+fn lack_of_writes(row: &ProgramRow) -> Option<&'static str> {
+    let writes = &row.activity.writes;
+    if !row.broken.is_empty() || writes.iter().all(|it| it.records == 0 || it.acks == 0) {
+        None
+    } else if writes.iter().all(|it| it.acked == Some(0)) {
+        Some("had no record acknowledged")
+    } else if writes.iter().all(|it| it.committed == Some(0) || it.acked == Some(0) && it.committed.is_none()) {
+        Some("committed no transaction that has a record")
     } else {
         None
     }

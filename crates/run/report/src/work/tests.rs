@@ -181,8 +181,42 @@ fn a_program_owes_records() {
     assert_eq!(programs::lack(&row), Some("read no record"));
     row.activity.reads[0].records = 1;
     assert_eq!(programs::lack(&row), None);
-    row.activity.writes.push(TopicWritten { acks: -1, records: 1, ..TopicWritten::default() });
+    row.activity.writes.push(TopicWritten { acks: -1, records: 1, acked: Some(0), ..TopicWritten::default() });
     assert_eq!(programs::lack(&row), Some("had no record acknowledged"));
-    row.held.push(("acked-lost".to_owned(), 1));
+    row.activity.writes[0].acked = Some(1);
     assert_eq!(programs::lack(&row), None);
+}
+
+/// A program that has sent one record.
+fn writer(name: &str, acked: u64, committed: Option<u64>) -> ProgramRow {
+    let mut row = ProgramRow { name: name.to_owned(), ..ProgramRow::default() };
+    row.activity.requests = 1;
+    let written = TopicWritten { acks: -1, records: 1, acked: Some(acked), committed, ..TopicWritten::default() };
+    row.activity.writes.push(written);
+    if acked > 0 {
+        row.held.push(("acked-lost".to_owned(), acked));
+    }
+    row
+}
+
+#[test]
+fn a_program_that_writes_only_in_transactions_owes_a_commit() {
+    assert_eq!(programs::lack(&writer("app", 1, Some(1))), None);
+    let mut row = writer("app", 1, Some(0));
+    assert_eq!(programs::lack(&row), Some("committed no transaction that has a record"));
+    row.activity.writes.extend(writer("app", 1, None).activity.writes);
+    assert_eq!(programs::lack(&row), None);
+}
+
+#[test]
+fn an_added_client_owes_only_what_it_has_sent_and_passes_only_if_it_was_judged() {
+    let with = |billing: ProgramRow| {
+        judged(&scenario(""), ALL_DONE, |result| result.programs = vec![writer("shop", 1, None), billing])
+    };
+    assert_eq!(with(writer("billing", 0, None)).why, ["billing had no record acknowledged"]);
+    assert_eq!(with(writer("billing", 1, None)).verdict, Verdict::Pass);
+    let unused = with(ProgramRow { name: "billing".to_owned(), ..ProgramRow::default() });
+    assert_eq!(unused.verdict, Verdict::Pass);
+    let reason = crate::Headline::of(&unused).reason;
+    assert!(reason.starts_with("shop: ") && reason.ends_with("; not judged: billing"), "{reason}");
 }
