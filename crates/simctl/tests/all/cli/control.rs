@@ -73,7 +73,9 @@ impl Served {
 
 #[test]
 fn a_failover_is_judged_exported_and_replayed() {
-    let mut served = Served::start("--out runs --set load.writers.produce=orders --set load.writers.rate=20/s");
+    let load = "--set load.writers.produce=orders --set load.writers.rate=20/s";
+    let allow = r#"--set expect.allow=[{what="effect(alone)",why="unused"}]"#;
+    let mut served = Served::start(&format!("--out runs {load} {allow}"));
     assert_ne!(served.ctl("client billing", 0, "127.0.0.1:").trim(), served.ready["bootstrap"]);
     served.ctl("isolate billing-1 --label alone", 0, "alone  active");
     let kill = served.ctl("--json kill leader(orders/0) --restart-after 3s", 0, "");
@@ -88,7 +90,8 @@ fn a_failover_is_judged_exported_and_replayed() {
     served.workdir.write("export.toml", &served.ctl("export", 0, "[program.billing]"));
     served.workdir.run("check export.toml", 0, "2 faults");
 
-    served.ctl("verdict", 0, "PASS");
+    let verdict = served.ctl("verdict", 0, "PASS");
+    assert!(verdict.contains("not judged: app, billing"), "{verdict}");
     let (code, printed) = served.end();
     assert_eq!(code, Some(0), "{printed}");
     served.ctl("status", 6, "still run?");

@@ -68,7 +68,9 @@ fn endless_claims_end_at_the_limit_of_memory() {
 fn a_flood_of_requests_is_slowed_down_and_memory_is_limited() {
     let workdir = workdir("", "");
     workdir.run("test s.toml --memory 1MiB -- python3 client.py requests", 4, "more than 1MiB");
-    workdir.run("test s.toml --verify true --memory 300MiB -- python3 client.py requests", 0, "");
+    let flood = "test s.toml --verify true --memory 300MiB -- python3 client.py requests";
+    let printed = workdir.run(flood, 4, "app neither wrote nor read a record");
+    assert!(!printed.contains("more than 300MiB"), "{printed}");
 }
 
 #[test]
