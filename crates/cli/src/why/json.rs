@@ -11,7 +11,7 @@ pub fn of_account(played: &Played, figure: &Figure, account: &Account) -> Value 
         "figure": figure.headline(played),
         "from_ns": figure.time.start.0,
         "length_ns": nanos(account.length()),
-        "has_ended": figure.has_ended(),
+        "has_ended": figure.has_ended,
         "named_ns": nanos(account.named()),
         "line": account.line(),
         "shares": of_shares(account),

@@ -117,10 +117,10 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> io::Result<u8> 
     let choice = arguments.choice();
     let Some(figure) = Figure::choose(&played, &choice) else {
         terminal.error(match arguments.slowest {
-            Slowest::Produce => "no such record was sent in this run",
-            Slowest::E2e => "no such record was read in this run",
-            Slowest::Outage => "no outage began in these phases of the run",
-            Slowest::Rebalance => "no rebalance began in these phases of the run",
+            Slowest::Produce => "no such record was sent in this run; `why` follows those of loads, not of programs",
+            Slowest::E2e => "no such record was read in this run; `why` follows those of loads, not of programs",
+            Slowest::Outage => "no outage began in the measured phases, or in that of `--phase`",
+            Slowest::Rebalance => "no rebalance began in the measured phases, or in that of `--phase`",
         });
         return Ok(Verdict::Inconclusive.exit_code());
     };
@@ -135,7 +135,7 @@ pub fn why(arguments: &WhyArguments, terminal: &mut Terminal) -> io::Result<u8> 
         return Ok(0);
     }
     terminal.print(&format!("{}\n\n", figure.headline(&played)))?;
-    if figure.has_ended() {
+    if figure.has_ended || !account.named().is_zero() {
         terminal.print(&format!("{}\n\n", wrap("", &words_of(&account.line()), " ", tables::WIDTH).join("\n")))?;
         terminal.print(&tables::of_waits(&account).join("\n"))?;
     } else {

@@ -46,7 +46,7 @@ pub enum Effect {
 /// Why a setting was not tried.
 #[derive(Debug, thiserror::Error)]
 pub enum TrialError {
-    #[error("no setting decides it")]
+    #[error("`--prove` knows no setting for it")]
     NoSetting,
     #[error(transparent)]
     Unchangeable(#[from] Unchangeable),
@@ -88,7 +88,7 @@ impl Proof<'_> {
             choice.during = Some(start..start + self.account.length());
         }
         let after = Figure::choose(&changed, &choice)
-            .map(|figure| Measured { has_ended: figure.has_ended(), account: waits::account(&mut changed, &figure) });
+            .map(|figure| Measured { has_ended: figure.has_ended, account: waits::account(&mut changed, &figure) });
         Ok(Trial { change, verdict: changed.result.verdict, after })
     }
 }

@@ -14,7 +14,11 @@ use scenario::{Conduct, LoadOptions};
 
 use crate::record::Recorder;
 use crate::rhythm::Rhythm;
+use crate::schedule::PAUSED;
 use crate::worker::Worker;
+
+/// How often a paused consumer looks whether it may go on.
+const PAUSED_LOOK: Duration = Duration::from_millis(10);
 
 /// What tells the send of a record: its value, the header of a tombstone, or both if the value is a plain text.
 pub(crate) fn written(record: &Record) -> Bytes {
@@ -73,7 +77,8 @@ impl Consuming {
         let mut last = client;
         loop {
             if recorder.is_paused(self.load, self.client) {
-                env.sleep(Duration::from_millis(10)).await;
+                env.sleep(PAUSED_LOOK).await;
+                PAUSED.ran_out(PAUSED_LOOK);
                 continue;
             }
             rhythm.keep_silence(&env, is_draining).await;

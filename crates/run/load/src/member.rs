@@ -17,6 +17,7 @@ use scenario::{CommitAt, Conduct, Group, GroupAssignor, Scenario, timers};
 
 use crate::consumer::{charge_for, written};
 use crate::record::Recorder;
+use crate::schedule::PAUSED;
 use crate::transactor::{InputEnd, Transactor};
 use crate::worker::Worker;
 
@@ -130,7 +131,7 @@ impl Member {
                     pipeline.finish();
                 }
                 env.sleep(ABSENT_LOOK).await;
-                NEXT_LOOK.ran_out(ABSENT_LOOK);
+                PAUSED.ran_out(ABSENT_LOOK);
             }
             // A new producer ends the transaction of the last one, for which the new member would have to wait.
             if let Some(pipeline) = &mut pipeline {

@@ -15,7 +15,7 @@ use crate::poisson::{RATE_PERIOD_NS, exponential, mean_ns};
 use crate::record::Recorder;
 
 const NEXT_RECORD: Timer = Timer::fixed(TimerKind::Repeat, "the next record of the load");
-const PAUSED: Timer = Timer::fixed(TimerKind::Repeat, "a paused load to go on");
+pub(crate) const PAUSED: Timer = Timer::fixed(TimerKind::Delay, "the end of a pause or rest of the load");
 
 /// How often a paused load examines whether it may go on.
 const PAUSE_CHECK: Duration = Duration::from_millis(10);

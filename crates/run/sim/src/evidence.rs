@@ -35,6 +35,8 @@ pub struct Evidence {
     /// The name and the node id of each host, by the number that it has in `messages`.
     pub hosts: BTreeMap<u32, (Arc<str>, protocol::NodeId)>,
     pub history: History,
+    /// When the run ended the consumers' work on records. A read from then on is not one that they have reached.
+    pub work_stopped_ns: Option<u64>,
 }
 
 /// Gives the events, the backtraces and the log lines of a world to a recorder, the lines until the result is dropped.

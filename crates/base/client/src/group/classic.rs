@@ -239,6 +239,8 @@ impl GroupConsumer {
             ..Default::default()
         };
         self.in_flight = true;
+        // The alarm of a commit may have woken the member just before that of the heartbeat.
+        self.heartbeat_at.report(now);
         self.heartbeat_at = Wake::after(now, self.config().heartbeat_interval, &HEARTBEAT);
         let events = self.events.clone();
         channel.submit(request, move |result| events.post(Event::ClassicHeartbeat(now, result)));

@@ -63,6 +63,10 @@ impl GroupConsumer {
             Ok(channel) => channel,
             Err(wake_at) => return wake_at,
         };
+        // The alarm of a commit may have woken the member just before that of the heartbeat.
+        if self.heartbeat_at.at <= now {
+            self.heartbeat_at.report(now);
+        }
         let request = if leaves { self.farewell() } else { self.heartbeat(&held, has_news) };
         self.in_flight = true;
         let events = self.events.clone();

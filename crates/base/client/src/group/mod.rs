@@ -27,7 +27,6 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
-use instrument::{Timer, TimerKind};
 use protocol::messages::{
     ConsumerGroupHeartbeatResponse, FindCoordinatorResponse, HeartbeatResponse, JoinGroupResponse,
     OffsetCommitResponse, OffsetFetchResponse, SyncGroupResponse,
@@ -46,8 +45,6 @@ use crate::metadata::Metadata;
 use crate::wake::Wake;
 use assignor::Subscriber;
 pub use event::{Commit, CommitOutcome, GroupEvent, Membership};
-
-const AUTO_COMMIT: Timer = Timer::of(TimerKind::Repeat, "auto.commit.interval.ms", "the next commit of offsets");
 
 /// The response to a request.
 type RpcResult<T> = Result<T, RpcError>;
@@ -193,7 +190,7 @@ impl GroupConsumer {
         let (events, inbox) = inbox(usize::MAX);
         let purpose = format!("group {}", config.client_id);
         let mut random = env.rng(&purpose);
-        let commit_at = Wake::after(env.mono(), config.auto_commit_interval, &AUTO_COMMIT);
+        let commit_at = Wake::unnamed(env.mono() + config.auto_commit_interval);
         let id = match config.group_protocol {
             GroupProtocol::Classic => Str::EMPTY,
             GroupProtocol::Consumer => {

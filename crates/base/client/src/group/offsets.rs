@@ -8,7 +8,7 @@ use protocol::messages::{OffsetCommitRequest, OffsetCommitResponse, OffsetFetchR
 use protocol::{ErrorCode, LeaderEpoch, Monotonic, Offset, Str, TopicPartition, Uuid};
 
 use super::subscription::by_topic;
-use super::{AUTO_COMMIT, Commit, CommitOutcome, Event, GroupConsumer, GroupEvent, NONE, Owned, Phase, RpcResult};
+use super::{Commit, CommitOutcome, Event, GroupConsumer, GroupEvent, NONE, Owned, Phase, RpcResult};
 use crate::config::{AutoOffsetReset, GroupProtocol};
 use crate::consumer::Start;
 use crate::wake::Wake;
@@ -19,7 +19,7 @@ impl GroupConsumer {
         let mut wake_at = Wake::NEVER;
         if self.config().enable_auto_commit && !self.owned.is_empty() {
             if self.commit_at.at <= now {
-                self.commit_at = Wake::after(now, self.config().auto_commit_interval, &AUTO_COMMIT);
+                self.commit_at = Wake::unnamed(now + self.config().auto_commit_interval);
                 self.commit_wanted = true;
             }
             wake_at = self.commit_at;

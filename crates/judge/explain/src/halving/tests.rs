@@ -23,7 +23,6 @@ const fn named(key: &'static str, owner: Owner) -> Named {
 /// What the timers of the code name. `dev/tidy` compares it with the code.
 const NAMED: &[Named] = &[
     named("add.partitions.to.txn.retry.backoff.max.ms", Owner::Nodes),
-    named("auto.commit.interval.ms", Owner::Readers),
     named("broker.heartbeat.interval.ms", Owner::Nodes),
     named("broker.session.timeout.ms", Owner::Nodes),
     named("commit", Owner::Readers),

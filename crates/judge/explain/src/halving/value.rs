@@ -108,7 +108,7 @@ fn of_load(plan: &Scenario, load: &Load, key: &str) -> Result<Halved, Unchangeab
         "heartbeat.interval.ms" => property(client.heartbeat_interval),
         "max.poll.interval.ms" => property(client.max_poll_interval),
         "max.block.ms" => property(load.options.shape.number(key).map_or(client::MAX_BLOCK, Duration::from_millis)),
-        "commit" | "auto.commit.interval.ms" => match load.group() {
+        "commit" => match load.group() {
             Some(group) if handling.commit.is_none() => {
                 of_time(group.commit, MILLISECOND, |ms| format!("{path}.commit=every {ms}ms"))
             }

@@ -30,7 +30,8 @@ pub struct Ending<'a> {
 impl<'a> Ending<'a> {
     /// `None` if the figure has not ended, or the run has not kept that event.
     pub fn of(past: &Past<'a>, figure: &Figure) -> Option<Self> {
-        if !figure.has_ended() {
+        // A consumer that was still behind had been working until then.
+        if !figure.has_ended && !matches!(figure.topic, Topic::Record { read: Some(_), .. }) {
             return None;
         }
         let history = &past.played.evidence.history;

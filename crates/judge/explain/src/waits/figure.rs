@@ -14,7 +14,7 @@ use crate::played::Played;
 /// Which kind of time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Slowest {
-    /// From the instant at which a record was due to its outcome.
+    /// From the instant at which a record was due to its outcome, or to the commit of its transaction.
     Produce,
     /// From that instant to its first read by the reader that came last.
     E2e,
@@ -38,6 +38,8 @@ pub struct Choice {
 #[derive(Clone, Debug)]
 pub struct Figure {
     pub time: Range<Time>,
+    /// Otherwise its length is a lower bound.
+    pub has_ended: bool,
     pub topic: Topic,
 }
 
@@ -56,7 +58,6 @@ pub enum Topic {
     },
     Rebalance {
         group: String,
-        has_ended: bool,
     },
 }
 
@@ -100,16 +101,7 @@ impl Figure {
             send.done_ns == gap.to_ns && send.partition == *partition && matches!(send.outcome, SendOutcome::Ok(_))
         });
         let topic = Topic::Outage { partition: partition.clone(), ended_by: ended_by.cloned() };
-        Self { time: Time(gap.from_ns)..Time(gap.to_ns), topic }
-    }
-
-    /// Whether its end was seen. Otherwise its length is a lower bound, and no event leads back from its end.
-    pub const fn has_ended(&self) -> bool {
-        match &self.topic {
-            Topic::Record { send, read } => read.is_some() || !matches!(send.outcome, SendOutcome::Unresolved),
-            Topic::Outage { ended_by, .. } => ended_by.is_some(),
-            Topic::Rebalance { has_ended, .. } => *has_ended,
-        }
+        Self { time: Time(gap.from_ns)..Time(gap.to_ns), has_ended: ended_by.is_some(), topic }
     }
 
     /// One sentence that says what it is, when it began, and how long it took.
@@ -125,7 +117,12 @@ impl Figure {
                     SendOutcome::Failed(_) | SendOutcome::Unknown(_) => (String::new(), "given up"),
                     SendOutcome::Unresolved => (String::new(), "still without a response"),
                 };
-                let end = if read.is_some() { "read" } else { end };
+                let end = match read {
+                    Some(_) if self.has_ended => "read",
+                    Some(_) => "still not read",
+                    None if self.time.end.0 > send.done_ns && self.has_ended => "committed",
+                    None => end,
+                };
                 let client = history.client(send.load, send.client);
                 format!("record {}{place} of {client}, due at {start}, {end} after {length}", send.partition)
             }
@@ -136,10 +133,10 @@ impl Figure {
             Topic::Outage { partition, ended_by: None } => {
                 format!("outage of {partition} from {start}, still without an acknowledgement after {length}")
             }
-            Topic::Rebalance { group, has_ended: true } => {
+            Topic::Rebalance { group } if self.has_ended => {
                 format!("rebalance of {group} from {start}, ended after {length}")
             }
-            Topic::Rebalance { group, has_ended: false } => {
+            Topic::Rebalance { group } => {
                 format!("rebalance of {group} from {start}, still under way after {length}")
             }
         }
@@ -175,12 +172,16 @@ fn record(played: &Played, choice: &Choice) -> Option<Figure> {
             }
         }
     }
+    let transactions = history.transaction_of_sends();
     let mut slowest: Option<Figure> = None;
     for (send, read) in history.sends.iter().zip(arrivals) {
         let end_ns = match read {
             Some(read) => read.at_ns,
             None if choice.slowest == Slowest::E2e => continue,
-            None => send.done_ns.min(played.result.virtual_ns),
+            None => {
+                let committed_ns = transactions[send.id as usize].and_then(|it| history.transactions[it].committed_ns);
+                committed_ns.unwrap_or(send.done_ns).min(played.result.virtual_ns)
+            }
         };
         let time = Time(send.intended_ns)..Time(end_ns.max(send.intended_ns));
         let is_meant = match (&choice.record, send.outcome) {
@@ -191,7 +192,12 @@ fn record(played: &Played, choice: &Choice) -> Option<Figure> {
             (None, _) => choice.fits(played, &time),
         };
         if is_meant && slowest.as_ref().is_none_or(|other| time.end - time.start >= other.time.end - other.time.start) {
-            slowest = Some(Figure { time, topic: Topic::Record { send: send.clone(), read: read.cloned() } });
+            let has_ended = match read {
+                Some(read) => played.evidence.work_stopped_ns.is_none_or(|stopped_ns| read.at_ns < stopped_ns),
+                None => !matches!(send.outcome, SendOutcome::Unresolved),
+            };
+            slowest =
+                Some(Figure { time, has_ended, topic: Topic::Record { send: send.clone(), read: read.cloned() } });
         }
     }
     slowest
@@ -205,8 +211,8 @@ fn rebalance(played: &Played, choice: &Choice) -> Option<Figure> {
             let is_longer =
                 longest.as_ref().is_none_or(|other| time.end - time.start > other.time.end - other.time.start);
             if is_longer && choice.fits(played, &time) {
-                let topic = Topic::Rebalance { group: row.group.clone(), has_ended: rebalance.generation >= 0 };
-                longest = Some(Figure { time, topic });
+                let topic = Topic::Rebalance { group: row.group.clone() };
+                longest = Some(Figure { time, has_ended: rebalance.generation >= 0, topic });
             }
         }
     }

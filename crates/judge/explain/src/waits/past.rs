@@ -143,6 +143,14 @@ impl<'a> Past<'a> {
         sum
     }
 
+    /// When the work ended that a task of a host began at this instant, if it took long.
+    pub fn end_of_work(&self, host: HostId, from: Time, until: Time) -> Option<Time> {
+        let all = self.core_times.get(&host)?;
+        let mut later = all[all.partition_point(|it| it.until <= from)..].iter();
+        let longest = until + (until - from);
+        later.find(|it| it.from == from || it.until > longest).filter(|it| it.from == from).map(|it| it.until)
+    }
+
     pub fn name(&self, host: HostId) -> Arc<str> {
         self.played.evidence.hosts.get(&host.0).map_or_else(|| Arc::from("?"), |(name, _)| Arc::clone(name))
     }
@@ -193,7 +201,7 @@ impl<'a> Past<'a> {
 
     /// The fault that has delayed a segment or a disk operation, if one has.
     pub fn delay(&self, event: &CausedEvent, from: HostId, to: HostId) -> Option<Reason> {
-        let mut effects = self.effects(event.since, event.since).iter();
+        let mut effects = self.effects(event.since, event.at).iter();
         let effect = effects.find(|effect| effect.harm == Harm::Delays && effect.from == from && effect.to == to)?;
         Some(self.fault(effect.fault))
     }

@@ -44,6 +44,10 @@ pub enum Reason {
     Cores {
         host: Arc<str>,
     },
+    /// A task waited for the tick of a timer or to be woken, and did some short work.
+    Scheduling {
+        host: Arc<str>,
+    },
     /// The host tried again and again, and nothing was seen that made the last attempt succeed.
     Attempts {
         host: Arc<str>,
@@ -64,6 +68,7 @@ impl Reason {
             | Self::Network { .. }
             | Self::Disk { .. }
             | Self::Cores { .. }
+            | Self::Scheduling { .. }
             | Self::Attempts { .. }
             | Self::Unknown => None,
         }
@@ -89,6 +94,7 @@ impl Reason {
             Self::Network { .. } => "the network".to_owned(),
             Self::Disk { host } => format!("the disk of {host}"),
             Self::Cores { host } => format!("the cores of {host}"),
+            Self::Scheduling { host } => format!("timer ticks and short tasks on {host}"),
             Self::Attempts { .. } | Self::Unknown => "no cause was seen".to_owned(),
         }
     }
@@ -106,7 +112,9 @@ impl fmt::Display for Reason {
             Self::Retransmission { from, to, .. } => write!(f, "{}, from {from} to {to}", self.name()),
             Self::Network { from, to } => write!(f, "the network from {from} to {to}"),
             Self::Attempts { host } => write!(f, "no cause was seen: {host} tries again and again"),
-            Self::Disk { .. } | Self::Cores { .. } | Self::Unknown => f.write_str(&self.name()),
+            Self::Disk { .. } | Self::Cores { .. } | Self::Scheduling { .. } | Self::Unknown => {
+                f.write_str(&self.name())
+            }
         }
     }
 }

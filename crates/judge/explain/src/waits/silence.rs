@@ -32,15 +32,15 @@ pub fn role_before<'a>(past: &Past<'a>, ended: &EndedTimer) -> Option<&'a Stampe
     })
 }
 
-/// The last instant of a time at which the controller before the `election` of `host` was heard.
+/// The last instant of a time at which the controller before the `election` of `host` was heard by it; the
+/// beginning of the time if that was the same host.
 pub fn of_last_controller(past: &Past<'_>, election: &Stamped, host: HostId, time: Range<Time>) -> Time {
     let mut earlier = past.milestones(Time::ZERO, Time(election.at_ns)).iter();
     let before = earlier.rfind(|it| it.id < election.id && matches!(it.what, Observation::QuorumState { .. }));
     let before = before.and_then(|it| past.host(&it.host));
-    if before == Some(host) {
-        return last_message(past, time, |way, api| way.from == host && api == ApiKey::BrokerHeartbeat);
-    }
-    last_message(past, time, |way, api| Some(way.from) == before && way.to == host && api == ApiKey::Fetch)
+    last_message(past, time, |way, api| {
+        Some(way.from) == before && way.from != host && way.to == host && api == ApiKey::Fetch
+    })
 }
 
 /// The last instant of a time at which a controller heard a heartbeat of a broker.

@@ -9,12 +9,11 @@ use crate::waits::past::Past;
 use crate::waits::reason::Reason;
 
 /// The properties of clients by which a broker sets a timer for them.
-const SENT_BY_CLIENTS: [&str; 4] =
-    ["session.timeout.ms", "max.poll.interval.ms", "fetch.max.wait.ms", "transaction.timeout.ms"];
+const SENT_BY_CLIENTS: [&str; 3] = ["session.timeout.ms", "max.poll.interval.ms", "fetch.max.wait.ms"];
 
 /// `contacts` are the messages that followed from the timer, the last one first. `waiting` is the load whose figure it
 /// is.
-pub fn of(past: &Past<'_>, ended: &EndedTimer, contacts: &[Contact], waiting: Option<&LoadInfo>) -> Reason {
+pub fn of<'a>(past: &Past<'a>, ended: &EndedTimer, contacts: &[Contact], waiting: Option<&'a LoadInfo>) -> Reason {
     let EndedTimer { timer, host, .. } = *ended;
     let name = past.name(host);
     let Some(key) = timer.property else { return Reason::Timer { host: name, timer, setting: None, owner: "" } };
@@ -23,6 +22,7 @@ pub fn of(past: &Past<'_>, ended: &EndedTimer, contacts: &[Contact], waiting: Op
     let load = match past.load(host) {
         Some(_) if key.starts_with("group.consumer.") => None,
         Some(own) => Some(own),
+        None if key == "transaction.timeout.ms" => transactional(past, waiting),
         None if SENT_BY_CLIENTS.contains(&key) => client.or(waiting),
         None if key == "request.timeout.ms" => client,
         None => None,
@@ -32,4 +32,17 @@ pub fn of(past: &Past<'_>, ended: &EndedTimer, contacts: &[Contact], waiting: Op
     };
     let owner = if load.produces { "the producer's" } else { "the consumer's" };
     Reason::Timer { host: name, timer, setting: Some(Setting::Load { load: load.name.clone(), key }), owner }
+}
+
+/// The load whose transaction has timed out: the one that waits if it writes any, and else one that has left one open.
+fn transactional<'a>(past: &Past<'a>, waiting: Option<&LoadInfo>) -> Option<&'a LoadInfo> {
+    let history = &past.played.evidence.history;
+    let mut found = None;
+    for transaction in history.transactions.iter().filter(|it| it.committed_ns.is_none()) {
+        let load = &history.loads[usize::from(transaction.load)];
+        if found.is_none() || waiting.is_some_and(|it| it.name == load.name) {
+            found = Some(load);
+        }
+    }
+    found
 }

@@ -154,12 +154,14 @@ impl<'a> Walk<'a> {
                 }
                 chain.host = Some(way.from);
                 let network = |past: &Past<'_>| Reason::Network { from: past.name(way.from), to: past.name(way.to) };
-                self.give(event.since, |past| past.delay(event, way.from, way.to).unwrap_or_else(|| network(past)));
+                self.after_work(way.from, event, |past| {
+                    past.delay(event, way.from, way.to).unwrap_or_else(|| network(past))
+                });
             }
             Occurrence::Disk(host) => {
                 chain.host = Some(host);
                 let disk = |past: &Past<'_>| Reason::Disk { host: past.name(host) };
-                self.give(event.since, |past| past.delay(event, host, host).unwrap_or_else(|| disk(past)));
+                self.after_work(host, event, |past| past.delay(event, host, host).unwrap_or_else(|| disk(past)));
             }
             Occurrence::Retransmission(way) => self.retransmission(event, way, chain),
             Occurrence::Timer(host) => {
@@ -176,6 +178,12 @@ impl<'a> Walk<'a> {
             }
         }
         self.past.event(event.cause)
+    }
+
+    /// Gives the time of a message or a disk operation its reason. These begin when their task has done its work.
+    fn after_work(&mut self, host: HostId, event: &CausedEvent, reason: impl FnOnce(&Past<'a>) -> Reason) {
+        self.give(self.past.end_of_work(host, event.since, event.at).unwrap_or(event.since), reason);
+        self.give(event.since, |past| Reason::Cores { host: past.name(host) });
     }
 
     /// Explains the time from an event to the reaction of its host, which was paused or had no free core.
@@ -197,14 +205,20 @@ impl<'a> Walk<'a> {
         self.on_cores(host, at);
     }
 
-    /// Gives the time from `from` on to the cores of a host, if it is short or they were seen to be busy.
+    /// Gives the time from `from` on to the cores of a host, if they were seen to be busy.
     fn on_cores(&mut self, host: HostId, from: Time) {
-        let length = self.now.since(from);
-        if length <= SCHEDULING || self.past.on_cores(host, from..self.now) * 2 >= length {
+        if self.was_busy(host, from) {
             self.give(from, |past| Reason::Cores { host: past.name(host) });
+        } else if self.now.since(from) <= SCHEDULING {
+            self.give(from, |past| Reason::Scheduling { host: past.name(host) });
         } else {
             self.unexplained(from, &Reason::Unknown);
         }
+    }
+
+    /// Whether the tasks of a host worked or waited for cores during most of the time from `from` on.
+    fn was_busy(&self, host: HostId, from: Time) -> bool {
+        from < self.now && self.past.on_cores(host, from..self.now) * 2 >= self.now - from
     }
 
     /// The host went on at this instant without a cause of its own: it was started, or a fault that held it has ended.
@@ -279,6 +293,10 @@ impl<'a> Walk<'a> {
                 None => self.give(began, |_| reason),
             },
             TimerKind::Timeout => self.attempt(host, began, &reason, chain),
+            // On a host that is behind with its tasks, a period only happens to be what woke one of them first.
+            TimerKind::Repeat if self.was_busy(host, began.max(self.time.start)) => {
+                self.attempt(host, began, &Reason::Cores { host: self.past.name(host) }, chain);
+            }
             TimerKind::Repeat => {
                 let rounds = chain.rounds.entry((host, timer)).or_default();
                 *rounds += u32::from(began < self.now);

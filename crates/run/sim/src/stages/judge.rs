@@ -218,6 +218,7 @@ impl Stage<'_> {
             messages: self.world.take_frames(),
             causes: self.world.take_causes(),
             hosts: watch.hosts.clone(),
+            work_stopped_ns: self.recorder.work_stopped_ns(),
             ..Evidence::default()
         }
     }

@@ -126,6 +126,24 @@ fn a_group_waits_for_the_session_of_a_member_that_was_killed() {
 }
 
 #[test]
+fn work_on_a_core_is_not_taken_for_the_disk() {
+    let slow = "--set hardware.b1.cpu={cores=1,append='30ms'} --set hardware.b2.cpu={cores=1,append='30ms'}";
+    let printed = workdir().run(&format!("why waits.toml --seed 1 {slow}"), 0, "the cores of b");
+    assert!(!printed.split("\n\n").nth(1).unwrap().contains("disk"), "{printed}");
+}
+
+#[test]
+fn a_record_of_a_transaction_waits_for_its_commit() {
+    let others = ("the producer's `transaction`", 1.7..1.9);
+    waits("produce", "", "--set load.shop.transaction=10", &[others]);
+}
+
+#[test]
+fn a_record_that_a_consumer_has_not_reached_is_not_called_read() {
+    workdir().run("why waits.toml --seed 1 --slowest e2e --set load.billing.process='60s'", 0, "still not read after");
+}
+
+#[test]
 fn the_report_of_a_run_has_the_line_below_the_outage_and_the_objective() {
     let printed =
         workdir().run(&format!("run waits.toml --seed 1 --set timeline.faults=[{{at='8s',kill='{LEADER}'}}]"), 3, "");
