@@ -60,6 +60,16 @@ fn missing_work(result: &RunResult) -> Vec<String> {
     sentences
 }
 
+/// Names the first objective that could not be judged. The table of objectives has all.
+fn unjudged_objectives(result: &RunResult) -> Option<String> {
+    let mut rows = result.slo.iter().filter(|row| row.verdict == SloVerdict::NoSamples);
+    let first = &rows.next()?.expr;
+    Some(match rows.count() {
+        0 => format!("1 objective could not be judged: `{first}`"),
+        more => format!("{} objectives could not be judged: `{first}` and {more} more", more + 1),
+    })
+}
+
 /// Decides the verdict: broken promises count before missed objectives, and these before missing work and goals that
 /// were not reached. An empty run never passes.
 pub(crate) fn decide(result: &mut RunResult, misses: Vec<String>, shortfall: Option<&Shortfall>) {
@@ -71,7 +81,6 @@ pub(crate) fn decide(result: &mut RunResult, misses: Vec<String>, shortfall: Opt
         .count();
     let of = |verdict: SloVerdict| result.slo.iter().filter(|row| row.verdict == verdict).count();
     let missed = of(SloVerdict::Missed);
-    let unsampled = of(SloVerdict::NoSamples);
     let met = of(SloVerdict::Met);
     let unreached = result.reached.iter().filter(|row| row.times == 0).count();
     let mut why = Vec::new();
@@ -91,9 +100,7 @@ pub(crate) fn decide(result: &mut RunResult, misses: Vec<String>, shortfall: Opt
         why.extend(overload);
         result.verdict = Verdict::Slo;
     } else {
-        if unsampled > 0 {
-            why.push(plural(unsampled, "objective could not be judged", "objectives could not be judged"));
-        }
+        why.extend(unjudged_objectives(result));
         if unreached > 0 {
             why.push(format!("{unreached} of {} not reached", result.reached.len()));
         }

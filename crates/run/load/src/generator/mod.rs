@@ -18,13 +18,14 @@ mod unread;
 mod values;
 mod writer;
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use check::runs::Observed;
 use client::ClientConfig;
 use history::counts::{BIN_NS, Counts, Span, Step, slot};
-use protocol::Monotonic;
+use protocol::{Monotonic, TopicPartition};
 use runtime::os::OwnThread;
 use runtime::{Env, TaskHandle, lock};
 use transport::client::install_meters;
@@ -170,7 +171,7 @@ impl Generator {
     /// The acknowledged records that the slowest reader of each topic has still to read.
     pub fn lag(&self) -> u64 {
         let tally = self.0.shared.tally();
-        let mut by_topic = std::collections::BTreeMap::new();
+        let mut by_topic = BTreeMap::new();
         for (reader, (_, lag)) in tally.counts.readers.iter().zip(tally.lags()) {
             by_topic.entry(&reader.topic).and_modify(|most: &mut u64| *most = lag.max(*most)).or_insert(lag);
         }
@@ -182,14 +183,25 @@ impl Generator {
         self.0.shared.tally().bytes
     }
 
-    /// Ends the loads, waits for the last outcomes for at most `timeout`, and reads everything back for at most
-    /// `timeout` again. `check::runs` judges the result.
-    pub async fn finish(&self, timeout: Duration) -> (Counts, Observed) {
-        let Running { shared, threads, config, .. } = &*self.0;
+    /// How many records the log of each partition should have, if one of them was sent with acks=0.
+    pub fn expected_records(&self) -> BTreeMap<TopicPartition, u64> {
+        self.0.shared.tally().expected_records()
+    }
+
+    /// Ends the loads, and sends what was intended before, as far as that is possible in a moment.
+    pub async fn send_last(&self, timeout: Duration) {
+        let shared = &self.0.shared;
         self.end();
         let is_sent = || self.0.producers.iter().all(|it| lock(&it.pacing).backlog(shared.now()).is_empty());
         self.wait(LAST_SENDS.min(timeout), is_sent).await;
         self.drop_backlog();
+    }
+
+    /// Ends the loads, waits for the last outcomes for at most `timeout`, and reads everything back for at most
+    /// `timeout` again. `check::runs` judges the result.
+    pub async fn finish(&self, timeout: Duration) -> (Counts, Observed) {
+        let Running { shared, threads, config, .. } = &*self.0;
+        self.send_last(timeout).await;
         self.wait(timeout, || self.pending() == 0).await;
         self.wait(LAST_READS.min(timeout), || self.lag() == 0).await;
         self.close();

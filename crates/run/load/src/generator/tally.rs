@@ -308,6 +308,16 @@ impl Tally {
         }
     }
 
+    /// The records that were acknowledged or sent with acks=0, for each partition that has one of the latter.
+    pub(super) fn expected_records(&self) -> BTreeMap<TopicPartition, u64> {
+        let mut expected = BTreeMap::new();
+        for writer in self.unanswered.keys() {
+            let log = self.seen.writers[*writer as usize].log;
+            expected.insert(self.seen.logs[log].partition.clone(), self.partitions[log].acked);
+        }
+        expected
+    }
+
     /// Counts what the read-back has found of the records with acks=0.
     pub(super) fn count_unanswered(&mut self) {
         unanswered::count(&self.unanswered, &self.seen, &mut self.counts);

@@ -1,5 +1,6 @@
 //! How a real cluster takes the course of [`player::ending`].
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use check::premise::is_denied;
@@ -13,6 +14,7 @@ use protocol::run_time::Time;
 use runtime::lock;
 use scenario::timers;
 
+use super::arrivals;
 use super::error::Halt;
 use super::target::{RealCluster, TIMEOUT};
 use player::Target;
@@ -86,7 +88,10 @@ impl Ending for Recovering<'_, '_> {
     async fn await_recovery(&mut self, healed: Healed) -> Result<(), Halt> {
         self.await_whole(healed).await?;
         let bound = Duration::from_nanos(timers::outcome_bound(self.cluster.plan));
-        self.cluster.wait_for(bound, |cluster| cluster.recorder.pending() == 0).await
+        self.cluster.wait_for(bound, |cluster| cluster.recorder.pending() == 0).await?;
+        let mut expected = BTreeMap::new();
+        self.cluster.recorder.sends(|sends| expected = arrivals::expected(sends));
+        arrivals::await_arrivals(self.cluster, self.admin, &expected).await
     }
 
     fn is_whole(&self) -> bool {

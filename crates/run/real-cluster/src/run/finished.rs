@@ -53,6 +53,8 @@ pub struct Finished {
     cpu_time: CpuTime,
     /// What the topics have shown of their settings, in words.
     topics_note: String,
+    /// Whether records with acks=0 still arrived when the logs were read.
+    are_logs_growing: bool,
 }
 
 /// What a result does not have.
@@ -100,6 +102,7 @@ impl Finished {
             loads_ended,
             ended,
             cpu_time: target.state.cpu_time,
+            are_logs_growing: target.state.are_logs_growing,
             topics_note: target.settings.note(target.plan),
         }
     }
@@ -162,9 +165,13 @@ impl Finished {
                 if history.partitions.iter().any(|it| !is_first_of_its_name(&it.topic)) {
                     history.to_mut().name();
                 }
+                let mut read_back = with_vanished(&run);
+                if self.are_logs_growing {
+                    mark_growing(read_back.to_mut(), &history);
+                }
                 let records = conclusion::Records {
                     history: &history,
-                    read_back: &with_vanished(&run),
+                    read_back: &read_back,
                     logs: &logs,
                     pending,
                     aborted_on_purpose: &self.aborted_on_purpose,
@@ -209,6 +216,15 @@ fn with_vanished<'a>(run: &'a Run<'_>) -> Cow<'a, ReadBack> {
         }
     }
     read_back
+}
+
+/// A record that is missing in a log that still grows is unread, not lost.
+fn mark_growing(read_back: &mut ReadBack, history: &History) {
+    for send in history.sends.iter().filter(|send| send.acks == 0) {
+        if let Some(read) = read_back.partitions.get_mut(&send.partition) {
+            read.incomplete.get_or_insert_with(|| "was still growing".to_owned());
+        }
+    }
 }
 
 fn logs(run: &Run<'_>, view: &ClusterView, deleted_ns: &[Option<u64>]) -> Logs {

@@ -4,6 +4,7 @@
 //! nodes would report, and `means` says who carries out a fault: the `Machines`, the `Proxy`, the clients
 //! themselves, or an administrator (`changes`).
 
+mod arrivals;
 mod changes;
 mod clients;
 mod cluster_view;

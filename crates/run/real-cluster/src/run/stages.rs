@@ -24,6 +24,7 @@ use scenario::setup::setup;
 use scenario::timers;
 use scenario::{Action, Scenario, TopicOrder};
 
+use super::arrivals::await_arrivals;
 use super::changes::Changes;
 use super::clients::Clients;
 use super::cluster_view::ClusterView;
@@ -305,7 +306,10 @@ impl RealCluster<'_> {
         let timeout = TIMEOUT + Duration::from_secs(generator.bytes_offered() / SLOWEST_READ);
         let is_interrupted = self.site.is_interrupted.unwrap_or(|| false);
         let env = self.env;
-        let healed = Recovering::new(self, admin).heal_and_await_whole().await;
+        let mut healed = Recovering::new(self, admin).heal_and_await_whole().await;
+        if healed.is_ok() && is_judged && !generator.expected_records().is_empty() {
+            healed = self.await_unanswered(generator, admin, timeout).await;
+        }
         let finished = if self.unless_stopped(healed)? && is_judged {
             let interrupted = async {
                 while !is_interrupted() {
@@ -328,6 +332,10 @@ impl RealCluster<'_> {
                 names.show_runs(&mut runs);
                 self.premises().add_to_runs(&mut runs);
                 let (findings, lost) = check::runs::judge(&runs);
+                if self.state.are_logs_growing {
+                    // So far it has only the missing records with acks=0.
+                    counts.lost = 0;
+                }
                 counts.lost += lost;
                 (counts, findings)
             }
@@ -344,6 +352,13 @@ impl RealCluster<'_> {
             load.name = names.shown(&load.name).to_owned();
         }
         Ok(Records::Counted(Box::new(counts), findings))
+    }
+
+    /// Waits until the generator has written its records with acks=0, and then until they have arrived.
+    async fn await_unanswered(&mut self, generator: &Generator, admin: &Admin, timeout: Duration) -> Result<(), Halt> {
+        generator.send_last(timeout).await;
+        self.wait_for(timeout, |_| generator.pending() == 0).await?;
+        await_arrivals(self, admin, &generator.expected_records()).await
     }
 
     /// Notes why a stage has ended early, and returns whether it has not.

@@ -87,6 +87,8 @@ pub(super) struct FaultState {
     cpu_before: CpuTime,
     /// That of the measured phases.
     pub cpu_time: CpuTime,
+    /// Whether records with acks=0 still arrived when the wait for them ended.
+    pub are_logs_growing: bool,
 }
 
 /// How long the cluster may take to form, a node to start, and the topics to be read back.

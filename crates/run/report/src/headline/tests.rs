@@ -73,3 +73,38 @@ fn the_errors_of_a_profile_make_a_range_of_a_latency_without_faults() {
     result.measured.faults.clear();
     assert_eq!(figure(&result, "p99").unwrap().1, "in failover, where p50 is 2.0ms; expect a p50 of 1.0ms to 4.0ms");
 }
+
+fn warns(result: &RunResult, text: &str) -> bool {
+    Headline::of(result).warnings.iter().any(|warning| warning.contains(text))
+}
+
+#[test]
+fn a_reader_that_read_less_than_a_tenth_in_the_phases_is_a_warning() {
+    let mut result = result();
+    let row = ReaderRow { reader: "r".to_owned(), topic: "orders".to_owned(), ..ReaderRow::default() };
+    result.delivery.readers = vec![ReaderRow { read: 10, lag: 90, ..row }];
+    assert!(!warns(&result, "had read only"));
+    result.delivery.readers[0].read = 9;
+    assert!(warns(&result, "`r` had read only 9 of 99 records in orders when the phases ended"));
+}
+
+#[test]
+fn commits_that_were_all_refused_are_a_warning() {
+    let mut result = result();
+    let mut load = history::exchanges::LoadExchanges::default();
+    for (errors, is_warning) in [(vec![30], true), (Vec::new(), false)] {
+        let remarks = protocol::Remarks { errors, ..protocol::Remarks::default() };
+        load.responded("b1", protocol::ApiKey::OffsetCommit, Time::ZERO, std::time::Duration::ZERO, &remarks);
+        result.exchanges = Some([("r".to_owned(), load.clone())].into());
+        assert_eq!(warns(&result, "every OffsetCommit of `r`"), is_warning);
+    }
+}
+
+#[test]
+fn a_fault_that_was_left_out_is_a_warning() {
+    let mut result = result();
+    assert!(!warns(&result, "--skip-faults"));
+    let notes = vec![("left out".to_owned(), "kill (no hook)".to_owned())];
+    result.real = Some(crate::real_target::RealTarget { notes, ..Default::default() });
+    assert!(warns(&result, "--skip-faults left out: kill (no hook)"));
+}

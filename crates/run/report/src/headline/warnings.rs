@@ -2,12 +2,14 @@
 //! lower bounds, users that were held up, missing work, and a planted bug that had no part in the run.
 
 use history::{Seconds, counted};
-use scenario::Statistic;
+use protocol::ApiKey;
+use scenario::{Owed, Statistic};
 
 use crate::decision::MISSING_SHOWN;
-use crate::format::duration;
+use crate::format::{count, duration};
 use crate::measure::{FaultRow, GroupRow, OUTAGE_NS, PhaseRow, Spill, Window, late_after};
 use crate::result::{RunResult, Verdict};
+use crate::work::OWES_ONE_IN;
 
 /// What reaches less far into a phase is not worth a warning.
 const REACH_NS: u64 = 100_000_000;
@@ -20,6 +22,9 @@ pub(super) fn of(result: &RunResult) -> Vec<String> {
         warnings.push(format!("the code of the planted bug {plant} never ran, so this run says nothing about it"));
     }
     warnings.extend(of_idle(result));
+    warnings.extend(left_out(result));
+    warnings.extend(late_readers(result));
+    warnings.extend(refused_commits(result));
     warnings.extend(result.users.iter().map(ToString::to_string));
     let rows = &result.measured.phases;
     let several = rows.iter().any(|row| row.load != rows[0].load);
@@ -59,6 +64,53 @@ pub(crate) fn of_idle(result: &RunResult) -> Vec<String> {
         warnings.extend(missing.iter().skip(MISSING_SHOWN).map(|row| row.sentence()));
         let allowance = format!(r#"allow = [{{ what = "{}", why = "…" }}]"#, first.what);
         warnings.push(format!("if the missing work or effect is intended, say so in [expect]: {allowance}"));
+    }
+    warnings
+}
+
+/// What `--skip-faults` took out of the scenario.
+fn left_out(result: &RunResult) -> Option<String> {
+    let (_, what) = result.real.as_ref()?.notes.iter().find(|(name, _)| name == "left out")?;
+    Some(format!("this run says nothing about what --skip-faults left out: {what}"))
+}
+
+/// In a run with faults: the readers that did their work only after the phases, when everything was healed.
+fn late_readers(result: &RunResult) -> Vec<String> {
+    let mut warnings = Vec::new();
+    if result.measured.faults.iter().all(|row| row.span.hits == 0) {
+        return warnings;
+    }
+    for row in &result.delivery.readers {
+        let readable = row.read + row.lag;
+        let work = Owed::Work(&row.reader).to_string();
+        if readable >= OWES_ONE_IN && row.read * OWES_ONE_IN < readable && result.idle.iter().all(|it| it.what != work)
+        {
+            warnings.push(format!(
+                "`{}` had read only {} of {} in {} when the phases ended",
+                row.reader,
+                count(row.read),
+                counted(readable, "record"),
+                row.topic
+            ));
+        }
+    }
+    warnings
+}
+
+/// The loads and programs that got an error in every response to OffsetCommit.
+fn refused_commits(result: &RunResult) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (name, load) in result.exchanges.iter().flatten() {
+        let mut responses = 0;
+        let mut refused = 0;
+        for timed in load.brokers.values().filter_map(|apis| apis.get(ApiKey::OffsetCommit.name())) {
+            responses += timed.latency.samples();
+            refused += timed.with_error;
+        }
+        if refused > 0 && refused == responses {
+            let responses = counted(responses, "response");
+            warnings.push(format!("every OffsetCommit of `{name}` that was answered got an error ({responses})"));
+        }
     }
     warnings
 }

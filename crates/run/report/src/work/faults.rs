@@ -39,6 +39,15 @@ pub(super) fn has_drawn_effect(input: &WorkInput<'_>, result: &RunResult) -> boo
     drawn.any(|line| hits.get(line.label.as_str()).is_some_and(|hits| *hits > 0))
 }
 
+/// Whether a fault had an effect that can take a right away, or force the error of a missing one.
+pub(super) fn may_have_denied(input: &WorkInput<'_>, result: &RunResult) -> bool {
+    let hits = hits_by_label(result);
+    input.fault_lines.iter().any(|line| {
+        matches!(line.action, Action::Security(SecurityFault::Revoke(_)) | Action::ForceError(_))
+            && hits.get(line.label.as_str()).is_some_and(|hits| *hits > 0)
+    })
+}
+
 /// Of the faults that have begun. One that follows events may begin several times.
 fn hits_by_label(result: &RunResult) -> BTreeMap<&str, u64> {
     let mut hits = BTreeMap::new();

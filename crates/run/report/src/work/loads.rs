@@ -6,7 +6,7 @@ use scenario::{Load, Owed, Work};
 
 use crate::idle::{IdleExcuse, IdleRow};
 use crate::result::RunResult;
-use crate::work::faults::has_drawn_effect;
+use crate::work::faults::{has_drawn_effect, may_have_denied};
 use crate::work::input::{LoadSource, WorkInput, is_shard};
 use crate::work::lack::{Lack, LackKind, with_refusal};
 use crate::work::reading::Reading;
@@ -57,7 +57,13 @@ fn lack(input: &WorkInput<'_>, result: &RunResult, index: usize) -> Option<Lack>
     let load = &input.scenario.loads[index];
     match &load.work {
         Work::Produce(produce) if produce.acks == 0 => Writing::of(load, input.loads, result).lack_in_log(load),
-        Work::Produce(_) => Writing::of(load, input.loads, result).lack(load),
+        Work::Produce(_) => {
+            let writing = Writing::of(load, input.loads, result);
+            match writing.lack(load) {
+                None if !may_have_denied(input, result) => writing.lack_of_right(load),
+                lack => lack,
+            }
+        }
         Work::Echo { .. } => Writing::of(load, input.loads, result).lack_of_echoes(load),
         Work::Consume { topic, .. } => {
             let reading = Reading::of(input.scenario, load, input.loads, result);

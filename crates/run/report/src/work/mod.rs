@@ -14,6 +14,7 @@ mod writing;
 use crate::idle::IdleRow;
 use crate::result::RunResult;
 pub(crate) use input::{LoadSource, WorkInput};
+pub(crate) use reading::OWES_ONE_IN;
 
 /// The rows of a result that has its figures.
 pub(crate) fn idle(input: &WorkInput<'_>, result: &RunResult) -> Vec<IdleRow> {

@@ -9,7 +9,7 @@ use crate::work::input::LoadSource;
 use crate::work::lack::{Lack, LackKind};
 
 /// A reader owes one of so many records.
-const OWES_ONE_IN: u64 = 10;
+pub(crate) const OWES_ONE_IN: u64 = 10;
 
 #[derive(Default)]
 pub(super) struct Reading {

@@ -165,6 +165,23 @@ fn a_refusal_is_named_and_no_fault_explains_one_by_a_limit() {
 }
 
 #[test]
+fn a_writer_needs_the_right_for_a_tenth_of_its_records() {
+    let load = scenario("").loads.remove(0);
+    let lack = |denied: u64| {
+        let errors = [(ErrorCode::TopicAuthorizationFailed.code(), denied)].into();
+        Writing { offered: 100, errors, ..Writing::default() }.lack_of_right(&load)
+    };
+    assert!(lack(90).is_none());
+    assert_eq!(lack(91).unwrap().sentence, "91 of 100 records of `even` were refused: TOPIC_AUTHORIZATION_FAILED");
+}
+
+#[test]
+fn an_objective_that_could_not_be_judged_is_named() {
+    let result = judged(&scenario(""), ALL_DONE, |it| it.slo[0].verdict = SloVerdict::NoSamples);
+    assert_eq!(result.why, [format!("1 objective could not be judged: `{}`", result.slo[0].expr)]);
+}
+
+#[test]
 fn a_slow_reader_owes_progress_and_no_share() {
     let load = scenario("").loads.remove(2);
     let reading = |read, is_slow_and_steady| Reading { read, readable: 2_002, is_slow_and_steady, has_writer: true };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use history::{History, SendOutcome};
+use history::{History, SendOutcome, counted, grouped};
 use protocol::ErrorCode;
 use scenario::Load;
 
@@ -103,6 +103,19 @@ impl Writing {
             lack.sentence.push_str(&format!(": {}", ErrorCode::from_code(*code).name()));
         }
         Some(lack)
+    }
+
+    /// Of a writer that has some records acknowledged, but lacked the right for more than nine tenths.
+    pub(super) fn lack_of_right(&self, load: &Load) -> Option<Lack> {
+        let error = ErrorCode::TopicAuthorizationFailed;
+        let denied = *self.errors.get(&error.code())?;
+        if denied * 10 <= self.offered * 9 {
+            return None;
+        }
+        let offered = counted(self.offered, "record");
+        let denied = grouped(denied.cast_signed());
+        let sentence = format!("{denied} of {offered} of `{}` were refused: {}", load.name.value, error.name());
+        Some(Lack { sentence, kind: LackKind::Undone })
     }
 
     /// Of a writer with acks=0, which hears of no refusal.
