@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use audit::event::{Stamped, partition_of};
+use history::hosts::host_of;
 use history::topics::named;
 use protocol::run_time::Time;
 use protocol::{ApiKey, NodeId, Offset, TopicPartition};
@@ -106,6 +107,12 @@ struct Replicas<'a> {
     isr: &'a [NodeId],
 }
 
+/// A timer that measured the silence of a broker.
+struct Silence {
+    began: Time,
+    end: Condition,
+}
+
 /// The conditions that were met during one figure.
 pub struct Conditions<'a> {
     past: &'a Past<'a>,
@@ -117,6 +124,8 @@ pub struct Conditions<'a> {
     of_figure: Vec<Condition>,
     /// Where the controller has removed a replica from the ISR of a coordinator's log, for which that had to wait.
     coordinators_freed: Vec<&'a Stamped>,
+    /// The timers after which a broker that the partition needed was taken for gone.
+    silences: Vec<Silence>,
     /// When each fault blocked something, by the two hosts concerned, the smaller one first.
     blocked: BTreeMap<(HostId, HostId), BTreeMap<FaultId, Vec<Time>>>,
 }
@@ -140,6 +149,7 @@ impl<'a> Conditions<'a> {
             states: Vec::new(),
             of_figure: Vec::new(),
             coordinators_freed,
+            silences: Vec::new(),
             blocked,
         };
         if let Some(partition) = &needs.partition {
@@ -185,6 +195,7 @@ impl<'a> Conditions<'a> {
             }
         }
         self.add_faults();
+        self.add_silences();
         for event in &self.past.played.evidence.traffic {
             if let Observation::HighWatermark { partition: it, role: ReplicaRole::Leader, from, to, .. } = &event.what
                 && needs.offset.is_some_and(|offset| (*from..*to).contains(&offset))
@@ -205,6 +216,20 @@ impl<'a> Conditions<'a> {
                 {
                     self.of_figure.push(Condition { at: ended, by: Change::FaultOver(*fault) });
                 }
+            }
+        }
+    }
+
+    fn add_silences(&mut self) {
+        for ended in &self.past.causes.timers {
+            if let Some(node) = ended.node
+                && let Some(event) = self.past.event(ended.event)
+                && self.time.contains(&event.at)
+                && let Some(host) = self.past.host(&host_of(NodeId(node)))
+                && self.was_needed((host, host), event.at, |_| false)
+            {
+                let end = Condition { at: event.at, by: Change::Event(event.id) };
+                self.silences.push(Silence { began: ended.began, end });
             }
         }
     }
@@ -232,6 +257,7 @@ impl<'a> Conditions<'a> {
                 }
             }
         }
+        obstacles.extend(self.silences.iter().filter(|it| it.began < time.end).map(|it| it.end));
         obstacles.extend(self.of_figure.iter().filter(|it| matches!(it.by, Change::Event(_))).rev());
         obstacles.retain(|it| it.at > time.start && !followed.contains(it));
         obstacles.into_iter().max_by_key(|it| it.at.min(time.end))

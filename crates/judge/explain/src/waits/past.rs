@@ -99,13 +99,16 @@ impl<'a> Past<'a> {
         if ended.timer.property != Some("controller.quorum.append.linger.ms") {
             return None;
         }
-        let kind_of = |event: &CausedEvent| self.timer(event.id).map(|it| it.timer.kind);
-        let is_periodic = self.handled(ended.host, ended.began).and_then(kind_of) == Some(TimerKind::Repeat);
+        let first = self.handled(ended.host, ended.began).and_then(|event| self.timer(event.id));
+        let is_periodic = first.is_some_and(|it| it.timer.kind == TimerKind::Repeat);
         let mut change = None;
         let mut heartbeat = None;
-        for event in self.back(ended.began, until).filter(|event| event.receiver() == Some(ended.host)) {
+        // What comes while the last batch is under way has to wait for that.
+        for event in
+            self.back(ended.began - (until - ended.began), until).filter(|event| event.receiver() == Some(ended.host))
+        {
             match event.what {
-                _ if kind_of(event) == Some(TimerKind::Silence) => return Some(event),
+                _ if self.timer(event.id).is_some_and(|it| it.node.is_some()) => return Some(event),
                 Occurrence::Segment { api: Some(ApiKey::AlterPartition | ApiKey::BrokerRegistration), .. } => {
                     change = Some(event);
                 }

@@ -103,6 +103,15 @@ impl<'a> Walk<'a> {
         self.now = from;
     }
 
+    /// A period has turned out to go on by itself, so that it explains nothing. Takes back its last rounds.
+    fn take_back(&mut self, reason: &Reason) {
+        let rounds = self.waits.iter().enumerate().rev().filter(|(_, wait)| wait.reason == *reason);
+        if let Some((place, wait)) = rounds.take(ROUNDS as usize).last() {
+            self.now = wait.time.end;
+            self.waits.truncate(place);
+        }
+    }
+
     /// The causes do not explain the time from `from` on. It gets this reason where no obstacle was seen either.
     fn unexplained(&mut self, from: Time, reason: &Reason) {
         let from = from.max(self.time.start);
@@ -300,8 +309,12 @@ impl<'a> Walk<'a> {
             TimerKind::Repeat => {
                 let rounds = chain.rounds.entry((host, timer)).or_default();
                 *rounds += u32::from(began < self.now);
-                let reason = if *rounds <= ROUNDS { reason } else { Reason::Attempts { host: self.past.name(host) } };
-                self.attempt(host, began, &reason, chain);
+                let rounds = *rounds;
+                let attempts = Reason::Attempts { host: self.past.name(host) };
+                if rounds == ROUNDS + 1 && self.conditions_of(host, chain).is_empty() {
+                    self.take_back(&reason);
+                }
+                self.attempt(host, began, if rounds <= ROUNDS { &reason } else { &attempts }, chain);
             }
         }
         if event.since.since(began).max(began.since(event.since)) <= ROUNDING {

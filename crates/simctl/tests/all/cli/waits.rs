@@ -53,10 +53,10 @@ fn a_producer_is_charged_only_from_the_time_at_which_another_broker_led() {
 
 #[test]
 fn a_producer_that_is_busy_with_other_partitions_has_still_waited_for_its_timeout() {
-    let timeout = ("the producer's `request.timeout.ms`", 2.9..5.1);
+    let timeout = ("the producer's `request.timeout.ms`", 2.9..6.1);
     let sets = "--set load.shop.request_timeout='12s' --set load.shop.rate='50/s' --set topics.orders.partitions=6 \
-                --set cluster.brokers=6 --set topics.orders.replicas=2 --set cluster.config={} --set cluster.conduct=kafka";
-    waits("outage", &format!("{{at='8s',power_off='{LEADER}'}}"), sets, &[(SESSION, REST_OF_SESSION), timeout]);
+                --set cluster.brokers=6 --set topics.orders.replicas=2 --set min.insync.replicas=1 --set cluster.conduct=kafka";
+    waits("outage", &format!("{{at='8s',power_off='{LEADER}'}}"), sets, &[(SESSION, 5.9..9.1), timeout]);
 }
 
 #[test]
@@ -127,7 +127,7 @@ fn a_group_waits_for_the_session_of_a_member_that_was_killed() {
 
 #[test]
 fn work_on_a_core_is_not_taken_for_the_disk() {
-    let slow = "--set hardware.b1.cpu={cores=1,append='30ms'} --set hardware.b2.cpu={cores=1,append='30ms'}";
+    let slow = "--set hardware.b3.cpu={cores=1,append='30ms'}";
     let printed = workdir().run(&format!("why waits.toml --seed 1 {slow}"), 0, "the cores of b");
     assert!(!printed.split("\n\n").nth(1).unwrap().contains("disk"), "{printed}");
 }
