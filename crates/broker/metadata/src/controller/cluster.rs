@@ -38,6 +38,8 @@ use crate::feature::{self, METADATA_VERSION};
 
 const SESSION: Timer =
     Timer::of(TimerKind::Silence, "broker.session.timeout.ms", "the session of a silent broker to end");
+const NEXT_ATTEMPT: Timer =
+    Timer::of(TimerKind::Repeat, "broker.heartbeat.interval.ms", "a broker's next attempt to register");
 
 /// The state of a broker after a heartbeat.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -75,6 +77,7 @@ impl Work<'_> {
             && !instrument::planted!(quick_bounce_unnoticed)
         {
             instrument::sometimes!("broker_duplicate_refused");
+            self.active.sessions.get_mut(&id).expect("it has a session").is_waited_for = true;
             return Err(ErrorCode::DuplicateBrokerRegistration);
         }
         if self.state.version().has_directories() {
@@ -103,7 +106,11 @@ impl Work<'_> {
             if !(instrument::planted!(quick_bounce_unnoticed) && self.state.is_active(id)) {
                 self.remove_from_isrs(id, !clean && self.state.has_elr());
             }
-            self.active.sessions.insert(id, Session::new(epoch, self.now.mono));
+            let old = self.active.sessions.insert(id, Session::new(epoch, self.now.mono));
+            if let Some(Session { is_waited_for: true, contact, .. }) = old {
+                SESSION.ran_out_for(id.0, self.now.mono.since(contact));
+                NEXT_ATTEMPT.ran_out_for(id.0, self.now.mono.since(contact + self.config.session_timeout));
+            }
         }
         let record = RegisterBrokerRecord {
             broker_id: id.0,

@@ -22,11 +22,13 @@ pub(super) struct Session {
     pub(super) shutdown_offset: Option<Offset>,
     /// The most replicas that the broker can have, if it has named a limit.
     pub(super) limit: Option<ReplicaLimit>,
+    /// Whether the registration of another process was refused because of it.
+    pub(super) is_waited_for: bool,
 }
 
 impl Session {
     pub(super) const fn new(epoch: BrokerEpoch, contact: Monotonic) -> Self {
-        Self { epoch, contact, metadata_offset: Offset::NONE, shutdown_offset: None, limit: None }
+        Self { epoch, contact, metadata_offset: Offset::NONE, shutdown_offset: None, limit: None, is_waited_for: false }
     }
 }
 

@@ -25,6 +25,8 @@ pub struct Ending<'a> {
     pub needs: Needs,
     /// The load for which it ends.
     pub load: Option<&'a LoadInfo>,
+    /// When the record was due with which it ends; for a rebalance, its beginning.
+    pub due: Time,
 }
 
 impl<'a> Ending<'a> {
@@ -52,7 +54,7 @@ impl<'a> Ending<'a> {
                     host: Some(host),
                     waiting: BTreeSet::from([host]),
                 };
-                Some(Self { event: event.id, needs, load: past.load(host) })
+                Some(Self { event: event.id, needs, load: past.load(host), due: Time(send.intended_ns) })
             }
             Topic::Rebalance { group: name, .. } => {
                 let mut events = past.milestones(Time(figure.time.end.0.saturating_sub(1)), figure.time.end).iter();
@@ -63,6 +65,7 @@ impl<'a> Ending<'a> {
                     event: Cause(last.cause),
                     needs: Needs { group: Some(name.clone()), ..Needs::default() },
                     load,
+                    due: figure.time.start,
                 })
             }
         }
@@ -88,7 +91,7 @@ impl<'a> Ending<'a> {
             waiting: hosts_of(past, ClientId::new(first.load, first.client)),
             ..Needs::default()
         };
-        Some(Self { event: event.id, needs, load: past.load(host) })
+        Some(Self { event: event.id, needs, load: past.load(host), due: Time(send.intended_ns) })
     }
 }
 

@@ -70,6 +70,13 @@ impl<'a> Past<'a> {
         self.timers[..end].last().copied().filter(|ended| ended.event == event)
     }
 
+    /// The period after which a node has found that a timer of its silence had run out, if it has asked for that.
+    pub fn period_after(&self, silence: &EndedTimer) -> Option<&'a EndedTimer> {
+        let first = self.timers.partition_point(|ended| ended.event < silence.event);
+        let mut same = self.timers[first..].iter().take_while(|ended| ended.event == silence.event);
+        same.find(|it| it.timer.kind == TimerKind::Repeat && it.node.is_some() && it.node == silence.node).copied()
+    }
+
     /// The events from `from` to `to`, both included, the last one first.
     pub fn back(&self, from: Time, to: Time) -> impl Iterator<Item = &'a CausedEvent> + use<'a> {
         let events = &self.causes.events;

@@ -38,6 +38,7 @@ pub fn account(past: &Past<'_>, figure: &Figure) -> Account {
             past,
             conditions,
             load: ending.load,
+            due: ending.due,
             time: time.clone(),
             now: time.end,
             waits: Vec::new(),
@@ -56,6 +57,8 @@ struct Walk<'a> {
     conditions: Conditions<'a>,
     /// The load for which the figure ends.
     load: Option<&'a LoadInfo>,
+    /// See [`Ending::due`].
+    due: Time,
     time: Range<Time>,
     /// The time from this instant on has its reasons.
     now: Time,
@@ -294,6 +297,10 @@ impl<'a> Walk<'a> {
                 self.silence(ended, &reason);
                 return None;
             }
+            // What a load did before the record that has ended an outage was due is not what that waited for.
+            TimerKind::Delay if event.at <= self.due && self.past.load(host).is_some() => {
+                self.attempt(host, began, &Reason::Unknown, chain);
+            }
             TimerKind::Delay => match self.past.decision_during(ended, event.at) {
                 Some(decision) => {
                     self.give(decision.at, |_| reason);
@@ -362,6 +369,9 @@ impl<'a> Walk<'a> {
     /// Explains the time until a host decided that another one was gone. The last sign of life is no cause of that. But
     /// a host that has just taken on its role could not have begun earlier.
     fn silence(&mut self, ended: &EndedTimer, reason: &Reason) {
+        if let Some(period) = self.past.period_after(ended) {
+            self.give(period.began, |past| timer_reason::of(past, period, &[], None));
+        }
         self.give(ended.began, |_| reason.clone());
         let Some(role) = silence::role_before(self.past, ended) else { return };
         self.give(Time(role.at_ns), |_| reason.clone());

@@ -84,6 +84,10 @@ fn a_new_controller_begins_the_session_anew() {
 fn a_broker_that_restarts_waits_for_its_own_session() {
     let faults = format!("{{at='8s',kill='{LEADER}',restart_after='3s'}}");
     waits("outage", &faults, "--set topics.orders.replicas=1", &[(SESSION, REST_OF_SESSION)]);
+    // With Kafka's conduct a clean stop leaves the session too, and no fencing marks its end.
+    let faults = format!("{{at='8s',stop='{LEADER}',restart_after='4s'}}");
+    let sets = "--set topics.orders.replicas=2 --set cluster.conduct=kafka";
+    waits("outage", &faults, sets, &[(SESSION, 6.9..11.1)]);
 }
 
 #[test]
