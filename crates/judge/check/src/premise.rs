@@ -3,7 +3,7 @@
 //! A check sets such an item aside in its [`Tally`](crate::Tally) as it does an excused one, with the sentence of a
 //! [`Reason`]. Reports list it as not judged. To add a premise, add its reason to [`REASONS`] and to docs/targets.md.
 
-use history::{PartitionRead, Premise, Run};
+use history::{PartitionRead, Premise, Run, Send, SendOutcome};
 use protocol::{ErrorCode, TopicPartition};
 
 /// A reason for which items are not judged.
@@ -40,6 +40,7 @@ const GROUP_SIZE: Reason = doubtful("the members were refused with GROUP_MAX_SIZ
 const GROUP_PROTOCOL: Reason = doubtful("the members were refused with UNSUPPORTED_VERSION");
 const ASSIGNOR: Reason = doubtful("the members were refused with UNSUPPORTED_ASSIGNOR");
 pub(crate) const NO_READ_RIGHT: Reason = doubtful("the read-back was refused with TOPIC_AUTHORIZATION_FAILED");
+const NO_WRITE_RIGHT: Reason = doubtful("the record was refused for want of a right");
 
 /// All reasons.
 pub const REASONS: &[Reason] = &[
@@ -56,6 +57,7 @@ pub const REASONS: &[Reason] = &[
     GROUP_PROTOCOL,
     ASSIGNOR,
     NO_READ_RIGHT,
+    NO_WRITE_RIGHT,
 ];
 
 impl Reason {
@@ -94,6 +96,13 @@ impl Reason {
 pub(crate) fn missing(run: &Run<'_>, partition: &TopicPartition, premise: Premise) -> Option<&'static str> {
     let is_missing = run.log_facts.of(partition).missing_premises.iter().any(|it| it.premise == premise);
     is_missing.then_some(Reason::without(premise).why)
+}
+
+/// Why a send is not judged by its time, if a broker has refused it or its producer's id for want of a right.
+pub(crate) fn denied(send: &Send) -> Option<&'static str> {
+    let SendOutcome::Failed(code) = send.outcome else { return None };
+    let errors = [ErrorCode::TopicAuthorizationFailed, ErrorCode::ClusterAuthorizationFailed];
+    errors.iter().any(|error| error.code() == code).then_some(NO_WRITE_RIGHT.why)
 }
 
 /// Whether a reading has ended for want of the right on its topic.

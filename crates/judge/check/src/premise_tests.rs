@@ -129,6 +129,9 @@ fn the_service_needs_enough_replicas_and_the_read_back_its_right() {
     let short = refused(ErrorCode::NotEnoughReplicas);
     assert_eq!(short.not_judged("C-LIVE"), None);
     assert_eq!(short.without(Premise::EnoughReplicas).not_judged("C-LIVE"), for_want_of(Premise::EnoughReplicas));
+    let denied = refused(ErrorCode::TopicAuthorizationFailed).not_judged("C-LIVE");
+    assert_eq!(denied.map(|reasons| reasons.len()), Some(1));
+    assert_eq!(refused(ErrorCode::CorruptMessage).not_judged("C-LIVE"), None);
 
     let unread = |error: ErrorCode| {
         let mut fixture = two(&[]);

@@ -14,7 +14,7 @@ use protocol::run_time::{Time, nanos};
 
 use crate::forgotten;
 use crate::judgement::{Judgement, Violation};
-use crate::premise::{NO_READ_RIGHT, is_denied, missing};
+use crate::premise::{NO_READ_RIGHT, denied, is_denied, missing};
 use crate::tally::Tally;
 
 const OVERLOAD: &str = "it depends on a link or machine that was full before any fault";
@@ -127,7 +127,7 @@ fn service(run: &Run<'_>, tally: &mut Tally, bound: Duration, overload: Overload
             continue;
         }
         let expired = || if Time(send.done_ns) <= due(send) { forgotten::given_up(run, send) } else { None };
-        let unpromised = || missing(run, &send.partition, Premise::EnoughReplicas);
+        let unpromised = || denied(send).or_else(|| missing(run, &send.partition, Premise::EnoughReplicas));
         tally.breach_unless(overload(&send.partition).or_else(expired).or_else(unpromised), || {
             let became = match send.outcome {
                 SendOutcome::Ok(_) => format!("acknowledged at {}", Seconds(send.done_ns)),
