@@ -47,7 +47,7 @@ impl Reading {
 
         match source {
             LoadSource::Records { history, .. } => {
-                let last = reading.add_reads(history, name, topic);
+                let last = reading.add_reads(scenario, history, name, topic);
                 let options = &load.options;
                 let has_quota = result.users.iter().any(|user| user.throttled > 0);
                 let is_slow = options.shape.handling.works() || options.silence > 0 || has_quota;
@@ -62,9 +62,12 @@ impl Reading {
     }
 
     /// Returns when the reader last got a new record.
-    fn add_reads(&mut self, history: &History, name: &str, topic: &str) -> Time {
+    fn add_reads(&mut self, scenario: &Scenario, history: &History, name: &str, topic: &str) -> Time {
         let mut is_own = Vec::new();
+        // The run writes records of its own to see that the cluster has recovered. Reading those is no work.
+        let mut is_of_scenario = Vec::new();
         for load in &history.loads {
+            is_of_scenario.push(scenario.loads.iter().any(|known| known.name.value == load.name));
             let reader = load.group.as_ref().map_or(&load.name, |group| &group.name);
             is_own.push(!load.produces && reader == name && load.topic == topic);
         }
@@ -72,7 +75,12 @@ impl Reading {
         let mut last = Time::ZERO;
         for read in history.reads.iter().filter(|read| is_own.get(usize::from(read.load)) == Some(&true)) {
             // A record that no load has sent is a program's.
-            if history.index_of(read.value).is_none_or(|send| !std::mem::replace(&mut is_read[send], true)) {
+            let is_work = match history.index_of(read.value) {
+                Some(send) if !is_of_scenario[usize::from(history.sends[send].load)] => false,
+                Some(send) => !std::mem::replace(&mut is_read[send], true),
+                None => true,
+            };
+            if is_work {
                 self.read += 1;
                 last = Time(read.at_ns);
             }
