@@ -209,8 +209,10 @@ impl Driver<'_> {
         let state = Arc::default();
         let done = Arc::clone(&state);
         let recorder = self.recorder.clone();
+        let is_gone = requests.is_empty();
         env.spawn_detached("administrator", async move {
             let ended = match carry_out(&admin, &topic, requests, &recorder).await {
+                Ok(()) if is_gone => JobState::Refused(JobRefusal::NoTopic),
                 Ok(()) => JobState::Done,
                 Err(error) => JobState::Refused(JobRefusal::ByCluster(error)),
             };

@@ -50,6 +50,15 @@ fn a_stop_of_a_host_that_is_down_has_no_effect() {
 }
 
 #[test]
+fn a_deletion_of_a_topic_that_is_gone_has_no_effect() {
+    let faults = r#"timeline.faults = [
+  { at = "first", delete_topic = "empty" },
+  { at = "first + 1s", delete_topic = "empty", label = "again" },
+]"#;
+    assert_eq!(missing(&[WRITER, faults]), "the fault again was refused: there is no such topic now");
+}
+
+#[test]
 fn a_reader_without_input_is_no_pass() {
     let readers = r#"load.idle = { consume = "empty" }
 load.busy = { consume = "orders" }"#;
