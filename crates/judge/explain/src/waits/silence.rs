@@ -7,8 +7,9 @@ use audit::event::Stamped;
 use history::hosts::host_of;
 use protocol::run_time::Time;
 use protocol::{ApiKey, NodeId};
+use report::measure::FaultSpan;
 use runtime::Observation;
-use runtime::observation::{QuorumRole, ReplicaRole};
+use runtime::observation::{ProcessEnd, QuorumRole, ReplicaRole};
 use scenario::node::CONTROLLER_PORT;
 use world::HostId;
 use world::causes::{EndedTimer, Occurrence, Way};
@@ -30,6 +31,16 @@ pub fn role_before<'a>(past: &Past<'a>, ended: &EndedTimer) -> Option<&'a Stampe
         };
         is_role && event.host == name
     })
+}
+
+/// The fault that had been stopping a broker, if its last sign of life was that of a process that ends by itself.
+pub fn stop_before<'a>(past: &Past<'a>, ended: &EndedTimer) -> Option<&'a FaultSpan> {
+    let name = host_of(NodeId(ended.node?));
+    let mut events = past.milestones(ended.began, ended.began + TAKING_ON).iter().filter(|it| *it.host == *name);
+    if events.any(|it| matches!(it.what, Observation::ProcessEnded { how: ProcessEnd::Exited, .. })) {
+        return past.fault_on(past.host(&name)?, ended.began);
+    }
+    None
 }
 
 /// The last instant of a time at which the controller before the `election` of `host` was heard by it; the

@@ -373,6 +373,9 @@ impl<'a> Walk<'a> {
             self.give(period.began, |past| timer_reason::of(past, period, &[], None));
         }
         self.give(ended.began, |_| reason.clone());
+        if let Some(span) = silence::stop_before(self.past, ended) {
+            return self.give(Time(span.start_ns), |past| past.fault_called(&span.label));
+        }
         let Some(role) = silence::role_before(self.past, ended) else { return };
         self.give(Time(role.at_ns), |_| reason.clone());
         let (Some(node), Observation::QuorumState { .. }) = (ended.node, &role.what) else {
