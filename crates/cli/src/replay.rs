@@ -91,7 +91,7 @@ pub fn replay(arguments: &ReplayArguments, terminal: &mut Terminal) -> io::Resul
         return Ok(terminal.refuse(&format!("--trace: {why}; `{NET}` adds their messages, `{LOG}` their log")));
     }
     let mut played = if is_asked {
-        subject.transcribe(Detail { most: MOST, until_ns: time.end().0, causes: 0 })?
+        subject.transcribe(Detail { most: MOST, until_ns: time.end().0 })?
     } else {
         subject.play(USUAL)?
     };

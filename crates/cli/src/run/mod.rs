@@ -187,7 +187,9 @@ fn play(
         };
         let mut extras = Extras::default();
         if !arguments.no_report {
-            extras.detail = for_report(&scenario.derive(seed));
+            let kept = for_report(&scenario.derive(seed));
+            extras.detail = kept.detail;
+            extras.causes = kept.causes;
         }
         extras.keeps_history = arguments.history.is_some();
         Played::run(scenario, options, extras, &mut progress)

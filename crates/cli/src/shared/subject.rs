@@ -7,7 +7,7 @@ use clap::Args;
 use computer::folder;
 use computer::program::build;
 use explain::journal::{Journal, run_name};
-use explain::played::Played;
+use explain::played::{Kept, Played};
 use report::{command_options, shell_word};
 use scenario::{Rejection, Scenario};
 use search::token::{PREFIX, Token, build_name, digest};
@@ -206,8 +206,8 @@ impl Subject {
     }
 
     /// Makes the run in this process.
-    pub fn play(&self, detail: Detail) -> io::Result<Played> {
-        Played::again(&self.plan, self.options(), self.journal().as_ref(), detail, false).map_err(io::Error::other)
+    pub fn play(&self, kept: impl Into<Kept>) -> io::Result<Played> {
+        Played::again(&self.plan, self.options(), self.journal().as_ref(), kept, false).map_err(io::Error::other)
     }
 
     /// The same, with a transcript.

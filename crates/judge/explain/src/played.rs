@@ -7,23 +7,36 @@ use program_host::Outside;
 use protocol::run_time::MILLISECOND;
 use report::RunResult;
 use scenario::Scenario;
-use sim::{Detail, Evidence, Extras, Options, Trace};
+use sim::{Detail, Evidence, Extras, Options, Trace, WaitEvidence};
 use transcript::{Recorder, Transcript};
 
 use crate::journal::{Journal, UnusableJournal};
 
 /// What a run with a report keeps of its traffic. That is all of most runs, and some megabytes.
-pub const USUAL: Detail = Detail { most: 1 << 16, until_ns: u64::MAX, causes: 0 };
+pub const USUAL: Detail = Detail { most: 1 << 16, until_ns: u64::MAX };
 /// The same with the causes from which waits are named: at most 50 MB more.
-pub const WITH_CAUSES: Detail = Detail { causes: 1 << 20, ..USUAL };
+pub const WITH_CAUSES: Kept = Kept { detail: USUAL, causes: 1 << 20 };
 /// What a run with a transcript keeps.
 pub const WHOLE: Detail = Detail { most: 1 << 18, ..USUAL };
 /// The time before and after an instant that is shown with it, in ns.
 pub const AROUND: u64 = 250 * MILLISECOND;
 
+/// What a run keeps of its traffic, and of how many events it keeps the causes.
+#[derive(Clone, Copy, Debug)]
+pub struct Kept {
+    pub detail: Detail,
+    pub causes: usize,
+}
+
+impl From<Detail> for Kept {
+    fn from(detail: Detail) -> Self {
+        Self { detail, causes: 0 }
+    }
+}
+
 /// What a run of this plan keeps for its report. One without faults is there for its figures, and keeps no causes.
-pub fn for_report(plan: &Scenario) -> Detail {
-    if plan.faults.is_empty() { USUAL } else { WITH_CAUSES }
+pub fn for_report(plan: &Scenario) -> Kept {
+    if plan.faults.is_empty() { USUAL.into() } else { WITH_CAUSES }
 }
 
 /// Why a run has no result.
@@ -43,6 +56,7 @@ pub struct Played {
     pub result: RunResult,
     pub trace: Trace,
     pub evidence: Evidence,
+    pub waits: WaitEvidence,
     /// What the black-box checks have read, if it was asked for.
     pub history: Option<history::Run<'static>>,
     /// What its messages, records and log lines said. It is empty until [`Self::transcribe`] makes it.
@@ -62,7 +76,7 @@ impl Played {
         progress: &mut dyn FnMut(u64),
     ) -> Result<Self, PlayError> {
         let detail = extras.detail;
-        let sim::Finished { plan, result, trace, evidence, history, .. } =
+        let sim::Finished { plan, result, trace, evidence, waits, history, .. } =
             sim::run(scenario, &options, extras, progress).map_err(|why| PlayError::DidNotEnd {
                 scenario: scenario.name.clone(),
                 seed: options.seed,
@@ -73,6 +87,7 @@ impl Played {
             result,
             trace,
             evidence,
+            waits,
             history,
             transcript: Transcript::default(),
             journal: None,
@@ -90,6 +105,7 @@ impl Played {
             result,
             trace: Trace::default(),
             evidence,
+            waits: WaitEvidence::default(),
             history: None,
             transcript: Transcript::default(),
             journal: None,
@@ -103,13 +119,15 @@ impl Played {
         plan: &Scenario,
         options: Options,
         journal: Option<&Journal>,
-        detail: Detail,
+        kept: impl Into<Kept>,
         transcribes: bool,
     ) -> Result<Self, PlayError> {
+        let Kept { detail, causes } = kept.into();
         let recorder = transcribes.then(|| Recorder::new(detail.most, detail.until_ns));
         let mut replay = journal.map(Journal::replay).transpose()?;
         let mut extras = Extras::default();
         extras.detail = detail;
+        extras.causes = causes;
         extras.transcript = recorder.as_ref();
         extras.outside = replay.as_mut().map(|replay| replay as &mut dyn Outside);
         let played = Self::run(plan, options, extras, &mut |_| {})?;
@@ -117,9 +135,9 @@ impl Played {
     }
 
     /// The same run once more, unless it takes another course.
-    fn once_more(&self, detail: Detail, transcribes: bool) -> Option<Self> {
+    fn once_more(&self, kept: Kept, transcribes: bool) -> Option<Self> {
         let options = Options { trace: None, record: None, ..self.options.clone() };
-        let again = Self::again(&self.plan, options, self.journal.as_ref(), detail, transcribes).ok()?;
+        let again = Self::again(&self.plan, options, self.journal.as_ref(), kept, transcribes).ok()?;
         if again.result.trace_hash == self.result.trace_hash { Some(again) } else { None }
     }
 
@@ -130,7 +148,7 @@ impl Played {
         if self.detail == detail {
             return;
         }
-        if let Some(again) = self.once_more(detail, true) {
+        if let Some(again) = self.once_more(detail.into(), true) {
             self.evidence = again.evidence;
             self.transcript = again.transcript;
             self.detail = detail;
@@ -164,14 +182,15 @@ impl Played {
         if self.has(&time) {
             return;
         }
-        self.keep(Detail { most, until_ns: time.end, causes: 0 });
+        self.keep(Detail { most, until_ns: time.end }.into());
     }
 
     /// Runs it once more for this evidence.
-    pub(crate) fn keep(&mut self, detail: Detail) {
-        if let Some(again) = self.once_more(detail, false) {
+    pub(crate) fn keep(&mut self, kept: Kept) {
+        if let Some(again) = self.once_more(kept, false) {
             self.evidence = again.evidence;
-            self.detail = detail;
+            self.waits = again.waits;
+            self.detail = kept.detail;
         }
     }
 

@@ -81,7 +81,7 @@ pub fn steps(played: &Played, send: &Send, read: Option<&Read>, end_ns: u64) -> 
     steps.retain(|(at, _)| (Time(send.intended_ns)..=end).contains(at));
     steps.sort_by_key(|(at, _)| *at);
     steps.dedup();
-    let is_stopped = played.evidence.work_stopped_ns.is_some_and(|stopped_ns| stopped_ns <= end_ns);
+    let is_stopped = played.waits.work_stopped_ns.is_some_and(|stopped_ns| stopped_ns <= end_ns);
     let last = match (reader, send.outcome) {
         (Some(_), _) if is_stopped => "the run ends the consumers' work".to_owned(),
         (None, SendOutcome::Ok(_)) if send.done_ns < end_ns => "its transaction is committed".to_owned(),

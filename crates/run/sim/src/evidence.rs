@@ -10,13 +10,12 @@ use transcript::{Moment, Recorder};
 use world::causes::Causes;
 use world::{SentFrame, World};
 
-/// How much of its traffic a run keeps: the last `most` events and the last `most` messages up to `until_ns`, and
-/// the last `causes` causes. The default keeps none.
+/// How much of its traffic a run keeps: the last `most` events and the last `most` messages up to `until_ns`. The
+/// default keeps none.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Detail {
     pub most: usize,
     pub until_ns: u64,
-    pub causes: usize,
 }
 
 /// What happened in a run. All lists are in order of time.
@@ -24,17 +23,23 @@ pub struct Detail {
 pub struct Evidence {
     /// The rare events of the whole run ([`audit::event::is_milestone`]).
     pub milestones: Vec<Stamped>,
-    /// Each time in the whole run that the quorum fenced or unfenced a broker. These are among the other events, too.
-    pub fencings: Vec<Stamped>,
     /// The other events, as far as [`Detail`] asked for them.
     pub traffic: Vec<Stamped>,
     /// Requests and responses, as far as [`Detail`] asked for them.
     pub messages: Vec<SentFrame>,
-    /// What set each event of the world going, as far as [`Detail`] asked for it.
-    pub causes: Causes,
     /// The name and the node id of each host, by the number that it has in `messages`.
     pub hosts: BTreeMap<u32, (Arc<str>, protocol::NodeId)>,
     pub history: History,
+}
+
+/// What is needed beside the [`Evidence`] to say what a figure waited for.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct WaitEvidence {
+    /// What set each event of the world going, as far as the run was asked to keep that.
+    pub causes: Causes,
+    /// Each time in the whole run that the quorum fenced or unfenced a broker.
+    pub fencings: Vec<Stamped>,
     /// When the run ended the consumers' work on records. A read from then on is not one that they have reached.
     pub work_stopped_ns: Option<u64>,
 }

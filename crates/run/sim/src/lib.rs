@@ -44,7 +44,7 @@ use world::{Pace, World};
 
 use control::queue::CommandQueue;
 
-pub use evidence::{Detail, Evidence};
+pub use evidence::{Detail, Evidence, WaitEvidence};
 pub use outcome::{Finished, Options, Recorded, Trace};
 pub use scenario::node::{CONTROLLER_PORT, PORT, node_properties};
 pub use start::{UnknownHost, check_trace};
@@ -69,6 +69,8 @@ pub enum RunError {
 #[non_exhaustive]
 pub struct Extras<'a> {
     pub detail: Detail,
+    /// Of how many events the causes are kept: the last ones up to the time of `detail`.
+    pub causes: usize,
     /// Whether to keep a copy of the history.
     pub keeps_history: bool,
     /// Gets what messages, records and log lines say.
@@ -89,7 +91,7 @@ pub fn run(
     extras: Extras<'_>,
     progress: &mut dyn FnMut(u64),
 ) -> Result<Finished, RunError> {
-    let Extras { detail, keeps_history, transcript, mut outside, function, judges_loads } = extras;
+    let Extras { detail, causes, keeps_history, transcript, mut outside, function, judges_loads } = extras;
     if outside.is_none() && !scenario.programs.is_empty() {
         return Err(RunError::NoPrograms);
     }
@@ -112,7 +114,7 @@ pub fn run(
             if let Some(date_ms) = date_ms {
                 world.set_date(date_ms - start::FORM_MAX.as_secs().cast_signed() * 1_000);
             }
-            let retain = stages::Retain { detail, history: keeps_history, transcript };
+            let retain = stages::Retain { detail, causes, history: keeps_history, transcript };
             let participants = stages::Participants { bridge, commands, function, judges_loads };
             stages::carry_out(world, scenario, options, retain, participants, progress)
         })

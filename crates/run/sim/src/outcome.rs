@@ -8,7 +8,7 @@ use scenario::Scenario;
 use serde::{Deserialize, Serialize};
 use world::{TraceHash, World};
 
-use crate::evidence::Evidence;
+use crate::evidence::{Evidence, WaitEvidence};
 use crate::watch::TraceOf;
 
 /// How a scenario is run.
@@ -36,6 +36,7 @@ pub struct Finished {
     pub result: RunResult,
     pub trace: Trace,
     pub evidence: Evidence,
+    pub waits: WaitEvidence,
     /// What the black-box checks have read, if it was asked for.
     pub history: Option<history::Run<'static>>,
 }

@@ -338,7 +338,7 @@ impl<'a> Conditions<'a> {
         }
         // A controller that restarts reports the past again.
         let mut last_record = Offset::NONE;
-        for event in &self.past.played.evidence.fencings {
+        for event in &self.past.played.waits.fencings {
             if let Observation::BrokerCommitted { broker, fenced, offset, .. } = event.what
                 && offset > last_record
             {

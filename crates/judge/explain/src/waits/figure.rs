@@ -193,7 +193,7 @@ fn record(played: &Played, choice: &Choice) -> Option<Figure> {
         };
         if is_meant && slowest.as_ref().is_none_or(|other| time.end - time.start >= other.time.end - other.time.start) {
             let has_ended = match read {
-                Some(read) => played.evidence.work_stopped_ns.is_none_or(|stopped_ns| read.at_ns < stopped_ns),
+                Some(read) => played.waits.work_stopped_ns.is_none_or(|stopped_ns| read.at_ns < stopped_ns),
                 None => !matches!(send.outcome, SendOutcome::Unresolved),
             };
             slowest =

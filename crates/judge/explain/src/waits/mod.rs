@@ -25,7 +25,7 @@ mod walk;
 
 use sim::Detail;
 
-use crate::played::Played;
+use crate::played::{Kept, Played};
 pub use account::{Account, Share, Wait};
 pub use figure::{Choice, Figure, Slowest, Topic};
 use past::Past;
@@ -37,8 +37,9 @@ const CAUSES_MOST: usize = 1 << 23;
 
 /// The waits of a figure. If the run has not kept its causes, it is run once more.
 pub fn account(played: &mut Played, figure: &Figure) -> Account {
-    if !past::is_kept(&played.evidence, &figure.time) {
-        played.keep(Detail { most: 1 << 20, until_ns: figure.time.end.0 + 1, causes: CAUSES_MOST });
+    if !past::is_kept(&played.waits.causes, &figure.time) {
+        let detail = Detail { most: 1 << 20, until_ns: figure.time.end.0 + 1 };
+        played.keep(Kept { detail, causes: CAUSES_MOST });
     }
     walk::account(&Past::of(played), figure)
 }

@@ -15,7 +15,6 @@ use report::measure::FaultSpan;
 use runtime::Observation;
 use runtime::cause::Cause;
 use runtime::observation::ProcessEnd;
-use sim::Evidence;
 use world::causes::{CausedEvent, Causes, CoreTime, EndedTimer, FaultEffect, Harm, Occurrence, Way};
 use world::{FaultId, HostId};
 
@@ -27,9 +26,9 @@ pub const ROUNDING: Duration = Duration::from_micros(1);
 /// A segment that a fault loses when it leaves is missed when it should have arrived, within this time.
 const LOSS_IS_NOTICED: Duration = Duration::from_secs(1);
 
-/// Whether the evidence has the causes of all of this time.
-pub fn is_kept(evidence: &Evidence, time: &Range<Time>) -> bool {
-    match evidence.causes.events.as_slice() {
+/// Whether these are the causes of all of this time.
+pub fn is_kept(causes: &Causes, time: &Range<Time>) -> bool {
+    match causes.events.as_slice() {
         [first, .., last] => first.at <= time.start && time.end <= last.at,
         _ => false,
     }
@@ -46,7 +45,7 @@ pub struct Past<'a> {
 
 impl<'a> Past<'a> {
     pub fn of(played: &'a Played) -> Self {
-        let causes = &played.evidence.causes;
+        let causes = &played.waits.causes;
         let mut timers: Vec<&EndedTimer> = causes.timers.iter().collect();
         timers.sort_by_key(|ended| (ended.event, ended.timer.kind, std::cmp::Reverse(ended.began)));
         let mut core_times: BTreeMap<HostId, Vec<&CoreTime>> = BTreeMap::new();

@@ -35,7 +35,7 @@ pub fn name_in_result(played: &mut Played) {
 }
 
 fn lines(played: &Played) -> Vec<Named> {
-    if played.result.outages.is_empty() || played.evidence.causes.events.is_empty() {
+    if played.result.outages.is_empty() || played.waits.causes.events.is_empty() {
         return Vec::new();
     }
     let past = Past::of(played);
@@ -50,7 +50,7 @@ fn lines(played: &Played) -> Vec<Named> {
         };
         let Some((partition, gap)) = gaps.iter().rfind(is_longest) else { continue };
         let figure = Figure::of_outage(played, partition, *gap);
-        if !is_kept(&played.evidence, &figure.time) {
+        if !is_kept(&played.waits.causes, &figure.time) {
             continue;
         }
         let account = walk::account(&past, &figure);

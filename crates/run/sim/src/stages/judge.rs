@@ -15,7 +15,7 @@ use report::{ReachRow, check_rows};
 use runtime::lock;
 use scenario::timers;
 
-use crate::evidence::Evidence;
+use crate::evidence::{Evidence, WaitEvidence};
 use crate::outcome::{Recorded, Trace};
 use crate::stages::end::SimulatedEnd;
 use crate::stages::play::LoadsEnd;
@@ -97,6 +97,7 @@ impl Stage<'_> {
         Unmeasured {
             observed: self.observed(loads_end),
             evidence: self.evidence(),
+            waits: self.wait_evidence(),
             trace: self.trace(),
             pending: self.recorder.pending(),
             aborted_on_purpose: self.recorder.aborted_on_purpose(),
@@ -208,17 +209,19 @@ impl Stage<'_> {
         }
     }
 
+    fn wait_evidence(&self) -> WaitEvidence {
+        let fencings = take(&mut lock(&self.watch).fencings);
+        WaitEvidence { causes: self.world.take_causes(), fencings, work_stopped_ns: self.recorder.work_stopped_ns() }
+    }
+
     /// Without the history.
     fn evidence(&self) -> Evidence {
         let mut watch = lock(&self.watch);
         Evidence {
             milestones: take(&mut watch.milestones),
-            fencings: take(&mut watch.fencings),
             traffic: watch.traffic.take(),
             messages: self.world.take_frames(),
-            causes: self.world.take_causes(),
             hosts: watch.hosts.clone(),
-            work_stopped_ns: self.recorder.work_stopped_ns(),
             ..Evidence::default()
         }
     }

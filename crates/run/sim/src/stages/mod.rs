@@ -25,6 +25,7 @@ use verdict::Unmeasured;
 /// What a run keeps beyond its result.
 pub(super) struct Retain<'a> {
     pub detail: Detail,
+    pub causes: usize,
     pub history: bool,
     pub transcript: Option<&'a transcript::Recorder>,
 }
@@ -54,9 +55,9 @@ pub(super) async fn carry_out(
         stage.result.is_served = commands.verdict.is_some() && commands.bridge.is_some();
         stage.driver.take_commands(commands);
     }
-    let Detail { most, until_ns, causes } = retain.detail;
-    if causes > 0 {
-        world.record_causes(causes, world::Time(until_ns));
+    let Detail { most, until_ns } = retain.detail;
+    if retain.causes > 0 {
+        world.record_causes(retain.causes, world::Time(until_ns));
     }
     lock(&stage.watch).programs.traffic = traffic;
     world.record_frames(Tape::new(most, until_ns));

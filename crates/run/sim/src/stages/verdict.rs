@@ -10,7 +10,7 @@ use report::measure::{Gauge, Logs};
 use report::objective::ProgramRecovery;
 use scenario::Plan;
 
-use crate::evidence::Evidence;
+use crate::evidence::{Evidence, WaitEvidence};
 use crate::outcome::{Finished, Trace};
 
 /// A run whose checks are judged, with what its figures are made of.
@@ -30,6 +30,7 @@ pub(crate) struct Unmeasured {
     pub(super) recoveries: Vec<ProgramRecovery>,
     /// Without the history, which is in `end`.
     pub(super) evidence: Evidence,
+    pub(super) waits: WaitEvidence,
     pub(super) trace: Trace,
     /// What the black-box checks have read, if it was asked for.
     pub(super) history: Option<Run<'static>>,
@@ -88,6 +89,6 @@ impl Unmeasured {
         course.conclude(&mut result, records, played.inconclusive_reasons);
         result.measured.unserved.extend(observed.without_coordinator);
         let evidence = Evidence { history: end.history, ..evidence };
-        Finished { plan: plan.scenario, result, trace: self.trace, evidence, history: self.history }
+        Finished { plan: plan.scenario, result, trace: self.trace, evidence, waits: self.waits, history: self.history }
     }
 }
