@@ -6,6 +6,7 @@
 
 #![doc(hidden)]
 
+mod borders;
 mod by_partition;
 mod checker;
 mod clocks;
@@ -41,6 +42,7 @@ use check::{Finding, Judgement};
 use history::{LogFacts, Run, Setup};
 use protocol::NodeId;
 
+pub use borders::{Border, borders};
 pub use checker::{Checker, Hindered};
 pub use crashes::Crashes;
 pub use program_records::ProgramRecords;

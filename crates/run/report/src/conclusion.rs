@@ -101,6 +101,7 @@ pub fn blank(scenario: &Scenario, path: &str, sets: &[String], seed: u64, build:
         core: None,
         stuck: Vec::new(),
         losses: Vec::new(),
+        borders: None,
         sometimes: Vec::new(),
         conditions: Conditions::of(scenario),
         outages: Vec::new(),

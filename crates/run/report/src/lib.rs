@@ -7,6 +7,7 @@
 #![doc(hidden)]
 
 pub mod acks;
+mod borders;
 mod bound;
 mod circumstances;
 mod command;
@@ -47,6 +48,7 @@ pub mod users;
 mod whose;
 mod work;
 
+pub use borders::BorderRow;
 pub use circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
 pub use command::{command_options, command_places, options_mark, shell_word};
 pub use csv::{as_text, csv_line};

@@ -5,6 +5,7 @@ use scenario::released::Scenario;
 use scenario::timers::Bound;
 use serde::{Serialize, Serializer};
 
+use crate::borders::BorderRow;
 use crate::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
 use crate::excuse::Excuse;
 use crate::idle::IdleRow;
@@ -96,6 +97,7 @@ struct Unreleased {
     users: Vec<UserRow>,
     exchanges: Option<Exchanges>,
     themes: Vec<String>,
+    borders: Option<Vec<BorderRow>>,
     is_plant_unreached: bool,
     idle: Vec<IdleRow>,
     lacks_only_work: bool,
@@ -194,6 +196,7 @@ impl RunResult {
             users: unreleased.users,
             exchanges: unreleased.exchanges,
             themes: unreleased.themes,
+            borders: unreleased.borders,
             is_plant_unreached: unreleased.is_plant_unreached,
             idle: unreleased.idle,
             lacks_only_work: unreleased.lacks_only_work,
@@ -217,6 +220,7 @@ impl From<result::RunResult> for RunResult {
             users: result.users,
             exchanges: result.exchanges,
             themes: result.themes,
+            borders: result.borders,
             is_plant_unreached: result.is_plant_unreached,
             idle: result.idle,
             lacks_only_work: result.lacks_only_work,

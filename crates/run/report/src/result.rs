@@ -6,6 +6,7 @@ use history::{Loss, Stuck};
 use scenario::timers::Bound;
 use serde::{Deserialize, Serialize};
 
+use crate::borders::BorderRow;
 use crate::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
 use crate::command::{command_options, shell_word};
 use crate::excuse::Excuse;
@@ -362,6 +363,8 @@ pub struct RunResult {
     pub stuck: Vec<StuckRow>,
     /// Records that were lost in power failures.
     pub losses: Vec<LossRow>,
+    /// Where partitions lost committed records, as the run allows; `None` if that was not observed.
+    pub borders: Option<Vec<BorderRow>>,
     /// Every probe, with the number of times that it was reached.
     pub sometimes: Vec<(String, u64)>,
     /// Timeouts and hardware.

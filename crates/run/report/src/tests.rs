@@ -131,6 +131,7 @@ pub(crate) fn result() -> RunResult {
         core: None,
         stuck: Vec::new(),
         losses: Vec::new(),
+        borders: None,
         sometimes: vec![("isr_shrunk".into(), 2)],
         conditions: Conditions {
             timers: Some("fast".into()),

@@ -3,6 +3,7 @@
 use scenario::timers::Bound;
 use serde::{Deserialize, Serialize, Serializer};
 
+use crate::borders::BorderRow;
 use crate::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
 use crate::measure::Window;
 use crate::real_target::RealTarget;
@@ -59,6 +60,9 @@ pub struct StoredResult {
     /// `None` if the build that ran did not record them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub responses: Option<Responses>,
+    /// `None` if the build or the target did not observe them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub borders: Option<Vec<BorderRow>>,
 }
 
 impl StoredResult {
@@ -109,6 +113,7 @@ impl From<&RunResult> for StoredResult {
             acks: Some(result.acks.clone()),
             usage: Some(StoredUsage::from(result)),
             responses: result.exchanges.as_ref().map(Responses::of),
+            borders: result.borders.clone(),
         }
     }
 }

@@ -29,6 +29,7 @@ fn with_optional_keys() -> RunResult {
     result.delivery.readers = vec![ReaderRow::default()];
     result.excused = vec![Excuse::new("acked-durable", 24, "of an election")];
     result.themes = vec!["disks".to_owned()];
+    result.borders = Some(vec![crate::BorderRow::default()]);
     result.is_plant_unreached = true;
     result.programs = vec![ProgramRow::default()];
     result.real = Some(RealTarget { notes: vec![("generator".to_owned(), "on".to_owned())], ..RealTarget::default() });
@@ -67,6 +68,7 @@ fn what_an_earlier_release_did_not_write_is_absent() {
 
     let second = read(SECOND).unwrap();
     assert_eq!(second.measured.lost, Some(0));
+    assert_eq!(second.borders, None);
     assert!(second.measured.phases[0].latency.known_p95_us().is_some());
     assert_eq!(second.measured.ramps.unwrap()[0].steps[0].due, None);
     assert_eq!(second.usage.unwrap().delivery, None);

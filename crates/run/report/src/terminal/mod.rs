@@ -110,6 +110,7 @@ fn write(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -
     judged::core(&mut out, result, style);
     judged::stuck(&mut out, result, style);
     notes::losses(&mut out, result);
+    notes::borders(&mut out, result, style);
     notes::unread(&mut out, result);
     circumstances::acks(&mut out, result);
     judged::bound(&mut out, result, style);

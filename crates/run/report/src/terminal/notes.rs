@@ -47,6 +47,21 @@ pub(super) fn unread(out: &mut String, result: &RunResult) {
     }
 }
 
+/// How many borders are shown without `-v`.
+const BORDERS_SHOWN: usize = 3;
+
+/// The first borders, and how many follow.
+pub(super) fn borders(out: &mut String, result: &RunResult, style: Style) {
+    let all = result.borders.as_deref().unwrap_or_default();
+    let shown = if style.verbose { all.len() } else { all.len().min(BORDERS_SHOWN) };
+    for border in &all[..shown] {
+        say(out, "  border   ", &border.to_string());
+    }
+    if shown < all.len() {
+        say(out, "  border   ", &format!("and {} more; -v shows all", all.len() - shown));
+    }
+}
+
 /// The acknowledged records that are gone, and then the copies that replicas lost.
 pub(super) fn losses(out: &mut String, result: &RunResult) {
     if result.losses.is_empty() && result.measured.lost == 0 {
