@@ -60,7 +60,9 @@ fn every_probe_has_a_row_and_every_row_is_counted() {
 #[test]
 fn every_planted_bug_has_a_row_and_every_row_is_planted() {
     let files = rust(&root().join("crates/run/probe/src/plants"));
-    let rows = files.keys().flat_map(|file| rows(file, "name:")).collect();
+    // A delayed bug is another one with the suffix of an event.
+    let named = files.keys().filter(|file| !file.ends_with("delayed.rs"));
+    let rows = named.flat_map(|file| rows(file, "name:")).collect();
     assert_same("probe::PLANTS", &rows, &used("planted!(", "crates/run/probe"));
 }
 

@@ -12,6 +12,22 @@ static IS_CHOSEN: AtomicBool = AtomicBool::new(false);
 /// Whether the code has asked for the chosen bug.
 static IS_REACHED: AtomicBool = AtomicBool::new(false);
 
+static CONFINEMENT: RwLock<Option<Confinement>> = RwLock::new(None);
+
+/// What the chosen name stands for, if that is a bug which acts only in some places.
+#[derive(Clone, Copy, Debug)]
+pub struct Confinement {
+    /// The name by which the code asks for the bug.
+    pub bug: &'static str,
+    /// Whether it acts now. The argument is the item that the code has named, if any.
+    pub acts: fn(Option<&str>) -> bool,
+}
+
+/// Confines the chosen bug, until the next one is chosen.
+pub fn confine(confinement: Confinement) {
+    *CONFINEMENT.write().unwrap_or_else(PoisonError::into_inner) = Some(confinement);
+}
+
 /// Chooses the planted bug of this process. `probe::choose_plant` checks the name and the build first.
 ///
 /// # Panics
@@ -21,6 +37,7 @@ pub fn plant(name: &'static str) {
         panic!("cannot plant `{name}`: the feature `planted` is off");
     }
     *CHOSEN.write().unwrap_or_else(PoisonError::into_inner) = Some(name);
+    *CONFINEMENT.write().unwrap_or_else(PoisonError::into_inner) = None;
     IS_CHOSEN.store(true, Relaxed);
 }
 
@@ -34,12 +51,23 @@ pub fn chosen() -> Option<&'static str> {
 #[inline]
 #[must_use]
 pub fn is_planted(name: &'static str) -> bool {
-    CAN_PLANT && IS_CHOSEN.load(Relaxed) && is_chosen(name)
+    CAN_PLANT && IS_CHOSEN.load(Relaxed) && is_chosen(name, None)
+}
+
+/// The same for one item, such as a topic, to which the bug may be confined.
+#[inline]
+#[must_use]
+pub fn is_planted_for(name: &'static str, item: &str) -> bool {
+    CAN_PLANT && IS_CHOSEN.load(Relaxed) && is_chosen(name, Some(item))
 }
 
 #[cold]
-fn is_chosen(name: &str) -> bool {
-    let is_chosen = chosen() == Some(name);
+fn is_chosen(name: &str, item: Option<&str>) -> bool {
+    let confinement = *CONFINEMENT.read().unwrap_or_else(PoisonError::into_inner);
+    let is_chosen = match confinement {
+        Some(Confinement { bug, acts }) => bug == name && acts(item),
+        None => chosen() == Some(name),
+    };
     IS_REACHED.fetch_or(is_chosen, Relaxed);
     is_chosen
 }
@@ -51,11 +79,14 @@ pub fn is_unreached() -> bool {
 }
 
 /// `true` if the bug of this name is planted in this run: `if planted!(trunc_to_hw) { wrong } else { right }`. The name
-/// needs a row in `probe::PLANTS`.
+/// needs a row in `probe::PLANTS`. A second argument names the item that the code is working on.
 #[macro_export]
 macro_rules! planted {
     ($name:ident) => {
         $crate::plants::is_planted(stringify!($name))
+    };
+    ($name:ident, $item:expr) => {
+        $crate::plants::is_planted_for(stringify!($name), $item)
     };
 }
 
@@ -71,5 +102,9 @@ mod tests {
         assert!(!planted!(second) && is_unreached());
         assert_eq!((planted!(first), planted!(second), chosen()), (true, false, Some("first")));
         assert!(!is_unreached());
+        confine(Confinement { bug: "second", acts: |item| item == Some("orders") });
+        assert!(planted!(second, "orders") && !planted!(second, "audit") && !planted!(second) && !planted!(first));
+        plant("first");
+        assert!(planted!(first, "audit"));
     }
 }

@@ -261,6 +261,11 @@ thread_local! {
     pub(crate) static LAST_BACKTRACE: RefCell<Option<Backtrace>> = const { RefCell::new(None) };
 }
 
+/// The host whose task this thread is running now.
+pub fn running_host() -> Option<HostId> {
+    RUNNING.get()
+}
+
 /// A panic that [`quietly`] has caught.
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]

@@ -42,7 +42,7 @@ mod trace;
 mod words;
 mod world;
 
-pub use crate::executor::{Panic, quietly};
+pub use crate::executor::{Panic, quietly, running_host};
 pub use crate::{
     clock::ClockSetting,
     disk::{

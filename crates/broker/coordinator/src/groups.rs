@@ -62,6 +62,9 @@ impl Coordinator {
 
     /// A classic group, which administrators see until its upgrade is committed.
     fn visible_classic(&self, name: &Str) -> Option<&Group> {
+        if instrument::planted!(upgrading_group_unlisted) {
+            return self.classic.get(name);
+        }
         self.classic.get(name).or_else(|| self.consumer.before_upgrade(&self.core, name))
     }
 
@@ -86,7 +89,7 @@ impl Coordinator {
         let offsets = self.core.state.offsets.range(OffsetKey::first(group.clone())..);
         let mut own = offsets.map(|(key, _)| key).take_while(|key| key.group == *group);
         own.any(|key| self.core.state.offsets.get_committed(key).is_some())
-            || self.core.state.classic.get_committed(group).is_some()
+            || self.core.state.classic.get_committed(group).is_some() && !instrument::planted!(upgrading_group_unlisted)
     }
 
     /// DescribeGroups for one group, which must be a classic one.

@@ -124,7 +124,7 @@ impl State {
             self.undecided.remove(at, (producer, key.clone()));
             self.undecided_partitions.remove(at, (key.clone(), producer));
             let is_newest = self.offsets.get(&key).is_none_or(|present| offset.record > present.record);
-            let committed = committed || instrument::planted!(aborted_offsets_kept);
+            let committed = committed || instrument::planted!(aborted_offsets_kept, &key.topic);
             let is_dropped = instrument::planted!(memberless_offsets_dropped)
                 && !self.classic.contains_key(&key.group)
                 && !self.is_consumer(&key.group);

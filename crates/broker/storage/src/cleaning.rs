@@ -305,7 +305,10 @@ impl Cleaning {
             }
             // Nor does one cover the epoch. A batch that seems to begin an epoch would stay for ever, and recovery
             // would refuse those behind it. Older formats have no epochs, and the log knows none below its start.
-            if epoch != LeaderEpoch::NONE && self.plan.epochs.epoch_of(base).is_some() {
+            if epoch != LeaderEpoch::NONE
+                && self.plan.epochs.epoch_of(base).is_some()
+                && !instrument::planted!(damaged_epoch_believed)
+            {
                 let latest = self.plan.epochs.latest_epoch();
                 if epoch > latest {
                     return Err(damaged(BadBatch::Future { epoch, latest }.to_string()));
@@ -327,7 +330,8 @@ impl Cleaning {
     async fn snapshot_needs(&mut self, batch: &AnyBatch, fate: &Fate) -> Result<bool, DiskError> {
         let AnyBatch::Now(Batch { header, .. }) = batch else { return Ok(false) };
         let is_removed = matches!(fate, Fate::Gone) || matches!(fate, Fate::Replaced(new) if new.header.count == 0);
-        if !header.is_control() || header.count == 0 || !is_removed {
+        if !header.is_control() || header.count == 0 || !is_removed || instrument::planted!(marker_of_snapshot_removed)
+        {
             return Ok(false);
         }
         let output = self.output.as_mut().expect("a segment is being written");

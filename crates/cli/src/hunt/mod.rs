@@ -100,7 +100,7 @@ fn chosen(names: &[String]) -> Result<Vec<&'static Plant>, UnknownPlant> {
     }
     let mut plants = Vec::new();
     for name in names {
-        let Some(plant) = PLANTS.iter().find(|plant| plant.name == name) else {
+        let Some(plant) = probe::find_plant(name) else {
             return Err(UnknownPlant { name: name.clone() });
         };
         plants.push(plant);

@@ -13,5 +13,5 @@ pub mod probes;
 
 pub use instrument::plants::is_unreached;
 pub use instrument::{Scale, Scaled, disorder};
-pub use plants::{PLANTS, Plant, PlantError, choose_plant, chosen, is_planted, plant};
+pub use plants::{Occasion, PLANTS, Plant, PlantError, choose_plant, chosen, confine, find_plant, is_planted, plant};
 pub use probes::{PROBES, Probe, count, index_of, never_reached, reached, same, times};

@@ -1,53 +1,119 @@
-//! Plants a bug in the middle of a run, at an event that only the world can see.
+//! Follows which hosts and topics an event has met, for a planted bug that acts only on those.
 
-use probe::planted;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use history::hosts::original_of;
+use probe::Occasion;
+use protocol::NodeId;
 use protocol::topics::TRANSACTIONS_TOPIC;
 use runtime::Observation;
+use runtime::observation::QuorumRole;
+use world::HostId;
 
-/// Plants the bug that waits for this event, if there is one.
-pub fn observe(event: &Observation) {
-    let bug = match event {
-        Observation::DiskReplaced if planted!(diverging_fetch_counts_after_wipe) => "diverging_fetch_counts",
-        Observation::DiskReplaced if planted!(vote_not_persisted_after_wipe) => "vote_not_persisted",
-        Observation::DiskFault { error: false, .. } if planted!(trunc_to_hw_after_damage) => "trunc_to_hw",
-        Observation::DiskFault { error: false, .. } if planted!(idle_follower_leaves_isr_after_damage) => {
-            "idle_follower_leaves_isr"
-        }
-        Observation::DiskFault { error: false, .. } if planted!(snapshot_lacks_last_change_after_damage) => {
-            "snapshot_lacks_last_change"
-        }
-        Observation::DiskFault { error: false, .. } if planted!(load_keeps_first_group_after_damage) => {
-            "load_keeps_first_group"
-        }
-        Observation::FaultBegan { what, .. } if planted!(dirty_visible_after_twin) && what.starts_with("twin") => {
-            "dirty_visible"
-        }
-        Observation::FaultBegan { what, .. }
-            if planted!(no_prevote_after_naming) && what == "upgrade kraft.version" =>
-        {
-            "no_prevote"
-        }
-        Observation::TopicDeleted { .. } if planted!(aborted_offsets_kept_after_deletion) => "aborted_offsets_kept",
-        Observation::Truncated { partition, from, to, .. }
-            if planted!(fence_abort_no_bump_after_cut) && partition.topic == TRANSACTIONS_TOPIC && to < from =>
-        {
-            "fence_abort_no_bump"
-        }
-        _ => return,
-    };
-    plant(bug);
+/// The name and the node of each host, by its number.
+type Hosts = BTreeMap<u32, (Arc<str>, NodeId)>;
+
+thread_local! {
+    /// `None` unless the bug of the present run waits for an event.
+    static MET: RefCell<Option<Met>> = const { RefCell::new(None) };
 }
 
-/// Returns what `run` returns. The next run begins with the bug that this one began with.
-pub fn during<T>(run: impl FnOnce() -> T) -> T {
-    let chosen = probe::chosen();
-    let result = run();
-    if let Some(bug) = chosen {
-        plant(bug);
+/// What the events of one kind have met.
+struct Met {
+    occasion: Occasion,
+    hosts: BTreeSet<HostId>,
+    topics: BTreeSet<String>,
+    /// The host that has last become the quorum's leader.
+    leader: Option<HostId>,
+}
+
+impl Met {
+    fn new(occasion: Occasion) -> Self {
+        Self { occasion, hosts: BTreeSet::new(), topics: BTreeSet::new(), leader: None }
     }
+
+    fn observe(&mut self, host: Option<HostId>, what: &Observation, hosts: &Hosts) {
+        let original = || original_of(&hosts.get(&host?.0)?.0);
+        match (self.occasion, what) {
+            (Occasion::Damage, Observation::DiskFault { error: false, .. }) => self.hosts.extend(host),
+            // The disk of a twin is replaced too, by a copy.
+            (Occasion::Wipe, Observation::DiskReplaced) if original().is_none() => self.hosts.extend(host),
+            (Occasion::Twin, Observation::ProcessStarted) if original().is_some() => {
+                self.hosts.extend(host);
+                let found = hosts.iter().find(|(_, (name, _))| Some(&**name) == original());
+                self.hosts.extend(found.map(|(number, _)| HostId(*number)));
+            }
+            (Occasion::Deletion, Observation::TopicDeleted { topic, .. }) => {
+                self.topics.insert(topic.to_string());
+            }
+            (Occasion::Cut, Observation::Truncated { partition, from, to, .. })
+                if partition.topic == TRANSACTIONS_TOPIC && to < from =>
+            {
+                self.hosts.extend(host);
+            }
+            (Occasion::Naming, Observation::QuorumState { role: QuorumRole::Leader, .. }) => self.leader = host,
+            (Occasion::Naming, Observation::FaultBegan { what, .. }) if what == "upgrade kraft.version" => {
+                self.hosts.extend(self.leader);
+            }
+            _ => {}
+        }
+    }
+
+    fn includes(&self, host: Option<HostId>, item: Option<&str>) -> bool {
+        host.is_some_and(|host| self.hosts.contains(&host)) || item.is_some_and(|topic| self.topics.contains(topic))
+    }
+}
+
+/// Takes an event of the world.
+pub fn observe(event: &world::Event, hosts: &Hosts) {
+    MET.with_borrow_mut(|met| {
+        if let Some(met) = met {
+            met.observe(event.host, &event.what, hosts);
+        }
+    });
+}
+
+/// Returns what `run` returns. At its beginning no event has met anything.
+pub fn during<T>(run: impl FnOnce() -> T) -> T {
+    MET.set(probe::confine(acts).map(Met::new));
+    let result = run();
+    MET.set(None);
     result
 }
 
-fn plant(bug: &str) {
-    probe::choose_plant(bug).expect("a known bug in a build that has planted one");
+fn acts(item: Option<&str>) -> bool {
+    MET.with_borrow(|met| met.as_ref().is_some_and(|met| met.includes(world::running_host(), item)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The hosts on which a bug acts after these events: b1 has damage, b2 a wipe and b3 a twin.
+    fn hosts_met(occasion: Occasion) -> Vec<&'static str> {
+        let names = ["b1", "b2", "b3", "b3-twin", "b4"];
+        let hosts: Hosts = (0..).zip(names.map(|name| (Arc::from(name), NodeId::NONE))).collect();
+        let disk_fault = |error| Observation::DiskFault { fault: String::new(), path: String::new(), error };
+        let mut met = Met::new(occasion);
+        for (host, what) in [
+            (0, disk_fault(false)),
+            (1, Observation::DiskReplaced),
+            (3, Observation::DiskReplaced),
+            (3, Observation::ProcessStarted),
+            (4, disk_fault(true)),
+            (4, Observation::ProcessStarted),
+        ] {
+            met.observe(Some(HostId(host)), &what, &hosts);
+        }
+        (0..).zip(names).filter(|(host, _)| met.includes(Some(HostId(*host)), None)).map(|(_, name)| name).collect()
+    }
+
+    #[test]
+    fn a_bug_acts_only_on_the_hosts_that_its_event_has_met() {
+        assert_eq!(hosts_met(Occasion::Damage), ["b1"]);
+        assert_eq!(hosts_met(Occasion::Wipe), ["b2"]);
+        assert_eq!(hosts_met(Occasion::Twin), ["b3", "b3-twin"]);
+    }
 }

@@ -56,7 +56,7 @@ impl Inner {
             return self.cache.last_asked(place).is_none();
         }
         let ranks = self.parked.get(&place.session).and_then(|parked| parked.ranks.as_ref());
-        ranks.is_some_and(|ranks| !ranks.contains(&place.rank))
+        ranks.is_some_and(|ranks| !ranks.contains(&place.rank)) && !instrument::planted!(forgotten_partition_wakes)
     }
 }
 
@@ -138,6 +138,11 @@ impl Sessions {
             inner.cache.mark(place);
             if wakes && !inner.is_forgotten(place) { inner.parked.remove(&place.session)?.to } else { None }
         })
+    }
+
+    /// Whether the session lives on without this partition.
+    pub(crate) fn has_forgotten(&self, place: SessionEntry) -> bool {
+        self.with(|inner| inner.cache.len(place.session) > 0 && inner.is_forgotten(place))
     }
 
     /// See [`SessionCache::last_asked`].

@@ -255,11 +255,13 @@ impl Shard {
                 }
                 // A shard that stops has dismissed its coordinators, although their partitions may still lead.
                 if let Some(image) = &self.image
-                    && self.stopping.is_none()
+                    && (self.stopping.is_none() || instrument::planted!(stopping_shard_reloads))
                 {
                     hosted.coordinate(&mut self.ctx, image);
                 }
-                if hosted.unassigned.is_some() || hosted.log.waits_for_room() {
+                if hosted.unassigned.is_some() && !instrument::planted!(epoch_waits_for_checkpoint)
+                    || hosted.log.waits_for_room()
+                {
                     hosted.retry_at.get_or_insert(self.ctx.now.mono + super::opening::RETRY);
                 }
                 let coordinator = hosted.coordinator_deadline();

@@ -291,6 +291,10 @@ impl Broker {
             return None;
         }
         let (lifecycle, _) = self.broker.as_ref()?;
+        if instrument::planted!(handover_outlasts_failure) {
+            lifecycle.controlled_shutdown().await;
+            return None;
+        }
         match select(pin!(lifecycle.controlled_shutdown()), pin!(self.failed.recv())).await {
             Either::Left(_) => None,
             Either::Right((why, _)) => why,

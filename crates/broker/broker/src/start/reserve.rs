@@ -70,7 +70,7 @@ impl Reserve {
         let bytes = config.disk_reserve_bytes().or(is_real.then_some(DEFAULT_BYTES));
         // Kafka ends when an append fails, so a reserve would end the node while its disk has room.
         let bytes = match bytes {
-            Some(bytes) if !config.conduct().is_kafka() => bytes,
+            Some(bytes) if !config.conduct().is_kafka() || instrument::planted!(reserve_ends_broker) => bytes,
             _ => return Self { disk, state, keeper: None },
         };
         let bytes = bytes.min(disk.space().await.map_or(0, |space| space.total / 16));

@@ -171,6 +171,9 @@ impl Group {
 
     /// Whether it needs a new epoch for what it has loaded. The target is looked at once, together with the topics.
     fn lacks_records(&self, core: &Core) -> bool {
+        if instrument::planted!(group_not_repaired) || instrument::planted!(overlap_not_repaired) {
+            return self.repaired_epoch.is_some();
+        }
         self.repaired_epoch.is_some() || self.topics_seen.is_none() && self.has_broken_target(core)
     }
 
@@ -214,7 +217,7 @@ impl Group {
         let (Some(member), Some(assignment)) = (self.member(core, id), self.assignment(core, id)) else { return };
         // A static member that has left keeps its state, and has nothing more to give up.
         let must = MemberState::of(assignment) == MemberState::Unrevoked
-            && !assignment.partitions_pending_revocation.is_empty()
+            && (!assignment.partitions_pending_revocation.is_empty() || instrument::planted!(static_leaver_evicted))
             && member.classic_member_metadata.is_none();
         let time = crate::classic::milliseconds(member.rebalance_timeout_ms);
         let time = if instrument::planted!(revocation_ends_early) { time / 4 } else { time };

@@ -23,7 +23,7 @@ impl Group {
         let target = self.target_epoch(core);
         let member = self.assignments(core).map(|(_, it)| it.member_epoch).max().unwrap_or(target);
         let is_whole = member <= target && target <= epoch && self.outdated(core).is_empty();
-        (!is_whole).then(|| epoch.max(target).max(member) + 1)
+        (!is_whole && !instrument::planted!(group_not_repaired)).then(|| epoch.max(target).max(member) + 1)
     }
 
     /// Whether [`Self::repair`] will remove the assignment of a member.
@@ -74,7 +74,8 @@ impl Group {
         let mut owned = BTreeSet::new();
         let mut outdated = Vec::new();
         for (id, assignment) in all {
-            if self.member(core, id).is_none() || owned_partitions(assignment).any(|it| owned.contains(&it)) {
+            let overlaps = owned_partitions(assignment).any(|it| owned.contains(&it));
+            if self.member(core, id).is_none() || overlaps && !instrument::planted!(overlap_not_repaired) {
                 outdated.push(id.clone());
             } else {
                 owned.extend(owned_partitions(assignment));

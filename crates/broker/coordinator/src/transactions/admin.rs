@@ -24,7 +24,7 @@ pub fn list(core: &Core, request: &ListTransactionsRequest) -> ListTransactionsR
 pub fn describe(core: &Core, id: &Str) -> Described {
     let refused =
         |error: ErrorCode| Described { error_code: error.code(), transactional_id: id.clone(), ..Default::default() };
-    if core.may_be_behind(id) {
+    if core.may_be_behind(id) && !instrument::planted!(fenced_by_older_state) {
         return refused(ErrorCode::CoordinatorLoadInProgress);
     }
     let Some(transaction) = core.table.committed(id) else {

@@ -28,7 +28,7 @@ pub fn end(core: &mut Core, token: Token, request: EndTxnRequest, epoch_each: bo
 /// Below version 5 of the request the epoch stays.
 fn end_plainly(core: &mut Core, request: &EndTxnRequest) -> Result<(i64, i16), ErrorCode> {
     let id = &request.transactional_id;
-    if core.may_be_behind(id) {
+    if core.may_be_behind(id) && !instrument::planted!(fenced_by_older_state) {
         return Err(ErrorCode::ConcurrentTransactions);
     }
     let Some(transaction) = core.table.committed(id) else { return Err(ErrorCode::InvalidProducerIdMapping) };

@@ -58,7 +58,7 @@ pub fn end_overdue(core: &mut Core, open: &mut Open) -> bool {
         lacks_id |= fence(core, &id, transaction).is_err();
         core.end_operation();
     }
-    lacks_id
+    lacks_id && !instrument::planted!(no_abort_at_last_epoch)
 }
 
 /// Removes the ids that were not used for long. Their producers' ids are not used again.

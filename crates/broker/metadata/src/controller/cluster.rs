@@ -261,7 +261,13 @@ impl Work<'_> {
     fn lowest_active_offset(&self) -> Offset {
         // As in Kafka the session decides: a registration still says that it shuts down when it is unfenced again.
         let shuts_down = |id| self.active.sessions.get(id).is_some_and(|session| session.shutdown_offset.is_some());
-        let active = self.state.brokers.iter().filter(|(id, broker)| !broker.fenced && !shuts_down(*id));
+        let active = self.state.brokers.iter().filter(|(id, broker)| {
+            if instrument::planted!(shutdown_ignores_unfenced) {
+                broker.is_active()
+            } else {
+                !broker.fenced && !shuts_down(*id)
+            }
+        });
         let known_to = |id| self.active.sessions.get(id).map_or(Offset::NONE, |session| session.metadata_offset);
         active.map(|(id, _)| known_to(id)).min().unwrap_or(Offset(i64::MAX))
     }

@@ -110,7 +110,9 @@ impl Quorum {
         }
         // No CRC covers the epoch of a batch, so the leader's disk may have changed it alone.
         let before = std::iter::once(self.log.latest_epoch()).chain(batches.iter().map(|batch| batch.epoch));
-        if let Some((before, batch)) = before.zip(&batches).find(|(before, batch)| batch.epoch < *before) {
+        if let Some((before, batch)) = before.zip(&batches).find(|(before, batch)| batch.epoch < *before)
+            && !instrument::planted!(quorum_copies_earlier_epoch)
+        {
             let why = format!("the leader sent a batch of epoch {} after one of epoch {before}", batch.epoch);
             return self.fatal(why, out);
         }

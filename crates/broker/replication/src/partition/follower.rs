@@ -120,7 +120,10 @@ impl Follower {
                 self.mistrust("a batch below the log's end", out);
                 return;
             }
-        } else if fetched.log_start_offset >= end && self.may_diverge(replica) {
+        } else if fetched.log_start_offset >= end
+            && self.may_diverge(replica)
+            && !instrument::planted!(uncompared_log_kept)
+        {
             replica.restart(end, out);
         }
         self.reconciled = true;
@@ -158,6 +161,9 @@ impl Follower {
     /// Whether the log has nothing but deleted records, which no fetch can compare. They may still be in its segment.
     fn may_diverge_below_start(&self, replica: &Replica) -> bool {
         let end = replica.log_end_offset;
+        if instrument::planted!(deleted_log_kept) {
+            return false;
+        }
         let is_all_deleted = end > Offset::ZERO && replica.log_start_offset == end && replica.epochs.is_empty();
         is_all_deleted && !self.reconciled && !replica.leader.is_none() && !replica.isr.contains(&replica.id)
     }

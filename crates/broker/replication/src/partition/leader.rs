@@ -356,7 +356,8 @@ impl Leader {
             let seen = self.followers.get(&id).and_then(|follower| follower.broker_epoch);
             // Before version 15 a Fetch has no broker epoch. The request names the registration that was found
             // eligible, so that it cannot add a later process, which may have lost records.
-            let eligible = if joining == Some(id) { replica.brokers.get(&id) } else { None };
+            let is_named = joining == Some(id) && !instrument::planted!(isr_join_without_epoch);
+            let eligible = if is_named { replica.brokers.get(&id) } else { None };
             match eligible.map(|broker| broker.epoch).or(seen) {
                 Some(epoch) if !instrument::planted!(stale_broker_epoch_isr) => (id, epoch),
                 _ => (id, BrokerEpoch::NONE),

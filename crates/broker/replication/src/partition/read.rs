@@ -82,7 +82,7 @@ impl Partition {
     pub fn counts_fetch(&self, from: &FetchFrom, start: Offset) -> bool {
         let epoch = from.last_fetched_epoch;
         let is_uncompared = !epoch.is_none() && epoch < self.replica.earliest_epoch() && start < from.offset;
-        !is_uncompared || self.replica.isr.contains(&from.replica)
+        !is_uncompared || self.replica.isr.contains(&from.replica) || instrument::planted!(uncompared_log_kept)
     }
 
     /// How to respond to a ListOffsets. `limit` is the end for this reader. With `leader_only` a follower refuses; only

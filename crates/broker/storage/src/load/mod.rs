@@ -188,7 +188,8 @@ impl Loader<'_> {
     fn is_damaged(&self, segment: &mut Segment, size: u64, kind: Kind, bytes: &[u8]) -> bool {
         segment.crc.note(kind, bytes);
         let found = self.checksums.binary_search_by_key(&(segment.base.0, size), |it| (it.base, it.size));
-        let is_damaged = found.is_ok_and(|index| self.checksums[index].crc.of(kind) != segment.crc.of(kind));
+        let is_damaged = found.is_ok_and(|index| self.checksums[index].crc.of(kind) != segment.crc.of(kind))
+            && !instrument::planted!(index_checksum_ignored);
         if is_damaged {
             let file = segment.index_path(kind, self.dir);
             tracing::warn!(%file, "an index does not match its checksum, and is built again from the batches");
@@ -231,7 +232,8 @@ impl Loader<'_> {
             let written = self.how.clean || next.is_some_and(|next| next < self.how.recovery_point);
             let mut found = self.segment(*file, next, trusted, written).await?;
             // A damaged length looks like a torn end. Only if no offset is missing can there be no batch behind it.
-            let is_torn = matches!(found.bad, Some(BadBatch::Torn { .. })) && next == Some(found.walk.end);
+            let is_torn = matches!(found.bad, Some(BadBatch::Torn { .. }))
+                && (next == Some(found.walk.end) || instrument::planted!(damaged_length_is_torn_end));
             if trusted && next.is_some() && found.bad.is_some() && !is_torn {
                 // The batches behind a damaged one may be valid. A reader of the damaged batch gets an error.
                 self.aborting.insert(*base);
@@ -335,6 +337,7 @@ impl Loader<'_> {
         self.walk(&mut found, None, crc).await?;
         if let (true, Some(next), Some(newest)) = (trusted && found.bad.is_some(), next, reported)
             && (found.walk.end..next).contains(&newest.offset)
+            && !instrument::planted!(damaged_length_is_torn_end)
         {
             // The batches behind the damage stay, and only the index tells retention how old they are.
             found.segment.time.note(newest.offset, newest.timestamp, false);

@@ -41,6 +41,9 @@ impl Loader<'_> {
         let Some(due) = stored.filter(|due| is_durable && ![*due, LeaderEpoch::NONE].contains(&span.epoch)) else {
             return Ok(());
         };
+        if instrument::planted!(damaged_epoch_believed) {
+            return Ok(());
+        }
         let is_in_place = found.walk.end <= span.base && found.next.is_none_or(|next| span.end() <= next);
         if !is_in_place || batch.check_crc().is_err() {
             return Ok(());

@@ -33,12 +33,13 @@ impl Loader<'_> {
             {
                 let next = scan.peek().await.map_err(failed_at("read", &path, position))?.or(found.next);
                 is_last = next.is_none();
-                let next = if is_last && scan.is_done() { self.stopped_at() } else { next };
+                let is_checked = !instrument::planted!(damaged_offset_lengthens_log);
+                let next = if is_last && scan.is_done() && is_checked { self.stopped_at() } else { next };
                 if batch.span.base != found.walk.end {
                     self.restore_base(found, batch, next).await?;
                 }
                 // The log would end with this batch. If its offsets are damaged, that end claims records that it lacks.
-                overlaps = found.next.is_none() && next.is_some_and(|next| next < batch.span.end());
+                overlaps = is_checked && found.next.is_none() && next.is_some_and(|next| next < batch.span.end());
             }
             if let Ok(batch) = &mut batch
                 && expected.is_none_or(|last| last == batch.span.last)

@@ -56,6 +56,9 @@ impl Log {
         batches: &[Batch],
         now: Timestamp,
     ) -> Result<Assigned, AppendError> {
+        if instrument::planted!(quorum_append_must_fit) {
+            return self.append_produced(epoch, batches, now);
+        }
         self.append_within(SEGMENT_BYTES_MAX, epoch, batches, now)
     }
 

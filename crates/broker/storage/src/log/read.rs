@@ -317,7 +317,8 @@ fn look(read: &mut Read, unchecked: &mut Range<u64>, size: u64, offsets: &Range<
             Err(_) => return Looked::Done,
         };
         let first = read.data.records.is_empty();
-        let fits = offsets.contains(&span.last) && is_in_order(read, &span);
+        let fits = offsets.contains(&span.last) && is_in_order(read, &span)
+            || instrument::planted!(impossible_offsets_are_gap);
         if read.from_index && read.behind.is_none() && (span.base > read.bounds.from || !fits) {
             return Looked::Lost;
         }

@@ -1,6 +1,7 @@
 //! Planted bugs: historical mistakes that a build with the feature `planted` can repeat, to prove that a check finds
 //! them. A `planted!` without a row, and a row that no `planted!` names, fail a test of the crate `tidy`.
 
+mod confined;
 mod controllers;
 mod delayed;
 mod excused_groups;
@@ -8,12 +9,14 @@ mod excused_records;
 mod groups;
 mod logs;
 mod nondeterminism;
+mod own;
 mod replication;
 mod row;
 mod security;
 mod transactions;
 mod unseen;
 
+pub use confined::{Occasion, confine};
 use instrument::same;
 pub use instrument::{chosen, is_planted};
 pub use row::Plant;
@@ -25,6 +28,7 @@ const PARTS: &[&[Plant]] = &[
     groups::PLANTS,
     transactions::PLANTS,
     unseen::PLANTS,
+    own::PLANTS,
     excused_groups::PLANTS,
     excused_records::PLANTS,
     delayed::PLANTS,
@@ -70,16 +74,30 @@ pub fn plant(name: &str) -> Result<(), String> {
     choose_plant(name).map_err(|error| error.to_string())
 }
 
-/// Chooses the planted bug of this process.
+/// Chooses the planted bug of this process: a row of [`PLANTS`], or a row with the suffix of an [`Occasion`].
 pub fn choose_plant(name: &str) -> Result<(), PlantError> {
     if !instrument::CAN_PLANT {
         return Err(PlantError::FeatureOff);
     }
-    let Some(row) = PLANTS.iter().find(|plant| plant.name == name) else {
+    let Some(plant) = find_plant(name) else {
         return Err(PlantError::Unknown { name: name.to_owned() });
     };
-    instrument::plant(row.name);
+    instrument::plant(plant.name);
     Ok(())
+}
+
+/// The bug of this name. One that has no row of its own is described on the heap for good, so call this once for each.
+#[must_use]
+pub fn find_plant(name: &str) -> Option<&'static Plant> {
+    if let Some(row) = row_named(name) {
+        return Some(row);
+    }
+    let bug = confined::parse(name)?.bug;
+    Some(Box::leak(Box::new(Plant { name: name.to_owned().leak(), ..*bug })))
+}
+
+fn row_named(name: &str) -> Option<&'static Plant> {
+    PLANTS.iter().find(|plant| plant.name == name)
 }
 
 /// The row of a name, for [`planted!`], which looks it up at compile time.

@@ -218,7 +218,7 @@ impl Watch {
 
     /// Takes an event of the world.
     pub fn event(&mut self, event: &world::Event) {
-        delayed_plants::observe(&event.what);
+        delayed_plants::observe(event, &self.hosts);
         self.triggers.examine_probes(event.at);
         let (host, node) = match event.host.and_then(|host| self.hosts.get(&host.0)) {
             Some((name, node)) => (Arc::clone(name), *node),

@@ -31,8 +31,8 @@ impl CleaningState {
 
     /// Whether the checkpoint may have a higher first dirty offset. Nothing is appended then: a start would take those
     /// records for clean, and remove their tombstones without the older values.
-    pub const fn waits_for_checkpoint(&self) -> bool {
-        self.is_lowered || self.unstored > 0
+    pub fn waits_for_checkpoint(&self) -> bool {
+        (self.is_lowered || self.unstored > 0) && !instrument::planted!(append_counts_as_clean)
     }
 
     /// Whether the checkpoint must be written at once. [`Self::lowered_stored`] follows.

@@ -251,6 +251,7 @@ impl HostedPartition {
             // groups would begin again with what the log has.
             if matches!(effect, Effect::Append { .. })
                 && self.is_about_to_lead()
+                && !instrument::planted!(reelected_coordinator_reloads)
                 && let Some(hosted) = M::of(self)
             {
                 hosted.held.push(effect);

@@ -33,6 +33,7 @@ impl HostedPartition {
         let ready = |(needed, _): &mut (Offset, Token)| !done || *needed <= stored;
         // Each gets the low watermark that completed it. The present one is unknown if this replica no longer leads.
         for (low, token) in self.start.waiting.extract_if(.., ready).collect::<Vec<_>>() {
+            let low = if instrument::planted!(low_watermark_read_again) { self.machine.low_watermark() } else { low };
             self.complete_deletion(token, if done { Ok(low) } else { Err((ErrorCode::KafkaStorageError, low)) });
         }
         self.settle(ctx);

@@ -17,6 +17,9 @@ impl HostedPartition {
     /// fetch sets an offset back: they have repeated a fetch at the end, which proves that they are in sync.
     pub fn recall_fetches(&mut self, ctx: &Context, effects: &mut Effects) {
         for parked in self.parked_sessions.iter().filter(|parked| !parked.replica.is_none()) {
+            if instrument::planted!(forgotten_partition_lags) && ctx.sessions.has_forgotten(parked.place) {
+                continue;
+            }
             // Nothing tells when a session last fetched that has ended or forgotten the partition, so the follower's
             // lag counts from now on.
             let unknown = || self.view.isr.contains(&parked.replica).then_some((ctx.now.mono, parked.broker_epoch));

@@ -64,7 +64,10 @@ impl HostedPartition {
         let mut effects = std::mem::take(&mut ctx.effects);
         let leaves_follower_behind = match &event {
             Event::Appended { .. } => true,
-            Event::FollowerFetch(fetch) => Some(fetch.offset) < self.machine.follower_end(fetch.replica),
+            Event::FollowerFetch(fetch) => {
+                Some(fetch.offset) < self.machine.follower_end(fetch.replica)
+                    && !instrument::planted!(late_fetch_starts_lag)
+            }
             _ => false,
         };
         if leaves_follower_behind {
