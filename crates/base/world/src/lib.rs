@@ -37,6 +37,7 @@ mod process;
 mod released;
 mod strays;
 mod streams;
+mod survey;
 mod tape;
 mod trace;
 mod words;
@@ -84,3 +85,5 @@ pub use crate::{
 };
 #[doc(hidden)]
 pub use protocol::run_time::Time;
+#[doc(hidden)]
+pub use survey::ListedFile;

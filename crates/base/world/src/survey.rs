@@ -1,0 +1,102 @@
+//! What checks read of hosts and links from time to time. Reading it changes nothing in the run.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::Ordering::Relaxed;
+
+use protocol::Timestamp;
+use protocol::run_time::Time;
+
+use crate::fault::network::{Link, NetworkFault, ResetOf};
+use crate::fault::registry::AnyFault;
+use crate::ids::HostId;
+use crate::world::World;
+
+/// A file without its content.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ListedFile {
+    /// Its path on the disk.
+    pub path: String,
+    /// Tells it from other files that had this path. It stays when the file is renamed.
+    pub id: u64,
+    /// Its length in bytes.
+    pub size: u64,
+}
+
+impl World {
+    /// The files of a disk, in the order of their paths.
+    #[doc(hidden)]
+    pub fn list_files(&self, host: HostId, device: &str) -> Vec<ListedFile> {
+        self.with(|inner| {
+            let Some(device) = inner.host(host).devices.get(device) else { return Vec::new() };
+            let mut files = Vec::new();
+            for (path, id) in device.names.files() {
+                let size = device.files.get(&id).map_or(0, |file| file.len);
+                files.push(ListedFile { path: path.to_owned(), id, size });
+            }
+            files
+        })
+    }
+
+    /// What the wall clock of a host shows. This is no reading that counts as the effect of a fault.
+    #[doc(hidden)]
+    pub fn wall_clock(&self, host: HostId) -> Timestamp {
+        self.with(|inner| {
+            let clock = &inner.host(host).clock;
+            let ns = clock.error_ns(inner.now).saturating_add_unsigned(inner.now);
+            Timestamp(clock.epoch_ms.load(Relaxed) + ns.div_euclid(1_000_000))
+        })
+    }
+
+    /// At how many ports a host listens.
+    #[doc(hidden)]
+    pub fn listeners(&self, host: HostId) -> usize {
+        self.with(|inner| inner.host(host).net.listeners.len())
+    }
+
+    /// The pairs of these hosts between which a fault may have struck a message since a time, or an attempt to connect
+    /// has to be repeated. A pair may be there in one order or in both.
+    #[doc(hidden)]
+    pub fn disturbed_links(&self, hosts: &[HostId], since: Time) -> BTreeSet<(HostId, HostId)> {
+        let around = |some: &[HostId]| Link { from: some.to_vec(), to: hosts.to_vec(), both: false }.pairs();
+        let mut pairs = BTreeSet::new();
+        self.with(|inner| {
+            for state in &inner.faults.all {
+                let is_instant = matches!(state.fault, AnyFault::Network(NetworkFault::ResetConnections(_)));
+                let ended = if is_instant { Some(state.began) } else { state.ended };
+                if ended.is_some_and(|ended| ended < since) {
+                    continue;
+                }
+                let fault = match &state.fault {
+                    AnyFault::Network(fault) => fault,
+                    AnyFault::ForceError(fault) => {
+                        pairs.extend(fault.link.pairs());
+                        continue;
+                    }
+                    AnyFault::Process(_) | AnyFault::Disk(_) | AnyFault::Clock(_) => continue,
+                };
+                pairs.extend(match fault {
+                    NetworkFault::Cut(link)
+                    | NetworkFault::SlowLink { link, .. }
+                    | NetworkFault::Loss { link, .. }
+                    | NetworkFault::Flap { link, .. }
+                    | NetworkFault::DelayMessages { link, .. }
+                    | NetworkFault::ResetConnections(ResetOf::Link(link)) => link.pairs(),
+                    NetworkFault::LateMessage { of, .. } | NetworkFault::LostMessage(of) => of.link.pairs(),
+                    NetworkFault::Isolate(host)
+                    | NetworkFault::RefuseConnections(host)
+                    | NetworkFault::Hang(host)
+                    | NetworkFault::ResetConnections(ResetOf::Host(host)) => around(&[*host]),
+                    NetworkFault::Swizzle { hosts, .. } => around(hosts),
+                });
+            }
+            for attempt in inner.net.attempts.values() {
+                if attempt.tries > 0 {
+                    pairs.insert((attempt.from, attempt.to));
+                }
+            }
+        });
+        pairs.retain(|(one, other)| hosts.contains(one) && hosts.contains(other));
+        pairs
+    }
+}
