@@ -65,7 +65,9 @@ pub fn expired(
     let deletable = |segment: &SegmentFacts| segment.end <= high_watermark || instrument::planted!(retention_past_hw);
     let mut left = segments[gone..].iter().peekable();
     let mut found = None;
-    if let Ok(bytes_max) = u64::try_from(retention.bytes) {
+    if let Ok(bytes_max) = u64::try_from(retention.bytes)
+        && !instrument::planted!(retention_ignores_size)
+    {
         let mut size: u64 = left.clone().map(|segment| segment.size).sum();
         while let Some(segment) = left.next_if(|segment| deletable(segment) && size - segment.size >= bytes_max) {
             size -= segment.size;

@@ -58,7 +58,7 @@ pub fn must_roll(limits: RollLimits, active: &ActiveSegment, incoming: &Incoming
     } else {
         now.0.saturating_sub(active.begun.0)
     };
-    if active.size > 0 && age > limits.segment_ms {
+    if active.size > 0 && age > limits.segment_ms && !instrument::planted!(no_roll_by_time) {
         return Some(Roll::Time);
     }
     if active.size > 0 && active.index_full {

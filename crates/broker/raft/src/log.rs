@@ -170,7 +170,8 @@ impl LogView {
             let below = start.unwrap_or(self.start).end;
             let log: u64 = segments.iter().filter(|(end, _)| *end > below).map(|(_, size)| size).sum();
             let all = log + self.snapshots[index..].iter().map(|snapshot| snapshot.size).sum::<u64>();
-            let too_much = u64::try_from(keep.bytes).is_ok_and(|bytes| all > bytes);
+            let too_much =
+                u64::try_from(keep.bytes).is_ok_and(|bytes| all > bytes) && !instrument::planted!(old_snapshots_stay);
             let too_old = keep.ms >= 0 && now.0.saturating_sub(pair[0].timestamp.0) > keep.ms;
             if !too_much && !too_old {
                 break;

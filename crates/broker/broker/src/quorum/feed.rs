@@ -96,6 +96,10 @@ impl Feed {
 
     /// The range that has to be read from the log next, if there is one. The end is exclusive.
     pub fn wants(&self) -> Option<(Offset, Offset)> {
+        let is_little = self.high_watermark < self.next.plus(4) && self.reported == self.next;
+        if instrument::planted!(metadata_applied_in_bulk) && self.host.is_none() && is_little {
+            return None;
+        }
         (self.state.is_none() && self.next < self.high_watermark).then_some((self.next, self.high_watermark))
     }
 

@@ -51,7 +51,10 @@ impl Shard {
                 self.remove(TopicIdPartition { topic_id, partition: *partition }, name);
             }
         }
-        let removed: Vec<_> = changed.delta.removed_topics().map(|(id, name, _)| (id, name.clone())).collect();
+        let mut removed: Vec<_> = changed.delta.removed_topics().map(|(id, name, _)| (id, name.clone())).collect();
+        if instrument::planted!(offsets_of_deleted_topic_stay) {
+            removed.clear();
+        }
         for topic in [OFFSETS_TOPIC, TRANSACTIONS_TOPIC].into_iter().filter_map(|name| image.topic_named(name)) {
             for partition in topic.partitions.keys() {
                 let id = TopicIdPartition { topic_id: topic.id, partition: *partition };
@@ -92,7 +95,9 @@ impl Shard {
         for slot in self.slots.values_mut() {
             if let Slot::Open(hosted, _) = slot {
                 let topic = hosted.name.topic.clone();
-                hosted.log.configure(rules::log_config(image, &self.ctx.config, &topic));
+                if !instrument::planted!(log_keeps_configuration) {
+                    hosted.log.configure(rules::log_config(image, &self.ctx.config, &topic));
+                }
                 if hosted.log.config().compacted {
                     self.cleaner.configure(image);
                 }
@@ -120,6 +125,10 @@ impl Shard {
             return;
         }
         match self.slots.get_mut(&id) {
+            Some(Slot::Open(hosted, _))
+                if instrument::planted!(leaderless_state_ignored)
+                    && registration.leader.is_none()
+                    && hosted.view.role == replication::Role::Follower => {}
             Some(Slot::Open(hosted, _)) => hosted.run(&mut self.ctx, Event::Metadata(state(registration))),
             Some(Slot::Opening { .. } | Slot::Failed) => {}
             None => self.open(id, TopicPartition::new(topic.clone(), id.partition)),
@@ -261,6 +270,7 @@ impl Shard {
             match assigned {
                 Some(topic_id) if found.is_nameless => self.name(image, found, topic_id),
                 Some(_) if assigned == found.topic_id || instrument::planted!(stray_log_adopted) => {}
+                None if instrument::planted!(unassigned_log_stays) => {}
                 _ => {
                     let why = match assigned {
                         Some(_) => "it lacks the id of today's topic",

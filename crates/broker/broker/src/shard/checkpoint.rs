@@ -120,7 +120,9 @@ impl Writer {
                     Report::Gone(name, done) => {
                         self.set_checksums(&name, Vec::new());
                         self.changed[0] |= self.high_watermarks.remove(&name).is_some();
-                        self.changed[1] |= self.recovery_points.remove(&name).is_some();
+                        if !instrument::planted!(checkpoint_keeps_removed) {
+                            self.changed[1] |= self.recovery_points.remove(&name).is_some();
+                        }
                         self.changed[2] |= self.log_starts.remove(&name).is_some();
                         self.changed[3] |= self.cleaned.remove(&name).is_some();
                         waiting.push(done);

@@ -133,6 +133,9 @@ impl Removal {
 
 /// Deletes a directory that is out of service. Until then an operator can save a topic that was deleted by mistake.
 pub async fn delete_after(env: Env, log_dir: LogDir, dir: String, delay: Duration, allowance: Allowance) {
+    if instrument::planted!(deleted_directory_stays) {
+        return;
+    }
     env.sleep(allowance.delete_delay(delay)).await;
     let _turn = allowance.removals.acquire().await;
     if let Err(error) = log_dir.remove(&dir).await {

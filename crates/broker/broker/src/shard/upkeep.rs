@@ -69,6 +69,12 @@ impl Shard {
             .slots
             .values_mut()
             .filter_map(|slot| match slot {
+                Slot::Open(hosted, _)
+                    if instrument::planted!(follower_not_checkpointed)
+                        && hosted.view.role == replication::Role::Follower =>
+                {
+                    None
+                }
                 Slot::Open(hosted, _) => Some(hosted),
                 _ => None,
             })

@@ -113,7 +113,8 @@ impl Markers {
 
     fn fail(&mut self, core: &Core, id: Str, partitions: BTreeSet<TopicPartition>) {
         self.failed.entry(id).or_default().extend(partitions);
-        self.retry_at.get_or_insert(core.now.mono + core.config.retry_backoff);
+        let times = if instrument::planted!(refused_marker_rests) { 50 } else { 1 };
+        self.retry_at.get_or_insert(core.now.mono + times * core.config.retry_backoff);
     }
 
     /// Writes that a transaction is complete, once all its partitions have their markers.

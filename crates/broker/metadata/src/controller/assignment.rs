@@ -48,7 +48,7 @@ impl Assignment {
 
     /// The final assignment and the remaining members of `isr`, if the reassignment can end.
     pub(super) fn ended(&self, isr: &[NodeId]) -> Option<(Self, Vec<NodeId>)> {
-        if !self.is_moving() {
+        if !self.is_moving() || instrument::planted!(reassignment_never_ends) && !self.adding.is_empty() {
             return None;
         }
         let stays = |id: &NodeId| !self.removing.contains(id);

@@ -295,7 +295,9 @@ impl Work<'_> {
     fn unfence(&mut self, id: NodeId) {
         let change = BrokerRegistrationChangeRecord { fenced: UNFENCE, ..self.registration_change(id) };
         self.push(change.into());
-        self.elect_missing_leaders();
+        if !instrument::planted!(election_waits_for_timer) {
+            self.elect_missing_leaders();
+        }
     }
 
     fn begin_controlled_shutdown(&mut self, id: NodeId) {

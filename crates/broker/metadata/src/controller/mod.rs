@@ -444,6 +444,9 @@ impl Work<'_> {
             let more = self.elect_preferred_leaders();
             self.finish(None, out);
             self.active.next_balance = now + if more { MORE_WORK_PAUSE } else { interval };
+            if instrument::planted!(leaders_balanced_once) {
+                self.active.next_balance = Monotonic::NEVER;
+            }
         }
         if now >= self.active.next_unclean {
             let interval = Scale::UncleanElectionMs.limit_time(self.config.unclean_election_interval);

@@ -28,7 +28,7 @@ impl Quorum {
     }
 
     pub(crate) fn on_snapshot_written(&mut self, snapshot: Option<Snapshot>, out: &mut Effects) {
-        self.pace.writing = false;
+        self.pace.writing = instrument::planted!(one_metadata_snapshot);
         if let Some(snapshot) = snapshot {
             instrument::sometimes!("quorum_snapshot_written");
             self.take_in(snapshot, out);

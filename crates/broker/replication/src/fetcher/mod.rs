@@ -326,6 +326,12 @@ impl<K: Copy + Ord + std::fmt::Debug> Fetcher<K> {
                 {
                     self.outcome(partition, position, State::Failed);
                 }
+                FetchOutcome::Error(ErrorCode::UnknownLeaderEpoch)
+                    if instrument::planted!(follower_rests_after_error) =>
+                {
+                    let until = now.mono + std::time::Duration::from_secs(5);
+                    self.outcome(partition, position, State::RestingUntil(until));
+                }
                 FetchOutcome::Error(error) if is_final(error) => {
                     self.outcome(partition, position, State::Failed);
                 }

@@ -128,6 +128,9 @@ impl Follower {
         }
         self.reconciled = true;
         if batches.is_empty() {
+            if instrument::planted!(idle_follower_keeps_high_watermark) {
+                self.leader_high_watermark = Some(replica.high_watermark);
+            }
             self.log_moved(replica, out);
             return;
         }
@@ -200,6 +203,9 @@ impl Follower {
             }
             replica.high_watermark = offset;
             replica.fire_reached(WatchKind::HighWatermark, offset, out);
+        }
+        if instrument::planted!(follower_keeps_log_start) {
+            return;
         }
         if self.leader_log_start > replica.log_start_offset && self.leader_log_start <= replica.high_watermark {
             replica.raise_log_start(self.leader_log_start);

@@ -395,6 +395,7 @@ impl Leader {
                 replica.isr.contains(id)
             } else {
                 self.maximal_isr.contains(id)
+                    || (instrument::planted!(high_watermark_waits_for_removed) && follower.log_end_offset.is_some())
                     || (Self::is_in_sync(follower, replica, now)
                         && self.is_eligible(replica, *id)
                         && !instrument::planted!(caught_up_only_at_end))

@@ -14,6 +14,7 @@ mod replication;
 mod row;
 mod security;
 mod transactions;
+mod undone;
 mod unseen;
 
 pub use confined::{Occasion, confine};
@@ -33,6 +34,7 @@ const PARTS: &[&[Plant]] = &[
     excused_records::PLANTS,
     delayed::PLANTS,
     security::PLANTS,
+    undone::PLANTS,
     nondeterminism::PLANTS,
 ];
 

@@ -106,6 +106,9 @@ fn hosted(slots: &mut BTreeMap<TopicIdPartition, Slot>, (partition, opening): Lo
 
 impl HostedPartition {
     fn can_be_cleaned(&self) -> bool {
+        if instrument::planted!(cleaner_skips_followers) && self.view.role == Role::Follower {
+            return false;
+        }
         let is_idle = !self.cleaning.is_running && !self.is_cutting();
         let is_sound = !self.cleaning.has_failed && !self.closed && self.view.role != Role::Offline;
         self.log.config().compacted && is_idle && is_sound

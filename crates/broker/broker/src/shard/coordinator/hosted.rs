@@ -86,6 +86,8 @@ impl HostedPartition {
             let skips =
                 skips && image.partition_named(&self.name).is_some_and(|it| it.recovery == LeaderRecovery::Recovering);
             let load_from = Some(if skips { self.view.next_offset } else { self.view.log_start_offset });
+            let waits =
+                instrument::planted!(load_waits_for_timer) && self.view.next_offset > self.view.log_start_offset;
             *M::of(self) = Some(Box::new(Hosted {
                 machine,
                 effects: Vec::new(),
@@ -94,7 +96,7 @@ impl HostedPartition {
                 next_token: 0,
                 load_from,
                 reading: false,
-                retry_at: None,
+                retry_at: waits.then(|| ctx.now.mono + 4 * LOAD_PAUSE),
             }));
         }
         self.load::<M>(ctx);

@@ -46,6 +46,7 @@ impl HostedPartition {
                 }
                 self.later(Event::Appended { end });
             }
+            LogEvent::Trimmed { .. } if instrument::planted!(deleted_segment_stays) => {}
             LogEvent::Trimmed { files } => {
                 remove_files(&ctx.env, &ctx.disk, files, ctx.allowance.delete_delay(self.upkeep.delete_delay));
             }

@@ -30,12 +30,17 @@ impl HostedPartition {
             self.store_start(ctx);
             self.run(ctx, Event::LogStart { offset });
         }
-        self.log.trim(ctx.now.wall);
+        if !(instrument::planted!(follower_keeps_segments) && self.view.role == Role::Follower) {
+            self.log.trim(ctx.now.wall);
+        }
         self.settle(ctx);
     }
 
     /// Forgets the producers that have written nothing for `age`.
     pub fn expire_producers(&mut self, ctx: &Context, age: Duration) {
+        if instrument::planted!(followers_keep_producers) && self.view.role == Role::Follower {
+            return;
+        }
         let age = if instrument::planted!(producer_expires_early) { age / 4 } else { age };
         let mut known = Vec::new();
         if ctx.env.observed() {
@@ -67,7 +72,9 @@ impl HostedPartition {
         if self.flush_at.take_if(|at| *at <= now).is_some() && !self.closed {
             instrument::sometimes!("log_flushed_by_time");
             self.flush_at = self.upkeep.flush_interval.map(|interval| now + interval);
-            self.log.flush();
+            if !instrument::planted!(no_flush_by_time) {
+                self.log.flush();
+            }
         }
     }
 }
