@@ -58,10 +58,11 @@ impl HostedPartition {
         }
     }
 
-    /// Starts the time of `flush.ms` for appended records, unless it is already running.
+    /// Starts the time of `flush.ms` for appended records, unless a running one ends earlier. That may have begun
+    /// before `flush.ms` was lowered.
     pub fn unflushed(&mut self, now: Monotonic) {
-        if let (Some(interval), None) = (self.upkeep.flush_interval, self.flush_at) {
-            self.flush_at = Some(now + interval);
+        if let Some(interval) = self.upkeep.flush_interval {
+            self.flush_at = Some(self.flush_at.unwrap_or(Monotonic::NEVER).min(now + interval));
         }
     }
 
