@@ -126,16 +126,16 @@ pub struct ExcusedItems {
     /// The slug of the checker.
     pub slug: &'static str,
     pub items: u64,
-    pub why: &'static str,
+    pub reason: check::Reason,
 }
 
 /// What the checkers have excused.
 pub fn excused(checkers: &[Box<dyn Checker>]) -> Vec<ExcusedItems> {
     let mut all = Vec::new();
     for checker in checkers {
-        for (why, items) in checker.excused() {
+        for (reason, items) in checker.excused() {
             if items > 0 {
-                all.push(ExcusedItems { slug: checker.slug(), items, why });
+                all.push(ExcusedItems { slug: checker.slug(), items, reason });
             }
         }
     }

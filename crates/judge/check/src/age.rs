@@ -5,7 +5,9 @@ use std::ops::RangeInclusive;
 use history::Run;
 use protocol::NodeId;
 
-pub const WRONG_CLOCK: &str = "a wrong clock made it look old enough";
+use crate::reason::Reason;
+
+pub const WRONG_CLOCK: Reason = Reason::excuse("a wrong clock made it look old enough");
 
 /// Why something may have expired.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

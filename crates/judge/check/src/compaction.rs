@@ -15,11 +15,12 @@ use protocol::{Offset, TopicPartition};
 use crate::age::{Due, WRONG_CLOCK};
 use crate::judgement::{Judgement, Violation};
 use crate::keyed::{Keyed, REPLACED_BY_PROGRAM};
+use crate::reason::Reason;
 use crate::tally::Tally;
 
 pub const NO_KEY: &str = "no record with a key was acknowledged in a compacted topic";
 pub const NO_TOMBSTONE: &str = "no tombstone was acknowledged as the last record of its key";
-const MISSED: &str = "a replica fetched the offset only after the tombstone's time";
+const MISSED: Reason = Reason::excuse("a replica fetched the offset only after the tombstone's time");
 
 pub(crate) fn keeps_last(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     Judge::new(run, tally, &mut Tally::default(), &|_, _| true).read_back();

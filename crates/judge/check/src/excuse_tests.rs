@@ -55,13 +55,13 @@ impl Fixture {
             Judgement::Held { judged } => judged,
             Judgement::NothingToJudge { .. } => 0,
         };
-        Some((judged, tally.excused.into_keys().collect()))
+        Some((judged, tally.excused.into_keys().map(|reason| reason.why).collect()))
     }
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "it is compared with outcomes")]
-fn excused(judged: u64, why: &'static str) -> Outcome {
-    Some((judged, vec![why]))
+fn excused(judged: u64, why: impl Into<crate::Reason>) -> Outcome {
+    Some((judged, vec![why.into().why]))
 }
 
 #[test]

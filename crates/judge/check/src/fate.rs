@@ -17,17 +17,18 @@ use crate::keyed::{COMPACTED, Keyed};
 use crate::lost::taken_acknowledged;
 use crate::mistaken::MISTAKEN;
 use crate::premise::missing;
+use crate::reason::Reason;
 use crate::sizes::Sizes;
 
-pub(crate) const TOPIC_DELETED: &str = "its topic was deleted";
-pub(crate) const UNREAD: &str = "its partition could not be read back that far";
-pub(crate) const UNSEEN: &str = "it was deleted when it was due, and nobody saw it then";
+pub(crate) const TOPIC_DELETED: Reason = Reason::by_design("its topic was deleted");
+pub(crate) const UNREAD: Reason = Reason::unjudged("its partition could not be read back that far");
+pub(crate) const UNSEEN: Reason = Reason::by_design("it was deleted when it was due, and nobody saw it then");
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RecordOutcome {
     /// It is at its offset, or was there until it was due.
     There,
-    Excused(&'static str),
+    Excused(Reason),
     /// It was deleted by this time, before it was due.
     DeletedEarly(Time),
     /// Its offset has this other record, or none.

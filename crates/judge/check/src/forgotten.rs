@@ -10,20 +10,21 @@ use protocol::{ErrorCode, Offset, TopicPartition};
 
 use crate::age::is_due;
 use crate::lost::{copies, taken};
+use crate::reason::Reason;
 
 /// What reports say of the items that are excused for this cause.
-pub const fn reason(cause: Forgetting) -> &'static str {
+pub const fn reason(cause: Forgetting) -> Reason {
     match cause {
-        Forgetting::Expiry => "the producer had expired on the leader",
-        Forgetting::LogStart => "the producer's batches were below the start of the leader's log",
-        Forgetting::NewTopic => "the producer's batches were in an earlier topic of the name",
-        _ => "the producer's batches were lost in an election",
+        Forgetting::Expiry => Reason::by_design("the producer had expired on the leader"),
+        Forgetting::LogStart => Reason::by_design("the producer's batches were below the start of the leader's log"),
+        Forgetting::NewTopic => Reason::by_design("the producer's batches were in an earlier topic of the name"),
+        _ => Reason::excuse("the producer's batches were lost in an election"),
     }
 }
 
 /// Why a producer had to give a record up: it had expired, and the leader then stored a later batch and so refused the
 /// repeat of an earlier one. That ends all batches that may be in the log, since a new epoch could write them twice.
-pub(crate) fn given_up(run: &Run<'_>, send: &Send) -> Option<&'static str> {
+pub(crate) fn given_up(run: &Run<'_>, send: &Send) -> Option<Reason> {
     if !matches!(send.outcome, SendOutcome::Unknown(_)) {
         return None;
     }
@@ -56,14 +57,14 @@ impl<'a> Forgotten<'a> {
         partition: &TopicPartition,
         first: Offset,
         second: Offset,
-    ) -> Option<&'static str> {
+    ) -> Option<Reason> {
         let seen = self.seen(send, partition, second).find(|it| first < it.below).map(|it| it.cause);
         let is_deleted = self.run.read_back.partitions.get(partition).is_some_and(|read| first < read.start);
         seen.or_else(|| self.possible(send, partition, second, is_deleted.then_some(Forgetting::LogStart))).map(reason)
     }
 
     /// Why a record at `offset` may lie behind one that its producer sent later.
-    pub(crate) fn before(&self, send: &Send, partition: &TopicPartition, offset: Offset) -> Option<&'static str> {
+    pub(crate) fn before(&self, send: &Send, partition: &TopicPartition, offset: Offset) -> Option<Reason> {
         let seen = self.seen(send, partition, offset).next().map(|it| it.cause);
         let is_lost = copies(self.run, partition, Time::ZERO).any(|lost| lost.offsets.start <= offset);
         let is_new = !is_first_of_its_name(&partition.topic);

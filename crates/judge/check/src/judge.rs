@@ -7,7 +7,7 @@ use protocol::TopicPartition;
 
 use crate::groups::{commits, fencing, members, owners, reads};
 use crate::judgement::{Finding, Judgement};
-use crate::premise::Reason;
+use crate::reason::Reason;
 use crate::table::Check;
 use crate::tally::{Excused, Tally};
 use crate::transactions::{self, Judged};
@@ -43,10 +43,10 @@ pub fn judge_of(id: &str) -> Option<Judge> {
     JUDGES.iter().find(|(known, _)| *known == id).map(|(_, judge)| *judge)
 }
 
-/// Items that a check has not judged, because a premise of its promise was missing.
+/// The items that a check has set aside for one reason.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
-pub struct Unjudged {
+pub struct SetAside {
     /// That of the check.
     pub slug: &'static str,
     pub items: u64,
@@ -59,12 +59,13 @@ pub struct Unjudged {
 pub struct Findings {
     /// The result of each check.
     pub checks: Vec<Finding>,
-    /// The slug of each check that has excused items, with their number and the reason.
+    /// The slug of each check that has excused items, with their number and the reason. Those that Kafka's design
+    /// explains are among them.
     pub excused: Vec<(&'static str, u64, &'static str)>,
     /// The partitions with acknowledged records that were not read back to their end. Records may be lost there.
     pub unread: Vec<TopicPartition>,
-    /// The items for which the cluster was not seen to make the promise.
-    pub not_judged: Vec<Unjudged>,
+    /// All items that were not counted as judged, also the excused ones.
+    pub set_aside: Vec<SetAside>,
 }
 
 impl Findings {
@@ -77,24 +78,38 @@ impl Findings {
     /// may be harm was left unjudged.
     pub fn passed(&self) -> bool {
         let has_judged = self.checks.iter().any(|check| matches!(check.judgement, Judgement::Held { .. }));
-        let is_in_doubt = self.not_judged.iter().any(|it| it.reason.prevents_pass);
+        let is_in_doubt = self.set_aside.iter().any(|it| it.reason.prevents_pass());
         has_judged && self.broken().next().is_none() && self.unread.is_empty() && !is_in_doubt
     }
 
     pub(crate) fn add(&mut self, id: &str, judgement: Judgement, excused: Excused) {
         let Check { id, slug, unit, .. } = *Check::of(id).expect("a row of the table");
         self.checks.push(Finding { id, slug, unit, judgement });
-        for (why, items) in excused {
-            match Reason::named(why) {
-                Some(reason) => self.not_judged.push(Unjudged { slug, items, reason }),
-                None => self.excused.push((slug, items, why)),
-            }
+        for (reason, items) in excused {
+            self.set(SetAside { slug, items, reason });
         }
+    }
+
+    fn set(&mut self, aside: SetAside) {
+        if aside.items == 0 {
+            return;
+        }
+        if !aside.reason.leaves_unjudged() {
+            self.excused.push((aside.slug, aside.items, aside.reason.why));
+        }
+        self.set_aside.push(aside);
+    }
+
+    /// Takes back what was set aside for a reason, before a check judges those items.
+    pub(crate) fn take_back(&mut self, reason: Reason) {
+        self.excused.retain(|(.., why)| *why != reason.why);
+        self.set_aside.retain(|aside| aside.reason != reason);
     }
 }
 
-pub(crate) const UNPROTECTED: &str = "a record that is acknowledged with acks=1 may be lost with its leader";
-const NOT_IDEMPOTENT: &str = "a producer without idempotence may write a record again";
+pub(crate) const UNPROTECTED: Reason =
+    Reason::excuse("a record that is acknowledged with acks=1 may be lost with its leader");
+const NOT_IDEMPOTENT: Reason = Reason::excuse("a producer without idempotence may write a record again");
 
 /// Runs all black-box checks on a history.
 pub fn judge(run: &Run<'_>) -> Findings {
@@ -111,9 +126,9 @@ pub fn judge(run: &Run<'_>) -> Findings {
         findings.add(row.1, judgement, excused);
     }
     let unprotected = run.history.sends.iter().filter(|send| send.acks != -1 && is_missing(run, send)).count() as u64;
-    findings.excused.extend((unprotected > 0).then_some(("acked-durable", unprotected, UNPROTECTED)));
+    findings.set(SetAside { slug: "acked-durable", items: unprotected, reason: UNPROTECTED });
     let copies = duplicates::unprotected_copies(run);
-    findings.excused.extend((copies > 0).then_some(("no-duplicate", copies, NOT_IDEMPOTENT)));
+    findings.set(SetAside { slug: "no-duplicate", items: copies, reason: NOT_IDEMPOTENT });
     findings
 }
 

@@ -10,10 +10,13 @@ use protocol::{Offset, TopicPartition};
 use crate::age::{Due, is_due};
 use crate::lost::taken;
 use crate::mistaken;
+use crate::reason::Reason;
 
-pub(crate) const COMPACTED: &str = "compaction passed it after a later record had its key";
-pub(crate) const REPLACED_BY_PROGRAM: &str = "compaction passed it, and a program had written behind it";
-pub(crate) const COMMIT_LOST: &str = "compaction passed it for a record whose commit an election took";
+pub(crate) const COMPACTED: Reason = Reason::by_design("compaction passed it after a later record had its key");
+pub(crate) const REPLACED_BY_PROGRAM: Reason =
+    Reason::by_design("compaction passed it, and a program had written behind it");
+pub(crate) const COMMIT_LOST: Reason =
+    Reason::excuse("compaction passed it for a record whose commit an election took");
 
 pub struct Keyed<'a> {
     run: &'a Run<'a>,
@@ -119,7 +122,7 @@ impl<'a> Keyed<'a> {
 
     /// Why this record may have been lost, or a later one of its key or the commit of that, after compaction had
     /// removed this one for it.
-    pub(crate) fn lost(&self, send: &Send, offset: Offset) -> Option<&'static str> {
+    pub(crate) fn lost(&self, send: &Send, offset: Offset) -> Option<Reason> {
         let partition = &send.partition;
         taken(self.run, partition, offset..=offset, send.sent_ns).or_else(|| {
             self.cleaned_at(partition, offset, Time(self.run.ended_ns))?;
@@ -136,7 +139,7 @@ impl<'a> Keyed<'a> {
 
     /// Why compaction may have taken a record at `from` or behind it for committed, and later for aborted: a
     /// transaction that has lost its marker is ended by the next one of its producer.
-    fn commit_lost(&self, send: &Send, partition: &TopicPartition, from: Offset) -> Option<&'static str> {
+    fn commit_lost(&self, send: &Send, partition: &TopicPartition, from: Offset) -> Option<Reason> {
         let index = (*self.transactions.get(send.id as usize)?)?;
         let transactions = &self.run.history.transactions;
         let asked_ns = transactions[index].asked_ns?;

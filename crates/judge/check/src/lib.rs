@@ -26,6 +26,7 @@ pub mod obstacle;
 mod order;
 pub mod premise;
 pub mod progress;
+mod reason;
 pub mod runs;
 pub mod shown;
 mod sizes;
@@ -35,8 +36,9 @@ mod timestamps;
 pub mod transactions;
 pub mod vanished;
 
-pub use judge::{Findings, Judge, Unjudged, judge, judge_of};
+pub use judge::{Findings, Judge, SetAside, judge, judge_of};
 pub use judgement::{Event, Finding, Judgement, StoryLine, Violation};
+pub use reason::{Reason, ReasonKind};
 pub use table::{CHECKS, Check, Input, NAMES};
 pub use tally::{Excused, Tally};
 

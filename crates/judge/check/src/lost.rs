@@ -13,14 +13,15 @@ use history::{Keep, Loss, LossyElection, Run, Send};
 use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
-use crate::premise::{Reason, guards_records};
+use crate::premise::guards_records;
+use crate::reason::Reason;
 
-pub const UNCLEAN: &str = "an unclean election took the offset";
-pub const FROM_DISK: &str = "a replica that had lost the offset from its disk was elected";
-const COPY: &str = "a power failure took a copy of the offset";
+pub const UNCLEAN: Reason = Reason::excuse("an unclean election took the offset");
+pub const FROM_DISK: Reason = Reason::excuse("a replica that had lost the offset from its disk was elected");
+const COPY: Reason = Reason::excuse("a power failure took a copy of the offset");
 
 /// What reports say of the items that an election excuses.
-pub const fn reason(election: &LossyElection) -> &'static str {
+pub const fn reason(election: &LossyElection) -> Reason {
     if election.is_unclean { UNCLEAN } else { FROM_DISK }
 }
 
@@ -30,14 +31,14 @@ pub fn taken(
     partition: &TopicPartition,
     offsets: RangeInclusive<Offset>,
     sent_ns: u64,
-) -> Option<&'static str> {
+) -> Option<Reason> {
     let sent_at = Time(sent_ns);
     first(losses(run, partition, sent_at), &offsets, sent_at)
 }
 
 /// Why a record may have been lost from the offset of its acknowledgement. What the elected leader has acknowledged is
 /// not excused by a later commit of a former leader at the same offset.
-pub(crate) fn taken_acknowledged(run: &Run<'_>, send: &Send, offset: Offset) -> Option<&'static str> {
+pub(crate) fn taken_acknowledged(run: &Run<'_>, send: &Send, offset: Offset) -> Option<Reason> {
     // Without acks=all the outcome comes before the commit.
     let in_flight_ns = send.sent_ns..=if send.acks == -1 { send.done_ns } else { Time::NEVER.0 };
     let election = elections(run, &send.partition).find(|it| it.may_have_taken(offset, &in_flight_ns));
@@ -59,7 +60,7 @@ pub(crate) fn elections<'a>(run: &'a Run<'_>, partition: &TopicPartition) -> imp
 pub(crate) struct LegalLoss {
     pub offsets: Range<Offset>,
     pub at: Time,
-    pub why: &'static str,
+    pub why: Reason,
 }
 
 /// The losses of copies that stand for elections, for a record that was sent at `sent_at`, and then the offsets that
@@ -79,7 +80,7 @@ pub(crate) fn copies<'a>(
     losses.iter().filter(counts).map(of_copy).chain(unguarded.map(|it| LegalLoss {
         offsets: it.offsets.clone(),
         at: Time::NEVER,
-        why: Reason::without(it.premise).why,
+        why: Reason::without(it.premise),
     }))
 }
 
@@ -94,7 +95,7 @@ fn first(
     mut losses: impl Iterator<Item = LegalLoss>,
     offsets: &RangeInclusive<Offset>,
     sent_at: Time,
-) -> Option<&'static str> {
+) -> Option<Reason> {
     losses.find(|lost| sent_at <= lost.at && meets(&lost.offsets, offsets)).map(|lost| lost.why)
 }
 

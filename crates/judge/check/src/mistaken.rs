@@ -9,8 +9,9 @@ use history::{Run, Send, SendOutcome, Transaction, UpsetBy, Value};
 use protocol::TopicPartition;
 
 use crate::lost::taken;
+use crate::reason::Reason;
 
-pub(crate) const MISTAKEN: &str = "a batch was taken for one of an epoch that its coordinator lost";
+pub(crate) const MISTAKEN: Reason = Reason::excuse("a batch was taken for one of an epoch that its coordinator lost");
 
 /// The ids of those sends.
 pub fn sends(run: &Run<'_>) -> BTreeSet<u64> {

@@ -1,46 +1,32 @@
 //! Why a check does not judge an item: the cluster was not seen to make the promise.
 //!
-//! A check sets such an item aside in its [`Tally`](crate::Tally) as it does an excused one, with the sentence of a
-//! [`Reason`]. Reports list it as not judged. To add a premise, add its reason to [`REASONS`] and to docs/targets.md.
+//! Reports list such an item as not judged. To add a premise, add its reason to [`REASONS`] and to docs/targets.md.
 
 use history::{PartitionRead, Premise, Run, Send, SendOutcome};
 use protocol::{ErrorCode, TopicPartition};
 
-/// A reason for which items are not judged.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
-pub struct Reason {
-    /// The end of a sentence.
-    pub why: &'static str,
-    /// Whether such an item may be harm, like a record that is gone. Then its run does not pass.
-    pub prevents_pass: bool,
-}
+use crate::reason::Reason;
 
-const fn harmless(why: &'static str) -> Reason {
-    Reason { why, prevents_pass: false }
-}
-
-const fn doubtful(why: &'static str) -> Reason {
-    Reason { why, prevents_pass: true }
-}
-
-const TIMESTAMP_TYPE: Reason = harmless("the topic's message.timestamp.type is not known");
-const NEWEST_LOOKUP: Reason = harmless("a broker has no ListOffsets 7, which the lookup of the newest record needs");
-const RETENTION: Reason = doubtful("the record was deleted, and the topic's retention.bytes is not known");
-const CLEAN_ELECTIONS: Reason =
-    doubtful("a replica outside the ISR was elected, and unclean.leader.election.enable is not known to be false");
+const TIMESTAMP_TYPE: Reason = Reason::unjudged("the topic's message.timestamp.type is not known");
+const NEWEST_LOOKUP: Reason =
+    Reason::unjudged("a broker has no ListOffsets 7, which the lookup of the newest record needs");
+const RETENTION: Reason = Reason::doubtful("the record was deleted, and the topic's retention.bytes is not known");
+const CLEAN_ELECTIONS: Reason = Reason::doubtful(
+    "a replica outside the ISR was elected, and unclean.leader.election.enable is not known to be false",
+);
 const SEVERAL_COPIES: Reason =
-    doubtful("a leader was elected after the ISR had one member, and min.insync.replicas is not known");
-const ENOUGH_REPLICAS: Reason = doubtful("the ISR lacked a replica, and min.insync.replicas is not known");
-const NO_GROUP_RIGHT: Reason = doubtful("the members were refused with GROUP_AUTHORIZATION_FAILED");
-const NO_TOPIC_RIGHT: Reason = doubtful("the members were refused with TOPIC_AUTHORIZATION_FAILED");
-const SESSION: Reason =
-    doubtful("the members were refused with INVALID_SESSION_TIMEOUT (see group.min.session.timeout.ms and its max)");
-const GROUP_SIZE: Reason = doubtful("the members were refused with GROUP_MAX_SIZE_REACHED");
-const GROUP_PROTOCOL: Reason = doubtful("the members were refused with UNSUPPORTED_VERSION");
-const ASSIGNOR: Reason = doubtful("the members were refused with UNSUPPORTED_ASSIGNOR");
-pub(crate) const NO_READ_RIGHT: Reason = doubtful("the read-back was refused with TOPIC_AUTHORIZATION_FAILED");
-const NO_WRITE_RIGHT: Reason = doubtful("the record was refused for want of a right");
+    Reason::doubtful("a leader was elected after the ISR had one member, and min.insync.replicas is not known");
+const ENOUGH_REPLICAS: Reason = Reason::doubtful("the ISR lacked a replica, and min.insync.replicas is not known");
+const NO_GROUP_RIGHT: Reason = Reason::doubtful("the members were refused with GROUP_AUTHORIZATION_FAILED");
+const NO_TOPIC_RIGHT: Reason = Reason::doubtful("the members were refused with TOPIC_AUTHORIZATION_FAILED");
+const SESSION: Reason = Reason::doubtful(
+    "the members were refused with INVALID_SESSION_TIMEOUT (see group.min.session.timeout.ms and its max)",
+);
+const GROUP_SIZE: Reason = Reason::doubtful("the members were refused with GROUP_MAX_SIZE_REACHED");
+const GROUP_PROTOCOL: Reason = Reason::doubtful("the members were refused with UNSUPPORTED_VERSION");
+const ASSIGNOR: Reason = Reason::doubtful("the members were refused with UNSUPPORTED_ASSIGNOR");
+pub(crate) const NO_READ_RIGHT: Reason = Reason::doubtful("the read-back was refused with TOPIC_AUTHORIZATION_FAILED");
+const NO_WRITE_RIGHT: Reason = Reason::doubtful("the record was refused for want of a right");
 
 /// All reasons.
 pub const REASONS: &[Reason] = &[
@@ -60,12 +46,12 @@ pub const REASONS: &[Reason] = &[
     NO_WRITE_RIGHT,
 ];
 
-impl Reason {
-    /// The reason with this sentence. `None` for that of an excuse.
-    pub fn named(why: &str) -> Option<Self> {
-        REASONS.iter().find(|reason| reason.why == why).copied()
-    }
+/// Whether a check that judged nothing gives a missing premise as the reason.
+pub fn is_missing(why: &str) -> bool {
+    REASONS.iter().any(|reason| reason.why == why)
+}
 
+impl Reason {
     /// The reason for the items that need a missing premise.
     pub const fn without(premise: Premise) -> Self {
         match premise {
@@ -93,16 +79,16 @@ impl Reason {
 }
 
 /// Why an item of a partition that needs this premise is not judged. `None` if the premise is not missing.
-pub(crate) fn missing(run: &Run<'_>, partition: &TopicPartition, premise: Premise) -> Option<&'static str> {
+pub(crate) fn missing(run: &Run<'_>, partition: &TopicPartition, premise: Premise) -> Option<Reason> {
     let is_missing = run.log_facts.of(partition).missing_premises.iter().any(|it| it.premise == premise);
-    is_missing.then_some(Reason::without(premise).why)
+    is_missing.then_some(Reason::without(premise))
 }
 
 /// Why a send is not judged by its time, if a broker has refused it or its producer's id for want of a right.
-pub(crate) fn denied(send: &Send) -> Option<&'static str> {
+pub(crate) fn denied(send: &Send) -> Option<Reason> {
     let SendOutcome::Failed(code) = send.outcome else { return None };
     let errors = [ErrorCode::TopicAuthorizationFailed, ErrorCode::ClusterAuthorizationFailed];
-    errors.iter().any(|error| error.code() == code).then_some(NO_WRITE_RIGHT.why)
+    errors.iter().any(|error| error.code() == code).then_some(NO_WRITE_RIGHT)
 }
 
 /// Whether a reading has ended for want of the right on its topic.

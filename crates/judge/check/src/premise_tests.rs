@@ -5,7 +5,8 @@ use history::{GroupAct, Keep, Lookup, MissingPremise, PartitionRead, Premise, Re
 use protocol::{ErrorCode, Offset, Timestamp, TopicPartition};
 
 use crate::judge::judge;
-use crate::premise::{REASONS, Reason};
+use crate::premise::REASONS;
+use crate::reason::Reason;
 use crate::tests::Fixture;
 
 impl Fixture {
@@ -24,7 +25,8 @@ impl Fixture {
             return None;
         }
         let slug = crate::Check::of(id).expect("a check of this id").slug;
-        Some(judge(&self.run).not_judged.iter().filter(|it| it.slug == slug).map(|it| it.reason.why).collect())
+        let reasons = judge(&self.run).set_aside.into_iter().filter(|it| it.slug == slug).map(|it| it.reason);
+        Some(reasons.filter(|reason| REASONS.contains(reason)).map(|reason| reason.why).collect())
     }
 
     fn read_mut(&mut self) -> &mut PartitionRead {

@@ -15,9 +15,10 @@ use protocol::run_time::{Time, nanos};
 use crate::forgotten;
 use crate::judgement::{Judgement, Violation};
 use crate::premise::{NO_READ_RIGHT, denied, is_denied, missing};
+use crate::reason::Reason;
 use crate::tally::Tally;
 
-const OVERLOAD: &str = "it depends on a link or machine that was full before any fault";
+const OVERLOAD: Reason = Reason::excuse("it depends on a link or machine that was full before any fault");
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     judge_with(run, tally, |_| None)
@@ -44,7 +45,7 @@ pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicParti
     }
     let due = recovery.healed_ns + recovery.bound_ns;
     let denied: BTreeSet<_> = run.read_back.all().filter(|(_, read)| is_denied(read)).map(|(it, _)| it).collect();
-    tally.excuse(denied.len(), NO_READ_RIGHT.why);
+    tally.excuse(denied.len(), NO_READ_RIGHT);
     if run.ended_ns < due && tally.first().is_none() {
         if !denied.is_empty() {
             return Judgement::NothingToJudge { why: NO_READ_RIGHT.why.to_owned() };
@@ -79,13 +80,13 @@ pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicParti
 }
 
 /// Why a partition need not have recovered, if its class is allowed.
-fn excuse(stuck: &Stuck) -> Option<&'static str> {
+fn excuse(stuck: &Stuck) -> Option<Reason> {
     stuck.allowed.then_some(match stuck.class {
-        StuckClass::NoQuorum => "no majority of the controllers could act",
-        StuckClass::NoEligibleLeader => "no replica that may be elected could act",
-        StuckClass::RottenData => "a replica that it needs has a damaged disk",
+        StuckClass::NoQuorum => Reason::excuse("no majority of the controllers could act"),
+        StuckClass::NoEligibleLeader => Reason::excuse("no replica that may be elected could act"),
+        StuckClass::RottenData => Reason::excuse("a replica that it needs has a damaged disk"),
         StuckClass::Overload => OVERLOAD,
-        StuckClass::Bug => "the history allows it to be stuck",
+        StuckClass::Bug => Reason::excuse("the history allows it to be stuck"),
     })
 }
 
@@ -107,7 +108,7 @@ fn not_recovered(
 }
 
 /// Why a partition is excused by an overload.
-type Overload<'a> = &'a dyn Fn(&TopicPartition) -> Option<&'static str>;
+type Overload<'a> = &'a dyn Fn(&TopicPartition) -> Option<Reason>;
 
 /// Judges the sends that had to be acknowledged in time because the service was to stay up.
 fn service(run: &Run<'_>, tally: &mut Tally, bound: Duration, overload: Overload<'_>) {

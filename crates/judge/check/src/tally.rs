@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 
 use crate::judgement::{Judgement, Violation};
-use crate::premise::Reason;
+use crate::reason::Reason;
 
-/// How many items were excused, by the kind of event that excuses each. It also has the items that lack a premise, by
-/// the sentence of their [`Reason`].
-pub type Excused = BTreeMap<&'static str, u64>;
+/// How many items were set aside for each reason, of whatever kind.
+pub type Excused = BTreeMap<Reason, u64>;
 
 #[derive(Default, Debug)]
 #[non_exhaustive]
@@ -28,26 +27,27 @@ impl Tally {
         }
     }
 
-    pub fn excuse(&mut self, items: usize, why: &'static str) {
+    /// Counts items that are not judged.
+    pub fn excuse(&mut self, items: usize, why: impl Into<Reason>) {
         if items > 0 {
-            *self.excused.entry(why).or_default() += items as u64;
+            *self.excused.entry(why.into()).or_default() += items as u64;
         }
     }
 
     /// Counts an item that breaks the promise: as excused if it has an `excuse`, else as judged and as a breach.
-    pub fn count_breach(&mut self, excuse: Option<&'static str>, violation: impl FnOnce() -> Violation) {
+    pub fn count_breach(&mut self, excuse: Option<impl Into<Reason>>, violation: impl FnOnce() -> Violation) {
         self.judged += 1;
         self.breach_unless(excuse, violation);
     }
 
     /// Moves an item that was counted as judged to the excused ones.
-    pub fn excuse_judged(&mut self, why: &'static str) {
+    pub fn excuse_judged(&mut self, why: impl Into<Reason>) {
         self.judged = self.judged.saturating_sub(1);
         self.excuse(1, why);
     }
 
     /// An item that was counted as judged breaks the promise, unless it has an excuse.
-    pub fn breach_unless(&mut self, excuse: Option<&'static str>, violation: impl FnOnce() -> Violation) {
+    pub fn breach_unless(&mut self, excuse: Option<impl Into<Reason>>, violation: impl FnOnce() -> Violation) {
         match excuse {
             Some(why) => self.excuse_judged(why),
             None => self.breach(violation),
@@ -65,8 +65,8 @@ impl Tally {
             Some(first) => Judgement::Violated(Box::new(Violation { count: self.broken, ..first })),
             None if self.excused.is_empty() => Judgement::held(self.judged, nothing),
             None => {
-                let without_premise = self.excused.keys().find(|why| Reason::named(why).is_some());
-                Judgement::held(self.judged, without_premise.unwrap_or(&"every item was excused"))
+                let unjudged = self.excused.keys().find(|reason| reason.leaves_unjudged());
+                Judgement::held(self.judged, unjudged.map_or("every item was excused", |reason| reason.why))
             }
         }
     }

@@ -11,6 +11,7 @@ use protocol::{Offset, Timestamp, TopicPartition};
 use crate::judgement::{Judgement, Violation};
 use crate::lost::taken;
 use crate::premise::missing;
+use crate::reason::Reason;
 use crate::tally::Tally;
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
@@ -37,7 +38,8 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                     send.is_some_and(|it| it.outcome == SendOutcome::Unknown(-1) && it.partition != *partition);
                 let mut all = read.records.iter().zip(&read.times);
                 let is_copy = lacks_offset && all.any(|((_, it), at)| it == value && *at == stamped);
-                let excuse = excuse.or_else(|| is_copy.then_some("another copy of the record has that timestamp"));
+                let excuse = excuse
+                    .or_else(|| is_copy.then_some(Reason::excuse("another copy of the record has that timestamp")));
                 let excuse = excuse.or_else(|| missing(run, partition, Premise::TimestampType));
                 tally.breach_unless(excuse, || {
                     let mut violation = Violation::new("a record does not have the timestamp that it was given")

@@ -114,6 +114,7 @@ pub fn blank(scenario: &Scenario, path: &str, sets: &[String], seed: u64, build:
         happened: Vec::new(),
         delivery: Delivery::default(),
         excused: Vec::new(),
+        by_design: Vec::new(),
         not_judged: Vec::new(),
         users: Vec::new(),
         exchanges: None,

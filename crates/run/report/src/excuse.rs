@@ -17,6 +17,15 @@ impl Excuse {
     pub fn new(slug: &str, items: u64, why: &str) -> Self {
         Self { slug: slug.to_owned(), items, why: why.to_owned() }
     }
+
+    /// Adds the items to the row with the same check and reason, or as a new row.
+    #[doc(hidden)]
+    pub fn add_to(self, rows: &mut Vec<Self>) {
+        match rows.iter_mut().find(|row| row.slug == self.slug && row.why == self.why) {
+            Some(row) => row.items += self.items,
+            None => rows.push(self),
+        }
+    }
 }
 
 impl Serialize for Excuse {

@@ -1,12 +1,12 @@
-//! Items that a check did not judge, because the target was not seen to make its promise.
+//! Items that a check did not judge: it cannot know, or the target was not seen to make its promise.
 
 use std::fmt;
 
-use check::premise::Reason;
+use check::Reason;
 use history::counted;
 use serde::{Deserialize, Serialize};
 
-/// The items of one check that lack one premise.
+/// The items of one check that are not judged for one reason.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct NotJudged {
@@ -21,7 +21,16 @@ pub struct NotJudged {
 
 impl NotJudged {
     pub(crate) fn new(slug: &str, items: u64, reason: Reason) -> Self {
-        Self { slug: slug.to_owned(), items, why: reason.why.to_owned(), prevents_pass: reason.prevents_pass }
+        Self { slug: slug.to_owned(), items, why: reason.why.to_owned(), prevents_pass: reason.prevents_pass() }
+    }
+
+    /// Adds the items to the row with the same check and reason, or as a new row.
+    #[doc(hidden)]
+    pub fn add_to(self, rows: &mut Vec<Self>) {
+        match rows.iter_mut().find(|row| row.slug == self.slug && row.why == self.why) {
+            Some(row) => row.items += self.items,
+            None => rows.push(self),
+        }
     }
 }
 

@@ -18,7 +18,7 @@ use crate::real_target::RealTarget;
 use crate::usage::Usage;
 use crate::users::UserRow;
 use crate::whose::Whose;
-use check::premise::Reason;
+use check::{Reason, ReasonKind};
 
 /// The verdict on a run. Only the command line can find [`Self::Nondeterminism`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -386,7 +386,9 @@ pub struct RunResult {
     /// What became of the records on their way to the consumers, in all phases.
     pub delivery: Delivery,
     pub excused: Vec<Excuse>,
-    /// The items for which the target was not seen to make the promise of their check.
+    /// The items that are gone or differ because Kafka does that on purpose: by compaction, deletion or expiry.
+    pub by_design: Vec<Excuse>,
+    /// The items about which a check cannot know, or for which the target was not seen to make its promise.
     pub not_judged: Vec<NotJudged>,
     /// The users that logins, ACLs or quotas have held up.
     pub users: Vec<UserRow>,
@@ -407,19 +409,13 @@ pub struct RunResult {
 }
 
 impl RunResult {
-    /// Adds items that a check has not judged: they lack a premise if `why` names one, and are excused otherwise.
+    /// Adds items that a check has set aside to the list for their kind of reason.
     #[doc(hidden)]
-    pub fn set_aside(&mut self, slug: &str, items: u64, why: &str) {
-        if let Some(reason) = Reason::named(why) {
-            match self.not_judged.iter_mut().find(|own| own.slug == slug && own.why == why) {
-                Some(own) => own.items += items,
-                None => self.not_judged.push(NotJudged::new(slug, items, reason)),
-            }
-        } else {
-            match self.excused.iter_mut().find(|own| own.slug == slug && own.why == why) {
-                Some(own) => own.items += items,
-                None => self.excused.push(Excuse::new(slug, items, why)),
-            }
+    pub fn set_aside(&mut self, slug: &str, items: u64, reason: Reason) {
+        match reason.kind {
+            ReasonKind::ByDesign => Excuse::new(slug, items, reason.why).add_to(&mut self.by_design),
+            ReasonKind::Excuse => Excuse::new(slug, items, reason.why).add_to(&mut self.excused),
+            _ => NotJudged::new(slug, items, reason).add_to(&mut self.not_judged),
         }
     }
 

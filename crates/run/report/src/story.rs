@@ -1,7 +1,7 @@
 //! Turns the findings of checkers into rows, and adds the story of each broken promise.
 
 use audit::event::{Stamped, is_milestone, partition_of};
-use check::premise::Reason;
+use check::premise;
 use check::{Finding, Judgement, StoryLine, Violation};
 
 use crate::result::{CheckOutcome, CheckRow, StoryRow, ViolationRow};
@@ -22,7 +22,7 @@ pub fn check_rows(
                     CheckOutcome::NotJudged { why: "the scenario does not ask for it".to_owned() }
                 }
                 Judgement::Held { judged } => CheckOutcome::Held { judged, unit: finding.unit.to_owned() },
-                Judgement::NothingToJudge { why } if Reason::named(&why).is_some() => CheckOutcome::NotJudged { why },
+                Judgement::NothingToJudge { why } if premise::is_missing(&why) => CheckOutcome::NotJudged { why },
                 Judgement::NothingToJudge { why } => CheckOutcome::NothingToJudge { why },
                 Judgement::Violated(violation) => {
                     let story = story(&violation, milestones);

@@ -75,6 +75,7 @@ pub(crate) fn result() -> RunResult {
         happened: Vec::new(),
         delivery: measure::Delivery::default(),
         excused: Vec::new(),
+        by_design: Vec::new(),
         not_judged: Vec::new(),
         users: Vec::new(),
         exchanges: None,
@@ -251,16 +252,27 @@ fn no_loss_is_claimed_if_the_read_back_was_refused() {
     let mut result = result();
     let has_lost = |result: &RunResult| said(result, false).contains("lost 0");
     assert!(has_lost(&result));
-    result.set_aside("progress", 1, "the read-back was refused with TOPIC_AUTHORIZATION_FAILED");
+    result.set_aside("progress", 1, check::Reason::doubtful("the read-back was refused"));
     assert!(!has_lost(&result));
+}
+
+#[test]
+fn what_kafka_does_by_design_is_listed_apart_from_excuses() {
+    let mut result = result();
+    result.set_aside("acked-durable", 40, check::Reason::by_design("it was compacted"));
+    result.set_aside("acked-durable", 2, "it was late".into());
+    assert!(said(&result, false).contains("excused 2, by design 40;"), "{}", said(&result, false));
+    assert!(said(&result, false).contains("excused acked-durable 2 of"), "{}", said(&result, false));
+    assert!(said(&result, true).contains("design acked-durable: 40, as it was compacted"), "{}", said(&result, true));
 }
 
 #[test]
 fn what_was_not_judged_is_listed_with_its_reason() {
     let mut result = result();
-    let why = check::premise::Reason::without(history::Premise::TimestampType).why;
-    result.set_aside("timestamps", 5, why);
-    result.set_aside("timestamps", 2, why);
+    let reason = check::Reason::without(history::Premise::TimestampType);
+    let why = reason.why;
+    result.set_aside("timestamps", 5, reason);
+    result.set_aside("timestamps", 2, reason);
     result.checks[1].outcome = CheckOutcome::NotJudged { why: "the scenario does not ask for it".into() };
     let said = |verbose| said(&result, verbose);
     for words in ["excused 0; 1 had nothing to judge; 1 not judged", &format!("unjudged timestamps: 7 items, as {why}")]

@@ -12,10 +12,11 @@ use protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use crate::event::Stamped;
 use crate::replication::memory::{Acked, Memory};
+use check::Reason;
 
 /// Whether a record with `acks=1` may be gone.
 enum Absence {
-    Excused(&'static str),
+    Excused(Reason),
     /// Its acknowledgement, and why it should be there.
     Wrong(Acked, &'static str),
 }
@@ -79,7 +80,7 @@ impl Memory {
 
     /// Judges an acknowledged record that is gone.
     fn absence(&self, send: &Send, offset: Offset) -> Absence {
-        let unseen = Absence::Excused("no leader was seen to acknowledge it");
+        let unseen = Absence::Excused(Reason::unjudged("no leader was seen to acknowledge it"));
         let Some(known) = self.partitions.get(&send.partition) else { return unseen };
         let batches = known.acks_one.range(..=offset).rev().flat_map(|(_, batches)| batches.iter().rev());
         let mut timely = batches.filter(|acked| (Time(send.sent_ns)..=Time(send.done_ns)).contains(&acked.at));
@@ -90,7 +91,7 @@ impl Memory {
         let mut later = known.began.iter().filter(|(epoch, _)| **epoch > acked.epoch);
         if later.any(|(_, began)| *began <= (acked.epoch, offset)) {
             instrument::sometimes!("acks_one_lost");
-            return Absence::Excused("a leader was elected before it had copied the record");
+            return Absence::Excused(Reason::by_design("a leader was elected before it had copied the record"));
         }
         Absence::Wrong(acked, "every leader since has had it")
     }

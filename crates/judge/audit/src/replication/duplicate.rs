@@ -93,7 +93,7 @@ impl Memory {
             Held::Unseen | Held::Nothing => false,
         };
         let other = records.is_some_and(ends_elsewhere).then_some("the refused batch had another last sequence number");
-        self.no_duplicate.breach_unless(excuse.or(other), || {
+        self.no_duplicate.breach_unless(excuse.or(other.map(Into::into)), || {
             Violation::new("a leader refused a repeat of a batch that it had to know")
                 .with(
                     "batch",

@@ -21,7 +21,7 @@ fn excuses(mut fixture: StreamFixture, id: &str) -> Option<Vec<&'static str>> {
     crate::gather_facts(&mut fixture.checkers, &mut fixture.run);
     let checker = fixture.checkers.iter_mut().find(|checker| checker.id() == id).expect("a checker");
     let is_broken = matches!(checker.finish(&fixture.run), Judgement::Violated(_));
-    (!is_broken).then(|| checker.excused().into_keys().collect())
+    (!is_broken).then(|| checker.excused().into_keys().map(|reason| reason.why).collect())
 }
 
 fn reopen(fixture: &mut StreamFixture, node: i32, how: ProcessEnd, end: i64) {
@@ -58,7 +58,7 @@ fn an_unclean_election_takes_only_what_its_leader_lacks() {
         excuses(fixture, id)
     };
     for id in ["C-ACK", "C-LEADERCOMP"] {
-        assert_eq!(elect(id, true, 3, &[0]), Some(vec![UNCLEAN]));
+        assert_eq!(elect(id, true, 3, &[0]), Some(vec![UNCLEAN.why]));
         assert_eq!(elect(id, false, 3, &[0]), None, "the topic forbids it");
         assert_eq!(elect(id, true, 2, &[0]), None, "the leader was in sync");
     }
@@ -80,7 +80,7 @@ fn an_election_that_takes_effect_after_the_next_one_lowers_the_end_and_takes_no_
         fixture.read_back(left);
         excuses(fixture, id)
     };
-    assert_eq!(late("C-HWMONO", 1, &[0, 1]), Some(vec![UNCLEAN]));
+    assert_eq!(late("C-HWMONO", 1, &[0, 1]), Some(vec![UNCLEAN.why]));
     assert_eq!(late("C-HWMONO", 0, &[0, 1]), None, "the late leader had offset 0");
     assert_eq!(late("C-ACK", 1, &[0, 1]), Some(vec![]));
     assert_eq!(late("C-ACK", 1, &[0]), None, "the last leader had offset 1");
@@ -110,10 +110,10 @@ fn a_loss_from_a_disk_needs_harm_and_the_election_of_that_replica() {
         fixture.read_back(&[0]);
         excuses(fixture, "C-ACK")
     };
-    assert_eq!(lose(false, &[2], ProcessEnd::PowerLost, 2), Some(vec![FROM_DISK]));
+    assert_eq!(lose(false, &[2], ProcessEnd::PowerLost, 2), Some(vec![FROM_DISK.why]));
     assert_eq!(lose(false, &[2], ProcessEnd::PowerLost, 1), None, "the leader has lost nothing");
     assert_eq!(lose(false, &[2], ProcessEnd::Killed, 2), None, "the page cache stays");
-    assert_eq!(lose(true, &[1, 2], ProcessEnd::PowerLost, 2), Some(vec![FROM_DISK]));
+    assert_eq!(lose(true, &[1, 2], ProcessEnd::PowerLost, 2), Some(vec![FROM_DISK.why]));
     assert_eq!(lose(true, &[2, 3], ProcessEnd::PowerLost, 2), None, "node 1 is still eligible");
 }
 
@@ -188,7 +188,7 @@ fn a_takeover_excuses_only_the_batches_that_its_disk_had_in_another_epoch() {
         ] {
             memory.observe(&Stamped { id: 9, at_ns: 9, host: Arc::from(host), node: NodeId(1), cause: 0, what });
         }
-        memory.matching.excused.get(OTHER_DISK).copied()
+        memory.matching.excused.get(&OTHER_DISK.into()).copied()
     };
     assert_eq!([2, 1].map(excused), [Some(2), None]);
 }
@@ -216,7 +216,7 @@ fn an_original_that_returns_with_a_longer_log_takes_only_what_its_twin_had_inste
         fixture.read_back(left);
         excuses(fixture, "C-ACK")
     };
-    assert_eq!(elect(2, &[0]), Some(vec![FROM_DISK]));
+    assert_eq!(elect(2, &[0]), Some(vec![FROM_DISK.why]));
     assert_eq!(elect(2, &[]), None, "both disks had offset 0");
     assert_eq!(elect(1, &[0]), None, "both disks had offset 1");
 }
@@ -331,7 +331,7 @@ fn a_former_leader_may_count_only_what_an_unclean_election_took_from_a_member() 
         fixture.high_watermark(1, ReplicaRole::Leader, 1, 3, &[1, 2]);
         excuses(fixture, "C-HWSAFE")
     };
-    assert_eq!(advance(true, 3), Some(vec![UNCLEAN]));
+    assert_eq!(advance(true, 3), Some(vec![UNCLEAN.why]));
     assert_eq!(advance(true, 1), None, "the member still follows the former leader");
     assert_eq!(advance(false, 3), None, "the topic forbids the election");
 }
@@ -385,7 +385,7 @@ fn an_election_takes_what_a_superseded_leader_was_seen_to_commit_in_an_earlier_e
     );
     assert_eq!(sent_at((SECOND, SECOND), 1, 4, 1, ReplicaRole::Leader), None, "that commit was of other offsets");
     assert_eq!(sent_at((SECOND + 1, SECOND + 2), 3, 4, 1, ReplicaRole::Leader), None, "it was sent after that commit");
-    assert_eq!(committed_up_to(4, 1, ReplicaRole::Leader), Some(vec![UNCLEAN]));
+    assert_eq!(committed_up_to(4, 1, ReplicaRole::Leader), Some(vec![UNCLEAN.why]));
     assert_eq!(committed_up_to(3, 1, ReplicaRole::Leader), None);
     assert_eq!(committed_up_to(4, 3, ReplicaRole::Leader), None);
     assert_eq!(committed_up_to(4, 1, ReplicaRole::Follower), None);

@@ -57,7 +57,7 @@ impl Memory {
             }
         }
         if let Some((base, mark, held)) = wrong {
-            let excuse = known.replaced(replica.leader_epoch, base).or(replica.is_damaged().then_some(DAMAGED));
+            let excuse = known.replaced(replica.leader_epoch, base).or(replica.is_damaged().then_some(DAMAGED.into()));
             self.matching.breach_unless(excuse, || {
                 Violation::new("two replicas differ below the high watermark of both")
                     .with("batch", format!("{partition} offset {}", base.0))

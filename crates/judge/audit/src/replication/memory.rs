@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Range, RangeBounds};
 
+use check::Reason;
 use check::{Tally, shown};
 use history::hosts::{node_id, original_of};
 use history::{LossyElection, PartitionFacts, Setup};
@@ -116,7 +117,7 @@ impl PartitionMemory {
     }
 
     /// Why a replica that has seen no later epoch may have another record at this offset than the committed one.
-    pub(super) fn replaced(&self, epoch: LeaderEpoch, offset: Offset) -> Option<&'static str> {
+    pub(super) fn replaced(&self, epoch: LeaderEpoch, offset: Offset) -> Option<Reason> {
         self.losses_after(epoch).find(|election| election.offsets.start <= offset).map(check::lost::reason)
     }
 

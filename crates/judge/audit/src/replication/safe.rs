@@ -46,11 +46,11 @@ impl Memory {
                     Some(known) if is_ahead => known.replaced(epoch, end),
                     _ => None,
                 };
-                let lost = replica.is_some_and(|replica| replica.has_lost(to)).then_some(LOST).or(replaced);
+                let lost = replica.is_some_and(|replica| replica.has_lost(to)).then_some(LOST.into()).or(replaced);
                 // A leader that has not heard of a twin counts the process that goes on fetching.
                 let copied = known.and_then(|known| known.superseded_ends.get(&(*node, epoch)));
-                let former = (copied.is_some_and(|copied| to <= *copied) && is_removed()).then_some(FORMER);
-                (lost.or(former).or(has_left().then_some("the member's replica was removed")), *node, end)
+                let former = (copied.is_some_and(|copied| to <= *copied) && is_removed()).then_some(FORMER.into());
+                (lost.or(former).or(has_left().then_some("the member's replica was removed".into())), *node, end)
             })
         });
         if let Some((excuse, node, end)) = behind.min() {

@@ -9,6 +9,7 @@ use protocol::{Offset, TopicPartition};
 use crate::groups::expiry::{EXPIRED, has_expired};
 use crate::groups::steps::{NO_GROUP, ROLLED_BACK, by_group, facts_of};
 use crate::judgement::{Judgement, Violation};
+use crate::reason::Reason;
 use crate::tally::Tally;
 
 /// A commit that may have been written.
@@ -19,7 +20,7 @@ struct Write {
     done_at: Time,
     offset: Offset,
     /// From when on its outcome does not count, and why.
-    doubt: Option<(Time, &'static str)>,
+    doubt: Option<(Time, Reason)>,
 }
 
 /// A response to OffsetFetch.
@@ -101,7 +102,7 @@ fn registers(run: &Run<'_>, group: &str, steps: &[&GroupStep]) -> BTreeMap<u32, 
                 let is_refused = matches!(outcome, CommitOutcome::Refused(_));
                 let done_at = if *outcome == CommitOutcome::Done { Time(step.at_ns) } else { Time::NEVER };
                 let transaction = upsets.range((step.client_id(), 0)..=(step.client_id(), *sent_ns)).next_back();
-                let upset = transaction.and_then(|(_, upset)| Some((Time::ZERO, upset.as_ref()?.reason())));
+                let upset = transaction.and_then(|(_, upset)| Some((Time::ZERO, upset.as_ref()?.reason().into())));
                 let rollback = rollbacks.iter().find(|it| !is_refused && it.took(*sent_ns, step.at_ns));
                 let doubt = upset.or(rollback.map(|it| (Time(it.elected_ns), ROLLED_BACK)));
                 for (partition, offset) in offsets {

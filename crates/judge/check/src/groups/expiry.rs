@@ -11,9 +11,10 @@ use protocol::run_time::Time;
 use protocol::topics::OFFSETS_TOPIC;
 
 use crate::groups::steps::facts_of;
+use crate::reason::Reason;
 
 /// The reason for what [`has_expired`] excuses.
-pub(crate) const EXPIRED: &str = "the offset had expired";
+pub(crate) const EXPIRED: Reason = Reason::by_design("the offset had expired");
 
 /// The times in which a group had no members.
 fn absences(sizes: &[(u64, u32)]) -> Vec<Range<Time>> {

@@ -7,6 +7,7 @@ use protocol::run_time::Time;
 use crate::groups::expiry::removals;
 use crate::groups::steps::{ROLLED_BACK, by_group, facts_of};
 use crate::judgement::{Judgement, Violation};
+use crate::reason::Reason;
 use crate::tally::Tally;
 
 /// The generations of a group. They begin again when it expires or loses its records.
@@ -15,13 +16,13 @@ struct Generations<'a> {
     /// Each assignment since the last new beginning, with the highest generation up to there.
     assigned: Vec<(&'a GroupStep, i32)>,
     /// The last new beginning, with its reason.
-    began: Option<(Time, &'static str)>,
+    began: Option<(Time, Reason)>,
     /// The highest generation before it.
     former: Option<i32>,
 }
 
 impl<'a> Generations<'a> {
-    fn begin_again(&mut self, beginning: (Time, &'static str)) {
+    fn begin_again(&mut self, beginning: (Time, Reason)) {
         self.former = self.former.max(self.assigned.last().map(|(_, highest)| *highest));
         self.assigned.clear();
         self.began = Some(beginning);
@@ -44,7 +45,8 @@ pub(crate) fn zombie_commit_rejected(run: &Run<'_>, tally: &mut Tally) -> Judgem
     for (group, steps) in by_group(history) {
         let rollbacks =
             facts_of(run, group).rollbacks.iter().map(|it| (Time(it.lost_ns.max(it.elected_ns)), ROLLED_BACK));
-        let removals = removals(run, group, &steps).into_iter().map(|at| (at, "the group had expired"));
+        let removals =
+            removals(run, group, &steps).into_iter().map(|at| (at, Reason::by_design("the group had expired")));
         let mut beginnings: Vec<_> = removals.chain(rollbacks).collect();
         beginnings.sort_unstable();
         let mut beginnings = beginnings.into_iter().peekable();
@@ -62,7 +64,7 @@ pub(crate) fn zombie_commit_rejected(run: &Run<'_>, tally: &mut Tally) -> Judgem
                     let commit = Commit { step, offsets, sent_at: Time(*sent_ns) };
                     let mut later = generations.assigned.iter().rev().take_while(|(_, highest)| *highest > step.epoch);
                     if let Some((newer, _)) = later.find(|(newer, _)| commit.is_fenced_by(history, newer)) {
-                        tally.count_breach(None, || commit.violation(history, group, newer));
+                        tally.count_breach(None::<Reason>, || commit.violation(history, group, newer));
                     } else if let Some((_, why)) = generations.began
                         && generations.former > Some(step.epoch)
                     {

@@ -20,7 +20,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             continue;
         }
         if let Some(Some(why)) = refused.get(&client) {
-            tally.excuse(1, why);
+            tally.excuse(1, *why);
             continue;
         }
         let why = match step.what {

@@ -14,6 +14,7 @@ use crate::groups::ownership::{Membership, Overlap, Ownership, Ownerships};
 use crate::groups::refusals;
 use crate::groups::steps::{NO_GROUP, ROLLED_BACK, by_group, facts_of, nothing_in_the_end, obstacle_of, transacts};
 use crate::judgement::{Judgement, Violation};
+use crate::reason::Reason;
 use crate::tally::Tally;
 
 /// The session on which a member of a group can rely.
@@ -43,26 +44,26 @@ fn excuse(
     session: Duration,
     one: &Ownership,
     two: &Ownership,
-) -> Option<&'static str> {
+) -> Option<Reason> {
     // With KIP-848 a heartbeat says which partitions its member has. A late one releases those that it has got since.
     let since = one.from - session..=two.from;
     if facts.late_heartbeats.iter().any(|(at_ns, client)| *client == one.owner && since.contains(&Time(*at_ns))) {
-        return Some("a heartbeat of the first owner arrived behind a later one");
+        return Some(Reason::excuse("a heartbeat of the first owner arrived behind a later one"));
     }
     let owned = one.granted_at..=two.from;
     if facts.missed_revocations.iter().any(|(at_ns, client)| *client == one.owner && owned.contains(&Time(*at_ns))) {
-        return Some("the first owner was removed, since it had not given up partitions in time");
+        return Some(Reason::by_design("the first owner was removed, since it had not given up partitions in time"));
     }
     let fast =
         facts.fast_clocks.iter().filter(|(time, _)| one.heard_at < Time(time.end) && Time(time.start) < two.from);
     let by_coordinator = fast.fold(two.from, |at, (_, gained_ns)| at + Duration::from_nanos(*gained_ns));
     if one.heard_at + session <= by_coordinator {
-        return Some("the coordinator's clock had gained the rest of the session");
+        return Some(Reason::excuse("the coordinator's clock had gained the rest of the session"));
     }
     // A member that does not hear of a rebalance is removed when that times out, which may be before its session ends.
     let timeout = facts.rebalance_timeout.filter(|(_, named_ns)| Time(*named_ns) <= two.from);
     if timeout.is_some_and(|(it, _)| one.heard_at + Duration::from_nanos(it) <= by_coordinator) {
-        return Some("the rebalance timeout had passed since the first owner was heard");
+        return Some(Reason::by_design("the rebalance timeout had passed since the first owner was heard"));
     }
     // A coordinator that lacks an assignment does not know what the member owns, until that member has reached it.
     let forgets = |rollback: &Rollback, ownership: &Ownership| {
@@ -102,7 +103,7 @@ pub(crate) fn one_owner(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         let certain = overlaps(facts);
         // By the assignment that made the second owner.
         let second = |overlap: &Overlap| (overlap.second.owner, overlap.second.from);
-        let former = "a former or a loading coordinator may have answered the heartbeats";
+        let former = Reason::excuse("a former or a loading coordinator may have answered the heartbeats");
         let mut excused: BTreeMap<_, _> =
             overlaps(&GroupFacts::default()).iter().map(|it| (second(it), former)).collect();
         for overlap in &certain {
@@ -126,7 +127,7 @@ pub(crate) fn one_owner(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         let assignments = steps.iter().filter(|step| matches!(step.what, GroupAct::Assigned { .. })).count();
         tally.judged += (assignments - excused.len()) as u64;
         for why in excused.values() {
-            tally.excuse(1, why);
+            tally.excuse(1, *why);
         }
         reads_have_owners(&run.history, group, &steps, tally);
     }

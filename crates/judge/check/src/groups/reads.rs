@@ -4,7 +4,7 @@ use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
 use history::topics::{is_first_of_its_name, named};
-use history::{CommitOutcome, GroupAct, GroupStep, Run, Seconds, UpsetBy};
+use history::{CommitOutcome, GroupAct, GroupStep, Run, Seconds};
 use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
@@ -12,10 +12,11 @@ use crate::groups::steps::{NO_GROUP, by_group};
 use crate::judgement::{Judgement, Violation};
 use crate::keyed::{COMPACTED, Keyed};
 use crate::lost::legally_lost;
+use crate::reason::Reason;
 use crate::tally::Tally;
 
 /// The reason for a record that has taken the place of a lost one.
-pub(crate) const REPLACED: &str = "the log had lost the records at this offset";
+pub(crate) const REPLACED: Reason = Reason::excuse("the log had lost the records at this offset");
 
 /// An offset that a member has committed or read.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -75,7 +76,7 @@ fn inherited(run: &Run<'_>, all: &BTreeMap<u32, Progress>, partition: &TopicPart
 }
 
 /// Excuses an offset that a log's start passed while the group had neither read nor committed anything behind it.
-pub(crate) fn deleted_first(run: &Run<'_>, group: &str, partition: u32) -> impl Fn(Offset) -> Option<&'static str> {
+pub(crate) fn deleted_first(run: &Run<'_>, group: &str, partition: u32) -> impl Fn(Offset) -> Option<Reason> {
     let history = &*run.history;
     let facts = run.log_facts.of(&history.partitions[partition as usize]);
     // Each time at which the group came further, and how far.
@@ -97,7 +98,7 @@ pub(crate) fn deleted_first(run: &Run<'_>, group: &str, partition: u32) -> impl 
         let passed = advances.get(advances.partition_point(|it| it.offset <= offset));
         passed
             .is_none_or(|it| it.at >= Time(start.at_ns))
-            .then_some("the log's start had passed the record before the group did")
+            .then_some(Reason::by_design("the log's start had passed the record before the group did"))
     }
 }
 
@@ -134,10 +135,10 @@ pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                     None
                 };
                 let excuse = (*offset < inherited)
-                    .then_some("the group went on at its offset in a former topic of this name")
+                    .then_some(Reason::by_design("the group went on at its offset in a former topic of this name"))
                     .or_else(|| keyed.may_be_gone_elsewhere(*value, *offset).then_some(COMPACTED))
                     .or_else(|| legally_lost(run, partition, *offset, history.sent_ns(*value)).then_some(REPLACED))
-                    .or(upset.map(UpsetBy::reason))
+                    .or(upset.map(|upset| upset.reason().into()))
                     .or_else(|| deleted_first(*offset));
                 tally.count_breach(excuse, || {
                     let end = progress.end.0;

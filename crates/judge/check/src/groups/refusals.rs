@@ -6,7 +6,7 @@ use history::{ClientId, GroupAct, GroupStep, Run};
 use protocol::ErrorCode;
 use protocol::run_time::Time;
 
-use crate::premise::Reason;
+use crate::reason::Reason;
 
 /// A refusal after which a member has got no assignment.
 struct Refusal {
@@ -15,7 +15,7 @@ struct Refusal {
 }
 
 /// For each member that has not left: the reason, if it was refused until the end.
-pub(crate) fn of_members(run: &Run<'_>) -> BTreeMap<ClientId, Option<&'static str>> {
+pub(crate) fn of_members(run: &Run<'_>) -> BTreeMap<ClientId, Option<Reason>> {
     let mut last: BTreeMap<ClientId, Option<Refusal>> = BTreeMap::new();
     for step in &run.history.groups {
         match step.what {
@@ -51,7 +51,7 @@ fn is_over(run: &Run<'_>, refusal: &Refusal, later: &GroupStep) -> bool {
     later.heard_ns > refusal.at.0 + margin_ns
 }
 
-fn reason(run: &Run<'_>, member: ClientId, refusal: &Refusal) -> Option<&'static str> {
+fn reason(run: &Run<'_>, member: ClientId, refusal: &Refusal) -> Option<Reason> {
     // In a simulated run the settings fit the members, C-ACL judges each denial, and a refused member asks again.
     if run.log_facts.are_complete {
         let is_denial =
@@ -61,16 +61,16 @@ fn reason(run: &Run<'_>, member: ClientId, refusal: &Refusal) -> Option<&'static
             return None;
         }
     }
-    Some(Reason::of_refusal(refusal.error)?.why)
+    Reason::of_refusal(refusal.error)
 }
 
 /// The reason, if all members of a group that read a topic were refused. Any other one would have to own all of it.
 pub(crate) fn of_readers(
     run: &Run<'_>,
-    members: &BTreeMap<ClientId, Option<&'static str>>,
+    members: &BTreeMap<ClientId, Option<Reason>>,
     group: &str,
     topic: &str,
-) -> Option<&'static str> {
+) -> Option<Reason> {
     let mut why = None;
     for (member, refused) in members {
         let load = &run.history.loads[usize::from(member.load)];

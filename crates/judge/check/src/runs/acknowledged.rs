@@ -10,7 +10,6 @@ use super::model::{Log, Observed, Run};
 use super::outcome::{RunOutcome, outcomes};
 use crate::fate::{self, RecordOutcomes};
 use crate::judge::{Findings, UNPROTECTED};
-use crate::premise::Reason;
 
 const ELECTED: &str = "a later leader epoch began at or below the record's offset";
 const NO_ACKS_ONE: &str = "no record that was acknowledged with acks=1 was read back";
@@ -62,7 +61,7 @@ pub fn judge_acks_one(
         });
         of_writer(&mut count, parts, &Log::new(partition.clone()), starts, &run.history.client(*load, *client));
     }
-    findings.excused.retain(|(.., why)| *why != UNPROTECTED);
+    findings.take_back(UNPROTECTED);
     count.add_to(findings, "C-ACK1", NO_ACKS_ONE);
 }
 
@@ -90,7 +89,7 @@ fn of_writer(
             }
             RunOutcome::Excused(why) => {
                 // Without its premise a record is gone all the same.
-                if Reason::named(why).is_some() {
+                if why.prevents_pass() {
                     lost += run.count;
                 }
                 count.tally.excuse(run.count as usize, why);

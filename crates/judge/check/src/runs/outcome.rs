@@ -4,15 +4,17 @@ use history::Premise;
 use protocol::Offset;
 
 use super::model::{Log, Mark, Run};
-use crate::premise::{Reason, guards_records};
+use crate::premise::guards_records;
+use crate::reason::Reason;
 
-const EXPIRED: &str = "it was old enough, or had enough bytes behind it, when the log start had passed it";
+const EXPIRED: Reason =
+    Reason::by_design("it was old enough, or had enough bytes behind it, when the log start had passed it");
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum RunOutcome {
     There,
     /// It need not be there, for this reason.
-    Excused(&'static str),
+    Excused(Reason),
     DeletedEarly,
     /// The log has another record at its offset.
     Replaced,
@@ -57,17 +59,17 @@ pub(super) fn outcomes(run: &Run, log: &Log) -> Vec<(Run, RunOutcome)> {
 
 impl Log {
     /// Why an early deletion is not judged.
-    fn why_deleted(&self) -> Option<&'static str> {
+    fn why_deleted(&self) -> Option<Reason> {
         let missing = self.missing_premises.iter().find(|it| it.premise == Premise::Retention)?;
-        Some(Reason::without(missing.premise).why)
+        Some(Reason::without(missing.premise))
     }
 
     /// Why a loss from this offset on is not judged.
-    pub(super) fn why_lost(&self, offset: u64) -> Option<&'static str> {
+    pub(super) fn why_lost(&self, offset: u64) -> Option<Reason> {
         let offset = Offset(offset.cast_signed());
         let mut all = self.missing_premises.iter();
         let missing = all.find(|it| guards_records(it.premise) && it.offsets.contains(&offset))?;
-        Some(Reason::without(missing.premise).why)
+        Some(Reason::without(missing.premise))
     }
 
     /// Judges a log start that a response has shown by `now_ns`. The log has got at most `sent_bytes` so far.

@@ -76,7 +76,10 @@ fn a_loss_without_its_premise_is_not_judged_and_does_not_pass() {
         seen.logs[0].missing_premises.push(MissingPremise::new(premise, Offset(from)..Offset(100)));
         let (findings, _) = judge(&seen);
         assert!(!findings.passed());
-        (findings.broken().count(), findings.not_judged.iter().any(|it| it.slug == "acked-durable"))
+        (
+            findings.broken().count(),
+            findings.set_aside.iter().any(|it| it.slug == "acked-durable" && it.reason.prevents_pass()),
+        )
     };
     assert_eq!(outcome(Premise::CleanElections, 97, 0..97), (0, true));
     assert_eq!(outcome(Premise::CleanElections, 98, 0..97), (2, false));

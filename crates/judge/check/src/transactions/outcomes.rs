@@ -10,6 +10,7 @@ use protocol::Offset;
 use super::facts::{Check, Facts, Tallies, Visibility};
 use crate::groups::steps::{ROLLED_BACK, facts_of};
 use crate::judgement::Violation;
+use crate::reason::Reason;
 
 pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
     let history = &facts.run.history;
@@ -31,7 +32,11 @@ pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
         let next = takeovers.range((id, epoch)..=(id, i16::MAX)).find(|((_, later), _)| *later > epoch);
         let fenced = fence(facts, transaction, is_committed, next.map(|(_, takeover)| *takeover));
         let fenced = fenced.map(|(violation, by)| {
-            (violation, (forgotten.get(&id) >= Some(&by)).then_some("a log lost the epoch that fences the producer"))
+            (
+                violation,
+                (forgotten.get(&id) >= Some(&by))
+                    .then_some(Reason::excuse("a log lost the epoch that fences the producer")),
+            )
         });
         for (check, wrong) in [(Check::Atomic, atomic), (Check::Fence, fenced)] {
             match wrong {
@@ -89,11 +94,7 @@ fn records(transaction: &Transaction, seen: Visibility<'_>) -> Option<Violation>
 }
 
 /// The offset of the later record counts, whenever the transaction ends. A wrong one is returned with its excuse.
-fn offset(
-    facts: &Facts<'_>,
-    transaction: &Transaction,
-    is_committed: bool,
-) -> Option<(Violation, Option<&'static str>)> {
+fn offset(facts: &Facts<'_>, transaction: &Transaction, is_committed: bool) -> Option<(Violation, Option<Reason>)> {
     let history = &facts.run.history;
     let bookmark = transaction.bookmark.as_ref()?;
     let group = facts_of(facts.run, &bookmark.group);
@@ -108,7 +109,7 @@ fn offset(
             .with("found", format!("{} instead of {}", shown(found), shown(right)));
         let mut partitions = history.partitions.iter().zip(&history.gone);
         let is_deleted = found.is_none() && partitions.any(|(it, gone)| *gone && *it == bookmark.partition);
-        let excuse = is_deleted.then_some("the offset was deleted with its topic");
+        let excuse = is_deleted.then_some(Reason::by_design("the offset was deleted with its topic"));
         (violation, excuse.or((!group.rollbacks.is_empty()).then_some(ROLLED_BACK)))
     })
 }

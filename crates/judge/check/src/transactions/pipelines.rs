@@ -16,6 +16,7 @@ use crate::groups::steps::{ROLLED_BACK, facts_of};
 use crate::judgement::Violation;
 use crate::keyed::COMPACTED;
 use crate::lost::legally_lost;
+use crate::reason::Reason;
 
 /// The offsets of a partition that may have been copied, each with the last transaction that certainly did so.
 type Copied = BTreeMap<Offset, Option<usize>>;
@@ -77,7 +78,7 @@ impl Pipeline<'_> {
     }
 
     /// Why the offset behind a record may have been gone by `until`, although a transaction committed it.
-    fn excuse(&self, place: (&TopicPartition, Offset), by: usize, until: Time) -> Option<&'static str> {
+    fn excuse(&self, place: (&TopicPartition, Offset), by: usize, until: Time) -> Option<Reason> {
         let run = self.facts.run;
         let by = &run.history.transactions[by];
         let name = self.group;
@@ -99,7 +100,9 @@ impl Pipeline<'_> {
         let is_deleted =
             history.gone[index] && self.named_until[index] < again.began_ns || !is_first_of_its_name(&place.0.topic);
         let excuse = self.excuse(place, first, Time(again.began_ns));
-        if let Some(why) = excuse.or(is_deleted.then_some("a topic of this name was deleted with its offsets")) {
+        if let Some(why) =
+            excuse.or(is_deleted.then_some(Reason::by_design("a topic of this name was deleted with its offsets")))
+        {
             return tallies.of(Check::Once).excuse(1, why);
         }
         let violation = Violation::new("a pipeline copied a record twice")
@@ -137,7 +140,7 @@ impl Pipeline<'_> {
         for (offset, value) in records.filter(|(offset, _)| *offset < end && !copied.contains_key(offset)) {
             let excuse = (facts.keyed.may_be_gone_elsewhere(*value, *offset).then_some(COMPACTED))
                 .or_else(|| legally_lost(run, partition, *offset, run.history.sent_ns(*value)).then_some(REPLACED))
-                .or_else(|| Some(facts.upsets[facts.writer(*value)?.0]?.reason()))
+                .or_else(|| Some(facts.upsets[facts.writer(*value)?.0]?.reason().into()))
                 .or_else(|| deleted_first(*offset));
             tallies.of(Check::Once).count_breach(excuse, || {
                 Violation::new("an offset was committed without a copy of its record")

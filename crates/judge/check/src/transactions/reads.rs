@@ -16,6 +16,7 @@ use crate::judgement::Violation;
 use crate::keyed::COMPACTED;
 use crate::lost::legally_lost;
 use crate::mistaken::MISTAKEN;
+use crate::reason::Reason;
 
 pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
     let history = &facts.run.history;
@@ -69,7 +70,7 @@ enum Blame {
     /// The transaction with this index.
     Transaction(usize),
     /// A record by itself, which may have an excuse.
-    Log(Option<&'static str>),
+    Log(Option<Reason>),
 }
 
 fn too_early(facts: &Facts<'_>, read: &Read) -> Option<(Blame, Violation)> {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use check::premise::Reason;
+use check::Reason;
 use history::{ClientId, GroupAct, GroupStep, History, PartitionIndex};
 use protocol::ErrorCode;
 use protocol::run_time::Time;

@@ -277,14 +277,9 @@ fn add_checks(
             result.checks.push(CheckRow { id: check.id.to_owned(), slug: check.slug.to_owned(), outcome });
         }
     }
-    for &(slug, items, why) in &findings.excused {
-        if report::is_wanted(safety, slug) {
-            result.set_aside(slug, items, why);
-        }
-    }
-    for row in &findings.not_judged {
+    for row in &findings.set_aside {
         if report::is_wanted(safety, row.slug) {
-            result.set_aside(row.slug, row.items, row.reason.why);
+            result.set_aside(row.slug, row.items, row.reason);
         }
     }
     if let Some(partition) = findings.unread.first() {

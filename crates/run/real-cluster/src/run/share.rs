@@ -20,6 +20,8 @@ pub struct Share {
     checks: Vec<CheckRow>,
     excused: Vec<Excuse>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    by_design: Vec<Excuse>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     not_judged: Vec<NotJudged>,
     #[serde(rename = "misses")]
     inconclusive_reasons: Vec<String>,
@@ -50,6 +52,7 @@ impl Share {
             counts,
             checks: result.checks.clone(),
             excused: result.excused.clone(),
+            by_design: result.by_design.clone(),
             not_judged: result.not_judged.clone(),
             inconclusive_reasons,
             windows: course.windows.to_vec(),
@@ -87,6 +90,7 @@ impl Share {
         }
         self.counts.add(&other.counts);
         self.excused.extend(other.excused);
+        self.by_design.extend(other.by_design);
         self.not_judged.extend(other.not_judged);
         let mut new_reasons = other.inconclusive_reasons;
         new_reasons.retain(|reason| !self.inconclusive_reasons.contains(reason));
@@ -112,10 +116,13 @@ impl Share {
         result.virtual_ns = self.end_ns;
         result.exchanges = self.exchanges;
         for excuse in self.excused {
-            result.set_aside(&excuse.slug, excuse.items, &excuse.why);
+            excuse.add_to(&mut result.excused);
+        }
+        for row in self.by_design {
+            row.add_to(&mut result.by_design);
         }
         for row in self.not_judged {
-            result.set_aside(&row.slug, row.items, &row.why);
+            row.add_to(&mut result.not_judged);
         }
         let mut view = ClusterView::default();
         self.events.sort_by_key(|(at_ns, _)| *at_ns);
@@ -196,6 +203,7 @@ expect = {}"#;
             counts,
             checks: Vec::new(),
             excused: Vec::new(),
+            by_design: Vec::new(),
             not_judged: Vec::new(),
             inconclusive_reasons: Vec::new(),
             windows: vec![

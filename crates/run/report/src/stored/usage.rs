@@ -36,6 +36,8 @@ pub struct StoredUsage {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub excused: Vec<Excuse>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub by_design: Vec<Excuse>,
+    #[serde(rename = "unjudged", alias = "not_judged", default, skip_serializing_if = "Vec::is_empty")]
     pub not_judged: Vec<NotJudged>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub users: Vec<UserRow>,
@@ -78,6 +80,7 @@ impl From<&RunResult> for StoredUsage {
             happened: result.happened.iter().map(|count| (count.event.to_owned(), count.times)).collect(),
             delivery: Some(result.delivery.clone()),
             excused: result.excused.clone(),
+            by_design: result.by_design.clone(),
             not_judged: result.not_judged.clone(),
             users: result.users.clone(),
             themes: result.themes.clone(),

@@ -8,6 +8,9 @@ use crate::not_judged::NotJudged;
 use crate::result::{CheckOutcome, CheckRow};
 use crate::terminal::page::{Style, WIDTH, push, table};
 
+/// Up to so many reasons for unjudged items stand in a brief report. Of more, it has the share of each check.
+const REASONS_IN_BRIEF: usize = 4;
+
 /// The slug of a check that judged no item, and the reason.
 type Idle<'a> = (&'a str, &'a str);
 
@@ -22,6 +25,7 @@ struct Held<'a> {
 pub(super) struct Checks<'a> {
     pub rows: &'a [CheckRow],
     pub excused: &'a [Excuse],
+    pub by_design: &'a [Excuse],
     pub not_judged: &'a [NotJudged],
 }
 
@@ -39,7 +43,7 @@ impl Checks<'_> {
             CheckOutcome::NothingToJudge { why } => Some((row.slug.as_str(), why.as_str())),
             _ => None,
         });
-        idle.partition(|(slug, _)| self.excused.iter().any(|excuse| excuse.slug == *slug))
+        idle.partition(|(slug, _)| self.excused.iter().chain(self.by_design).any(|excuse| excuse.slug == *slug))
     }
 
     /// The checks that judged nothing for want of a premise or a request: each reason with its slugs.
@@ -53,7 +57,7 @@ impl Checks<'_> {
         by_reason
     }
 
-    /// The items that lack a premise.
+    /// The items that were not judged, by reason.
     fn list_not_judged(&self, out: &mut String) {
         for row in self.not_judged {
             for line in wrap("  unjudged ", &words_of(&row.to_string()), " ", WIDTH) {
@@ -74,6 +78,9 @@ impl Checks<'_> {
             all => format!("{held}/{all} held, items judged {}", count(self.held().map(|held| held.judged).sum())),
         };
         text.push_str(&format!(", excused {}", count(self.excused.iter().map(|excuse| excuse.items).sum())));
+        if !self.by_design.is_empty() {
+            text.push_str(&format!(", by design {}", count(self.by_design.iter().map(|row| row.items).sum())));
+        }
         let (all_excused, empty) = self.idle();
         for (checks, what) in [(&all_excused, "excused every item"), (&empty, "had nothing to judge")] {
             if !checks.is_empty() {
@@ -98,20 +105,31 @@ impl Checks<'_> {
         if is_listed {
             return;
         }
-        self.list_not_judged(out);
-        if self.excused.is_empty() {
+        // A few reasons fit here, and one that keeps the run from passing is never left out.
+        if self.not_judged.len() <= REASONS_IN_BRIEF || self.not_judged.iter().any(|row| row.prevents_pass) {
+            self.list_not_judged(out);
+        } else {
+            self.shares(out, "  unjudged ", self.not_judged.iter().map(|row| (row.slug.as_str(), row.items)));
+        }
+        self.shares(out, "  excused  ", self.excused.iter().map(|row| (row.slug.as_str(), row.items)));
+    }
+
+    /// A line with the share that these items have in each check.
+    fn shares<'a>(&self, out: &mut String, label: &str, items_by_slug: impl Iterator<Item = (&'a str, u64)>) {
+        let mut by_check: BTreeMap<&str, u64> = BTreeMap::new();
+        for (slug, items) in items_by_slug {
+            *by_check.entry(slug).or_default() += items;
+        }
+        if by_check.is_empty() {
             return;
         }
-        let mut by_check: BTreeMap<&str, u64> = BTreeMap::new();
-        for excuse in self.excused {
-            *by_check.entry(&excuse.slug).or_default() += excuse.items;
-        }
+        let (all_excused, _) = self.idle();
         let words = by_check.into_iter().map(|(slug, items)| match self.held().find(|held| held.slug == slug) {
             Some(Held { judged, .. }) => format!("{slug} {} of {}", count(items), count(items + judged)),
             None if all_excused.iter().any(|(idle, _)| *idle == slug) => format!("{slug} all {}", count(items)),
             None => format!("{slug} {}", count(items)),
         });
-        for line in wrap("  excused  ", &words.collect::<Vec<_>>(), " · ", WIDTH) {
+        for line in wrap(label, &words.collect::<Vec<_>>(), " · ", WIDTH) {
             push(out, &line);
         }
     }
@@ -125,9 +143,11 @@ impl Checks<'_> {
         if !rows.is_empty() {
             table(out, &["held", "items", "judged"], &rows, 2);
         }
-        for Excuse { slug, items, why } in self.excused {
-            for line in wrap("  excused  ", &words_of(&format!("{slug}: {}, as {why}", count(*items))), " ", WIDTH) {
-                push(out, &line);
+        for (label, rows) in [("  design   ", self.by_design), ("  excused  ", self.excused)] {
+            for Excuse { slug, items, why } in rows {
+                for line in wrap(label, &words_of(&format!("{slug}: {}, as {why}", count(*items))), " ", WIDTH) {
+                    push(out, &line);
+                }
             }
         }
         self.list_not_judged(out);

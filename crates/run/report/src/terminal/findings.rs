@@ -1,6 +1,6 @@
 //! The result of the black-box checks alone, for people and for programs.
 
-use check::Findings;
+use check::{Findings, ReasonKind, SetAside};
 use serde::Serialize;
 
 use crate::excuse::Excuse;
@@ -27,14 +27,24 @@ pub struct Judged {
     /// The partitions with acknowledged records that were not read back.
     pub unread: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub by_design: Vec<Excuse>,
+    #[serde(rename = "unjudged", skip_serializing_if = "Vec::is_empty")]
     pub not_judged: Vec<NotJudged>,
 }
 
 impl Judged {
     pub fn of(findings: Findings) -> Self {
         let unread: Vec<String> = findings.unread.iter().map(ToString::to_string).collect();
-        let not_judged: Vec<_> =
-            findings.not_judged.iter().map(|it| NotJudged::new(it.slug, it.items, it.reason)).collect();
+        let mut excused = Vec::new();
+        let mut by_design = Vec::new();
+        let mut not_judged = Vec::new();
+        for &SetAside { slug, items, reason, .. } in &findings.set_aside {
+            match reason.kind {
+                ReasonKind::ByDesign => by_design.push(Excuse::new(slug, items, reason.why)),
+                ReasonKind::Excuse => excused.push(Excuse::new(slug, items, reason.why)),
+                _ => not_judged.push(NotJudged::new(slug, items, reason)),
+            }
+        }
         let doubts = obstacles(&not_judged, &[]);
         let (verdict, why) = match findings.broken().count() {
             1 => (Verdict::Safety, "1 promise broken".to_owned()),
@@ -44,8 +54,15 @@ impl Judged {
             _ if unread.is_empty() => (Verdict::Inconclusive, "nothing was judged".to_owned()),
             _ => (Verdict::Inconclusive, "acknowledged records were not read back".to_owned()),
         };
-        let excused = findings.excused.iter().map(|&(slug, items, why)| Excuse::new(slug, items, why)).collect();
-        Self { verdict, why, checks: check_rows(findings.checks, &[], &[], &[]), excused, unread, not_judged }
+        Self {
+            verdict,
+            why,
+            checks: check_rows(findings.checks, &[], &[], &[]),
+            excused,
+            unread,
+            by_design,
+            not_judged,
+        }
     }
 
     /// Each broken promise with its evidence, what held, and the verdict on `subject` as the last line.
@@ -57,7 +74,12 @@ impl Judged {
                 push(&mut out, "");
             }
         }
-        let checks = Checks { rows: &self.checks, excused: &self.excused, not_judged: &self.not_judged };
+        let checks = Checks {
+            rows: &self.checks,
+            excused: &self.excused,
+            by_design: &self.by_design,
+            not_judged: &self.not_judged,
+        };
         checks.list(&mut out, style);
         checks.brief(&mut out, style, true);
         if !self.unread.is_empty() {

@@ -58,7 +58,12 @@ pub(super) fn record(result: &RunResult) -> String {
 fn write(result: &RunResult, failure: Option<&str>, style: Style, never: bool) -> String {
     let mut out = String::new();
     let headline = Headline::of(result);
-    let checks = Checks { rows: &result.checks, excused: &result.excused, not_judged: &result.not_judged };
+    let checks = Checks {
+        rows: &result.checks,
+        excused: &result.excused,
+        by_design: &result.by_design,
+        not_judged: &result.not_judged,
+    };
     judged::verdict(&mut out, result.verdict, &headline.reason, style);
     programs::findings(&mut out, result, style);
     if !result.programs.is_empty() {

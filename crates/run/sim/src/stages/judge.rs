@@ -80,9 +80,9 @@ impl Stage<'_> {
         result.programs = of_programs.verdict.programs;
         result.exchanges = Some(exchanges(&self.recorder, &watch.programs));
         result.users = UserRow::all(&checkers);
-        for audit::ExcusedItems { slug, items, why, .. } in audit::excused(&checkers) {
+        for audit::ExcusedItems { slug, items, reason, .. } in audit::excused(&checkers) {
             if report::is_wanted(safety, slug) {
-                result.set_aside(slug, items, why);
+                result.set_aside(slug, items, reason);
             }
         }
         let in_core = end.core.iter().flat_map(|core| &core.stuck);

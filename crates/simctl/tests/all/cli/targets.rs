@@ -108,7 +108,7 @@ fn a_member_that_the_settings_keep_out_is_not_judged_and_not_waited_for() {
     workdir.write("t.toml", &scenario(1, &format!("{GROUP}\n{SHORT}")));
     workdir.run(&format!("run t.toml --seed 1 {on}"), 4, "GROUP_MAX_SIZE_REACHED");
     let result = workdir.json("results/runs/t/1-kafka/result.json");
-    assert_eq!(result["usage"]["not_judged"][0]["slug"], "rebalance-ends");
+    assert_eq!(result["usage"]["unjudged"][0]["slug"], "rebalance-ends");
     let owned = result["checks"].as_array().unwrap().iter().find(|it| it["slug"] == "all-owned").unwrap();
     assert_eq!(owned["outcome"], "held");
 }

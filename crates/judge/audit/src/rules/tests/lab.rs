@@ -49,8 +49,8 @@ pub fn excused(claim: &str, why: &str, play: impl Fn(&mut Lab, bool)) {
     let mut lab = Lab::new();
     play(&mut lab, false);
     let excuses = Vec::from_iter(lab.dispatcher.tallies.into_inner().into_iter().flat_map(|it| it.excused.into_keys()));
-    assert!(matches!(excuses[..], [only] if only.starts_with(why)), "{claim}: the right run has {excuses:?}");
-    assert!(include_str!("../../../../../../docs/excuses.md").contains(excuses[0]), "no row has: {}", excuses[0]);
+    assert!(matches!(excuses[..], [only] if only.why.starts_with(why)), "{claim}: the right run has {excuses:?}");
+    assert!(include_str!("../../../../../../docs/excuses.md").contains(excuses[0].why), "no row has: {excuses:?}");
 }
 
 /// The first value in the wrong run, and the second in the right one.
