@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use protocol::batch::Batch;
+use protocol::run_time::Time;
 use protocol::{ApiKey, Bytes, LeaderEpoch, NodeId, Now, Offset, Str, TopicPartition};
 
 use crate::coordinator::CoordinatorStep;
@@ -28,8 +29,9 @@ pub enum Fact {
     RequestAbandoned(Arc<WireMessage>),
     /// Reported by the world: a fault that hinders the host in this way begins or ends.
     Hindered { by: Hindrance, begins: bool },
-    /// Reported by the world: a task or a disk operation of the host takes unusually long, until this true time.
-    Busy { until_ns: u64 },
+    /// Reported by the world: a task or a disk operation of the host takes a millisecond or more, or has waited so
+    /// long for a core. The present lies between the two true times.
+    Busy { from: Time, until: Time, is_disk: bool },
 
     /// A leader has decided to ask the controller for this ISR, or to ask again.
     IsrProposed { partition: TopicPartition, isr: Vec<NodeId> },

@@ -172,7 +172,7 @@ impl Inner {
 
     /// A task has waited for a core until now, or works on one from now on.
     pub fn note_core_time(&mut self, host: HostId, from: u64, until: u64) {
-        self.report_if_busy(host, from, until);
+        self.report_if_busy(host, from, until, false);
         if let Some(log) = &mut self.causes
             && until - from >= MILLISECOND
         {

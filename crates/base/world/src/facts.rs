@@ -22,7 +22,7 @@ use crate::net::ids::{ConnId, PipeId};
 use crate::net::pipe::UnreadMessage;
 
 /// A task or a disk operation that takes so many ns makes its host [`Fact::Busy`].
-const BUSY: u64 = 10_000_000;
+const BUSY: u64 = 1_000_000;
 
 impl Inner {
     /// The subscriber sees the fact after the lock is released.
@@ -38,9 +38,9 @@ impl Inner {
     }
 
     /// Work of a host that was due at `from` ends at `until`.
-    pub fn report_if_busy(&mut self, host: HostId, from: u64, until: u64) {
+    pub fn report_if_busy(&mut self, host: HostId, from: u64, until: u64, is_disk: bool) {
         if until - from >= BUSY {
-            self.report(host, Fact::Busy { until_ns: until });
+            self.report(host, Fact::Busy { from: Time(from), until: Time(until), is_disk });
         }
     }
 

@@ -116,7 +116,7 @@ impl Inner {
             let path = file.as_ref().map_or("the directory", |file| &file.open.path);
             self.report_hits(disk, path, result.as_ref().err());
         }
-        self.report_if_busy(disk.host, self.now, at);
+        self.report_if_busy(disk.host, self.now, at, true);
 
         let device = Arc::clone(&disk.device);
         let event = DiskEvent { host: disk.host, start: disk.start, device, boot, syncs, code, bytes, done, result };

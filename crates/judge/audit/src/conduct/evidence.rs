@@ -17,7 +17,7 @@ use super::leaders::{Leaders, Term};
 use super::wall_clocks::{Setting, WallClocks};
 use crate::event::{MessageTimes, Stamped, StampedFact};
 use crate::groups::witness::Shared;
-use crate::timers::Timers;
+use crate::stopwatch::Timers;
 
 /// What has happened to the requests of one host. Each time is that of the last such event.
 #[derive(Default)]

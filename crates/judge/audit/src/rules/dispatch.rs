@@ -105,7 +105,8 @@ impl Dispatcher {
             Fact::RequestAbandoned(request) => {
                 let judge = judge((&self.cluster, &self.tallies), fact.node, fact.at(), fact);
                 if let Some((judge, free_at)) = judge.zip(self.connections.free_since(request)) {
-                    unanswered::judge(&judge.answering(request), request, free_at, self.access.muted(&judge, request));
+                    let judge = judge.answering(request).restarted(self.access.unmuted(&judge, request));
+                    unanswered::judge(&judge, request, free_at);
                 }
             }
             Fact::BatchWritten { partition, base, leader_epoch, batch } => {
@@ -139,8 +140,8 @@ impl Dispatcher {
         let judge = judge((&self.cluster, &self.tallies), fact.node, fact.at(), fact)?.answering(request);
         // A twin may have read the request before it became the node.
         let read_at = request.read_at().filter(|read_at| *read_at >= judge.node.started_at)?;
-        let muted = self.access.muted(&judge, request);
-        let exchange = Exchange { judge, request, response, read_at, free_at: free_at.max(read_at), muted };
+        let judge = judge.restarted(self.access.unmuted(&judge, request));
+        let exchange = Exchange { judge, request, response, read_at, free_at: free_at.max(read_at) };
         self.access.answered(&exchange);
         self.rules.answered(&exchange)
     }

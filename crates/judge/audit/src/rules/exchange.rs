@@ -7,7 +7,7 @@ use protocol::run_time::Time;
 use protocol::{ErrorCode, Offset, Request, TopicPartition};
 use runtime::WireMessage;
 
-use crate::rules::judge::{Judge, Muted, Promise};
+use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::lineage::View;
 use crate::rules::model::log::Log;
 use crate::rules::model::replica::{Replica, Role};
@@ -31,7 +31,6 @@ pub struct Exchange<'a> {
     pub read_at: Time,
     /// From when on no earlier response of the connection can have held this one up.
     pub free_at: Time,
-    pub muted: Muted,
 }
 
 impl<'a> Deref for Exchange<'a> {

@@ -13,9 +13,8 @@ use runtime::{Fact, WireMessage};
 
 use crate::event::{MessageTimes, StampedFact, nodes};
 use crate::rules::model::cluster::{Cluster, Node};
-use crate::rules::model::delays::Delays;
-pub use crate::rules::model::limits::SLACK;
-use crate::rules::model::limits::TIMER_STEP;
+pub use crate::stopwatch::SLACK;
+use crate::stopwatch::{Deadline, Restart, Stopwatch, TIMER_STEP};
 
 /// The checks of this folder.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -47,11 +46,13 @@ pub struct Judge<'a> {
     request: Option<&'a WireMessage>,
     partition: Option<&'a TopicPartition>,
     names: [Option<(&'static str, &'a str)>; 2],
+    /// The last event at which this wait alone has begun again.
+    restart: Option<Restart>,
 }
 
 impl<'a> Judge<'a> {
     pub fn new(cluster: &'a Cluster, node: &'a Node, now: Time, tallies: &'a Tallies, step: &'a dyn Event) -> Self {
-        Self { cluster, node, now, tallies, step, request: None, partition: None, names: [None; 2] }
+        Self { cluster, node, now, tallies, step, request: None, partition: None, names: [None; 2], restart: None }
     }
 
     pub const fn answering(self, request: &'a WireMessage) -> Self {
@@ -69,13 +70,21 @@ impl<'a> Judge<'a> {
         self
     }
 
-    pub fn delays(&self) -> &'a Delays {
-        self.cluster.delays(&self.node.host)
+    /// Lets the waits begin again at an event, unless a later one does so.
+    pub fn restarted(mut self, restart: Option<Restart>) -> Self {
+        if restart.map(|it| it.at) > self.restart.map(|it| it.at) {
+            self.restart = restart;
+        }
+        self
+    }
+
+    pub fn stopwatch(&self) -> &'a Stopwatch {
+        self.cluster.stopwatches.of(&self.node.host)
     }
 
     /// What the node's monotonic clock showed at a time.
     pub fn shown(&self, at: Time) -> Time {
-        self.delays().timers.shown(at)
+        self.stopwatch().timers.shown(at)
     }
 
     /// Counts something that is not judged, because of an observed event.
@@ -106,62 +115,47 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// Judges that no more than `bound` has passed since a time. The bound grows by what the node's clock has
-    /// lost, and does not end while the node is hindered.
+    /// Judges that the host's stopwatch shows no more than `bound` and [`SLACK`] since a time.
     #[track_caller]
     pub fn within(&self, since: Time, bound: Duration, claim: &str, detail: Arguments<'_>) {
         self.within_unless(since, bound, None, claim, detail);
     }
 
-    /// Like [`Self::within`]. `later` is a time until which an observed event excuses the node, and that event.
+    /// Like [`Self::within`]. `excuse` names an observed event after which the node may owe nothing.
     #[track_caller]
     pub fn within_unless(
         &self,
         since: Time,
         bound: Duration,
-        later: Option<(Time, &'static str)>,
+        excuse: Option<&'static str>,
         claim: &str,
         detail: Arguments<'_>,
     ) {
-        let due_at = since + bound;
-        let is_by = |at: Time| self.now <= at + SLACK;
-        let excuse = if is_by(due_at) {
-            None
-        } else if let Some((_, why)) = later.filter(|(until, _)| is_by(*until)) {
-            Some(why)
-        } else if is_by(self.delays().slow_until()) {
-            Some(SLOW)
-        } else {
-            let ends_at = later.map_or(due_at, |(until, _)| until.max(due_at));
-            let lost = self.delays().timers.lost(ends_at - bound, self.now);
-            (!bound.is_zero() && is_by(ends_at + lost)).then_some(DRIFT)
-        };
-        let detail = format_args!("{detail}; due at {}", Seconds(due_at.0));
-        self.require_unless(Promise::Prompt, is_by(due_at), excuse, claim, detail);
+        if self.is_in_time(self.now, since, bound) {
+            return self.require(Promise::Prompt, true, claim, detail);
+        }
+        let deadline = self.deadline(since, bound);
+        let detail = format_args!("{detail}; due at {}; the host's stopwatch {deadline}", Seconds((since + bound).0));
+        self.require_unless(Promise::Prompt, false, excuse, claim, detail);
     }
 
-    /// Until when the quorum wrote its state, and so did nothing else. Writes that began when a response was late
-    /// already explain nothing.
-    pub fn quorum_held(&self, due_at: Time) -> Option<(Time, &'static str)> {
-        let (first_at, last_at) = self.node.voter.writes?;
-        let late_at = due_at.max(self.delays().slow_until()) + SLACK;
-        (first_at <= late_at).then_some((last_at, "the node was writing its quorum state"))
+    /// Whether the node may act as late as `at` on a wait that began at `since` and may take `bound`.
+    pub fn is_in_time(&self, at: Time, since: Time, bound: Duration) -> bool {
+        at <= since + bound + SLACK || at <= self.deadline(since, bound).at
     }
 
-    /// Why a timer that was set at this time or later may have ended: the node's clock has gained the rest.
-    pub fn why_early(&self, since: Time, timeout: Duration) -> Option<&'static str> {
-        self.why_early_at(self.now, since, timeout)
+    /// When such a wait is over at the latest. The changes of the partition and of the request count too.
+    pub fn deadline(&self, since: Time, bound: Duration) -> Deadline {
+        let stopwatch = self.stopwatch();
+        let of_partition = self.partition.and_then(|partition| stopwatch.restart_of(partition));
+        let got_memory_at = self.request.and_then(|request| self.cluster.got_memory_at(self.node.id, request));
+        let of_request = got_memory_at.map(|at| Restart { at, why: "a wait for memory" });
+        stopwatch.deadline(since, bound, [self.restart, of_partition, of_request].into_iter().flatten())
     }
 
-    /// Like [`Self::why_early`], for a timer that had ended at `ended_at`.
-    pub fn why_early_at(&self, ended_at: Time, since: Time, timeout: Duration) -> Option<&'static str> {
-        let gained = self.delays().timers.gained(since, ended_at);
-        (!gained.is_zero() && ended_at + gained + TIMER_STEP >= since + timeout).then_some(DRIFT)
-    }
-
-    /// Why the node may have handled late what reached it shortly before this time, or afterwards.
-    pub fn why_slow(&self, since: Time) -> Option<&'static str> {
-        (self.delays().slow_until() > since - SLACK).then_some(SLOW)
+    /// Whether a timer that was set at this time or later may have ended.
+    pub fn has_passed(&self, since: Time, timeout: Duration) -> bool {
+        self.stopwatch().has_passed(since, timeout.saturating_sub(TIMER_STEP), self.now)
     }
 
     /// Describes a breach. Only a later step may prove it: see [`Self::breach`].
@@ -192,20 +186,7 @@ impl<'a> Judge<'a> {
     }
 }
 
-/// When the last wait of a connection for a quota ends.
-#[derive(Clone, Copy)]
-pub struct Muted(pub Option<Time>);
-
-impl Muted {
-    /// For [`Judge::within_unless`]: a bound begins when the wait is over.
-    pub fn excuse(self, bound: Duration) -> Option<(Time, &'static str)> {
-        Some((self.0? + bound, "a quota had muted the connection"))
-    }
-}
-
 pub const DELETED: &str = "the topic was deleted";
-const SLOW: &str = "the host was paused or busy, or its disk failed";
-const DRIFT: &str = "the host's timers drifted";
 
 fn described(message: &WireMessage, way: &str, peer: &str) -> String {
     let kind = if message.frame.is_answer { "response" } else { "request" };

@@ -9,12 +9,11 @@ use protocol::run_time::{Time, nanos};
 use runtime::WireMessage;
 
 use crate::event::MessageTimes;
-use crate::rules::judge::{Judge, Muted};
+use crate::rules::judge::Judge;
 use crate::rules::model::limits::millis;
-use crate::rules::quorum::raft::is_of_quorum;
 
 /// The connection of a request ends. `free_at` is when the client had read all earlier responses.
-pub fn judge(judge: &Judge<'_>, request: &WireMessage, free_at: Time, muted: Muted) -> Option<()> {
+pub fn judge(judge: &Judge<'_>, request: &WireMessage, free_at: Time) -> Option<()> {
     let read_at = request.read_at().filter(|read_at| *read_at >= judge.node.started_at)?;
     let bound = match request.frame.api {
         ApiKey::Fetch => millis(request.decode::<FetchRequest>()?.max_wait_ms),
@@ -33,15 +32,6 @@ pub fn judge(judge: &Judge<'_>, request: &WireMessage, free_at: Time, muted: Mut
     };
     let detail = format_args!("it may wait for {}", Seconds(nanos(bound)));
     let claim = "a request got no response in its time";
-    let since = free_at.max(read_at);
-    let held = if is_for_quorum(request) { judge.quorum_held(since + bound) } else { None };
-    judge.within_unless(since, bound, held.max(muted.excuse(bound)), claim, detail);
+    judge.within(free_at.max(read_at), bound, claim, detail);
     Some(())
-}
-
-fn is_for_quorum(request: &WireMessage) -> bool {
-    match request.frame.api {
-        ApiKey::Fetch => request.decode().is_some_and(is_of_quorum),
-        api => matches!(api, ApiKey::Vote | ApiKey::BeginQuorumEpoch | ApiKey::FetchSnapshot),
-    }
 }

@@ -23,11 +23,12 @@ use crate::checker::Hindered;
 use crate::event::{MessageTimes, StampedFact};
 use crate::known;
 use crate::rules::exchange::Exchange;
-use crate::rules::judge::{Judge, Muted, Promise};
+use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::cluster::Cluster;
 use crate::rules::model::track::Track;
 use crate::rules::partitions::produce::header;
 use crate::rules::parts::Partitioned;
+use crate::stopwatch::Restart;
 use client::Client;
 use committed::{Committed, Operation, Resource, Version};
 use logins::Login;
@@ -83,10 +84,10 @@ impl Process {
 }
 
 impl Access {
-    pub fn muted(&self, judge: &Judge<'_>, request: &WireMessage) -> Muted {
-        let delays = judge.delays();
-        let end = self.muted.get(&request.route.connection);
-        Muted(end.map(|end| delays.awake_at(delays.timers.true_time(*end.end()))))
+    /// The end of the last wait of the request's connection for a quota.
+    pub fn unmuted(&self, judge: &Judge<'_>, request: &WireMessage) -> Option<Restart> {
+        let ends_at = *self.muted.get(&request.route.connection)?.end();
+        Some(Restart { at: judge.stopwatch().timers.true_time(ends_at), why: "a wait for a quota" })
     }
 
     fn user(&self, request: &WireMessage) -> Str {
@@ -104,7 +105,7 @@ impl Access {
 
     /// Takes a fact of any process, after it was judged.
     pub fn observe_fact(&mut self, fact: &StampedFact, cluster: &Cluster) -> Option<()> {
-        let timers = || &cluster.delays(&fact.host).timers;
+        let timers = || &cluster.stopwatches.of(&fact.host).timers;
         match &fact.what {
             Fact::MetadataApplied { last, .. } if last.is_none() => {
                 self.usage.remove(&fact.host);
@@ -153,7 +154,7 @@ impl Access {
             ApiKey::Envelope => self.processes.get_mut(host)?.enveloped_at = response.written_at(),
             _ if self.committed.has_had_quotas() => {
                 let user = self.user(request);
-                let timers = &cluster.delays(host).timers;
+                let timers = &cluster.stopwatches.of(host).timers;
                 let [read_at, now] = [request.read_at()?, response.written_at()].map(|at| timers.shown(at));
                 known::of(&mut self.usage, host).take(&user, response, now);
                 let wait = wait_in(response).filter(|wait| !wait.is_zero())?;
@@ -203,7 +204,7 @@ impl Access {
                 Promise::Quota,
                 x.shown(x.now) >= ends_at,
                 "a throttled connection was served before its wait was over",
-                format_args!("it ends at {}", Seconds(x.delays().timers.true_time(ends_at).0)),
+                format_args!("it ends at {}", Seconds(x.stopwatch().timers.true_time(ends_at).0)),
             );
         }
         if self.is_restricted(&client.user) {

@@ -15,9 +15,10 @@ use crate::rules::access::client::Client;
 use crate::rules::access::committed::Account;
 use crate::rules::exchange::Exchange;
 use crate::rules::judge::Promise;
-use crate::rules::model::limits::{TIMER_STEP, millis};
+use crate::rules::model::limits::millis;
 use crate::rules::partitions::sessions::{Reader, size};
 use crate::rules::parts::Partitioned;
+use crate::stopwatch::TIMER_STEP;
 
 const PRODUCE: &str = "producer_byte_rate";
 const FETCH: &str = "consumer_byte_rate";

@@ -1,11 +1,12 @@
 //! The record of a new generation of a classic group has the assignment that the group's leader has sent.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use protocol::messages::{GroupMetadataValue, SyncGroupRequest};
 use protocol::run_time::Time;
 
-use crate::rules::judge::{Judge, Promise, SLACK};
+use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::replica::Replica;
 
 const LATE: &str = "the SyncGroup had timed out while the log was beginning an epoch";
@@ -23,7 +24,7 @@ impl Assignments {
 
     pub fn written(&mut self, judge: &Judge<'_>, replica: &Replica, group: &str, new: &GroupMetadataValue) {
         // What has waited is written as soon as the replica has its next role.
-        let has_just_begun = judge.now <= replica.role.since() + SLACK;
+        let has_just_begun = judge.is_in_time(judge.now, replica.role.since(), Duration::ZERO);
         self.0.retain(|(at, _)| has_just_begun && replica.role.during(*at).count() == 2);
         judge.require_unless(
             Promise::State,

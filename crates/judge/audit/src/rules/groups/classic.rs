@@ -61,7 +61,7 @@ impl Classic {
         }
         let known = self.0.get_mut(&key)?;
         // A coordinator whose append has failed begins again with what the log has.
-        let may_have_failed = judge.delays().failing_until() > std::mem::replace(&mut known.used_at, judge.now);
+        let may_have_failed = judge.stopwatch().failing_until() > std::mem::replace(&mut known.used_at, judge.now);
         if may_have_failed || !matches!(group.epoch.newest(view), Some(None)) {
             known.forget(judge.now);
         }
@@ -126,10 +126,9 @@ impl Classic {
             // Static members that do not join again may make a group too large. The next coordinator rebalances it.
             let is_too_large = known.began_at == known.leads_since
                 && judge.node.limits.is_some_and(|limits| known.members.len() > limits.group_size);
-            judge.require_unless(
+            judge.require(
                 Promise::Valid,
-                is_asked || is_too_large || known.members.values().any(|member| member.may_be_removed(judge.now)),
-                known.members.values().find_map(|member| member.why_early(&judge)),
+                is_asked || is_too_large || known.members.values().any(|member| member.may_be_removed(&judge)),
                 "a group rebalances although no member has joined, left or timed out",
                 format_args!("its members are {}", Listed(known.members.keys())),
             );
@@ -143,9 +142,8 @@ impl Classic {
             Phase::Preparing => {
                 known.joins.changed_at = judge.now;
                 known.joins.follows_stable = before.is_some_and(|(phase, _)| phase == Phase::Stable);
-                let members = known.members.values_mut().filter(|it| it.why_not_awaited(&judge).is_none());
-                for member in members.filter(|it| it.awaited_until.is_none_or(|ends_at| ends_at > judge.now)) {
-                    member.awaited_until = Some(judge.now + member.rebalance_timeout);
+                for member in known.members.values_mut().filter(|it| !it.may_be_given_up(&judge)) {
+                    member.awaited_since = Some(judge.now);
                 }
             }
             Phase::Empty => known.heard.clear(),
@@ -271,10 +269,9 @@ impl Classic {
                 let member = known.members.get(id);
                 let member = member.filter(|it| claim.instance.is_none() || claim.instance == it.instance.as_ref())?;
                 // The member may have been admitted after this request had been handled.
-                x.require_unless(
+                x.require(
                     Promise::Valid,
-                    member.may_be_removed(x.now) || known.began_at >= x.read_at,
-                    member.why_early(x),
+                    member.may_be_removed(x) || known.began_at >= x.read_at,
                     "a coordinator removed a member of a classic group before its timeout",
                     format_args!("{detail}; its session was renewed at {}", Seconds(member.renewed_at.0)),
                 );
@@ -326,7 +323,7 @@ impl Classic {
         let claim = Claim { group: &request.group_id, member: id, instance, generation, error };
         let known = self.judge_claim(&x, (group, &led), &claim, false)?;
         if error.is_ok() && *known.phase.now() == Some((Phase::Stable, generation)) {
-            known.members.get_mut(id)?.awaited_until = None;
+            known.members.get_mut(id)?.awaited_since = None;
         }
         Some(())
     }
@@ -337,7 +334,7 @@ impl Classic {
         if let Some(Generation { joins, .. }) = known {
             joins.joined.remove(&request.member_id);
             if response.error_code == ErrorCode::MemberIdRequired.code() {
-                joins.offer(&response.member_id, x.now, millis(request.session_timeout_ms));
+                joins.offer(x, &response.member_id, millis(request.session_timeout_ms));
             }
         }
         // As in Kafka, a static member that has the id of a dynamic one gets UNKNOWN_SERVER_ERROR.

@@ -95,11 +95,11 @@ impl Group {
     /// Judges that the node removes the members whose time is over.
     pub fn judge_consumers(&self, judge: &Judge<'_>) -> Option<()> {
         let replica = judge.node.replicas.get(&self.home)?;
-        // A coordinator gives all members new timeouts when it has loaded its log, and after a failed append.
         if !replica.role.now().leads() {
             return None;
         }
-        let loaded_at = replica.loaded_at?.max(judge.delays().failing_until());
+        // A coordinator gives all members new timeouts when it has loaded its log.
+        let loaded_at = replica.loaded_at?;
         let (_, view) = judge.cluster.log_of(replica)?;
         for (id, member) in &self.members {
             let Some(Some((stamp, assignment))) = member.assignment.newest(view) else { continue };
@@ -110,7 +110,7 @@ impl Group {
             let heard_at = member.contacts.get(&judge.node.id).map_or(Time::ZERO, |it| it.heard_at).max(written_at);
             let claim = "a coordinator keeps a member of a consumer group whose session has ended";
             let session = judge.node.limits?.consumer_session;
-            let gone = self.why_unknown(&judge, view, member).map(|why| (judge.now, why));
+            let gone = self.why_unknown(&judge, view, member);
             judge.within_unless(
                 heard_at,
                 session,
@@ -121,7 +121,7 @@ impl Group {
             if !assignment.revoking.is_empty() {
                 let claim = "a coordinator keeps a member that does not give up its partitions in time";
                 let timeout = millis(subscription.rebalance_timeout_ms);
-                let gone = self.why_unassigned(&judge, member).map(|why| (judge.now, why));
+                let gone = self.why_unassigned(&judge, member);
                 judge.within_unless(written_at, timeout, gone, claim, format_args!("{assignment}"));
             }
         }

@@ -13,7 +13,7 @@ use crate::rules::exchange::Exchange;
 use crate::rules::groups::assignment::Assignments;
 use crate::rules::groups::join_phase::JoinPhase;
 use crate::rules::judge::Judge;
-use crate::rules::model::limits::{TIMER_STEP, millis};
+use crate::rules::model::limits::millis;
 use crate::rules::model::track::Track;
 use crate::words::Or;
 
@@ -75,8 +75,8 @@ pub struct Member {
     pub rebalance_timeout: Duration,
     /// Its session was renewed at this time, or later.
     pub renewed_at: Time,
-    /// When the rebalance has stopped waiting for its JoinGroup or SyncGroup.
-    pub awaited_until: Option<Time>,
+    /// Since when the rebalance has waited for its JoinGroup or SyncGroup.
+    pub awaited_since: Option<Time>,
     /// Whether a request has asked to remove or to replace it.
     pub is_leaving: bool,
 }
@@ -90,24 +90,18 @@ impl Member {
             session_timeout: millis(session),
             rebalance_timeout,
             renewed_at: began_at,
-            awaited_until: Some(began_at + rebalance_timeout),
+            awaited_since: Some(began_at),
             is_leaving: false,
         }
     }
 
-    pub fn may_be_removed(&self, now: Time) -> bool {
-        let ends_at = (self.renewed_at + self.session_timeout).min(self.awaited_until.unwrap_or(Time::NEVER));
-        self.is_leaving || now + TIMER_STEP >= ends_at
+    pub fn may_be_removed(&self, judge: &Judge<'_>) -> bool {
+        self.is_leaving || judge.has_passed(self.renewed_at, self.session_timeout) || self.may_be_given_up(judge)
     }
 
-    /// Why it may be removed before that.
-    pub fn why_early(&self, judge: &Judge<'_>) -> Option<&'static str> {
-        judge.why_early(self.renewed_at, self.session_timeout).or(self.why_not_awaited(judge))
-    }
-
-    /// Why its rebalance timeout may have ended early.
-    pub fn why_not_awaited(&self, judge: &Judge<'_>) -> Option<&'static str> {
-        judge.why_early(self.awaited_until? - self.rebalance_timeout, self.rebalance_timeout)
+    /// Whether its rebalance timeout may have ended.
+    pub fn may_be_given_up(&self, judge: &Judge<'_>) -> bool {
+        self.awaited_since.is_some_and(|since| judge.has_passed(since, self.rebalance_timeout))
     }
 }
 
@@ -146,7 +140,7 @@ impl Generation {
             loaded.take_members(record);
         }
         for member in loaded.members.values_mut() {
-            member.awaited_until = None;
+            member.awaited_since = None;
         }
         loaded
     }

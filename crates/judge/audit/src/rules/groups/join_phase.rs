@@ -25,14 +25,21 @@ pub struct JoinPhase {
     /// Whether the phase follows a stable one. Only then its members are known, and it has no initial delay.
     pub follows_stable: bool,
     pub joined: BTreeSet<Str>,
-    /// The ids that clients have got with MEMBER_ID_REQUIRED, and until when the group waits for each.
-    offered: BTreeMap<Str, Time>,
+    /// The ids that clients have got with MEMBER_ID_REQUIRED, and how long the group waits for each.
+    offered: BTreeMap<Str, Wait>,
+}
+
+/// A time for which the phase may go on.
+#[derive(Clone, Copy)]
+struct Wait {
+    since: Time,
+    bound: Duration,
 }
 
 impl JoinPhase {
-    pub fn offer(&mut self, id: &Str, now: Time, session_timeout: Duration) {
-        self.offered.retain(|_, until| *until > now);
-        self.offered.insert(id.detached(), now + session_timeout);
+    pub fn offer(&mut self, judge: &Judge<'_>, id: &Str, session_timeout: Duration) {
+        self.offered.retain(|_, wait| judge.is_in_time(judge.now, wait.since, wait.bound));
+        self.offered.insert(id.detached(), Wait { since: judge.now, bound: session_timeout });
     }
 
     pub fn left(&mut self, id: &Str) {
@@ -45,19 +52,28 @@ impl JoinPhase {
         self.offered.retain(|id, _| !joined.contains(id));
         if std::mem::take(&mut self.follows_stable) && members.all(|id| joined.contains(id)) {
             // The id of a client whose connection was closed is not seen. The group waits for it as for any other.
-            let unseen = judge.node.waiting.messages::<JoinGroupRequest>(group).filter_map(|(message, it)| {
-                let asks =
-                    message.version >= ID_REQUIRED_FROM && it.member_id.is_empty() && it.group_instance_id.is_none();
-                let read_at = message.read_at()?;
-                asks.then(|| read_at + millis(it.session_timeout_ms))
-            });
-            let complete_at = self.offered.values().copied().fold(self.changed_at, Time::max);
+            let mut unseen = None;
+            for (message, join) in judge.node.waiting.messages::<JoinGroupRequest>(group) {
+                let asks = message.version >= ID_REQUIRED_FROM
+                    && join.member_id.is_empty()
+                    && join.group_instance_id.is_none();
+                let session = millis(join.session_timeout_ms);
+                if asks && message.read_at().is_some_and(|read_at| judge.is_in_time(judge.now, read_at, session)) {
+                    unseen = Some(UNSEEN);
+                }
+            }
+            let mut last = Wait { since: self.changed_at, bound: Duration::ZERO };
+            for wait in self.offered.values() {
+                if judge.deadline(wait.since, wait.bound).at > judge.deadline(last.since, last.bound).at {
+                    last = *wait;
+                }
+            }
             judge.within_unless(
-                complete_at,
-                Duration::ZERO,
-                unseen.max().map(|until| (until, UNSEEN)),
+                last.since,
+                last.bound,
+                unseen,
                 "a join phase went on although all members had joined",
-                format_args!("nobody was missing after {}", Seconds(complete_at.0)),
+                format_args!("nobody was missing after {}", Seconds((last.since + last.bound).0)),
             );
         }
     }

@@ -1,7 +1,6 @@
 //! Takes the records of groups, and judges what a coordinator may write for a consumer group (KIP-848).
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use bytes::Buf;
 use history::Seconds;
@@ -19,7 +18,7 @@ use crate::rules::groups::consumer::reported;
 use crate::rules::groups::state::{Assignment, Commit, Group, Groups, Member, Partition, key};
 use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::cluster::client_topic;
-use crate::rules::model::limits::{TIMER_STEP, millis};
+use crate::rules::model::limits::millis;
 use crate::rules::model::lineage::View;
 use crate::rules::write::{RecordKey, Write, text};
 use crate::words::{Listed, Or};
@@ -233,18 +232,13 @@ impl Group {
         }
         let renewed_at = contacts.get(&judge.node.id).map_or(Time::ZERO, |contact| contact.renewed_at);
         let renewed_at = renewed_at.max(judge.node.replicas.get(&self.home)?.leads_since()?);
-        let has_passed = |since: Time, timeout: Duration| judge.now + TIMER_STEP >= since + timeout;
-        let is_too_slow = !old.revoking.is_empty() && has_passed(stamp.at, millis(subscription.rebalance_timeout_ms));
+        let is_too_slow =
+            !old.revoking.is_empty() && judge.has_passed(stamp.at, millis(subscription.rebalance_timeout_ms));
         let session_timeout = judge.node.limits?.consumer_session;
-        let revocation = if old.revoking.is_empty() {
-            None
-        } else {
-            judge.why_early(stamp.at, millis(subscription.rebalance_timeout_ms))
-        };
         judge.require_unless(
             Promise::Valid,
-            is_too_slow || has_passed(renewed_at, session_timeout),
-            revocation.or(judge.why_early(renewed_at, session_timeout)).or(gone),
+            is_too_slow || judge.has_passed(renewed_at, session_timeout),
+            gone,
             "a coordinator removed a member of a consumer group before its timeout",
             format_args!("its session was renewed at {}", Seconds(renewed_at.0)),
         );

@@ -13,7 +13,6 @@ use runtime::{CoordinatorStep, Fact, Observation, WireMessage};
 use crate::by_partition::ByPartition;
 use crate::event::{MessageTimes, Stamped, StampedFact, partition_of};
 use crate::known;
-use crate::rules::model::delays::Delays;
 use crate::rules::model::limits::Limits;
 use crate::rules::model::lineage::{Gaps, View};
 use crate::rules::model::log::Log;
@@ -21,6 +20,8 @@ use crate::rules::model::replica::Replica;
 use crate::rules::model::track::Track;
 use crate::rules::model::voter::Voter;
 use crate::rules::model::waiting::Waiting;
+use crate::rules::model::wall_clock::WallClock;
+use crate::stopwatch::Stopwatches;
 
 pub struct Node {
     pub id: NodeId,
@@ -86,9 +87,9 @@ pub struct Cluster {
     /// The epochs of each broker, which are the offsets of its registrations in the metadata.
     registrations: BTreeSet<(NodeId, i64)>,
     brokers: BTreeMap<NodeId, BrokerRecord>,
-    /// By host.
-    delays: BTreeMap<Arc<str>, Delays>,
-    no_delays: Delays,
+    pub stopwatches: Stopwatches,
+    /// By host, for those that a fault has concerned.
+    pub wall_clocks: BTreeMap<Arc<str>, WallClock>,
     /// When a request last got the memory that it had waited for: by node, client id and correlation id.
     got_memory_at: BTreeMap<RequestKey, Time>,
     /// When a Fetch was woken without its session.
@@ -107,10 +108,6 @@ pub fn client_name(partition: &TopicPartition) -> TopicPartition {
 }
 
 impl Cluster {
-    pub fn delays(&self, host: &str) -> &Delays {
-        self.delays.get(host).unwrap_or(&self.no_delays)
-    }
-
     pub fn replica(&self, node: NodeId, partition: &TopicPartition) -> Option<&Replica> {
         self.nodes.get(&node)?.replicas.get(&client_name(partition))
     }
@@ -167,6 +164,7 @@ impl Cluster {
     }
 
     pub fn observe(&mut self, event: &Stamped) {
+        self.stopwatches.observe(event);
         match &event.what {
             Observation::BrokerCommitted { broker, epoch, fenced, offset } => {
                 self.broker_changed(*broker, epoch.0, *fenced, *offset);
@@ -240,9 +238,7 @@ impl Cluster {
                     replica.lose_log();
                 }
             }
-            Observation::DiskFault { error: true, .. } => {
-                known::of(&mut self.delays, &event.host).disk_failed(event.at());
-            }
+            Observation::DiskFault { error: true, .. } => {}
             Observation::DiskFault { path, .. } => match partition_of_file(path) {
                 Some(partition) => {
                     if let Some(replica) = node.replicas.get_mut(&client_name(&partition)) {
@@ -259,10 +255,9 @@ impl Cluster {
         self.nodes.get_mut(&node)?.replicas.get_mut(&client_name(partition))
     }
 
-    /// Until when a request has waited for the memory of a node, and the excuse that this gives.
-    pub fn wait_for_memory(&self, node: NodeId, request: &WireMessage) -> Option<(Time, &'static str)> {
-        let until = self.got_memory_at.get(&key_of(node, request))?;
-        Some((*until, "the request had waited for memory"))
+    /// When a request last got the memory of a node that it had waited for.
+    pub fn got_memory_at(&self, node: NodeId, request: &WireMessage) -> Option<Time> {
+        self.got_memory_at.get(&key_of(node, request)).copied()
     }
 
     /// Whether a change has woken this Fetch when its session was gone.
@@ -272,18 +267,19 @@ impl Cluster {
     }
 
     pub fn observe_fact(&mut self, fact: &StampedFact) {
+        self.stopwatches.observe_fact(fact);
         match &fact.what {
-            Fact::Hindered { by, begins } => known::of(&mut self.delays, &fact.host).hindered(*by, *begins, fact.at()),
-            Fact::TimersSet { drift_ppm } => known::of(&mut self.delays, &fact.host).timers.set(fact.at(), *drift_ppm),
+            Fact::Hindered { by, begins } => {
+                known::of(&mut self.wall_clocks, &fact.host).hindered(*by, *begins, fact.at())
+            }
             Fact::ClockSet { before_ns, after_ns, .. } if before_ns < after_ns => {
-                known::of(&mut self.delays, &fact.host).stepped_at = Some(fact.at());
+                known::of(&mut self.wall_clocks, &fact.host).stepped_at = Some(fact.at());
             }
             Fact::FileDamaged { path, next } => {
                 if let Some(replica) = partition_of_file(path).and_then(|it| self.replica_mut(fact.node, &it)) {
                     replica.damaged.add(path, next.as_deref());
                 }
             }
-            Fact::Busy { until_ns } => known::of(&mut self.delays, &fact.host).busy(Time(*until_ns)),
             Fact::RequestGotMemory { client_id, correlation_id } => {
                 let client_id = client_id.as_ref().map(Str::detached).unwrap_or_default();
                 let key = RequestKey { node: fact.node, client_id, correlation_id: *correlation_id };

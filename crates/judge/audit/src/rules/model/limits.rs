@@ -2,12 +2,6 @@
 
 use std::time::Duration;
 
-/// The resolution of timeouts: by so much one may end early.
-pub const TIMER_STEP: Duration = Duration::from_millis(1);
-
-/// How long a process that nothing hinders may take to act: a few operations of its disk, and turns of its tasks.
-pub const SLACK: Duration = Duration::from_millis(50);
-
 /// What a node's properties promise.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {

@@ -2,7 +2,6 @@
 
 pub mod cluster;
 pub mod damage;
-pub mod delays;
 pub mod limits;
 pub mod lineage;
 pub mod log;
@@ -11,3 +10,4 @@ pub mod track;
 pub mod versions;
 pub mod voter;
 pub mod waiting;
+pub mod wall_clock;

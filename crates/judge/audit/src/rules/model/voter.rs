@@ -3,13 +3,11 @@
 use std::fmt;
 
 use history::hosts::node_name;
-use protocol::run_time::Time;
 use protocol::{LeaderEpoch, NodeId, Offset};
 use runtime::Observation;
 use runtime::observation::QuorumRole;
 
 use crate::event::Stamped;
-use crate::rules::model::limits::SLACK;
 use crate::rules::model::track::Track;
 
 /// The content of `quorum-state`.
@@ -30,8 +28,6 @@ pub struct Voter {
     pub leads: Track<Option<LeaderEpoch>>,
     /// What is durable; `None` until the process has read it.
     pub election: Track<Option<Election>>,
-    /// When the first and the last of the latest writes of `quorum-state` ended that followed each other directly.
-    pub writes: Option<(Time, Time)>,
     pub end: Track<Offset>,
     /// The epoch of the last batch and the end, once this process has appended to its log.
     pub last: Track<Option<(LeaderEpoch, Offset)>>,
@@ -44,7 +40,6 @@ impl Default for Voter {
         Self {
             leads: Track::default(),
             election: Track::default(),
-            writes: None,
             end: Track::new(Offset::ZERO),
             last: Track::default(),
             durable: Track::new(Offset::ZERO),
@@ -64,8 +59,6 @@ impl Voter {
                 }
             }
             Observation::QuorumPersisted { epoch, voted, .. } => {
-                let before = self.writes.filter(|&(_, last_at)| at <= last_at + SLACK);
-                self.writes = Some((before.map_or(at, |(first_at, _)| first_at), at));
                 self.election.set(at, Some(Election { epoch, voted }));
             }
             Observation::QuorumOpened { end, .. }

@@ -7,12 +7,12 @@ use history::hosts::HostOf;
 use protocol::batch::Batches;
 use protocol::messages::FetchRequest;
 use protocol::messages::fetch_response::PartitionData;
-use protocol::run_time::{Time, nanos};
+use protocol::run_time::nanos;
 use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset};
 
 use crate::rules::exchange::Exchange;
 use crate::rules::judge::Promise;
-use crate::rules::model::limits::{TIMER_STEP, millis};
+use crate::rules::model::limits::millis;
 use crate::rules::model::replica::Replica;
 use crate::rules::partitions::aborted;
 use crate::rules::partitions::offsets::{diverges, epoch_end, judge_epoch_end, judge_last_stable};
@@ -27,8 +27,12 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetche
     let reader = Reader::of(request, x.request.version);
     let mut room = usize::try_from(request.max_bytes).unwrap_or(0);
     let mut is_first = true;
-    let held = replicas(x, fetched).flatten().filter_map(|replica| readied_at(x, replica)).max();
-    let held = held.map(|until| (until, NOT_READY));
+    // The whole request waits while one of its replicas opens its log or begins an epoch.
+    let mut judge = x.judge;
+    for replica in replicas(x, fetched).flatten().filter(|replica| replica.role.since() > x.read_at) {
+        judge = judge.restarted(x.stopwatch().restart_of(&replica.partition));
+    }
+    let x = &Exchange { judge, ..*x };
     for Answered { key, asked, data } in &fetched.answered {
         // As in Kafka, a negative size gets UNKNOWN_SERVER_ERROR.
         if asked.max_bytes < 0 || request.max_bytes < 0 {
@@ -45,26 +49,20 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetche
             if reader.reads_committed {
                 aborted::judge(&part.x, replica, data);
             }
-            part.judge_wait(request, held.max(x.muted.excuse(Duration::ZERO)));
+            part.judge_wait(request);
         }
         room = room.saturating_sub(size(data));
         is_first &= size(data) == 0;
     }
     let max_wait = millis(request.max_wait_ms);
     let claim = "a Fetch waited longer than it allows";
-    x.within_unless(
-        x.free_at,
-        max_wait,
-        held.max(x.muted.excuse(max_wait)),
-        claim,
-        format_args!("{}", Seconds(nanos(max_wait))),
-    );
+    x.within(x.free_at, max_wait, claim, format_args!("{}", Seconds(nanos(max_wait))));
     // A Fetch waits for no more bytes than it may get.
     if request.min_bytes.min(request.max_bytes) > 0 && is_idle(x, fetched) {
         x.require_unless(
             Promise::Prompt,
-            x.now + TIMER_STEP >= x.read_at + max_wait.min(SCARCE_WAIT),
-            x.why_early(x.read_at, max_wait.min(SCARCE_WAIT)).or_else(|| why_woken(x, fetched)),
+            x.has_passed(x.read_at, max_wait.min(SCARCE_WAIT)),
+            why_woken(x, fetched),
             "a Fetch was answered with nothing before its wait was over",
             format_args!("it allows {}", Seconds(nanos(max_wait))),
         );
@@ -75,14 +73,6 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetche
 fn replicas<'a>(x: &'a Exchange<'_>, fetched: &'a Fetched<'_>) -> impl Iterator<Item = Option<&'a Replica>> {
     let keys = fetched.answered.iter().map(|it| &it.key).chain(fetched.omitted.iter().map(|(key, _)| key));
     keys.map(|key| x.node.replicas.get(&key.resolve(x.cluster)?))
-}
-
-/// When a replica had opened its log or begun its leader epoch, if that was within the window. Requests wait for both.
-fn readied_at(x: &Exchange<'_>, replica: &Replica) -> Option<Time> {
-    let role = replica.role.now();
-    let since = replica.role.since();
-    let is_opened = || !role.topic.is_empty() && replica.role.at(x.read_at).is_some_and(|it| it.topic != role.topic);
-    (since > x.read_at && (role.leads() || is_opened())).then_some(since)
 }
 
 /// Whether the response has no reason to leave but the time.
@@ -228,8 +218,7 @@ impl Part<'_> {
         }
     }
 
-    /// `held` is until when a replica or a quota has held the response up, and why.
-    fn judge_wait(&self, request: &FetchRequest, held: Option<(Time, &'static str)>) {
+    fn judge_wait(&self, request: &FetchRequest) {
         let Self { x, reader, replica, asked, data } = self;
         // As in Kafka, a Fetch does not wait for a topic that the broker has only learnt of later.
         if request.min_bytes <= 1
@@ -238,11 +227,9 @@ impl Part<'_> {
             && let Some(since) = reader.has_records_since(replica, x.free_at, asked.offset, data.last_stable_offset)
         {
             let claim = "a waiting Fetch was not answered when its records came";
-            let throttled = reader.throttled(replica, x.read_at);
-            let held = held.max(throttled.map(|why| (x.free_at + millis(request.max_wait_ms), why)));
-            x.within_unless(since, Duration::ZERO, held, claim, format_args!("at offset {}", asked.offset));
+            let may_wait = x.is_in_time(x.now, x.free_at, millis(request.max_wait_ms));
+            let throttled = if may_wait { reader.throttled(replica, x.read_at) } else { None };
+            x.within_unless(since, Duration::ZERO, throttled, claim, format_args!("at offset {}", asked.offset));
         }
     }
 }
-
-const NOT_READY: &str = "a replica that the Fetch names was opening its log or beginning its epoch";

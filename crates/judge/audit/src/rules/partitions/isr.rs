@@ -19,8 +19,6 @@ use crate::rules::partitions::sessions::{Asked, Fetched, is_plain};
 use crate::rules::parts::{Key, Partitioned};
 use crate::words::hosts;
 
-const REFUSED: &str = "the leader had waited for another change of the ISR, which was refused";
-
 /// A follower's Fetch that got a response.
 #[derive(Clone, Copy)]
 struct Served {
@@ -83,8 +81,8 @@ impl Leader {
         if is_joinable {
             x.on(&replica.partition).require_unless(
                 Promise::Prompt,
-                x.now <= since + SLACK,
-                excuse.or(x.why_slow(x.read_at)),
+                x.is_in_time(x.now, since, Duration::ZERO),
+                excuse,
                 "a leader does not add a follower to the ISR that has caught up",
                 format_args!("{} has had all that it needs since {}", HostOf(from.0), Seconds(since.0)),
             );
@@ -182,7 +180,9 @@ impl Leaders {
     }
 
     pub fn fetch_answered(&mut self, x: &Exchange<'_>, from: NodeId, broker_epoch: i64, fetched: &Fetched<'_>) {
-        let is_eligible = x.cluster.eligible_since(x.node, from, broker_epoch).is_some_and(|at| at + SLACK < x.read_at);
+        let eligible_since = x.cluster.eligible_since(x.node, from, broker_epoch);
+        let is_eligible =
+            eligible_since.is_some_and(|since| !x.stopwatch().is_in_time(x.read_at, since, Duration::ZERO));
         let plain = fetched.answered.iter().filter(|it| is_plain(it.data)).map(|it| (&it.key, &it.asked));
         for (key, asked) in plain.chain(fetched.omitted.iter().map(|(key, asked)| (key, asked))) {
             let Some(name) = key.resolve(x.cluster) else { continue };
@@ -192,7 +192,7 @@ impl Leaders {
             let before =
                 follower.served.replace(Served { read_at: x.read_at, offset: asked.offset, end: *replica.end.now() });
             let behind_since = replica.end.holds_since(x.read_at, |end| *end > asked.offset);
-            let caught_up_at = if behind_since.is_none_or(|at| at > x.free_at + SLACK) {
+            let caught_up_at = if behind_since.is_none_or(|at| !x.is_in_time(at, x.free_at, Duration::ZERO)) {
                 Some(x.read_at)
             } else {
                 before.filter(|before| asked.offset >= before.end).map(|before| before.read_at)
@@ -225,12 +225,12 @@ impl Leaders {
             let has_all = follower.served.is_some_and(|served| served.offset == end)
                 && follower.asked.is_some_and(|(offset, _)| offset == end);
             let caught_up_at = follower.caught_up_at.unwrap_or(Time::ZERO);
-            let was_recent = follower.caught_up_at.is_some() && judge.now + SLACK < caught_up_at + lag;
-            let early = judge.why_early(caught_up_at, lag.saturating_sub(SLACK));
-            judge.on(partition).require_unless(
+            // The leader reads its clock before it reports the step.
+            let seen_at = judge.stopwatch().decided_from(caught_up_at, SLACK);
+            let was_recent = follower.caught_up_at.is_some() && !judge.stopwatch().has_passed(seen_at, lag, judge.now);
+            judge.on(partition).require(
                 Promise::Valid,
                 !has_all && !was_recent,
-                if has_all { None } else { early.or(judge.why_slow(caught_up_at)) },
                 "a leader removes a follower from the ISR that is caught up",
                 format_args!(
                     "{} was caught up at {}; the lag may be {}",
@@ -255,9 +255,13 @@ impl Leaders {
                 if let Some(behind_since) = has.and_then(|has| replica.end.holds_since(from, |end| *end > has)) {
                     let claim = "a leader keeps a follower in the ISR that lags";
                     let detail = format_args!("{} has been behind since {}", HostOf(id.0), Seconds(behind_since.0));
-                    // It looks for such followers twice within the lag.
-                    let next_look = Some((leader.gave_up_at + lag / 2, REFUSED));
-                    judge.on(&replica.partition).within_unless(behind_since, lag * 3 / 2, next_look, claim, detail);
+                    // It looks for such followers twice within the lag, but not while it waits for another change.
+                    let judge = judge.on(&replica.partition);
+                    if judge.deadline(leader.gave_up_at, lag / 2).at > judge.deadline(behind_since, lag * 3 / 2).at {
+                        judge.within(leader.gave_up_at, lag / 2, claim, detail);
+                    } else {
+                        judge.within(behind_since, lag * 3 / 2, claim, detail);
+                    }
                 }
             }
         }
@@ -291,10 +295,9 @@ pub fn judge_broker_epoch(x: &Exchange<'_>, request: &FetchRequest, fetched: &Fe
     let served = fetched.answered.iter().find(|it| is_plain(it.data));
     if epoch >= 0 && served.is_some_and(|it| is_listed(&it.key)) {
         let since = x.cluster.superseded_since(x.node, replica, epoch).unwrap_or(x.read_at);
-        x.require_unless(
+        x.require(
             Promise::Fence,
-            x.read_at <= since + SLACK,
-            x.why_slow(since),
+            x.stopwatch().is_in_time(x.read_at, since, Duration::ZERO),
             "a leader served a follower with an old broker epoch",
             format_args!("epoch {epoch} of {}; a later one is known since {}", HostOf(replica.0), Seconds(since.0)),
         );

@@ -13,7 +13,7 @@ use runtime::observation::ProducerBatch;
 
 use crate::rules::exchange::{Exchange, Paired};
 use crate::rules::judge::{Judge, Promise};
-use crate::rules::model::limits::{TIMER_STEP, millis};
+use crate::rules::model::limits::millis;
 use crate::rules::model::lineage::View;
 use crate::rules::model::log::{Kind, Log, Written};
 use crate::rules::model::replica::Replica;
@@ -38,10 +38,9 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
         match error {
             ErrorCode::None => judge_acknowledgement(&x, replica, request.acks, end),
             ErrorCode::InvalidProducerEpoch if !batch.is_transactional() => judge_fencing(&x, replica, &batch),
-            ErrorCode::RequestTimedOut if is_appended => x.require_unless(
+            ErrorCode::RequestTimedOut if is_appended => x.require(
                 Promise::Valid,
-                x.now + TIMER_STEP >= x.read_at + millis(request.timeout_ms),
-                x.why_early(x.read_at, millis(request.timeout_ms)),
+                x.has_passed(x.read_at, millis(request.timeout_ms)),
                 "a Produce request timed out before its timeout",
                 format_args!("it allows {}", Seconds(nanos(millis(request.timeout_ms)))),
             ),
@@ -61,8 +60,7 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
         last = Some(x);
     }
     let claim = "a waiting Produce request was not answered when its outcome was decided";
-    let later = x.cluster.wait_for_memory(x.node.id, x.request).max(x.muted.excuse(Duration::ZERO));
-    last?.within_unless(due_at?, Duration::ZERO, later, claim, format_args!("acks {}", request.acks));
+    last?.within(due_at?, Duration::ZERO, claim, format_args!("acks {}", request.acks));
     Some(())
 }
 
@@ -96,7 +94,7 @@ fn judge_fencing(x: &Exchange<'_>, replica: &Replica, batch: &BatchHeader) {
         x.require_unless(
             Promise::Valid,
             states.ever(|written| written.epoch > batch.producer_epoch),
-            (x.delays().failing_until() > x.read_at).then_some("an append had failed"),
+            (x.stopwatch().failing_until() > x.read_at).then_some("an append had failed"),
             "a leader fenced a producer although it has no later epoch of it",
             format_args!("producer {} epoch {}", batch.producer_id, batch.producer_epoch),
         );

@@ -12,7 +12,7 @@ use runtime::observation::ReplicaRole;
 
 use crate::event::Stamped;
 use crate::rules::exchange::Exchange;
-use crate::rules::judge::{Judge, Promise, SLACK};
+use crate::rules::judge::{Judge, Promise};
 
 use crate::rules::model::replica::{Replica, Role};
 use crate::rules::parts::Key;
@@ -48,6 +48,9 @@ const ELSEWHERE: &[ErrorCode] = &[
     ErrorCode::UnknownTopicOrPartition,
     ErrorCode::UnknownTopicId,
 ];
+
+/// How long after it has learnt of a new epoch a broker reports its role there, without the slack.
+const ROLE_REPORTED_WITHIN: Duration = Duration::from_millis(950);
 
 /// The first refusal of each leader that seems to have no reason. A broker learns of a new epoch before it reports its
 /// role there, so only a later commit in the same epoch proves the refusal wrong.
@@ -100,10 +103,9 @@ impl Roles {
             );
             let leader = replica.filter(|replica| replica.role.now().leads());
             if let Some(since) = leader.and_then(|leader| x.cluster.outdated_since(x.node, leader)) {
-                judge.require_unless(
+                judge.require(
                     Promise::Fence,
-                    x.read_at <= since + SLACK,
-                    x.why_slow(since),
+                    x.stopwatch().is_in_time(x.read_at, since, Duration::ZERO),
                     "a leader served in an epoch that its broker knows to be over",
                     format_args!("{detail}; its metadata have had a later one since {}", Seconds(since.0)),
                 );
@@ -119,8 +121,7 @@ impl Roles {
             Observation::HighWatermark { partition, role: ReplicaRole::Leader, leader_epoch, .. } => {
                 let key = (event.node, partition.clone());
                 let replica = judge.cluster.replica(event.node, partition);
-                let is_proof =
-                    |(at, _): &(Time, _)| event.at() > judge.delays().slow_until().max(*at) + Duration::from_secs(1);
+                let is_proof = |(at, _): &(Time, _)| !judge.is_in_time(judge.now, *at, ROLE_REPORTED_WITHIN);
                 if replica.is_some_and(|replica| replica.role.now().epoch == *leader_epoch)
                     && self.0.get(&key).is_some_and(is_proof)
                     && let Some((_, violation)) = self.0.remove(&key)
@@ -136,5 +137,5 @@ impl Roles {
 /// Whether the disk has failed in the window of a request whose version does not know KAFKA_STORAGE_ERROR.
 fn hides_storage_error(x: &Exchange<'_>) -> bool {
     matches!((x.request.frame.api, x.request.version), (ApiKey::Fetch, ..=5) | (ApiKey::Produce, ..=3))
-        && x.delays().failing_until() > x.read_at
+        && x.stopwatch().failing_until() > x.read_at
 }

@@ -124,8 +124,7 @@ fn fetch(x: &Exchange<'_>) -> Option<()> {
     let has_records_since = voter.end.holds_since(x.free_at, |end| end.0 > asked.fetch_offset);
     let (since, bound) = has_records_since.map_or((x.free_at, millis(request.max_wait_ms)), |at| (at, Duration::ZERO));
     let claim = "a Fetch of the metadata log waited beyond its records or its time";
-    let held = x.quorum_held(since + bound);
-    x.within_unless(since, bound, held, claim, format_args!("at offset {}", asked.fetch_offset));
+    x.within(since, bound, claim, format_args!("at offset {}", asked.fetch_offset));
     Some(())
 }
 

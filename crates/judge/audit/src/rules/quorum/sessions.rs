@@ -109,7 +109,7 @@ impl BrokerSessions {
         let limits = judge.node.limits?;
         let term = self.term(judge)?;
         let written_at = judge.node.voter.end.holds_since(term.since, |end| *end > at)?;
-        let decided_at = written_at - (limits.quorum_linger + SLACK);
+        let decided_at = judge.stopwatch().decided_from(written_at, limits.quorum_linger + SLACK);
         if decided_at <= term.since {
             return None;
         }
@@ -117,7 +117,6 @@ impl BrokerSessions {
         let renewed = session.and_then(|it| it.renewed.during(Time::ZERO).find(|read_at| **read_at < decided_at));
         let renewed_at = term.since.max(renewed.copied().unwrap_or(Time::ZERO));
         let has_asked = session.and_then(|it| it.resigned_at).is_some_and(|at| at >= renewed_at);
-        let early = judge.why_early_at(written_at, renewed_at, limits.broker_session);
         let voter = &judge.node.voter;
         let is_own_former = judge.cluster.voters == [broker.0]
             && session.is_none()
@@ -125,8 +124,8 @@ impl BrokerSessions {
             && voter.end.at(term.since).is_some_and(|end| broker.1 < end.0);
         judge.require_unless(
             Promise::Valid,
-            has_asked || written_at >= renewed_at + limits.broker_session,
-            early.or(judge.why_slow(renewed_at)).or(is_own_former.then_some(OWN_FORMER)),
+            has_asked || judge.stopwatch().has_passed(renewed_at, limits.broker_session, written_at),
+            is_own_former.then_some(OWN_FORMER),
             "the controller fenced a broker before its session had ended",
             format_args!("renewed at {}, fenced at {}", Seconds(renewed_at.0), Seconds(written_at.0)),
         );
@@ -145,7 +144,7 @@ impl BrokerSessions {
             let heard_at =
                 term.sessions.get(&(id, broker.epoch)).map_or(Time::ZERO, |it| it.read_at).max(term.active_since?);
             // A record that is written when the session has ended would be committed by now.
-            let ended_at = heard_at.max(judge.delays().slow_until()) + bound + SLACK;
+            let ended_at = judge.deadline(heard_at, bound).at;
             if voter.end.at(ended_at).is_some_and(|end| *end < committed) {
                 let claim = "the controller does not fence a broker whose session has ended";
                 judge.within(
@@ -171,7 +170,7 @@ impl Term {
             .filter(|(id, _)| *id != leaving)
             .map(|(id, broker)| (id, self.sessions.get(&(id, broker.epoch))));
         if may {
-            let is_alive = |session: &Session| x.now < *session.renewed.now() + timeout;
+            let is_alive = |session: &Session| !x.has_passed(*session.renewed.now(), timeout);
             // A fenced broker may go at once.
             controller.brokers.get(&leaving)?.known(x).filter(|broker| !broker.is_fenced)?;
             let from = own.moves_from?;
@@ -185,15 +184,12 @@ impl Term {
             };
             let unaware = Vec::from_iter(others.filter(|(_, session)| session.is_some_and(is_unaware)));
             let has_shown = |session: &Session| session.has_shown(x.read_at, |offset| *offset < Some(from.0));
-            let why_ended = |session: &Session| x.why_early(*session.renewed.now(), timeout);
-            let why_ignored = |session: &Session| why_ended(session).or((!has_shown(session)).then_some(UNANSWERED));
-            let certain = unaware.iter().find(|(_, session)| session.and_then(why_ignored).is_none());
-            let excuse = certain.or(unaware.first()).and_then(|(_, session)| session.and_then(why_ignored));
+            let certain = unaware.iter().find(|(_, session)| session.is_some_and(has_shown));
             let node = certain.map_or(NodeId::NONE, |(id, _)| *id);
             x.require_unless(
                 Promise::Early,
                 unaware.is_empty(),
-                why_ended(own).or(excuse),
+                certain.is_none().then_some(UNANSWERED),
                 "a broker may shut down before the others know that its partitions have moved",
                 format_args!("{} has not read offset {from}", HostOf(node.0)),
             );

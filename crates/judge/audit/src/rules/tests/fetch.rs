@@ -9,7 +9,7 @@ use runtime::observation::ReplicaRole;
 use runtime::{Fact, Hindrance, Observation};
 
 use crate::rules::judge::Promise;
-use crate::rules::tests::lab::{Lab, ORDERS, ORDERS_ID, batch, excused, marker, partition, pick, rule};
+use crate::rules::tests::lab::{Lab, ORDERS, ORDERS_ID, batch, excused, marker, partition, pick, rule, timed};
 
 /// A Fetch of one partition of `orders`. By default the request is at offset 2 of a log that is committed to there.
 pub struct Fetch {
@@ -309,10 +309,10 @@ fn a_fetch_waits_for_its_records_or_its_time() {
 }
 
 #[test]
-fn a_hindrance_excuses_lateness_until_it_ends() {
+fn the_stopwatch_stands_while_a_host_is_hindered() {
     use Hindrance::{DiskStall, FullDisk, Standstill};
-    for (by, after_ms) in [(Standstill, 50), (DiskStall, 50), (FullDisk, 1_050)] {
-        rule("a Fetch waited longer than it allows", |lab, wrong| {
+    for (by, after_ms) in [(Standstill, 550), (DiskStall, 550), (FullDisk, 1_550)] {
+        timed("a Fetch waited longer than it allows", |lab, wrong| {
             wait(lab, Fetch::new(|_, _| {}), |lab| {
                 lab.fact(Fact::Hindered { by, begins: true });
                 lab.wait(2_000);
@@ -324,10 +324,10 @@ fn a_hindrance_excuses_lateness_until_it_ends() {
 }
 
 #[test]
-fn a_drift_excuses_only_the_time_that_the_clock_has_lost() {
-    for outside in [(-500_000, 1_101), (-1_000, 552), (500_000, 551)] {
-        rule("a Fetch waited longer than it allows", |lab, wrong| {
-            let (drift_ppm, ms) = pick(wrong, outside, (-500_000, 1_099));
+fn a_fetch_waits_by_the_clock_of_its_host() {
+    for outside in [(-500_000, 1_051), (-1_000, 552), (500_000, 551)] {
+        timed("a Fetch waited longer than it allows", |lab, wrong| {
+            let (drift_ppm, ms) = pick(wrong, outside, (-500_000, 1_049));
             wait(lab, Fetch::new(|_, _| {}), |lab| {
                 lab.drift(drift_ppm);
                 lab.wait(ms);
@@ -337,20 +337,22 @@ fn a_drift_excuses_only_the_time_that_the_clock_has_lost() {
 }
 
 #[test]
-fn a_pause_delays_the_next_attempt_on_a_disk_that_was_full() {
-    for outside in [(0, 1_051), (1_001, 51)] {
-        excused("a Fetch waited longer than it allows", "the host was paused", |lab, wrong| {
-            let (between_ms, after_ms) = pick(wrong, outside, (999, 1_049));
-            wait(lab, Fetch::new(|_, _| {}), |lab| {
-                for (by, ms) in [(Hindrance::FullDisk, between_ms), (Hindrance::Standstill, after_ms)] {
-                    lab.fact(Fact::Hindered { by, begins: true });
-                    lab.wait(2_000);
-                    lab.fact(Fact::Hindered { by, begins: false });
-                    lab.wait(ms);
-                }
-            });
+fn work_of_the_disk_explains_only_its_own_length() {
+    let answer = |lab: &mut Lab, before_ms: u64| {
+        wait(lab, Fetch::new(|_, data| data.records = records(&[2])), |lab| {
+            lab.append(ORDERS, batch(0, 2, false));
+            lab.commit(ORDERS);
+            lab.wait(before_ms);
+            lab.work(11);
+            lab.wait(1);
         });
-    }
+    };
+    timed("a waiting Fetch was not answered when its records came", |lab, wrong| answer(lab, pick(wrong, 50, 48)));
+    let mut lab = Lab::new();
+    answer(&mut lab, 49);
+    let breach = lab.dispatcher.tallies.into_inner().iter().find_map(|tally| tally.first()).unwrap();
+    let stood = "the host's stopwatch stood for 0.011s because of work of the disk, and ran out at 10.061s";
+    assert!(breach.evidence.iter().any(|(_, text)| text.ends_with(stood)), "{:?}", breach.evidence);
 }
 
 /// Begins session 5 at offset 2.
@@ -466,7 +468,6 @@ fn crowded_out(epoch: i32) -> Fetch {
 #[test]
 fn a_fetch_waits_for_a_replica_only_until_it_is_ready() {
     let claim = "a Fetch waited longer than it allows";
-    let why = "a replica that the Fetch names was opening";
     let play = |lab: &mut Lab, role: ReplicaRole, ms: u64| {
         lab.orders(2);
         let Fetch { request, response } = Fetch::new(|_, _| {});
@@ -477,8 +478,8 @@ fn a_fetch_waits_for_a_replica_only_until_it_is_ready() {
         };
         lab.serve(&request, begin, &response);
     };
-    excused(claim, why, |lab, wrong| play(lab, ReplicaRole::Leader, pick(wrong, 51, 49)));
-    excused(claim, why, |lab, wrong| play(lab, pick(wrong, ReplicaRole::Follower, ReplicaRole::Leader), 0));
+    timed(claim, |lab, wrong| play(lab, ReplicaRole::Leader, pick(wrong, 51, 49)));
+    timed(claim, |lab, wrong| play(lab, pick(wrong, ReplicaRole::Follower, ReplicaRole::Leader), 0));
 }
 
 #[test]

@@ -53,6 +53,15 @@ pub fn excused(claim: &str, why: &str, play: impl Fn(&mut Lab, bool)) {
     assert!(include_str!("../../../../../../docs/excuses.md").contains(excuses[0].why), "no row has: {excuses:?}");
 }
 
+/// Like [`rule`], for a right run that is in time by the stopwatch, and so needs no excuse.
+#[track_caller]
+pub fn timed(claim: &str, play: impl Fn(&mut Lab, bool)) {
+    rule(claim, &play);
+    let mut lab = Lab::new();
+    play(&mut lab, false);
+    assert!(lab.dispatcher.tallies.into_inner().iter().all(|tally| tally.excused.is_empty()), "{claim}: it is excused");
+}
+
 /// The first value in the wrong run, and the second in the right one.
 pub fn pick<T>(wrong: bool, if_wrong: T, if_right: T) -> T {
     if wrong { if_wrong } else { if_right }
@@ -153,6 +162,13 @@ impl Lab {
     pub fn drift(&mut self, drift_ppm: i64) {
         self.fact(Fact::Hindered { by: runtime::Hindrance::Drift, begins: true });
         self.fact(Fact::TimersSet { drift_ppm });
+    }
+
+    /// The disk works for so long.
+    pub fn work(&mut self, ms: u64) {
+        let from = protocol::run_time::Time(self.now_ns);
+        self.fact(Fact::Busy { from, until: from + std::time::Duration::from_millis(ms), is_disk: true });
+        self.wait(ms);
     }
 
     /// Lets time pass, and then the rules look for what is overdue.

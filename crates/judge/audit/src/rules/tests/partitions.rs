@@ -6,7 +6,9 @@ use runtime::observation::{ProducerBatch, ReplicaRole};
 use runtime::{Fact, Hindrance, Observation};
 
 use crate::rules::tests::fetch::{Fetch, records};
-use crate::rules::tests::lab::{Lab, ORDERS, ORDERS_ID, TIMEOUT, batch, excused, ids, marker, partition, pick, rule};
+use crate::rules::tests::lab::{
+    Lab, ORDERS, ORDERS_ID, TIMEOUT, batch, excused, ids, marker, partition, pick, rule, timed,
+};
 
 /// A request for a batch of this producer epoch, which gets offset 0.
 pub fn produce(acks: i16, epoch: i16, error: ErrorCode) -> (ProduceRequest, ProduceResponse) {
@@ -68,7 +70,7 @@ fn a_repeated_batch_is_acknowledged_when_its_request_has_memory() {
         lab.serve(&request, queue, &response);
     };
     let claim = "a waiting Produce request was not answered when its outcome was decided";
-    excused(claim, "the request had waited", |lab, wrong| repeat(lab, 1, pick(wrong, 51, 49)));
+    timed(claim, |lab, wrong| repeat(lab, 1, pick(wrong, 51, 49)));
     rule(claim, |lab, wrong| repeat(lab, pick(wrong, 2, 1), 0));
 }
 
@@ -288,7 +290,7 @@ fn a_follower_leaves_the_isr_when_it_lags() {
     rule("a leader keeps a follower in the ISR that lags", |lab, wrong| fall_behind(lab, pick(wrong, 1_551, 1_549)));
     // Outside: too late, or the response is about an earlier state.
     for outside in [(1, 51), (0, 49)] {
-        excused("a leader keeps a follower in the ISR that lags", "the leader had waited for another", |lab, wrong| {
+        timed("a leader keeps a follower in the ISR that lags", |lab, wrong| {
             let (partition_epoch, late_ms) = pick(wrong, outside, (1, 49));
             fall_behind(lab, 0);
             lab.isr(ORDERS, 1, &[1, 2], &[1, 2]);
@@ -312,9 +314,9 @@ fn a_follower_leaves_the_isr_when_it_lags() {
         lab.isr(ORDERS, 1, &[1, 2, 3], &[1, 2, 3]);
         lab.wait(pick(wrong, 1_551, 1_549));
     });
-    // Only the metadata shows the refusal. It excuses a leader that has waited, and only until its next look.
+    // Only the metadata shows the refusal. Only a leader that has waited has time until its next look.
     for (is_joining, is_late) in [(false, false), (false, true), (true, false), (true, true)] {
-        excused("a leader keeps a follower in the ISR that lags", "the leader had waited for another", |lab, wrong| {
+        timed("a leader keeps a follower in the ISR that lags", |lab, wrong| {
             fall_behind(lab, 1_400);
             let has_waited = is_late || !wrong;
             if has_waited && is_joining {

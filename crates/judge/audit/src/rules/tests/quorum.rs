@@ -1,12 +1,12 @@
 //! The rules of the quorum and of the controller.
 
-use protocol::messages::{ListOffsetsRequest, VoteRequest, VoteResponse};
+use protocol::messages::{VoteRequest, VoteResponse};
 use protocol::{BrokerEpoch, ErrorCode, LeaderEpoch, NodeId, Offset, PartitionEpoch, Uuid};
 use runtime::observation::QuorumRole;
-use runtime::{Fact, Hindrance, Observation};
+use runtime::{Fact, Observation};
 
 use crate::rules::tests::fetch::Fetch;
-use crate::rules::tests::lab::{Lab, ORDERS, ORDERS_ID, TIMEOUT, excused, ids, partition, pick, rule};
+use crate::rules::tests::lab::{Lab, ORDERS, ORDERS_ID, TIMEOUT, excused, ids, partition, pick, rule, timed};
 
 /// The node is in epoch 3, and has voted for node 2 or for nobody.
 fn enter(lab: &mut Lab, role: QuorumRole, voted: i32) {
@@ -102,52 +102,30 @@ fn the_leader_serves_its_log_while_a_majority_fetches() {
 }
 
 #[test]
-fn a_fetch_waits_for_writes_of_the_quorum_state_that_follow_each_other() {
-    let claim = "a Fetch of the metadata log waited beyond its records or its time";
-    for stall_ms in [0, 200] {
-        for outside in [([51, 49], 49), ([49, 51], 49), ([49, 49], 51)] {
-            excused(claim, "the node was writing", |lab, wrong| {
-                let (writes_ms, after_ms) = pick(wrong, outside, ([49, 49], 49));
-                enter(lab, QuorumRole::Leader, -1);
-                commit(lab, 2);
-                let Fetch { request, response } = fetch(3);
-                let meanwhile = |lab: &mut Lab| {
-                    if stall_ms > 0 {
-                        lab.fact(Fact::Hindered { by: Hindrance::Standstill, begins: true });
-                        lab.wait(stall_ms);
-                        lab.fact(Fact::Hindered { by: Hindrance::Standstill, begins: false });
-                    }
-                    for ms in writes_ms {
-                        lab.wait(ms);
-                        let epoch = LeaderEpoch(4);
-                        let leader = NodeId::NONE;
-                        let voted = NodeId::NONE;
-                        lab.event(Observation::QuorumPersisted { epoch, leader, voted });
-                    }
-                    lab.wait(after_ms);
-                };
-                lab.serve(&request, meanwhile, &response);
-            });
-        }
-    }
+fn a_fetch_of_the_metadata_log_waits_for_the_disk() {
+    timed("a Fetch of the metadata log waited beyond its records or its time", |lab, wrong| {
+        enter(lab, QuorumRole::Leader, -1);
+        commit(lab, 2);
+        let Fetch { request, response } = fetch(3);
+        let meanwhile = |lab: &mut Lab| {
+            for _ in 0..12 {
+                lab.work(9);
+            }
+            lab.wait(pick(wrong, 51, 49));
+        };
+        lab.serve(&request, meanwhile, &response);
+    });
 }
 
 #[test]
-fn only_a_request_of_the_quorum_stays_unanswered_for_a_write_of_its_state() {
-    for outside in [(true, 551), (false, 549)] {
-        excused("a request got no response in its time", "the node was writing", |lab, wrong| {
-            let (is_vote, written_ms) = pick(wrong, outside, (true, 549));
-            let request =
-                if is_vote { lab.read(&VoteRequest::default()) } else { lab.read(&ListOffsetsRequest::default()) };
-            lab.wait(written_ms);
-            let epoch = LeaderEpoch(4);
-            let leader = NodeId::NONE;
-            let voted = NodeId::NONE;
-            lab.event(Observation::QuorumPersisted { epoch, leader, voted });
-            lab.wait(49);
-            lab.fact(Fact::RequestAbandoned(request));
-        });
-    }
+fn a_vote_may_stay_unanswered_for_as_long_as_the_disk_works() {
+    timed("a request got no response in its time", |lab, wrong| {
+        let request = lab.read(&VoteRequest::default());
+        lab.wait(540);
+        lab.work(40);
+        lab.wait(pick(wrong, 11, 9));
+        lab.fact(Fact::RequestAbandoned(request));
+    });
 }
 
 fn broker(lab: &mut Lab, id: i32, epoch: i64, fenced: bool, offset: i64) {
@@ -251,6 +229,13 @@ fn a_broker_is_fenced_when_its_session_ends() {
         fall_silent(lab, pick(wrong, 1_176, 1_174));
         commit(lab, 3);
         lab.wait(501);
+    });
+    // A record that is written before the session has ended by the controller's clock does not show that it can write.
+    timed("the controller does not fence a broker whose session has ended", |lab, wrong| {
+        lab.drift(-500_000);
+        fall_silent(lab, pick(wrong, 2_301, 2_299));
+        commit(lab, 3);
+        lab.wait(600);
     });
 }
 

@@ -5,12 +5,11 @@ use runtime::{Fact, Hindrance};
 
 use crate::rules::tests::access::{produce, secure};
 use crate::rules::tests::fetch::{Fetch, begin, next, records, wait};
-use crate::rules::tests::lab::{Lab, ORDERS, batch, excused, pick, rule};
+use crate::rules::tests::lab::{Lab, ORDERS, batch, excused, pick, rule, timed};
 use crate::rules::tests::partitions;
 
 const TOO_SHORT: &str = "a client above its quota was not throttled enough";
 const TOO_LONG: &str = "a client was throttled for more than it had used";
-const MUTED: &str = "a quota had muted";
 
 /// Each user has this quota, unless the run has one already.
 fn limit(lab: &mut Lab, key: &str, value: f64) {
@@ -112,10 +111,10 @@ fn a_throttled_connection_is_muted() {
 fn the_time_for_a_response_begins_when_the_wait_of_its_connection_is_over() {
     let judge = |claim, has_timer: bool, play: fn(&mut Lab, u64)| {
         // A clock of half the speed doubles the quota's wait, and the request's own.
-        let (why, slow_ms) = if has_timer { ("the host's timers drifted", 2_400) } else { (MUTED, 1_850) };
-        let slow = (-500_000, why, slow_ms - 1, (1, slow_ms + 1));
-        for (drift_ppm, why, ms, outside) in [(0, MUTED, 849, (1, 851)), (0, MUTED, 849, (2, 849)), slow] {
-            excused(claim, why, |lab, wrong| {
+        let slow_ms = if has_timer { 2_350 } else { 1_850 };
+        let slow = (-500_000, slow_ms - 1, (1, slow_ms + 1));
+        for (drift_ppm, ms, outside) in [(0, 849, (1, 851)), (0, 849, (2, 849)), slow] {
+            timed(claim, |lab, wrong| {
                 let (connection, ms) = pick(wrong, outside, (1, ms));
                 lab.drift(drift_ppm);
                 mute(lab);
@@ -152,12 +151,12 @@ fn a_wait_that_runs_out_in_a_pause_is_over_when_the_host_resumes() {
     // The wait runs out at 800 ms. A case has a hindrance with its start and end, and when the client gives up.
     let cases = [
         ((Standstill, 100, 2_000, 2_551), (Standstill, 100, 2_000, 2_549)),
-        ((DiskStall, 100, 2_000, 2_549), (Standstill, 100, 2_000, 2_549)),
-        ((Standstill, 803, 2_000, 2_549), (Standstill, 801, 2_000, 2_549)),
+        ((DiskStall, 100, 2_000, 2_551), (DiskStall, 100, 2_000, 2_549)),
+        ((Standstill, 803, 2_000, 2_549), (Standstill, 801, 2_000, 2_548)),
         ((Standstill, 100, 799, 1_351), (Standstill, 100, 802, 1_351)),
     ];
     for (outside, inside) in cases {
-        excused("a request got no response in its time", MUTED, |lab, wrong| {
+        timed("a request got no response in its time", |lab, wrong| {
             let (by, paused_ms, resumed_ms, abandoned_ms) = pick(wrong, outside, inside);
             mute(lab);
             let request = lab.read(&partitions::produce(-1, 0, ErrorCode::None).0);

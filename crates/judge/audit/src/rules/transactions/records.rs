@@ -7,11 +7,11 @@ use protocol::messages::{EndTxnRequest, InitProducerIdRequest};
 use protocol::{Offset, Str};
 
 use crate::rules::judge::{Judge, Promise, SLACK};
-use crate::rules::model::limits::TIMER_STEP;
 use crate::rules::model::versions::Versions;
 use crate::rules::transactions::markers::Markers;
 use crate::rules::transactions::state::{Began, LAST_EPOCH, Phase, Transaction, TransactionalId, Transactions};
 use crate::rules::write::Write;
+use crate::stopwatch::TIMER_STEP;
 
 impl Transactions {
     pub fn write(&mut self, write: &Write<'_>, markers: &Markers) -> Option<()> {
@@ -109,12 +109,14 @@ fn judge_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transa
         return;
     }
     // An error that one clock had all the time is in both timestamps.
-    let may_differ = old.began.host != judge.node.host || judge.delays().stepped_at >= Some(old.began.at - SLACK);
+    let stepped_at = judge.cluster.wall_clocks.get(&judge.node.host).and_then(|clock| clock.stepped_at);
+    let stamped_from = judge.stopwatch().decided_from(old.began.at, SLACK);
+    let may_differ = old.began.host != judge.node.host || stepped_at >= Some(stamped_from);
     let by_stamps = if may_differ && new.stamped_age >= old.timeout { why_wrong_age(judge, old) } else { None };
     judge.require_unless(
         Promise::Valid,
-        judge.now + 2 * TIMER_STEP >= old.began.at + old.timeout,
-        by_stamps.or(judge.why_early(old.began.at, old.timeout.saturating_sub(TIMER_STEP))),
+        judge.has_passed(old.began.at, old.timeout.saturating_sub(TIMER_STEP)),
+        by_stamps,
         "a coordinator aborted a transaction before its timeout",
         detail,
     );
@@ -123,9 +125,8 @@ fn judge_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transa
 /// Why the coordinator may be wrong about the age of a transaction.
 fn why_wrong_age(judge: &Judge<'_>, open: &Transaction) -> Option<&'static str> {
     let Began { at: began_at, host } = &open.began;
-    let is_wrong =
-        [judge.delays(), judge.cluster.delays(host)].iter().any(|it| it.wall_clock_wrong_until() > *began_at);
-    is_wrong.then_some("a coordinator's wall clock was wrong")
+    let was_wrong = |host: &str| judge.cluster.wall_clocks.get(host).is_some_and(|it| it.was_wrong_after(*began_at));
+    (was_wrong(&judge.node.host) || was_wrong(host)).then_some("a coordinator's wall clock was wrong")
 }
 
 fn judge_timeout(judge: &Judge<'_>, id: &TransactionalId) -> Option<()> {

@@ -57,6 +57,11 @@ impl Timers {
         error
     }
 
+    /// When it has run for so long, if it keeps its present speed.
+    pub fn after(&self, from: Time, length: Duration) -> Time {
+        if from == Time::NEVER { from } else { self.true_time(self.shown(from) + length) }
+    }
+
     /// When it shows a time, if it keeps its present speed.
     pub fn true_time(&self, shown: Time) -> Time {
         let speed = self.last(|it| it.shown <= shown);
