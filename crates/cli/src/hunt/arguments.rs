@@ -16,6 +16,7 @@ use crate::arguments::values::{at_least_one, set, time};
   simctl hunt                                   every planted bug, in the scenario swarm
   simctl hunt no_dedup_window zombie_commit     these two
   simctl hunt --seeds 300 --finds 1             is each found within 300 seeds?
+  simctl hunt --cpu 5m --finds 1                or within five minutes of CPU time?
   simctl hunt trunc_to_hw --scenario kip-101    in another scenario
 
 A seed finds a bug if it fails with the bug and not without it. The table is also written to
@@ -34,6 +35,9 @@ pub struct HuntArguments {
     /// Go on to the next bug after this many finds
     #[arg(long, value_name = "N", default_value = "10", value_parser = at_least_one)]
     pub finds: usize,
+    /// Go on to the next bug after its runs have taken this CPU time
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    pub cpu: Option<Duration>,
     /// Only finds of black-box checks count for --finds
     #[arg(long)]
     pub black_box: bool,

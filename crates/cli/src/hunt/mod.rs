@@ -1,7 +1,7 @@
 //! `simctl hunt`: measures how many seeds it takes to find each planted bug.
 //!
 //! A seed finds a bug if its run fails with the bug and does not fail without it. Seeds count in their order, so the
-//! result does not depend on the number of jobs.
+//! result does not depend on the number of jobs. With `--cpu` the number of seeds depends on the machine.
 
 pub mod arguments;
 mod output;
@@ -40,7 +40,8 @@ pub fn hunt(arguments: &HuntArguments, terminal: &mut Terminal) -> io::Result<u8
     let hunter = Hunter { arguments, fails_anyway: seeds.iter().map(|_| OnceLock::new()).collect(), seeds };
     let table = arguments.out.join(name).join(folder::marked("hunt", &arguments.sets, None)).with_extension("csv");
     let width = plants.iter().map(|plant| plant.name.len()).max().unwrap_or(0).max("plant".len());
-    terminal.print_result(&format!("hunt {name}  seeds {}  until {} finds", arguments.seeds, arguments.finds));
+    let or_cpu = arguments.cpu.map_or(String::new(), |cpu| format!(" or {} of CPU time", output::seconds(cpu)));
+    terminal.print_result(&format!("hunt {name}  seeds {}  until {} finds{or_cpu}", arguments.seeds, arguments.finds));
     terminal.print_result(&output::head(width));
     let mut tallies = Vec::new();
     for plant in plants {
@@ -128,7 +129,8 @@ impl Hunter<'_> {
             tally.add(self.seeds[index], trial);
             terminal.progress(&format!("  {}  {} of {} seeds", plant.name, tally.finds.len(), tally.seeds));
             let finds = if self.arguments.black_box { tally.black_box() } else { tally.all() }.finds;
-            finds < self.arguments.finds && !interrupt::is_requested()
+            let has_time = self.arguments.cpu.is_none_or(|budget| tally.cpu < budget);
+            finds < self.arguments.finds && has_time && !interrupt::is_requested()
         })?;
         Ok(tally)
     }

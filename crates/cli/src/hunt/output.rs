@@ -1,23 +1,38 @@
 //! The result of a hunt as a table for the terminal and as CSV.
 
+use std::time::Duration;
+
 use report::csv_line;
 
-use super::tally::{Rate, Tally};
+use super::tally::{Rate, Tally, Yield};
 
-fn line(width: usize, [plant, found, rate, median, p90, black_box, first]: [&str; 7]) -> String {
-    let text = format!("  {plant:<width$} {found:>8} {rate:>17} {median:>6} {p90:>5} {black_box:>9}  {first}");
+fn line(width: usize, [plant, found, rate, median, p90, black_box, cpu, speed, first]: [&str; 9]) -> String {
+    let of_seeds = format!("{found:>8} {rate:>17} {median:>6} {p90:>5} {black_box:>9}");
+    let text = format!("  {plant:<width$} {of_seeds} {cpu:>7} {speed:>9}  {first}");
     text.trim_end().to_owned()
 }
 
 /// The head of the table. `width` is that of the longest name.
 pub fn head(width: usize) -> String {
-    line(width, ["plant", "found", "rate (95 %)", "median", "p90", "black box", "first seed, check"])
+    line(
+        width,
+        ["plant", "found", "rate (95 %)", "median", "p90", "black box", "CPU", "finds/min", "first seed, check"],
+    )
 }
 
 /// A share in percent, with a decimal if it is small.
 fn percent(share: f64) -> String {
     let percent = share * 100.0;
     if share > 0.0 && share < 0.1 { format!("{percent:.1}") } else { format!("{percent:.0}") }
+}
+
+pub fn seconds(time: Duration) -> String {
+    format!("{:.1}s", time.as_secs_f64())
+}
+
+/// The finds in a core-minute, or `unknown`.
+fn speed(of: Yield, unknown: &str) -> String {
+    of.per_core_minute().map_or(unknown.to_owned(), |finds| format!("{finds:.2}"))
 }
 
 pub fn row(tally: &Tally, width: usize) -> String {
@@ -27,10 +42,13 @@ pub fn row(tally: &Tally, width: usize) -> String {
     let rate = format!("{}% ({}-{})", percent(all.share()), percent(low), percent(high));
     let [median, p90] = [0.5, 0.9].map(|it| all.seeds_to_find(it).map_or("-".to_owned(), |seeds| seeds.to_string()));
     let first = tally.finds.first().map_or(String::new(), |find| format!("{} {}", find.seed, find.checks[0]));
-    line(width, [tally.plant.name, &found(all), &rate, &median, &p90, &found(tally.black_box()), &first])
+    let black_box = found(tally.black_box());
+    let cpu = seconds(tally.cpu);
+    let speed = speed(tally.yielded(), "-");
+    line(width, [tally.plant.name, &found(all), &rate, &median, &p90, &black_box, &cpu, &speed, &first])
 }
 
-/// The line below the table.
+/// The lines below the table.
 pub fn totals(tallies: &[Tally]) -> String {
     let found = |rate: fn(&Tally) -> Rate| tallies.iter().filter(|tally| rate(tally).finds > 0).count();
     let all = found(Tally::all);
@@ -43,14 +61,23 @@ pub fn totals(tallies: &[Tally]) -> String {
         0 => String::new(),
         bugs => format!("\n       {bugs} of them first by the broker's own assertions, not by a check"),
     };
-    format!("found  {all} of {} bugs, {black_box} by black-box checks alone{middle}{crashes}", tallies.len())
+    let total = Yield::of(tallies);
+    format!(
+        "found  {all} of {} bugs, {black_box} by black-box checks alone{middle}{crashes}\n\
+         cost   CPU {}  {}  {} finds per core-minute",
+        tallies.len(),
+        seconds(total.cpu),
+        history::counted(total.finds, "find"),
+        speed(total, "-")
+    )
 }
 
 pub fn csv(scenario: &str, tallies: &[Tally]) -> String {
     let mut text = "plant,source,scenario,seeds,finds,rate,rate_low,rate_high,median_seeds,p90_seeds,black_box_finds,\
                     black_box_rate,black_box_rate_low,black_box_rate_high,black_box_median_seeds,black_box_p90_seeds,\
-                    checks,finding_seeds,cpu_s\r\n"
+                    checks,finding_seeds,cpu_s,finds_per_core_minute,total_cpu_s,total_finds_per_core_minute\r\n"
         .to_owned();
+    let total = Yield::of(tallies);
     for tally in tallies {
         let mut cells = [tally.plant.name, tally.plant.source, scenario].map(str::to_owned).to_vec();
         cells.push(tally.seeds.to_string());
@@ -62,7 +89,25 @@ pub fn csv(scenario: &str, tallies: &[Tally]) -> String {
         }
         let seeds: Vec<String> = tally.finds.iter().map(|find| find.seed.to_string()).collect();
         cells.extend([tally.checks().join(" "), seeds.join(" "), format!("{:.1}", tally.cpu.as_secs_f64())]);
+        cells.extend([speed(tally.yielded(), ""), format!("{:.1}", total.cpu.as_secs_f64()), speed(total, "")]);
         text.push_str(&csv_line(&cells));
     }
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::hunt::tally::Trial;
+
+    #[test]
+    fn the_time_of_a_bug_that_is_not_found_counts_for_the_total() {
+        let mut tallies = [Tally::new(&probe::PLANTS[0]), Tally::new(&probe::PLANTS[1])];
+        tallies[0].add(1, Some(Trial { checks: vec!["log-matching".to_owned()], cpu: Duration::from_secs(10) }));
+        tallies[1].add(1, Some(Trial { checks: Vec::new(), cpu: Duration::from_secs(20) }));
+        assert!(row(&tallies[0], 5).contains("10.0s      6.00  1 log-matching"));
+        assert!(totals(&tallies).ends_with("CPU 30.0s  1 find  2.00 finds per core-minute"));
+        let table = csv("swarm", &tallies);
+        assert!(table.contains(",10.0,6.00,30.0,2.00\r\n") && table.ends_with(",20.0,0.00,30.0,2.00\r\n"), "{table}");
+    }
 }

@@ -53,6 +53,25 @@ impl Rate {
     }
 }
 
+/// So many finds took so much CPU time. Runs without the bug are not in it.
+#[derive(Clone, Copy)]
+pub struct Yield {
+    pub finds: usize,
+    pub cpu: Duration,
+}
+
+impl Yield {
+    /// That of the runs with all these bugs.
+    pub fn of(tallies: &[Tally]) -> Self {
+        Self { finds: tallies.iter().map(|it| it.finds.len()).sum(), cpu: tallies.iter().map(|it| it.cpu).sum() }
+    }
+
+    /// `None` if no time was measured.
+    pub fn per_core_minute(self) -> Option<f64> {
+        (!self.cpu.is_zero()).then(|| self.finds as f64 * 60.0 / self.cpu.as_secs_f64())
+    }
+}
+
 impl Tally {
     pub fn new(plant: &'static Plant) -> Self {
         Self { plant, seeds: 0, finds: Vec::new(), cpu: Duration::ZERO }
@@ -70,6 +89,10 @@ impl Tally {
 
     pub fn all(&self) -> Rate {
         Rate { finds: self.finds.len(), seeds: self.seeds }
+    }
+
+    pub fn yielded(&self) -> Yield {
+        Yield { finds: self.finds.len(), cpu: self.cpu }
     }
 
     pub fn black_box(&self) -> Rate {

@@ -86,5 +86,6 @@ fn a_hunt_counts_only_seeds_that_pass_without_the_bug() {
     workdir.run(&format!("{hunt} zombie_commit --seeds 2"), 4, "found  1 of 2 bugs, 1 by black-box checks");
     assert!(workdir.read("canary/hunt.csv").contains(",canary,2,0,0.00000,"));
     workdir.run(&format!("{hunt} --seeds 1 --set expect.slo=['p99<=7ms']"), 1, "found  0 of 1 bugs");
+    workdir.run("hunt zombie_commit --scenario canary --jobs 1 --out . --cpu 1ms", 4, " 0/1 ");
     workdir.run("hunt zombie_comit", 2, "did you mean `zombie_commit`?");
 }
