@@ -1,9 +1,11 @@
-//! The requests with which faults change topics while loads use them.
+//! The requests with which faults change topics and brokers while loads use them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::{Admin, AdminError, NewTopic, OffsetSpec};
+use protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use protocol::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
 use protocol::run_time::Time;
 use protocol::{ErrorCode, NodeId, Offset, Str, TopicPartition, Uuid};
 
@@ -16,6 +18,8 @@ pub enum TopicRequest {
     Delete(Uuid),
     Create(NewTopic),
     Alter(BTreeMap<String, Option<String>>),
+    /// The properties of one broker, or the defaults of all.
+    AlterBrokers(Option<NodeId>, BTreeMap<String, Option<String>>),
     DeleteRecords(Vec<i32>, u32),
     Elect(Vec<i32>),
     ElectUnclean(Vec<i32>),
@@ -44,6 +48,7 @@ pub async fn carry_out(
                     admin.create_topics(std::slice::from_ref(new)).await.remove(topic).map_or(Ok(()), |it| it.map(drop))
                 }
                 TopicRequest::Alter(changes) => admin.alter_topic(topic, changes).await,
+                TopicRequest::AlterBrokers(node, changes) => alter_brokers(admin, *node, changes).await,
                 TopicRequest::DeleteRecords(partitions, leave) => {
                     delete_records(admin, topic, partitions, i64::from(*leave), recorder).await
                 }
@@ -67,6 +72,48 @@ pub async fn carry_out(
         }
     }
     Ok(())
+}
+
+/// Sets properties of a broker, which only that one takes, or the defaults of all. `None` deletes a value.
+async fn alter_brokers(
+    admin: &Admin,
+    node: Option<NodeId>,
+    changes: &BTreeMap<String, Option<String>>,
+) -> Result<(), AdminError> {
+    const SET: i8 = 0;
+    const DELETE: i8 = 1;
+    const BROKER: i8 = 4;
+    let mut resource = AlterConfigsResource { resource_type: BROKER, ..Default::default() };
+    for (name, value) in changes {
+        resource.configs.push(AlterableConfig {
+            name: name.as_str().into(),
+            config_operation: if value.is_some() { SET } else { DELETE },
+            value: value.as_deref().map(Str::from),
+            ..Default::default()
+        });
+    }
+    resource.resource_name = node.map_or(Str::EMPTY, |node| node.to_string().into());
+    let request = IncrementalAlterConfigsRequest { resources: vec![resource], ..Default::default() };
+    let result = |response: &IncrementalAlterConfigsResponse| {
+        response.responses.first().map(|result| (result.error_code, result.error_message.clone()))
+    };
+    let Some(node) = node else { return admin.until_done(&request, result, &[]).await };
+    let cluster = admin.cluster();
+    loop {
+        if let Some(channel) = cluster.channel(node)
+            && let Ok(response) = channel.send(request.clone()).await
+            && let Some((code, message)) = result(&response)
+        {
+            match ErrorCode::from_code(code) {
+                ErrorCode::None => return Ok(()),
+                ErrorCode::NotController | ErrorCode::RequestTimedOut => {}
+                code => return Err(AdminError::Code { code, message: message.unwrap_or_default().to_string() }),
+            }
+        }
+        cluster.env().sleep(AGAIN).await;
+        // A broker that has been fenced is not in the metadata.
+        _ = cluster.refresh(&[]).await;
+    }
 }
 
 /// Deletes all records of these partitions except the last `leave` ones of each.

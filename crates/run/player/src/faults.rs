@@ -65,7 +65,7 @@ pub(crate) async fn begin<'a>(
             heal(target, which, sides.as_ref());
             return Ok(());
         }
-        Action::Topic(_) | Action::Upgrade(_) | Action::Security(_) => {}
+        Action::Topic(_) | Action::Upgrade(_) | Action::Security(_) | Action::BrokerConfig(_) => {}
         _ if has_no_host && line.within_budget => {
             let reason = SkipReason { reason: "nobody", why: "there is no such host now".to_owned() };
             return Err(leave_out(target, line, line.action.word().to_owned(), reason));
@@ -232,6 +232,7 @@ fn describe(line: &FaultLine, hosts: &[String], links: Option<&Sides>) -> String
     match &line.action {
         Action::Topic(action) => return format!("{word} {}", action.topic.value),
         Action::Upgrade(upgrade) => return format!("{word} {}", upgrade.feature),
+        Action::BrokerConfig(change) => return format!("{word} {}", change.subject()),
         Action::Security(fault) => return format!("{word} {}", fault.subject().unwrap_or_else(|| side(hosts))),
         _ => {}
     }

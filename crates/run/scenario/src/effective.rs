@@ -1,6 +1,6 @@
 //! The configuration that is in force for a topic: its own values, and those that it inherits from the brokers.
 //!
-//! Brokers may differ, and a fault may change a topic's own value. So a key may have several values in one run.
+//! Brokers may differ, and a fault may change a value. So a key may have several values in one run.
 
 use std::collections::BTreeSet;
 
@@ -40,8 +40,22 @@ impl<'a> Effective<'a> {
             }
             _ => None,
         });
-        let mut values = self.at_first(Some(topic), key);
+        let mut values =
+            if topic.config.contains_key(key) { self.at_first(Some(topic), key) } else { self.inherited(key) };
         values.extend(altered.map(|value| value.trim().to_owned()));
+        values
+    }
+
+    /// The same for a topic that has no values of its own.
+    pub(crate) fn inherited(&self, key: &str) -> BTreeSet<String> {
+        let mut values = self.at_first(None, key);
+        for fault in &self.scenario.faults {
+            if let Action::BrokerConfig(change) = &fault.action
+                && let Some(value) = change.inherited(key)
+            {
+                values.insert(value.trim().to_owned());
+            }
+        }
         values
     }
 

@@ -379,6 +379,7 @@ pub(crate) fn subject(action: &Action) -> String {
             Action::Heal(Heal::Label(label)) => quoted(&label.value),
             Action::Upgrade(upgrade) => quoted(upgrade.feature),
             Action::Topic(action) => quoted(&action.topic.value),
+            Action::BrokerConfig(change) => quoted(&change.subject()),
             Action::Security(fault) => fault.value(),
             _ => quoted("all"),
         },

@@ -136,7 +136,8 @@ fn of_words(words: Vec<&str>) -> Value {
 fn of_names(path: &[&str]) -> Option<Value> {
     Some(match path {
         ["cluster", "config"] => properties(PropertyOf::Node),
-        ["topics", ANY, "config"] | ["timeline", "faults", ANY, "config"] => properties(PropertyOf::Topic),
+        ["topics", ANY, "config"] => properties(PropertyOf::Topic),
+        ["timeline", "faults", ANY, "config"] => any_of([PropertyOf::Topic, PropertyOf::Node].map(properties).into()),
         ["load", ANY, "config"] => closed(PROPERTIES.iter().map(|property| (property.name, json!({})))),
         ["chaos", "menu"] => closed(reader::chaos::words().map(|word| (word, json!({ "type": "integer" })))),
         ["swarm"] => of_draws(PLACES),

@@ -54,7 +54,7 @@ pub fn unclean_topics(scenario: &Scenario) -> BTreeSet<String> {
     }
     let effective = Effective::of(scenario);
     let own = scenario.topics.iter().map(|topic| (topic.name.value.as_str(), effective.values(topic, KEY)));
-    let all = own.chain([(OFFSETS_TOPIC, effective.at_first(None, KEY))]);
+    let all = own.chain([(OFFSETS_TOPIC, effective.inherited(KEY))]);
     let allows = |values: &BTreeSet<String>| values.iter().any(|value| value.eq_ignore_ascii_case("true"));
     all.filter(|(_, values)| allows(values)).map(|(name, _)| name.to_owned()).collect()
 }
@@ -76,7 +76,7 @@ fn compacted(scenario: &Scenario, effective: &Effective<'_>) -> BTreeMap<String,
     const KEY: &str = "delete.retention.ms";
     let own = scenario.topics.iter().filter(|topic| effective.has_policy(topic, "compact"));
     let own = own.map(|topic| (topic.name.value.clone(), effective.limits(topic, KEY).min().unwrap_or(DAY_MS)));
-    let inherited = effective.at_first(None, KEY).iter().filter_map(|ms| ms.parse().ok()).min().unwrap_or(DAY_MS);
+    let inherited = effective.inherited(KEY).iter().filter_map(|ms| ms.parse().ok()).min().unwrap_or(DAY_MS);
     own.chain([OFFSETS_TOPIC, TRANSACTIONS_TOPIC].map(|name| (name.to_owned(), inherited))).collect()
 }
 

@@ -41,6 +41,8 @@ pub struct Held {
     deadline: Time,
     /// The term to which it belongs, if it waits for a later one.
     term: Option<(Subject, Term)>,
+    /// Whether it waits for the second epoch, and the first has not come. That one then becomes its term.
+    skips_term: bool,
 }
 
 impl Held {
@@ -100,7 +102,9 @@ impl Holds {
             Fact::MessageHeld { label, message } => {
                 let Some((until, longest)) = self.faults.get(label).cloned() else { return };
                 let deadline = at + longest;
-                let mut held = Held { label: label.clone(), message: Arc::clone(message), until, deadline, term: None };
+                let skips_term = matches!(until.state, Awaited::SecondEpoch(_));
+                let message = Arc::clone(message);
+                let mut held = Held { label: label.clone(), message, until, deadline, term: None, skips_term };
                 held.term = self.term_of(&held);
                 self.waiting.push(held);
             }
@@ -148,6 +152,17 @@ impl Holds {
 
     /// A subject is in this term.
     fn begins(&mut self, subject: &Subject, term: Term, at: Time) {
+        for held in &mut self.waiting {
+            if let Some((known, own)) = &mut held.term
+                && held.skips_term
+                && known == subject
+                && !term.node.is_none()
+                && term.epoch > own.epoch
+            {
+                *own = term;
+                held.skips_term = false;
+            }
+        }
         self.release(at, |held| {
             let Some((_, own)) = held.term.as_ref().filter(|(known, _)| known == subject) else { return false };
             let is_node = match held.until.state {
@@ -161,7 +176,7 @@ impl Holds {
     /// The present term of the subject for which a message waits.
     fn term_of(&self, held: &Held) -> Option<(Subject, Term)> {
         let subject = match &held.until.state {
-            Awaited::NextEpoch(role) | Awaited::Returned(role) => match role {
+            Awaited::NextEpoch(role) | Awaited::SecondEpoch(role) | Awaited::Returned(role) => match role {
                 NodeTerm::Leader(topic, index) => Subject::Partition(TopicPartition::new(topic.as_str(), *index)),
                 NodeTerm::Coordinator(group) => Subject::Partition(self.groups.get(group.as_str())?.clone()),
                 _ => Subject::Quorum,

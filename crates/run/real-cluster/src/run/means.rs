@@ -39,6 +39,10 @@ pub enum UnsupportedFault {
     WithinBudget,
     #[error("a change of the cluster's features needs the simulation")]
     Upgrade,
+    #[error("a change of the brokers' properties needs the simulation")]
+    BrokerConfig,
+    #[error("a topic that stays deleted needs the simulation")]
+    ForGood,
     #[error("a change of another's topic needs the simulation")]
     ForeignTopic,
     #[error("a choice of messages or files by content needs the simulation")]
@@ -119,6 +123,8 @@ impl Abilities {
             Action::Client(_) => return Ok(Means::Clients),
             Action::Upgrade(_) => return Err(UnsupportedFault::Upgrade),
             Action::ForceError(_) | Action::Security(_) => return Err(UnsupportedFault::OnlySimulated { word }),
+            Action::BrokerConfig(_) => return Err(UnsupportedFault::BrokerConfig),
+            Action::Topic(_) if fault.details.for_good => return Err(UnsupportedFault::ForGood),
             Action::Topic(action) => {
                 let is_own =
                     plan.topic(&action.topic.value).is_some() || matches!(action.order, TopicOrder::Create { .. });

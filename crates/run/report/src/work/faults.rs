@@ -43,8 +43,12 @@ pub(super) fn has_drawn_effect(input: &WorkInput<'_>, result: &RunResult) -> boo
 pub(super) fn may_have_denied(input: &WorkInput<'_>, result: &RunResult) -> bool {
     let hits = hits_by_label(result);
     input.fault_lines.iter().any(|line| {
-        matches!(line.action, Action::Security(SecurityFault::Revoke(_)) | Action::ForceError(_))
-            && hits.get(line.label.as_str()).is_some_and(|hits| *hits > 0)
+        let denies = match &line.action {
+            // A seed draws only errors between nodes.
+            Action::ForceError(_) => !input.scenario.has_drawn(line),
+            action => matches!(action, Action::Security(SecurityFault::Revoke(_))),
+        };
+        denies && hits.get(line.label.as_str()).is_some_and(|hits| *hits > 0)
     })
 }
 
@@ -85,6 +89,7 @@ const fn without_effect(action: &Action) -> Option<&'static str> {
         Action::Security(SecurityFault::ExpireCertificate(_)) => "no certificate expired",
         Action::Topic(_)
         | Action::Upgrade(_)
+        | Action::BrokerConfig(_)
         | Action::Security(SecurityFault::ChangePassword(_) | SecurityFault::Revoke(_)) => {
             "the cluster did not confirm the change"
         }

@@ -27,6 +27,8 @@ pub struct Details {
     pub files: Option<String>,
     /// `unclean`: partitions without a leader get one that is not in sync.
     pub unclean: bool,
+    /// `for_good`: a deleted topic is not created again.
+    pub for_good: bool,
 }
 
 impl Details {
@@ -47,6 +49,9 @@ impl Details {
         }
         if self.unclean {
             keys.push("unclean = true".to_owned());
+        }
+        if self.for_good {
+            keys.push("for_good = true".to_owned());
         }
         keys
     }
@@ -80,6 +85,7 @@ pub(super) fn read(
             details.files = fields.read("files", problems, source, disk::glob).map(|files| files.value);
         }
         "elect_leaders" => details.unclean = fields.boolean("unclean", problems).is_some_and(|found| found.value),
+        "delete_topic" => details.for_good = fields.boolean("for_good", problems).is_some_and(|found| found.value),
         _ => {}
     }
     details

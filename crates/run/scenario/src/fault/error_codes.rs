@@ -1,7 +1,8 @@
-//! The errors with which Kafka can refuse a request of each API that clients use.
+//! The errors with which Kafka can refuse a request of each API.
 //!
 //! Left out are codes that tell a client that its request is done (DUPLICATE_SEQUENCE_NUMBER), and those whose response
-//! needs the broker's state (MEMBER_ID_REQUIRED).
+//! needs the broker's state (MEMBER_ID_REQUIRED). The APIs that only nodes use have only errors after which the node asks
+//! again. After one like FENCED_LEADER_EPOCH it would wait for metadata that never come.
 
 use protocol::ErrorCode::*;
 use protocol::{ApiKey, ErrorCode};
@@ -34,6 +35,32 @@ const CONTROLLER: &[ErrorCode] = &[NotController, RequestTimedOut, ClusterAuthor
 const TOPIC: &[ErrorCode] = &[TopicAuthorizationFailed, ThrottlingQuotaExceeded, InvalidRequest];
 /// Of a request about the properties of a topic or a broker.
 const CONFIGS: &[ErrorCode] = &[UnknownTopicOrPartition, TopicAuthorizationFailed, InvalidRequest];
+
+/// Of a controller that takes no request of a broker now.
+const BUSY: &[ErrorCode] = &[NotController, RequestTimedOut];
+
+/// Who sends the requests of an API that `force_error` can strike.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Senders {
+    Clients,
+    Nodes,
+    Both,
+}
+
+impl Senders {
+    pub(crate) const fn of(api: ApiKey) -> Self {
+        match api {
+            ApiKey::Fetch | ApiKey::ListOffsets | ApiKey::AddPartitionsToTxn => Self::Both,
+            ApiKey::AlterPartition
+            | ApiKey::BrokerHeartbeat
+            | ApiKey::BrokerRegistration
+            | ApiKey::AllocateProducerIds
+            | ApiKey::Envelope
+            | ApiKey::WriteTxnMarkers => Self::Nodes,
+            _ => Self::Clients,
+        }
+    }
+}
 
 /// The errors that `force_error` can give to requests of an API. It is empty for the APIs that it cannot strike.
 pub fn forced_errors(api: ApiKey) -> Vec<ErrorCode> {
@@ -127,6 +154,13 @@ pub fn forced_errors(api: ApiKey) -> Vec<ErrorCode> {
         ApiKey::ElectLeaders | ApiKey::AlterPartitionReassignments | ApiKey::ListPartitionReassignments => {
             &[CONTROLLER]
         }
+        ApiKey::AlterPartition | ApiKey::BrokerHeartbeat | ApiKey::AllocateProducerIds => &[BUSY],
+        ApiKey::BrokerRegistration => &[BUSY, &[DuplicateBrokerRegistration]],
+        ApiKey::Envelope => &[&[NotController]],
+        ApiKey::WriteTxnMarkers => &[
+            &[NotLeaderOrFollower, UnknownTopicOrPartition, KafkaStorageError],
+            &[NotEnoughReplicas, NotEnoughReplicasAfterAppend, RequestTimedOut],
+        ],
         _ => return Vec::new(),
     };
     [lists.concat(), vec![UnknownServerError]].concat()

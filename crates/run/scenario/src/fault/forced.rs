@@ -36,7 +36,7 @@ impl ForcedError {
 fn requests(text: &str) -> Result<MessageTerm, ParseError> {
     let error = |title: String| ParseError::new(code::BAD_TERM, 0..text.len(), title);
     let example = "like `Produce app-1 -> leader(orders/0)`";
-    let no_api = || error(format!("`{text}` names no API of clients")).label(example);
+    let no_api = || error(format!("`{text}` names no API that can get an error")).label(example);
     if crate::term::link(text).is_ok() {
         return Err(no_api());
     }
@@ -45,7 +45,7 @@ fn requests(text: &str) -> Result<MessageTerm, ParseError> {
         return Err(no_api());
     }
     if term.answers || !term.link.value.one_way {
-        return Err(error(format!("`{WORD}` takes requests, from a client to a broker")).label(example));
+        return Err(error(format!("`{WORD}` takes requests, from their sender to a node")).label(example));
     }
     if let Some(api) = term.apis.iter().find(|api| forced_errors(**api).is_empty()) {
         let known = ApiKey::ALL.iter().filter(|api| !forced_errors(**api).is_empty());

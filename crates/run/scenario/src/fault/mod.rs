@@ -4,6 +4,7 @@
 //! those of [`world::VOCABULARY`]; a word that this version does not support is refused as such. Host terms are
 //! resolved when the fault fires, by the leaders observed then.
 
+mod broker_config;
 mod client;
 mod clock;
 mod content;
@@ -26,14 +27,16 @@ use std::ops::Range;
 use crate::diagnostic::{Problems, Source, Spanned, Suggest, code};
 use crate::document::{self, Fields, TomlNode, comes_later, read_at};
 use crate::term::{self, LinkTerm, NodeTerm};
-use crate::units;
+use crate::{toml_text, units};
 
+pub use broker_config::BrokerConfig;
 pub use client::ClientAction;
 pub use clock::ClockAction;
 pub use content::Content;
 pub(crate) use content::WITH_PARTITIONS;
 pub use details::Details;
 pub use disk::{DiskAction, Slower};
+pub(crate) use error_codes::Senders;
 pub use error_codes::forced_errors;
 pub use forced::ForcedError;
 pub use message::MessageTerm;
@@ -74,6 +77,7 @@ fn reader_of(word: &str) -> Option<Reader> {
         _ if clock::WORDS.contains(&word) => {
             |word, keys, problems, source| clock::read(word, keys, problems, source).map(Action::Clock)
         }
+        broker_config::WORD => alter_config,
         _ if topic::WORDS.contains(&word) => {
             |word, keys, problems, source| topic::read(word, keys, problems, source).map(Action::Topic)
         }
@@ -89,6 +93,15 @@ fn reader_of(word: &str) -> Option<Reader> {
         _ => return None,
     };
     Some(reader)
+}
+
+/// Reads a change of the properties of brokers, or of a topic.
+fn alter_config(word: &'static str, keys: &mut Fields<'_>, problems: &mut Problems, source: &Source) -> Option<Action> {
+    // The reader of topics reports a value that is no text.
+    match broker_config::named(keys, &mut Problems::default()) {
+        Some(host) => broker_config::read(host, keys, problems).map(Action::BrokerConfig),
+        None => topic::read(word, keys, problems, source).map(Action::Topic),
+    }
 }
 
 /// Whether this version supports a word.
@@ -161,6 +174,8 @@ pub enum Action {
     ForceError(ForcedError),
     /// A fault of certificates, passwords or rights.
     Security(SecurityFault),
+    /// An administrator changes properties of brokers.
+    BrokerConfig(BrokerConfig),
 }
 
 impl From<NetworkAction> for Action {
@@ -224,6 +239,7 @@ impl Action {
             Self::Upgrade(_) => upgrade::WORD,
             Self::ForceError(_) => forced::WORD,
             Self::Security(fault) => fault.word(),
+            Self::BrokerConfig(_) => broker_config::WORD,
         }
     }
 
@@ -237,7 +253,9 @@ impl Action {
             Self::Client(action) => action.target(),
             Self::Heal(Heal::Link(link)) => Target::Link(link),
             Self::ForceError(forced) => Target::Link(&forced.requests.link),
-            Self::Heal(_) | Self::Topic(_) | Self::Upgrade(_) | Self::Security(_) => Target::Nobody,
+            Self::Heal(_) | Self::Topic(_) | Self::Upgrade(_) | Self::Security(_) | Self::BrokerConfig(_) => {
+                Target::Nobody
+            }
         }
     }
 
@@ -281,6 +299,7 @@ impl Action {
             | Self::Heal(_)
             | Self::Upgrade(_)
             | Self::ForceError(_)
+            | Self::BrokerConfig(_)
             | Self::Security(_) => &[],
         }
     }
@@ -297,6 +316,7 @@ impl Action {
             | Self::Heal(_)
             | Self::Upgrade(_)
             | Self::ForceError(_)
+            | Self::BrokerConfig(_)
             | Self::Security(_) => false,
         }
     }
@@ -308,7 +328,7 @@ impl Action {
             Self::Network(NetworkAction::LateMessage { nth, .. } | NetworkAction::LostMessage { nth, .. }) => {
                 nth.is_some()
             }
-            Self::Clock(_) | Self::Topic(_) | Self::ForceError(_) => true,
+            Self::Clock(_) | Self::Topic(_) | Self::ForceError(_) | Self::BrokerConfig(_) => true,
             Self::Network(_)
             | Self::Process(_)
             | Self::Disk(_)
@@ -328,7 +348,7 @@ impl Action {
             Self::Clock(action) => action.has_length(),
             Self::Topic(action) => action.has_length(),
             Self::Client(action) => action.has_length(),
-            Self::ForceError(_) | Self::Security(_) => true,
+            Self::ForceError(_) | Self::Security(_) | Self::BrokerConfig(_) => true,
             Self::Heal(_) | Self::Upgrade(_) => false,
         }
     }
@@ -343,6 +363,7 @@ impl Action {
             Self::Topic(action) => action.arguments(),
             Self::Upgrade(upgrade) => vec![format!("level = {}", upgrade.level)],
             Self::ForceError(forced) => forced.arguments(),
+            Self::BrokerConfig(change) => vec![format!("config = {}", toml_text::properties(&change.config))],
             Self::Client(_) | Self::Heal(_) | Self::Security(_) => Vec::new(),
         }
     }
@@ -395,7 +416,7 @@ pub fn read(node: &TomlNode, problems: &mut Problems, source: &Source) -> Option
     };
     let action = read_action(name, &mut fields, problems, source);
     let details = details::read(name, action.as_ref().and_then(Action::messages), &mut fields, problems, source);
-    let lasts = if action.as_ref().is_none_or(Action::has_length) {
+    let lasts = if action.as_ref().is_none_or(Action::has_length) && !details.for_good {
         document::duration(&mut fields, "for", problems, source)
     } else {
         None

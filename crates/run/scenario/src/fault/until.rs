@@ -25,6 +25,8 @@ pub enum Awaited {
     NextEpoch(NodeTerm),
     /// The same node has this role in a later epoch.
     Returned(NodeTerm),
+    /// Nodes have had this role in two later epochs.
+    SecondEpoch(NodeTerm),
     /// This group has a later generation or epoch.
     NextGeneration(String),
     /// The producer that the request names has written records in a later epoch.
@@ -47,13 +49,22 @@ const PLAIN: &[(&str, Awaited)] = &[
     ("registered", Awaited::Registered),
 ];
 
-const WORDS: &[&str] =
-    &["next_epoch", "returned", "next_generation", "next_producer_epoch", "retried", "restarted", "registered"];
+const WORDS: &[&str] = &[
+    "next_epoch",
+    "second_epoch",
+    "returned",
+    "next_generation",
+    "next_producer_epoch",
+    "retried",
+    "restarted",
+    "registered",
+];
 
 impl fmt::Display for Awaited {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NextEpoch(role) => write!(f, "next_epoch({role})"),
+            Self::SecondEpoch(role) => write!(f, "second_epoch({role})"),
             Self::Returned(role) => write!(f, "returned({role})"),
             Self::NextGeneration(group) => write!(f, "next_generation({group})"),
             Self::Event(event) => event.fmt(f),
@@ -86,6 +97,7 @@ fn awaited(text: &str) -> Result<Awaited, ParseError> {
     };
     match (word, inner) {
         ("next_epoch", _) => role().map(Awaited::NextEpoch),
+        ("second_epoch", _) => role().map(Awaited::SecondEpoch),
         ("returned", _) => role().map(Awaited::Returned),
         ("next_generation", Some(group)) => Ok(Awaited::NextGeneration(group.trim().to_owned())),
         ("next_generation", None) => Err(refuse(format!("`{word}` needs a group")).label("`next_generation(billing)`")),
@@ -113,6 +125,7 @@ mod tests {
         for text in [
             "next_epoch(controller)",
             "returned(leader(orders/0)) + 20ms",
+            "second_epoch(coordinator(billing))",
             "next_generation(billing)",
             "retried + 1s",
             "isr_expanded(orders)",

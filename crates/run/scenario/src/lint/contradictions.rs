@@ -215,6 +215,7 @@ fn on_who_is_down(before: &[ActiveFault<'_>], now: &ActiveFault<'_>) -> Option<R
             | Action::Heal(_)
             | Action::Upgrade(_)
             | Action::ForceError(_)
+            | Action::BrokerConfig(_)
             | Action::Security(_),
             _,
         ) => return None,

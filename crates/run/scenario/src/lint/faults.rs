@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use crate::diagnostic::{Spanned, Suggest, code};
 use crate::document::within;
-use crate::fault::{Action, At, Awaited, FaultLine, Heal, ProcessAction, TriggerEvent};
+use crate::fault::{Action, At, Awaited, FaultLine, Heal, ProcessAction, Senders, TriggerEvent};
 use crate::lint::context::{Lint, terms};
 use crate::reach::EventTerm;
 use crate::term::NodeTerm;
@@ -71,6 +71,7 @@ impl Lint<'_> {
                 | Action::Client(_)
                 | Action::Heal(_)
                 | Action::Upgrade(_)
+                | Action::BrokerConfig(_)
                 | Action::Security(_) => Vec::new(),
             };
             self.term(term, span, clients);
@@ -137,7 +138,9 @@ impl Lint<'_> {
         }
         let Some(Spanned { value: until, span }) = &details.until else { return };
         match &until.state {
-            Awaited::NextEpoch(role) | Awaited::Returned(role) => self.term(role, span.clone(), Vec::new()),
+            Awaited::NextEpoch(role) | Awaited::SecondEpoch(role) | Awaited::Returned(role) => {
+                self.term(role, span.clone(), Vec::new())
+            }
             Awaited::NextGeneration(group) => {
                 self.term(&NodeTerm::Coordinator(group.clone()), span.clone(), Vec::new())
             }
@@ -155,12 +158,15 @@ impl Lint<'_> {
         for sender in &link.value.from {
             let load =
                 self.scenario.client_on(&sender.to_string()).map(|(load, _)| &self.scenario.loads[usize::from(load)]);
-            let why = match sender {
+            let is_client = matches!(sender, NodeTerm::Host(host) if !self.scenario.cluster.hosts().contains(host));
+            let others = if is_client { Senders::Nodes } else { Senders::Clients };
+            let why = match forced.requests.apis.iter().find(|api| Senders::of(**api) == others) {
                 _ if load.is_some_and(|load| load.unusual().is_some()) => {
-                    "an unusual load judges the brokers' responses"
+                    "an unusual load judges the brokers' responses".to_owned()
                 }
-                NodeTerm::Host(host) if !self.scenario.cluster.hosts().contains(host) => continue,
-                _ => "only clients can: `Produce app-1 -> leader(orders/0)`",
+                Some(api) if is_client => format!("only nodes send {api}"),
+                Some(api) => format!("only clients send {api}"),
+                None => continue,
             };
             self.problems
                 .error(code::NOT_TOGETHER, link.span.clone(), format!("`{sender}` cannot get a forced error"))

@@ -1,7 +1,7 @@
 //! Checks the topics that an administrator changes.
 
-use crate::diagnostic::code;
-use crate::fault::{Action, FaultLine, TopicOrder};
+use crate::diagnostic::{Suggest, code};
+use crate::fault::{Action, BrokerConfig, FaultLine, TopicOrder};
 use crate::lint::context::Lint;
 
 impl Lint<'_> {
@@ -9,6 +9,9 @@ impl Lint<'_> {
     pub(super) fn administered(&mut self, fault: &FaultLine) {
         if matches!(fault.action, Action::Upgrade(_)) && !self.scenario.needs_cluster() {
             self.problems.error(code::NOT_TOGETHER, fault.span.clone(), "features need a cluster, an echo has none");
+        }
+        if let Action::BrokerConfig(change) = &fault.action {
+            self.configured(change);
         }
         let Action::Topic(action) = &fault.action else { return };
         let name = action.topic.value.as_str();
@@ -40,6 +43,21 @@ impl Lint<'_> {
         if !self.scenario.needs_cluster() {
             let span = action.topic.span.clone();
             self.problems.error(code::NOT_TOGETHER, span, "topics need a cluster, an echo has none");
+        }
+    }
+
+    fn configured(&mut self, change: &BrokerConfig) {
+        let span = change.host.span.clone();
+        let brokers = self.scenario.cluster.broker_hosts();
+        if !self.scenario.needs_cluster() {
+            self.problems.error(code::NOT_TOGETHER, span, "properties need a cluster, an echo has none");
+        } else if let Some(host) = &change.host.value
+            && !brokers.contains(host)
+        {
+            let known = brokers.iter().map(String::as_str).chain(["default"]);
+            self.problems
+                .error(code::NO_SUCH_HOST, span, format!("there is no broker `{host}`"))
+                .suggest(host, "brokers", known);
         }
     }
 }

@@ -183,8 +183,8 @@ impl ChaosWord {
                 SecurityFault::ChangePassword(_) => Self::ChangePassword,
                 SecurityFault::Revoke(_) => Self::Revoke,
             },
-            // Which errors a client must survive is for its scenario to say.
             Action::ForceError(_) => return None,
+            Action::BrokerConfig(_) => Self::AlterConfig,
             Action::Upgrade(_) => Self::Upgrade,
             Action::Client(ClientAction::Rest(_)) => Self::Rest,
             // `heal_at_end` decides when faults are healed.

@@ -161,8 +161,10 @@ impl Impact {
                 ClockAction::Drift { .. } => disturbed(&mut impact),
             },
             // Replicas of a new topic are placed on sound disks, and clients have none.
-            Action::Topic(_) | Action::Upgrade(_) | Action::Client(_) | Action::Heal(_) => {}
-            Action::ForceError(_) => impact.worse_link(sides),
+            Action::Topic(_) | Action::Upgrade(_) | Action::BrokerConfig(_) | Action::Client(_) | Action::Heal(_) => {}
+            Action::ForceError(forced) if forced.times.is_some() => impact.worse_link(sides),
+            // A node whose every request is refused is as far away as one whose requests are lost.
+            Action::ForceError(_) => impact.cut(sides, true, cluster),
             // Passwords and rights are those of clients. For a certificate see `Action::at_worst`.
             Action::Security(_) => {}
         }

@@ -11,6 +11,7 @@ macro_rules! m {
 
 mod admin;
 mod groups;
+mod nodes;
 mod partitions;
 mod refusal;
 #[cfg(test)]
@@ -29,7 +30,7 @@ pub fn stand_in(request: &WireMessage, error: ErrorCode) -> Option<StandIn> {
     if request.frame.api == ApiKey::Metadata {
         return partitions::metadata(&refusal);
     }
-    let families = [partitions::response, groups::response, transactions::response, admin::response];
+    let families = [partitions::response, groups::response, transactions::response, admin::response, nodes::response];
     let response = families.iter().find_map(|response| response(&refusal))?;
     Some(StandIn { api: ApiKey::ApiVersions, version: 0, body: Chunks::new(), respond: Box::new(|_| response) })
 }

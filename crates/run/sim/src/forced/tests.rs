@@ -132,6 +132,16 @@ fn every_error_has_its_place_in_every_version() {
         })),
         try_all(m!(AlterPartitionReassignmentsRequest {})),
         try_all(m!(ListPartitionReassignmentsRequest {})),
+        try_all(m!(AlterPartitionRequest {})),
+        try_all(m!(BrokerHeartbeatRequest {})),
+        try_all(m!(BrokerRegistrationRequest {})),
+        try_all(m!(AllocateProducerIdsRequest {})),
+        try_all(m!(EnvelopeRequest {})),
+        try_all(m!(WriteTxnMarkersRequest {
+            markers: vec![m!(write_txn_markers_request::WritableTxnMarker {
+                topics: topics!(write_txn_markers_request: WritableTxnMarkerTopic { partition_indexes })
+            })]
+        })),
     ];
     let untried = ApiKey::ALL.iter().filter(|api| !tried.contains(api) && !forced_errors(**api).is_empty());
     assert_eq!(untried.count(), 0);

@@ -117,6 +117,8 @@ impl Stage<'_> {
             self.setup.clocks_lie = clocks_lie;
             self.setup.kept = kept;
         }
+        // Nothing is owed of these any more.
+        self.setup.topics.retain(|topic| !self.driver.has_given_up(&topic.name));
         let at = self.world.now();
         let struck = self.driver.busy_before.is_some();
         let busy_before_faults =

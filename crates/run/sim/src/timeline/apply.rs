@@ -45,6 +45,10 @@ impl Driver<'_> {
                 self.upgrade(index, line, *upgrade);
                 Vec::new()
             }
+            Action::BrokerConfig(change) => {
+                self.configure_brokers(index, line, change);
+                Vec::new()
+            }
             Action::Topic(action) => {
                 self.administer(index, line, action);
                 Vec::new()

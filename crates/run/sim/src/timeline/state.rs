@@ -1,11 +1,12 @@
 //! What the driver remembers about faults that are going on.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use client::Admin;
 use history::ClientId;
+use protocol::NodeId;
 use protocol::run_time::Time;
 use world::FaultId;
 
@@ -84,6 +85,8 @@ pub(super) struct TopicJobs {
     pub(super) jobs: Vec<Job>,
     /// By fault: the topic, and the order that undoes the change when the fault ends.
     pub(super) undo: BTreeMap<usize, (String, JobKind)>,
+    /// The topics that are deleted for good, or will be when their jobs are done.
+    pub(super) given_up: BTreeSet<String>,
 }
 
 impl TopicJobs {
@@ -102,6 +105,8 @@ pub(super) enum JobKind {
     Delete,
     Recreate,
     Alter(BTreeMap<String, Option<String>>),
+    /// Of one broker, or the default of all.
+    AlterBrokers(Option<NodeId>, BTreeMap<String, Option<String>>),
     /// Keeps this number of records in each partition.
     DeleteRecords(u32),
     Elect {
@@ -120,7 +125,7 @@ pub(super) enum JobKind {
 pub(super) struct Job {
     /// The index of the fault. `None` for an order that undoes one.
     pub(super) index: Option<usize>,
-    /// The topic, the feature of an upgrade, or the user or right that changes.
+    /// The topic, the feature of an upgrade, the broker, or the user or right that changes.
     pub(super) topic: String,
     pub(super) order: JobKind,
     /// The result, once the job has begun.
@@ -143,6 +148,8 @@ pub(super) enum JobRefusal {
     NoAdministrator,
     #[error("there is no such topic now")]
     NoTopic,
+    #[error("the topic is deleted for good")]
+    GivenUp,
     #[error("a new partition might have no replica on a sound disk")]
     NoSoundDisk,
     #[error("too few brokers may have a replica now")]

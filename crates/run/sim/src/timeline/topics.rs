@@ -15,7 +15,7 @@ use player::faults::TICK;
 use protocol::{NodeId, Str, TopicPartition};
 use rand::RngExt;
 use runtime::{Observation, lock};
-use scenario::{ELR_FEATURE, FaultLine, TopicAction, TopicOrder, Upgrade};
+use scenario::{BrokerConfig, ELR_FEATURE, FaultLine, TopicAction, TopicOrder, Upgrade};
 
 use crate::brokers;
 use crate::timeline::driver::Driver;
@@ -39,6 +39,10 @@ impl Driver<'_> {
             TopicOrder::Create { partitions, replicas } => {
                 (JobKind::CreateNew(*partitions, *replicas), Some(JobKind::Delete))
             }
+            TopicOrder::Delete if line.details.for_good => {
+                self.topics.given_up.insert(topic.clone());
+                (JobKind::Delete, None)
+            }
             TopicOrder::Delete => (JobKind::Delete, Some(JobKind::Create)),
             TopicOrder::Recreate => (JobKind::Recreate, None),
             TopicOrder::AlterConfig(config) => {
@@ -60,6 +64,24 @@ impl Driver<'_> {
             self.topics.undo.insert(index, (topic.clone(), undo));
         }
         self.topics.jobs.push(Job { index: Some(index), topic, order, begun: None });
+    }
+
+    /// Lets the administrator change properties of brokers.
+    pub(super) fn configure_brokers(&mut self, index: usize, line: &FaultLine, change: &BrokerConfig) {
+        let subject = change.subject();
+        let what = format!("{} {subject}", line.action.word());
+        self.world.observe(None, Observation::FaultBegan { label: line.label.clone(), what });
+        let node = change.host.value.as_deref().map(node_id);
+        let set = change.config.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
+        let back = change.config.keys().map(|name| (name.clone(), None)).collect();
+        self.topics.undo.insert(index, (subject.clone(), JobKind::AlterBrokers(node, back)));
+        let order = JobKind::AlterBrokers(node, set);
+        self.topics.jobs.push(Job { index: Some(index), topic: subject, order, begun: None });
+    }
+
+    /// Whether a topic is deleted for good, or will be when the faults are healed.
+    pub fn has_given_up(&self, topic: &str) -> bool {
+        self.topics.given_up.contains(topic)
     }
 
     /// Lets the administrator raise the level of a feature.
@@ -162,6 +184,9 @@ impl Driver<'_> {
             // The job that creates the topic again waits behind this one.
             return refused(JobRefusal::NoTopic);
         }
+        if self.has_given_up(&job.topic) && matches!(job.order, JobKind::Create | JobKind::Recreate) {
+            return refused(JobRefusal::GivenUp);
+        }
         let scenario = self.scenario;
         let new = || load::config::config(scenario, "administrator", brokers::bootstrap(scenario));
         let admin = Arc::clone(self.topics.admin.get_or_insert_with(|| Arc::new(Admin::new(&env, new()))));
@@ -178,6 +203,7 @@ impl Driver<'_> {
                 delete.into_iter().chain([TopicRequest::Create(self.like_before(&job.topic))]).collect()
             }
             JobKind::Alter(changes) => vec![TopicRequest::Alter(changes.clone())],
+            JobKind::AlterBrokers(node, changes) => vec![TopicRequest::AlterBrokers(*node, changes.clone())],
             JobKind::DeleteRecords(leave) => vec![TopicRequest::DeleteRecords(partitions(), *leave)],
             JobKind::Elect { unclean: false } => vec![TopicRequest::Elect(partitions())],
             JobKind::Elect { unclean: true } => vec![TopicRequest::ElectUnclean(partitions())],

@@ -1,4 +1,4 @@
-//! Errors that the fault `force_error` gives to clients.
+//! Errors that the fault `force_error` gives to clients and nodes.
 
 use report::Verdict;
 
@@ -56,6 +56,15 @@ fn a_fault_can_follow_a_forced_error() {
     let follows = r#"at = "storm", on = "struck(moved)", skip = 1, pause = "b1", for = "100ms""#;
     let run = small(&[forced, metadata, follows], &[], 3, 4);
     assert_eq!(["moved", "force_error", "pause"].map(|label| run.hits(label)), [2, 1, 1]);
+}
+
+#[test]
+fn a_broker_whose_heartbeats_are_refused_is_fenced_and_returns() {
+    let forced = r#"at = "storm", force_error = "BrokerHeartbeat {b1, b2, b3} -> controller", code = 41, for = "2s""#;
+    let follows = r#"at = "storm", on = "fenced", rest = "readers-1", for = "10ms""#;
+    let run = small(&[forced, follows], &[], 5, 1);
+    assert!(run.hits("force_error") > 3 && run.hits("rest") == 1);
+    assert_eq!(run.errors("after"), 0);
 }
 
 #[test]

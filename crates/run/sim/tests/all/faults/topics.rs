@@ -25,6 +25,25 @@ fn a_deleted_topic_returns_when_the_fault_ends() {
 }
 
 #[test]
+fn a_topic_that_is_deleted_for_good_does_not_return() {
+    let gone = r#"at = "storm", delete_topic = "orders", for_good = true, label = "gone""#;
+    let again = r#"at = "storm + 1s", recreate_topic = "orders", within_budget = true, label = "again""#;
+    let run = small(&[gone, again], &[], 2, 1);
+    assert_eq!([run.hits("gone"), run.hits("again")], [1, 0]);
+    assert!(run.errors("after") > 0);
+}
+
+#[test]
+fn a_limit_of_brokers_applies_and_is_deleted() {
+    for brokers in ["default", "b1"] {
+        let change = format!(r#"alter_config = "broker({brokers})", config = {{ "message.max.bytes" = 100 }}"#);
+        let run = small(&[&format!(r#"at = "storm", {change}, for = "1s""#)], &[], 2, 1);
+        assert_eq!((run.hits("alter_config"), run.errors("after")), (1, 0));
+        assert!(brokers != "default" || run.errors("storm") > 50);
+    }
+}
+
+#[test]
 fn a_new_topic_does_not_disturb_others() {
     let extra = r#"at = "storm", create_topic = "extra", partitions = 12, replicas = 3, for = "1s", label = "extra""#;
     let run = small(&[extra], &[], 3, 1);
