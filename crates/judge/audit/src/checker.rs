@@ -10,6 +10,7 @@ use protocol::run_time::nanos;
 
 use crate::event::{Stamped, StampedFact};
 use crate::run_end::{HostDisk, RunEnd};
+use crate::survey::Survey;
 
 /// How often a user was held up.
 #[derive(Clone, Default, Debug)]
@@ -86,6 +87,11 @@ pub trait Checker: Send {
     /// Takes a fact, in order with the events.
     fn observe_fact(&mut self, fact: &StampedFact) {
         let _ = fact;
+    }
+
+    /// Takes a survey of the hosts, in order with the events.
+    fn observe_survey(&mut self, survey: &Survey) {
+        let _ = survey;
     }
 
     /// Adds to the history of the run what this checker has seen and black-box checks need.

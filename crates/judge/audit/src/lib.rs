@@ -20,6 +20,7 @@ mod groups;
 mod known;
 mod metadata;
 mod of_clients;
+mod owed;
 mod producer_id;
 mod program_records;
 mod progress;
@@ -31,6 +32,7 @@ mod rules;
 mod run_end;
 mod shadow;
 mod stopwatch;
+pub mod survey;
 mod takeovers;
 pub mod topics;
 mod transactions;
@@ -89,6 +91,7 @@ pub fn all_with(
     checkers.extend(groups::all(setup, &witness));
     checkers.extend(transactions::checkers(&witness));
     checkers.extend(rules::checkers(setup, limits, policy));
+    checkers.push(Box::<owed::WorkDone>::default());
     checkers.push(Box::new(conduct::ApiConduct::new(&witness)));
     checkers
 }

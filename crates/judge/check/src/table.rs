@@ -103,6 +103,7 @@ pub const CHECKS: &[Check] = &[
     check("C-ACL", "authorized", "decisions on rights", &[Messages, MetadataLog]),
     check("C-LOGIN", "authenticated", "logins and requests", &[Messages, MetadataLog]),
     check("C-QUOTA", "quotas-kept", "waits", &[Messages, MetadataLog]),
+    check("C-OWED", "work-done", "pieces of work that became due", &[Events, MetadataLog, Disks]),
     check("C-API", "api-conduct", "expectations of unusual clients", &[Clients, Events]),
 ];
 

@@ -10,7 +10,7 @@ mod committed;
 pub mod isr;
 mod log;
 mod moves;
-mod replay;
+pub mod replay;
 mod same;
 mod unclean;
 

@@ -24,7 +24,7 @@ use crate::fail_fast::FailFast;
 use crate::outcome::Options;
 use crate::programs::Programs;
 use crate::timeline::Driver;
-use crate::watch::Watch;
+use crate::watch::{Surveyor, Watch};
 use crate::{secure, start};
 
 pub(super) struct Stage<'a> {
@@ -63,6 +63,7 @@ impl<'a> Stage<'a> {
         // Without unusual clients their check has nothing to judge. It is left out unless the scenario names it.
         let is_named = |slug: &str| scenario.expect.safety.iter().any(|wanted| wanted == slug);
         checkers.retain(|it| it.id() != "C-API" || scenario.unusual().next().is_some() || is_named(it.slug()));
+        checkers.retain(|it| it.id() != "C-OWED" || is_named(it.slug()));
         let watch = Arc::new(Mutex::new(Watch::new(
             checkers,
             budget(scenario, &setup),
@@ -71,6 +72,7 @@ impl<'a> Stage<'a> {
         )));
         let watched = || lock(&watch);
         watched().processes.registrations.set_timeouts(scenario);
+        watched().surveyor = Surveyor::new(scenario);
         watched().processes.ends_when_full = scenario.cluster.conduct().is_kafka();
         if !scenario.programs.is_empty() {
             let own = start::client_hosts(scenario).into_iter().filter(|host| scenario.program_on(host).is_none());
@@ -144,6 +146,7 @@ fn follow(world: &World, watch: &Arc<Mutex<Watch>>, fail_fast: &FailFast) {
                 let is_passed = |path: &str| path.starts_with(&dir) && path < &*behind && path.contains(".log");
                 watch.before_deletion(host.0, world.packed_files(host, DEVICE, is_passed));
             }
+            watch.survey(&world, event);
             fail_fast.examine(&watch);
         }
     }));

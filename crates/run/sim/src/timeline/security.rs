@@ -41,7 +41,9 @@ impl Driver<'_> {
             }
             (SecurityFault::ExpireCertificate(_), _) => {
                 let hosts = lasting.flat_map(|it| self.timeline.faults[it].span.hosts.clone());
-                self.cluster.secure.as_ref()?.set_expired(hosts.collect());
+                let hosts = Vec::from_iter(hosts);
+                self.with_watch(|watch| watch.surveyor.set_expired(&hosts));
+                self.cluster.secure.as_ref()?.set_expired(hosts.into_iter().collect());
                 let fault = &mut self.timeline.faults[index].span;
                 fault.hits = fault.hosts.len() as u64;
                 return Some(());

@@ -5,6 +5,7 @@ mod cluster;
 mod logs;
 mod processes;
 mod registrations;
+mod surveyor;
 #[cfg(test)]
 mod tests;
 
@@ -34,6 +35,7 @@ use crate::twins::{Origin, Twins};
 use cluster::ClusterState;
 use logs::LogEnds;
 use processes::Processes;
+pub(crate) use surveyor::Surveyor;
 
 /// The hosts whose events go into the trace.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -59,6 +61,7 @@ pub struct Watch {
     pub processes: Processes,
     pub ends: LogEnds,
     twins: Twins,
+    pub(crate) surveyor: Surveyor,
     pub removals: Removals,
     pub goals: Goals,
     /// Faults that wait for an event.
@@ -101,6 +104,7 @@ impl Watch {
             processes: Processes::default(),
             ends: LogEnds::default(),
             twins: Twins::default(),
+            surveyor: Surveyor::default(),
             removals: Removals::default(),
             goals: Goals::new(reach),
             triggers: Triggers::default(),
@@ -156,6 +160,15 @@ impl Watch {
         let disk = HostDisk { host, node, files, damage: Vec::new() };
         for checker in &mut self.checkers {
             checker.before_deletion(&disk);
+        }
+    }
+
+    /// Shows the hosts to the checkers after an event, if that is due.
+    pub(crate) fn survey(&mut self, world: &world::World, event: &world::Event) {
+        if let Some(survey) = self.surveyor.survey(world, &self.hosts, event) {
+            for checker in &mut self.checkers {
+                checker.observe_survey(&survey);
+            }
         }
     }
 

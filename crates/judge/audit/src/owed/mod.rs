@@ -1,0 +1,91 @@
+//! C-OWED: what a node owes without being asked is done (docs/rules.md#c-owed-work-done).
+//!
+//! At each [`Survey`] the rules list what is undone. The `ledger` keeps since when, and judges that by the stopwatch of
+//! the host. So a rule compares states only, and has no excuse of its own for time.
+//!
+//! | module | has |
+//! |---|---|
+//! | `rules` | what is owed, by machine |
+//! | `ledger` | the open debts, and the description of a breach |
+//! | `node` | a node at the instant of a survey |
+//! | `model` | what is known from events and facts |
+
+mod ledger;
+mod model;
+mod node;
+mod rules;
+#[cfg(test)]
+mod tests;
+
+use std::cell::RefCell;
+
+use check::{Excused, Judgement, Violation};
+
+use crate::checker::Checker;
+use crate::event::{Stamped, StampedFact};
+use crate::run_end::RunEnd;
+use crate::survey::Survey;
+use ledger::{Debtor, Ledger};
+use model::cluster::Cluster;
+use model::directory::directories;
+use node::{Node, Nodes};
+
+#[derive(Default)]
+pub struct WorkDone {
+    cluster: Cluster,
+    ledger: RefCell<Ledger>,
+}
+
+impl Checker for WorkDone {
+    fn id(&self) -> &'static str {
+        "C-OWED"
+    }
+
+    fn follows_records(&self) -> bool {
+        true
+    }
+
+    fn observe(&mut self, event: &Stamped) {
+        self.cluster.observe(event);
+    }
+
+    fn observe_superseded(&mut self, event: &Stamped) {
+        self.cluster.observe(event);
+    }
+
+    fn follows_messages(&self) -> bool {
+        true
+    }
+
+    fn observe_fact(&mut self, fact: &StampedFact) {
+        self.cluster.observe_fact(fact);
+    }
+
+    fn observe_survey(&mut self, survey: &Survey) {
+        self.cluster.surveyed(survey);
+        let cluster = &self.cluster;
+        let disks: Vec<_> = survey.hosts.iter().map(|host| directories(&host.files)).collect();
+        let mut nodes = Nodes::new();
+        for (host, directories) in survey.hosts.iter().zip(&disks) {
+            if let Some(process) = cluster.processes.get(&host.host).filter(|process| process.is_at_work()) {
+                let debtor = Debtor::new(&self.ledger, cluster, survey, &host.host);
+                let debtor = debtor.in_state(&[process.started_at.0.cast_signed()]);
+                nodes.insert(process.node, Node::new(cluster, process, host, directories, debtor));
+            }
+        }
+        rules::list_debts(&nodes, &cluster.metadata, survey);
+        self.ledger.borrow_mut().close_all_but_of(survey);
+    }
+
+    fn breach(&self) -> Option<Violation> {
+        self.ledger.borrow().tally.first()
+    }
+
+    fn finish(&mut self, _run: &RunEnd) -> Judgement {
+        self.ledger.get_mut().tally.verdict("no work of a node became due")
+    }
+
+    fn excused(&self) -> Excused {
+        self.ledger.borrow().tally.excused.clone()
+    }
+}

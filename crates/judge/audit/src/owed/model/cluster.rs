@@ -1,0 +1,150 @@
+//! The processes, the metadata, and what faults have done to disks and links.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use history::topics::name_of;
+use protocol::run_time::Time;
+use protocol::{ApiKey, TopicPartition};
+use runtime::{Fact, Observation, WireMessage};
+
+use crate::event::{MessageTimes, Stamped, StampedFact};
+use crate::known;
+use crate::owed::model::batches::Batches;
+use crate::owed::model::metadata::Metadata;
+use crate::owed::model::process::Process;
+use crate::stopwatch::Stopwatches;
+use crate::survey::Survey;
+
+/// A link on which a message is under way for longer counts as disturbed, whatever the cause.
+pub const SLOW_MESSAGE: Duration = Duration::from_millis(100);
+
+#[derive(Default)]
+pub struct Cluster {
+    pub metadata: Metadata,
+    /// By host.
+    pub processes: BTreeMap<Arc<str>, Process>,
+    /// By the names that checkers use.
+    pub batches: BTreeMap<TopicPartition, Batches>,
+    pub stopwatches: Stopwatches,
+    /// By host: the directories in which a fault has changed bytes. A process may keep what it has read of them, so
+    /// this lasts until the log is removed.
+    damaged: BTreeMap<Arc<str>, BTreeSet<String>>,
+    /// When the link between two hosts was last disturbed. Their names are in order.
+    disturbed_at: BTreeMap<[Arc<str>; 2], Time>,
+}
+
+/// The name of the directory of a partition, which may have a name that checkers use.
+pub fn directory_of(partition: &TopicPartition) -> String {
+    format!("{}-{}", name_of(&partition.topic), partition.partition)
+}
+
+fn link(one: &Arc<str>, other: &Arc<str>) -> [Arc<str>; 2] {
+    [Arc::clone(one.min(other)), Arc::clone(one.max(other))]
+}
+
+impl Cluster {
+    pub fn is_damaged(&self, host: &str, directory: &str) -> bool {
+        self.damaged.get(host).is_some_and(|directories| directories.contains(directory))
+    }
+
+    pub fn disturbed_at(&self, one: &Arc<str>, other: &Arc<str>) -> Option<Time> {
+        self.disturbed_at.get(&link(one, other)).copied()
+    }
+
+    fn damage(&mut self, host: &Arc<str>, path: &str) {
+        if let Some(partition) = history::hosts::partition_of_file(path) {
+            known::of(&mut self.damaged, host).insert(directory_of(&partition));
+        }
+    }
+
+    pub fn observe(&mut self, event: &Stamped) {
+        self.stopwatches.observe(event);
+        let host = &event.host;
+        match &event.what {
+            Observation::Acknowledged { .. } | Observation::Served { .. } => return,
+            Observation::ProcessStarted if !event.node.is_none() => {
+                self.processes.insert(Arc::clone(host), Process::new(event.node, event.at()));
+                // A twin has taken over.
+                for (_, other) in self.processes.iter_mut().filter(|(name, it)| *name != host && it.node == event.node)
+                {
+                    other.is_ending = true;
+                }
+            }
+            Observation::ProcessStarted | Observation::ProcessEnded { .. } => drop(self.processes.remove(host)),
+            Observation::DiskReplaced => drop(self.damaged.remove(host)),
+            Observation::DiskFault { path, error: false, .. } => self.damage(host, path),
+            Observation::LogRemoved { partition } => {
+                known::of(&mut self.damaged, host).remove(&directory_of(partition));
+            }
+            Observation::LogCleaned { partition, .. } => known::of(&mut self.batches, partition).is_cleaned = true,
+            _ => {}
+        }
+        if let Some(process) = self.processes.get_mut(host) {
+            process.observe(event);
+        }
+    }
+
+    pub fn observe_fact(&mut self, fact: &StampedFact) {
+        let at = fact.at();
+        match &fact.what {
+            Fact::MessageRead(message) | Fact::MessageWritten(message) => self.message(fact, message),
+            Fact::BatchWritten { partition, leader_epoch, base, batch } => {
+                known::of(&mut self.batches, partition).written(*leader_epoch, *base, &batch.header);
+            }
+            Fact::MetadataApplied { last, records } => {
+                self.metadata.applied(*last, records);
+                if let Some(process) = self.processes.get_mut(&fact.host) {
+                    process.metadata_applied(*last, records, at, self.stopwatches.of(&fact.host).failing_until());
+                }
+            }
+            what => {
+                self.stopwatches.observe_fact(fact);
+                if let Some(process) = self.processes.get_mut(&fact.host) {
+                    process.observe_fact(what, at);
+                }
+            }
+        }
+    }
+
+    fn message(&mut self, fact: &StampedFact, message: &WireMessage) {
+        let is_read = matches!(fact.what, Fact::MessageRead(_));
+        let route = &message.route;
+        if is_read
+            && fact.at() > message.written_at() + SLOW_MESSAGE
+            && self.processes.contains_key(&route.from)
+            && self.processes.contains_key(&route.to)
+        {
+            self.disturbed_at.insert(link(&route.from, &route.to), fact.at());
+        }
+        if message.frame.api != ApiKey::WriteTxnMarkers || message.frame.is_answer != is_read {
+            return;
+        }
+        let Some(process) = self.processes.get_mut(&fact.host) else { return };
+        for coordinator in process.coordinators.values_mut() {
+            if let Some(request) = &message.request {
+                if let Some(response) = message.decode() {
+                    coordinator.markers_answered(request.written_at(), response);
+                }
+            } else if !is_read && let Some(request) = message.decode() {
+                coordinator.markers_sent(request);
+            }
+        }
+    }
+
+    pub fn surveyed(&mut self, survey: &Survey) {
+        for [one, other] in &survey.disturbed {
+            self.disturbed_at.insert(link(one, other), survey.at);
+        }
+        for host in &survey.hosts {
+            for path in &host.damaged {
+                self.damage(&host.host, path);
+            }
+            if let Some(process) = self.processes.get_mut(&host.host) {
+                process.listens_at(host.listeners);
+                process.tidy();
+            }
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! The files of a survey, by directory and by kind.
+
+use std::collections::BTreeMap;
+
+use protocol::Offset;
+
+use crate::survey::SurveyedFile;
+
+#[derive(Clone, Copy)]
+pub struct Segment {
+    pub base: Offset,
+    /// The base of the next one; `None` for the active segment.
+    pub end: Option<Offset>,
+    pub id: i64,
+    pub size: i64,
+}
+
+#[derive(Default)]
+pub struct Directory<'a> {
+    pub files: &'a [SurveyedFile],
+    pub segments: Vec<Segment>,
+}
+
+impl Directory<'_> {
+    /// The segments that have offsets from `start` on, and the active one.
+    pub fn segments_from(&self, start: Offset) -> &[Segment] {
+        &self.segments[self.segments.partition_point(|it| it.end.is_some_and(|end| end <= start))..]
+    }
+}
+
+/// The offset with which the name of a file begins, and the rest of the name.
+pub fn numbered(file: &SurveyedFile) -> Option<(Offset, &str)> {
+    let (_, name) = file.path.rsplit_once('/')?;
+    let (digits, rest) = name.split_at_checked(20)?;
+    Some((Offset(digits.parse().ok()?), rest))
+}
+
+fn parent(file: &SurveyedFile) -> &str {
+    file.path.split_once('/').map_or("", |(parent, _)| parent)
+}
+
+/// By name. The files at the top are left out.
+pub fn directories(files: &[SurveyedFile]) -> BTreeMap<&str, Directory<'_>> {
+    let mut all = BTreeMap::new();
+    for files in files.chunk_by(|one, next| parent(one) == parent(next)) {
+        let mut segments: Vec<Segment> = Vec::new();
+        for file in files {
+            if file.path.ends_with(".log")
+                && let Some((base, _)) = numbered(file)
+            {
+                if let Some(before) = segments.last_mut() {
+                    before.end = Some(base);
+                }
+                segments.push(Segment { base, end: None, id: file.id, size: file.size });
+            }
+        }
+        all.insert(parent(&files[0]), Directory { files, segments });
+    }
+    all.remove("");
+    all
+}

@@ -1,0 +1,186 @@
+//! A process of the cluster, as it reports itself.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use protocol::run_time::Time;
+use protocol::{Bytes, LeaderEpoch, NodeId, Offset, TopicPartition};
+use runtime::observation::QuorumRole;
+use runtime::{CoordinatorStep, Fact, Observation};
+
+use crate::event::{Stamped, partition_of};
+use crate::owed::model::coordinator::Coordinator;
+use crate::owed::model::replica::Replica;
+
+/// A broker that has been unfenced.
+#[derive(Clone, Copy)]
+pub struct Running {
+    pub epoch: i64,
+    pub since: Time,
+}
+
+/// A process that leads the quorum.
+pub struct Leading {
+    pub epoch: LeaderEpoch,
+    /// The batches of this epoch that it has not applied: the last offset, and when it was written.
+    written: VecDeque<(Offset, Time)>,
+    /// When it wrote the last batch of this epoch that it has applied. All that it had decided by then is known.
+    pub decided_until: Option<Time>,
+}
+
+/// What a process has applied of the metadata since its last snapshot.
+#[derive(Clone, Copy)]
+pub struct Unsaved {
+    pub since: Time,
+    pub last_at: Time,
+    /// Those of the records' values, which are less than those of their batches.
+    pub bytes: i64,
+}
+
+pub struct Process {
+    /// [`NodeId::NONE`] while another process is the node.
+    pub node: NodeId,
+    pub started_at: Time,
+    pub running: Option<Running>,
+    /// Whether it has given up, or closed a listener in order to stop.
+    pub is_ending: bool,
+    listeners: usize,
+    /// The last offset of its metadata.
+    pub applied: Offset,
+    pub quorum_high_watermark: Offset,
+    pub quorum_start: Offset,
+    pub leading: Option<Leading>,
+    pub unsaved: Option<Unsaved>,
+    /// When its wall clock was last set.
+    pub clock_set_at: Time,
+    /// By the names that checkers use.
+    pub replicas: BTreeMap<TopicPartition, Replica>,
+    pub coordinators: BTreeMap<TopicPartition, Coordinator>,
+}
+
+impl Process {
+    pub const fn new(node: NodeId, started_at: Time) -> Self {
+        Self {
+            node,
+            started_at,
+            running: None,
+            is_ending: false,
+            listeners: 0,
+            applied: Offset::NONE,
+            quorum_high_watermark: Offset::ZERO,
+            quorum_start: Offset::ZERO,
+            leading: None,
+            unsaved: None,
+            clock_set_at: Time::ZERO,
+            replicas: BTreeMap::new(),
+            coordinators: BTreeMap::new(),
+        }
+    }
+
+    /// Whether it owes anything.
+    pub fn is_at_work(&self) -> bool {
+        !self.is_ending && !self.node.is_none()
+    }
+
+    pub fn listens_at(&mut self, ports: usize) {
+        self.is_ending |= ports < self.listeners;
+        self.listeners = ports;
+    }
+
+    pub fn observe(&mut self, event: &Stamped) {
+        self.node = event.node;
+        let at = event.at();
+        match &event.what {
+            Observation::BrokerRunning { epoch } => {
+                if self.running.is_none_or(|running| running.epoch != epoch.0) {
+                    self.running = Some(Running { epoch: epoch.0, since: at });
+                }
+            }
+            Observation::Fatal { .. } | Observation::BrokerStopped => self.is_ending = true,
+            Observation::QuorumState { role: QuorumRole::Leader, epoch, .. } => {
+                if self.leading.as_ref().is_none_or(|leading| leading.epoch != *epoch) {
+                    self.leading = Some(Leading { epoch: *epoch, written: VecDeque::new(), decided_until: None });
+                }
+            }
+            Observation::QuorumState { .. } => self.leading = None,
+            Observation::QuorumAppended { last, epoch, .. } => {
+                if let Some(leading) = self.leading.as_mut().filter(|leading| leading.epoch == *epoch) {
+                    leading.written.push_back((*last, at));
+                }
+            }
+            Observation::QuorumHighWatermark { offset } => self.quorum_high_watermark = *offset,
+            Observation::QuorumTrimmed { start } | Observation::QuorumReset { start } => self.quorum_start = *start,
+            Observation::QuorumSnapshot { .. } => self.unsaved = None,
+            Observation::ReplicaAssigned { partition, topic_id } => {
+                self.replicas.insert(partition.clone(), Replica::new(*topic_id, at));
+            }
+            Observation::LogRemoved { partition } => {
+                self.replicas.remove(partition);
+                self.coordinators.remove(partition);
+            }
+            what => {
+                if let Some(replica) = partition_of(what).and_then(|partition| self.replicas.get_mut(partition)) {
+                    replica.observe(what, at, self.applied);
+                }
+            }
+        }
+    }
+
+    pub fn observe_fact(&mut self, fact: &Fact, at: Time) {
+        match fact {
+            Fact::ClockSet { .. } => self.clock_set_at = at,
+            Fact::ProducerExpired { partition, id, next, .. } => {
+                if let Some(replica) = self.replicas.get_mut(partition) {
+                    replica.producer_expired(*id, *next);
+                }
+            }
+            Fact::CleanerGaveUp { partition, .. } => {
+                if let Some(replica) = self.replicas.get_mut(partition) {
+                    replica.has_cleaner_given_up = true;
+                }
+            }
+            Fact::Coordinator { partition, step, .. } => match step {
+                CoordinatorStep::Began { .. } => {
+                    drop(self.coordinators.insert(partition.clone(), Coordinator::default()))
+                }
+                CoordinatorStep::Ended => drop(self.coordinators.remove(partition)),
+                step => {
+                    if let Some(coordinator) = self.coordinators.get_mut(partition) {
+                        coordinator.step(&partition.topic, step, at, self.applied);
+                    }
+                }
+            },
+            _ => {}
+        }
+    }
+
+    /// Its disk has refused operations until `failing_until`, perhaps those of a snapshot.
+    pub fn metadata_applied(&mut self, last: Offset, records: &[Bytes], at: Time, failing_until: Time) {
+        self.applied = last;
+        if let Some(leading) = &mut self.leading {
+            while let Some((offset, written_at)) = leading.written.front().copied()
+                && offset <= last
+            {
+                leading.written.pop_front();
+                // The controller is active once the first batch of its epoch is committed, which has no records.
+                if !records.is_empty() {
+                    leading.decided_until = Some(written_at);
+                }
+            }
+        }
+        if !records.is_empty() {
+            self.unsaved.take_if(|unsaved| unsaved.since < failing_until);
+            let unsaved = self.unsaved.get_or_insert(Unsaved { since: at, last_at: at, bytes: 0 });
+            unsaved.last_at = at;
+            unsaved.bytes += records.iter().map(|record| record.len() as i64).sum::<i64>();
+        }
+    }
+
+    /// Forgets what no rule needs any more.
+    pub fn tidy(&mut self) {
+        for (partition, coordinator) in &mut self.coordinators {
+            if let Some(replica) = self.replicas.get(partition) {
+                coordinator.committed_below(replica.high_watermark);
+            }
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! An open log, as its process reports it.
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+
+use protocol::run_time::Time;
+use protocol::{LeaderEpoch, NodeId, Offset, Uuid};
+use runtime::Observation;
+use runtime::observation::ReplicaRole;
+
+/// An active segment with records, as a survey has shown it.
+#[derive(Clone, Copy)]
+pub struct SeenSegment {
+    /// Its file, and all else whose change lets the observation begin again.
+    pub identity: [i64; 4],
+    /// When it was first seen.
+    pub since: Time,
+    /// Whether no append with other settings can be under way. The next two are as they were then.
+    pub is_settled: bool,
+    pub size: i64,
+    /// Its first batch has no larger timestamp.
+    pub first_ms: i64,
+}
+
+pub struct Replica {
+    pub topic_id: Uuid,
+    pub role: ReplicaRole,
+    pub epoch: LeaderEpoch,
+    pub start: Offset,
+    pub end: Offset,
+    pub high_watermark: Offset,
+    /// The log is certainly durable below.
+    pub durable: Offset,
+    /// The records from here on are certainly not flushed.
+    pub unflushed: Offset,
+    /// The size of a leader's committed ISR.
+    pub in_sync: usize,
+    pub maximal_isr: Vec<NodeId>,
+    /// When it was opened, or last cut.
+    pub cut_at: Time,
+    /// The offset of the metadata that its process had at the last append.
+    pub metadata_at_append: Offset,
+    pub has_cleaner_given_up: bool,
+    /// The producers that it certainly knows, each with the last offset of its last batch.
+    pub producers: BTreeMap<i64, Offset>,
+    /// Producers that expired while appends were under way, with the offset behind these.
+    expired: BTreeMap<i64, Offset>,
+    pub active: Cell<Option<SeenSegment>>,
+}
+
+impl Replica {
+    pub fn new(topic_id: Uuid, at: Time) -> Self {
+        Self {
+            topic_id,
+            role: ReplicaRole::Offline,
+            epoch: LeaderEpoch::NONE,
+            start: Offset::ZERO,
+            end: Offset::ZERO,
+            high_watermark: Offset::ZERO,
+            durable: Offset::ZERO,
+            unflushed: Offset::ZERO,
+            in_sync: 0,
+            maximal_isr: Vec::new(),
+            cut_at: at,
+            metadata_at_append: Offset::NONE,
+            has_cleaner_given_up: false,
+            producers: BTreeMap::new(),
+            expired: BTreeMap::new(),
+            active: Cell::new(None),
+        }
+    }
+
+    /// `metadata` is the offset up to which its process has applied them.
+    pub fn observe(&mut self, what: &Observation, at: Time, metadata: Offset) {
+        match what {
+            Observation::LogOpened { start, end, producers, .. } => {
+                self.start = *start;
+                self.end = *end;
+                self.durable = *end;
+                self.unflushed = *end;
+                self.producers = producers.iter().map(|producer| (producer.id, Offset::NONE)).collect();
+            }
+            Observation::ReplicaRole { role, leader_epoch, high_watermark, .. } => {
+                self.role = *role;
+                self.epoch = *leader_epoch;
+                self.high_watermark = *high_watermark;
+            }
+            Observation::Isr { committed, maximal, .. } => {
+                self.in_sync = committed.len();
+                self.maximal_isr.clone_from(maximal);
+            }
+            Observation::Appended { last, producer, .. } => {
+                self.end = last.plus(1);
+                self.metadata_at_append = metadata;
+                if let Some(producer) = producer
+                    && self.expired.get(&producer.id).is_none_or(|next| last >= next)
+                {
+                    self.producers.insert(producer.id, *last);
+                }
+            }
+            Observation::Truncating { to, .. } => {
+                self.durable = self.durable.min(*to);
+                self.cut_at = at;
+            }
+            Observation::Truncated { to, .. } => {
+                self.end = *to;
+                self.durable = self.durable.min(*to);
+                self.unflushed = *to;
+                self.cut_at = at;
+                self.producers.clear();
+            }
+            Observation::LogFlushed { end, .. } => {
+                self.durable = *end;
+                self.unflushed = self.unflushed.max(*end);
+            }
+            Observation::HighWatermark { to, .. } => self.high_watermark = *to,
+            Observation::LogStart { to, .. } => self.start = *to,
+            _ => {}
+        }
+    }
+
+    pub fn producer_expired(&mut self, id: i64, next: Offset) {
+        self.producers.remove(&id);
+        if next > self.end {
+            self.expired.insert(id, next);
+        }
+    }
+}

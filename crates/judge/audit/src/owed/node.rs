@@ -1,0 +1,158 @@
+//! A node and its logs in one survey, with all that a rule reads of them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use check::Reason;
+use history::topics::name_of;
+use protocol::run_time::Time;
+use protocol::{NodeId, Offset, TopicPartition};
+
+use crate::owed::ledger::Debtor;
+use crate::owed::model::batches::Batches;
+use crate::owed::model::cluster::{Cluster, directory_of};
+use crate::owed::model::directory::Directory;
+use crate::owed::model::metadata::Registered;
+use crate::owed::model::process::Process;
+use crate::owed::model::replica::Replica;
+use crate::owed::model::settings::{LogSettings, Settings};
+use crate::survey::HostSurvey;
+
+pub const DAMAGED: Reason = Reason::unjudged("a fault has changed bytes that the work may need");
+pub const FEW_FILES: Reason = Reason::unjudged("the process may have had no file descriptor left");
+
+/// The longest pause between two attempts to connect: `reconnect.backoff.max.ms` with its jitter.
+pub const RECONNECT: Duration = Duration::from_millis(1_200);
+
+/// The nodes that are at work.
+pub type Nodes<'a> = BTreeMap<NodeId, Node<'a>>;
+
+pub struct Node<'a> {
+    pub cluster: &'a Cluster,
+    pub process: &'a Process,
+    pub host: &'a HostSurvey,
+    pub debtor: Debtor<'a>,
+    pub settings: Settings<'a>,
+    pub directories: &'a BTreeMap<&'a str, Directory<'a>>,
+    /// By the names that checkers use. A broker has none before it has been unfenced.
+    pub logs: BTreeMap<&'a TopicPartition, Log<'a>>,
+}
+
+/// An open log of a partition that exists.
+pub struct Log<'a> {
+    pub partition: &'a TopicPartition,
+    pub replica: &'a Replica,
+    pub registered: Registered<'a>,
+    pub directory: &'a Directory<'a>,
+    pub batches: Option<&'a Batches>,
+    pub settings: LogSettings,
+    /// Whether the node has read of these settings. Until then it has others, which are not known.
+    pub is_configured: bool,
+    pub is_damaged: bool,
+    /// A cut of the log ends its debts.
+    pub debtor: Debtor<'a>,
+}
+
+impl<'a> Log<'a> {
+    /// The debtor for what the settings demand.
+    pub fn by_settings(&self) -> Debtor<'a> {
+        self.debtor.in_state(&[self.settings.changed])
+    }
+
+    /// Whether the replica is in the last epoch of its partition.
+    pub fn is_current(&self) -> bool {
+        self.replica.epoch.0 == self.registered.state.leader_epoch
+    }
+
+    /// No batch below the offset has a larger timestamp.
+    pub fn newest_below(&self, end: Offset) -> i64 {
+        self.batches.map_or(i64::MAX, |batches| batches.newest_below(end))
+    }
+}
+
+impl<'a> Node<'a> {
+    pub fn new(
+        cluster: &'a Cluster,
+        process: &'a Process,
+        host: &'a HostSurvey,
+        directories: &'a BTreeMap<&'a str, Directory<'a>>,
+        debtor: Debtor<'a>,
+    ) -> Self {
+        let settings = Settings::new(&cluster.metadata, process.node, &host.properties);
+        let mut node = Self { cluster, process, host, debtor, settings, directories, logs: BTreeMap::new() };
+        if process.running.is_some() {
+            node.find_logs();
+        }
+        node
+    }
+
+    fn find_logs(&mut self) {
+        let mut of_topics = BTreeMap::new();
+        for (partition, replica) in &self.process.replicas {
+            let name = directory_of(partition);
+            // The rule of assignments judges a replica that is left out here.
+            let Some(registered) = self.cluster.metadata.partition(replica.topic_id, partition.partition) else {
+                continue;
+            };
+            let Some(directory) = self.directories.get(name.as_str()) else { continue };
+            let topic = name_of(&partition.topic);
+            let settings = *of_topics.entry(topic).or_insert_with(|| self.settings.of_topic(topic).log());
+            let log = Log {
+                partition,
+                replica,
+                registered,
+                directory,
+                batches: self.cluster.batches.get(partition),
+                settings,
+                is_configured: self.has_read(Offset(settings.changed)),
+                is_damaged: self.cluster.is_damaged(&self.host.host, &name),
+                debtor: self.debtor.on(partition).in_state(&[replica.cut_at.0.cast_signed()]),
+            };
+            self.logs.insert(partition, log);
+        }
+    }
+
+    pub const fn name(&self) -> &'a Arc<str> {
+        &self.host.host
+    }
+
+    /// Whether its metadata have the record at this offset.
+    pub fn has_read(&self, offset: Offset) -> bool {
+        self.process.applied >= offset
+    }
+
+    /// When the periodic tasks of its logs have begun.
+    pub fn tasks_begin_at(&self) -> Time {
+        let delay = self.settings.time("log.initial.task.delay.ms", 30_000);
+        self.process.running.map_or(Time::NEVER, |running| self.debtor.after(running.since, delay))
+    }
+
+    /// When its wall clock was last set, for [`Debtor::in_state`].
+    pub const fn clock(&self) -> i64 {
+        self.process.clock_set_at.0.cast_signed()
+    }
+
+    /// Whether its wall clock is more than `age_ms` beyond a timestamp.
+    pub const fn is_older(&self, timestamp_ms: i64, age_ms: i64) -> bool {
+        self.host.wall_clock.0.saturating_sub(timestamp_ms) > age_ms
+    }
+
+    /// Since when it has been the registered process of its broker, if it knows all other brokers as they are.
+    fn registered_since(&self) -> Option<Time> {
+        let metadata = &self.cluster.metadata;
+        let running = self.process.running?;
+        let is_registered = metadata.state.brokers.get(&self.process.node.0)?.epoch == running.epoch;
+        (is_registered && self.has_read(Offset(metadata.brokers_changed))).then_some(running.since)
+    }
+
+    /// From when on requests between two brokers get through at once: what a fault or a start has interrupted has timed
+    /// out, and they have connected again. `None` if they may not know each other.
+    pub fn reaches_from(&self, other: &Self) -> Option<Time> {
+        let started_at = self.registered_since()?.max(other.registered_since()?);
+        let connected_at = self.debtor.after(started_at, RECONNECT);
+        let recovery = self.settings.request_timeout() + RECONNECT;
+        let disturbed_at = self.cluster.disturbed_at(self.name(), other.name());
+        Some(disturbed_at.map_or(connected_at, |at| self.debtor.after(at, recovery).max(connected_at)))
+    }
+}

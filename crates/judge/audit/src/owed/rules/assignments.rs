@@ -1,0 +1,67 @@
+//! A broker has the replicas that its metadata assign to it, in their roles, and no others.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use history::hosts::partition_of;
+use protocol::TopicPartition;
+use protocol::topics::METADATA_TOPIC;
+use runtime::observation::ReplicaRole;
+
+use crate::owed::model::cluster::directory_of;
+use crate::owed::model::metadata::Registered;
+use crate::owed::node::{DAMAGED, FEW_FILES, Node};
+
+pub fn take_roles(node: &Node<'_>, partitions: &[(TopicPartition, Registered<'_>)]) {
+    let id = node.process.node.0;
+    let mut logs = BTreeMap::new();
+    for log in node.logs.values() {
+        logs.insert((log.replica.topic_id, log.partition.partition), log);
+    }
+    for (partition, Registered { topic_id, state, changed }) in partitions {
+        if !state.replicas.contains(&id) || !node.has_read(*changed) {
+            continue;
+        }
+        let role = if state.leader == id { ReplicaRole::Leader } else { ReplicaRole::Follower };
+        let log = logs.get(&(*topic_id, partition.partition));
+        if log.is_some_and(|log| log.is_current() && log.replica.role == role) {
+            continue;
+        }
+        let epoch = state.leader_epoch;
+        let debtor = node.debtor.on(log.map_or(partition, |log| log.partition)).in_state(&[changed.0]);
+        let claim = "a broker does not take the role that its metadata give it";
+        match log {
+            Some(log) => {
+                let detail = format_args!("its replica is in epoch {}, its metadata in {epoch}", log.replica.epoch);
+                debtor.owes(Duration::ZERO, claim, detail);
+            }
+            None => debtor
+                .unless(node.cluster.is_damaged(node.name(), &directory_of(partition)), DAMAGED)
+                .unless(node.host.has_file_limit, FEW_FILES)
+                .owes(Duration::ZERO, claim, format_args!("it has not opened its log for epoch {epoch}")),
+        }
+    }
+}
+
+/// A log that is set aside as a stray stays, as in Kafka.
+pub fn remove_logs(node: &Node<'_>) {
+    let metadata = &node.cluster.metadata;
+    for (name, directory) in node.directories {
+        let debtor = node.debtor.named(name);
+        if name.ends_with("-delete") {
+            let claim = "the directory of a removed replica is not deleted";
+            debtor.owes(node.settings.delete_delay(), claim, format_args!("{name} is still there"));
+        } else if let Some(partition) = partition_of(name).filter(|it| it.topic != METADATA_TOPIC) {
+            let changed = match metadata.named(&partition.topic, partition.partition) {
+                Some(it) if it.state.replicas.contains(&node.process.node.0) => continue,
+                Some(it) => it.changed,
+                None => metadata.last_deletion(&partition.topic),
+            };
+            if node.has_read(changed) {
+                let claim = "a broker keeps a log that its metadata do not assign to it";
+                let debtor = debtor.on(&partition).in_state(&[directory.files[0].id]);
+                debtor.owes(Duration::ZERO, claim, format_args!("{name} is still there"));
+            }
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! The checkpoints of a broker follow its logs, and name no others.
+
+use history::topics::name_of;
+use protocol::{Offset, TopicPartition};
+use runtime::observation::ReplicaRole;
+
+use crate::disk::reader::checkpointed;
+use crate::owed::model::cluster::directory_of;
+use crate::owed::node::{DAMAGED, Log, Node};
+use crate::words::Or;
+
+const HIGH_WATERMARKS: &str = "replication-offset-checkpoint";
+const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
+const LOG_STARTS: &str = "log-start-offset-checkpoint";
+pub const CLEANER: &str = "cleaner-offset-checkpoint";
+
+/// The name of a log in a checkpoint.
+pub fn name(log: &Log<'_>) -> TopicPartition {
+    TopicPartition::new(name_of(&log.partition.topic), log.partition.partition)
+}
+
+pub fn is_damaged(node: &Node<'_>, file: &str) -> bool {
+    node.host.damaged.iter().any(|path| path == file)
+}
+
+/// The offset that a file should have for a log, if it has another one.
+fn missing(file: &str, log: &Log<'_>, stored: Option<Offset>) -> Option<Offset> {
+    let replica = log.replica;
+    // A file may leave out what a start would find anyway.
+    let stored = stored.unwrap_or(Offset::ZERO);
+    let first = log.directory.segments.first().map_or(Offset::ZERO, |segment| segment.base);
+    match file {
+        _ if replica.role == ReplicaRole::Offline => None,
+        HIGH_WATERMARKS if stored != replica.high_watermark => Some(replica.high_watermark),
+        RECOVERY_POINTS if stored < replica.durable => Some(replica.durable),
+        LOG_STARTS if stored.max(first) < replica.start => Some(replica.start),
+        _ => None,
+    }
+}
+
+pub fn write(node: &Node<'_>) {
+    let of_high_watermarks = node.settings.time("replica.high.watermark.checkpoint.interval.ms", 5_000);
+    let of_logs = node.settings.time("log.flush.offset.checkpoint.interval.ms", 60_000);
+    let begin_at = node.tasks_begin_at();
+    let names: Vec<_> = node.logs.values().map(name).collect();
+    for file in [HIGH_WATERMARKS, RECOVERY_POINTS, LOG_STARTS, CLEANER] {
+        let offsets = checkpointed(&node.host.checkpoints, file);
+        let debtor = node.debtor.named(file).unless(is_damaged(node, file), DAMAGED);
+        let debtor = if file == HIGH_WATERMARKS { debtor } else { debtor.not_before(begin_at) };
+        let interval = if file == HIGH_WATERMARKS { of_high_watermarks } else { of_logs };
+        for (log, name) in node.logs.values().zip(&names) {
+            let stored = offsets.get(name).copied();
+            if let Some(due) = missing(file, log, stored) {
+                let state = [stored.map_or(-1, |offset| offset.0), log.replica.cut_at.0.cast_signed()];
+                let detail = format_args!("{file} has {}, the log {due}", Or(stored, "nothing"));
+                debtor.on(log.partition).in_state(&state).owes(interval, "a checkpoint stays behind its log", detail);
+            }
+        }
+        for partition in offsets.keys() {
+            if !node.directories.contains_key(directory_of(partition).as_str()) {
+                let claim = "a checkpoint keeps the entry of a log that is gone";
+                debtor.on(partition).owes(interval, claim, format_args!("{file} names {partition}"));
+            }
+        }
+    }
+}

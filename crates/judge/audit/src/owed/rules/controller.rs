@@ -1,0 +1,77 @@
+//! The active controller elects the leaders that can be elected, and ends the reassignments that are complete.
+//!
+//! Only what it has committed can be seen. So a debt is over its time when the controller has committed a batch which
+//! it wrote after that time, and no fault of the network needs an excuse.
+
+use std::time::Duration;
+
+use history::hosts::node_name;
+use protocol::{NodeId, Offset, TopicPartition};
+
+use crate::metadata::replay::MetadataPartition;
+use crate::owed::ledger::Debtor;
+use crate::owed::model::metadata::Registered;
+use crate::owed::model::settings::millis;
+use crate::owed::node::Node;
+
+pub fn decide(node: &Node<'_>, partitions: &[(TopicPartition, Registered<'_>)]) {
+    let Some(leading) = &node.process.leading else { return };
+    let Some(decided_until) = leading.decided_until else { return };
+    let debtor = node.debtor.in_state(&[leading.epoch.0.into()]).known_until(decided_until);
+    for (partition, Registered { state, changed, .. }) in partitions {
+        let is_settled =
+            state.replicas.first() == Some(&state.leader) && state.adding.len() + state.removing.len() == 0;
+        if is_settled || !node.has_read(*changed) {
+            continue;
+        }
+        let debtor = debtor.on(partition).in_state(&[changed.0]);
+        if state.leader == NodeId::NONE.0 {
+            elect(node, &debtor, partition, state);
+        } else {
+            balance(node, &debtor, state);
+            end_reassignment(&debtor, state);
+        }
+    }
+}
+
+fn elect(node: &Node<'_>, debtor: &Debtor<'_>, partition: &TopicPartition, state: &MetadataPartition) {
+    const UNCLEAN: &str = "unclean.leader.election.enable";
+    let metadata = &node.cluster.metadata;
+    let settings = node.settings.of_topic(&partition.topic);
+    let changed = metadata.brokers_changed.max(settings.changed());
+    if !node.has_read(Offset(changed)) {
+        return;
+    }
+    let active = |replicas: &[i32]| replicas.iter().copied().find(|id| metadata.is_active(*id));
+    let clean = if state.isr.is_empty() { active(&state.elr) } else { active(&state.members()) };
+    let may_be_unclean = settings.inherited_text(UNCLEAN, UNCLEAN).is_some_and(|it| it.eq_ignore_ascii_case("true"));
+    let (candidate, period) = match (clean, active(&state.replicas)) {
+        (Some(candidate), _) => (candidate, Duration::ZERO),
+        (None, Some(candidate)) if may_be_unclean => {
+            (candidate, settings.time("wavetank.world.unclean.election.ms", 300_000))
+        }
+        _ => return,
+    };
+    let detail = format_args!("the partition has no leader, and {} may lead", node_name(NodeId(candidate)));
+    debtor.in_state(&[changed]).owes(period, "the controller elects no leader although there is a candidate", detail);
+}
+
+fn balance(node: &Node<'_>, debtor: &Debtor<'_>, state: &MetadataPartition) {
+    let Some(preferred) = state.replicas.first().copied().filter(|first| *first != state.leader) else { return };
+    let may_lead = state.members().contains(&preferred) && node.cluster.metadata.is_active(preferred);
+    if may_lead && node.settings.is_on("auto.leader.rebalance.enable", true) {
+        let seconds = node.settings.number("leader.imbalance.check.interval.seconds", 300);
+        let [preferred, leader] = [preferred, state.leader].map(|id| node_name(NodeId(id)));
+        let detail = format_args!("{leader} leads, and {preferred} is in sync");
+        debtor.owes(millis(seconds.saturating_mul(1_000)), "the controller does not elect a preferred leader", detail);
+    }
+}
+
+fn end_reassignment(debtor: &Debtor<'_>, state: &MetadataPartition) {
+    let members = state.members();
+    let is_complete = state.replicas.iter().all(|id| members.contains(id) || state.removing.contains(id));
+    if is_complete && state.adding.len() + state.removing.len() > 0 {
+        let claim = "the controller does not end a reassignment that is complete";
+        debtor.owes(Duration::ZERO, claim, format_args!("all replicas that are to stay are in sync"));
+    }
+}

@@ -1,0 +1,96 @@
+//! The leader of an internal partition loads it, ends the transactions that are decided, and removes the offsets of
+//! deleted topics.
+
+use std::time::Duration;
+
+use protocol::messages::OffsetCommitValue;
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use protocol::{NodeId, Str, Uuid};
+use runtime::observation::ReplicaRole;
+
+use crate::groups::table::{Item, value};
+use crate::owed::model::coordinator::{Coordinator, Decision};
+use crate::owed::node::{DAMAGED, FEW_FILES, Log, Node, Nodes};
+
+/// The pause before a coordinator repeats a marker or a record.
+pub const BACKOFF: Duration = Duration::from_millis(100);
+
+pub fn coordinate<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &Nodes<'a>) {
+    let is_internal = log.partition.topic == OFFSETS_TOPIC || log.partition.topic == TRANSACTIONS_TOPIC;
+    if !is_internal || log.replica.role != ReplicaRole::Leader || !log.is_current() {
+        return;
+    }
+    match node.process.coordinators.get(log.partition) {
+        Some(coordinator) if coordinator.serves => {
+            remove_offsets(node, log, coordinator);
+            for (id, decision) in &coordinator.decisions {
+                if decision.offset < log.replica.high_watermark && decision.completion.is_none() {
+                    end_transaction(node, log, nodes, id, decision);
+                }
+            }
+        }
+        loading => {
+            let reads = loading.map_or(0, |coordinator| coordinator.reads);
+            let debtor = log.debtor.in_state(&[log.replica.epoch.0.into(), reads]).unless(log.is_damaged, DAMAGED);
+            let detail = format_args!("it leads epoch {}, and neither reads its log nor serves", log.replica.epoch);
+            debtor.owes(Duration::ZERO, "a new coordinator does not load its partition", detail);
+        }
+    }
+}
+
+fn end_transaction<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &Nodes<'a>, id: &Str, decision: &Decision) {
+    let metadata = &node.cluster.metadata;
+    let debtor = log.debtor.in_state(&[log.replica.epoch.0.into(), decision.offset.0]).unless(log.is_damaged, DAMAGED);
+    let mut is_confirmed = true;
+    for (partition, sent) in &decision.unconfirmed {
+        let Some(target) = metadata.named(&partition.topic, partition.partition) else {
+            is_confirmed &= node.has_read(metadata.last_deletion(&partition.topic));
+            continue;
+        };
+        is_confirmed = false;
+        let is_known = node.has_read(target.changed) && metadata.is_active(target.state.leader);
+        if is_known
+            && let Some(leader) = nodes.get(&NodeId(target.state.leader))
+            && let Some(reached_from) = node.reaches_from(leader)
+        {
+            let detail = format_args!("{partition} has not confirmed the marker of {id}, which was sent {sent} times");
+            // Another request to that leader may be under way.
+            let period = node.settings.request_timeout() + BACKOFF;
+            debtor
+                .named(&partition.topic)
+                .in_state(&[partition.partition.into(), *sent, target.changed.0])
+                .with_peers(&[leader.name()])
+                .not_before(reached_from)
+                .unless(node.host.has_file_limit, FEW_FILES)
+                .owes(period, "a coordinator does not send a marker that is missing", detail);
+        }
+    }
+    if is_confirmed {
+        let claim = "a coordinator does not complete a transaction that has all its markers";
+        debtor.in_state(&[decision.refusals]).owes(BACKOFF, claim, format_args!("that of {id} is only decided"));
+    }
+}
+
+/// As in Kafka, only the coordinator that serves when its broker learns of the deletion owes this.
+fn remove_offsets(node: &Node<'_>, log: &Log<'_>, coordinator: &Coordinator) {
+    let deleted = &node.cluster.metadata.deleted;
+    if deleted.is_empty() {
+        return;
+    }
+    for (key, offset) in &coordinator.offsets {
+        let Item::Offset(partition) = &key.item else { continue };
+        for (id, deleted_at) in deleted.get(&partition.topic).into_iter().flatten() {
+            if *deleted_at <= offset.metadata || !node.has_read(*deleted_at) {
+                continue;
+            }
+            // An offset without the id of its topic belongs to any topic of that name.
+            let of = value::<OffsetCommitValue>(&offset.value).map_or(Uuid::ZERO, |value| value.topic_id);
+            if of.is_zero() || of == *id {
+                let detail = format_args!("group {} still has an offset of {partition}", key.name);
+                let debtor = log.debtor.named(&key.name).named(&partition.topic).unless(log.is_damaged, DAMAGED);
+                let debtor = debtor.in_state(&[partition.partition.into(), deleted_at.0]);
+                debtor.owes(Duration::ZERO, "a coordinator keeps an offset of a deleted topic", detail);
+            }
+        }
+    }
+}

@@ -1,0 +1,49 @@
+//! What each machine of a node owes. A rule that finds nothing undone returns without a count.
+
+mod assignments;
+mod checkpoints;
+mod controller;
+mod coordinators;
+mod quorum;
+mod removal;
+mod replication;
+mod writing;
+
+use crate::disk::reader::checkpointed;
+use crate::owed::model::metadata::Metadata;
+use crate::owed::node::Nodes;
+use crate::survey::Survey;
+
+pub fn list_debts(nodes: &Nodes<'_>, metadata: &Metadata, survey: &Survey) {
+    let partitions = metadata.partitions();
+    for node in nodes.values() {
+        quorum::apply(node);
+        quorum::write_snapshots(node);
+        quorum::remove_old_files(node);
+        controller::decide(node, &partitions);
+        if node.process.running.is_none() {
+            continue;
+        }
+        assignments::take_roles(node, &partitions);
+        assignments::remove_logs(node);
+        checkpoints::write(node);
+        let cleaned = checkpointed(&node.host.checkpoints, checkpoints::CLEANER);
+        let upkeep = removal::Upkeep::of(node);
+        for log in node.logs.values() {
+            replication::follow(node, log, nodes);
+            replication::commit(node, log, nodes);
+            coordinators::coordinate(node, log, nodes);
+            upkeep.delete_files(log);
+            if log.is_configured {
+                writing::flush(log);
+                writing::roll(log);
+                upkeep.expire_producers(log);
+            }
+            if log.is_configured && !survey.are_logs_held {
+                upkeep.remove_below_start(log);
+                upkeep.apply_retention(log);
+                upkeep.compact(log, cleaned.get(&checkpoints::name(log)).copied());
+            }
+        }
+    }
+}

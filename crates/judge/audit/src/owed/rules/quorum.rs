@@ -1,0 +1,72 @@
+//! Each node applies the committed metadata, writes snapshots of them, and removes what these replace.
+
+use std::time::Duration;
+
+use protocol::Offset;
+use protocol::topics::METADATA_TOPIC;
+
+use crate::owed::ledger::{Debtor, WORK};
+use crate::owed::model::directory::numbered;
+use crate::owed::node::{DAMAGED, Node};
+use crate::owed::rules::removal;
+
+fn directory_name() -> String {
+    format!("{METADATA_TOPIC}-0")
+}
+
+fn debtor<'a>(node: &Node<'a>) -> Debtor<'a> {
+    node.debtor.unless(node.cluster.is_damaged(node.name(), &directory_name()), DAMAGED)
+}
+
+pub fn apply(node: &Node<'_>) {
+    let next = node.process.applied.plus(1);
+    let committed = node.process.quorum_high_watermark;
+    if next < committed {
+        let claim = "a node does not apply the metadata that it knows to be committed";
+        let detail = format_args!("it has applied them below {next}, and its high watermark is {committed}");
+        debtor(node).in_state(&[next.0]).owes(Duration::ZERO, claim, detail);
+    }
+}
+
+/// A node looks whether a snapshot is due when it applies a batch.
+pub fn write_snapshots(node: &Node<'_>) {
+    let Some(unsaved) = node.process.unsaved else { return };
+    let bytes = node.settings.number("metadata.log.max.record.bytes.between.snapshots", 20 << 20);
+    let interval = node.settings.time("metadata.log.max.snapshot.interval.ms", 3_600_000);
+    let is_old = !interval.is_zero() && node.debtor.after(unsaved.since, interval + WORK) < unsaved.last_at;
+    let has_failed = unsaved.since < node.cluster.stopwatches.of(node.name()).failing_until();
+    if (unsaved.bytes >= bytes || is_old) && !has_failed && !node.cluster.metadata.state.in_transaction() {
+        let claim = "a node writes no snapshot of the metadata when one is due";
+        let since = history::Seconds(unsaved.since.0);
+        let detail = format_args!("it has written none since {since}, and has applied {} bytes", unsaved.bytes);
+        debtor(node).in_state(&[unsaved.since.0.cast_signed()]).owes(Duration::ZERO, claim, detail);
+    }
+}
+
+pub fn remove_old_files(node: &Node<'_>) {
+    let Some(directory) = node.directories.get(directory_name().as_str()) else { return };
+    let debtor = debtor(node);
+    let interval = node.settings.time("wavetank.world.upkeep.ms", 60_000).min(Duration::from_secs(60));
+    removal::delete_marked(&debtor, directory, node.settings.delete_delay());
+    removal::remove_below(&debtor, directory, node.process.quorum_start, interval);
+
+    let mut snapshots = Vec::new();
+    for file in directory.files {
+        // The one at offset 0 only names the first voters.
+        if let Some((end, rest)) = numbered(file)
+            && rest.ends_with(".checkpoint")
+            && end > Offset::ZERO
+        {
+            snapshots.push((end, file));
+        }
+    }
+    let [(end, oldest), _, ..] = snapshots[..] else { return };
+    let of_log: i64 = directory.segments_from(end).iter().map(|segment| segment.size).sum();
+    let bytes = of_log + snapshots.iter().map(|(_, file)| file.size).sum::<i64>();
+    let limit = node.settings.number("metadata.max.retention.bytes", 100 << 20);
+    if (0..bytes).contains(&limit) || end < node.process.quorum_start {
+        let claim = "a node keeps a snapshot of the metadata beyond their retention";
+        let detail = format_args!("{} is still there, with {bytes} bytes from it on", oldest.path);
+        debtor.in_state(&[oldest.id]).owes(interval, claim, detail);
+    }
+}

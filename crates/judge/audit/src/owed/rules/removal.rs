@@ -1,0 +1,181 @@
+//! A log loses what is due: segments beyond its retention, files that are set aside, replaced records, and producers.
+
+use std::time::Duration;
+
+use check::Reason;
+use protocol::Offset;
+use protocol::run_time::Time;
+use runtime::observation::ReplicaRole;
+
+use crate::owed::ledger::Debtor;
+use crate::owed::model::directory::{Directory, numbered};
+use crate::owed::node::{DAMAGED, Log, Node};
+use crate::owed::rules::checkpoints;
+
+const GIVEN_UP: Reason = Reason::by_design("the cleaner leaves a log alone after an error");
+
+/// A cleaner reads and writes at least so many bytes in a second, unless it is throttled.
+const CLEANER_RATE: f64 = 5e6;
+
+/// The periodic work of a broker.
+pub struct Upkeep<'a> {
+    node: &'a Node<'a>,
+    begins_at: Time,
+    retention_interval: Duration,
+    /// The longest time that it takes to compact all logs once. Each is read twice, and written.
+    cleaning: Duration,
+}
+
+/// Files that are marked as deleted go after `delay`, and indexes go with their segment.
+pub fn delete_marked(debtor: &Debtor<'_>, directory: &Directory<'_>, delay: Duration) {
+    for file in directory.files {
+        let Some((base, kind)) = numbered(file) else { continue };
+        let has_segment = || directory.segments.binary_search_by_key(&base, |segment| segment.base).is_ok();
+        let period = if kind.ends_with(".deleted") {
+            delay
+        } else if kind.ends_with("index") && !has_segment() {
+            Duration::ZERO
+        } else {
+            continue;
+        };
+        let claim = "a file that is out of use is not deleted";
+        debtor.named(kind).in_state(&[file.id]).owes(period, claim, format_args!("{} is still there", file.path));
+    }
+}
+
+/// A segment whose offsets are all below `start` goes after `period`.
+pub fn remove_below(debtor: &Debtor<'_>, directory: &Directory<'_>, start: Offset, period: Duration) {
+    if let Some(first) = directory.segments.first()
+        && first.end.is_some_and(|end| end <= start)
+    {
+        let detail = format_args!("segment {} is still there, and the log starts at {start}", first.base);
+        debtor.in_state(&[first.id]).owes(period, "a segment below the start of its log is not removed", detail);
+    }
+}
+
+impl<'a> Upkeep<'a> {
+    pub fn of(node: &'a Node<'a>) -> Self {
+        let mut bytes = 0;
+        for log in node.logs.values().filter(|log| log.settings.is_compacted) {
+            bytes += log.directory.segments.iter().map(|segment| segment.size).sum::<i64>();
+        }
+        let throttle = node.settings.text("log.cleaner.io.max.bytes.per.second").and_then(|text| text.parse().ok());
+        let rate = throttle.unwrap_or(CLEANER_RATE).clamp(1.0, CLEANER_RATE);
+        Self {
+            node,
+            begins_at: node.tasks_begin_at(),
+            retention_interval: node.settings.time("log.retention.check.interval.ms", 300_000),
+            cleaning: Duration::from_secs_f64(3.0 * bytes as f64 / rate),
+        }
+    }
+
+    /// Retention waits for a cleaning of the log.
+    fn retention_period(&self, log: &Log<'_>) -> Duration {
+        self.retention_interval + if log.settings.is_compacted { self.cleaning } else { Duration::ZERO }
+    }
+
+    pub fn delete_files(&self, log: &Log<'_>) {
+        delete_marked(&log.debtor, log.directory, log.settings.delete_delay);
+        for file in log.directory.files {
+            if file.path.ends_with(".cleaned") || file.path.ends_with(".swap") {
+                let claim = "a cleaning leaves its files behind";
+                let debtor = log.by_settings().in_state(&[file.id]);
+                debtor.owes(self.cleaning, claim, format_args!("{} is still there", file.path));
+            }
+        }
+    }
+
+    pub fn remove_below_start(&self, log: &Log<'_>) {
+        let debtor = log.by_settings().not_before(self.begins_at);
+        remove_below(&debtor, log.directory, log.replica.start, self.retention_period(log));
+    }
+
+    /// Only the oldest segment is judged, since it keeps all others.
+    pub fn apply_retention(&self, log: &Log<'_>) {
+        let replica = log.replica;
+        let settings = log.settings;
+        let segments = log.directory.segments_from(replica.start);
+        let Some(oldest) = segments.first() else { return };
+        let end = oldest.end.unwrap_or(replica.end);
+        let may_go = oldest.size > 0 && replica.start < end && end <= replica.high_watermark;
+        if !settings.deletes || !may_go || replica.role == ReplicaRole::Offline {
+            return;
+        }
+        let others: i64 = segments[1..].iter().map(|segment| segment.size).sum();
+        let (key, limit) = if (0..=others).contains(&settings.retention_bytes) {
+            ("retention.bytes", settings.retention_bytes)
+        } else if settings.retention_ms >= 0 && self.node.is_older(log.newest_below(end), settings.retention_ms) {
+            ("retention.ms", settings.retention_ms)
+        } else {
+            return;
+        };
+        let detail = format_args!("segment {} is still part of the log, and {key} is {limit}", oldest.base);
+        log.by_settings()
+            .in_state(&[oldest.id, end.0, self.node.clock()])
+            .not_before(self.begins_at)
+            .unless(log.is_damaged, DAMAGED)
+            .owes(self.retention_period(log), "a segment stays beyond the retention of its topic", detail);
+    }
+
+    /// `cleaned` is the first dirty offset, as the checkpoint has it.
+    pub fn compact(&self, log: &Log<'_>, cleaned: Option<Offset>) {
+        let node = self.node;
+        let replica = log.replica;
+        let settings = log.settings;
+        let has_cleaner = node.settings.is_on("log.cleaner.enable", true);
+        if !settings.is_compacted || !has_cleaner || node.settings.number("log.cleaner.threads", 1) < 1 {
+            return;
+        }
+        let from = cleaned.unwrap_or(Offset::ZERO).max(replica.start);
+        let committed = replica.high_watermark.min(replica.durable);
+        let undecided = log.batches.map(|batches| batches.undecided_below(replica.high_watermark));
+        let stable = undecided.iter().flat_map(|all| all.values()).fold(committed, |end, first| end.min(*first));
+        let mut clean_bytes = 0;
+        let mut dirty_bytes = 0;
+        let mut is_overdue = false;
+        for segment in &log.directory.segments {
+            let Some(end) = segment.end else { break };
+            if segment.base < from {
+                clean_bytes += segment.size;
+            }
+            if end <= from {
+                continue;
+            }
+            let newest_ms = log.newest_below(end);
+            if end > stable || settings.min_lag_ms > 0 && !node.is_older(newest_ms, settings.min_lag_ms) {
+                break;
+            }
+            dirty_bytes += segment.size;
+            is_overdue |= segment.size > 0 && node.is_older(newest_ms, settings.max_lag_ms);
+        }
+        let is_dirty = dirty_bytes as f64 > settings.dirty_ratio * (clean_bytes + dirty_bytes) as f64;
+        if is_dirty || is_overdue {
+            let detail = format_args!("{dirty_bytes} bytes from offset {from} on are dirty, {clean_bytes} are clean");
+            let period = node.settings.time("log.cleaner.backoff.ms", 15_000) + self.cleaning;
+            log.by_settings()
+                .in_state(&[from.0, node.clock()])
+                .unless(replica.has_cleaner_given_up, GIVEN_UP)
+                .unless(log.is_damaged || checkpoints::is_damaged(node, checkpoints::CLEANER), DAMAGED)
+                .owes(period, "a log is not compacted when that is due", detail);
+        }
+    }
+
+    pub fn expire_producers(&self, log: &Log<'_>) {
+        let node = self.node;
+        let age_ms = node.settings.number("producer.id.expiration.ms", 86_400_000);
+        let has_old = |oldest_ms: Option<i64>| oldest_ms.is_some_and(|ms| node.is_older(ms, age_ms));
+        let Some(batches) = log.batches.filter(|batches| has_old(batches.oldest_ms)) else { return };
+        let undecided = batches.undecided_below(log.replica.end);
+        let interval = node.settings.time("producer.id.expiration.check.interval.ms", 600_000);
+        for (id, last) in &log.replica.producers {
+            if has_old(batches.producers.get(id).copied()) && !undecided.contains_key(id) {
+                let detail = format_args!("producer {id} has written nothing for more than {age_ms} ms");
+                log.by_settings().in_state(&[*id, last.0, node.clock()]).unless(log.is_damaged, DAMAGED).owes(
+                    interval,
+                    "a replica keeps a producer that has expired",
+                    detail,
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! Replicas that reach each other come to the same end, high watermark and start.
+
+use std::time::Duration;
+
+use check::Reason;
+use protocol::NodeId;
+use protocol::run_time::Time;
+use runtime::observation::ReplicaRole;
+
+use crate::owed::ledger::Debtor;
+use crate::owed::node::{DAMAGED, FEW_FILES, Log, Node, Nodes};
+
+const THROTTLED: Reason = Reason::unjudged("the replication of the topic is throttled");
+
+/// How long a partition may wait for the turn of each other one of its follower.
+pub const TURN: Duration = Duration::from_millis(10);
+
+/// The replica of another broker.
+struct Peer<'a> {
+    node: &'a Node<'a>,
+    log: &'a Log<'a>,
+    reached_from: Time,
+}
+
+/// The replica of a broker that the node reaches, if it has this role in the last epoch.
+fn peer<'a>(node: &Node<'a>, log: &Log<'_>, other: Option<&'a Node<'a>>, role: ReplicaRole) -> Option<Peer<'a>> {
+    let other = other?;
+    let theirs = other.logs.get(log.partition).filter(|it| it.is_current() && it.replica.role == role)?;
+    let knows_replicas = node.has_read(log.registered.changed) && other.has_read(log.registered.changed);
+    let is_assigned = |node: &Node<'_>| log.registered.state.replicas.contains(&node.process.node.0);
+    if !knows_replicas || !is_assigned(node) || !is_assigned(other) {
+        return None;
+    }
+    Some(Peer { node: other, log: theirs, reached_from: node.reaches_from(other)? })
+}
+
+fn between<'a>(debtor: Debtor<'a>, node: &Node<'_>, log: &Log<'_>, peer: &Peer<'_>) -> Debtor<'a> {
+    debtor
+        .in_state(&[log.replica.epoch.0.into(), peer.log.replica.cut_at.0.cast_signed()])
+        .not_before(peer.reached_from)
+        .unless(log.is_damaged || peer.log.is_damaged, DAMAGED)
+        .unless(log.settings.is_throttled, THROTTLED)
+        .unless(node.host.has_file_limit, FEW_FILES)
+}
+
+/// A Fetch may just have begun to wait, and one more may end with an error.
+fn fetch_period(follower: &Node<'_>) -> Duration {
+    let turns = TURN * u32::try_from(follower.logs.len()).unwrap_or(u32::MAX);
+    2 * follower.settings.fetch_wait() + follower.settings.time("replica.fetch.backoff.ms", 1_000) + turns
+}
+
+pub fn follow<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &'a Nodes<'a>) {
+    let own = log.replica;
+    if own.role != ReplicaRole::Follower || !log.is_current() {
+        return;
+    }
+    let leader = nodes.get(&NodeId(log.registered.state.leader));
+    let Some(leader) = peer(node, log, leader, ReplicaRole::Leader) else { return };
+    let theirs = leader.log.replica;
+    let name = leader.node.name();
+    let peers = [name];
+    let debtor = between(log.debtor.with_peers(&peers), node, log, &leader);
+    if own.end != theirs.end {
+        let detail = format_args!("its log ends at {}, that of {name} at {}", own.end, theirs.end);
+        debtor.in_state(&[own.end.0]).owes(fetch_period(node), "a follower does not copy its leader's log", detail);
+    } else if own.high_watermark < theirs.high_watermark {
+        let claim = "the high watermark of a follower stays behind that of its leader";
+        let detail = format_args!("it has {}, and {name} has {}", own.high_watermark, theirs.high_watermark);
+        debtor.in_state(&[own.high_watermark.0]).owes(fetch_period(node), claim, detail);
+    }
+    if own.start < theirs.start && theirs.start <= own.high_watermark {
+        let claim = "the log start of a follower stays behind that of its leader";
+        let detail = format_args!("it has {}, and {name} has {}", own.start, theirs.start);
+        debtor.in_state(&[own.start.0]).owes(fetch_period(node), claim, detail);
+    }
+}
+
+pub fn commit<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &'a Nodes<'a>) {
+    let own = log.replica;
+    let replicas = log.registered.state.replicas.len();
+    let may_commit = log.is_configured && own.in_sync >= log.settings.min_isr.min(replicas);
+    if own.role != ReplicaRole::Leader || !log.is_current() || !may_commit || own.high_watermark >= own.end {
+        return;
+    }
+    let mut debtor = log.by_settings().in_state(&[own.high_watermark.0, log.registered.changed.0]);
+    let mut peers = Vec::new();
+    let mut copied = own.end;
+    let mut period = Duration::ZERO;
+    for id in own.maximal_isr.iter().filter(|id| **id != node.process.node) {
+        let Some(follower) = peer(node, log, nodes.get(id), ReplicaRole::Follower) else { return };
+        debtor = between(debtor, node, log, &follower);
+        peers.push(follower.node.name());
+        copied = copied.min(follower.log.replica.end);
+        period = period.max(fetch_period(follower.node));
+    }
+    // A leader also waits for a replica outside the ISR that was caught up not long ago.
+    if own.maximal_isr.len() < replicas {
+        period += node.settings.time("replica.lag.time.max.ms", 30_000);
+    }
+    if own.high_watermark < copied {
+        let claim = "a leader does not commit what all replicas in sync have";
+        let detail = format_args!("the high watermark is {}, and all have the log below {copied}", own.high_watermark);
+        debtor.with_peers(&peers).owes(period, claim, detail);
+    }
+}

@@ -1,0 +1,63 @@
+//! A log is flushed, and begins a new segment, when its settings say so.
+
+use std::time::Duration;
+
+use runtime::observation::ReplicaRole;
+
+use crate::owed::model::batches::ROUNDING_MS;
+use crate::owed::model::replica::SeenSegment;
+use crate::owed::node::{DAMAGED, Log};
+
+pub fn flush(log: &Log<'_>) {
+    let replica = log.replica;
+    let from = replica.unflushed;
+    if from >= replica.end {
+        return;
+    }
+    // `flush.messages` counts at an append.
+    let are_many = replica.end.0 - from.0 >= log.settings.flush_messages;
+    let are_many = are_many && replica.metadata_at_append.0 > log.settings.changed;
+    let has_rolled = log.directory.segments.last().is_some_and(|active| from < active.base);
+    let (period, why) = if are_many {
+        (Duration::ZERO, "they are flush.messages or more")
+    } else if has_rolled {
+        (Duration::ZERO, "their segment has ended")
+    } else {
+        (log.settings.flush, "flush.ms has passed")
+    };
+    let detail = format_args!("the records from offset {from} on are not durable, although {why}");
+    log.by_settings().named(why).in_state(&[from.0]).owes(period, "a log is not flushed when that is due", detail);
+}
+
+/// Any first append may exceed the limits of a segment, so only later ones are judged.
+pub fn roll(log: &Log<'_>) {
+    let replica = log.replica;
+    let Some(active) = log.directory.segments.last().filter(|active| active.base < replica.end) else { return };
+    let identity = [active.id, log.settings.changed, replica.cut_at.0.cast_signed(), replica.epoch.0.into()];
+    let known = replica.active.get().filter(|seen| seen.identity == identity);
+    let debtor = log.debtor.in_state(&identity);
+    let Some(seen) = known.filter(|seen| seen.is_settled) else {
+        let since = known.map_or(debtor.now(), |seen| seen.since);
+        // An append that is under way may have begun with other settings.
+        let is_settled = log.settings.changed == 0 || debtor.is_over(since, Duration::ZERO);
+        let first_ms = log.newest_below(replica.end);
+        return replica.active.set(Some(SeenSegment { identity, since, is_settled, size: active.size, first_ms }));
+    };
+    let claim = "a segment takes records beyond its limits";
+    let base = active.base;
+    let limit = log.settings.segment_bytes;
+    if active.size > seen.size.max(limit) {
+        let detail = format_args!("segment {base} has grown to {} bytes, and segment.bytes is {limit}", active.size);
+        return debtor.owes(Duration::ZERO, claim, detail);
+    }
+    // A follower may never get a batch that its leader has compacted.
+    let has_all = |is_cleaned: bool| replica.role == ReplicaRole::Leader || !is_cleaned;
+    let step = log.batches.filter(|it| has_all(it.is_cleaned)).and_then(|it| it.step_below(replica.end));
+    let Some(step) = step.filter(|step| step.is_exact) else { return };
+    let span_ms = step.newest_ms.saturating_sub(seen.first_ms).saturating_sub(ROUNDING_MS);
+    let limit = log.settings.segment_ms;
+    if span_ms > limit {
+        let detail = format_args!("the timestamps of segment {base} span {span_ms} ms, and segment.ms is {limit}");
+        debtor.unless(log.is_damaged, DAMAGED).owes(Duration::ZERO, claim, detail);
+    }
+}

@@ -1,0 +1,264 @@
+//! What a broker owes for its logs and files, and how the ledger treats any debt.
+
+use protocol::batch::{BatchBuilder, Codec};
+use protocol::{LeaderEpoch, Offset};
+use runtime::observation::ProducerBatch;
+use runtime::{Fact, Hindrance, Observation};
+
+use crate::checker::Checker;
+use crate::owed::tests::lab::{BEGINNING_MS, Lab, batch, orders};
+
+const MARKED: &str = "orders-0/00000000000000000000.log.deleted";
+const UNUSED: &str = "a file that is out of use is not deleted";
+const RETAINED: &str = "a segment stays beyond the retention of its topic";
+const UNFLUSHED: &str = "a log is not flushed when that is due";
+const UNROLLED: &str = "a segment takes records beyond its limits";
+const DIRTY: &str = "a log is not compacted when that is due";
+const BEHIND: &str = "a checkpoint stays behind its log";
+
+fn with_marked_file() -> Lab {
+    let mut lab = Lab::new(&[("log.segment.delete.delay.ms", "1000")]);
+    lab.file(1, MARKED, 5);
+    lab
+}
+
+#[test]
+fn a_debt_that_is_paid_in_time_is_judged_once() {
+    let mut lab = with_marked_file();
+    lab.wait(1_400);
+    let judged = lab.checker.ledger.borrow().tally.judged;
+    lab.remove(1, MARKED);
+    lab.wait(20);
+    assert_eq!(lab.checker.ledger.borrow().tally.judged, judged + 1);
+    // Another file of that name has its own time.
+    lab.file(1, MARKED, 5);
+    lab.breaks_after(1_000, UNUSED);
+}
+
+#[test]
+fn a_pause_delays_a_debt_by_its_length() {
+    let mut lab = with_marked_file();
+    lab.wait(400);
+    lab.fact(1, Fact::Hindered { by: Hindrance::Standstill, begins: true });
+    lab.wait(3_000);
+    lab.fact(1, Fact::Hindered { by: Hindrance::Standstill, begins: false });
+    lab.breaks_after(600, UNUSED);
+}
+
+#[test]
+fn a_process_that_stops_owes_nothing() {
+    let mut lab = with_marked_file();
+    lab.listeners = 0;
+    lab.wait(2_000);
+}
+
+#[test]
+fn a_deletion_may_keep_a_delay_that_was_lowered_since() {
+    let mut lab = with_marked_file();
+    lab.configure("file.delete.delay.ms", "2000");
+    lab.configure("file.delete.delay.ms", "0");
+    lab.breaks_after(2_000, UNUSED);
+}
+
+#[test]
+fn an_index_goes_with_its_segment_and_a_cleaning_takes_its_files() {
+    let mut lab = Lab::new(&[]);
+    lab.file(1, "orders-0/00000000000000000000.index", 8);
+    lab.wait(1_000);
+    lab.file(1, "orders-0/00000000000000000020.timeindex", 8);
+    lab.breaks_after(0, UNUSED);
+
+    let mut lab = Lab::new(&[]);
+    lab.file(1, "orders-0/00000000000000000000.log.cleaned", 8);
+    lab.breaks_after(0, "a cleaning leaves its files behind");
+}
+
+fn with_two_segments(properties: &[(&str, &str)]) -> Lab {
+    let mut lab = Lab::new(&[properties, &[("log.retention.check.interval.ms", "400")]].concat());
+    lab.segment(10, 50);
+    lab.append(&[1, 2], 19, lab.wall_ms());
+    lab
+}
+
+#[test]
+fn retention_by_size_leaves_its_bytes() {
+    let mut lab = with_two_segments(&[]);
+    lab.configure("retention.bytes", "51");
+    lab.wait(1_200);
+    lab.configure("retention.bytes", "50");
+    lab.breaks_after(400, RETAINED);
+}
+
+#[test]
+fn retention_by_time_goes_by_the_wall_clock_and_the_policy() {
+    let mut lab = with_two_segments(&[("log.retention.ms", "3000")]);
+    lab.breaks_after(3_100 - 1_400 + 400, RETAINED);
+
+    let mut lab = with_two_segments(&[("log.retention.ms", "3000"), ("log.cleanup.policy", "compact")]);
+    lab.wait(3_000);
+}
+
+#[test]
+fn nothing_is_due_while_the_end_of_the_run_holds_the_logs() {
+    let mut lab = with_two_segments(&[("log.retention.bytes", "50")]);
+    lab.are_logs_held = true;
+    lab.wait(1_200);
+}
+
+#[test]
+fn damage_of_a_log_leaves_its_debt_unjudged_and_that_of_another_log_does_not() {
+    let mut lab = with_two_segments(&[("log.retention.bytes", "50")]);
+    lab.disks[0].damaged.push("orders-0/00000000000000000000.timeindex".to_owned());
+    lab.wait(1_200);
+    assert_eq!(lab.checker.excused().values().sum::<u64>(), 1);
+
+    let mut lab = with_two_segments(&[("log.retention.bytes", "50")]);
+    lab.disks[0].damaged.push("audit-0/00000000000000000000.timeindex".to_owned());
+    lab.breaks_after(400, RETAINED);
+}
+
+#[test]
+fn a_segment_goes_when_the_log_starts_at_its_end() {
+    let mut lab = with_two_segments(&[]);
+    let start = |lab: &mut Lab, to| {
+        for node in [1, 2] {
+            lab.event(node, Observation::LogStart { partition: orders(), from: Offset::ZERO, to: Offset(to) });
+        }
+    };
+    start(&mut lab, 9);
+    lab.wait(1_200);
+    start(&mut lab, 10);
+    lab.breaks_after(400, "a segment below the start of its log is not removed");
+}
+
+/// Both brokers have the log up to `last`, and flush nothing.
+fn append_unflushed(lab: &mut Lab, last: i64) {
+    for node in [1, 2] {
+        lab.appended(node, &orders(), last);
+        lab.high_watermark(node, &orders(), last + 1);
+    }
+}
+
+#[test]
+fn a_log_is_flushed_by_time_by_count_and_at_a_roll() {
+    let mut lab = Lab::new(&[("log.flush.interval.ms", "60000")]);
+    append_unflushed(&mut lab, 10);
+    lab.wait(1_200);
+    lab.configure("flush.ms", "300");
+    lab.breaks_after(300, UNFLUSHED);
+
+    let mut lab = Lab::new(&[("log.flush.interval.messages", "3")]);
+    append_unflushed(&mut lab, 11);
+    lab.wait(800);
+    append_unflushed(&mut lab, 12);
+    lab.breaks_after(0, UNFLUSHED);
+
+    let mut lab = Lab::new(&[]);
+    append_unflushed(&mut lab, 11);
+    lab.segment(11, 10);
+    lab.breaks_after(0, UNFLUSHED);
+}
+
+#[test]
+fn a_segment_with_records_grows_only_within_its_limits() {
+    let mut lab = Lab::new(&[("log.segment.bytes", "150")]);
+    lab.segment(0, 150);
+    lab.wait(800);
+    lab.segment(0, 151);
+    lab.breaks_after(0, UNROLLED);
+
+    // Its first batch may be larger.
+    Lab::new(&[("log.segment.bytes", "50")]).wait(800);
+
+    let mut lab = Lab::new(&[("log.roll.ms", "1000")]);
+    lab.append(&[1, 2], 10, BEGINNING_MS + 1_000);
+    lab.wait(800);
+    lab.append(&[1, 2], 11, BEGINNING_MS + 1_200);
+    lab.breaks_after(0, UNROLLED);
+}
+
+const COMPACTED: &[(&str, &str)] = &[("log.cleanup.policy", "compact"), ("log.cleaner.backoff.ms", "300")];
+
+#[test]
+fn a_log_is_compacted_above_its_dirty_ratio() {
+    let mut lab = with_two_segments(COMPACTED);
+    lab.disks[0].checkpoints.insert("cleaner-offset-checkpoint".to_owned(), "orders 0 10".to_owned());
+    lab.segment(10, 100);
+    lab.segment(20, 0);
+    lab.wait(1_200);
+    lab.segment(10, 101);
+    lab.breaks_after(300, DIRTY);
+}
+
+#[test]
+fn compaction_waits_for_an_open_transaction_and_for_its_least_lag() {
+    let mut lab = Lab::new(COMPACTED);
+    let of_transaction = || BatchBuilder::new(Codec::None).producer(7, 0, 0).transactional();
+    lab.submit(10, batch(of_transaction(), BEGINNING_MS));
+    lab.segment(11, 50);
+    lab.append(&[1, 2], 11, BEGINNING_MS);
+    lab.wait(1_200);
+    lab.submit(12, batch(of_transaction().control(), BEGINNING_MS));
+    lab.append(&[1, 2], 13, BEGINNING_MS);
+    lab.breaks_after(300, DIRTY);
+
+    let mut lab = with_two_segments(&[COMPACTED, &[("log.cleaner.min.compaction.lag.ms", "3000")]].concat());
+    lab.breaks_after(3_100 - 1_400 + 300, DIRTY);
+}
+
+#[test]
+fn a_producer_expires_unless_its_transaction_is_open() {
+    let with_producer = |builder: BatchBuilder| {
+        let mut lab =
+            Lab::new(&[("producer.id.expiration.ms", "2000"), ("producer.id.expiration.check.interval.ms", "300")]);
+        lab.submit(9, batch(builder.producer(7, 0, 0), BEGINNING_MS));
+        let producer = Some(ProducerBatch { id: 7, epoch: 0, base_sequence: 0 });
+        let [base, last] = [Offset(9); 2];
+        lab.event(
+            2,
+            Observation::Appended { partition: orders(), base, last, leader_epoch: LeaderEpoch(0), crc: 0, producer },
+        );
+        lab
+    };
+    let claim = "a replica keeps a producer that has expired";
+    with_producer(BatchBuilder::new(Codec::None)).breaks_after(2_000 - 1_400 + 300, claim);
+    with_producer(BatchBuilder::new(Codec::None).transactional()).wait(2_000);
+
+    let mut lab = with_producer(BatchBuilder::new(Codec::None));
+    lab.fact(2, Fact::ProducerExpired { partition: orders(), id: 7, last: Offset(9), next: Offset(10) });
+    lab.wait(2_000);
+}
+
+#[test]
+fn checkpoints_follow_their_logs() {
+    let with_checkpoints = || {
+        let mut lab = Lab::new(&[]);
+        for disk in &mut lab.disks {
+            for file in ["replication-offset-checkpoint", "recovery-point-offset-checkpoint"] {
+                disk.checkpoints.insert(file.to_owned(), "orders 0 10".to_owned());
+            }
+        }
+        lab.properties.insert("replica.high.watermark.checkpoint.interval.ms".to_owned(), "300".to_owned());
+        lab.properties.insert("log.flush.offset.checkpoint.interval.ms".to_owned(), "600".to_owned());
+        lab.wait(1_400);
+        lab
+    };
+    let store =
+        |lab: &mut Lab, file: &str, line: &str| lab.disks[1].checkpoints.insert(file.to_owned(), line.to_owned());
+
+    let mut lab = with_checkpoints();
+    store(&mut lab, "replication-offset-checkpoint", "orders 0 9");
+    lab.breaks_after(300, BEHIND);
+
+    let mut lab = with_checkpoints();
+    store(&mut lab, "recovery-point-offset-checkpoint", "orders 0 9");
+    lab.breaks_after(600, BEHIND);
+
+    let mut lab = with_checkpoints();
+    lab.event(2, Observation::LogStart { partition: orders(), from: Offset::ZERO, to: Offset(3) });
+    lab.breaks_after(600, BEHIND);
+
+    let mut lab = with_checkpoints();
+    store(&mut lab, "cleaner-offset-checkpoint", "audit 0 9");
+    lab.breaks_after(600, "a checkpoint keeps the entry of a log that is gone");
+}

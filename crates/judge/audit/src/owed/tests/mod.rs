@@ -1,0 +1,5 @@
+//! Each rule on both sides of its bound, and of its condition.
+
+mod cluster;
+mod lab;
+mod logs;

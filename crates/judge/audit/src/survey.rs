@@ -1,0 +1,71 @@
+//! What the simulator shows to the checkers from time to time: files, clocks and links, as they are at one instant.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use protocol::run_time::Time;
+use protocol::{Chunks, Timestamp};
+
+/// The hosts of the cluster at one instant.
+#[derive(Default, Debug)]
+#[non_exhaustive]
+pub struct Survey {
+    pub at: Time,
+    /// The number of the last event.
+    pub after: u64,
+    /// Those with a process.
+    pub hosts: Vec<HostSurvey>,
+    /// Whether the end of the run keeps retention and the cleaner from their work.
+    pub are_logs_held: bool,
+    /// The pairs of hosts between which a fault may have struck since the survey before.
+    pub disturbed: Vec<[Arc<str>; 2]>,
+}
+
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct HostSurvey {
+    pub host: Arc<str>,
+    /// Those of the node's file.
+    pub properties: Arc<BTreeMap<String, String>>,
+    pub wall_clock: Timestamp,
+    /// At how many ports it listens.
+    pub listeners: usize,
+    /// Whether its open files are limited.
+    pub has_file_limit: bool,
+    /// In the order of their paths.
+    pub files: Vec<SurveyedFile>,
+    /// The contents of the checkpoints of offsets, by path.
+    pub checkpoints: BTreeMap<String, Chunks>,
+    /// The paths of the files that have bytes which a fault has changed.
+    pub damaged: Vec<String>,
+}
+
+impl HostSurvey {
+    /// A host without files.
+    pub const fn new(host: Arc<str>, properties: Arc<BTreeMap<String, String>>, wall_clock: Timestamp) -> Self {
+        Self {
+            host,
+            properties,
+            wall_clock,
+            listeners: 0,
+            has_file_limit: false,
+            files: Vec::new(),
+            checkpoints: BTreeMap::new(),
+            damaged: Vec::new(),
+        }
+    }
+}
+
+#[derive(Debug)]
+pub struct SurveyedFile {
+    pub(crate) path: String,
+    /// Tells it from other files that had this path.
+    pub(crate) id: i64,
+    pub(crate) size: i64,
+}
+
+impl SurveyedFile {
+    pub const fn new(path: String, id: u64, size: u64) -> Self {
+        Self { path, id: id.cast_signed(), size: size.cast_signed() }
+    }
+}
