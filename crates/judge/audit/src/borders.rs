@@ -5,9 +5,6 @@ use std::ops::Range;
 use protocol::run_time::Time;
 use protocol::{Offset, Str, TopicPartition};
 
-use crate::checker::Checker;
-use crate::run_end::RunEnd;
-
 /// A partition lost committed records, as the run allows.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
@@ -25,29 +22,4 @@ pub struct Border {
     /// What has crossed it.
     pub groups: Vec<Str>,
     pub transactional_ids: Vec<Str>,
-}
-
-/// In the order in which they opened. The facts must have been gathered.
-pub fn borders(end: &RunEnd, checkers: &[Box<dyn Checker>]) -> Vec<Border> {
-    let run = crate::history_of(end, checkers);
-    let mut borders = Vec::new();
-    for (partition, facts) in &run.log_facts.partitions {
-        for election in &facts.elections {
-            let homed = run.homes.iter().filter(|(_, home)| home == partition);
-            let names: Vec<Str> = homed.map(|(name, _)| name.as_str().into()).collect();
-            let is_of_groups = partition.topic == protocol::topics::OFFSETS_TOPIC;
-            borders.push(Border {
-                partition: partition.clone(),
-                opened_at: Time(election.commits.first().map_or(election.at_ns, |(_, at_ns)| *at_ns)),
-                closed_at: Some(Time(election.at_ns)),
-                is_unclean: election.is_unclean,
-                offsets: election.offsets.clone(),
-                records: election.offsets.end.0.abs_diff(election.offsets.start.0),
-                groups: if is_of_groups { names.clone() } else { Vec::new() },
-                transactional_ids: if is_of_groups { Vec::new() } else { names },
-            });
-        }
-    }
-    borders.sort_by_key(|border| border.opened_at);
-    borders
 }

@@ -8,6 +8,7 @@ use history::{LogFacts, Run};
 use protocol::Str;
 use protocol::run_time::nanos;
 
+use crate::borders::Border;
 use crate::event::{Stamped, StampedFact};
 use crate::run_end::{HostDisk, RunEnd};
 use crate::survey::Survey;
@@ -117,6 +118,17 @@ pub trait Checker: Send {
     /// What logins, ACLs and quotas have done to each user.
     fn users(&self) -> BTreeMap<Str, Hindered> {
         BTreeMap::new()
+    }
+
+    /// The borders so far. One checker knows them.
+    fn borders(&self) -> Vec<Border> {
+        Vec::new()
+    }
+
+    /// Whether this transactional id has crossed a border, and none is open. The same checker knows that.
+    fn is_past_border(&self, transactional_id: &Str) -> bool {
+        let _ = transactional_id;
+        false
     }
 
     /// What was excused. It is complete after [`Self::finish`].

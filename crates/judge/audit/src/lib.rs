@@ -18,6 +18,7 @@ pub mod event;
 mod fields;
 mod groups;
 mod known;
+mod ledger;
 mod metadata;
 mod of_clients;
 mod owed;
@@ -44,7 +45,7 @@ use check::{Finding, Judgement};
 use history::{LogFacts, Run, Setup};
 use protocol::NodeId;
 
-pub use borders::{Border, borders};
+pub use borders::Border;
 pub use checker::{Checker, Hindered};
 pub use crashes::Crashes;
 pub use program_records::ProgramRecords;
@@ -76,7 +77,8 @@ pub fn all_with(
     checkers.extend(["C-OFF", "C-CONT", "C-PHANTOM", "C-ORD"].map(OfClients::boxed));
     checkers.push(Box::<producer_id::ProducerIdUnique>::default());
     checkers.push(OfClients::boxed("C-TIME"));
-    checkers.extend(replication::checkers(setup, unclean));
+    let ledger = ledger::Shared::new(setup, unclean);
+    checkers.extend(replication::checkers(setup, &ledger));
     checkers.extend(metadata::checkers());
     let recovery_sound = disk::RecoverySound::new(setup);
     let epochs = recovery_sound.epochs();
@@ -86,7 +88,7 @@ pub fn all_with(
     checkers.extend(compaction::checkers(setup, parsed.clone()));
     checkers.push(Box::<progress::Progress>::default());
     checkers.extend(quorum::checkers(setup));
-    let witness = Shared::new(setup);
+    let witness = Shared::new(setup, &ledger);
     witness.lock().disks = parsed;
     checkers.extend(groups::all(setup, &witness));
     checkers.extend(transactions::checkers(&witness));
@@ -143,6 +145,11 @@ pub fn excused(checkers: &[Box<dyn Checker>]) -> Vec<ExcusedItems> {
         }
     }
     all
+}
+
+/// The borders of a run, in the order in which they opened.
+pub fn borders(checkers: &[Box<dyn Checker>]) -> Vec<Border> {
+    checkers.iter().flat_map(|checker| checker.borders()).collect()
 }
 
 /// The history of a run with the facts that the black-box checks need, for a file.

@@ -263,6 +263,11 @@ impl Shadow {
         self.replicas.get(partition)?.get(&node)
     }
 
+    /// All replicas of a partition about which anything is known.
+    pub fn replicas(&self, partition: &TopicPartition) -> Option<&BTreeMap<NodeId, Replica>> {
+        self.replicas.get(partition)
+    }
+
     fn at(&mut self, partition: &TopicPartition, node: NodeId) -> &mut Replica {
         self.replicas.of(partition).entry(node).or_default()
     }

@@ -11,7 +11,7 @@ use crate::age::WRONG_CLOCK;
 use crate::fate::UNSEEN;
 use crate::judge::judge_of;
 use crate::judgement::Judgement;
-use crate::keyed::{COMMIT_LOST, COMPACTED, REPLACED_BY_PROGRAM};
+use crate::keyed::{COMPACTED, REPLACED_BY_PROGRAM};
 use crate::lost::{FROM_DISK, UNCLEAN};
 use crate::tally::Tally;
 use crate::tests::Fixture;
@@ -287,7 +287,7 @@ fn a_lost_commit_excuses_only_what_its_records_had_replaced() {
         change(&mut fixture);
         fixture.outcome("C-CMP-KEY")
     };
-    assert_eq!(outcome(|_| {}), excused(0, COMMIT_LOST));
+    assert_eq!(outcome(|_| {}), excused(0, crate::lost::ID_CROSSED));
     assert_eq!(outcome(|it| it.run.history.to_mut().sends[1].key = Some(2)), None);
     assert_eq!(outcome(|it| it.run.history.to_mut().transactions[0].asked_ns = None), None);
     assert_eq!(outcome(|it| it.facts().lost_markers[0].1.producer = (8, 0)), None);

@@ -14,8 +14,7 @@ use protocol::{Offset, TopicPartition};
 
 use crate::age::{Due, WRONG_CLOCK, is_due};
 use crate::keyed::{COMPACTED, Keyed};
-use crate::lost::taken_acknowledged;
-use crate::mistaken::MISTAKEN;
+use crate::lost::{ID_CROSSED, taken_acknowledged};
 use crate::premise::missing;
 use crate::reason::Reason;
 use crate::sizes::Sizes;
@@ -77,7 +76,7 @@ impl<'a> RecordOutcomes<'a> {
                 return RecordOutcome::Excused(why);
             }
             if self.keyed.mistaken.contains(&send.id) {
-                return RecordOutcome::Excused(MISTAKEN);
+                return RecordOutcome::Excused(ID_CROSSED);
             }
             if found.is_none() && self.keyed.may_be_gone(send, offset, Time(run.ended_ns)) {
                 return RecordOutcome::Excused(COMPACTED);

@@ -8,15 +8,13 @@ use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
 use crate::age::{Due, is_due};
-use crate::lost::taken;
+use crate::lost::{ID_CROSSED, taken};
 use crate::mistaken;
 use crate::reason::Reason;
 
 pub(crate) const COMPACTED: Reason = Reason::by_design("compaction passed it after a later record had its key");
 pub(crate) const REPLACED_BY_PROGRAM: Reason =
     Reason::by_design("compaction passed it, and a program had written behind it");
-pub(crate) const COMMIT_LOST: Reason =
-    Reason::excuse("compaction passed it for a record whose commit an election took");
 
 pub struct Keyed<'a> {
     run: &'a Run<'a>,
@@ -150,7 +148,7 @@ impl<'a> Keyed<'a> {
         let mut markers = self.run.log_facts.of(partition).lost_markers.iter();
         let (marker, _) = markers.find(|(marker, upset)| from < *marker && is_own(upset))?;
         taken(self.run, partition, *marker..=*marker, asked_ns)?;
-        (Time(asked_ns) <= self.cleaned_at(partition, from, Time(self.run.ended_ns))?).then_some(COMMIT_LOST)
+        (Time(asked_ns) <= self.cleaned_at(partition, from, Time(self.run.ended_ns))?).then_some(ID_CROSSED)
     }
 
     /// Whether a record of the final read-back may have been gone from the replica that a consumer read before.

@@ -9,7 +9,7 @@
 
 use std::ops::{Range, RangeInclusive};
 
-use history::{Keep, Loss, LossyElection, Run, Send};
+use history::{Keep, Loss, LossyElection, Run, Send, UpsetBy};
 use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
@@ -19,6 +19,16 @@ use crate::reason::Reason;
 pub const UNCLEAN: Reason = Reason::excuse("an unclean election took the offset");
 pub const FROM_DISK: Reason = Reason::excuse("a replica that had lost the offset from its disk was elected");
 const COPY: Reason = Reason::excuse("a power failure took a copy of the offset");
+
+/// The reason for what a [`history::Rollback`] leaves unjudged.
+pub(crate) const GROUP_CROSSED: Reason = Reason::unjudged("the group has crossed a border");
+/// The same for a transaction that a loss has upset.
+pub const ID_CROSSED: Reason = Reason::unjudged("the transactional id has crossed a border");
+
+/// What reports say of the items of an upset transaction.
+pub(crate) const fn upset_reason(by: UpsetBy) -> Reason {
+    if matches!(by, UpsetBy::Loss) { ID_CROSSED } else { Reason::excuse(by.reason()) }
+}
 
 /// What reports say of the items that an election excuses.
 pub const fn reason(election: &LossyElection) -> Reason {

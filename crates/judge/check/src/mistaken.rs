@@ -9,23 +9,27 @@ use history::{Run, Send, SendOutcome, Transaction, UpsetBy, Value};
 use protocol::TopicPartition;
 
 use crate::lost::taken;
-use crate::reason::Reason;
-
-pub(crate) const MISTAKEN: Reason = Reason::excuse("a batch was taken for one of an epoch that its coordinator lost");
 
 /// The ids of those sends.
 pub fn sends(run: &Run<'_>) -> BTreeSet<u64> {
-    let losses = || run.log_facts.upsets.iter().filter(|it| it.by == UpsetBy::Loss);
+    let upsets = run.log_facts.upsets.iter().filter(|it| it.by == UpsetBy::Loss);
+    let losses = BTreeSet::from_iter(upsets.map(|it| (it.producer, it.at_ns)));
+    let mut upset: BTreeMap<_, Vec<&Transaction>> =
+        losses.iter().map(|(producer, _)| (*producer, Vec::new())).collect();
+    for transaction in &run.history.transactions {
+        if let Some(all) = upset.get_mut(&transaction.producer) {
+            all.push(transaction);
+        }
+    }
     let mut mistaken = BTreeSet::new();
-    for producer in BTreeSet::from_iter(losses().map(|it| it.producer)) {
-        let all: Vec<&Transaction> = run.history.transactions.iter().filter(|it| it.producer == producer).collect();
+    for (producer, all) in upset {
         // By partition and sequence number: the records from the times that the epoch was given out and lost.
         let mut earlier: BTreeMap<(&TopicPartition, usize), Vec<&Send>> = BTreeMap::new();
         let mut since_ns = 0;
         for given in all.chunk_by(|_, next| next.shares_epoch) {
             // Before its first transaction, only the states that give out an epoch name it.
-            let is_lost =
-                losses().any(|it| it.producer == producer && (since_ns..=given[0].began_ns).contains(&it.at_ns));
+            let next = losses.range((producer, since_ns)..).next();
+            let is_lost = next.is_some_and(|next| *next <= (producer, given[0].began_ns));
             since_ns = given[0].began_ns;
             let mut numbers: BTreeMap<&TopicPartition, usize> = BTreeMap::new();
             for send in given.iter().flat_map(|it| &it.sends).map(|id| &run.history.sends[*id as usize]) {

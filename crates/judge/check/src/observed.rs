@@ -9,8 +9,8 @@ use protocol::{Offset, TopicPartition};
 
 use crate::judgement::{Judgement, Violation};
 use crate::keyed::{COMPACTED, Keyed};
-use crate::lost::taken;
-use crate::mistaken::{self, MISTAKEN};
+use crate::lost::{ID_CROSSED, taken};
+use crate::mistaken;
 use crate::tally::Tally;
 
 /// Where a value was seen at an offset.
@@ -74,7 +74,7 @@ pub fn one_value_per_offset(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let mistaken = mistaken::sends(run);
     sightings(run, |partition, offset, value, source| {
         if matches!((source, value), (Sighting::Acknowledged, Value::Of(id)) if mistaken.contains(&id)) {
-            return tally.excuse_judged(MISTAKEN);
+            return tally.excuse_judged(ID_CROSSED);
         }
         let Some(first) = doubtful.get_mut(&(offset, partition)) else { return };
         let first = first.get_or_insert((value, source));

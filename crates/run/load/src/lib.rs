@@ -22,6 +22,7 @@ pub mod producer;
 pub mod read_back;
 pub mod record;
 pub mod records;
+mod renaming;
 mod rhythm;
 mod schedule;
 mod stamper;

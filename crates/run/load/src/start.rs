@@ -1,7 +1,7 @@
 //! Starts the loads of a scenario on the hosts of their clients.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use client::ClientConfig;
@@ -253,6 +253,7 @@ impl Loads<'_> {
             conduct: self.scenario.cluster.conduct(),
             recorder: self.recorder.clone(),
             producers: self.producers.clone(),
+            id: Arc::new(Mutex::new(client.config.client_id.clone())),
         })
     }
 

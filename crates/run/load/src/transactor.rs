@@ -1,8 +1,9 @@
 //! A client that writes in transactions, and notes each step in the history before it takes it.
 //!
 //! The transactional id is the name of the client's host. A producer that cannot go on is replaced by a new one with
-//! the same id, as an application would do it.
+//! the same id, as an application would do it. Only behind a border does it take [another id](crate::renaming).
 
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use client::{Admin, ClientConfig, CommitOutcome, Membership, TransactionError, TransactionalProducer};
@@ -13,13 +14,14 @@ use protocol::run_time::Time;
 use protocol::{ErrorCode, LeaderEpoch, Offset, Str, TopicPartition};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
-use runtime::Env;
+use runtime::{Env, lock};
 use scenario::Conduct;
 
 use crate::config::limits_of;
 use crate::producer::RunningProducers;
 use crate::record::Recorder;
 use crate::records::Records;
+use crate::renaming::Renaming;
 use crate::rhythm::Rhythm;
 use crate::schedule::Schedule;
 
@@ -39,6 +41,8 @@ pub struct Transacting {
     pub conduct: Conduct,
     pub recorder: Recorder,
     pub producers: RunningProducers,
+    /// The transactional id with which a process starts.
+    pub id: Arc<Mutex<Str>>,
 }
 
 /// One process of a client.
@@ -49,6 +53,7 @@ pub struct Transactor {
     /// The id and epoch of the last transaction.
     last: Option<(i64, i16)>,
     rng: ChaCha8Rng,
+    renaming: Renaming,
 }
 
 /// A transaction that has begun: its producer, and its index in the history.
@@ -62,8 +67,9 @@ impl Transacting {
     pub fn start(&self, env: &Env) -> Transactor {
         self.recorder.transactor_started(self.load, self.client, self.records.load, Time(env.mono().0));
         let mut own = self.clone();
-        own.config.transactional_id = Some(own.config.client_id.clone());
-        Transactor { own, env: env.clone(), producer: None, last: None, rng: env.rng("transactions") }
+        own.config.transactional_id = Some(lock(&self.id).clone());
+        let renaming = Renaming::default();
+        Transactor { own, env: env.clone(), producer: None, last: None, rng: env.rng("transactions"), renaming }
     }
 
     /// Makes a new producer, which fences the earlier ones.
@@ -164,8 +170,24 @@ impl Transactor {
         self.end(open).await
     }
 
-    /// Makes a producer unless there is one. Returns `false` if the loads end before that succeeds.
+    /// Gets a producer for the next transaction. Returns `false` if the loads end before that succeeds.
     pub async fn get_ready(&mut self) -> bool {
+        if !self.make_producer().await {
+            return false;
+        }
+        let Transacting { config, recorder, .. } = &mut self.own;
+        if !config.transactional_id.as_ref().is_some_and(|id| self.renaming.is_due(recorder, id)) {
+            return true;
+        }
+        let id = Str::from(format!("{}.at-{}", config.client_id, self.env.mono().0));
+        config.transactional_id = Some(id.clone());
+        *lock(&self.own.id) = id;
+        self.replace(None);
+        self.make_producer().await
+    }
+
+    /// Makes a producer unless there is one, which ends an open transaction of its id.
+    async fn make_producer(&mut self) -> bool {
         while self.producer.is_none() {
             let producer = self.own.take_over(&self.env).await;
             self.replace(producer);

@@ -171,6 +171,9 @@ pub const PROBES: &[Probe] = &[
     probe("consumer_refused", "a consumer's fetch of a partition was refused, and the consumer repeated it"),
     // Counted by the checkers.
     probe("acks_one_lost", "a record acknowledged with acks=1 was lost with its leader, which is allowed"),
+    probe("border_in_topic", "an election took committed records of a topic, which the run allows"),
+    probe("border_in_groups", "an election took committed records of a coordinator of groups"),
+    probe("border_in_transactions", "an election took committed records of a coordinator of transactions"),
     // Groups of consumers.
     probe("group_session_expired", "a coordinator removed a member of a classic group whose session had expired"),
     probe("member_too_late_to_join", "a rebalance ended without a member that had not joined again in time"),

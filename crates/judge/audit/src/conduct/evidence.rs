@@ -4,12 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use history::hosts::{host_of, partition_of_file};
+use check::Reason;
+use check::lost::ID_CROSSED;
+use history::hosts::host_of;
 use protocol::messages::{JoinGroupRequest, JoinGroupResponse};
 use protocol::run_time::Time;
 use protocol::topics::{METADATA_TOPIC, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{ApiKey, ErrorCode, NodeId, Offset, TopicPartition};
-use runtime::observation::{ProducerBatch, QuorumRole, ReplicaRole};
+use runtime::observation::{QuorumRole, ReplicaRole};
 use runtime::surprise::{Exchange, Excuse, Subject, Surprise};
 use runtime::{CoordinatorStep, Fact, Observation, WireMessage};
 
@@ -17,7 +19,10 @@ use super::leaders::{Leaders, Term};
 use super::wall_clocks::{Setting, WallClocks};
 use crate::event::{MessageTimes, Stamped, StampedFact};
 use crate::groups::witness::Shared;
+use crate::ledger::Log;
 use crate::stopwatch::Timers;
+
+const BORDER: Reason = Reason::unjudged("a partition that the client relied on has had a border");
 
 /// What has happened to the requests of one host. Each time is that of the last such event.
 #[derive(Default)]
@@ -33,7 +38,7 @@ struct Requests {
 }
 
 pub struct Evidence {
-    /// It knows what has expired.
+    /// It knows what has expired, and what has crossed a border.
     witness: Shared,
     leaders: BTreeMap<TopicPartition, Leaders>,
     requests: BTreeMap<Arc<str>, Requests>,
@@ -68,21 +73,11 @@ impl Evidence {
                 self.of(partition).leads(node, *leader_epoch, *log_end_offset, at);
                 self.of(partition).commits(node, *high_watermark, at);
             }
-            Observation::ReplicaRole { partition, .. } => self.of(partition).ends(node, at),
-            Observation::LogRemoved { partition } => self.of(partition).removes(node, at),
+            Observation::ReplicaRole { partition, .. } | Observation::LogRemoved { partition } => {
+                self.of(partition).ends(node, at);
+            }
             Observation::HighWatermark { partition, role: ReplicaRole::Leader, to, .. } => {
                 self.of(partition).commits(node, *to, at);
-            }
-            Observation::Appended { partition, base, leader_epoch, producer, .. } => {
-                let leaders = self.of(partition);
-                leaders.stores(node, *base, *leader_epoch);
-                if let Some(batch) = producer {
-                    leaders.appends(*batch, *base, at);
-                }
-            }
-            Observation::Served { partition, from, to, .. } => self.of(partition).serves(node, from.0..to.0, at),
-            Observation::PartitionCommitted { partition, leader, partition_epoch, isr, elr, .. } => {
-                self.of(partition).registers(partition_epoch.0, *leader, [&isr[..], elr].concat(), at);
             }
             Observation::QuorumState { role, epoch, .. } => {
                 let leaders = self.of(&TopicPartition::new(METADATA_TOPIC, 0));
@@ -96,17 +91,7 @@ impl Evidence {
                     it.ends(node, at);
                 }
             }
-            Observation::DiskReplaced => {
-                for it in self.leaders.values_mut() {
-                    it.damaged.remove(&node);
-                }
-            }
             Observation::DiskFault { error: true, .. } => _ = self.disk_errors.insert(node, at),
-            Observation::DiskFault { path, .. } => {
-                if let Some(partition) = &partition_of_file(path) {
-                    self.of(partition).damaged.insert(node);
-                }
-            }
             _ => {}
         }
     }
@@ -190,38 +175,11 @@ impl Evidence {
         let last = &exchanges[exchanges.len().saturating_sub(1)..];
         let was_behind =
             |it: &Exchange| terms().any(|term| is_asked(term, it) && term.caught_up_at >= Time(it.sent_ns));
-        let is_reused = |partition: Option<i32>, producer: (i64, i16)| {
-            self.keeps_lost_epoch(subject, partition, producer, |it| it.epoch == producer.1 && it.base_sequence == 0)
-        };
         let has_failed_over = |from: Time| {
             let mut terms = leaders().flat_map(|leaders| leaders.terms_since(from));
             terms.any(|term| term.from >= from || self.disk_errors.get(&term.node) >= Some(&from))
         };
         match excuse {
-            Excuse::Loss => leaders().any(|leaders| {
-                is_since(leaders.lost_at) || leaders.terms_since(since).any(|it| leaders.damaged.contains(&it.node))
-            }),
-            Excuse::LostRecordServed { offset } => {
-                leaders().any(|it| is_since(it.lost_served_at.get(&offset).copied()))
-            }
-            Excuse::EpochBehind { partition, producer } => {
-                self.keeps_lost_epoch(subject, partition, producer, |it| it.epoch > producer.1)
-            }
-            Excuse::EpochReused { partition, producer } => is_reused(partition, producer),
-            Excuse::EpochRepeated { partition, producer, offset } => {
-                let first = self.own(subject, partition).and_then(|it| it.first_batch(producer));
-                first.is_some_and(|(base, _)| base.0 == offset) && is_reused(Some(partition), producer)
-            }
-            Excuse::EpochOpen { partitions: marked, producer } => {
-                let is_open = |number: i32| {
-                    self.own(subject, number).is_some_and(|it| it.is_open(producer))
-                        && is_reused(Some(number), producer)
-                };
-                marked.contains(&true) && (0..).zip(marked).all(|(number, is_marked)| !is_marked || is_open(number))
-            }
-            Excuse::MarkerLost { partition, producer } => {
-                self.own(subject, partition).is_some_and(|it| it.is_reopened(producer))
-            }
             Excuse::Expiry => is_since(self.last_expiry(subject)),
             Excuse::LateRequest => is_since(requests.and_then(|it| it.late_at)),
             Excuse::SlowRequest => is_since(requests.and_then(|it| it.slow_at)),
@@ -268,26 +226,21 @@ impl Evidence {
         }
     }
 
-    fn own(&self, subject: &Subject, number: i32) -> Option<&Leaders> {
-        self.leaders.get(subject.partitions.iter().find(|it| it.partition == number)?)
-    }
-
-    /// Whether these happened in this order: a partition of the subject, or that of its group, got a batch that
-    /// `conflicts`; the log of transactions lost the epoch of that batch; the coordinator gave out the `refused` one.
-    fn keeps_lost_epoch(
-        &self,
-        subject: &Subject,
-        number: Option<i32>,
-        refused: (i64, i16),
-        conflicts: impl Fn(&ProducerBatch) -> bool,
-    ) -> bool {
-        let of_group = || self.leaders.get(self.partitions(subject).iter().find(|it| it.topic == OFFSETS_TOPIC)?);
-        let Some(leaders) = number.map_or_else(of_group, |number| self.own(subject, number)) else { return false };
-        let witness = self.witness.lock();
-        let Some(given_at) = witness.epoch_given_at(refused) else { return false };
-        leaders.epochs_of(refused.0).filter(|(kept, _)| conflicts(kept)).any(|(kept, kept_at)| {
-            witness.epoch_losses((kept.id, kept.epoch)).any(|lost| (kept_at..=given_at).contains(&lost.elected_at))
-        })
+    /// Why a surprise that rests on the history of its subject cannot be judged: its transactional id has crossed a
+    /// border, or one of its partitions has had a border since.
+    pub fn border(&self, surprise: &Surprise) -> Option<Reason> {
+        let Surprise { breach, subject, .. } = surprise;
+        if !breach.excuses.contains(&Excuse::Loss) {
+            return None;
+        }
+        let mut witness = self.witness.lock();
+        if subject.transactional_id.as_ref().is_some_and(|id| witness.has_crossed(id)) {
+            return Some(ID_CROSSED);
+        }
+        let ledger = witness.ledger.lock();
+        let partitions = self.partitions(subject);
+        let mut borders = partitions.iter().filter_map(|it| ledger.logs.get(it)).flat_map(Log::borders);
+        borders.any(|border| border.served_until >= Time(breach.since_ns)).then_some(BORDER)
     }
 
     fn last_expiry(&self, subject: &Subject) -> Option<Time> {

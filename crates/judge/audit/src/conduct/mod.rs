@@ -1,7 +1,8 @@
 //! C-API: unusual clients get only responses that Kafka permits after what they were acknowledged.
 //!
 //! The models are in the clients, which report each [`Surprise`] with the kinds of events that would explain it. This
-//! check excuses a surprise only if it has seen such an event.
+//! check excuses a surprise only if it has seen such an event. One that a loss would explain is not judged behind a
+//! border.
 
 mod evidence;
 mod leaders;
@@ -35,6 +36,9 @@ impl ApiConduct {
         if let Some(excuse) = excuses.find(|excuse| self.evidence.has(**excuse, &fact.host, surprise)) {
             return self.tally.excuse(1, reason(*excuse));
         }
+        if let Some(why) = self.evidence.border(surprise) {
+            return self.tally.excuse(1, why);
+        }
         self.tally.judged += 1;
         let partition = self.evidence.partitions(&surprise.subject).pop();
         self.tally.breach(|| Violation { partition, ..violation(fact, surprise) });
@@ -43,12 +47,6 @@ impl ApiConduct {
 
 const fn reason(excuse: Excuse) -> &'static str {
     match excuse {
-        Excuse::Loss => "a leader lacked committed records",
-        Excuse::LostRecordServed { .. } => "a replica served a record that an election had taken",
-        Excuse::EpochBehind { .. } | Excuse::EpochReused { .. } => "a partition had an epoch that its coordinator lost",
-        Excuse::EpochRepeated { .. } => "a batch was taken for one of an epoch that its coordinator lost",
-        Excuse::EpochOpen { .. } => "a partition had an open transaction that its coordinator lost",
-        Excuse::MarkerLost { .. } => "a partition had lost the marker that ended the epoch",
         Excuse::Expiry => "what the client relied on had expired",
         Excuse::LateRequest => "a request arrived behind a later one",
         Excuse::SlowRequest => "a request was long on its way",

@@ -2,7 +2,9 @@
 
 use check::{Excused, Judgement, Tally, Violation};
 use history::{LogFacts, Run};
+use protocol::Str;
 
+use crate::borders::Border;
 use crate::checker::Checker;
 use crate::event::{Stamped, StampedFact};
 use crate::groups::requests::Requests;
@@ -73,14 +75,22 @@ impl Checker for Expiry {
         }
     }
 
-    fn add_facts(&mut self, _: &RunEnd, facts: &mut LogFacts) {
+    fn add_facts(&mut self, run: &RunEnd, facts: &mut LogFacts) {
         if self.is_of_groups {
-            let witness = self.witness.lock();
-            facts.upsets = witness.upsets();
-            for (partition, marker) in witness.lost_markers() {
-                facts.of_mut(partition).lost_markers.push(marker);
-            }
+            self.witness.lock().add_facts(run, facts);
         }
+    }
+
+    fn borders(&self) -> Vec<Border> {
+        if !self.is_of_groups {
+            return Vec::new();
+        }
+        let witness = self.witness.lock();
+        witness.crossings.borders(&witness.ledger.lock())
+    }
+
+    fn is_past_border(&self, transactional_id: &Str) -> bool {
+        self.is_of_groups && self.witness.lock().is_past_border(transactional_id)
     }
 
     fn add_to_history(&self, end: &RunEnd, run: &mut Run<'_>) {

@@ -36,10 +36,12 @@ pub enum Change {
     MissedRevocation(Str, Str),
     /// An offset of this group, or this transactional id, was due and has expired.
     Expired(Str),
-    /// The state of a producer with this id and epoch, and whether a transaction begins with it.
-    Producer((i64, i16), bool),
-    /// A transactional id gets this producer and epoch, and had others before.
-    Epoch((i64, i16)),
+    /// The state of a transactional id has this producer and epoch, and a transaction may begin with it.
+    Producer {
+        id: Str,
+        producer: (i64, i16),
+        begins: bool,
+    },
 }
 
 /// One coordinator, from the first read of its log to its end.
@@ -183,12 +185,10 @@ impl Coordinator {
         changes.push(Change::Transaction(key.name.clone()));
         let before: Option<TransactionLogValue> = self.table.get(key);
         let was_open = before.as_ref().is_some_and(|before| before.transaction_status == ONGOING);
-        let producer = |state: &TransactionLogValue| (state.producer_id, state.producer_epoch);
-        let former = before.as_ref().map(producer);
         if let Some(state) = record.value.as_ref().and_then(value).or(before) {
             let begins = state.transaction_status == ONGOING && !was_open;
-            changes.push(Change::Producer(producer(&state), begins));
-            changes.extend((former != Some(producer(&state))).then(|| Change::Epoch(producer(&state))));
+            let producer = (state.producer_id, state.producer_epoch);
+            changes.push(Change::Producer { id: key.name.clone(), producer, begins });
         }
     }
 

@@ -11,14 +11,14 @@
 //! | `coordinator`, `due` | whether each expiry was due, and what is due expires: C-GRP-EXP, C-TXN-EXP |
 //! | `revocations` | members that are removed because they give up no partitions |
 //! | `requests` | requests that arrive late |
-//! | `lost` | committed batches that a log has lost |
+//! | `crossings` | the groups and transactional ids that have crossed a border |
 //! | `table`, `log` | the records of coordinators |
 
 pub mod checkers;
 mod coordinator;
+mod crossings;
 mod due;
 pub mod log;
-pub(crate) mod lost;
 mod rebalance;
 mod requests;
 mod revocations;

@@ -193,7 +193,8 @@ impl CoordinatorState {
             for log in parsed.sound.iter().filter(|log| log.partition.topic == OFFSETS_TOPIC) {
                 match records(&disk.files, log) {
                     Ok(found) => {
-                        let found = (self.witness.lock().lost.leader(&log.partition) == Some(disk.node), found);
+                        let found =
+                            (self.witness.lock().ledger.lock().leader(&log.partition) == Some(disk.node), found);
                         let rank =
                             |(leads, records): &(bool, Vec<LogRecord>)| (*leads, records.last().map(|it| it.offset));
                         let known = logs.entry(log.partition.clone()).or_default();
@@ -268,7 +269,7 @@ impl Checker for CoordinatorState {
                 continue;
             };
             let is_damaged = self.reported.get(&end.name).is_some_and(|Reported { partition, .. }| {
-                let leader = self.witness.lock().lost.leader(partition);
+                let leader = self.witness.lock().ledger.lock().leader(partition);
                 let is_damaged = run.disks.iter().any(|disk| Some(disk.node) == leader && !disk.damage.is_empty());
                 is_damaged && logs.get(partition).is_none_or(|(leads, _)| !leads)
             });
@@ -308,7 +309,7 @@ mod tests {
         let mut table = Table::default();
         table.take(OFFSETS_TOPIC, &record).unwrap();
 
-        let mut check = CoordinatorState::new(&Shared::new(&Setup::default()));
+        let mut check = CoordinatorState::new(&Shared::new(&Setup::default(), &Default::default()));
         for &(topic, at_ns) in deletions {
             let what = Observation::TopicDeleted { topic: "orders".into(), topic_id: id(topic), offset: Offset(9) };
             check.observe(&Stamped { id: 1, at_ns, host: "b1".into(), node: NodeId(1), cause: 0, what });

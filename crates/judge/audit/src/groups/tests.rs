@@ -285,57 +285,6 @@ fn a_request_is_late_only_if_the_producer_has_gone_on() {
 }
 
 #[test]
-fn only_a_committed_batch_that_the_new_leader_lacks_is_lost() {
-    let rollbacks = |committed: i64, copied: i64| {
-        let mut scene = Scene::new(OFFSETS_TOPIC);
-        let partition = scene.partition.clone();
-        let leader_epoch = LeaderEpoch(0);
-        for base in (0..2).map(Offset) {
-            scene.commit(10 + base.0.cast_unsigned());
-            for node in (1..=2).filter(|node| *node == 1 || base.0 < copied) {
-                let partition = partition.clone();
-                scene.event(
-                    12,
-                    node,
-                    Observation::Appended { partition, base, last: base, leader_epoch, crc: 0, producer: None },
-                );
-            }
-        }
-        let role = ReplicaRole::Leader;
-        let moves = Observation::HighWatermark {
-            partition: partition.clone(),
-            role,
-            leader_epoch,
-            from: Offset(0),
-            to: Offset(committed),
-            maximal_isr: Vec::new(),
-            committed_isr: Vec::new(),
-            min_isr: 1,
-        };
-        scene.event(13, 1, moves);
-        let end = Offset(copied);
-        let leader_epoch = LeaderEpoch(1);
-        let leads = Observation::ReplicaRole {
-            partition,
-            role,
-            leader_epoch,
-            log_end_offset: end,
-            high_watermark: end,
-            epoch_start: end,
-        };
-        scene.event(20, 2, leads);
-        Vec::from_iter(
-            scene.history().group_facts["billing"]
-                .rollbacks
-                .iter()
-                .map(|it| (it.written_ns / MILLISECOND, it.lost_ns / MILLISECOND)),
-        )
-    };
-    assert_eq!((rollbacks(2, 0), rollbacks(2, 1)), (vec![(10, 20)], vec![(11, 20)]));
-    assert_eq!((rollbacks(2, 2), rollbacks(1, 1)), (Vec::new(), Vec::new()));
-}
-
-#[test]
 fn a_fault_excuses_a_long_rebalance_only_while_the_coordinator_does_not_run() {
     let judge = |has_fault: bool, woke: &[u64]| {
         let mut scene = Scene::new(OFFSETS_TOPIC);

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use check::Tally;
-use history::{GroupFacts, Rollback, Run, Setup, Upset, UpsetBy};
+use history::{GroupFacts, LogFacts, Run, Setup};
 use protocol::batch::AnyBatch;
 use protocol::run_time::{Time, nanos};
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
@@ -15,10 +15,11 @@ use runtime::{CoordinatorStep, Fact, Observation, lock};
 use crate::disk::parsed::ParsedDisks;
 use crate::event::{Stamped, StampedFact, partition_of};
 use crate::groups::coordinator::{Change, Coordinator, Step};
-use crate::groups::lost::{BatchId, Lost, LostBatch};
+use crate::groups::crossings::{Crossings, Written};
 use crate::groups::requests::{Begun, JoinTimeouts, Requests};
 use crate::groups::succession::{CoordinatorInstance, Succession};
 use crate::known;
+use crate::ledger::{self, BatchId};
 use crate::run_end::RunEnd;
 
 /// One witness for several checkers. Clones share it.
@@ -26,8 +27,8 @@ use crate::run_end::RunEnd;
 pub struct Shared(Arc<Mutex<Witness>>);
 
 impl Shared {
-    pub fn new(setup: &Setup) -> Self {
-        Self(Arc::new(Mutex::new(Witness { setup: setup.clone(), ..Witness::default() })))
+    pub fn new(setup: &Setup, ledger: &ledger::Shared) -> Self {
+        Self(Arc::new(Mutex::new(Witness { setup: setup.clone(), ledger: ledger.clone(), ..Witness::default() })))
     }
 
     pub fn lock(&self) -> MutexGuard<'_, Witness> {
@@ -42,14 +43,6 @@ impl Shared {
     }
 }
 
-/// A batch that a coordinator has written.
-#[derive(Default)]
-struct Written {
-    at: Time,
-    groups: BTreeSet<Str>,
-    producers: BTreeSet<(i64, i16)>,
-}
-
 #[derive(Default)]
 pub struct Witness {
     setup: Setup,
@@ -57,7 +50,8 @@ pub struct Witness {
     pub offsets_expire: Tally,
     /// C-TXN-EXP.
     pub ids_expire: Tally,
-    pub lost: Lost,
+    pub ledger: ledger::Shared,
+    pub crossings: Crossings,
     pub(crate) disks: ParsedDisks,
     /// When a replica of a partition forgot a producer.
     pub forgotten: BTreeMap<(TopicPartition, i64), Vec<Time>>,
@@ -66,9 +60,6 @@ pub struct Witness {
     successions: BTreeMap<TopicPartition, Succession>,
     /// Each group with the partition of its records, and its expiries.
     groups: BTreeMap<Str, (TopicPartition, GroupFacts)>,
-    written: BTreeMap<(TopicPartition, BatchId), Written>,
-    /// By producer and epoch: each batch in which a coordinator gave it out.
-    epochs: BTreeMap<(i64, i16), Vec<(TopicPartition, BatchId)>>,
     /// By group: when a member was removed that had not given up partitions in time, and its host.
     missed_revocations: BTreeMap<Str, Vec<(Time, Arc<str>)>>,
     /// The groups and transactional ids of each partition.
@@ -98,7 +89,6 @@ impl Witness {
                     instance.coordinator.group_entered(group, state, event.at());
                 }
             }
-            Some(partition) if !self.setup.is_transacted(partition) => return,
             None if matches!(event.what, Observation::ProcessEnded { .. }) => {
                 for succession in self.successions.values_mut() {
                     succession.instances.remove(&event.host);
@@ -107,7 +97,6 @@ impl Witness {
             }
             _ => {}
         }
-        self.lost.observe(event);
     }
 
     pub fn observe_fact(&mut self, fact: &StampedFact) {
@@ -170,7 +159,10 @@ impl Witness {
         let mut written = Written { at, ..Written::default() };
         for change in changes {
             match change {
-                Change::Transaction(id) => _ = self.homes.insert((partition.clone(), id)),
+                Change::Transaction(id) => {
+                    self.homes.insert((partition.clone(), id.clone()));
+                    written.ids.insert(id);
+                }
                 Change::Group(group) => {
                     self.homes.insert((partition.clone(), group.clone()));
                     self.group(partition, &group);
@@ -185,32 +177,29 @@ impl Witness {
                     self.missed_revocations.entry(group).or_default().extend(host.map(|host| (at, host)));
                 }
                 Change::Expired(name) => _ = self.expired.insert(name, at),
-                Change::Epoch(producer) => self.epochs.entry(producer).or_default().push((partition.clone(), id)),
-                Change::Producer(producer, begins) => {
-                    written.producers.insert(producer);
+                Change::Producer { id, producer, begins } => {
+                    self.crossings.owners.insert(producer.0, id);
                     if begins {
                         self.begun.add(producer, at);
                     }
                 }
             }
         }
-        self.written.insert((partition.clone(), id), written);
+        self.crossings.written.insert((partition.clone(), id), written);
     }
 
     fn group(&mut self, partition: &TopicPartition, group: &Str) -> &mut GroupFacts {
         &mut self.groups.entry(group.clone()).or_insert_with(|| (partition.clone(), GroupFacts::default())).1
     }
 
-    /// When a coordinator last gave out this epoch of a producer.
-    pub fn epoch_given_at(&self, producer: (i64, i16)) -> Option<Time> {
-        self.epochs.get(&producer)?.last().map(|batch| self.written[batch].at)
+    /// Whether a transactional id has crossed a border.
+    pub fn has_crossed(&mut self, id: &Str) -> bool {
+        self.crossings.has_crossed(&self.ledger.lock(), id)
     }
 
-    /// The lost batches in which a coordinator had given it out.
-    pub fn epoch_losses(&self, producer: (i64, i16)) -> impl Iterator<Item = &LostBatch> {
-        self.epochs.get(&producer).into_iter().flatten().flat_map(|(partition, id)| {
-            self.lost.batches.iter().filter(move |lost| lost.id == *id && lost.partition == *partition)
-        })
+    /// Whether it has crossed one, and none is open.
+    pub fn is_past_border(&mut self, id: &Str) -> bool {
+        self.crossings.is_past(&self.ledger.lock(), id)
     }
 
     pub fn add_to_history(&self, end: &RunEnd, run: &mut Run<'_>) {
@@ -234,50 +223,17 @@ impl Witness {
             facts.expired.clone_from(&own.expired);
             run.group_facts.insert(name.to_string(), facts);
         }
-        self.add_rollbacks(run);
+        self.crossings.add_rollbacks(&self.ledger.lock(), run);
         run.homes = self.homes.iter().map(|(partition, name)| (name.to_string(), partition.clone())).collect();
         let halted = self.successions.iter().filter(|(of, it)| it.is_halted(end) || it.is_unreadable(of, end));
         run.halted = halted.map(|(it, _)| it.clone()).collect();
     }
 
-    /// Each lost batch takes its groups back; to any earlier time if it had taken the place of older records.
-    fn add_rollbacks(&self, run: &mut Run<'_>) {
-        for lost in &self.lost.batches {
-            let Some(written) = self.written.get(&(lost.partition.clone(), lost.id)) else { continue };
-            let Time(written_ns) = if self.lost.was_compacted(lost) { Time::ZERO } else { written.at };
-            for group in &written.groups {
-                let rollbacks = &mut run.group_facts.entry(group.to_string()).or_default().rollbacks;
-                if let Some(same) = rollbacks.last_mut().filter(|last| last.lost_ns == lost.lost_at.0) {
-                    same.written_ns = same.written_ns.min(written_ns);
-                } else {
-                    let mut rollback = Rollback::new(lost.lost_at.0, lost.elected_at.0, lost.elected_at.0);
-                    rollback.written_ns = written_ns;
-                    rollbacks.push(rollback);
-                }
-            }
-        }
-    }
-
-    /// The committed markers that logs have lost, each with its offset and its transaction.
-    pub fn lost_markers(&self) -> impl Iterator<Item = (&TopicPartition, (Offset, Upset))> {
-        self.lost.batches.iter().filter_map(|lost| {
-            let (id, at) = self.lost.marker(&lost.partition, lost.id)?;
-            Some((&lost.partition, (lost.id.0, self.begun.upset(id, at, UpsetBy::Loss)?)))
-        })
-    }
-
-    /// Late requests upset a transaction, and so does each lost batch of its producer or about it.
-    pub fn upsets(&self) -> Vec<Upset> {
-        let mut upsets: BTreeSet<Upset> = self.requests.upsets.iter().copied().collect();
-        for lost in &self.lost.batches {
-            let appended = self.lost.appended(&lost.partition, lost.id);
-            upsets.extend(appended.and_then(|(id, at)| self.begun.upset(id, at, UpsetBy::Loss)));
-            let Some(written) = self.written.get(&(lost.partition.clone(), lost.id)) else { continue };
-            for producer in &written.producers {
-                upsets.insert(Upset::new(*producer, written.at.0, UpsetBy::Loss));
-                upsets.extend(self.begun.upset(producer.0, written.at, UpsetBy::Loss));
-            }
-        }
-        upsets.into_iter().collect()
+    /// Late requests upset a transaction, and so does a border.
+    pub fn add_facts(&mut self, end: &RunEnd, facts: &mut LogFacts) {
+        facts.upsets.clone_from(&self.requests.upsets);
+        self.crossings.add_facts(&self.ledger.lock(), &self.begun, &end.history.transactions, facts);
+        facts.upsets.sort_unstable();
+        facts.upsets.dedup();
     }
 }

@@ -11,6 +11,7 @@ use protocol::run_time::Time;
 use protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use crate::event::Stamped;
+use crate::ledger::Ledger;
 use crate::replication::memory::{Acked, Memory};
 use check::Reason;
 
@@ -24,6 +25,7 @@ enum Absence {
 impl Memory {
     pub(super) fn acknowledged_by_one(
         &mut self,
+        ledger: &Ledger,
         event: &Stamped,
         partition: &TopicPartition,
         base: Offset,
@@ -31,12 +33,12 @@ impl Memory {
         epoch: LeaderEpoch,
     ) {
         self.acks_one.judged += 1;
-        let known = self.partition(partition);
-        known.acks_one.entry(base).or_default().push(Acked { last, epoch, node: event.node, at: event.at() });
+        let acked = Acked { last, epoch, node: event.node, at: event.at() };
+        self.partition(partition).acks_one.entry(base).or_default().push(acked);
         // The response may leave after the leader was deposed and its log was cut, but not before the batch was
         // appended.
-        let appended = known.first_seen.get(&(base, epoch)).is_some_and(|seen| seen.last == last);
-        if !appended {
+        let seen = ledger.logs.get(partition).and_then(|log| log.first_seen.get(&(base, epoch)));
+        if seen.is_none_or(|seen| seen.last != last) {
             self.acks_one.breach(|| {
                 Violation::new("a batch was acknowledged with acks=1 that its leader's log did not have")
                     .with("batch", format!("{partition} offsets {} to {}, epoch {epoch}", base.0, last.0))
@@ -46,7 +48,7 @@ impl Memory {
     }
 
     /// Checks that lost records had a reason to be lost.
-    pub(super) fn judge_acks_one(&mut self, run: &Run<'_>) {
+    pub(super) fn judge_acks_one(&mut self, ledger: &Ledger, run: &Run<'_>) {
         let fates = RecordOutcomes::new(run);
         for send in run.history.sends.iter().filter(|send| send.acks == 1) {
             let SendOutcome::Ok(offset) = send.outcome else { continue };
@@ -54,7 +56,7 @@ impl Memory {
             let lost = match fates.of(send, offset) {
                 RecordOutcome::There => continue,
                 RecordOutcome::Excused(why) => Absence::Excused(why),
-                RecordOutcome::DeletedEarly(_) | RecordOutcome::Gone(_) => self.absence(send, offset),
+                RecordOutcome::DeletedEarly(_) | RecordOutcome::Gone(_) => self.absence(ledger, send, offset),
             };
             let (acked, why) = match lost {
                 Absence::Wrong(acked, why) => (acked, why),
@@ -79,16 +81,17 @@ impl Memory {
     }
 
     /// Judges an acknowledged record that is gone.
-    fn absence(&self, send: &Send, offset: Offset) -> Absence {
+    fn absence(&self, ledger: &Ledger, send: &Send, offset: Offset) -> Absence {
         let unseen = Absence::Excused(Reason::unjudged("no leader was seen to acknowledge it"));
         let Some(known) = self.partitions.get(&send.partition) else { return unseen };
         let batches = known.acks_one.range(..=offset).rev().flat_map(|(_, batches)| batches.iter().rev());
         let mut timely = batches.filter(|acked| (Time(send.sent_ns)..=Time(send.done_ns)).contains(&acked.at));
         let Some(&acked) = timely.find(|acked| acked.last >= offset) else { return unseen };
-        if known.led.get(&acked.epoch).is_some_and(|(_, high_watermark)| *high_watermark > offset) {
+        let Some(log) = ledger.logs.get(&send.partition) else { return unseen };
+        if log.led.get(&acked.epoch).is_some_and(|(_, high_watermark)| *high_watermark > offset) {
             return Absence::Wrong(acked, "its leader's high watermark had passed it");
         }
-        let mut later = known.began.iter().filter(|(epoch, _)| **epoch > acked.epoch);
+        let mut later = log.began.iter().filter(|(epoch, _)| **epoch > acked.epoch);
         if later.any(|(_, began)| *began <= (acked.epoch, offset)) {
             instrument::sometimes!("acks_one_lost");
             return Absence::Excused(Reason::by_design("a leader was elected before it had copied the record"));

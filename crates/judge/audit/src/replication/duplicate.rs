@@ -18,6 +18,7 @@ use protocol::{LeaderEpoch, Offset, TopicPartition};
 use runtime::observation::ProducerBatch;
 
 use crate::event::{Stamped, StampedFact};
+use crate::ledger::Ledger;
 use crate::replication::memory::{Expiry, Memory, PartitionMemory};
 use crate::shadow::Held;
 
@@ -35,32 +36,34 @@ impl Memory {
     /// A replica has appended a batch, which the shadow does not have yet.
     pub(super) fn stored(
         &mut self,
+        ledger: &Ledger,
         event: &Stamped,
         partition: &TopicPartition,
         epoch: LeaderEpoch,
         batch: ProducerBatch,
         base: Offset,
     ) {
-        let known = self.partitions.of(partition);
-        let leads = known.led.get(&epoch).is_some_and(|(leader, _)| *leader == event.node);
+        let Some(log) = ledger.logs.get(partition) else { return };
+        let leads = log.led.get(&epoch).is_some_and(|(leader, _)| *leader == event.node);
         if !leads || batch.base_sequence < 0 {
             return;
         }
-        let Some(replica) = self.shadow.replica(partition, event.node) else { return };
+        let Some(replica) = ledger.shadow.replica(partition, event.node) else { return };
         let last = replica.last_records_of(batch.id);
         let forgotten = replica.forgotten(batch.id, base).filter(|(below, _)| *below <= base && last < Some(*below));
         let cause = match last {
-            None if !known.facts.elections.is_empty() => Some(Forgetting::Loss),
+            None if !log.elections.is_empty() => Some(Forgetting::Loss),
             None if !is_first_of_its_name(&partition.topic) => Some(Forgetting::NewTopic),
             _ => None,
         };
         if let Some(forgotten) = forgotten.or(cause.map(|cause| (base, cause))) {
-            known.note_forgotten(event, batch.id, forgotten, base);
+            self.partition(partition).note_forgotten(event, batch.id, forgotten, base);
         }
     }
 
     pub(super) fn refused_for_its_number(
         &mut self,
+        ledger: &Ledger,
         event: &Stamped,
         partition: &TopicPartition,
         batch: ProducerBatch,
@@ -68,15 +71,15 @@ impl Memory {
     ) {
         let records = self.refused_records.take();
         let known = self.partitions.of(partition);
-        let Some(replica) = self.shadow.replica(partition, event.node) else { return };
+        let Some(replica) = ledger.shadow.replica(partition, event.node) else { return };
         let forgotten = replica.forgotten(batch.id, next);
         if let Some(forgotten) = forgotten {
             known.note_forgotten(event, batch.id, forgotten, next);
         }
         // A replica that still has what the leader lacks may be elected later, and hold the first copy.
-        let lost = known.facts.elections.iter().map(|election| election.offsets.start).min();
-        if let Some(from) = lost
-            && let Some(((highest, _), seen)) = known.first_seen.last_key_value()
+        if let Some(log) = ledger.logs.get(partition)
+            && let Some(from) = log.elections.iter().map(|election| election.loss.offsets.start).min()
+            && let Some(((highest, _), seen)) = log.first_seen.last_key_value()
         {
             let below = (*highest).max(seen.last).plus(1);
             known.note_forgotten(event, batch.id, (below, Forgetting::Loss), from);
@@ -104,9 +107,8 @@ impl Memory {
         });
     }
 
-    pub(super) fn expired(&mut self, fact: &StampedFact, partition: &TopicPartition, id: i64, next: Offset) {
-        self.shadow.expired(partition, fact.node, id, next);
-        let Some(replica) = self.shadow.replica(partition, fact.node).filter(|it| !it.is_damaged()) else { return };
+    pub(super) fn expired(&mut self, ledger: &Ledger, fact: &StampedFact, partition: &TopicPartition, id: i64) {
+        let Some(replica) = ledger.shadow.replica(partition, fact.node).filter(|it| !it.is_damaged()) else { return };
         if let Some(base) = replica.last_records_of(id)
             && let Held::Batch(batch) = replica.held(base)
         {
@@ -115,14 +117,13 @@ impl Memory {
     }
 
     /// Checks that each producer expired no sooner than the first record of its last batch was old enough.
-    pub(super) fn judge_expiries(&mut self, run: &Run<'_>) {
+    pub(super) fn judge_expiries(&mut self, ledger: &Ledger, run: &Run<'_>) {
         let mut by_batch: BTreeMap<(&TopicPartition, Offset), Vec<&Expiry>> = BTreeMap::new();
         for (partition, known) in self.partitions.iter() {
+            let Some(log) = ledger.logs.get(partition) else { continue };
             for expiry in &known.expiries {
                 let (base, batch) = expiry.last;
-                if known.lineage.epoch_at(base) == Some(batch.epoch)
-                    && known.lineage.producer_at(base) == batch.producer
-                {
+                if log.lineage.epoch_at(base) == Some(batch.epoch) && log.lineage.producer_at(base) == batch.producer {
                     by_batch.entry((partition, base)).or_default().push(expiry);
                 }
             }

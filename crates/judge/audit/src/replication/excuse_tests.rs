@@ -5,14 +5,13 @@ use std::sync::Arc;
 use check::Judgement;
 use check::lost::{FROM_DISK, UNCLEAN};
 use history::{Keep, Setup};
-use protocol::messages::ElectLeadersRequest;
-use protocol::messages::elect_leaders_request::TopicPartitions;
 use protocol::run_time::SECOND;
 use protocol::{LeaderEpoch, NodeId, Offset};
 use runtime::observation::{ProcessEnd, ProducerBatch, ReplicaRole};
 use runtime::{Fact, Observation};
 
 use crate::event::{Stamped, StampedFact};
+use crate::ledger::Ledger;
 use crate::replication::memory::{Memory, OTHER_DISK};
 use crate::tests::{StreamFixture, committed, orders, with_a_commit};
 
@@ -87,19 +86,6 @@ fn an_election_that_takes_effect_after_the_next_one_lowers_the_end_and_takes_no_
 }
 
 #[test]
-fn a_client_may_ask_for_an_unclean_election() {
-    let elect = |election_type, partition| {
-        let topic = TopicPartitions { topic: orders().topic, partitions: vec![partition], ..Default::default() };
-        let request = ElectLeadersRequest { election_type, topic_partitions: Some(vec![topic]), ..Default::default() };
-        let mut memory = Memory::new(Setup::default(), [].into());
-        memory.partition(&orders());
-        memory.asked_for_elections(&request);
-        memory.partition(&orders()).unclean_asked
-    };
-    assert_eq!([elect(1, 0), elect(0, 0), elect(1, 1)], [1, 0, 0]);
-}
-
-#[test]
 fn a_loss_from_a_disk_needs_harm_and_the_election_of_that_replica() {
     let lose = |elr, crashed: &[i32], how, leader| {
         let mut fixture = two_records(Setup { keep: Keep::Nothing, elr, ..Setup::default() }, false);
@@ -171,7 +157,8 @@ fn uncommitted(then: impl FnOnce(&mut StreamFixture)) -> Option<Vec<&'static str
 #[test]
 fn a_takeover_excuses_only_the_batches_that_its_disk_had_in_another_epoch() {
     let excused = |epoch: i32| {
-        let mut memory = Memory::new(Setup::default(), Default::default());
+        let mut memory = Memory::new(Setup::default());
+        let mut ledger = Ledger::default();
         let appended = |offset: i64, epoch: i32| {
             let base = Offset(offset);
             let leader_epoch = LeaderEpoch(epoch);
@@ -186,7 +173,10 @@ fn a_takeover_excuses_only_the_batches_that_its_disk_had_in_another_epoch() {
             ("b1-twin", appended(2, epoch)),
             ("b1", Observation::ProcessStarted),
         ] {
-            memory.observe(&Stamped { id: 9, at_ns: 9, host: Arc::from(host), node: NodeId(1), cause: 0, what });
+            memory.observe(
+                &mut ledger,
+                &Stamped { id: 9, at_ns: 9, host: Arc::from(host), node: NodeId(1), cause: 0, what },
+            );
         }
         memory.matching.excused.get(&OTHER_DISK.into()).copied()
     };

@@ -12,33 +12,42 @@ use protocol::{Offset, TopicPartition};
 
 use crate::disk::{reader, records};
 use crate::event::Stamped;
+use crate::ledger::Ledger;
 use crate::replication::memory::Memory;
 use crate::run_end::{HostDisk, RunEnd};
 
 impl Memory {
     /// A replica's log start has passed these offsets.
-    pub(super) fn start_passed(&mut self, event: &Stamped, partition: &TopicPartition, offsets: Range<Offset>) {
+    pub(super) fn start_passed(
+        &mut self,
+        ledger: &Ledger,
+        event: &Stamped,
+        partition: &TopicPartition,
+        offsets: Range<Offset>,
+    ) {
         let known = self.partitions.of(partition);
-        let Some(replica) = self.shadow.replica(partition, event.node) else { return };
+        let Some(replica) = ledger.shadow.replica(partition, event.node) else { return };
+        let Some(log) = ledger.logs.get(partition) else { return };
         let is_written = self.setup.topics.iter().any(|topic| topic.name == name_of(&partition.topic));
-        if !is_written || offsets.is_empty() || known.replaced(replica.last_epoch(), offsets.end.plus(-1)).is_some() {
+        if !is_written || offsets.is_empty() || log.replaced(replica.last_epoch(), offsets.end.plus(-1)).is_some() {
             return;
         }
         if known.facts.starts.last().is_none_or(|last| last.offset < offsets.end) {
             known.facts.starts.push(LogStart::new(event.node, offsets.end, event.at_ns));
         }
-        let offsets = offsets.start.max(known.read_end.0)..offsets.end.min(known.committed_end.0);
+        let offsets = offsets.start.max(known.read_end.0)..offsets.end.min(log.committed_end.0);
         self.deleting = (!offsets.is_empty() && !replica.is_damaged()).then(|| (partition.clone(), offsets));
     }
 
     /// Reads the committed records that the last event has deleted.
-    pub(super) fn read_deleted(&mut self, disk: &HostDisk) {
+    pub(super) fn read_deleted(&mut self, ledger: &Ledger, disk: &HostDisk) {
         let Some((partition, offsets)) = self.deleting.take() else { return };
         let known = self.partitions.of(&partition);
+        let Some(committed) = ledger.logs.get(&partition) else { return };
         for log in reader::logs(&disk.files, &self.setup) {
             for (batch, bytes) in log.contents(&disk.files) {
                 let is_passed = batch.last >= offsets.start && batch.base < offsets.end;
-                if is_passed && known.lineage.epoch_at(batch.base) == Some(batch.epoch) {
+                if is_passed && committed.lineage.epoch_at(batch.base) == Some(batch.epoch) {
                     known.read_end.0 = batch.last.plus(1).min(offsets.end);
                     let sends = records::of_batch(batch.base, &bytes).filter(|(offset, _)| offsets.contains(offset));
                     known.facts.deleted.extend(sends.map(|(offset, send)| (offset, Value::Of(send))));
@@ -47,13 +56,14 @@ impl Memory {
         }
     }
 
-    pub(super) fn add_facts(&mut self, run: &RunEnd, all: &mut LogFacts) {
+    pub(super) fn add_facts(&mut self, ledger: &Ledger, run: &RunEnd, all: &mut LogFacts) {
         all.clocks = self.clocks.wrong();
-        let clients = self.clients(run);
+        let clients = self.clients(ledger, run);
         let mut cleanings: BTreeMap<TopicPartition, Vec<(u64, Offset)>> = BTreeMap::new();
-        for (partition, known) in self.partitions.iter_mut() {
+        for (partition, log) in ledger.logs.iter() {
+            let known = self.partitions.of(partition);
             let mut facts = std::mem::take(&mut known.facts);
-            facts.elections.retain(|election| !election.offsets.is_empty());
+            facts.elections = log.borders().map(|border| border.loss.clone()).collect();
             facts.deleted.retain(|(_, value)| run.history.send_of(*value).is_some());
             cleanings.entry(named(partition)).or_default().append(&mut facts.cleanings);
             for (mut forgotten, id) in std::mem::take(&mut facts.forgotten).into_iter().zip(&known.forgotten) {
@@ -74,16 +84,16 @@ impl Memory {
     }
 
     /// The clients whose records were seen in the batches of each producer, in partitions with forgotten producers.
-    fn clients(&self, run: &RunEnd) -> BTreeMap<i64, BTreeSet<ClientId>> {
+    fn clients(&self, ledger: &Ledger, run: &RunEnd) -> BTreeMap<i64, BTreeSet<ClientId>> {
         let mut clients: BTreeMap<i64, BTreeSet<ClientId>> = BTreeMap::new();
         if self.partitions.iter().all(|(_, known)| known.forgotten.is_empty()) {
             return clients;
         }
         let history = &run.history;
         let mut see = |partition: &TopicPartition, offset: Offset, value: Value| {
-            let known = self.partitions.get(partition).filter(|known| !known.forgotten.is_empty());
-            if let Some((id, send)) =
-                known.and_then(|known| known.lineage.producer_at(offset).zip(history.send_of(value)))
+            if self.partitions.get(partition).is_some_and(|known| !known.forgotten.is_empty())
+                && let Some(id) = ledger.logs.get(partition).and_then(|log| log.lineage.producer_at(offset))
+                && let Some(send) = history.send_of(value)
             {
                 clients.entry(id).or_default().insert(send.client_id());
             }

@@ -5,12 +5,14 @@ use protocol::{LeaderEpoch, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
 
 use crate::event::Stamped;
+use crate::ledger::Ledger;
 use crate::replication::memory::Memory;
 
 impl Memory {
     /// Judges a leader's high watermark. This is called before the shadow takes the event.
     pub(super) fn leader_never_back(
         &mut self,
+        ledger: &Ledger,
         event: &Stamped,
         partition: &TopicPartition,
         epoch: LeaderEpoch,
@@ -18,7 +20,7 @@ impl Memory {
         to: Offset,
     ) {
         self.latest.judged += 1;
-        let known = self.shadow.replica(partition, event.node);
+        let known = ledger.shadow.replica(partition, event.node);
         let known = known.filter(|replica| replica.role == ReplicaRole::Leader && replica.leader_epoch == epoch);
         let before = known.map_or(from, |replica| replica.high_watermark.max(from));
         if to < before {

@@ -2,23 +2,27 @@
 //! mean equal bytes. Offsets that a replica has compacted are not compared.
 
 use check::Violation;
+use check::lost::reason;
 use history::hosts::HostOf;
 use protocol::{Offset, TopicPartition};
 
 use crate::event::Stamped;
-use crate::replication::memory::{DAMAGED, FirstAppend, Memory, shown};
+use crate::ledger::{FirstAppend, Ledger};
+use crate::replication::memory::{DAMAGED, Memory, shown};
 use crate::shadow::{Held, HeldBatch};
 
 impl Memory {
     /// Checks that equal offset and epoch mean equal bytes, on whichever replica and at any time.
-    pub(super) fn first_seen(&mut self, event: &Stamped, partition: &TopicPartition, base: Offset, mark: HeldBatch) {
-        let known = self.partition(partition);
-        let seen = FirstAppend { node: event.node, last: mark.last, crc: mark.crc, at: event.at() };
-        if base < known.cleaned.0 {
-            known.first_seen.insert((base, mark.epoch), seen);
-            return;
-        }
-        let FirstAppend { node, last, crc, .. } = *known.first_seen.entry((base, mark.epoch)).or_insert(seen);
+    pub(super) fn first_seen(
+        &mut self,
+        ledger: &Ledger,
+        event: &Stamped,
+        partition: &TopicPartition,
+        base: Offset,
+        mark: HeldBatch,
+    ) {
+        let Some(log) = ledger.logs.get(partition).filter(|log| log.cleaned.0 <= base) else { return };
+        let FirstAppend { node, last, crc, .. } = log.first_seen[&(base, mark.epoch)];
         if node == event.node && (last, crc) == (mark.last, mark.crc) {
             return;
         }
@@ -35,8 +39,15 @@ impl Memory {
     }
 
     /// Checks that what a follower learns to be committed is what the leader committed.
-    pub(super) fn follower_matches(&mut self, event: &Stamped, partition: &TopicPartition, from: Offset, to: Offset) {
-        let (Some(replica), Some(known)) = (self.shadow.replica(partition, event.node), self.partitions.get(partition))
+    pub(super) fn follower_matches(
+        &mut self,
+        ledger: &Ledger,
+        event: &Stamped,
+        partition: &TopicPartition,
+        from: Offset,
+        to: Offset,
+    ) {
+        let (Some(replica), Some(known)) = (ledger.shadow.replica(partition, event.node), ledger.logs.get(partition))
         else {
             return;
         };
@@ -57,7 +68,10 @@ impl Memory {
             }
         }
         if let Some((base, mark, held)) = wrong {
-            let excuse = known.replaced(replica.leader_epoch, base).or(replica.is_damaged().then_some(DAMAGED.into()));
+            let excuse = known
+                .replaced(replica.leader_epoch, base)
+                .map(reason)
+                .or(replica.is_damaged().then_some(DAMAGED.into()));
             self.matching.breach_unless(excuse, || {
                 Violation::new("two replicas differ below the high watermark of both")
                     .with("batch", format!("{partition} offset {}", base.0))

@@ -1,17 +1,13 @@
 //! Checkers of the promises of replication, with a file for each promise.
 //!
-//! They share one [`Memory`], which holds a [`Shadow`](super::shadow::Shadow) of all logs. [`checkers`] returns one
-//! [`Checker`] for each promise; the first one feeds the memory. *Committed* means: a leader's high watermark has
-//! passed the offset, or it was acknowledged with acks=all. The memory forgets the offsets that one of the
-//! [`elections`] took.
+//! They share one [`Memory`], and ask the [ledger](crate::ledger) what is committed. [`checkers`] returns one
+//! [`Checker`] for each promise; the first one feeds the memory and the ledger.
 
 mod acks_one;
 mod complete;
 mod duplicate;
-mod elections;
 mod facts;
 mod latest;
-mod lineage;
 mod matching;
 mod memory;
 mod readable;
@@ -19,17 +15,17 @@ mod safe;
 mod start;
 mod starts;
 
-use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use check::{Excused, Judgement, Tally, Violation};
 use history::{LogFacts, Setup};
+use protocol::TopicPartition;
 use protocol::run_time::Time;
-use protocol::{ApiKey, TopicPartition};
 use runtime::{Fact, lock};
 
 use crate::checker::Checker;
 use crate::event::{Stamped, StampedFact};
+use crate::ledger;
 use crate::run_end::{HostDisk, RunEnd};
 use memory::Memory;
 
@@ -39,9 +35,11 @@ mod excuse_tests;
 mod tests;
 
 /// The checkers. They share one memory: the first checker must see every event before the others judge.
-pub fn checkers(setup: &Setup, unclean: BTreeSet<String>) -> Vec<Box<dyn Checker>> {
-    let memory = Arc::new(Mutex::new(Memory::new(setup.clone(), unclean)));
-    let part = |promise| Box::new(PromiseChecker { promise, memory: Arc::clone(&memory) }) as Box<dyn Checker>;
+pub fn checkers(setup: &Setup, ledger: &ledger::Shared) -> Vec<Box<dyn Checker>> {
+    let memory = Arc::new(Mutex::new(Memory::new(setup.clone())));
+    let part = |promise| {
+        Box::new(PromiseChecker { promise, memory: Arc::clone(&memory), ledger: ledger.clone() }) as Box<dyn Checker>
+    };
     PROMISES.into_iter().map(part).collect()
 }
 
@@ -86,6 +84,7 @@ const PROMISES: [Promise; 8] = [
 struct PromiseChecker {
     promise: Promise,
     memory: Arc<Mutex<Memory>>,
+    ledger: ledger::Shared,
 }
 
 impl PromiseChecker {
@@ -114,13 +113,13 @@ impl Checker for PromiseChecker {
 
     fn before_start(&mut self, disk: &HostDisk) {
         if self.feeds() {
-            self.memory().before_start(disk);
+            self.memory().before_start(&mut self.ledger.lock(), disk);
         }
     }
 
     fn before_deletion(&mut self, disk: &HostDisk) {
         if self.feeds() {
-            self.memory().read_deleted(disk);
+            self.memory().read_deleted(&self.ledger.lock(), disk);
         }
     }
 
@@ -130,12 +129,13 @@ impl Checker for PromiseChecker {
 
     fn observe(&mut self, event: &Stamped) {
         if self.feeds() {
-            self.memory().observe(event);
+            self.memory().observe(&mut self.ledger.lock(), event);
         }
     }
 
     fn observe_superseded(&mut self, event: &Stamped) {
         if self.feeds() {
+            self.ledger.lock().observe_superseded(event);
             self.memory().observe_superseded(event);
         }
     }
@@ -145,14 +145,14 @@ impl Checker for PromiseChecker {
     }
 
     fn observe_fact(&mut self, fact: &StampedFact) {
+        if !self.feeds() {
+            return;
+        }
+        self.ledger.lock().observe_fact(fact);
         match &fact.what {
-            _ if !self.feeds() => {}
-            Fact::MessageWritten(message) if message.frame.api == ApiKey::ElectLeaders && !message.frame.is_answer => {
-                if let Some(request) = message.decode() {
-                    self.memory().asked_for_elections(request);
-                }
+            Fact::ProducerExpired { partition, id, .. } => {
+                self.memory().expired(&self.ledger.lock(), fact, partition, *id)
             }
-            Fact::ProducerExpired { partition, id, next, .. } => self.memory().expired(fact, partition, *id, *next),
             Fact::RefusedBatch { records } => self.memory().refused_records = Some(*records),
             Fact::ClockSet { before_ns, after_ns, .. } => {
                 self.memory().clocks.set(&fact.host, fact.at(), *before_ns, *after_ns)
@@ -163,7 +163,7 @@ impl Checker for PromiseChecker {
 
     fn add_facts(&mut self, run: &RunEnd, facts: &mut LogFacts) {
         if self.feeds() {
-            self.memory().add_facts(run, facts);
+            self.memory().add_facts(&self.ledger.lock(), run, facts);
         }
     }
 
@@ -177,23 +177,24 @@ impl Checker for PromiseChecker {
 
     fn finish(&mut self, run: &RunEnd) -> Judgement {
         let memory = &mut *self.memory();
+        let ledger = &self.ledger.lock();
         match self.promise {
             Promise::HighWatermarkSafe => memory.safe.verdict("no leader's high watermark advanced"),
             Promise::LogMatching => memory.matching.verdict("no batch was on two replicas"),
             Promise::LeaderComplete => memory.complete.verdict("no leader was elected after a record was committed"),
             Promise::AcksOne => {
-                memory.judge_acks_one(&run.black_box());
+                memory.judge_acks_one(ledger, &run.black_box());
                 memory.acks_one.verdict("nothing was acknowledged with acks=1")
             }
             Promise::LogStart => {
                 memory.start_went_back(Time::NEVER);
-                memory.judge_deletions(run);
+                memory.judge_deletions(ledger, run);
                 memory.log_start.verdict("no log was opened")
             }
             Promise::Readable => check::vanished::judge(&run.black_box(), &mut memory.readable),
             Promise::NoDuplicate => {
                 let run = run.black_box();
-                memory.judge_expiries(&run);
+                memory.judge_expiries(ledger, &run);
                 check::duplicates::judge(&run, &mut memory.no_duplicate)
             }
             Promise::Latest => {

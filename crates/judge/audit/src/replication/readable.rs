@@ -6,23 +6,26 @@
 use std::ops::Range;
 
 use check::Violation;
+use check::lost::reason;
 use protocol::{Offset, TopicPartition};
 
 use crate::event::Stamped;
-use crate::replication::memory::{Contradiction, DAMAGED, Memory, committed, shown};
+use crate::ledger::{Contradiction, Ledger};
+use crate::replication::memory::{DAMAGED, Memory, committed, shown};
 
 impl Memory {
     /// Judges a fetch: a consumer got the batches with these offsets while the high watermark was this one.
     pub(super) fn served(
         &mut self,
+        ledger: &Ledger,
         event: &Stamped,
         partition: &TopicPartition,
         Range { start: from, end: to }: Range<Offset>,
         high_watermark: Offset,
     ) {
         self.readable.judged += 1;
-        let Some(replica) = self.shadow.replica(partition, event.node) else { return };
-        let known = self.partitions.get(partition);
+        let Some(replica) = ledger.shadow.replica(partition, event.node) else { return };
+        let known = ledger.logs.get(partition);
         let readable_end = known.map_or(Offset::ZERO, |known| known.readable_end.0);
         let fetch = || format!("{partition} offsets {} to {} from {}", from.0, to.0 - 1, event.host);
         let own = high_watermark.min(replica.peak);
@@ -44,7 +47,7 @@ impl Memory {
         }
         let Some(known) = known else { return };
         if let Some(Contradiction { base, mark, held }) = known.contradicts(replica, from..to) {
-            self.readable.breach_unless(known.replaced(replica.last_epoch(), base), || {
+            self.readable.breach_unless(known.replaced(replica.last_epoch(), base).map(reason), || {
                 Violation::new("a consumer got other records than those that were committed")
                     .with("fetch", fetch())
                     .with("committed", committed(base, mark))

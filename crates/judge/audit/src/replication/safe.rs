@@ -1,12 +1,14 @@
 //! C-HWSAFE: a batch that a leader calls committed is on every replica that may be elected.
 
 use check::Violation;
+use check::lost::reason;
 use history::hosts::HostOf;
 use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
 
 use crate::event::Stamped;
-use crate::replication::memory::{CommittedIsr, DAMAGED, Memory};
+use crate::ledger::{CommittedIsr, Ledger};
+use crate::replication::memory::{Advance, DAMAGED, Memory};
 use crate::words::hosts;
 
 const LOST: &str = "the member had the offsets until its disk lost them";
@@ -17,23 +19,21 @@ impl Memory {
     /// members.
     pub(super) fn high_watermark_is_safe(
         &mut self,
+        ledger: &Ledger,
         event: &Stamped,
         partition: &TopicPartition,
-        epoch: LeaderEpoch,
-        to: Offset,
-        claimed: &[NodeId],
-        min_isr: u32,
+        Advance { epoch, to, claimed, min_isr }: Advance<'_>,
     ) {
         self.safe.judged += 1;
         // A replica may be elected if it is in the leader's ISR or in the controller's ISR of the same epoch.
-        let known = self.partitions.get(partition);
+        let known = ledger.logs.get(partition);
         let controller = known.and_then(|known| known.controller_isr.as_ref());
         let heard = known.map_or(0, |known| known.heard_epoch);
         let present = controller.filter(|isr| isr.leader_epoch == epoch && isr.partition_epoch >= heard);
         let others = present.iter().flat_map(|isr| &isr.members).filter(|node| !claimed.contains(node));
         let members = claimed.iter().chain(others);
         let behind = members.clone().filter_map(|node| {
-            let replica = self.shadow.replica(partition, *node);
+            let replica = ledger.shadow.replica(partition, *node);
             let end = replica.map_or(Offset::ZERO, |replica| replica.end);
             // A replica that was removed, or learns earlier that the topic is deleted, may have removed a log that
             // the leader has counted.
@@ -43,12 +43,13 @@ impl Memory {
                 // A former leader counts what a member had fetched before a lossy election made it cut its log.
                 let is_ahead = replica.is_some_and(|replica| replica.leader_epoch > epoch);
                 let replaced = match known {
-                    Some(known) if is_ahead => known.replaced(epoch, end),
+                    Some(known) if is_ahead => known.replaced(epoch, end).map(reason),
                     _ => None,
                 };
                 let lost = replica.is_some_and(|replica| replica.has_lost(to)).then_some(LOST.into()).or(replaced);
                 // A leader that has not heard of a twin counts the process that goes on fetching.
-                let copied = known.and_then(|known| known.superseded_ends.get(&(*node, epoch)));
+                let copied =
+                    self.partitions.get(partition).and_then(|known| known.superseded_ends.get(&(*node, epoch)));
                 let former = (copied.is_some_and(|copied| to <= *copied) && is_removed()).then_some(FORMER.into());
                 (lost.or(former).or(has_left().then_some("the member's replica was removed".into())), *node, end)
             })
@@ -74,8 +75,14 @@ impl Memory {
 
     /// Checks that a member of the ISR cuts nothing that is committed, since it may be elected before it has copied
     /// that again.
-    pub(super) fn cut_keeps_committed(&mut self, event: &Stamped, partition: &TopicPartition, to: Offset) {
-        let (Some(replica), Some(known)) = (self.shadow.replica(partition, event.node), self.partitions.get(partition))
+    pub(super) fn cut_keeps_committed(
+        &mut self,
+        ledger: &Ledger,
+        event: &Stamped,
+        partition: &TopicPartition,
+        to: Offset,
+    ) {
+        let (Some(replica), Some(known)) = (ledger.shadow.replica(partition, event.node), ledger.logs.get(partition))
         else {
             return;
         };
@@ -100,16 +107,17 @@ impl Memory {
     /// now on.
     pub(super) fn joiners_have_all(
         &mut self,
+        ledger: &Ledger,
         event: &Stamped,
         partition: &TopicPartition,
         epoch: LeaderEpoch,
         isr: &[NodeId],
         before: &[NodeId],
     ) {
-        let Some(known) = self.partitions.get(partition) else { return };
+        let Some(known) = ledger.logs.get(partition) else { return };
         let committed = known.committed_end.0;
         for node in isr.iter().filter(|node| !before.contains(node)) {
-            let Some(replica) = self.shadow.replica(partition, *node) else { continue };
+            let Some(replica) = ledger.shadow.replica(partition, *node) else { continue };
             // A replica whose process has ended since is not the one that the controller added.
             if replica.role != ReplicaRole::Follower || replica.leader_epoch != epoch {
                 continue;

@@ -21,6 +21,7 @@ use runtime::observation::ReplicaRole;
 
 use crate::event::Stamped;
 use crate::known::{self, Offset0};
+use crate::ledger::Ledger;
 use crate::replication::memory::{DAMAGED, Memory};
 use crate::replication::starts::{Fall, Raise};
 use crate::run_end::{HostDisk, RunEnd};
@@ -47,9 +48,9 @@ impl Confirmed<'_> {
 
 impl Memory {
     /// Notes which logs are damaged, and forgets the starts of those that are not on the disk any more.
-    pub(super) fn before_start(&mut self, disk: &HostDisk) {
+    pub(super) fn before_start(&mut self, ledger: &mut Ledger, disk: &HostDisk) {
         for damage in &disk.damage {
-            self.shadow.damaged(disk.node, &damage.path);
+            ledger.shadow.damaged(disk.node, &damage.path);
         }
         self.starts.forget(disk.node, self.now, |partition| {
             let dir = format!("{}-{}/", partition.topic, partition.partition);
@@ -58,11 +59,18 @@ impl Memory {
     }
 
     /// A process starts and opens a log that begins at `start`.
-    pub(super) fn start_opened(&mut self, event: &Stamped, partition: &TopicPartition, start: Offset, clean: bool) {
+    pub(super) fn start_opened(
+        &mut self,
+        ledger: &Ledger,
+        event: &Stamped,
+        partition: &TopicPartition,
+        start: Offset,
+        clean: bool,
+    ) {
         self.log_start.judged += 1;
         let before = self.starts.known.entry(event.node).or_default().insert(partition.clone(), start);
         if let Some(before) = before.filter(|before| start < *before) {
-            let is_damaged = self.shadow.replica(partition, event.node).is_some_and(Replica::is_damaged);
+            let is_damaged = ledger.shadow.replica(partition, event.node).is_some_and(Replica::is_damaged);
             self.starts.fell(event.node, partition, Fall { at: event.at(), to: start, is_forgotten: !is_damaged });
             // A process that exits may have had no space for the marker of a clean shutdown or for the log starts.
             let is_clean = clean && self.starts.clean.contains(&event.node);
@@ -75,9 +83,16 @@ impl Memory {
         }
     }
 
-    pub(super) fn start_moved(&mut self, event: &Stamped, partition: &TopicPartition, from: Offset, to: Offset) {
+    pub(super) fn start_moved(
+        &mut self,
+        ledger: &Ledger,
+        event: &Stamped,
+        partition: &TopicPartition,
+        from: Offset,
+        to: Offset,
+    ) {
         self.log_start.judged += 1;
-        let replica = self.shadow.replica(partition, event.node);
+        let replica = ledger.shadow.replica(partition, event.node);
         let moves = known::of(&mut self.starts.moves, partition);
         moves.highest = moves.highest.max(Offset0(to));
         if replica.is_some_and(|replica| replica.role == ReplicaRole::Leader) {
@@ -102,7 +117,7 @@ impl Memory {
     }
 
     /// Judges what clients got, and where the logs begin at the end, after successful deletions.
-    pub(super) fn judge_deletions(&mut self, run: &RunEnd) {
+    pub(super) fn judge_deletions(&mut self, ledger: &Ledger, run: &RunEnd) {
         let mut deletions: BTreeMap<&TopicPartition, Vec<Confirmed<'_>>> = BTreeMap::new();
         for deletion in &run.history.deletions {
             let Some(answered_at) = deletion.answered_ns.map(Time) else { continue };
@@ -110,7 +125,7 @@ impl Memory {
             let raise = raises.rfind(|raise| raise.at <= answered_at && raise.to == deletion.below);
             let raised_at = raise.map_or(Time::ZERO, |raise| raise.at);
             let confirmed = Confirmed { deletion, answered_at, leader: raise.map(|raise| raise.node), raised_at };
-            self.leader_remembers(&confirmed);
+            self.leader_remembers(ledger, &confirmed);
             deletions.entry(&deletion.partition).or_default().push(confirmed);
         }
         let mut tally = std::mem::take(&mut self.log_start);
@@ -119,13 +134,13 @@ impl Memory {
             tally.judged += 1;
             let broken = deletions.iter().filter(|it| it.answered_at < asked_at && offset < it.deletion.below);
             let excused = broken.map(|it| {
-                let sources = |from| self.sources(partition, offset, from..=at, at == Time(run.ended_ns));
+                let sources = |from| self.sources(ledger, partition, offset, from..=at, at == Time(run.ended_ns));
                 let mut raises = self.starts.moves.get(partition).into_iter().flat_map(|moves| &moves.raises);
                 // Retention may have deleted more already.
                 let was_deleted = raises.any(|raise| raise.at <= it.answered_at && raise.to >= it.deletion.below);
                 let is_buffered = was_deleted && sources(it.answered_at).next().is_none();
                 let buffered = is_buffered.then_some("the consumer had fetched the record before it was deleted");
-                (sources(Time::ZERO).find_map(|node| self.unaware(node, it, at)).or(buffered), it)
+                (sources(Time::ZERO).find_map(|node| self.unaware(ledger, node, it, at)).or(buffered), it)
             });
             if let Some((excuse, confirmed)) = excused.min_by_key(|(excuse, _)| *excuse) {
                 tally.breach_unless(excuse, || Violation {
@@ -157,6 +172,7 @@ impl Memory {
     /// leader is among them.
     fn sources(
         &self,
+        ledger: &Ledger,
         partition: &TopicPartition,
         offset: Offset,
         within: RangeInclusive<Time>,
@@ -164,7 +180,7 @@ impl Memory {
     ) -> impl Iterator<Item = NodeId> {
         let served = self.starts.moves.get(partition).into_iter().flat_map(|moves| &moves.served);
         let served = served.filter(move |it| within.contains(&it.at) && it.offsets.contains(&offset));
-        let leader = match self.partitions.get(partition) {
+        let leader = match ledger.logs.get(partition) {
             Some(known) if is_end => known.led.last_key_value(),
             _ => None,
         };
@@ -172,8 +188,8 @@ impl Memory {
     }
 
     /// Whether a node was outside the ISR at some moment of a deletion, which then does not wait for it.
-    fn was_outside(&self, node: NodeId, confirmed: &Confirmed<'_>) -> bool {
-        let Some(known) = self.partitions.get(&confirmed.deletion.partition) else { return false };
+    fn was_outside(&self, ledger: &Ledger, node: NodeId, confirmed: &Confirmed<'_>) -> bool {
+        let Some(known) = ledger.logs.get(&confirmed.deletion.partition) else { return false };
         let from = if confirmed.leader.is_some() { confirmed.raised_at } else { confirmed.answered_at };
         let count = |until| known.isrs.partition_point(|(at, _)| *at <= until);
         known.isrs[count(from).saturating_sub(1)..count(confirmed.answered_at)]
@@ -188,8 +204,8 @@ impl Memory {
     }
 
     /// Why a node need not know of a deletion at this time.
-    fn unaware(&self, node: NodeId, confirmed: &Confirmed<'_>, at: Time) -> Option<&'static str> {
-        if self.was_outside(node, confirmed) {
+    fn unaware(&self, ledger: &Ledger, node: NodeId, confirmed: &Confirmed<'_>, at: Time) -> Option<&'static str> {
+        if self.was_outside(ledger, node, confirmed) {
             return Some("the replica was not in sync when the records were deleted");
         }
         let fall = self.fall(node, confirmed).filter(|fall| fall.at <= at)?;
@@ -197,8 +213,10 @@ impl Memory {
     }
 
     /// Checks that the leader which confirmed a deletion has not forgotten it in a crash.
-    fn leader_remembers(&mut self, confirmed: &Confirmed<'_>) {
-        let Some(leader) = confirmed.leader.filter(|leader| !self.was_outside(*leader, confirmed)) else { return };
+    fn leader_remembers(&mut self, ledger: &Ledger, confirmed: &Confirmed<'_>) {
+        let Some(leader) = confirmed.leader.filter(|leader| !self.was_outside(ledger, *leader, confirmed)) else {
+            return;
+        };
         let fall = self.fall(leader, confirmed).filter(|fall| fall.is_forgotten && fall.at > confirmed.answered_at);
         if let Some(&Fall { at, to, .. }) = fall {
             self.log_start.breach(|| Violation {

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use check::Violation;
+use check::lost::ID_CROSSED;
 use check::obstacle::obstacle;
 use check::transactions::{Check, Facts, Tallies};
 use history::Value;
@@ -80,7 +81,9 @@ impl Replica<'_> {
     /// A leader forgets the epochs of a producer when that expires.
     fn expired(&self, producer: i64, before: Option<DiskBatch>, batch: &DiskBatch) -> Option<&'static str> {
         let partition = &self.log.partition;
-        let appended_at = |batch: &DiskBatch| Some(self.witness.lost.appended(partition, (batch.base, batch.epoch))?.1);
+        let ledger = self.witness.ledger.lock();
+        let appended_at =
+            |batch: &DiskBatch| Some(ledger.logs.get(partition)?.first_seen.get(&(batch.base, batch.epoch))?.at);
         let between = appended_at(&before?).unwrap_or(Time::ZERO)..=appended_at(batch).unwrap_or(Time::NEVER);
         let mut expiries = self.witness.forgotten.get(&(partition.clone(), producer))?.iter();
         expiries.any(|at| between.contains(at)).then_some("the producer had expired between the two batches")
@@ -128,9 +131,11 @@ impl Replica<'_> {
         tallies.of(Check::Stable).judged += 1;
         for (id, written) in &producers {
             let Some(&(base, epoch)) = written.open.first() else { continue };
-            let stuck = why_no_marker(&self.witness.lost, disks, &self.log.partition, *id, base..self.log.end);
+            let stuck = why_no_marker(&self.witness.ledger.lock(), disks, &self.log.partition, *id, base..self.log.end);
             if let Some(why) = self.is_down.then_some(DOWN).or(stuck) {
                 tallies.of(Check::Stable).excuse(1, why);
+            } else if self.witness.crossings.has_producer_crossed(*id) {
+                tallies.of(Check::Stable).excuse(1, ID_CROSSED);
             } else {
                 let violation = self.at(Violation::new("a transaction hangs: no marker follows its batch"), base);
                 self.facts.hangs(tallies, &self.log.partition, |it| it.producer == (*id, epoch), violation);

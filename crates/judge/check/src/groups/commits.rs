@@ -7,8 +7,9 @@ use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
 use crate::groups::expiry::{EXPIRED, has_expired};
-use crate::groups::steps::{NO_GROUP, ROLLED_BACK, by_group, facts_of};
+use crate::groups::steps::{NO_GROUP, by_group, facts_of};
 use crate::judgement::{Judgement, Violation};
+use crate::lost::{GROUP_CROSSED, upset_reason};
 use crate::reason::Reason;
 use crate::tally::Tally;
 
@@ -102,9 +103,9 @@ fn registers(run: &Run<'_>, group: &str, steps: &[&GroupStep]) -> BTreeMap<u32, 
                 let is_refused = matches!(outcome, CommitOutcome::Refused(_));
                 let done_at = if *outcome == CommitOutcome::Done { Time(step.at_ns) } else { Time::NEVER };
                 let transaction = upsets.range((step.client_id(), 0)..=(step.client_id(), *sent_ns)).next_back();
-                let upset = transaction.and_then(|(_, upset)| Some((Time::ZERO, upset.as_ref()?.reason().into())));
+                let upset = transaction.and_then(|(_, upset)| Some((Time::ZERO, upset_reason((*upset)?))));
                 let rollback = rollbacks.iter().find(|it| !is_refused && it.took(*sent_ns, step.at_ns));
-                let doubt = upset.or(rollback.map(|it| (Time(it.elected_ns), ROLLED_BACK)));
+                let doubt = upset.or(rollback.map(|it| (Time(it.elected_ns), GROUP_CROSSED)));
                 for (partition, offset) in offsets {
                     let register = registers.entry(*partition).or_default();
                     let write = Write { sent_at: Time(*sent_ns), done_at, offset: *offset, doubt };
@@ -168,7 +169,7 @@ fn judge(run: &Run<'_>, group: &str, partition: &TopicPartition, register: Regis
         let mut rollbacks = facts_of(run, group).rollbacks.iter();
         let is_former = rollbacks.any(|it| Time(it.elected_ns) <= response.at && response.asked_at <= Time(it.lost_ns));
         let excuse = is_expired(last).then_some(EXPIRED).or(doubt.map(|(_, why)| why));
-        tally.count_breach(excuse.or(is_former.then_some(ROLLED_BACK)), || {
+        tally.count_breach(excuse.or(is_former.then_some(GROUP_CROSSED)), || {
             let mut violation = if response.offset > last.map(|last| last.offset) {
                 Violation::new("a group has an offset that was not committed")
             } else {

@@ -5,8 +5,9 @@ use protocol::Offset;
 use protocol::run_time::Time;
 
 use crate::groups::expiry::removals;
-use crate::groups::steps::{ROLLED_BACK, by_group, facts_of};
+use crate::groups::steps::{by_group, facts_of};
 use crate::judgement::{Judgement, Violation};
+use crate::lost::GROUP_CROSSED;
 use crate::reason::Reason;
 use crate::tally::Tally;
 
@@ -44,7 +45,7 @@ pub(crate) fn zombie_commit_rejected(run: &Run<'_>, tally: &mut Tally) -> Judgem
     let history = &run.history;
     for (group, steps) in by_group(history) {
         let rollbacks =
-            facts_of(run, group).rollbacks.iter().map(|it| (Time(it.lost_ns.max(it.elected_ns)), ROLLED_BACK));
+            facts_of(run, group).rollbacks.iter().map(|it| (Time(it.lost_ns.max(it.elected_ns)), GROUP_CROSSED));
         let removals =
             removals(run, group, &steps).into_iter().map(|at| (at, Reason::by_design("the group had expired")));
         let mut beginnings: Vec<_> = removals.chain(rollbacks).collect();

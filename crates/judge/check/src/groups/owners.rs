@@ -12,8 +12,9 @@ use protocol::run_time::Time;
 
 use crate::groups::ownership::{Membership, Overlap, Ownership, Ownerships};
 use crate::groups::refusals;
-use crate::groups::steps::{NO_GROUP, ROLLED_BACK, by_group, facts_of, nothing_in_the_end, obstacle_of, transacts};
+use crate::groups::steps::{NO_GROUP, by_group, facts_of, nothing_in_the_end, obstacle_of, transacts};
 use crate::judgement::{Judgement, Violation};
+use crate::lost::{GROUP_CROSSED, ID_CROSSED};
 use crate::reason::Reason;
 use crate::tally::Tally;
 
@@ -71,7 +72,7 @@ fn excuse(
             && Time(rollback.seen_ns) <= two.from
             && !was_confirmed(steps, ownership, last_loss(facts, rollback))
     };
-    facts.rollbacks.iter().any(|it| forgets(it, one) || forgets(it, two)).then_some(ROLLED_BACK)
+    facts.rollbacks.iter().any(|it| forgets(it, one) || forgets(it, two)).then_some(GROUP_CROSSED)
 }
 
 /// A former coordinator may go on after an unclean election, and all that it writes is lost.
@@ -225,17 +226,25 @@ pub(crate) fn all_owned(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             } else if let Some(why) = refusals::of_readers(run, &refused, group, &partition.topic) {
                 tally.excuse(1, why);
             } else {
-                tally.count_breach(obstacle.or(undecided.contains(&index).then_some(UpsetBy::Loss.reason())), || {
-                    let members = ownerships.present.keys().map(|(_, owner)| *owner).collect::<BTreeSet<_>>().len();
-                    let mut violation = Violation::new("a partition has no owner, long after everything has healed")
-                        .with("partition", format!("{partition} of group {group}"))
-                        .with(
-                            "group",
-                            format!("{} with {}", counted(members, "member"), counted(owned.len(), "partition")),
-                        );
-                    violation.partition = Some(partition.clone());
-                    violation
-                });
+                tally.count_breach(
+                    obstacle.map(Reason::excuse).or(undecided.contains(&index).then_some(ID_CROSSED)),
+                    || {
+                        let members = ownerships.present.keys().map(|(_, owner)| *owner).collect::<BTreeSet<_>>().len();
+                        let mut violation =
+                            Violation::new("a partition has no owner, long after everything has healed")
+                                .with("partition", format!("{partition} of group {group}"))
+                                .with(
+                                    "group",
+                                    format!(
+                                        "{} with {}",
+                                        counted(members, "member"),
+                                        counted(owned.len(), "partition")
+                                    ),
+                                );
+                        violation.partition = Some(partition.clone());
+                        violation
+                    },
+                );
             }
         }
     }

@@ -11,7 +11,7 @@ use protocol::{Offset, TopicPartition};
 use crate::groups::steps::{NO_GROUP, by_group};
 use crate::judgement::{Judgement, Violation};
 use crate::keyed::{COMPACTED, Keyed};
-use crate::lost::legally_lost;
+use crate::lost::{legally_lost, upset_reason};
 use crate::reason::Reason;
 use crate::tally::Tally;
 
@@ -138,7 +138,7 @@ pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                     .then_some(Reason::by_design("the group went on at its offset in a former topic of this name"))
                     .or_else(|| keyed.may_be_gone_elsewhere(*value, *offset).then_some(COMPACTED))
                     .or_else(|| legally_lost(run, partition, *offset, history.sent_ns(*value)).then_some(REPLACED))
-                    .or(upset.map(|upset| upset.reason().into()))
+                    .or(upset.map(upset_reason))
                     .or_else(|| deleted_first(*offset));
                 tally.count_breach(excuse, || {
                     let end = progress.end.0;

@@ -7,7 +7,6 @@ use history::{GroupFacts, GroupStep, History, Run, Transaction};
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 
 use crate::obstacle::{may_be_home, obstacle};
-use crate::reason::Reason;
 
 /// Why there is nothing to judge in a run without groups.
 pub const NO_GROUP: &str = "no load is in a group";
@@ -27,9 +26,6 @@ pub fn by_group(history: &History) -> BTreeMap<&str, Vec<&GroupStep>> {
     }
     groups
 }
-
-/// The reason for what a [`history::Rollback`] excuses.
-pub(crate) const ROLLED_BACK: Reason = Reason::excuse("the group's log lost committed records of that time");
 
 pub(crate) fn facts_of<'a>(run: &'a Run<'_>, group: &str) -> &'a GroupFacts {
     static NONE: LazyLock<GroupFacts> = LazyLock::new(GroupFacts::default);

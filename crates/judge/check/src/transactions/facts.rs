@@ -9,6 +9,7 @@ use protocol::{Offset, TopicPartition};
 
 use crate::judgement::Violation;
 use crate::keyed::Keyed;
+use crate::lost::upset_reason;
 use crate::obstacle::{may_be_home, obstacle};
 use crate::tally::Tally;
 
@@ -122,7 +123,7 @@ impl<'a> Facts<'a> {
                 "allows this in version 1: a late request reached this transaction. Version 2 does not (KIP-890)";
             tallies.of(Check::Hole).breach(|| violation.clone().with("the protocol", cause));
         }
-        tallies.of(check).count_breach(upset.map(UpsetBy::reason), || violation);
+        tallies.of(check).count_breach(upset.map(upset_reason), || violation);
     }
 
     /// Counts a transaction that is open in a partition in the end. `may_be` tells the transactions that it may be.

@@ -8,8 +8,9 @@ use history::{Seconds, SendOutcome, Takeover, Transaction, UpsetBy};
 use protocol::Offset;
 
 use super::facts::{Check, Facts, Tallies, Visibility};
-use crate::groups::steps::{ROLLED_BACK, facts_of};
+use crate::groups::steps::facts_of;
 use crate::judgement::Violation;
+use crate::lost::{GROUP_CROSSED, ID_CROSSED};
 use crate::reason::Reason;
 
 pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
@@ -31,15 +32,10 @@ pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
         let (id, epoch) = transaction.producer;
         let next = takeovers.range((id, epoch)..=(id, i16::MAX)).find(|((_, later), _)| *later > epoch);
         let fenced = fence(facts, transaction, is_committed, next.map(|(_, takeover)| *takeover));
-        let fenced = fenced.map(|(violation, by)| {
-            (
-                violation,
-                (forgotten.get(&id) >= Some(&by))
-                    .then_some(Reason::excuse("a log lost the epoch that fences the producer")),
-            )
-        });
+        let fenced = fenced.map(|(violation, by)| (violation, (forgotten.get(&id) >= Some(&by)).then_some(ID_CROSSED)));
         for (check, wrong) in [(Check::Atomic, atomic), (Check::Fence, fenced)] {
             match wrong {
+                None if facts.upsets[index] == Some(UpsetBy::Loss) => tallies.of(check).excuse(1, ID_CROSSED),
                 None => tallies.of(check).judged += 1,
                 Some((_, Some(why))) => tallies.of(check).excuse(1, why),
                 Some((violation, None)) => facts.breach(tallies, check, index, violation),
@@ -110,7 +106,7 @@ fn offset(facts: &Facts<'_>, transaction: &Transaction, is_committed: bool) -> O
         let mut partitions = history.partitions.iter().zip(&history.gone);
         let is_deleted = found.is_none() && partitions.any(|(it, gone)| *gone && *it == bookmark.partition);
         let excuse = is_deleted.then_some(Reason::by_design("the offset was deleted with its topic"));
-        (violation, excuse.or((!group.rollbacks.is_empty()).then_some(ROLLED_BACK)))
+        (violation, excuse.or((!group.rollbacks.is_empty()).then_some(GROUP_CROSSED)))
     })
 }
 

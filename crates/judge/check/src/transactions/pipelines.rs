@@ -12,10 +12,10 @@ use protocol::{Offset, TopicPartition};
 use super::facts::{Check, Facts, Tallies};
 use crate::groups::expiry::{EXPIRED, has_expired};
 use crate::groups::reads::{REPLACED, deleted_first};
-use crate::groups::steps::{ROLLED_BACK, facts_of};
+use crate::groups::steps::facts_of;
 use crate::judgement::Violation;
 use crate::keyed::COMPACTED;
-use crate::lost::legally_lost;
+use crate::lost::{GROUP_CROSSED, legally_lost, upset_reason};
 use crate::reason::Reason;
 
 /// The offsets of a partition that may have been copied, each with the last transaction that certainly did so.
@@ -87,7 +87,7 @@ impl Pipeline<'_> {
         (has_expired(run, name, place.0, &(Time(by.began_ns)..=until)).then_some(EXPIRED))
             .or_else(|| legally_lost(run, place.0, place.1, 0).then_some(REPLACED))
             .or_else(|| {
-                rollbacks.any(|it| it.took(by.began_ns, by.committed_ns.unwrap_or(until.0))).then_some(ROLLED_BACK)
+                rollbacks.any(|it| it.took(by.began_ns, by.committed_ns.unwrap_or(until.0))).then_some(GROUP_CROSSED)
             })
     }
 
@@ -140,7 +140,7 @@ impl Pipeline<'_> {
         for (offset, value) in records.filter(|(offset, _)| *offset < end && !copied.contains_key(offset)) {
             let excuse = (facts.keyed.may_be_gone_elsewhere(*value, *offset).then_some(COMPACTED))
                 .or_else(|| legally_lost(run, partition, *offset, run.history.sent_ns(*value)).then_some(REPLACED))
-                .or_else(|| Some(facts.upsets[facts.writer(*value)?.0]?.reason().into()))
+                .or_else(|| facts.upsets[facts.writer(*value)?.0].map(upset_reason))
                 .or_else(|| deleted_first(*offset));
             tallies.of(Check::Once).count_breach(excuse, || {
                 Violation::new("an offset was committed without a copy of its record")

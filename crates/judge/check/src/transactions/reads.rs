@@ -14,8 +14,7 @@ use super::facts::{Check, Facts, Tallies};
 use crate::groups::reads::REPLACED;
 use crate::judgement::Violation;
 use crate::keyed::COMPACTED;
-use crate::lost::legally_lost;
-use crate::mistaken::MISTAKEN;
+use crate::lost::{ID_CROSSED, legally_lost};
 use crate::reason::Reason;
 
 pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
@@ -39,7 +38,7 @@ pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
             Blame::Log(excuse) => tallies.of(Check::Isolation).count_breach(excuse, || violation),
         }
     }
-    tallies.of(Check::Isolation).excuse(facts.keyed.mistaken.len(), MISTAKEN);
+    tallies.of(Check::Isolation).excuse(facts.keyed.mistaken.len(), ID_CROSSED);
     plain_records(facts, tallies);
     cycles(facts, tallies);
 }

@@ -1,13 +1,14 @@
 //! What the recorder knows, and the history that is taken from it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::sync::{Arc, Mutex};
 
 use history::exchanges::LoadExchanges;
 use history::topics::TopicNames;
 use history::{ClientId, GroupAct, GroupStep, History, LoadInfo, PartitionIndex, SendOutcome};
 use protocol::run_time::Time;
-use protocol::{Offset, TopicPartition};
+use protocol::{Offset, Str, TopicPartition};
 use runtime::lock;
 
 #[derive(Clone, Debug, Default)]
@@ -54,6 +55,7 @@ pub(super) struct RecorderState {
     pub in_transactions: Vec<u16>,
     /// The transactional clients that have not finished.
     pub transacting: BTreeSet<ClientId>,
+    pub borders: Option<Borders>,
     /// The members of groups stop without a word.
     pub groups_ended: bool,
     /// When each member was last certainly in its group.
@@ -65,6 +67,16 @@ pub(super) struct RecorderState {
     pub owned: BTreeSet<Ownership>,
     /// By the name of the load. Its brokers are known by their addresses.
     pub exchanges: BTreeMap<String, Arc<Mutex<LoadExchanges>>>,
+}
+
+/// Tells whether a transactional id has crossed a border, and none is open.
+#[derive(Clone)]
+pub(super) struct Borders(pub Arc<dyn Fn(&Str) -> bool + Send + Sync>);
+
+impl fmt::Debug for Borders {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Borders")
+    }
 }
 
 /// A member of a group has a partition.

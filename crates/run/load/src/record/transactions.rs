@@ -1,9 +1,12 @@
 //! Transactions and their clients.
 
+use std::sync::Arc;
+
 use history::{Bookmark, ClientId, History, SendOutcome, Takeover, Transaction};
+use protocol::Str;
 use protocol::run_time::Time;
 
-use crate::record::state::Recorder;
+use crate::record::state::{Borders, Recorder};
 
 impl Recorder {
     /// A load reads only what is committed.
@@ -40,6 +43,15 @@ impl Recorder {
     /// Whether a transactional client has not finished.
     pub(crate) fn is_transacting(&self) -> bool {
         self.with(|state| !state.transacting.is_empty())
+    }
+
+    /// `is_past` tells whether a transactional id has crossed a border, and none is open.
+    pub fn follow_borders(&self, is_past: impl Fn(&Str) -> bool + Send + Sync + 'static) {
+        self.with(|state| state.borders = Some(Borders(Arc::new(is_past))));
+    }
+
+    pub(crate) fn is_past_border(&self, id: &Str) -> bool {
+        self.with(|state| state.borders.clone()).is_some_and(|Borders(is_past)| is_past(id))
     }
 
     pub(crate) fn took_over(&self, takeover: Takeover) {

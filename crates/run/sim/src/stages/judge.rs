@@ -66,7 +66,7 @@ impl Stage<'_> {
         let mut logs = watch.removals.logs(&end, &self.recorder.deleted_ns());
         logs.work_stopped_ns = self.recorder.work_stopped_ns();
         let history = keeps_history.then(|| audit::history_of(&end, &checkers).into_owned());
-        self.result.borders = Some(audit::borders(&end, &checkers).iter().map(Into::into).collect());
+        self.result.borders = Some(audit::borders(&checkers).iter().map(Into::into).collect());
         // The disks are judged, and the report needs their memory.
         end.disks.clear();
         end.history.name();

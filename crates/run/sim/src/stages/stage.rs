@@ -86,6 +86,10 @@ impl<'a> Stage<'a> {
             scenario.loads.iter().map(|load| echo_partition(&load.name.value)).collect()
         };
         let recorder = Recorder::new(load_infos(scenario), partitions, Some(Box::new(watched().topics())));
+        recorder.follow_borders({
+            let watch = Arc::clone(&watch);
+            move |id| lock(&watch).checkers().iter().any(|checker| checker.is_past_border(id))
+        });
         let program: Box<dyn Program> =
             if scenario.needs_cluster() { Box::new(Brokers::new(scenario)?) } else { Box::new(EchoServers) };
         let clients = start::client_hosts(scenario);

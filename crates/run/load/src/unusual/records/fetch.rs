@@ -9,7 +9,7 @@ use protocol::{Chunks, ErrorCode, NodeId};
 use rand::RngExt;
 use runtime::surprise::Excuse;
 
-use super::log::excuses_at;
+use super::log::TAKEN;
 use super::partition::Partition;
 use crate::unusual::batches::{self, fetch_topic};
 use crate::unusual::caller::{ANY_VERSION, Caller, To, UNKNOWN};
@@ -86,7 +86,7 @@ impl Partition {
             let is_outside = !is_leader || !(self.log.deleted_below..=self.log.end).contains(&offset);
             let verdict =
                 demand(is_outside, "an offset of the log is out of range", format_args!("the records from {offset}"));
-            return caller.judge(verdict.unless(&self.log.excuses_of_end(), since));
+            return caller.judge(verdict.unless(TAKEN, since));
         }
         let permitted = [ErrorCode::None, ErrorCode::CorruptMessage, ErrorCode::UnsupportedCompressionType];
         caller.judge(among(code, &permitted, "a fetch gets an error that has no reason"))?;
@@ -94,7 +94,7 @@ impl Partition {
             return None;
         }
         let claim = "a consumer is told that its log diverges";
-        caller.judge(same(&data.diverging_epoch.end_offset, &-1, claim).unless(&excuses_at(offset - 1), since))?;
+        caller.judge(same(&data.diverging_epoch.end_offset, &-1, claim).unless(TAKEN, since))?;
         caller.judge(demand(
             offset < i64::from(FAR),
             "a fetch beyond the log is served",
@@ -285,6 +285,6 @@ impl Partition {
         let is_owed = wanted.is_of_leader && !has_records && offset < self.log.end;
         let verdict =
             demand(!is_owed, "a session withholds committed records", format_args!("the batch with {offset}"));
-        caller.judge(verdict.unless(&self.log.excuses_of_end(), self.log.since).or_after(&[Excuse::NewLeader]))
+        caller.judge(verdict.unless(TAKEN, self.log.since).or_after(&[Excuse::NewLeader]))
     }
 }

@@ -12,10 +12,8 @@ use crate::unusual::verdict::{Unless, Verdict, demand, same};
 /// How many records the model remembers.
 const REMEMBERED: usize = 200;
 
-/// What explains a response that contradicts the model's record at this offset.
-pub const fn excuses_at(offset: i64) -> [Excuse; 3] {
-    [Excuse::Loss, Excuse::FormerLeader, Excuse::LostRecordServed { offset }]
-}
+/// What explains a response that contradicts the model's records or its end.
+pub const TAKEN: &[Excuse] = &[Excuse::Loss, Excuse::FormerLeader];
 
 /// A record that is committed.
 #[derive(Clone, Copy)]
@@ -69,7 +67,7 @@ impl Log {
         let known = self.known.entry(offset).or_insert(Known { offset, written, epoch });
         known.epoch = known.epoch.or(epoch);
         same(&(offset, written), &(offset, known.written), "an offset has another record than before")
-            .unless(&excuses_at(offset), self.since)?;
+            .unless(TAKEN, self.since)?;
         self.end = self.end.max(offset + 1);
         if self.known.len() > REMEMBERED {
             self.known.pop_first();
@@ -77,15 +75,10 @@ impl Log {
         Ok(())
     }
 
-    /// What explains a response that contradicts the model's end.
-    pub const fn excuses_of_end(&self) -> [Excuse; 3] {
-        excuses_at(self.end - 1)
-    }
-
     /// Judges the end that a leader has named.
     pub fn ends_at(&self, end: i64) -> Verdict {
         let claim = "a log ends below what is committed";
-        demand(end >= self.end, claim, format_args!("{} or more", self.end)).unless(&self.excuses_of_end(), self.since)
+        demand(end >= self.end, claim, format_args!("{} or more", self.end)).unless(TAKEN, self.since)
     }
 
     pub fn deleted(&mut self, below: i64, sent: Time) {
@@ -127,13 +120,9 @@ impl Log {
         let is_first = first.is_none_or(|first| (0..=first.offset).contains(&offset));
         let is_its =
             offset < 0 || timestamp >= time && self.timestamp_at(offset).is_none_or(|known| known == timestamp);
-        let contradicted = match first {
-            Some(first) if !is_first => first.offset,
-            _ => offset,
-        };
         let claim = "a lookup by time does not find the first such record";
         demand(is_first && is_its, claim, format_args!("{first:?}, or an earlier record at or after {time}"))
-            .unless(&excuses_at(contradicted), self.since)
+            .unless(TAKEN, self.since)
     }
 
     /// Judges the record with the largest timestamp. One above the high watermark hides it.
@@ -146,8 +135,7 @@ impl Log {
     pub fn epoch_ends(&self, epoch: i32, end: i64) -> Verdict {
         let stray = self.present().find(|known| known.epoch.is_some_and(|of| (of <= epoch) != (known.offset < end)));
         let claim = "a leader epoch does not end behind its last record";
-        demand(stray.is_none(), claim, format_args!("an end that agrees with {stray:?}"))
-            .unless(&excuses_at(stray.map_or(end, |stray| stray.offset)), self.since)
+        demand(stray.is_none(), claim, format_args!("an end that agrees with {stray:?}")).unless(TAKEN, self.since)
     }
 }
 

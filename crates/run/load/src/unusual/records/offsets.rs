@@ -12,6 +12,7 @@ use protocol::messages::{
 use rand::RngExt;
 use runtime::surprise::Excuse;
 
+use super::log::TAKEN;
 use super::partition::Partition;
 use crate::unusual::caller::{Caller, To, UNKNOWN};
 use crate::unusual::topics::{NO_PARTITION, TIMEOUT_MS};
@@ -129,7 +130,7 @@ impl Partition {
         }
         let verdict =
             among(caller.definite(own.error_code)?, &[ErrorCode::None], "committed records cannot be deleted");
-        caller.judge(verdict.unless(&self.log.excuses_of_end(), self.log.since).or_after(&[Excuse::NewLeader]))?;
+        caller.judge(verdict.unless(TAKEN, self.log.since).or_after(&[Excuse::NewLeader]))?;
         self.log.deleted(offset, caller.span.sent);
         Some(())
     }

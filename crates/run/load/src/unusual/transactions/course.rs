@@ -6,7 +6,6 @@ use protocol::ErrorCode;
 use rand::RngExt;
 use runtime::surprise::Excuse;
 
-use super::losses;
 use super::model::TransactionOutcome;
 use super::producer::{Identity, Open, Transactor};
 use crate::unusual::batches::{Producer, produced};
@@ -51,13 +50,7 @@ impl Transactor {
 
     /// Judges the code of a request that is right. `None` if the transaction cannot go on.
     fn goes_on(&self, open: &Open, code: ErrorCode) -> Option<()> {
-        self.goes_on_unless(open, code, None)
-    }
-
-    /// The same, with a further event that would explain a refusal.
-    fn goes_on_unless(&self, open: &Open, code: ErrorCode, excuse: Option<Excuse>) -> Option<()> {
         let verdict = among(code, &[ErrorCode::None], "a right request of a transaction is refused");
-        let verdict = verdict.or_after(excuse.as_slice());
         self.caller.judge(if FENCED.contains(&code) {
             self.unless_aborted(open, verdict)
         } else {
@@ -142,10 +135,9 @@ impl Transactor {
                 }
                 continue;
             };
-            self.goes_on_unless(open, code, losses::refusal(self.identity, Some(partition), code))?;
+            self.goes_on(open, code)?;
             let verdict = self.positions[usize::try_from(partition).ok()?].written(result.base_offset);
-            let excuse = losses::old_offset(self.identity, open, partition, result.base_offset);
-            self.caller.judge(verdict.or_after(excuse.as_slice()))?;
+            self.caller.judge(verdict)?;
             self.model.acknowledged(partition, result.base_offset, number);
             open.written.insert(partition);
         }
@@ -158,7 +150,7 @@ impl Transactor {
             self.goes_on(open, code)?;
         }
         let (code, offsets) = self.commit_offsets_as(self.identity).await?;
-        self.goes_on_unless(open, code, losses::refusal(self.identity, None, code))?;
+        self.goes_on(open, code)?;
         open.has_offsets = true;
         open.offsets.extend(offsets);
         Some(())
@@ -188,7 +180,7 @@ impl Transactor {
             self.decide(open, outcome.is_some_and(|(code, _)| code.is_ok()));
         }
         let (code, next) = outcome?;
-        self.goes_on_unless(open, code, losses::end(before, open, self.is_version_2, commits, code))?;
+        self.goes_on(open, code)?;
         let is_next = match () {
             () if !self.is_version_2 => true,
             () if before.1 < LAST_EPOCH => next == (before.0, before.1 + 1),

@@ -4,7 +4,6 @@
 //! In version 1 it takes a new epoch for each transaction, since a late marker could otherwise end the next one.
 
 mod course;
-mod losses;
 mod model;
 mod producer;
 mod reads;
@@ -73,6 +72,7 @@ pub async fn run(mut caller: Caller) {
         is_version_2: false,
         timeout_ms: 0,
         positions: default(),
+        renaming: default(),
     };
     let mut is_known = false;
     while !transactor.caller.is_ended() {
@@ -91,13 +91,17 @@ pub async fn run(mut caller: Caller) {
 }
 
 impl Transactor {
+    fn forget(&mut self) {
+        self.offsets = Offsets::new(&self.caller, vec![(self.topic.clone(), 2)]);
+        self.model.forget();
+        self.identity = NO_IDENTITY;
+        self.since = self.caller.now();
+    }
+
     /// Takes a new epoch, with a new protocol and timeout. After an unexpected response it forgets what it knew.
     async fn renew(&mut self, is_known: bool) -> Option<()> {
         if self.caller.take_breach() {
-            self.offsets = Offsets::new(&self.caller, vec![(self.topic.clone(), 2)]);
-            self.model.forget();
-            self.identity = NO_IDENTITY;
-            self.since = self.caller.now();
+            self.forget();
         }
         self.caller.subject.group = Some(self.offsets.group.clone());
         self.caller.subject.transactional_id = Some(self.id.clone());
@@ -112,6 +116,11 @@ impl Transactor {
     /// Takes a new epoch, and writes transactions. `Some` if the last one has ended as it was to.
     async fn live(&mut self, acts: &[Act], is_known: bool) -> Option<()> {
         self.renew(is_known).await?;
+        if self.renaming.is_due(self.caller.recorder().0, &self.id) {
+            self.id = self.caller.new_name("transaction");
+            self.forget();
+            return None;
+        }
         self.read(true).await;
         self.read_offsets(None, true).await;
         if acts.contains(&Act::AskInVain) {

@@ -13,6 +13,7 @@ use protocol::run_time::Time;
 use protocol::{ErrorCode, Str, TopicPartition};
 
 use super::model::{Position, TransactionModel};
+use crate::renaming::Renaming;
 use crate::unusual::batches::{self, ProducePart, Producer, produce};
 use crate::unusual::caller::{Caller, To};
 use crate::unusual::offsets::{Offsets, Part, Stored};
@@ -39,6 +40,7 @@ pub struct Open {
 }
 
 pub struct Transactor {
+    pub renaming: Renaming,
     pub caller: Caller,
     pub topic: Topic,
     pub id: Str,

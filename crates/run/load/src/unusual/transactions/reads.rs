@@ -1,6 +1,7 @@
 //! What consumers and administrators see of a producer's transactions.
 
 use std::collections::BTreeSet;
+use std::fmt;
 use std::time::Duration;
 
 use protocol::batch::{ControlRecord, ControlType};
@@ -13,11 +14,26 @@ use rand::RngExt;
 use runtime::surprise::Excuse;
 use scenario::timers;
 
-use super::losses;
-use super::producer::{Open, Transactor};
+use super::producer::{Identity, Open, Transactor};
 use crate::unusual::batches::{self, fetch_topic};
 use crate::unusual::caller::To;
 use crate::unusual::verdict::{COMMITTED, IN_MEMORY, PROMPT, Unless, among, default, demand, same};
+
+/// What a coordinator tells of a transaction.
+#[derive(PartialEq)]
+struct Description<'a> {
+    state: &'a str,
+    producer: Identity,
+    timeout_ms: i32,
+    partitions: BTreeSet<i32>,
+}
+
+/// The short form in which the evidence of a breach shows it.
+impl fmt::Debug for Description<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        (self.state, self.producer, self.timeout_ms, &self.partitions).fmt(f)
+    }
+}
 
 impl Transactor {
     /// Reads on with `read_committed`. `is_settled` says that every transaction of the producer is complete.
@@ -117,21 +133,20 @@ impl Transactor {
         }
         let own = self.described().await?;
         let joined = own.topics.iter().filter(|it| it.topic == self.topic.name).flat_map(|it| it.partitions.clone());
-        let got = losses::Description {
+        let got = Description {
             state: &own.transaction_state,
             producer: (own.producer_id, own.producer_epoch),
             timeout_ms: own.transaction_timeout_ms,
             partitions: joined.collect(),
         };
-        let expected = losses::Description {
+        let expected = Description {
             state: "Ongoing",
             producer: self.identity,
             timeout_ms: self.timeout_ms,
             partitions: open.joined.keys().copied().collect(),
         };
-        let excuse = losses::description(open, self.is_version_2, &got, &expected);
         let verdict = same(&got, &expected, "an open transaction is described as something else");
-        self.caller.judge(self.unless_aborted(open, verdict.or_after(excuse.as_slice())))?;
+        self.caller.judge(self.unless_aborted(open, verdict))?;
 
         let pattern = format!(r"\Q{}\E.*", self.caller.name(""));
         let (state, is_ongoing) =

@@ -4,7 +4,6 @@ use protocol::ErrorCode;
 use rand::RngExt;
 
 use super::course::{FENCED, NO_IDENTITY};
-use super::losses;
 use super::producer::{Identity, Open, Transactor};
 use crate::unusual::batches::{Producer, produced};
 use crate::unusual::caller::To;
@@ -29,7 +28,6 @@ impl Transactor {
         let wrong = self.wrong_identity();
         let partition = self.caller.rng.random_range(0..2);
         let is_verified = self.is_version_2 || !self.caller.is_set(VERIFICATION);
-        let mut excuse = None;
         let code = match self.caller.rng.random_range(0..6) {
             0 => {
                 let code = self.add_as(wrong, &[partition]).await?[0];
@@ -39,9 +37,7 @@ impl Transactor {
             2 if is_verified => self.commit_offsets_as(wrong).await?.0,
             3 if is_verified => {
                 let producer = Producer { id: wrong.0, epoch: wrong.1, sequence: 0 };
-                let code = self.write_stray(partition, producer, true).await?;
-                excuse = losses::wrong_epoch(wrong, partition, code);
-                code
+                self.write_stray(partition, producer, true).await?
             }
             // It would abort an open transaction before its epoch is looked at.
             4 if open.is_none() => self.init_as(wrong, self.timeout_ms).await?.0,
@@ -51,7 +47,7 @@ impl Transactor {
             }
         };
         let verdict = among(code, FENCED, "a request with a wrong producer id or epoch is not refused");
-        self.caller.judge(verdict.unless(COMMITTED, self.since).or_after(excuse.as_slice()))
+        self.caller.judge(verdict.unless(COMMITTED, self.since))
     }
 
     /// Sends a batch that belongs to no transaction of the model, so that no consumer may ever return it.
@@ -82,8 +78,7 @@ impl Transactor {
             return Some(());
         };
         let verdict = among(code, errors, "a batch that does not fit its transaction does not get its error");
-        let excuse = losses::wrong_batch(self.identity, open, partition, code);
-        self.caller.judge(self.unless_aborted(open, verdict.or_after(excuse.as_slice())))
+        self.caller.judge(self.unless_aborted(open, verdict))
     }
 
     /// Sends a request that is invalid while no transaction has begun in this epoch.

@@ -14,7 +14,7 @@ struct Stretch {
 
 /// The offsets at which the epoch or the producer changes, in order.
 #[derive(Default, Debug)]
-pub(super) struct Lineage(Vec<Stretch>);
+pub struct Lineage(Vec<Stretch>);
 
 impl Lineage {
     /// Takes the next committed batch.
@@ -33,11 +33,11 @@ impl Lineage {
         self.0[..self.0.partition_point(|it| it.base <= offset)].last()
     }
 
-    pub(super) fn epoch_at(&self, offset: Offset) -> Option<LeaderEpoch> {
+    pub fn epoch_at(&self, offset: Offset) -> Option<LeaderEpoch> {
         Some(self.at(offset)?.epoch)
     }
 
-    pub(super) fn producer_at(&self, offset: Offset) -> Option<i64> {
+    pub fn producer_at(&self, offset: Offset) -> Option<i64> {
         self.at(offset)?.producer
     }
 }

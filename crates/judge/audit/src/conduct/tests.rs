@@ -1,7 +1,5 @@
 //! Each excuse with an event that gives it, and with one just outside.
 
-mod lost_epochs;
-
 use std::sync::Arc;
 
 use protocol::messages::{JoinGroupRequest, JoinGroupResponse};
@@ -15,6 +13,7 @@ use super::ApiConduct;
 use crate::checker::Checker;
 use crate::event::{Stamped, StampedFact};
 use crate::groups::witness::Shared;
+use crate::ledger::{self, tests::Story};
 
 fn partition() -> TopicPartition {
     TopicPartition::new("own", 0)
@@ -25,7 +24,11 @@ struct Scene(ApiConduct, Shared);
 
 impl Scene {
     fn new() -> Self {
-        let witness = Shared::new(&history::Setup::default());
+        Self::with(&ledger::Shared::default())
+    }
+
+    fn with(ledger: &ledger::Shared) -> Self {
+        let witness = Shared::new(&history::Setup::default(), ledger);
         Self(ApiConduct::new(&witness), witness).leads(0, 1, 0, (10, 10))
     }
 
@@ -44,13 +47,9 @@ impl Scene {
     }
 
     fn leads(self, ms: u64, node: i32, epoch: i32, ends: (i64, i64)) -> Self {
-        self.leads_in(partition(), ms, node, epoch, ends)
-    }
-
-    fn leads_in(self, partition: TopicPartition, ms: u64, node: i32, epoch: i32, ends: (i64, i64)) -> Self {
         let (high_watermark, end) = ends;
         let role = Observation::ReplicaRole {
-            partition,
+            partition: partition(),
             role: ReplicaRole::Leader,
             leader_epoch: LeaderEpoch(epoch),
             log_end_offset: Offset(end),
@@ -58,14 +57,6 @@ impl Scene {
             epoch_start: Offset(end),
         };
         self.event(ms, node, role)
-    }
-
-    fn stores(self, ms: u64, node: i32, base: i64, epoch: i32) -> Self {
-        let partition = partition();
-        let last = Offset(base + 3);
-        let base = Offset(base);
-        let leader_epoch = LeaderEpoch(epoch);
-        self.event(ms, node, Observation::Appended { partition, base, last, leader_epoch, crc: 0, producer: None })
     }
 
     fn arrives(self, api: ApiKey, written_ms: u64, ms: u64) -> Self {
@@ -84,6 +75,7 @@ impl Scene {
         let mut subject = Subject::default();
         subject.partitions = vec![partition()];
         subject.producer_id = Some(7);
+        subject.transactional_id = Some("t".into());
         subject.group = Some("g".into());
         let exchange = Exchange::new(NodeId(node), 1_990 * MILLISECOND, 2_000 * MILLISECOND, true);
         let surprise = Surprise::new(breach, subject, vec![exchange], Default::default());
@@ -93,34 +85,40 @@ impl Scene {
     }
 }
 
-#[test]
-fn a_loss_is_a_new_leader_without_committed_records() {
-    assert!(Scene::new().leads(1_500, 2, 1, (9, 9)).excuses(Excuse::Loss, 2));
-    assert!(!Scene::new().leads(1_500, 2, 1, (9, 10)).excuses(Excuse::Loss, 2));
-    assert!(!Scene::new().leads(900, 2, 1, (9, 9)).excuses(Excuse::Loss, 2));
+/// Node 1 has committed two batches, the second of producer 7, and node 2 is elected at this time with some of them.
+fn elected(partition: TopicPartition, ms: u64, copied: i64) -> Story {
+    let mut story = Story::new(partition, true);
+    story.append(&[1, 2], 0, None).append(if copied == 2 { &[1, 2] } else { &[1] }, 1, Some((7, 0))).commit(0, 2);
+    story.at(ms).elect(2, 2, copied);
+    story
 }
 
 #[test]
-fn an_earlier_loss_counts_if_a_replica_still_serves_its_records() {
-    let excuses = |scene: Scene, ms: u64, to: i64, offset: i64| {
-        let partition = partition();
-        let from = Offset(0);
-        let to = Offset(to);
-        let leader_epoch = LeaderEpoch(2);
-        let served = Observation::Served { partition, from, to, high_watermark: to, leader_epoch };
-        scene.event(ms, 3, served).excuses(Excuse::LostRecordServed { offset }, 2)
-    };
-    let served = |scene: Scene, ms: u64, to: i64| excuses(scene, ms, to, to - 1);
-    let copied = || Scene::new().stores(100, 2, 0, 0).stores(100, 3, 0, 0).stores(200, 3, 4, 0);
-    let lost = || copied().leads(900, 2, 2, (4, 4));
-    assert_eq!([3, 4, 5, 6].map(|offset| excuses(lost(), 1_000, 6, offset)), [false, true, true, false]);
-    assert!(!served(lost(), 999, 5), "the client has forgotten it");
-    assert!(!served(lost(), 1_000, 4), "the leader has it");
-    assert!(!served(lost().stores(950, 3, 4, 2), 1_000, 5), "it is from the new leader");
-    assert!(!served(lost().event(950, 2, Observation::LogRemoved { partition: partition() }), 1_000, 5));
-    assert!(!served(copied().leads(900, 2, 2, (10, 10)), 1_000, 11), "it was never committed");
-    for (epoch, differs) in [(0, false), (1, true)] {
-        assert_eq!(served(copied().stores(300, 2, 4, epoch).leads(900, 2, 2, (8, 8)), 1_000, 5), differs);
+fn a_loss_leaves_unjudged_what_relies_on_the_time_of_its_border() {
+    let excuses = |story: &mut Story, excuse| Scene::with(&story.ledger).excuses(excuse, 2);
+    let lost = |ms| elected(partition(), ms, 1);
+    assert!(excuses(lost(1_000).kill(1), Excuse::Loss));
+    assert!(!excuses(lost(1_000).kill(1), Excuse::Expiry), "no loss explains it");
+    assert!(!excuses(lost(999).kill(1), Excuse::Loss), "the border had closed");
+    assert!(excuses(lost(999).at(1_000).kill(1), Excuse::Loss));
+    assert!(excuses(lost(999).kill(1).role(1, ReplicaRole::Follower, 2, 2), Excuse::Loss), "it has not cut its log");
+    assert!(!excuses(&mut elected(partition(), 1_500, 2), Excuse::Loss), "nothing was lost");
+    assert!(!excuses(&mut elected(TopicPartition::new("own", 1), 1_500, 1), Excuse::Loss));
+}
+
+#[test]
+fn a_damaged_file_is_no_loss() {
+    let path = "own-0/00000000000000000000.log".to_owned();
+    let rot = Observation::DiskFault { fault: "bit_rot".to_owned(), path, error: false };
+    assert!(!Scene::new().event(1_500, 1, rot).excuses(Excuse::Loss, 1));
+}
+
+#[test]
+fn a_transactional_id_that_has_crossed_stays_unjudged() {
+    for (owner, has_crossed) in [("t", true), ("another", false)] {
+        let scene = Scene::with(&elected(TopicPartition::new("other", 0), 500, 1).kill(1).ledger);
+        scene.1.lock().crossings.owners.insert(7, owner.into());
+        assert_eq!(scene.excuses(Excuse::Loss, 1), has_crossed);
     }
 }
 

@@ -1,0 +1,222 @@
+//! Finds the elections that may lose committed records, and the offsets that each takes.
+//!
+//! There are two kinds. The leader was neither in sync nor eligible, and its topic allows unclean elections or a client
+//! has asked for one. Or it had all that was committed and has lost some from its disk, which the budget must allow;
+//! with eligible leader replicas a crash does that only if `min.insync.replicas` replicas have crashed since the newest
+//! of these records was written.
+
+use std::ops::Range;
+
+use history::topics::{name_of, named};
+use history::{Keep, LossyElection};
+use protocol::messages::ElectLeadersRequest;
+use protocol::run_time::Time;
+use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use protocol::{LeaderEpoch, Offset, TopicPartition};
+
+use super::Ledger;
+use super::borders::{Election, LostBatch};
+use super::log::{BatchId, FirstAppend, Log};
+use crate::event::Stamped;
+use crate::known::Offset0;
+use crate::shadow::{Harm, Replica, Shadow};
+
+/// The `election_type` of ElectLeaders that asks for unclean elections.
+const UNCLEAN: i8 = 1;
+
+/// A node has begun to lead.
+pub struct Elected {
+    /// It must have the committed batches below this offset.
+    pub owed: Offset,
+    /// What its election has taken from the ledger, if it was allowed to.
+    pub loss: Option<LossyElection>,
+}
+
+impl Ledger {
+    /// A client has asked for elections. Each request allows one unclean election in each of its partitions.
+    pub(super) fn asked_for_elections(&mut self, request: &ElectLeadersRequest) {
+        if request.election_type != UNCLEAN {
+            return;
+        }
+        for (partition, known) in self.logs.iter_mut() {
+            let TopicPartition { topic, partition } = named(partition);
+            let is_named = request
+                .topic_partitions
+                .as_ref()
+                .is_none_or(|topics| topics.iter().any(|it| it.topic == topic && it.partitions.contains(&partition)));
+            known.unclean_asked += u32::from(is_named);
+        }
+    }
+
+    /// A node begins to lead with a log that ends at `end`. What it may lack no longer counts as committed.
+    pub(super) fn elect(
+        &mut self,
+        event: &Stamped,
+        partition: &TopicPartition,
+        epoch: LeaderEpoch,
+        end: Offset,
+        high_watermark: Offset,
+    ) -> Elected {
+        let loss = self.take_lost(event, partition, epoch, end, high_watermark);
+        let log = self.logs.of(partition);
+        let owed = log.owed_by(epoch);
+        log.led.insert(epoch, (event.node, Offset::NONE));
+        Elected { owed, loss }
+    }
+
+    fn take_lost(
+        &mut self,
+        event: &Stamped,
+        partition: &TopicPartition,
+        epoch: LeaderEpoch,
+        end: Offset,
+        high_watermark: Offset,
+    ) -> Option<LossyElection> {
+        let known = self.logs.of(partition);
+        let replica = self.shadow.replica(partition, event.node)?;
+        let began = (replica.last_epoch(), end);
+        known.began.insert(epoch, began);
+        let owed = known.committed_end.max(known.acknowledged_end).0;
+        let name = name_of(&partition.topic);
+        // A topic that a client has created has the brokers' default, like that of the groups.
+        let inherits = name != TRANSACTIONS_TOPIC && !self.setup.topics.iter().any(|topic| topic.name == name);
+        let is_allowed = self.unclean.contains(if inherits { OFFSETS_TOPIC } else { name }) || known.unclean_asked > 0;
+        let is_unclean = is_allowed && known.is_unclean(event, epoch);
+        known.unclean_asked = known.unclean_asked.saturating_sub(is_unclean.into());
+        let may_vanish = || {
+            let newest = known.lineage.epoch_at(owed.plus(-1)).and_then(|epoch| {
+                known.first_seen.range(..(owed, LeaderEpoch::NONE)).rfind(|((_, of), _)| *of == epoch)
+            });
+            let since = newest.map_or(Time::ZERO, |(_, seen)| seen.at);
+            let crashes = self.crashes.last.iter().filter(|(_, at_ns)| Time(*at_ns) >= since);
+            let crashed = crashes.filter(|(node, _)| known.isrs.iter().any(|(_, isr)| isr.contains(node)));
+            self.setup.may_vanish(partition, crashed.count())
+        };
+        let has_lost = self.setup.keep == Keep::Nothing
+            && replica.differs_from.unwrap_or(end) < owed
+            && replica.lost.is_some_and(|lost| owed <= lost.to && (lost.harm == Harm::Damage || may_vanish()));
+        if !is_unclean && !has_lost {
+            return None;
+        }
+        let from = known.shared_end(replica, owed.min(end));
+        let loss = LossyElection::new(epoch, from..owed, event.at_ns, is_unclean);
+        let mut election = Election::new(loss.clone(), began, from < known.compacted.0);
+        election.lost.extend(known.committed_from(from).map(lost_batch));
+        self.losses += 1;
+        if known.led.keys().any(|later| *later > epoch) {
+            known.elected_late(election);
+            return None;
+        }
+        known.elections.push(election);
+        known.forget_from(from);
+        // It serves records again that an earlier election had lost.
+        if (is_unclean || replica.differs_from.is_some()) && from < high_watermark {
+            self.commit(event, partition, epoch, from..high_watermark);
+        }
+        Some(loss)
+    }
+}
+
+fn lost_batch((id, seen): (BatchId, FirstAppend)) -> (BatchId, LostBatch) {
+    let producer = seen.producer.map(|batch| batch.id);
+    (id, LostBatch { last: seen.last, written_at: seen.at, producer, is_marker: seen.marker_of().is_some() })
+}
+
+impl Log {
+    /// A leader of this epoch commits these offsets. Returns up to where its successors have kept its log. Without its
+    /// `replica` only the batches of its own epoch are known.
+    pub(super) fn surviving(
+        &mut self,
+        replica: Option<&Replica>,
+        epoch: LeaderEpoch,
+        offsets: Range<Offset>,
+        at: Time,
+    ) -> Offset {
+        let end = offsets.end;
+        let mut kept = end;
+        for election in &mut self.elections {
+            let start = election.loss.offsets.start;
+            if election.loss.leader_epoch <= epoch || end <= start {
+                continue;
+            }
+            let ids = (offsets.start.clamp(start, end), LeaderEpoch::NONE)..(end, LeaderEpoch::NONE);
+            for (&id, seen) in self.first_seen.range(ids.clone()).chain(self.superseded.range(ids)) {
+                let is_held = |it: &Replica| it.batches(id.0, id.0.plus(1)).any(|(_, batch)| batch.epoch == id.1);
+                if id.1 == epoch || replica.is_some_and(is_held) {
+                    election.lost.extend([lost_batch((id, *seen))]);
+                }
+            }
+            election.loss.add_late_commit(offsets.clone(), at.0);
+            election.prolong(at);
+            kept = kept.min(start);
+        }
+        kept
+    }
+
+    pub(super) fn follow_borders(&mut self, shadow: &Shadow, partition: &TopicPartition, event: &Stamped) {
+        for election in &mut self.elections {
+            if let Some(replicas) = shadow.replicas(partition) {
+                election.follow(event, replicas);
+            }
+        }
+    }
+
+    /// Below which offset the leader of an epoch must have all that was committed. A node that was cut off may report
+    /// late that it leads an epoch that is over. It need not have what later leaders committed.
+    fn owed_by(&self, epoch: LeaderEpoch) -> Offset {
+        let mut owed = self.committed_end.max(self.acknowledged_end).0;
+        if self.led.iter().any(|(later, (_, end))| *later > epoch && *end > Offset::NONE) {
+            let own = self.led.range(..=epoch).map(|(_, (_, end))| *end).max();
+            owed = own.unwrap_or(Offset::ZERO).max(Offset::ZERO).min(owed);
+        }
+        self.losses_after(epoch).fold(owed, |owed, election| owed.min(election.offsets.start))
+    }
+
+    /// Whether the node of this event is the first to lead after an unclean election. It may miss epochs, and the
+    /// controller may be stopped before it reports one.
+    fn is_unclean(&self, event: &Stamped, epoch: LeaderEpoch) -> bool {
+        let before = self.led.range(..epoch).next_back().map(|(before, _)| before);
+        self.is_outsider(event.node, epoch) || self.unclean.range(..=epoch).next_back() > before
+    }
+
+    /// A node begins to lead an epoch that is over. Its clients see the offsets that it lacks go back, and whatever it
+    /// commits is lost in a later election. What the later leaders had stays owed.
+    fn elected_late(&mut self, mut own: Election) {
+        let LossyElection { leader_epoch, is_unclean, .. } = own.loss;
+        let from = own.loss.offsets.start;
+        let place = self.elections.partition_point(|it| it.loss.leader_epoch <= leader_epoch);
+        for later in &mut self.elections[place..] {
+            later.closed_at = None;
+            later.served_until = Time::NEVER;
+            let later = &mut later.loss;
+            if from < later.offsets.start {
+                match later.commits.first_mut() {
+                    Some((lacked, _)) => lacked.start = lacked.start.max(later.offsets.start),
+                    None => later.commits.push((later.offsets.clone(), later.at_ns)),
+                }
+                later.offsets.start = from;
+            }
+        }
+        if let Some(next) = self.elections.get(place) {
+            own.loss.clone_from(&next.loss);
+            own.loss.leader_epoch = leader_epoch;
+            own.loss.offsets.start = from;
+            own.loss.is_unclean = is_unclean;
+            self.elections.insert(place, own);
+        }
+    }
+
+    /// Up to where a replica has the committed batches, at most to `end`.
+    fn shared_end(&self, replica: &Replica, end: Offset) -> Offset {
+        let mut batches = replica.batches(Offset::ZERO, end);
+        let shared = batches.rfind(|(base, batch)| self.lineage.epoch_at(*base) == Some(batch.epoch));
+        shared.map_or(replica.known_from, |(_, batch)| batch.last.plus(1)).min(end)
+    }
+
+    fn forget_from(&mut self, from: Offset) {
+        self.committed.split_off(&from);
+        self.lineage.cut(from);
+        self.committed_end = self.committed_end.min(Offset0(from));
+        self.acknowledged_end = self.acknowledged_end.min(Offset0(from));
+    }
+}

@@ -1,0 +1,172 @@
+//! The entries of one partition in the ledger.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeBounds;
+
+use history::LossyElection;
+use protocol::run_time::Time;
+use protocol::{LeaderEpoch, NodeId, Offset};
+use runtime::observation::ProducerBatch;
+
+use crate::known::Offset0;
+use crate::ledger::borders::Election;
+use crate::ledger::lineage::Lineage;
+use crate::shadow::{Held, HeldBatch, Replica};
+
+/// A batch of a partition: its first offset, and the epoch in which it was written.
+pub type BatchId = (Offset, LeaderEpoch);
+
+/// The first append of a batch to any replica.
+#[derive(Clone, Copy)]
+pub struct FirstAppend {
+    pub node: NodeId,
+    pub last: Offset,
+    pub crc: u32,
+    pub at: Time,
+    pub producer: Option<ProducerBatch>,
+}
+
+impl FirstAppend {
+    /// The id of its producer, if it is the marker of a transaction.
+    pub fn marker_of(&self) -> Option<i64> {
+        self.producer.filter(|batch| batch.base_sequence < 0).map(|batch| batch.id)
+    }
+}
+
+/// An ISR that the controller has committed.
+pub struct CommittedIsr {
+    pub leader_epoch: LeaderEpoch,
+    pub partition_epoch: i32,
+    pub members: Vec<NodeId>,
+}
+
+/// A committed batch, and what a replica holds in its place.
+pub struct Contradiction {
+    pub base: Offset,
+    pub mark: HeldBatch,
+    pub held: Held,
+}
+
+#[derive(Default)]
+pub struct Log {
+    /// A replica may have compacted or deleted everything below, so that its batches differ from those of others.
+    pub cleaned: Offset0,
+    /// The highest end of a compaction.
+    pub(super) compacted: Offset0,
+    /// The committed batches from `cleaned` on, by base offset.
+    pub committed: BTreeMap<Offset, HeldBatch>,
+    /// The epoch of each committed offset is that of the leader which wrote it.
+    pub lineage: Lineage,
+    /// All offsets below are committed.
+    pub committed_end: Offset0,
+    /// All offsets below are committed, or were acknowledged with acks=all.
+    pub(super) acknowledged_end: Offset0,
+    /// The highest high watermark that any leader ever had, regardless of later losses.
+    pub readable_end: Offset0,
+    /// All batches that were appended, committed or not.
+    pub first_seen: BTreeMap<BatchId, FirstAppend>,
+    /// Those that a process appended after another had become its node.
+    pub(super) superseded: BTreeMap<BatchId, FirstAppend>,
+    /// The leader of each epoch, and the highest high watermark that it reported.
+    pub led: BTreeMap<LeaderEpoch, (NodeId, Offset)>,
+    /// The epoch of the last batch and the end of the log with which the leader of each epoch began.
+    pub began: BTreeMap<LeaderEpoch, (LeaderEpoch, Offset)>,
+    /// The elections that have, or may have, lost records, in order of their epochs.
+    pub elections: Vec<Election>,
+    /// The last ISR that the controller committed.
+    pub controller_isr: Option<CommittedIsr>,
+    /// The highest partition epoch that a leader has heard of. A controller may be stopped between a commit and its
+    /// report.
+    pub heard_epoch: i32,
+    /// All ISRs that the controller committed, with their times.
+    pub isrs: Vec<(Time, Vec<NodeId>)>,
+    /// The replicas that could be elected at the end of each leader epoch.
+    electable: BTreeMap<LeaderEpoch, Vec<NodeId>>,
+    /// The epochs in which the controller elected another replica.
+    pub(super) unclean: BTreeSet<LeaderEpoch>,
+    /// The requests for an unclean election that none has followed yet.
+    pub(super) unclean_asked: u32,
+}
+
+impl Log {
+    /// The elections after this epoch that have, or may have, lost records.
+    pub fn losses_after(&self, epoch: LeaderEpoch) -> impl Iterator<Item = &LossyElection> {
+        self.elections.iter().map(|election| &election.loss).filter(move |loss| loss.leader_epoch > epoch)
+    }
+
+    /// The election after which a replica that has seen no later epoch may have another record at this offset than the
+    /// committed one.
+    pub fn replaced(&self, epoch: LeaderEpoch, offset: Offset) -> Option<&LossyElection> {
+        self.losses_after(epoch).find(|election| election.offsets.start <= offset)
+    }
+
+    /// The elections that have lost records.
+    pub fn borders(&self) -> impl Iterator<Item = &Election> {
+        self.elections.iter().filter(|election| !election.loss.offsets.is_empty())
+    }
+
+    /// The first committed batch in these offsets that the replica does not hold as it was committed.
+    pub fn contradicts(&self, replica: &Replica, offsets: impl RangeBounds<Offset>) -> Option<Contradiction> {
+        self.committed.range(offsets).find_map(|(base, mark)| match replica.held(*base) {
+            Held::Batch(held) if held == *mark => None,
+            Held::Unseen => None,
+            held => Some(Contradiction { base: *base, mark: *mark, held }),
+        })
+    }
+
+    /// The committed batches from this offset on, also those that are compacted or deleted.
+    pub fn committed_from(&self, from: Offset) -> impl Iterator<Item = (BatchId, FirstAppend)> {
+        let seen = self.first_seen.range((from, LeaderEpoch::NONE)..);
+        seen.take_while(|((base, _), _)| *base < self.committed_end.0)
+            .filter(|((base, epoch), _)| self.lineage.epoch_at(*base) == Some(*epoch))
+            .map(|(id, seen)| (*id, *seen))
+    }
+
+    /// Whether a node was neither in sync nor eligible before this epoch.
+    pub(super) fn is_outsider(&self, node: NodeId, epoch: LeaderEpoch) -> bool {
+        self.electable.range(..epoch).next_back().is_some_and(|(_, electable)| !electable.contains(&node))
+    }
+
+    /// A copy of a compacted batch takes its place, and keeps its time.
+    pub(super) fn append(&mut self, id: BatchId, seen: FirstAppend) {
+        let first = self.first_seen.entry(id).or_insert(seen);
+        if id.0 < self.cleaned.0 {
+            *first = FirstAppend { at: first.at, ..seen };
+        }
+    }
+
+    pub(super) fn clean(&mut self, end: Offset) {
+        self.cleaned = self.cleaned.max(Offset0(end));
+        self.committed = self.committed.split_off(&self.cleaned.0);
+    }
+
+    pub(super) fn compact(&mut self, node: NodeId, end: Offset) {
+        self.clean(end);
+        self.compacted = self.compacted.max(Offset0(end));
+        for election in &mut self.elections {
+            election.compact(node, end);
+        }
+    }
+
+    /// Takes a state that the controller has committed. Returns the one that it replaces.
+    pub(super) fn register(
+        &mut self,
+        isr: CommittedIsr,
+        leader: NodeId,
+        eligible: &[NodeId],
+        at: Time,
+    ) -> Option<CommittedIsr> {
+        // A restarted leader of the quorum reports the past again.
+        if self.controller_isr.as_ref().is_some_and(|known| known.partition_epoch >= isr.partition_epoch) {
+            return None;
+        }
+        if !leader.is_none() && self.is_outsider(leader, isr.leader_epoch) {
+            self.unclean.insert(isr.leader_epoch);
+        }
+        self.electable.insert(isr.leader_epoch, [&isr.members[..], eligible].concat());
+        if self.isrs.last().is_none_or(|(_, last)| *last != isr.members) {
+            self.isrs.push((at, isr.members.clone()));
+        }
+        self.controller_isr.replace(isr)
+    }
+}

@@ -1,0 +1,186 @@
+//! Which elections open a border, what it takes, and when it closes.
+
+use history::Setup;
+use history::sample::orders;
+use protocol::messages::ElectLeadersRequest;
+use protocol::messages::elect_leaders_request::TopicPartitions;
+use protocol::run_time::{MILLISECOND, Time};
+use protocol::{LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicPartition};
+use runtime::Observation;
+use runtime::observation::{ProcessEnd, ProducerBatch, ReplicaRole};
+
+use super::{Election, Ledger, Shared};
+use crate::event::Stamped;
+
+/// The events of one partition for a ledger. Each batch has one record, and times are in ms.
+pub(crate) struct Story {
+    pub ledger: Shared,
+    pub partition: TopicPartition,
+    pub now_ms: u64,
+}
+
+impl Story {
+    /// Node 1 leads epoch 1, and is alone in the ISR. `is_allowed` says whether the topic allows unclean elections.
+    pub fn new(partition: TopicPartition, is_allowed: bool) -> Self {
+        let topics = [protocol::topics::OFFSETS_TOPIC, protocol::topics::TRANSACTIONS_TOPIC].map(str::to_owned);
+        let ledger = Shared::new(&Setup::default(), if is_allowed { topics.into() } else { [].into() });
+        let mut story = Self { ledger, partition, now_ms: 0 };
+        story.elect(1, 1, 0);
+        story
+    }
+
+    pub fn at(&mut self, ms: u64) -> &mut Self {
+        self.now_ms = ms;
+        self
+    }
+
+    fn emit(&mut self, node: i32, what: Observation) -> &mut Self {
+        let host = format!("b{node}").into();
+        let event = Stamped { id: 0, at_ns: self.now_ms * MILLISECOND, host, node: NodeId(node), cause: 0, what };
+        self.ledger.lock().observe(&event);
+        self
+    }
+
+    pub fn role(&mut self, node: i32, role: ReplicaRole, epoch: i32, end: i64) -> &mut Self {
+        let what = Observation::ReplicaRole {
+            partition: self.partition.clone(),
+            role,
+            leader_epoch: LeaderEpoch(epoch),
+            log_end_offset: Offset(end),
+            high_watermark: Offset::ZERO,
+            epoch_start: Offset(end),
+        };
+        self.emit(node, what)
+    }
+
+    /// The controller makes a node the leader and the whole ISR.
+    pub fn elect(&mut self, node: i32, epoch: i32, end: i64) -> &mut Self {
+        let what = Observation::PartitionCommitted {
+            partition: self.partition.clone(),
+            leader: NodeId(node),
+            leader_epoch: LeaderEpoch(epoch),
+            partition_epoch: PartitionEpoch(epoch),
+            isr: vec![NodeId(node)],
+            topic_id: protocol::Uuid::ZERO,
+            elr: Vec::new(),
+            last_known_elr: Vec::new(),
+            replicas: Vec::new(),
+            offset: Offset::ZERO,
+        };
+        self.emit(9, what).role(node, ReplicaRole::Leader, epoch, end)
+    }
+
+    /// Nodes append a batch of epoch 1. `producer` is its id and sequence number, which is -1 for a marker.
+    pub fn append(&mut self, nodes: &[i32], offset: i64, producer: Option<(i64, i32)>) -> &mut Self {
+        let base = Offset(offset);
+        let leader_epoch = LeaderEpoch(1);
+        let producer = producer.map(|(id, base_sequence)| ProducerBatch { id, epoch: 0, base_sequence });
+        for node in nodes {
+            let partition = self.partition.clone();
+            self.emit(*node, Observation::Appended { partition, base, last: base, leader_epoch, crc: 0, producer });
+        }
+        self
+    }
+
+    /// Node 1 raises its high watermark in epoch 1.
+    pub fn commit(&mut self, from: i64, to: i64) -> &mut Self {
+        let what = Observation::HighWatermark {
+            partition: self.partition.clone(),
+            role: ReplicaRole::Leader,
+            leader_epoch: LeaderEpoch(1),
+            from: Offset(from),
+            to: Offset(to),
+            maximal_isr: Vec::new(),
+            committed_isr: Vec::new(),
+            min_isr: 1,
+        };
+        self.emit(1, what)
+    }
+
+    pub fn kill(&mut self, node: i32) -> &mut Self {
+        self.emit(node, Observation::ProcessEnded { how: ProcessEnd::Killed, why: String::new() })
+    }
+
+    pub fn cut(&mut self, node: i32, to: i64) -> &mut Self {
+        let partition = self.partition.clone();
+        let to = Offset(to);
+        self.emit(node, Observation::Truncated { partition, from: to, to, leader_epoch: LeaderEpoch(2) })
+    }
+
+    pub fn compact(&mut self, node: i32, end: i64) -> &mut Self {
+        self.emit(node, Observation::LogCleaned { partition: self.partition.clone(), end: Offset(end) })
+    }
+
+    fn border(&self) -> Option<Election> {
+        self.ledger.lock().logs.get(&self.partition)?.borders().next().cloned()
+    }
+
+    fn lost(&self) -> Option<Vec<i64>> {
+        Some(self.border()?.lost.keys().map(|(base, _)| base.0).collect())
+    }
+}
+
+/// Node 1 has three batches, of which some are committed, and node 2 has the first.
+fn story(is_allowed: bool, committed: i64) -> Story {
+    let mut story = Story::new(TopicPartition::new("own", 0), is_allowed);
+    story.append(&[1, 2], 0, None).append(&[1], 1, None).append(&[1], 2, None).commit(0, committed);
+    story
+}
+
+const fn ms(ms: u64) -> Time {
+    Time(ms * MILLISECOND)
+}
+
+#[test]
+fn a_border_takes_the_committed_batches_that_an_allowed_leader_lacks() {
+    assert_eq!(story(true, 3).elect(2, 2, 1).lost(), Some(vec![1, 2]));
+    assert_eq!(story(true, 2).elect(2, 2, 1).lost(), Some(vec![1]));
+    assert_eq!(story(true, 1).elect(2, 2, 1).lost(), None, "it has all that is committed");
+    assert_eq!(story(false, 3).elect(2, 2, 1).lost(), None, "the topic forbids the election");
+    assert_eq!(story(true, 3).role(2, ReplicaRole::Leader, 1, 1).lost(), None, "nobody elected it");
+}
+
+#[test]
+fn what_a_former_leader_commits_later_is_lost_too() {
+    assert_eq!(story(true, 1).elect(2, 2, 1).commit(1, 2).lost(), Some(vec![1]));
+    assert_eq!(story(true, 2).elect(2, 2, 1).commit(2, 3).lost(), Some(vec![1, 2]));
+}
+
+#[test]
+fn a_border_closes_when_no_former_leader_acts_and_running_replicas_have_cut_their_logs() {
+    let times = |story: &mut Story| story.border().map(|it| (it.closed_at, it.served_until));
+    let open = Some((None, Time::NEVER));
+    let mut running = story(true, 3);
+    assert_eq!(times(running.at(10).elect(2, 2, 1)), open);
+    assert_eq!(times(running.at(20).role(1, ReplicaRole::Follower, 2, 3)), open);
+    assert_eq!(times(running.at(30).cut(1, 2)), open);
+    assert_eq!(times(running.at(40).cut(1, 1)), Some((Some(ms(40)), ms(40))));
+    assert_eq!(times(running.at(50).kill(1)), Some((Some(ms(40)), ms(40))));
+
+    let mut dead = story(true, 3);
+    assert_eq!(times(dead.kill(1).at(10).elect(2, 2, 1)), Some((Some(ms(10)), ms(10))));
+    assert_eq!(times(dead.at(20).role(1, ReplicaRole::Follower, 2, 3)), Some((Some(ms(10)), Time::NEVER)));
+    assert_eq!(times(dead.at(30).cut(1, 1)), Some((Some(ms(10)), ms(30))));
+}
+
+#[test]
+fn only_the_compaction_of_lost_batches_counts() {
+    let is_compacted = |story: &mut Story| story.border().is_some_and(|it| it.is_compacted);
+    assert!(is_compacted(story(true, 3).compact(1, 2).elect(2, 2, 1)));
+    assert!(is_compacted(story(true, 3).elect(2, 2, 1).compact(1, 2)));
+    assert!(!is_compacted(story(true, 3).compact(1, 1).elect(2, 2, 1)));
+    assert!(!is_compacted(story(true, 3).elect(2, 2, 1).compact(2, 2)), "it is the new leader's log");
+}
+
+#[test]
+fn a_client_may_ask_for_an_unclean_election() {
+    let elect = |election_type, partition| {
+        let topic = TopicPartitions { topic: orders().topic, partitions: vec![partition], ..Default::default() };
+        let request = ElectLeadersRequest { election_type, topic_partitions: Some(vec![topic]), ..Default::default() };
+        let mut ledger = Ledger::default();
+        ledger.logs.of(&orders());
+        ledger.asked_for_elections(&request);
+        ledger.logs.of(&orders()).unclean_asked
+    };
+    assert_eq!([elect(1, 0), elect(0, 0), elect(1, 1)], [1, 0, 0]);
+}
