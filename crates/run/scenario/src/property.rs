@@ -39,6 +39,9 @@ const OF_SECURITY: &[(&str, std::ops::RangeInclusive<u64>)] = &[
 ];
 pub(super) const ALLOWS_UNLISTED: &str = "allow.everyone.if.no.acl.found";
 
+/// Kafka's key for tests: `segment.bytes` without its lower bound of a megabyte.
+pub(super) const SMALL_SEGMENTS: &str = "internal.segment.bytes";
+
 /// What a property belongs to.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PropertyOf {
@@ -69,7 +72,7 @@ pub(super) fn names(of: PropertyOf) -> Vec<&'static str> {
             let of_security = OF_SECURITY.iter().map(|(name, ..)| *name).chain([ALLOWS_UNLISTED]);
             names::acted_of_node().filter(|name| !OURS.contains(name)).chain(of_worlds).chain(of_security).collect()
         }
-        PropertyOf::Topic => names::acted_of_topic().collect(),
+        PropertyOf::Topic => names::acted_of_topic().chain([SMALL_SEGMENTS]).collect(),
     }
 }
 
@@ -116,6 +119,10 @@ pub(super) fn check(of: PropertyOf, name: &str, value: &str) -> Result<(), Prope
         if is_of_security_table(name) {
             return Err(PropertyProblem::Idle(SECURITY_TABLE.to_owned()));
         }
+    }
+    if of == PropertyOf::Topic && name == SMALL_SEGMENTS {
+        let is_valid = value.trim().parse::<i32>().is_ok_and(|bytes| bytes > 0);
+        return wants(is_valid, format!("a whole number from 1 to {}", i32::MAX));
     }
     let standing = if of == PropertyOf::Node { names::of_node(name) } else { names::of_topic(name) };
     match standing {
