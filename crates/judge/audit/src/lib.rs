@@ -13,6 +13,7 @@ mod clocks;
 mod compaction;
 mod conduct;
 mod crashes;
+mod damage;
 pub mod disk;
 pub mod event;
 mod fields;

@@ -14,6 +14,7 @@ use runtime::Observation;
 use runtime::observation::{ProcessEnd, ProducerBatch, ReplicaRole};
 
 use crate::by_partition::ByPartition;
+use crate::damage::DamagedFile;
 use crate::event::Stamped;
 
 /// A batch as a replica holds it.
@@ -86,6 +87,8 @@ pub struct Replica {
     pub role: ReplicaRole,
     /// The epoch of the role.
     pub leader_epoch: LeaderEpoch,
+    /// Whether the present process has opened it.
+    is_open: bool,
     /// The worst harm since the log was last opened.
     harm: Option<Harm>,
     /// The worst harm before that, since the opening before.
@@ -112,6 +115,7 @@ impl Default for Replica {
             start: Offset::ZERO,
             known_from: Offset::ZERO,
             is_anew: false,
+            is_open: false,
             harm: None,
             opened_after: None,
             lost: None,
@@ -276,8 +280,18 @@ impl Shadow {
         self.replicas.iter_mut().filter_map(move |(partition, nodes)| Some((partition, nodes.get_mut(&node)?)))
     }
 
-    /// A fault has damaged this file or directory. One that belongs to no log, like a checkpoint, concerns all.
+    /// A fault has damaged this file. That concerns the replicas which may still read it.
     pub fn damaged(&mut self, node: NodeId, path: &str) {
+        let file = DamagedFile::at(path);
+        for (partition, replica) in self.of_node(node) {
+            if file.is_read_by(partition, replica.is_open) {
+                replica.harm = Some(Harm::Damage);
+            }
+        }
+    }
+
+    /// An fsync of this file or directory has failed. One that belongs to no log concerns all.
+    fn not_synced(&mut self, node: NodeId, path: &str) {
         let of = partition_of_file(path).or_else(|| partition_of(path));
         for (_, replica) in self.of_node(node).filter(|(partition, _)| of.as_ref().is_none_or(|of| of == *partition)) {
             replica.harm = Some(Harm::Damage);
@@ -324,15 +338,16 @@ impl Shadow {
                     replica.high_watermark = Offset::NONE;
                     replica.peak = Offset::NONE;
                     replica.is_anew = false;
+                    replica.is_open = false;
                 }
             }
-            Observation::DiskFault { fault, path, error } if !*error || fault == "fsync_error" => {
-                self.damaged(node, path)
-            }
+            Observation::DiskFault { path, error: false, .. } => self.damaged(node, path),
+            Observation::DiskFault { fault, path, .. } if fault == "fsync_error" => self.not_synced(node, path),
             Observation::LogOpened { partition, start, end, .. } => {
                 let replica = self.at(partition, node);
                 replica.found(*end);
                 replica.forget_cleaned();
+                replica.is_open = true;
                 replica.opened_after = replica.harm.take();
                 replica.start = *start;
                 replica.known_from = *start;
@@ -460,6 +475,17 @@ mod tests {
         let replica = shadow.at(&partition, node);
         replica.found(Offset(2));
         assert_eq!([0, 1].map(|offset| replica.held(Offset(offset))), [Held::Batch(mark(0)), Held::Unseen]);
+    }
+
+    #[test]
+    fn a_file_that_only_an_opening_reads_does_not_damage_an_open_log() {
+        for is_open in [false, true] {
+            let mut shadow = Shadow::default();
+            let partition = TopicPartition::new("t", 0);
+            shadow.at(&partition, NodeId(1)).is_open = is_open;
+            shadow.damaged(NodeId(1), "t-0/leader-epoch-checkpoint");
+            assert_eq!(shadow.at(&partition, NodeId(1)).is_damaged(), !is_open);
+        }
     }
 
     #[test]

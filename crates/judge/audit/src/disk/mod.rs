@@ -37,6 +37,7 @@ use runtime::observation::ProducerEnd;
 use runtime::{Fact, Observation, lock};
 
 use crate::checker::Checker;
+use crate::damage::DAMAGED;
 use crate::event::{Stamped, StampedFact};
 pub use crate::released::sound_logs;
 use crate::run_end::{HostDisk, RunEnd};
@@ -44,7 +45,6 @@ use crate::run_end::{HostDisk, RunEnd};
 #[cfg(test)]
 mod tests;
 
-const DAMAGED: &str = "a fault had damaged the log's files";
 const CLEANED: &str = "compaction had passed the gap in a topic that a program created";
 
 /// What is known about one partition's log on one node.

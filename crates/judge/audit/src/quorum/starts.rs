@@ -9,6 +9,7 @@ use runtime::Observation;
 use runtime::observation::QuorumRole;
 
 use crate::checker::Checker;
+use crate::damage::DAMAGED;
 use crate::event::Stamped;
 use crate::quorum::disk;
 use crate::run_end::{HostDisk, RunEnd, is_metadata_dir};
@@ -99,7 +100,7 @@ impl Checker for SnapshotAtStart {
             self.tally.judged += 1;
             if disk::snapshots(disk).all(|(end, _)| end < first) {
                 let mut dirs = disk.damage.iter().filter_map(|damage| Some(damage.path.rsplit_once('/')?.0));
-                let excuse = dirs.any(is_metadata_dir).then_some("a fault had damaged the metadata log's files");
+                let excuse = dirs.any(is_metadata_dir).then_some(DAMAGED);
                 self.tally.breach_unless(excuse, || {
                     Violation::new("no snapshot stands for what a metadata log has not at the end")
                         .with("log", format!("that of {} begins at {}", disk.host, first.0))

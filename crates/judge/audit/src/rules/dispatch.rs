@@ -21,6 +21,7 @@ use crate::rules::groups::offsets as group_offsets;
 use crate::rules::groups::state::{Group, Groups};
 use crate::rules::judge::{Judge, Overdue, Promise, Tallies};
 use crate::rules::model::cluster::Cluster;
+use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 
 use crate::rules::model::log::{self, Written};
 use crate::rules::partitions::isr::{self, Leaders};
@@ -97,7 +98,7 @@ impl Dispatcher {
             return self.pass_over(fact);
         }
         match &fact.what {
-            Fact::MessageWritten(message) if message.frame.is_answer => drop(self.answered(fact, message)),
+            Fact::MessageWritten(message) if message.frame.is_answer => self.answered(fact, message),
             Fact::MessageRead(message) if message.frame.is_answer => self.connections.read(message, fact.at()),
             Fact::MessageRead(request) => {
                 self.cluster.nodes.entry(fact.node).and_modify(|node| node.waiting.read(request));
@@ -106,7 +107,7 @@ impl Dispatcher {
                 let judge = judge((&self.cluster, &self.tallies), fact.node, fact.at(), fact);
                 if let Some((judge, free_at)) = judge.zip(self.connections.free_since(request)) {
                     let judge = judge.answering(request).restarted(self.access.unmuted(&judge, request));
-                    unanswered::judge(&judge, request, free_at);
+                    judge.count(unanswered::judge(&judge, request, free_at));
                 }
             }
             Fact::BatchWritten { partition, base, leader_epoch, batch } => {
@@ -115,8 +116,8 @@ impl Dispatcher {
             _ => self.cluster.observe_fact(fact),
         }
         if let Some(judge) = judge((&self.cluster, &self.tallies), fact.node, fact.at(), fact) {
-            self.rules.observe_fact(&judge, &fact.what);
-            self.access.judge_fact(&judge, &fact.what);
+            judge.count(self.rules.observe_fact(&judge, &fact.what));
+            judge.count(self.access.judge_fact(&judge, &fact.what));
         }
         self.access.observe_fact(fact, &self.cluster);
     }
@@ -133,17 +134,27 @@ impl Dispatcher {
         }
     }
 
-    fn answered(&mut self, fact: &StampedFact, response: &Arc<WireMessage>) -> Option<()> {
+    fn answered(&mut self, fact: &StampedFact, response: &Arc<WireMessage>) {
         let free_at = self.connections.written(response);
-        let request = response.request.as_ref()?;
-        self.cluster.nodes.get_mut(&fact.node)?.waiting.answered(request);
-        let judge = judge((&self.cluster, &self.tallies), fact.node, fact.at(), fact)?.answering(request);
+        if let (Some(node), Some(request)) = (self.cluster.nodes.get_mut(&fact.node), &response.request) {
+            node.waiting.answered(request);
+        }
+        let Some(judge) = judge((&self.cluster, &self.tallies), fact.node, fact.at(), fact) else {
+            if self.cluster.hosts_of_nodes.contains(&fact.host) {
+                self.tallies.get_mut()[Promise::Valid as usize].excuse(1, Unknown::Superseded);
+            }
+            return;
+        };
+        let Some(request) = &response.request else { return judge.unjudged(Promise::Valid, Unknown::Message) };
         // A twin may have read the request before it became the node.
-        let read_at = request.read_at().filter(|read_at| *read_at >= judge.node.started_at)?;
+        let Some(read_at) = request.read_at().filter(|read_at| *read_at >= judge.node.started_at) else {
+            return judge.unjudged(Promise::Valid, Unknown::Superseded);
+        };
+        let judge = judge.answering(request);
         let judge = judge.restarted(self.access.unmuted(&judge, request));
         let exchange = Exchange { judge, request, response, read_at, free_at: free_at.max(read_at) };
-        self.access.answered(&exchange);
-        self.rules.answered(&exchange)
+        judge.count(self.access.answered(&exchange));
+        judge.count(self.rules.answered(&exchange));
     }
 
     fn submitted(
@@ -152,26 +163,35 @@ impl Dispatcher {
         partition: &TopicPartition,
         (epoch, base): (LeaderEpoch, Offset),
         batch: &Batch,
-    ) -> Option<()> {
+    ) {
         let header = &batch.header;
         let next = base.plus(i64::from(header.last_offset_delta) + 1);
         let stamp = self.cluster.logs.of(partition).lineage.submit(epoch, base, next, fact.at());
-        let log = self.cluster.logs.get(partition)?;
-        let view = log.lineage.view(epoch)?;
-        let is_sound = self.cluster.replica(fact.node, partition).is_some_and(|replica| !replica.is_damaged);
-        let judge = match judge((&self.cluster, &self.tallies), fact.node, fact.at(), fact) {
-            Some(judge) if is_sound => Some(judge.on(partition)),
-            _ => None,
+        let log = self.cluster.logs.get(partition).expect("it was just made");
+        let judge = judge((&self.cluster, &self.tallies), fact.node, fact.at(), fact).map(|judge| judge.on(partition));
+        if judge.is_none() {
+            self.tallies.borrow_mut()[Promise::Fence as usize].excuse(1, Unknown::Superseded);
+        }
+        let Some(view) = log.lineage.view(epoch) else {
+            if let Some(judge) = judge {
+                judge.unjudged(Promise::Fence, Unknown::Log);
+            }
+            return;
         };
         let written = Written::of(batch);
         if let Some((judge, written)) = judge.zip(written) {
-            produce::submitted(&judge, partition, (log, view), header, written);
+            judge.count(produce::submitted(&judge, partition, (log, view), header, written));
             if written.is_open() {
-                self.rules.markers.submitted(&judge, partition, (log, view), (header.producer_id, written.epoch));
+                let producer = (header.producer_id, written.epoch);
+                judge.count(self.rules.markers.submitted(&judge, partition, (log, view), producer));
             }
         }
         if partition.topic == OFFSETS_TOPIC || partition.topic == TRANSACTIONS_TOPIC {
-            let records = log::records(batch)?;
+            let records = log::records(batch);
+            if let (Some(judge), None) = (judge, &records) {
+                judge.unjudged(Promise::Step, Unknown::Message);
+            }
+            let records = records.unwrap_or_default();
             let has_kind = |kind: u8| records.iter().any(|record| record.key.starts_with(&[0, kind]));
             let has_group_epoch = has_kind(3);
             let converts = has_group_epoch && has_kind(2);
@@ -179,15 +199,19 @@ impl Dispatcher {
                 let stamp = stamp.plus(record.offset);
                 let write = Write { judge, host: &fact.host, home: partition, view, stamp, record, has_group_epoch };
                 let Rules { groups, classic, transactions, markers, .. } = &mut self.rules;
-                if partition.topic == OFFSETS_TOPIC {
-                    groups.write(&write, converts, classic);
+                let ruling = if partition.topic == OFFSETS_TOPIC {
+                    groups.write(&write, converts, classic)
                 } else {
-                    transactions.write(&write, markers);
+                    transactions.write(&write, markers)
+                };
+                if let Some(judge) = judge {
+                    judge.count(ruling);
                 }
             }
         }
-        self.cluster.logs.get_mut(partition)?.add(stamp, header.producer_id, written?);
-        Some(())
+        if let Some(written) = written {
+            self.cluster.logs.of(partition).add(stamp, header.producer_id, written);
+        }
     }
 }
 
@@ -200,36 +224,36 @@ impl Rules {
             Observation::ProcessEnded { .. } => self.sessions.process_ended(event.node),
             Observation::ReplicaRole { partition, high_watermark: to, .. }
             | Observation::HighWatermark { partition, role: ReplicaRole::Follower, to, .. } => {
-                checkpoints::adopted(judge, partition, *to);
+                judge.count(checkpoints::adopted(judge, partition, *to));
             }
             Observation::OutOfOrder { partition, batch, next } => {
-                produce::out_of_order(judge, partition, *batch, *next);
+                judge.count(produce::out_of_order(judge, partition, *batch, *next));
             }
             Observation::BrokerCommitted { broker, epoch, fenced: true, offset } => {
-                self.brokers.fenced(judge, &self.controller, (*broker, epoch.0), *offset);
+                judge.count(self.brokers.fenced(judge, &self.controller, (*broker, epoch.0), *offset));
             }
             Observation::GroupState { partition, group: name, state, generation, members } => {
                 let group = self.groups.0.entry(name.clone()).or_insert_with(|| Group::new(partition.clone()));
                 let entered = Entered { state, generation: *generation, size: *members };
-                self.classic.entered(judge, name, group, entered);
+                judge.count(self.classic.entered(judge, name, group, entered));
             }
             _ => {}
         }
     }
 
     fn tick(&mut self, judge: &Judge<'_>) {
-        self.leaders.tick(judge);
-        self.contacts.tick(judge);
-        self.brokers.tick(judge, &self.controller);
+        judge.count(self.leaders.tick(judge));
+        judge.count(self.contacts.tick(judge));
+        judge.count(self.brokers.tick(judge, &self.controller));
         self.transactions.tick(judge);
         for (name, group) in &self.groups.0 {
             let judge = judge.on(&group.home).about("group", name);
-            group.judge_consumers(&judge);
-            self.classic.tick(&judge, name, group);
+            judge.count(group.judge_consumers(&judge));
+            judge.count(self.classic.tick(&judge, name, group));
         }
     }
 
-    fn observe_fact(&mut self, judge: &Judge<'_>, fact: &Fact) -> Option<()> {
+    fn observe_fact(&mut self, judge: &Judge<'_>, fact: &Fact) -> Ruling {
         match fact {
             Fact::MessageWritten(message) if !message.frame.is_answer => self.request_written(judge, message),
             Fact::MessageRead(message) if !message.frame.is_answer => self.request_read(judge, message),
@@ -237,70 +261,76 @@ impl Rules {
             Fact::IsrProposed { partition, isr } => self.leaders.proposed(judge, partition, isr),
             Fact::Coordinator { partition, step: CoordinatorStep::Refused(_), .. } => {
                 self.classic.refused(judge, &self.groups, partition);
-                Some(())
+                Ok(())
             }
             Fact::CleanerGaveUp { partition, after, error } => cleaner::gave_up(judge, partition, *after, error),
             Fact::CheckpointWritten { file, offsets } => {
                 checkpoints::written(judge, file, offsets);
-                Some(())
+                Ok(())
             }
-            _ => None,
+            _ => Err(Skip::NoItem),
         }
     }
 
-    fn request_written(&self, judge: &Judge<'_>, request: &WireMessage) -> Option<()> {
+    fn request_written(&self, judge: &Judge<'_>, request: &WireMessage) -> Ruling {
         match request.frame.api {
-            ApiKey::Fetch if !raft::is_of_quorum(request.decode()?) => isr::fetch_written(judge, request.decode()?),
+            ApiKey::Fetch if !raft::is_of_quorum(request.decode().or_undecoded()?) => {
+                isr::fetch_written(judge, request.decode().or_undecoded()?)
+            }
             ApiKey::Fetch | ApiKey::Vote | ApiKey::BeginQuorumEpoch => raft::written(judge, request)?,
-            ApiKey::WriteTxnMarkers => markers::written(judge, &self.transactions, request.decode()?),
+            ApiKey::WriteTxnMarkers => markers::written(judge, &self.transactions, request.decode().or_undecoded()?),
             _ => {}
         }
-        Some(())
+        Ok(())
     }
 
-    fn request_read(&mut self, judge: &Judge<'_>, request: &WireMessage) -> Option<()> {
+    fn request_read(&mut self, judge: &Judge<'_>, request: &WireMessage) -> Ruling {
         match request.frame.api {
             ApiKey::Fetch => {
-                let fetch: &FetchRequest = request.decode()?;
+                let fetch: &FetchRequest = request.decode().or_undecoded()?;
                 let replica = Reader::of(fetch, request.version).replica;
                 if raft::is_of_quorum(fetch) {
                     self.contacts.fetched(judge.node.id, replica, judge.now);
                 } else {
                     self.sessions.read(judge.node.id, fetch);
-                    self.leaders.fetch_read(judge, Some(replica).filter(|replica| !replica.is_none())?, fetch);
+                    if !replica.is_none() {
+                        self.leaders.fetch_read(judge, replica, fetch);
+                    }
                 }
             }
             ApiKey::FetchSnapshot => {
-                let replica = NodeId(request.decode::<FetchSnapshotRequest>()?.replica_id);
+                let replica = NodeId(request.decode::<FetchSnapshotRequest>().or_undecoded()?.replica_id);
                 self.contacts.fetched(judge.node.id, replica, judge.now);
             }
-            ApiKey::BrokerHeartbeat => self.brokers.read(judge, request.decode()?)?,
-            ApiKey::ConsumerGroupHeartbeat => drop(self.groups.heard(judge, request.decode()?)),
+            ApiKey::BrokerHeartbeat => self.brokers.read(judge, request.decode().or_undecoded()?)?,
+            ApiKey::ConsumerGroupHeartbeat => drop(self.groups.heard(judge, request.decode().or_undecoded()?)),
             api if is_of_classic_member(api) => self.classic.heard(judge, &self.groups, request)?,
             _ => {}
         }
-        Some(())
+        Ok(())
     }
 
-    fn response_read(&mut self, judge: &Judge<'_>, response: &WireMessage) -> Option<()> {
+    fn response_read(&mut self, judge: &Judge<'_>, response: &WireMessage) -> Ruling {
         match response.frame.api {
-            ApiKey::AlterPartition => {
-                self.leaders.altered(judge, response.request.as_ref()?.decode()?, response.decode()?)
-            }
-            ApiKey::WriteTxnMarkers => self.markers.marked(judge, response.decode()?),
+            ApiKey::AlterPartition => self.leaders.altered(
+                judge,
+                response.request.as_ref().or_undecoded()?.decode().or_undecoded()?,
+                response.decode().or_undecoded()?,
+            ),
+            ApiKey::WriteTxnMarkers => self.markers.marked(judge, response.decode().or_undecoded()?),
             ApiKey::AddPartitionsToTxn => self.markers.verified(judge, response)?,
             _ => {}
         }
-        Some(())
+        Ok(())
     }
 
-    fn answered(&mut self, x: &Exchange<'_>) -> Option<()> {
+    fn answered(&mut self, x: &Exchange<'_>) -> Ruling {
         let api = x.request.frame.api;
         if is_of_classic_member(api) {
-            self.classic.heard(x, &self.groups, x.request);
+            x.count(self.classic.heard(x, &self.groups, x.request));
         }
         match api {
-            ApiKey::Fetch if !raft::is_of_quorum(x.request.decode()?) => self.fetched(x),
+            ApiKey::Fetch if !raft::is_of_quorum(x.request.decode().or_undecoded()?) => self.fetched(x),
             ApiKey::Produce => produce::judge(x, &mut self.roles),
             ApiKey::ListOffsets => offsets::list_offsets(x, &mut self.roles),
             ApiKey::OffsetForLeaderEpoch => offsets::offset_for_leader_epoch(x, &mut self.roles),
@@ -328,11 +358,11 @@ impl Rules {
             ApiKey::AddOffsetsToTxn => self.transactions.add_offsets(x),
             ApiKey::EndTxn => self.transactions.end(x),
             ApiKey::WriteTxnMarkers => markers::answered(x, &mut self.roles),
-            _ => None,
+            _ => Err(Skip::NoItem),
         }
     }
 
-    fn fetched(&mut self, x: &Exchange<'_>) -> Option<()> {
+    fn fetched(&mut self, x: &Exchange<'_>) -> Ruling {
         let (request, response) = x.decode::<FetchRequest>()?;
         let fetched = self.sessions.answered(x, request, response)?;
         fetch::judge(x, &mut self.roles, request, &fetched);
@@ -341,7 +371,7 @@ impl Rules {
             isr::judge_broker_epoch(x, request, &fetched);
             self.leaders.fetch_answered(x, replica, request.replica_state.replica_epoch, &fetched);
         }
-        Some(())
+        Ok(())
     }
 }
 

@@ -13,6 +13,7 @@ use crate::rules::model::log::Log;
 use crate::rules::model::replica::{Replica, Role};
 use crate::rules::model::versions::{States, Versions};
 use crate::rules::parts::{Key, Partitioned};
+use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::words::Or;
 
 /// What a request and its response say of one partition.
@@ -60,8 +61,8 @@ const OF_COORDINATORS: &[ErrorCode] =
     &[ErrorCode::NotCoordinator, ErrorCode::CoordinatorNotAvailable, ErrorCode::CoordinatorLoadInProgress];
 
 impl<'a> Exchange<'a> {
-    pub fn decode<R: Request>(&self) -> Option<(&'a R, &'a R::Response)> {
-        Some((self.request.decode()?, self.response.decode()?))
+    pub fn decode<R: Request>(&self) -> Ruling<(&'a R, &'a R::Response)> {
+        Ok((self.request.decode().or_undecoded()?, self.response.decode().or_undecoded()?))
     }
 
     pub const fn on(self, partition: &'a TopicPartition) -> Self {
@@ -128,19 +129,19 @@ impl<'a> Exchange<'a> {
     }
 
     /// The log of a replica in the last epoch that it led within the window.
-    pub fn led(&self, replica: &'a Replica) -> Option<Led<'a>> {
-        let role = replica.role.during(self.read_at).find(|role| role.leads())?;
-        let is_sound = !replica.is_damaged && role.topic == replica.partition.topic;
-        if !is_sound {
-            return None;
+    pub fn led(&self, replica: &'a Replica) -> Ruling<Led<'a>> {
+        let role = replica.role.during(self.read_at).find(|role| role.leads()).or_no_item()?;
+        if role.topic != replica.partition.topic {
+            return Err(Skip::Unjudged(Promise::State, Unknown::Change));
         }
-        let log = self.cluster.logs.get(&replica.partition)?;
+        let log = self.cluster.logs.get(&replica.partition).or_unjudged(Promise::State, Unknown::Log)?;
+        let view = log.lineage.view(role.epoch).or_unjudged(Promise::State, Unknown::Log)?;
         let from = replica.high_watermark.at(self.read_at).copied().unwrap_or(Offset::ZERO);
-        Some(Led { replica, log, view: log.lineage.view(role.epoch)?, from: from.min(*replica.high_watermark.now()) })
+        Ok(Led { replica, log, view, from: from.min(*replica.high_watermark.now()) })
     }
 
     /// Judges that only the leader of a coordinator's partition accepts a request, and returns its log.
-    pub fn coordinator(&self, home: &TopicPartition, is_accepted: bool) -> Option<Led<'a>> {
+    pub fn coordinator(&self, home: &TopicPartition, is_accepted: bool) -> Ruling<Led<'a>> {
         let replica = self.node.replicas.get(home);
         if is_accepted {
             self.require(
@@ -150,7 +151,7 @@ impl<'a> Exchange<'a> {
                 format_args!("it does not lead {home}"),
             );
         }
-        self.led(replica?)
+        self.led(replica.or_no_item()?)
     }
 }
 
@@ -165,7 +166,8 @@ pub struct Led<'a> {
 }
 
 impl Led<'_> {
-    pub fn states<'v, T>(&self, versions: &'v Versions<T>) -> Option<States<'v, T>> {
-        versions.since(self.view, self.from)
+    /// The states of a key in the window, for a rule of this promise.
+    pub fn states<'v, T>(&self, promise: Promise, versions: &'v Versions<T>) -> Ruling<States<'v, T>> {
+        versions.since(self.view, self.from).or_unjudged(promise, Unknown::Log)
     }
 }

@@ -5,7 +5,7 @@ use std::fmt::Arguments;
 use std::sync::Arc;
 use std::time::Duration;
 
-use check::{Event, StoryLine, Tally, Violation};
+use check::{Event, Reason, StoryLine, Tally, Violation};
 use history::Seconds;
 use protocol::TopicPartition;
 use protocol::run_time::Time;
@@ -87,8 +87,8 @@ impl<'a> Judge<'a> {
         self.stopwatch().timers.shown(at)
     }
 
-    /// Counts something that is not judged, because of an observed event.
-    pub fn excuse(&self, promise: Promise, why: &'static str) {
+    /// Counts an item that is not judged.
+    pub fn excuse(&self, promise: Promise, why: Reason) {
         self.tallies.borrow_mut()[promise as usize].excuse(1, why);
     }
 
@@ -104,7 +104,7 @@ impl<'a> Judge<'a> {
         &self,
         promise: Promise,
         holds: bool,
-        excuse: Option<&'static str>,
+        excuse: Option<Reason>,
         claim: &str,
         detail: Arguments<'_>,
     ) {
@@ -127,7 +127,7 @@ impl<'a> Judge<'a> {
         &self,
         since: Time,
         bound: Duration,
-        excuse: Option<&'static str>,
+        excuse: Option<Reason>,
         claim: &str,
         detail: Arguments<'_>,
     ) {
@@ -185,8 +185,6 @@ impl<'a> Judge<'a> {
         tally.breach(|| violation);
     }
 }
-
-pub const DELETED: &str = "the topic was deleted";
 
 fn described(message: &WireMessage, way: &str, peer: &str) -> String {
     let kind = if message.frame.is_answer { "response" } else { "request" };

@@ -6,9 +6,8 @@
 //! | `partitions`, `quorum`, `groups`, `transactions`, `access`, `unanswered` | the rules |
 //! | `exchange`, `write`, `parts`, `connections` | a request with its response; a record of a coordinator |
 //! | `judge` | the counts, and the description of a breach |
+//! | `ruling`, `reasons` | why an item is not judged, and why one is excused |
 //! | `model` | what is known of nodes and logs |
-//!
-//! A function of a rule that returns `Option<()>` ends with `None` where there is nothing to judge.
 
 mod access;
 mod connections;
@@ -20,6 +19,8 @@ mod model;
 mod partitions;
 mod parts;
 mod quorum;
+mod reasons;
+mod ruling;
 mod transactions;
 mod unanswered;
 mod write;
@@ -37,7 +38,7 @@ use runtime::lock;
 
 use crate::checker::{Checker, Hindered};
 use crate::event::{Stamped, StampedFact};
-use crate::run_end::RunEnd;
+use crate::run_end::{HostDisk, RunEnd};
 pub use access::Policy;
 use dispatch::Dispatcher;
 use judge::Promise;
@@ -108,6 +109,18 @@ impl Checker for RuleChecker {
     fn observe(&mut self, event: &Stamped) {
         if self.feeds() {
             lock(&self.dispatcher).observe(event);
+        }
+    }
+
+    fn observe_superseded(&mut self, event: &Stamped) {
+        if self.feeds() {
+            lock(&self.dispatcher).cluster.observe_superseded(event);
+        }
+    }
+
+    fn before_start(&mut self, disk: &HostDisk) {
+        if self.feeds() {
+            lock(&self.dispatcher).cluster.before_start(disk);
         }
     }
 

@@ -11,27 +11,33 @@ use runtime::WireMessage;
 use crate::event::MessageTimes;
 use crate::rules::judge::Judge;
 use crate::rules::model::limits::millis;
+use crate::rules::ruling::{OrSkip, Ruling, Skip};
 
 /// The connection of a request ends. `free_at` is when the client had read all earlier responses.
-pub fn judge(judge: &Judge<'_>, request: &WireMessage, free_at: Time) -> Option<()> {
-    let read_at = request.read_at().filter(|read_at| *read_at >= judge.node.started_at)?;
+pub fn judge(judge: &Judge<'_>, request: &WireMessage, free_at: Time) -> Ruling {
+    // A process that has ended owes no response.
+    let read_at = request.read_at().filter(|read_at| *read_at >= judge.node.started_at).or_no_item()?;
     let bound = match request.frame.api {
-        ApiKey::Fetch => millis(request.decode::<FetchRequest>()?.max_wait_ms),
+        ApiKey::Fetch => millis(request.decode::<FetchRequest>().or_undecoded()?.max_wait_ms),
         // As in Kafka, the timeout does not limit the wait for the coordinator of a transaction.
         ApiKey::Produce => {
-            millis(request.decode::<ProduceRequest>().filter(|it| it.transactional_id.is_none())?.timeout_ms)
+            let produce: &ProduceRequest = request.decode().or_undecoded()?;
+            if produce.transactional_id.is_some() {
+                return Err(Skip::NoItem);
+            }
+            millis(produce.timeout_ms)
         }
-        ApiKey::DeleteRecords => millis(request.decode::<DeleteRecordsRequest>()?.timeout_ms),
+        ApiKey::DeleteRecords => millis(request.decode::<DeleteRecordsRequest>().or_undecoded()?.timeout_ms),
         // These wait for no other node.
         ApiKey::ListOffsets
         | ApiKey::OffsetForLeaderEpoch
         | ApiKey::Vote
         | ApiKey::BeginQuorumEpoch
         | ApiKey::FetchSnapshot => Duration::from_millis(500),
-        _ => return None,
+        _ => return Err(Skip::NoItem),
     };
     let detail = format_args!("it may wait for {}", Seconds(nanos(bound)));
     let claim = "a request got no response in its time";
     judge.within(free_at.max(read_at), bound, claim, detail);
-    Some(())
+    Ok(())
 }

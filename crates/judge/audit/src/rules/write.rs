@@ -8,6 +8,7 @@ use protocol::{Message, Str, TopicPartition, versioned};
 use crate::groups::log::LogRecord;
 use crate::rules::judge::Judge;
 use crate::rules::model::lineage::{Stamp, View};
+use crate::rules::ruling::{OrSkip, Ruling, Skip};
 
 /// The key of a coordinator's record.
 pub struct RecordKey {
@@ -20,7 +21,7 @@ pub struct RecordKey {
 /// A record that a leader writes to a coordinator's partition.
 #[derive(Clone, Copy)]
 pub struct Write<'a> {
-    /// `None` if the process is a twin that is not the node, or if its log is damaged.
+    /// `None` if the process is a twin that is not the node.
     pub judge: Option<Judge<'a>>,
     pub host: &'a Arc<str>,
     pub home: &'a TopicPartition,
@@ -33,14 +34,14 @@ pub struct Write<'a> {
 
 impl Write<'_> {
     /// The kind of the record, the name of its group or transactional id, and the rest of its key.
-    pub fn key(&self) -> Option<RecordKey> {
+    pub fn key(&self) -> Ruling<RecordKey> {
         if self.record.is_control {
-            return None;
+            return Err(Skip::NoItem);
         }
         let mut key = self.record.key.clone();
-        let kind = key.try_get_i16().ok()?;
-        let name = text(&mut key)?;
-        Some(RecordKey { kind, name, rest: key })
+        let kind = key.try_get_i16().ok().or_undecoded()?;
+        let name = text(&mut key).or_undecoded()?;
+        Ok(RecordKey { kind, name, rest: key })
     }
 
     /// `None` for a tombstone.

@@ -17,6 +17,7 @@ use protocol::run_time::Time;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{Bytes, Offset, TopicPartition};
 
+use crate::damage::DAMAGED;
 use crate::disk::reader::{DiskBatch, ReplicaLog};
 use crate::groups::log::{LogRecord, batch_records};
 use crate::groups::table::value;
@@ -42,7 +43,7 @@ pub fn judge(run: &RunEnd, witness: &Witness, facts: &Facts<'_>, tallies: &mut T
     };
     for disk in &run.disks {
         let logs = witness.disks.get(disk, &run.setup);
-        tallies.of(Check::Stable).excuse(logs.damaged.iter().filter(is_judged).count(), "a fault had damaged the log");
+        tallies.of(Check::Stable).excuse(logs.damaged.iter().filter(is_judged).count(), DAMAGED);
         for log in logs.sound.iter().filter(is_judged) {
             let replica = Replica { facts, witness, disk, log, is_down: run.spoilt.contains(&disk.node) };
             if log.partition.topic == TRANSACTIONS_TOPIC {

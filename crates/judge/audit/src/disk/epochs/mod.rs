@@ -24,6 +24,7 @@ use runtime::observation::ReplicaRole;
 use runtime::{Observation, lock};
 
 use crate::checker::Checker;
+use crate::damage::DAMAGED;
 use crate::disk::reader::{DiskBatch, ReplicaLog, checkpointed};
 use crate::event::Stamped;
 use crate::known;
@@ -300,7 +301,7 @@ impl Epochs {
     fn files(&mut self, disk: &HostDisk, logs: &[ReplicaLog], whole: bool) {
         // A fault may have changed the recovery points, which say which part of a log is not read again.
         if disk.damage.iter().any(|damage| damage.path.starts_with(POINTS)) {
-            return self.tally.excuse(logs.len(), "a fault had damaged the recovery points");
+            return self.tally.excuse(logs.len(), DAMAGED);
         }
         let points = checkpointed(&disk.files, POINTS);
         for log in logs {

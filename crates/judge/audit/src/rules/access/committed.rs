@@ -109,16 +109,19 @@ impl Committed {
     pub fn apply(&mut self, last: Offset, records: &[Bytes]) -> Version {
         if last.0 >= self.next {
             self.next = last.0 + 1;
-            let records = records.iter().filter_map(|value| Record::decode_framed(value.clone()).ok());
-            if records.filter_map(|(record, _)| self.change(record)).count() > 0 {
+            let mut has_changed = false;
+            for (record, _) in records.iter().filter_map(|value| Record::decode_framed(value.clone()).ok()) {
+                has_changed |= self.change(record);
+            }
+            if has_changed {
                 self.changes.push(last);
             }
         }
         self.changes.partition_point(|change| *change <= last)
     }
 
-    /// `None` for a record of something else.
-    fn change(&mut self, record: Record) -> Option<()> {
+    /// Returns whether the record is about these things.
+    fn change(&mut self, record: Record) -> bool {
         let version = self.newest() + 1;
         match record {
             Record::AccessControlEntry(acl) => {
@@ -126,7 +129,8 @@ impl Committed {
                 self.acls.insert(acl.id, acl);
             }
             Record::RemoveAccessControlEntry(it) => {
-                self.next_acls(self.acls.get(&it.id)?.resource_name.clone()).retain(|id| *id != it.id);
+                let Some(acl) = self.acls.get(&it.id) else { return false };
+                self.next_acls(acl.resource_name.clone()).retain(|id| *id != it.id);
             }
             Record::ClientQuota(it) => {
                 let part = |kind| it.entity.iter().find(|it| it.entity_type == kind).map(|it| it.entity_name.clone());
@@ -141,10 +145,13 @@ impl Committed {
                 self.salts.entry((it.name, it.mechanism)).or_default().insert(version, None);
             }
             Record::Topic(it) => drop(self.topics.insert(it.topic_id, (it.name, version..Version::MAX))),
-            Record::RemoveTopic(it) => self.topics.get_mut(&it.topic_id)?.1.end = version,
-            _ => return None,
+            Record::RemoveTopic(it) => {
+                let Some((_, versions)) = self.topics.get_mut(&it.topic_id) else { return false };
+                versions.end = version;
+            }
+            _ => return false,
         }
-        Some(())
+        true
     }
 
     /// The ACLs of a name in the version that is being made.

@@ -17,6 +17,7 @@ use crate::rules::access::client::Client;
 use crate::rules::access::needs;
 use crate::rules::exchange::Exchange;
 use crate::rules::judge::{Promise, SLACK};
+use crate::rules::ruling::{OrSkip, Ruling};
 use crate::words::Listed;
 
 /// SASL on one connection, as its messages show it.
@@ -77,13 +78,13 @@ impl Login {
     }
 
     /// Judges a response before it is taken.
-    pub fn judge(&self, x: &Exchange<'_>, client: &Client<'_>) -> Option<()> {
+    pub fn judge(&self, x: &Exchange<'_>, client: &Client<'_>) -> Ruling {
         match (x.request.frame.api, &self.session) {
             (ApiKey::SaslAuthenticate, _) => self.judge_challenge(x, client)?,
             (ApiKey::ApiVersions | ApiKey::SaslHandshake, _) => {}
             _ if self.is_under_way() => {
                 let mut codes = BTreeSet::new();
-                needs::parts(x, &mut |_, code| _ = codes.insert(code));
+                x.count(needs::parts(x, &mut |_, code| _ = codes.insert(code)));
                 x.require(
                     Promise::Login,
                     codes == [ErrorCode::IllegalSaslState.code()].into(),
@@ -106,13 +107,13 @@ impl Login {
                 format_args!("its last login was at {}, for {}", Seconds(since.0), Seconds(nanos(client.limits.login))),
             ),
         }
-        Some(())
+        Ok(())
     }
 
-    fn judge_challenge(&self, x: &Exchange<'_>, client: &Client<'_>) -> Option<()> {
-        let mechanism = self.mechanism.filter(|it| *it > 0 && self.challenged.is_none())?;
+    fn judge_challenge(&self, x: &Exchange<'_>, client: &Client<'_>) -> Ruling {
+        let mechanism = self.mechanism.filter(|it| *it > 0 && self.challenged.is_none()).or_no_item()?;
         let (request, response) = x.decode::<SaslAuthenticateRequest>()?;
-        let user = scram_user(request.auth_bytes.strip_prefix(b"n,,")?)?;
+        let user = request.auth_bytes.strip_prefix(b"n,,").and_then(scram_user).or_no_item()?;
         let salt = field(&response.auth_bytes, "s=").and_then(|salt| STANDARD.decode(salt).ok());
         let mut known = client.versions.clone().map(|version| client.committed.salt(version, &user, mechanism));
         x.about("user", &user).require(
@@ -121,6 +122,6 @@ impl Login {
             "a node has another credential of a user than its metadata",
             format_args!("{}", if salt.is_some() { "its challenge has another salt" } else { "it refused the user" }),
         );
-        Some(())
+        Ok(())
     }
 }

@@ -28,6 +28,7 @@ use crate::rules::model::cluster::Cluster;
 use crate::rules::model::track::Track;
 use crate::rules::partitions::produce::header;
 use crate::rules::parts::Partitioned;
+use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::stopwatch::Restart;
 use client::Client;
 use committed::{Committed, Operation, Resource, Version};
@@ -104,7 +105,7 @@ impl Access {
     }
 
     /// Takes a fact of any process, after it was judged.
-    pub fn observe_fact(&mut self, fact: &StampedFact, cluster: &Cluster) -> Option<()> {
+    pub fn observe_fact(&mut self, fact: &StampedFact, cluster: &Cluster) {
         let timers = || &cluster.stopwatches.of(&fact.host).timers;
         match &fact.what {
             Fact::MetadataApplied { last, .. } if last.is_none() => {
@@ -121,49 +122,55 @@ impl Access {
                 self.newest.set(fact.at(), self.committed.newest());
             }
             Fact::Muted { principal, wait, .. } => {
-                let hindered = self.users.entry(principal.strip_prefix("User:")?.into()).or_default();
-                hindered.muted(*wait);
+                if let Some(user) = principal.strip_prefix("User:") {
+                    self.users.entry(user.into()).or_default().muted(*wait);
+                }
             }
             Fact::ProduceTaken { principal, client_id, bytes } => {
-                let user = principal.strip_prefix("User:")?.into();
-                self.usage.get_mut(&fact.host)?.produce_taken(&user, client_id, *bytes, timers().shown(fact.at()));
+                if let (Some(user), Some(usage)) = (principal.strip_prefix("User:"), self.usage.get_mut(&fact.host)) {
+                    usage.produce_taken(&user.into(), client_id, *bytes, timers().shown(fact.at()));
+                }
             }
             Fact::MessageRead(response) if response.frame.is_answer => {
-                let registration = Some(response).filter(|it| it.frame.api == ApiKey::BrokerRegistration)?;
-                let accepted = registration.decode::<BrokerRegistrationResponse>().filter(|it| it.error_code == 0)?;
-                self.processes.get_mut(&fact.host)?.registered.get_or_insert(Offset(accepted.broker_epoch));
+                if response.frame.api == ApiKey::BrokerRegistration
+                    && let Some(accepted) =
+                        response.decode::<BrokerRegistrationResponse>().filter(|it| it.error_code == 0)
+                    && let Some(process) = self.processes.get_mut(&fact.host)
+                {
+                    process.registered.get_or_insert(Offset(accepted.broker_epoch));
+                }
             }
             Fact::MessageRead(request) if self.committed.has_had_quotas() => {
                 let user = self.user(request);
                 known::of(&mut self.usage, &fact.host).take(&user, request, timers().shown(fact.at()));
             }
-            Fact::MessageWritten(response) => self.responded(&fact.host, cluster, response)?,
+            Fact::MessageWritten(response) => self.responded(&fact.host, cluster, response),
             _ => {}
         }
-        Some(())
     }
 
-    fn responded(&mut self, host: &Arc<str>, cluster: &Cluster, response: &WireMessage) -> Option<()> {
-        let request = response.request.as_ref()?;
+    fn responded(&mut self, host: &Arc<str>, cluster: &Cluster, response: &WireMessage) {
+        let Some(request) = &response.request else { return };
         let connection = request.route.connection;
         match request.frame.api {
             ApiKey::SaslHandshake | ApiKey::SaslAuthenticate => {
-                let refused = self.logins.entry(connection).or_default().written(request, response)?;
-                self.users.entry(refused).or_default().failed_logins += 1;
+                if let Some(refused) = self.logins.entry(connection).or_default().written(request, response) {
+                    self.users.entry(refused).or_default().failed_logins += 1;
+                }
             }
-            ApiKey::Envelope => self.processes.get_mut(host)?.enveloped_at = response.written_at(),
+            ApiKey::Envelope => known::of(&mut self.processes, host).enveloped_at = response.written_at(),
             _ if self.committed.has_had_quotas() => {
                 let user = self.user(request);
                 let timers = &cluster.stopwatches.of(host).timers;
-                let [read_at, now] = [request.read_at()?, response.written_at()].map(|at| timers.shown(at));
+                let Some(read_at) = request.read_at() else { return };
+                let [read_at, now] = [read_at, response.written_at()].map(|at| timers.shown(at));
                 known::of(&mut self.usage, host).take(&user, response, now);
-                let wait = wait_in(response).filter(|wait| !wait.is_zero())?;
+                let Some(wait) = wait_in(response).filter(|wait| !wait.is_zero()) else { return };
                 let latest = self.muted.get(&connection).map_or(Time::ZERO, |end| *end.end()).max(now + wait);
                 self.muted.insert(connection, read_at + wait..=latest);
             }
             _ => {}
         }
-        Some(())
     }
 
     /// The versions by which a request may have been judged. Those of a controller count for a forwarded one.
@@ -177,27 +184,28 @@ impl Access {
         Some(deciding.map(|it| it.version_at(read_at)).min()?..=self.committed.newest())
     }
 
-    pub fn answered(&mut self, x: &Exchange<'_>) -> Option<()> {
+    pub fn answered(&mut self, x: &Exchange<'_>) -> Ruling {
         let request = x.request;
         let api = x.request.frame.api;
         let may_wait = matches!(api, ApiKey::Produce | ApiKey::Fetch) || self.committed.has_had_quotas();
         let wait = if may_wait { wait_in(x.response).unwrap_or_default() } else { Duration::ZERO };
         let counts = !wait.is_zero() || self.committed.has_had_quotas();
         if !counts && self.policy.user_on.is_none() {
-            return None;
+            return Err(Skip::NoItem);
         }
         let user = self.user(request);
-        let versions = self.versions(x, request)?;
-        let client = Client { user, request, limits: x.node.limits?, committed: &self.committed, versions };
+        let promise = if counts { Promise::Quota } else { Promise::Acl };
+        let versions = self.versions(x, request).or_unjudged(promise, Unknown::Past)?;
+        let client = Client { user, request, limits: x.limits(promise)?, committed: &self.committed, versions };
         if self.policy.needs_login {
             let login = self.logins.entry(request.route.connection).or_default();
-            login.judge(x, &client);
+            x.count(login.judge(x, &client));
             if login.is_under_way() {
-                return None;
+                return Err(Skip::NoItem);
             }
         }
         if counts {
-            known::of(&mut self.usage, &x.node.host).judge(x, &client, wait);
+            x.count(known::of(&mut self.usage, &x.node.host).judge(x, &client, wait));
         }
         if let Some(ends_at) = self.muted.get(&request.route.connection).map(|end| *end.start()) {
             x.require(
@@ -209,9 +217,10 @@ impl Access {
         }
         if self.is_restricted(&client.user) {
             let in_force = self.newest.at(x.read_at).copied().unwrap_or(0);
-            let Process { applied, registered, .. } = self.processes.get(&x.node.host)?;
+            let Process { applied, registered, .. } =
+                self.processes.get(&x.node.host).or_unjudged(Promise::Acl, Unknown::Past)?;
             let mut is_denied = false;
-            needs::parts(x, &mut |rights, code| {
+            let ruling = needs::parts(x, &mut |rights, code| {
                 if registered.is_none() || applied < registered {
                     let claim = "a broker served a client before it had the ACLs of its start";
                     let detail = format_args!(
@@ -224,22 +233,28 @@ impl Access {
                 client.judge_part(x, in_force, rights, code);
                 is_denied |= rights::is_denial(code);
             });
+            x.count(ruling);
             if is_denied {
                 self.users.entry(client.user).or_default().denied += 1;
             }
         }
-        Some(())
+        Ok(())
     }
 
     /// A request with acks=0 has no response, so its batches are judged when they are written.
-    pub fn judge_fact(&mut self, judge: &Judge<'_>, fact: &Fact) -> Option<()> {
-        self.policy.super_users.as_ref()?;
+    pub fn judge_fact(&mut self, judge: &Judge<'_>, fact: &Fact) -> Ruling {
+        self.policy.super_users.as_ref().or_no_item()?;
         match fact {
             Fact::MessageRead(request) if request.frame.api == ApiKey::Produce && !request.frame.is_answer => {
                 let mut is_denied = false;
-                for (key, part) in request.decode::<ProduceRequest>().filter(|it| it.acks == 0)?.parts() {
+                let produce: &ProduceRequest = request.decode().or_undecoded()?;
+                if produce.acks != 0 {
+                    return Err(Skip::NoItem);
+                }
+                for (key, part) in produce.parts() {
                     if !self.may_write(judge, request, needs::topic(&key.name, key.id))? {
-                        self.processes.get_mut(&judge.node.host)?.denied.insert(header(part)?.crc, Arc::clone(request));
+                        let denied = &mut known::of(&mut self.processes, &judge.node.host).denied;
+                        denied.extend(header(part).map(|header| (header.crc, Arc::clone(request))));
                         is_denied = true;
                     }
                 }
@@ -248,7 +263,8 @@ impl Access {
                 }
             }
             Fact::BatchWritten { partition, batch, .. } => {
-                let request = self.processes.get_mut(&judge.node.host)?.denied.remove(&batch.header.crc)?;
+                let request =
+                    known::of(&mut self.processes, &judge.node.host).denied.remove(&batch.header.crc).or_no_item()?;
                 judge.on(partition).about("user", &self.user(&request)).require(
                     Promise::Acl,
                     self.may_write(judge, &request, Resource::Topic(name_of(&partition.topic)))?,
@@ -258,14 +274,15 @@ impl Access {
             }
             _ => {}
         }
-        Some(())
+        Ok(())
     }
 
-    fn may_write(&self, judge: &Judge<'_>, request: &WireMessage, topic: Resource<'_>) -> Option<bool> {
+    fn may_write(&self, judge: &Judge<'_>, request: &WireMessage, topic: Resource<'_>) -> Ruling<bool> {
         let user = self.user(request);
-        let versions = self.versions(judge, request)?;
-        let client = Client { user, request, limits: judge.node.limits?, committed: &self.committed, versions };
+        let versions = self.versions(judge, request).or_unjudged(Promise::Acl, Unknown::Past)?;
+        let client =
+            Client { user, request, limits: judge.limits(Promise::Acl)?, committed: &self.committed, versions };
         let right = needs::on(Operation::Write, topic);
-        Some(!self.is_restricted(&client.user) || client.versions.clone().any(|it| client.has(it, &right)))
+        Ok(!self.is_restricted(&client.user) || client.versions.clone().any(|it| client.has(it, &right)))
     }
 }

@@ -11,6 +11,8 @@ use crate::rules::judge::Promise;
 use crate::rules::partitions::produce::header;
 use crate::rules::partitions::sessions::Reader;
 use crate::rules::parts::Partitioned;
+use crate::rules::reasons::REFUSED_FIRST;
+use crate::rules::ruling::{OrSkip, Ruling, Skip};
 
 const TOPIC_DENIED: i16 = ErrorCode::TopicAuthorizationFailed.code();
 const CLUSTER_DENIED: i16 = ErrorCode::ClusterAuthorizationFailed.code();
@@ -54,7 +56,7 @@ for it in &it.$parts { $part(&[$($before,)* on($operation, topic)], it.error_cod
 /// Passes each entry of a list in the response, which needs one right.
 macro_rules! each {
     ($x:ident, $part:ident, $response:ident . $list:ident, |$it:ident| $right:expr) => {
-        for $it in $x.response.decode::<m::$response>()?.$list.iter() {
+        for $it in $x.response.decode::<m::$response>().or_undecoded()?.$list.iter() {
             $part(&[$right], $it.error_code);
         }
     };
@@ -68,7 +70,7 @@ macro_rules! whole {
     }};
 }
 
-pub fn parts(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
+pub fn parts(x: &Exchange<'_>, part: Part<'_>) -> Ruling {
     match x.request.frame.api {
         ApiKey::Produce => of_produce(x, part)?,
         ApiKey::Fetch => {
@@ -85,17 +87,17 @@ pub fn parts(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
             }
         }
         ApiKey::ListOffsets => {
-            partitions!(part, x.response.decode::<m::ListOffsetsResponse>()?.topics, name, partitions, [] Describe);
+            partitions!(part, x.response.decode::<m::ListOffsetsResponse>().or_undecoded()?.topics, name, partitions, [] Describe);
         }
         ApiKey::DeleteRecords => {
-            partitions!(part, x.response.decode::<m::DeleteRecordsResponse>()?.topics, name, partitions, [] Delete);
+            partitions!(part, x.response.decode::<m::DeleteRecordsResponse>().or_undecoded()?.topics, name, partitions, [] Delete);
         }
         ApiKey::DescribeProducers => {
-            let response: &m::DescribeProducersResponse = x.response.decode()?;
+            let response: &m::DescribeProducersResponse = x.response.decode().or_undecoded()?;
             partitions!(part, response.topics, name, partitions, [] Read);
         }
         ApiKey::OffsetForLeaderEpoch => {
-            for topic in &x.response.decode::<m::OffsetForLeaderEpochResponse>()?.topics {
+            for topic in &x.response.decode::<m::OffsetForLeaderEpochResponse>().or_undecoded()?.topics {
                 let right = Right(Describe, Topic(&topic.topic), Some(ClusterAction));
                 for it in &topic.partitions {
                     part(&[right], it.error_code);
@@ -118,10 +120,10 @@ pub fn parts(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
         }
         _ => return of_groups(x, part),
     }
-    Some(())
+    Ok(())
 }
 
-fn of_produce(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
+fn of_produce(x: &Exchange<'_>, part: Part<'_>) -> Ruling {
     let (request, response) = x.decode::<m::ProduceRequest>()?;
     let is_transactional = request.parts().filter_map(|(_, it)| header(it)).any(|it| it.is_transactional());
     for (key, result) in response.parts() {
@@ -130,23 +132,27 @@ fn of_produce(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
         match &request.transactional_id {
             Some(id) if is_transactional => part(&[on(Write, TransactionalId(id)), writes], code),
             None if is_transactional && code == ErrorCode::TransactionalIdAuthorizationFailed.code() => {
-                x.excuse(Promise::Acl, "a batch of a transaction came without a transactional id");
+                x.excuse(Promise::Acl, REFUSED_FIRST);
             }
             _ => part(&[writes], code),
         }
     }
-    Some(())
+    Ok(())
 }
 
 fn text(name: Option<&Str>) -> &str {
     name.map_or("", |name| name)
 }
 
-fn of_groups(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
+fn of_groups(x: &Exchange<'_>, part: Part<'_>) -> Ruling {
     match x.request.frame.api {
         ApiKey::FindCoordinator => {
             let (request, response) = x.decode::<m::FindCoordinatorRequest>()?;
-            let kind = *[Group, TransactionalId].get(usize::try_from(request.key_type).ok()?)?;
+            let kind = match request.key_type {
+                0 => Group,
+                1 => TransactionalId,
+                _ => return Err(Skip::NoItem),
+            };
             let only = (x.request.version < 4).then_some((&request.key, response.error_code));
             for (key, code) in response.coordinators.iter().map(|it| (&it.key, it.error_code)).chain(only) {
                 part(&[on(Describe, kind(key))], code);
@@ -183,7 +189,7 @@ fn of_groups(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
         }
         ApiKey::DescribeGroups => each!(x, part, DescribeGroupsResponse.groups, |it| on(Describe, Group(&it.group_id))),
         ApiKey::ConsumerGroupDescribe => {
-            for it in &x.response.decode::<m::ConsumerGroupDescribeResponse>()?.groups {
+            for it in &x.response.decode::<m::ConsumerGroupDescribeResponse>().or_undecoded()?.groups {
                 let assigned = it.members.iter().flat_map(|it| &it.assignment.topic_partitions).map(|it| it.topic_id);
                 // A denial does not tell which topic is hidden.
                 let mut topics = Vec::from_iter(assigned);
@@ -196,19 +202,21 @@ fn of_groups(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
         }
         ApiKey::DeleteGroups => each!(x, part, DeleteGroupsResponse.results, |it| on(Delete, Group(&it.group_id))),
         ApiKey::ListGroups => {
-            for it in &x.response.decode::<m::ListGroupsResponse>()?.groups {
+            for it in &x.response.decode::<m::ListGroupsResponse>().or_undecoded()?.groups {
                 part(&[Right(Describe, Group(&it.group_id), Some(Describe))], 0);
             }
         }
         _ => return of_transactions(x, part),
     }
-    Some(())
+    Ok(())
 }
 
-fn of_transactions(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
+fn of_transactions(x: &Exchange<'_>, part: Part<'_>) -> Ruling {
     let writes = |id| on(Write, TransactionalId(id));
     match x.request.frame.api {
-        ApiKey::InitProducerId => whole!(x, part, InitProducerIdRequest, |it| [writes(it.transactional_id.as_ref()?)]),
+        ApiKey::InitProducerId => {
+            whole!(x, part, InitProducerIdRequest, |it| [writes(it.transactional_id.as_ref().or_no_item()?)])
+        }
         ApiKey::EndTxn => whole!(x, part, EndTxnRequest, |it| [writes(&it.transactional_id)]),
         ApiKey::AddOffsetsToTxn => {
             whole!(x, part, AddOffsetsToTxnRequest, |it| [writes(&it.transactional_id), on(Read, Group(&it.group_id))]);
@@ -232,7 +240,7 @@ fn of_transactions(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
             partitions!(part, response.topics, name, partitions, [id, group] Read);
         }
         ApiKey::DescribeTransactions => {
-            for it in &x.response.decode::<m::DescribeTransactionsResponse>()?.transaction_states {
+            for it in &x.response.decode::<m::DescribeTransactionsResponse>().or_undecoded()?.transaction_states {
                 part(&[on(Describe, TransactionalId(&it.transactional_id))], it.error_code);
                 for it in &it.topics {
                     part(&[on(Describe, Topic(&it.topic))], 0);
@@ -240,16 +248,16 @@ fn of_transactions(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
             }
         }
         ApiKey::ListTransactions => {
-            for it in &x.response.decode::<m::ListTransactionsResponse>()?.transaction_states {
+            for it in &x.response.decode::<m::ListTransactionsResponse>().or_undecoded()?.transaction_states {
                 part(&[on(Describe, TransactionalId(&it.transactional_id))], 0);
             }
         }
         _ => return of_administration(x, part),
     }
-    Some(())
+    Ok(())
 }
 
-fn of_administration(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
+fn of_administration(x: &Exchange<'_>, part: Part<'_>) -> Ruling {
     let config = |operation, kind: i8, name| match kind {
         2 => on(operation, Topic(name)),
         32 => on(operation, Group(name)),
@@ -261,7 +269,7 @@ fn of_administration(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
         }
         ApiKey::CreatePartitions => each!(x, part, CreatePartitionsResponse.results, |it| on(Alter, Topic(&it.name))),
         ApiKey::DeleteTopics => {
-            for it in &x.response.decode::<m::DeleteTopicsResponse>()?.responses {
+            for it in &x.response.decode::<m::DeleteTopicsResponse>().or_undecoded()?.responses {
                 let topic = topic(text(it.name.as_ref()), it.topic_id);
                 let exists = it.error_code != ErrorCode::UnknownTopicOrPartition.code();
                 let rights = [Describe, Delete].map(|operation| Right(operation, topic, Some(Delete)));
@@ -285,5 +293,5 @@ fn of_administration(x: &Exchange<'_>, part: Part<'_>) -> Option<()> {
         }
         _ => {}
     }
-    Some(())
+    Ok(())
 }

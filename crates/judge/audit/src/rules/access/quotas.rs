@@ -18,6 +18,7 @@ use crate::rules::judge::Promise;
 use crate::rules::model::limits::millis;
 use crate::rules::partitions::sessions::{Reader, size};
 use crate::rules::parts::Partitioned;
+use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::stopwatch::TIMER_STEP;
 
 const PRODUCE: &str = "producer_byte_rate";
@@ -95,7 +96,7 @@ impl QuotaUsage {
     }
 
     /// Takes a Produce request that was read, or a response to Produce or Fetch that was written.
-    pub fn take(&mut self, user: &Str, message: &WireMessage, now: Time) -> Option<()> {
+    pub fn take(&mut self, user: &Str, message: &WireMessage, now: Time) {
         let id = &message.request.as_deref().unwrap_or(message).client_id.clone().unwrap_or_default();
         match (&message.request, message.frame.api) {
             (None, ApiKey::Produce) => self.each(PRODUCE, user, id, |it| it.waiting += message.frame.bytes),
@@ -103,17 +104,16 @@ impl QuotaUsage {
                 self.each(PRODUCE, user, id, |it| it.answered.add(now, request.frame.bytes))
             }
             (Some(_), ApiKey::Fetch) => {
-                let parts = message.decode::<m::FetchResponse>()?.parts();
+                let parts = message.decode::<m::FetchResponse>().into_iter().flat_map(Partitioned::parts);
                 let bytes = OVERHEAD + parts.map(|(_, data)| OVERHEAD + size(data)).sum::<usize>();
                 self.each(FETCH, user, id, |it| it.answered.add(now, bytes));
             }
             _ => {}
         }
-        Some(())
     }
 
     /// Judges a response with this wait, before it is taken.
-    pub fn judge(&mut self, x: &Exchange<'_>, client: &Client<'_>, wait: Duration) -> Option<()> {
+    pub fn judge(&mut self, x: &Exchange<'_>, client: &Client<'_>, wait: Duration) -> Ruling {
         let (key, bytes) = match x.request.frame.api {
             ApiKey::Produce => (PRODUCE, x.request.body.len()),
             ApiKey::Fetch => {
@@ -125,7 +125,7 @@ impl QuotaUsage {
             _ => ("", 0),
         };
         if bytes == 0 && wait.is_zero() {
-            return None;
+            return Err(Skip::NoItem);
         }
         let x = &x.about("user", &client.user);
         let id = &x.request.client_id.clone().unwrap_or_default();
@@ -161,11 +161,14 @@ impl QuotaUsage {
             );
         }
 
-        let applying = quotas(key).next()?.filter(|first| quotas(key).all(|it| it.as_ref() == Some(first)));
-        let (quota, account) = applying?;
         if bytes == 0 {
-            return None;
+            return Err(Skip::NoItem);
         }
+        let first = quotas(key).next().flatten();
+        if quotas(key).any(|it| it != first) {
+            return Err(Skip::Unjudged(Promise::Quota, Unknown::Change));
+        }
+        let (quota, account) = first.or_no_item()?;
         let used = self.0.entry((key, account)).or_default();
         // What was answered after this request was read may have been counted after it.
         let before = used.certainly.since(now - window + STEP);
@@ -186,6 +189,6 @@ impl QuotaUsage {
                 Seconds(nanos(wait))
             ),
         );
-        Some(())
+        Ok(())
     }
 }

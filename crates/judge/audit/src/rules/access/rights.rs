@@ -1,14 +1,16 @@
 //! C-ACL: what a node serves and what it denies agrees with ACLs that it had meanwhile.
 
+use check::Reason;
 use protocol::ErrorCode;
 
 use crate::rules::access::client::Client;
 use crate::rules::access::committed::{Resource, Version};
 use crate::rules::access::needs::Right;
 use crate::rules::judge::{Judge, Promise};
+use crate::rules::reasons::REFUSED_FIRST;
 use crate::words::Listed;
 
-const BEHIND: &str = "the node had not yet applied the change of the ACLs";
+const BEHIND: Reason = Reason::by_design("the node had not yet applied the change of the ACLs");
 
 const fn denial(resource: Resource<'_>) -> ErrorCode {
     match resource {
@@ -33,20 +35,17 @@ impl Client<'_> {
     }
 
     /// Why a part was refused before its rights were looked at.
-    fn why_undecided(&self, rights: &[Right<'_>], code: ErrorCode) -> Option<&'static str> {
+    fn why_undecided(&self, rights: &[Right<'_>], code: ErrorCode) -> Option<Reason> {
         let is_unknown = |id| self.versions.clone().any(|version| !self.committed.has_topic(version, id));
-        match code {
-            ErrorCode::UnknownTopicId
-                if rights.iter().any(|it| matches!(it.1, Resource::TopicId(id) if is_unknown(id))) =>
-            {
-                Some("the node's metadata had no topic with this id")
+        let is_refused = match code {
+            ErrorCode::UnknownTopicId => {
+                rights.iter().any(|it| matches!(it.1, Resource::TopicId(id) if is_unknown(id)))
             }
-            ErrorCode::InvalidRequest | ErrorCode::UnsupportedVersion => Some("the request was refused as invalid"),
-            ErrorCode::RequestTimedOut | ErrorCode::NotController if self.request.frame.api.is_forwardable() => {
-                Some("no active controller answered the request")
-            }
-            _ => None,
-        }
+            ErrorCode::InvalidRequest | ErrorCode::UnsupportedVersion => true,
+            ErrorCode::RequestTimedOut | ErrorCode::NotController => self.request.frame.api.is_forwardable(),
+            _ => false,
+        };
+        is_refused.then_some(REFUSED_FIRST)
     }
 
     /// Judges a part of a response. `in_force` is the version that was committed when the request was read.

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use check::Reason;
 use protocol::messages::{GroupMetadataValue, SyncGroupRequest};
 use protocol::run_time::Time;
 
 use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::replica::Replica;
 
-const LATE: &str = "the SyncGroup had timed out while the log was beginning an epoch";
+const LATE: Reason = Reason::excuse("the SyncGroup had timed out while the log was beginning an epoch");
 
 /// The requests that have timed out while their records waited for the log, with the times of their responses.
 #[derive(Default)]

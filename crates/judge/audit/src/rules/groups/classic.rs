@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use check::Reason;
 use history::Seconds;
 use protocol::messages::{
     ConsumerGroupHeartbeatRequest, GroupMetadataValue, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest,
@@ -17,6 +18,7 @@ use crate::rules::groups::state::{AtCoordinator, Group, Groups};
 use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::limits::millis;
 use crate::rules::model::lineage::View;
+use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown, stored};
 use crate::words::Listed;
 
 /// The state that a coordinator reports of a group.
@@ -43,10 +45,10 @@ pub struct Classic(BTreeMap<(NodeId, Str), Generation>);
 
 impl Classic {
     /// The group at a node that is its coordinator.
-    fn at(&mut self, judge: &Judge<'_>, name: &Str, group: &Group) -> Option<&mut Generation> {
-        let replica = judge.node.replicas.get(&group.home)?;
-        let since = replica.leads_since()?;
-        let (_, view) = judge.cluster.log_of(replica)?;
+    fn at(&mut self, judge: &Judge<'_>, name: &Str, group: &Group) -> Ruling<&mut Generation> {
+        let replica = judge.node.replicas.get(&group.home).or_no_item()?;
+        let since = replica.leads_since().or_no_item()?;
+        let (_, view) = judge.log_of(Promise::Step, replica)?;
         let key = (judge.node.id, name.clone());
         if self.0.get(&key).is_none_or(|known| known.leads_since != since) {
             // Whatever this coordinator has written came after its own changes, which were not followed.
@@ -59,13 +61,15 @@ impl Classic {
             let loaded = Generation::loaded(since, record.map(|record| record.map(|(_, record)| record)));
             self.0.insert((judge.node.id, name.detached()), loaded);
         }
-        let known = self.0.get_mut(&key)?;
+        let known = self.0.get_mut(&key).expect("it was just made");
         // A coordinator whose append has failed begins again with what the log has.
         let may_have_failed = judge.stopwatch().failing_until() > std::mem::replace(&mut known.used_at, judge.now);
-        if may_have_failed || !matches!(group.epoch.newest(view), Some(None)) {
+        let epoch = group.epoch.newest(view);
+        known.is_consumer_group = matches!(epoch, Some(Some(_)));
+        if may_have_failed || !matches!(epoch, Some(None)) {
             known.forget(judge.now);
         }
-        Some(known)
+        Ok(known)
     }
 
     /// A log has refused records of this node, which begins again with what the log has. A log that is being closed
@@ -73,8 +77,7 @@ impl Classic {
     pub fn refused(&mut self, judge: &Judge<'_>, groups: &Groups, home: &TopicPartition) {
         for ((node, name), known) in &mut self.0 {
             let is_here = *node == judge.node.id && groups.0.get(name).is_some_and(|group| group.home == *home);
-            if is_here && known.phase.now().is_some() {
-                judge.excuse(Promise::Step, "the log had refused records of the coordinator");
+            if is_here {
                 known.forget(judge.now);
             }
         }
@@ -87,7 +90,7 @@ impl Classic {
         name: &Str,
         group: &Group,
         Entered { state, generation, size }: Entered<'_>,
-    ) -> Option<()> {
+    ) -> Ruling {
         let known = self.at(judge, name, group)?;
         let before = *known.phase.now();
         let phase = match (before.map(|(phase, _)| phase), state) {
@@ -98,11 +101,11 @@ impl Classic {
             (Some(Phase::Preparing), "Empty") => Phase::Empty,
             _ => {
                 known.forget(judge.now);
-                return None;
+                return Err(Skip::NoItem);
             }
         };
         let judge = judge.on(&group.home).about("group", name);
-        if let Some((before, old)) = before {
+        if let Some((before, old)) = judge.count(known.present(Promise::Step)) {
             let step = i32::from(matches!(phase, Phase::Completing | Phase::Empty));
             let claim = "a generation did not rise by one at the end of a join phase, or changed at another time";
             // A consumer that replaces the only member makes a stable consumer group. Its records follow this event.
@@ -114,7 +117,7 @@ impl Classic {
             judge.require_unless(
                 Promise::Step,
                 generation == old + step,
-                is_upgraded.then_some("a static member of KIP-848 was joining the classic group"),
+                is_upgraded.then_some(Reason::by_design("a static member of KIP-848 was joining the classic group")),
                 claim,
                 format_args!("it was {before} in generation {old}"),
             );
@@ -149,7 +152,7 @@ impl Classic {
             Phase::Empty => known.heard.clear(),
             Phase::Stable => {}
         }
-        Some(())
+        Ok(())
     }
 
     /// The node writes the record of the group. `new` is `None` if the group ends or changes its protocol.
@@ -160,37 +163,43 @@ impl Classic {
         group: &Group,
         view: View<'_>,
         new: Option<&GroupMetadataValue>,
-    ) -> Option<()> {
+    ) -> Ruling {
         let known = self.at(judge, name, group)?;
         let Some(new) = new else {
             known.forget(judge.now);
-            return None;
+            return Err(Skip::NoItem);
         };
         if *known.phase.now() == Some((Phase::Stable, new.generation)) {
             known.take_members(new);
         }
-        let old = group.classic.value(view)?.generation;
+        let old = stored(Promise::Step, group.classic.newest(view))?.1.generation;
         let detail = format_args!("generation {} after {old}", new.generation);
         let claim = "the generation in a group's record went back";
         let gone = group.classic.why_gone(view, |_| true);
         judge.require_unless(Promise::Step, new.generation >= old, gone, claim, detail);
         if new.generation > old && !new.members.is_empty() {
-            known.assignments.written(judge, judge.node.replicas.get(&group.home)?, name, new);
+            known.assignments.written(judge, judge.node.replicas.get(&group.home).or_no_item()?, name, new);
         }
-        Some(())
+        Ok(())
     }
 
     /// A node reads or answers a request.
-    pub fn heard(&mut self, judge: &Judge<'_>, groups: &Groups, request: &WireMessage) -> Option<()> {
+    pub fn heard(&mut self, judge: &Judge<'_>, groups: &Groups, request: &WireMessage) -> Ruling {
         let api = request.frame.api;
         let (name, member) = match api {
-            ApiKey::Heartbeat => request.decode().map(|it: &HeartbeatRequest| (&it.group_id, &it.member_id))?,
-            ApiKey::SyncGroup => request.decode().map(|it: &SyncGroupRequest| (&it.group_id, &it.member_id))?,
-            ApiKey::OffsetCommit => request.decode().map(|it: &OffsetCommitRequest| (&it.group_id, &it.member_id))?,
+            ApiKey::Heartbeat => {
+                request.decode().map(|it: &HeartbeatRequest| (&it.group_id, &it.member_id)).or_undecoded()?
+            }
+            ApiKey::SyncGroup => {
+                request.decode().map(|it: &SyncGroupRequest| (&it.group_id, &it.member_id)).or_undecoded()?
+            }
+            ApiKey::OffsetCommit => {
+                request.decode().map(|it: &OffsetCommitRequest| (&it.group_id, &it.member_id)).or_undecoded()?
+            }
             ApiKey::JoinGroup => {
-                let join: &JoinGroupRequest = request.decode()?;
+                let join: &JoinGroupRequest = request.decode().or_undecoded()?;
                 if join.member_id.is_empty() && join.group_instance_id.is_some() {
-                    let known = self.at(judge, &join.group_id, groups.0.get(&join.group_id)?)?;
+                    let known = self.at(judge, &join.group_id, groups.0.get(&join.group_id).or_no_item()?)?;
                     for it in known.members.values_mut() {
                         it.is_leaving |= it.instance == join.group_instance_id;
                     }
@@ -199,8 +208,8 @@ impl Classic {
                 (&join.group_id, &join.member_id)
             }
             _ => {
-                let leave: &LeaveGroupRequest = request.decode()?;
-                let known = self.at(judge, &leave.group_id, groups.0.get(&leave.group_id)?)?;
+                let leave: &LeaveGroupRequest = request.decode().or_undecoded()?;
+                let known = self.at(judge, &leave.group_id, groups.0.get(&leave.group_id).or_no_item()?)?;
                 known.joins.changed_at = judge.now;
                 for (id, member) in &mut known.members {
                     let is_static = |instance: &Option<Str>| instance.is_some() && *instance == member.instance;
@@ -208,10 +217,10 @@ impl Classic {
                         leave.members.iter().any(|it| it.member_id == *id || is_static(&it.group_instance_id));
                     member.is_leaving |= is_named || leave.member_id == *id;
                 }
-                return Some(());
+                return Ok(());
             }
         };
-        let Generation { heard, joins, .. } = self.at(judge, name, groups.0.get(name)?)?;
+        let Generation { heard, joins, .. } = self.at(judge, name, groups.0.get(name).or_no_item()?)?;
         // A JoinGroup request may wait on its connection for the response to another one.
         if api == ApiKey::JoinGroup || api != ApiKey::Heartbeat && joins.joined.contains(member) {
             joins.changed_at = judge.now;
@@ -223,7 +232,7 @@ impl Classic {
             Some(at) => *at = judge.now,
             None => drop(heard.insert(member.detached(), judge.now)),
         }
-        Some(())
+        Ok(())
     }
 
     /// Judges that only a member of the present generation is accepted, and that it is. `renews` says that the request
@@ -234,9 +243,13 @@ impl Classic {
         (group, led): (&Group, &Led<'_>),
         claim: &Claim<'_>,
         renews: bool,
-    ) -> Option<&mut Generation> {
+    ) -> Ruling<&mut Generation> {
         let Claim { member: id, generation, error, .. } = *claim;
-        let known = self.at(x, claim.group, group).filter(|known| known.leads_since < x.read_at)?;
+        let known = self.at(x, claim.group, group)?;
+        known.present(Promise::Fence)?;
+        if known.leads_since >= x.read_at {
+            return Err(Skip::Unjudged(Promise::Fence, Unknown::Change));
+        }
         let is_stable = known.always(x.read_at, |phase, _| phase == Phase::Stable);
         let state = InPhase(*known.phase.now());
         let detail = format_args!("{error} for generation {generation}, while the group is {state}");
@@ -251,7 +264,9 @@ impl Classic {
                 );
                 let is_listed = |record: &GroupMetadataValue| record.members.iter().any(|it| it.member_id == *id);
                 let is_stranger = known.left.get(id).is_some_and(|at| *at < x.read_at)
-                    || is_stable && led.states(&group.classic).is_some_and(|records| !records.ever(is_listed));
+                    || is_stable
+                        && x.count(led.states(Promise::Fence, &group.classic))
+                            .is_some_and(|records| !records.ever(is_listed));
                 x.require(Promise::Fence, !is_stranger, "a coordinator accepted a request of no member", detail);
                 let claim = "a coordinator told a member of a stable group to join again";
                 x.require(Promise::Valid, error.is_ok() || !is_stable, claim, detail);
@@ -267,7 +282,9 @@ impl Classic {
             // A SyncGroup request also gets this when its member has sent a later one.
             ErrorCode::UnknownMemberId | ErrorCode::FencedInstanceId if x.request.frame.api != ApiKey::SyncGroup => {
                 let member = known.members.get(id);
-                let member = member.filter(|it| claim.instance.is_none() || claim.instance == it.instance.as_ref())?;
+                let member = member
+                    .filter(|it| claim.instance.is_none() || claim.instance == it.instance.as_ref())
+                    .or_no_item()?;
                 // The member may have been admitted after this request had been handled.
                 x.require(
                     Promise::Valid,
@@ -278,15 +295,15 @@ impl Classic {
             }
             _ => {}
         }
-        Some(known)
+        Ok(known)
     }
 
-    pub fn heartbeat(&mut self, x: &Exchange<'_>, groups: &Groups) -> Option<()> {
+    pub fn heartbeat(&mut self, x: &Exchange<'_>, groups: &Groups) -> Ruling {
         let (request, response) = x.decode::<HeartbeatRequest>()?;
         let error = x.coordinator_error(response.error_code);
         // A broker that loads its groups answers every heartbeat without an error.
         let AtCoordinator { x, group, led } = groups.find(x, (&request.group_id, &request.member_id), false)?;
-        led.replica.loaded_at.filter(|loaded_at| *loaded_at < x.read_at)?;
+        led.replica.loaded_at.filter(|loaded_at| *loaded_at < x.read_at).or_no_item()?;
         let instance = request.group_instance_id.as_ref();
         let generation = request.generation_id;
         let claim = Claim { group: &request.group_id, member: &request.member_id, instance, generation, error };
@@ -297,10 +314,10 @@ impl Classic {
             "a heartbeat did not tell a member that its group rebalances",
             format_args!("the group has waited for its members since {}", Seconds(known.phase.since().0)),
         );
-        Some(())
+        Ok(())
     }
 
-    pub fn sync(&mut self, x: &Exchange<'_>, groups: &Groups) -> Option<()> {
+    pub fn sync(&mut self, x: &Exchange<'_>, groups: &Groups) -> Ruling {
         let (request, response) = x.decode::<SyncGroupRequest>()?;
         let error = x.coordinator_error(response.error_code);
         let id = &request.member_id;
@@ -309,28 +326,28 @@ impl Classic {
             self.at(&x, &request.group_id, group)?.assignments.timed_out(&x, led.replica, request);
         }
         let generation = request.generation_id;
-        if error.is_ok() && group.is_consumer_group(&led) == Some(false) {
+        if error.is_ok() && x.count(group.is_consumer_group(Promise::Early, &led)) == Some(false) {
             let has_it = |record: &GroupMetadataValue| {
                 let mut members = record.members.iter();
                 record.generation == generation
                     && members.any(|it| it.member_id == *id && it.assignment == response.assignment)
             };
             let claim = "a member got an assignment that is not committed for its generation";
-            let is_committed = led.states(&group.classic)?.committed(has_it);
+            let is_committed = led.states(Promise::Early, &group.classic)?.committed(has_it);
             x.require(Promise::Early, is_committed, claim, format_args!("generation {generation}"));
         }
         let instance = request.group_instance_id.as_ref();
         let claim = Claim { group: &request.group_id, member: id, instance, generation, error };
         let known = self.judge_claim(&x, (group, &led), &claim, false)?;
         if error.is_ok() && *known.phase.now() == Some((Phase::Stable, generation)) {
-            known.members.get_mut(id)?.awaited_since = None;
+            known.members.get_mut(id).or_no_item()?.awaited_since = None;
         }
-        Some(())
+        Ok(())
     }
 
-    pub fn join(&mut self, x: &Exchange<'_>, groups: &Groups) -> Option<()> {
+    pub fn join(&mut self, x: &Exchange<'_>, groups: &Groups) -> Ruling {
         let (request, response) = x.decode::<JoinGroupRequest>()?;
-        let known = groups.0.get(&request.group_id).and_then(|group| self.at(x, &request.group_id, group));
+        let known = groups.0.get(&request.group_id).and_then(|group| self.at(x, &request.group_id, group).ok());
         if let Some(Generation { joins, .. }) = known {
             joins.joined.remove(&request.member_id);
             if response.error_code == ErrorCode::MemberIdRequired.code() {
@@ -342,12 +359,13 @@ impl Classic {
             if request.group_instance_id.is_none() {
                 x.coordinator_error(response.error_code);
             }
-            return None;
+            return Err(Skip::NoItem);
         }
         let id = &response.member_id;
         let generation = response.generation_id;
         let AtCoordinator { x, group, led } = groups.find(x, (&request.group_id, id), true)?;
-        let known = self.at(&x, &request.group_id, group).filter(|known| known.phase.now().is_some())?;
+        let known = self.at(&x, &request.group_id, group)?;
+        known.present(Promise::State)?;
         let state = InPhase(*known.phase.now());
         let protocol = response.protocol_name.as_ref().map(Str::detached);
         let announced = Announced { generation, protocol, leader: response.leader.detached() };
@@ -371,25 +389,26 @@ impl Classic {
             if known.always(x.read_at, |phase, _| phase == Phase::Stable) {
                 let has_it = |record: &GroupMetadataValue| record.members.iter().any(|it| it.member_id == *id);
                 let claim = "a static member got its new id before that was committed";
-                x.require(Promise::Early, led.states(&group.classic)?.committed(has_it), claim, detail);
+                x.require(Promise::Early, led.states(Promise::Early, &group.classic)?.committed(has_it), claim, detail);
             }
         }
         if state.0 == Some((Phase::Completing, generation)) {
             known.admit(&x, id, request);
         }
         known.announced = (!is_returning).then_some(announced);
-        Some(())
+        Ok(())
     }
 
-    pub fn leave(&mut self, x: &Exchange<'_>, groups: &Groups) -> Option<()> {
+    pub fn leave(&mut self, x: &Exchange<'_>, groups: &Groups) -> Ruling {
         let (request, response) = x.decode::<LeaveGroupRequest>()?;
         if !x.coordinator_error(response.error_code).is_ok() {
-            return None;
+            return Err(Skip::NoItem);
         }
         let listed = response.members.iter().filter(|member| member.error_code == 0).map(|member| &member.member_id);
         for id in listed.chain([&request.member_id]).filter(|id| !id.is_empty()) {
             let AtCoordinator { x, group, .. } = groups.find(x, (&request.group_id, id), true)?;
-            let known = self.at(&x, &request.group_id, group).filter(|known| known.phase.now().is_some())?;
+            let known = self.at(&x, &request.group_id, group)?;
+            known.present(Promise::State)?;
             known.joins.left(id);
             if known.members.contains_key(id) {
                 let stays = known.always(x.read_at, |phase, _| phase == Phase::Stable);
@@ -398,16 +417,19 @@ impl Classic {
                 known.left.insert(id.detached(), x.now);
             }
         }
-        Some(())
+        Ok(())
     }
 
     /// Judges that the node removes the members of a stable group whose sessions have ended.
-    pub fn tick(&mut self, judge: &Judge<'_>, name: &Str, group: &Group) -> Option<()> {
-        let replica = judge.node.replicas.get(&group.home)?;
-        let loaded_at = replica.loaded_at?;
-        let (stamp, record) = group.classic.newest(judge.cluster.log_of(replica)?.1)??;
-        let known =
-            self.at(judge, name, group).filter(|it| *it.phase.now() == Some((Phase::Stable, record.generation)))?;
+    pub fn tick(&mut self, judge: &Judge<'_>, name: &Str, group: &Group) -> Ruling {
+        let replica = judge.node.replicas.get(&group.home).filter(|replica| replica.role.now().leads()).or_no_item()?;
+        let loaded_at = replica.loaded_at.or_no_item()?;
+        let (_, view) = judge.log_of(Promise::Prompt, replica)?;
+        let (stamp, record) = stored(Promise::Prompt, group.classic.newest(view))?;
+        let known = self.at(judge, name, group)?;
+        if record.members.is_empty() || known.present(Promise::Prompt)? != (Phase::Stable, record.generation) {
+            return Err(Skip::NoItem);
+        }
         for member in &record.members {
             let heard_at =
                 known.heard.get(&member.member_id).copied().unwrap_or(Time::ZERO).max(loaded_at).max(stamp.at);
@@ -418,6 +440,6 @@ impl Classic {
                 format_args!("it was last heard at {}", Seconds(heard_at.0)),
             );
         }
-        Some(())
+        Ok(())
     }
 }

@@ -11,6 +11,7 @@ use crate::rules::exchange::Exchange;
 use crate::rules::groups::state::{Assignment, AtCoordinator, Contact, Group, Groups, Partition};
 use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::limits::millis;
+use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown, stored};
 use crate::words::Or;
 
 /// The errors after which a member gives up its partitions.
@@ -31,7 +32,7 @@ impl Groups {
         Some(contact)
     }
 
-    pub fn heartbeat(&mut self, x: &Exchange<'_>) -> Option<()> {
+    pub fn heartbeat(&mut self, x: &Exchange<'_>) -> Ruling {
         let (request, response) = x.decode::<ConsumerGroupHeartbeatRequest>()?;
         let error = x.about("group", &request.group_id).coordinator_error(response.error_code);
         let epoch = request.member_epoch;
@@ -46,11 +47,15 @@ impl Groups {
             _ => &request.member_id,
         };
         let AtCoordinator { x, group, led } = self.find(x, (&request.group_id, id), error.is_ok())?;
-        if epoch < 0 {
-            return None;
+        if epoch < 0 || !error.is_ok() && !FATAL.contains(&error) {
+            return Err(Skip::NoItem);
         }
-        let member = group.members.get(id)?;
-        let states = led.states(&member.assignment)?;
+        let promise = if error.is_ok() { Promise::Early } else { Promise::Valid };
+        let Some(member) = group.members.get(id) else {
+            // It is right to refuse a member that has no record.
+            return Err(if error.is_ok() { Skip::Unjudged(promise, Unknown::Unwritten) } else { Skip::NoItem });
+        };
+        let states = led.states(promise, &member.assignment)?;
         // A member has the epoch before if a response was lost. Then it owns no more than it was assigned.
         let fits = |state: &Assignment| {
             let owns_no_more =
@@ -79,7 +84,7 @@ impl Groups {
                 "a member got an epoch or an assignment that is not committed",
                 detail,
             );
-        } else if FATAL.contains(&error) {
+        } else {
             let is_same_instance = |instance: &Str| {
                 member.subscription.value(led.view).is_some_and(|it| it.instance_id.as_ref() == Some(instance))
             };
@@ -87,29 +92,29 @@ impl Groups {
             let claim = "a coordinator fenced a member that has the right epoch";
             x.require_unless(Promise::Valid, !is_valid, group.why_unassigned(&x, member), claim, detail);
         }
-        Some(())
+        Ok(())
     }
 }
 
 impl Group {
     /// Judges that the node removes the members whose time is over.
-    pub fn judge_consumers(&self, judge: &Judge<'_>) -> Option<()> {
-        let replica = judge.node.replicas.get(&self.home)?;
-        if !replica.role.now().leads() {
-            return None;
-        }
+    pub fn judge_consumers(&self, judge: &Judge<'_>) -> Ruling {
+        let replica = judge.node.replicas.get(&self.home).filter(|replica| replica.role.now().leads()).or_no_item()?;
         // A coordinator gives all members new timeouts when it has loaded its log.
-        let loaded_at = replica.loaded_at?;
-        let (_, view) = judge.cluster.log_of(replica)?;
+        let loaded_at = replica.loaded_at.or_no_item()?;
+        let (_, view) = judge.log_of(Promise::Prompt, replica)?;
         for (id, member) in &self.members {
-            let Some(Some((stamp, assignment))) = member.assignment.newest(view) else { continue };
-            let subscription = member.subscription.value(view);
-            let Some(subscription) = subscription.filter(|it| it.classic_member_metadata.is_none()) else { continue };
+            let assignment = judge.count(stored(Promise::Prompt, member.assignment.newest(view)));
+            let Some((stamp, assignment)) = assignment else { continue };
+            let subscription = judge.count(stored(Promise::Prompt, member.subscription.newest(view)));
+            let Some((_, subscription)) = subscription.filter(|(_, it)| it.classic_member_metadata.is_none()) else {
+                continue;
+            };
             let judge = judge.about("member", id);
             let written_at = loaded_at.max(stamp.at);
             let heard_at = member.contacts.get(&judge.node.id).map_or(Time::ZERO, |it| it.heard_at).max(written_at);
             let claim = "a coordinator keeps a member of a consumer group whose session has ended";
-            let session = judge.node.limits?.consumer_session;
+            let session = judge.limits(Promise::Prompt)?.consumer_session;
             let gone = self.why_unknown(&judge, view, member);
             judge.within_unless(
                 heard_at,
@@ -125,6 +130,6 @@ impl Group {
                 judge.within_unless(written_at, timeout, gone, claim, format_args!("{assignment}"));
             }
         }
-        Some(())
+        Ok(())
     }
 }

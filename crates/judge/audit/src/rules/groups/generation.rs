@@ -12,9 +12,10 @@ use crate::event::MessageTimes;
 use crate::rules::exchange::Exchange;
 use crate::rules::groups::assignment::Assignments;
 use crate::rules::groups::join_phase::JoinPhase;
-use crate::rules::judge::Judge;
+use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::limits::millis;
 use crate::rules::model::track::Track;
+use crate::rules::ruling::{Ruling, Skip, Unknown};
 use crate::words::Or;
 
 /// Shows the phase of a group with its generation.
@@ -114,6 +115,8 @@ pub struct Generation {
     pub used_at: Time,
     /// The phase and the generation; `None` while they are not known.
     pub phase: Track<Option<(Phase, i32)>>,
+    /// Whether the group has the protocol of KIP-848, to which the rules of classic groups do not apply.
+    pub is_consumer_group: bool,
     /// When the generation began, or was loaded.
     pub began_at: Time,
     pub members: BTreeMap<Str, Member>,
@@ -185,6 +188,15 @@ impl Generation {
         self.joins.follows_stable = false;
         self.joins.joined.clear();
         self.announced = None;
+    }
+
+    /// The phase and the generation now, for a rule of this promise.
+    pub fn present(&self, promise: Promise) -> Ruling<(Phase, i32)> {
+        match *self.phase.now() {
+            Some(present) => Ok(present),
+            None if self.is_consumer_group => Err(Skip::NoItem),
+            None => Err(Skip::Unjudged(promise, Unknown::Phase)),
+        }
     }
 
     /// Whether the phase and the generation were known from this time on, and the condition has held for them.

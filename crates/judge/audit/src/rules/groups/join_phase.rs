@@ -11,11 +11,10 @@ use protocol::run_time::Time;
 use crate::event::MessageTimes;
 use crate::rules::judge::Judge;
 use crate::rules::model::limits::millis;
+use crate::rules::reasons::UNANSWERED;
 
 /// From this version of JoinGroup on, a new dynamic member first gets its id, and then joins with it.
 const ID_REQUIRED_FROM: i16 = 4;
-
-const UNSEEN: &str = "a client had asked for a member id, and no response showed it";
 
 /// Who has joined since the last generation began.
 #[derive(Default)]
@@ -59,7 +58,7 @@ impl JoinPhase {
                     && join.group_instance_id.is_none();
                 let session = millis(join.session_timeout_ms);
                 if asks && message.read_at().is_some_and(|read_at| judge.is_in_time(judge.now, read_at, session)) {
-                    unseen = Some(UNSEEN);
+                    unseen = Some(UNANSWERED);
                 }
             }
             let mut last = Wait { since: self.changed_at, bound: Duration::ZERO };

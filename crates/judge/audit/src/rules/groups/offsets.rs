@@ -1,15 +1,20 @@
 //! OffsetCommit, TxnOffsetCommit and OffsetFetch.
 
+use check::Reason;
 use protocol::messages::{OffsetCommitRequest, OffsetFetchRequest, TxnOffsetCommitRequest};
-use protocol::{ErrorCode, Str, TopicPartition, Uuid};
+use protocol::{ErrorCode, Offset, Str, TopicPartition, Uuid};
 
 use crate::groups::log::NO_PRODUCER;
 use crate::rules::exchange::{Exchange, Led};
 use crate::rules::groups::classic::{Claim, Classic};
 use crate::rules::groups::state::{Assignment, AtCoordinator, Commit, Group, Groups};
-use crate::rules::judge::{DELETED, Promise};
+use crate::rules::judge::Promise;
 use crate::rules::model::cluster::client_topic;
+use crate::rules::model::log::TransactionEnd;
+use crate::rules::model::versions::Versions;
 use crate::rules::parts::Key;
+use crate::rules::reasons::{COMPACTED_AND_LOST, DELETED};
+use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::words::{Listed, Or};
 
 /// The errors that tell a member of a consumer group that its epoch is over.
@@ -22,7 +27,7 @@ struct PartitionOffset {
     code: i16,
 }
 
-pub fn commit(x: &Exchange<'_>, groups: &Groups, classic: &mut Classic) -> Option<()> {
+pub fn commit(x: &Exchange<'_>, groups: &Groups, classic: &mut Classic) -> Ruling {
     let (request, response) = x.decode::<OffsetCommitRequest>()?;
     let pairs = x.paired(request, response).into_iter();
     let parts: Vec<_> = pairs
@@ -38,7 +43,7 @@ pub fn commit(x: &Exchange<'_>, groups: &Groups, classic: &mut Classic) -> Optio
     judge_commit(x, groups, classic, claim, NO_PRODUCER, &parts)
 }
 
-pub fn commit_in_transaction(x: &Exchange<'_>, groups: &Groups, classic: &mut Classic) -> Option<()> {
+pub fn commit_in_transaction(x: &Exchange<'_>, groups: &Groups, classic: &mut Classic) -> Ruling {
     let (request, response) = x.decode::<TxnOffsetCommitRequest>()?;
     let pairs = x.paired(request, response).into_iter();
     let parts: Vec<_> = pairs
@@ -62,7 +67,7 @@ fn judge_commit(
     mut claim: Claim<'_>,
     producer: i64,
     parts: &[PartitionOffset],
-) -> Option<()> {
+) -> Ruling {
     // What the group says holds for every partition that has no error of its own.
     let errors = parts.iter().map(|part| x.about("group", claim.group).coordinator_error(part.code));
     let is_own = |error: &ErrorCode| {
@@ -71,23 +76,27 @@ fn judge_commit(
             ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId | ErrorCode::OffsetMetadataTooLarge
         )
     };
-    claim.error = errors.filter(|error| !is_own(error)).last()?;
+    claim.error = errors.filter(|error| !is_own(error)).last().or_no_item()?;
     let AtCoordinator { x, group, led } = groups.find(x, (claim.group, claim.member), claim.error.is_ok())?;
     for PartitionOffset { key, offset, .. } in parts.iter().filter(|part| part.code == 0) {
-        let Some(partition) = key.resolve(x.cluster) else { continue };
+        let Some(partition) = x.count(key.resolve(x.cluster).or_unjudged(Promise::Early, Unknown::Topic)) else {
+            continue;
+        };
         let is_it = |commit: &Commit| commit.offset == *offset && commit.producer == producer;
-        let states = group.offsets.get(&partition).map(|versions| led.states(versions));
+        let none = Versions::default();
+        let versions = group.offsets.get(&partition).unwrap_or(&none);
+        let Some(states) = x.count(led.states(Promise::Early, versions)) else { continue };
         x.require(
             Promise::Early,
-            states.is_some_and(|states| states.is_none_or(|states| states.committed(is_it))),
+            states.committed(is_it),
             "a commit of an offset was confirmed before its record was committed",
             format_args!("offset {offset} of {partition}; the high watermark is {}", led.view.epoch.committed),
         );
     }
     if claim.generation < 0 {
-        return None;
+        return Err(Skip::NoItem);
     }
-    if group.is_consumer_group(&led)? {
+    if group.is_consumer_group(Promise::Fence, &led)? {
         return judge_member_epoch(&x, group, &led, &claim, parts);
     }
     let renews = producer == NO_PRODUCER && claim.error.is_ok();
@@ -101,10 +110,10 @@ fn judge_member_epoch(
     led: &Led<'_>,
     claim: &Claim<'_>,
     parts: &[PartitionOffset],
-) -> Option<()> {
+) -> Ruling {
     let epoch = claim.generation;
     let states = match group.members.get(claim.member) {
-        Some(member) => Some(led.states(&member.assignment)?),
+        Some(member) => Some(led.states(Promise::Fence, &member.assignment)?),
         None => None,
     };
     let is_of = |key: &Key, id: &Uuid| {
@@ -122,8 +131,8 @@ fn judge_member_epoch(
         let is_owner = states.as_ref().is_some_and(|states| states.ever(fits));
         x.require(Promise::Fence, is_owner, "a coordinator accepted a commit with a stale member epoch", detail);
     } else if STALE.contains(&claim.error) {
-        let states = states.as_ref()?;
-        let gone = group.why_unassigned(x, group.members.get(claim.member)?);
+        let states = states.as_ref().or_no_item()?;
+        let gone = group.why_unassigned(x, group.members.get(claim.member).or_no_item()?);
         let is_former = |key: &Key, id: &Uuid| x.cluster.deleted.contains(id) && is_of(key, id);
         let is_deleted = |key: &Key| {
             x.cluster.has_lacked(x.node, &key.name, x.read_at)
@@ -137,10 +146,10 @@ fn judge_member_epoch(
             detail,
         );
     }
-    Some(())
+    Ok(())
 }
 
-pub fn fetch(x: &Exchange<'_>, groups: &Groups) -> Option<()> {
+pub fn fetch(x: &Exchange<'_>, groups: &Groups) -> Ruling {
     let (request, response) = x.decode::<OffsetFetchRequest>()?;
     let judge = |name: &Str,
                  member: (Option<&Str>, i32),
@@ -149,8 +158,9 @@ pub fn fetch(x: &Exchange<'_>, groups: &Groups) -> Option<()> {
         let error = x.about("group", name).coordinator_error(code);
         let AtCoordinator { x, group, led } =
             groups.find(x, (name, member.0.map_or("", Str::as_str)), error.is_ok())?;
-        if let Some(states) = member.0.and_then(|id| led.states(&group.members.get(id)?.assignment))
-            && group.is_consumer_group(&led) == Some(true)
+        if let Some(known) = member.0.and_then(|id| group.members.get(id))
+            && x.count(group.is_consumer_group(Promise::Fence, &led)) == Some(true)
+            && let Some(states) = x.count(led.states(Promise::Fence, &known.assignment))
         {
             let is_current = |state: &Assignment| state.epoch == member.1;
             let detail =
@@ -160,19 +170,24 @@ pub fn fetch(x: &Exchange<'_>, groups: &Groups) -> Option<()> {
                 x.require(Promise::Fence, states.ever(is_current), claim, detail);
             } else if STALE.contains(&error) {
                 let claim = "a coordinator refused an OffsetFetch with the right member epoch";
-                let gone = member.0.and_then(|id| group.why_unassigned(&x, group.members.get(id)?));
+                let gone = group.why_unassigned(&x, known);
                 x.require_unless(Promise::Valid, !states.always(is_current), gone, claim, detail);
             }
         }
         if !error.is_ok() {
-            return Some(());
+            return Ok(());
         }
         for PartitionOffset { key, offset, code } in parts {
-            let Some(partition) = key.resolve(x.cluster) else { continue };
-            let Some(possible) = Possible::of(&led, group, &partition) else { continue };
+            if code != 0 && code != ErrorCode::UnstableOffsetCommit.code() {
+                continue;
+            }
+            let Some(partition) = x.count(key.resolve(x.cluster).or_unjudged(Promise::State, Unknown::Topic)) else {
+                continue;
+            };
+            let Some(possible) = x.count(Possible::of(&led, group, &partition)) else { continue };
             possible.judge(&x, (&partition, key.id), (offset, ErrorCode::from_code(code)), request.require_stable);
         }
-        Some(())
+        Ok(())
     };
     if x.request.version < 8 {
         let mut parts = response.topics.iter().flat_map(|topic| {
@@ -184,8 +199,10 @@ pub fn fetch(x: &Exchange<'_>, groups: &Groups) -> Option<()> {
             })
         });
         // Version 1 has the group's error in each partition.
-        return (x.request.version > 1)
-            .then(|| judge(&request.group_id, (None, -1), response.error_code, &mut parts))?;
+        let shared =
+            response.topics.iter().flat_map(|topic| &topic.partitions).map(|it| it.error_code).find(|code| *code != 0);
+        let code = if x.request.version > 1 { response.error_code } else { shared.unwrap_or(0) };
+        return judge(&request.group_id, (None, -1), code, &mut parts);
     }
     for (asked, result) in request.groups.iter().zip(&response.groups).filter(|(a, b)| a.group_id == b.group_id) {
         let mut parts = result.topics.iter().flat_map(|topic| {
@@ -196,9 +213,9 @@ pub fn fetch(x: &Exchange<'_>, groups: &Groups) -> Option<()> {
                 code: it.error_code,
             })
         });
-        judge(&asked.group_id, (asked.member_id.as_ref(), asked.member_epoch), result.error_code, &mut parts);
+        x.count(judge(&asked.group_id, (asked.member_id.as_ref(), asked.member_epoch), result.error_code, &mut parts));
     }
-    Some(())
+    Ok(())
 }
 
 /// What a group's offset of one partition may have been in a window.
@@ -209,17 +226,20 @@ struct Possible {
     /// Whether a transaction had an offset at some moment, and whether one had all the time.
     was_pending: bool,
     is_pending: bool,
+    /// Whether one of the latter is certainly in the leader's log. Compaction removes aborted ones.
+    is_pending_kept: bool,
     /// The ids of the topics for which these were committed.
     topics: Vec<Uuid>,
     /// Why the log may have none of them.
-    why_gone: Option<&'static str>,
+    why_gone: Option<Reason>,
     /// The offsets that it may then have instead.
     older: Vec<i64>,
 }
 
 impl Possible {
-    fn of(led: &Led<'_>, group: &Group, partition: &TopicPartition) -> Option<Self> {
-        let versions = group.offsets.get(partition)?;
+    fn of(led: &Led<'_>, group: &Group, partition: &TopicPartition) -> Ruling<Self> {
+        let none = Versions::default();
+        let versions = group.offsets.get(partition).unwrap_or(&none);
         let why_gone = versions.why_gone(led.view, |commit| commit.producer == NO_PRODUCER);
         let mut possible = Self { why_gone, ..Self::default() };
         // Whether a later record removes the offset, and whether one has certainly replaced it.
@@ -230,7 +250,11 @@ impl Possible {
         for version in versions.held(led.view) {
             let end = version.and_then(|(stamp, commit)| match commit {
                 Some(commit) if commit.producer != NO_PRODUCER => {
-                    led.log.marker_behind(led.view, commit.producer, stamp.offset)
+                    match led.log.end_of(led.view, commit.producer, stamp.offset, Offset(i64::MAX)) {
+                        TransactionEnd::Marker(marker) => Some(Some((marker.stamp.offset, marker.commits))),
+                        TransactionEnd::Open => Some(None),
+                        TransactionEnd::Unknown => None,
+                    }
                 }
                 _ => Some(Some((stamp.offset, true))),
             });
@@ -238,11 +262,19 @@ impl Possible {
                 // An unknown transaction may be pending behind the offset that counts.
                 possible.was_pending = true;
                 possible.older.extend(is_uncovered.then_some(-1));
-                return is_replaced.then_some(possible);
+                return is_replaced.then_some(possible).or_unjudged(Promise::State, Unknown::Log);
             };
             let is_transactional = commit.is_some_and(|commit| commit.producer != NO_PRODUCER);
             possible.was_pending |= is_transactional && end.is_none_or(|(offset, _)| offset >= led.from);
-            possible.is_pending |= end.is_none() && stamp.offset < led.from && !is_removed;
+            if let Some(commit) = commit
+                && end.is_none()
+                && stamp.offset < led.from
+                && !is_removed
+            {
+                possible.is_pending = true;
+                possible.is_pending_kept |=
+                    !led.log.was_compacted_for_lost_marker(led.view, commit.producer, stamp.offset);
+            }
             is_removed |= commit.is_none();
             if let Some(commit) = commit
                 && (!is_replaced || end.is_none())
@@ -262,7 +294,7 @@ impl Possible {
         }
         possible.older.extend(is_uncovered.then_some(-1));
         possible.offsets.extend((!is_replaced).then_some(-1));
-        Some(possible)
+        Ok(possible)
     }
 
     fn judge(&self, x: &Exchange<'_>, asked: (&TopicPartition, Uuid), (offset, error): (i64, ErrorCode), stable: bool) {
@@ -279,6 +311,7 @@ impl Possible {
             let why_gone = if self.older.contains(&offset) { self.why_gone } else { None };
             x.require_unless(Promise::State, self.offsets.contains(&offset), excuse.or(why_gone), claim, detail);
             let claim = "OffsetFetch returned an offset that an open transaction may replace";
+            let excuse = excuse.or((!self.is_pending_kept).then_some(COMPACTED_AND_LOST));
             x.require_unless(Promise::Early, !(stable && self.is_pending), excuse, claim, detail);
         } else if error == ErrorCode::UnstableOffsetCommit {
             let claim = "OffsetFetch waits for a transaction although none has an offset";

@@ -20,19 +20,21 @@ use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::cluster::client_topic;
 use crate::rules::model::limits::millis;
 use crate::rules::model::lineage::View;
+use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown, stored};
 use crate::rules::write::{RecordKey, Write, text};
 use crate::words::{Listed, Or};
 
 impl Groups {
     /// `converts` says that the batch of the record changes the protocol of a group.
-    pub fn write(&mut self, write: &Write<'_>, converts: bool, classic: &mut Classic) -> Option<()> {
+    pub fn write(&mut self, write: &Write<'_>, converts: bool, classic: &mut Classic) -> Ruling {
         let RecordKey { kind, name, rest: mut key } = write.key()?;
         let group = self.0.entry(name.clone()).or_insert_with(|| Group::new(write.home.clone()));
         let judge = write.judge.map(|judge| judge.about("group", &name));
         let Write { view, stamp, .. } = *write;
         match kind {
             0 | 1 => {
-                let partition = TopicPartition::new(text(&mut key)?, key.try_get_i32().ok()?);
+                let partition =
+                    TopicPartition::new(text(&mut key).or_undecoded()?, key.try_get_i32().ok().or_undecoded()?);
                 let producer = write.record.producer;
                 let commit = write.value().map(|value: OffsetCommitValue| Commit {
                     offset: value.offset,
@@ -44,13 +46,21 @@ impl Groups {
             2 => {
                 let new: Option<GroupMetadataValue> = write.value();
                 if let Some(judge) = judge {
-                    classic.written(&judge, &name, group, view, if converts { None } else { new.as_ref() });
+                    judge.count(classic.written(
+                        &judge,
+                        &name,
+                        group,
+                        view,
+                        if converts { None } else { new.as_ref() },
+                    ));
                 }
                 group.classic.push(stamp, new);
             }
             3 => {
                 let new = write.value().map(|value: ConsumerGroupMetadataValue| value.epoch);
-                if let (Some(judge), Some(old), Some(new)) = (judge, group.epoch.value(view), new) {
+                if let (Some(judge), Some(new)) = (judge, new)
+                    && let Some((_, old)) = judge.count(stored(Promise::Step, group.epoch.newest(view)))
+                {
                     let claim = "the epoch of a consumer group did not rise by one";
                     let excuse = if new <= *old { group.epoch.why_gone(view, |_| true) } else { None };
                     judge.require_unless(
@@ -69,7 +79,7 @@ impl Groups {
                     && new.is_some()
                     && !converts
                 {
-                    group.judge_target(&judge, view);
+                    judge.count(group.judge_target(&judge, view));
                 }
                 group.target_epoch.push(stamp, new);
             }
@@ -78,13 +88,13 @@ impl Groups {
                 if !converts && write.record.value.is_some() && matches!(group.epoch.newest(view), Some(None)) {
                     group.epoch.push(stamp, Some(1));
                 }
-                let id = text(&mut key)?;
+                let id = text(&mut key).or_undecoded()?;
                 let judge = if converts { None } else { judge.map(|judge| judge.about("member", &id)) };
                 group.write_member(&Write { judge, ..*write }, kind, (&name, &id));
             }
             _ => {}
         }
-        Some(())
+        Ok(())
     }
 }
 
@@ -94,7 +104,9 @@ impl Group {
         let member = self.members.entry(id.clone()).or_default();
         if kind == 5 {
             let new = write.value();
-            if let (Some(judge), Some(old), Some(new)) = (write.judge, member.subscription.value(view), &new) {
+            if let (Some(judge), Some(new)) = (write.judge, &new)
+                && let Some((_, old)) = judge.count(stored(Promise::Step, member.subscription.newest(view)))
+            {
                 judge_subscription(&judge, old, new, write.has_group_epoch);
             }
             return member.subscription.push(stamp, new);
@@ -108,8 +120,8 @@ impl Group {
         }
         let new = write.value().map(|value: ConsumerGroupCurrentMemberAssignmentValue| Assignment::of(&value));
         match (write.judge, &new) {
-            (Some(judge), Some(new)) => drop(self.judge_assignment(&judge, view, (name, id), new)),
-            (Some(judge), None) => drop(self.judge_removal(&judge, view, (name, id))),
+            (Some(judge), Some(new)) => _ = judge.count(self.judge_assignment(&judge, view, (name, id), new)),
+            (Some(judge), None) => _ = judge.count(self.judge_removal(&judge, view, (name, id))),
             (None, _) => {}
         }
         for (partition, _) in new.iter().flat_map(Assignment::owned) {
@@ -122,15 +134,17 @@ impl Group {
     }
 
     /// Judges the target assignment that the records so far make.
-    fn judge_target(&self, judge: &Judge<'_>, view: View<'_>) -> Option<()> {
+    fn judge_target(&self, judge: &Judge<'_>, view: View<'_>) -> Ruling {
         let mut all = BTreeSet::<Partition>::new();
         let mut shares = Vec::new();
         // The partitions of the members that the coordinator must know, and why it may not know the others.
         let mut certain = BTreeSet::new();
         let mut why = None;
         for (id, member) in &self.members {
-            let Some((_, subscription)) = member.subscription.newest(view)? else { continue };
-            let target = member.target.newest(view)?.map(|(_, target)| target);
+            let subscription = member.subscription.newest(view).or_unjudged(Promise::State, Unknown::Log)?;
+            let Some((_, subscription)) = subscription else { continue };
+            let target =
+                member.target.newest(view).or_unjudged(Promise::State, Unknown::Log)?.map(|(_, target)| target);
             let partitions = || target.into_iter().flatten().copied();
             let twice = partitions().find(|partition| !all.insert(*partition));
             all.extend(partitions());
@@ -153,7 +167,7 @@ impl Group {
         // The assignor `range` may give the same members one more partition of each topic.
         let topics = all.iter().map(|(topic, _)| topic).collect::<BTreeSet<_>>().len();
         let sizes = || shares.iter().map(|(_, size, _)| *size);
-        let (least, most) = sizes().min().zip(sizes().max())?;
+        let (least, most) = sizes().min().zip(sizes().max()).or_no_item()?;
         let known = || shares.iter().filter(|(.., is_known)| *is_known).map(|(_, size, _)| *size);
         let are_known_balanced = known().max().unwrap_or(0) - known().min().unwrap_or(0) <= topics;
         judge.require_unless(
@@ -163,17 +177,18 @@ impl Group {
             "a target assignment is not balanced among members with one subscription",
             format_args!("they get between {least} and {most} partitions of {topics} topics"),
         );
-        Some(())
+        Ok(())
     }
 
-    fn judge_assignment(&self, judge: &Judge<'_>, view: View<'_>, ids: (&Str, &Str), new: &Assignment) -> Option<()> {
+    fn judge_assignment(&self, judge: &Judge<'_>, view: View<'_>, ids: (&Str, &Str), new: &Assignment) -> Ruling {
         let (name, id) = ids;
         let member = &self.members[id];
-        let old = member.assignment.newest(view)?.map(|(_, old)| old);
-        let subscription = member.subscription.value(view)?;
+        let old = member.assignment.newest(view).or_unjudged(Promise::Step, Unknown::Log)?.map(|(_, old)| old);
+        let (_, subscription) = stored(Promise::Step, member.subscription.newest(view))?;
         let detail = format_args!("{new} after {}", Or(old, "no assignment"));
         // A group begins in the epoch 1, which has no record.
-        let target_epoch = self.target_epoch.newest(view)?.map_or(1, |(_, epoch)| *epoch);
+        let target_epoch =
+            self.target_epoch.newest(view).or_unjudged(Promise::Step, Unknown::Log)?.map_or(1, |(_, epoch)| *epoch);
         let rises = new.epoch <= 0 || old.is_none_or(|old| old.epoch <= new.epoch);
         let claim = "the epoch of a member went back, or passed that of the target assignment";
         let excuse = if new.epoch <= target_epoch { member.assignment.why_gone(view, |_| true) } else { None };
@@ -199,7 +214,7 @@ impl Group {
             judge.require(Promise::State, is_wanted, "a member got a topic to which it is not subscribed", detail);
         }
         if new.epoch >= 0 && subscription.classic_member_metadata.is_none() {
-            for (partition, _) in old?.owned().filter(|(partition, _)| !new.owns(partition)) {
+            for (partition, _) in old.or_no_item()?.owned().filter(|(partition, _)| !new.owns(partition)) {
                 let mut requests = judge.node.waiting.about::<ConsumerGroupHeartbeatRequest>(name);
                 let is_released = requests.any(|request| {
                     // In version 0 a static member returns without an id.
@@ -210,14 +225,17 @@ impl Group {
                 judge.require(Promise::Early, is_released, claim, detail);
             }
         }
-        Some(())
+        Ok(())
     }
 
-    fn judge_removal(&self, judge: &Judge<'_>, view: View<'_>, (name, id): (&Str, &Str)) -> Option<()> {
+    fn judge_removal(&self, judge: &Judge<'_>, view: View<'_>, (name, id): (&Str, &Str)) -> Ruling {
         let Member { subscription, assignment, contacts, .. } = &self.members[id];
         let gone = subscription.why_gone(view, |_| true).or(self.why_unassigned(judge, &self.members[id]));
-        let subscription = subscription.value(view).filter(|it| it.classic_member_metadata.is_none())?;
-        let (stamp, old) = assignment.newest(view)??;
+        let (_, subscription) = stored(Promise::Valid, subscription.newest(view))?;
+        if subscription.classic_member_metadata.is_some() {
+            return Err(Skip::NoItem);
+        }
+        let (stamp, old) = stored(Promise::Valid, assignment.newest(view))?;
         let waiting = &judge.node.waiting;
         let has_asked =
             waiting.about::<ConsumerGroupHeartbeatRequest>(name).any(|request| match request.member_epoch {
@@ -228,13 +246,14 @@ impl Group {
             request.group_instance_id.is_some() && request.group_instance_id == subscription.instance_id
         });
         if has_asked || is_replaced || waiting.about::<LeaveGroupRequest>(name).next().is_some() {
-            return None;
+            return Err(Skip::NoItem);
         }
         let renewed_at = contacts.get(&judge.node.id).map_or(Time::ZERO, |contact| contact.renewed_at);
-        let renewed_at = renewed_at.max(judge.node.replicas.get(&self.home)?.leads_since()?);
+        let leads_since = judge.node.replicas.get(&self.home).and_then(|replica| replica.leads_since());
+        let renewed_at = renewed_at.max(leads_since.or_unjudged(Promise::Valid, Unknown::Change)?);
         let is_too_slow =
             !old.revoking.is_empty() && judge.has_passed(stamp.at, millis(subscription.rebalance_timeout_ms));
-        let session_timeout = judge.node.limits?.consumer_session;
+        let session_timeout = judge.limits(Promise::Valid)?.consumer_session;
         judge.require_unless(
             Promise::Valid,
             is_too_slow || judge.has_passed(renewed_at, session_timeout),
@@ -242,7 +261,7 @@ impl Group {
             "a coordinator removed a member of a consumer group before its timeout",
             format_args!("its session was renewed at {}", Seconds(renewed_at.0)),
         );
-        Some(())
+        Ok(())
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use check::Reason;
 use protocol::messages::consumer_group_current_member_assignment_value::TopicPartitions;
 use protocol::messages::{
     ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue, GroupMetadataValue,
@@ -11,10 +12,11 @@ use protocol::run_time::Time;
 use protocol::{NodeId, Str, TopicPartition, Uuid};
 
 use crate::rules::exchange::{Exchange, Led};
-use crate::rules::judge::Judge;
+use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::lineage::View;
 use crate::rules::model::versions::Versions;
 use crate::rules::parts::Key;
+use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::words::Listed;
 
 /// An exchange about a group, with that group and the log of its coordinator.
@@ -135,7 +137,7 @@ impl Group {
     }
 
     /// Why this coordinator may not have loaded a member's assignment. A heartbeat that it accepted shows that it has.
-    pub fn why_unassigned(&self, judge: &Judge<'_>, member: &Member) -> Option<&'static str> {
+    pub fn why_unassigned(&self, judge: &Judge<'_>, member: &Member) -> Option<Reason> {
         let replica = judge.node.replicas.get(&self.home)?;
         let why = member.assignment.why_gone(judge.cluster.log_of(replica)?.1, |_| true)?;
         let since = replica.leads_since()?;
@@ -143,15 +145,15 @@ impl Group {
     }
 
     /// Why this coordinator may not have loaded a member at all. Either of two records makes one.
-    pub fn why_unknown(&self, judge: &Judge<'_>, view: View<'_>, member: &Member) -> Option<&'static str> {
+    pub fn why_unknown(&self, judge: &Judge<'_>, view: View<'_>, member: &Member) -> Option<Reason> {
         member.subscription.why_gone(view, |_| true).and_then(|_| self.why_unassigned(judge, member))
     }
 
-    /// Whether it was a consumer group throughout a window, or never in it; `None` if neither is certain.
-    pub fn is_consumer_group(&self, led: &Led<'_>) -> Option<bool> {
-        let epochs = led.states(&self.epoch)?;
+    /// Whether it was a consumer group throughout a window, or never in it.
+    pub fn is_consumer_group(&self, promise: Promise, led: &Led<'_>) -> Ruling<bool> {
+        let epochs = led.states(promise, &self.epoch)?;
         let always = epochs.always(|_| true);
-        (always || !epochs.ever(|_| true)).then_some(always)
+        (always || !epochs.ever(|_| true)).then_some(always).or_unjudged(promise, Unknown::Change)
     }
 }
 
@@ -166,9 +168,11 @@ impl Groups {
         x: &Exchange<'a>,
         (name, member): (&'a Str, &'a str),
         is_accepted: bool,
-    ) -> Option<AtCoordinator<'a>> {
-        let group = self.0.get(name)?;
+    ) -> Ruling<AtCoordinator<'a>> {
+        let Some(group) = self.0.get(name) else {
+            return Err(if is_accepted { Skip::Unjudged(Promise::Fence, Unknown::Unwritten) } else { Skip::NoItem });
+        };
         let x = x.on(&group.home).about("group", name).about("member", member);
-        Some(AtCoordinator { x, group, led: x.coordinator(&group.home, is_accepted)? })
+        Ok(AtCoordinator { x, group, led: x.coordinator(&group.home, is_accepted)? })
     }
 }

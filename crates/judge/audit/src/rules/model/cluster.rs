@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
-use history::hosts::partition_of_file;
-use history::topics::name_of;
+use check::Reason;
 use protocol::run_time::Time;
 use protocol::{NodeId, Offset, Str, TopicPartition, Uuid};
+use runtime::observation::ReplicaRole;
 use runtime::{CoordinatorStep, Fact, Observation, WireMessage};
 
 use crate::by_partition::ByPartition;
@@ -16,31 +16,13 @@ use crate::known;
 use crate::rules::model::limits::Limits;
 use crate::rules::model::lineage::{Gaps, View};
 use crate::rules::model::log::Log;
+pub use crate::rules::model::node::{Node, client_name, client_topic};
 use crate::rules::model::replica::Replica;
-use crate::rules::model::track::Track;
 use crate::rules::model::voter::Voter;
 use crate::rules::model::waiting::Waiting;
 use crate::rules::model::wall_clock::WallClock;
+use crate::run_end::HostDisk;
 use crate::stopwatch::Stopwatches;
-
-pub struct Node {
-    pub id: NodeId,
-    /// The host of the process that is the node.
-    pub host: Arc<str>,
-    /// When that process became the node; `Time::NEVER` after its end.
-    pub started_at: Time,
-    pub limits: Option<Limits>,
-    /// By the names that clients use.
-    pub replicas: ByPartition<Replica>,
-    pub voter: Voter,
-    /// The offset of its metadata image.
-    pub image: Track<Offset>,
-    pub waiting: Waiting,
-    /// Whether a fault has changed bytes of a checkpoint file.
-    pub has_damaged_checkpoint: bool,
-    /// Whether a twin has taken its place. Only one of the two processes is observed at a time.
-    pub has_had_twin: bool,
-}
 
 /// The node that has read a request, its client id and its correlation id.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -87,6 +69,10 @@ pub struct Cluster {
     /// The epochs of each broker, which are the offsets of its registrations in the metadata.
     registrations: BTreeSet<(NodeId, i64)>,
     brokers: BTreeMap<NodeId, BrokerRecord>,
+    /// The hosts whose processes have been a node.
+    pub hosts_of_nodes: BTreeSet<Arc<str>>,
+    /// By host: the files that were damaged while its process was not the node.
+    unclaimed_damage: BTreeMap<Arc<str>, BTreeSet<String>>,
     pub stopwatches: Stopwatches,
     /// By host, for those that a fault has concerned.
     pub wall_clocks: BTreeMap<Arc<str>, WallClock>,
@@ -96,25 +82,14 @@ pub struct Cluster {
     lost_session_at: BTreeMap<RequestKey, Time>,
 }
 
-/// The name that clients use for a topic.
-pub fn client_topic(topic: &Str) -> Str {
-    let name = name_of(topic);
-    if name.len() < topic.len() { name.into() } else { topic.clone() }
-}
-
-/// The name that clients use for a partition.
-pub fn client_name(partition: &TopicPartition) -> TopicPartition {
-    TopicPartition::new(client_topic(&partition.topic), partition.partition)
-}
-
 impl Cluster {
     pub fn replica(&self, node: NodeId, partition: &TopicPartition) -> Option<&Replica> {
         self.nodes.get(&node)?.replicas.get(&client_name(partition))
     }
 
-    /// The log of a replica as it is now, unless a fault has damaged it.
+    /// The log of a replica as it is now, if that is known. A leader knows at least its own epoch.
     pub fn log_of(&self, replica: &Replica) -> Option<(&Log, View<'_>)> {
-        if replica.is_damaged {
+        if replica.damage.has_misread_batches() && !replica.role.now().leads() {
             return None;
         }
         let log = self.logs.get(&replica.partition)?;
@@ -147,8 +122,9 @@ impl Cluster {
         node.image.holds_since(Time::ZERO, |image| *image >= last.offset)
     }
 
-    pub fn why_ineligible(&self, broker: NodeId) -> Option<&'static str> {
-        self.brokers.get(&broker)?.shuts_down.then_some("the follower's broker had begun a controlled shutdown")
+    pub fn why_ineligible(&self, broker: NodeId) -> Option<Reason> {
+        let reason = Reason::by_design("the follower's broker had begun a controlled shutdown");
+        self.brokers.get(&broker)?.shuts_down.then_some(reason)
     }
 
     fn broker_changed(&mut self, broker: NodeId, epoch: i64, is_fenced: bool, offset: Offset) {
@@ -190,31 +166,41 @@ impl Cluster {
         }
     }
 
-    fn observe_node(&mut self, event: &Stamped) {
-        let node = self.nodes.entry(event.node).or_insert_with(|| Node {
-            id: event.node,
-            host: Arc::clone(&event.host),
-            started_at: Time::ZERO,
-            limits: self.limits.get(&event.node).copied(),
-            replicas: ByPartition::default(),
-            voter: Voter::default(),
-            image: Track::new(Offset::ZERO),
-            waiting: Waiting::default(),
-            has_damaged_checkpoint: false,
-            has_had_twin: false,
-        });
-        if let Some(partition) = partition_of(&event.what) {
-            let replica = node.replicas.get_or_insert_with(&client_name(partition), || Replica::new(partition.clone()));
-            if replica.partition != *partition {
-                replica.partition = partition.clone();
-                replica.lose_log();
+    /// Takes an event of a process whose id another one has. What it commits as a leader reaches its followers.
+    pub fn observe_superseded(&mut self, event: &Stamped) {
+        match &event.what {
+            Observation::HighWatermark { partition, role: ReplicaRole::Leader, leader_epoch, to, .. } => {
+                self.logs.of(partition).commit(*leader_epoch, *to);
             }
-            return replica.observe(event, self.logs.of(partition));
+            Observation::ProcessStarted => drop(self.unclaimed_damage.remove(&event.host)),
+            _ => {}
+        }
+    }
+
+    /// The process that has found this disk is the node from now on.
+    pub fn before_start(&mut self, disk: &HostDisk) {
+        let Some(node) = self.nodes.get_mut(&disk.node) else { return };
+        node.before_start(disk);
+        for path in self.unclaimed_damage.remove(&disk.host).unwrap_or_default() {
+            node.checkpoints.damaged(&path);
+            node.damaged(&path, None);
+        }
+    }
+
+    fn observe_node(&mut self, event: &Stamped) {
+        let limits = &self.limits;
+        let node = self.nodes.entry(event.node).or_insert_with(|| Node::new(event, limits.get(&event.node).copied()));
+        if let Some(partition) = partition_of(&event.what) {
+            let log = self.logs.of(partition);
+            if let Observation::LogOpened { start, end, .. } = event.what {
+                node.has_opened = true;
+                log.misread_committed = log.misread_committed.max(node.misread_high_watermark(partition, start, end));
+            }
+            return node.replica_of(partition).observe(event, log);
         }
         match &event.what {
             Observation::ProcessStarted => {
                 if node.host != event.host {
-                    node.has_had_twin = true;
                     // Nobody saw where the twin got its logs.
                     for log in self.logs.values_mut() {
                         log.lineage.add_gaps(event.node, Offset::ZERO..Offset(i64::MAX), Gaps::Copied(None));
@@ -222,10 +208,12 @@ impl Cluster {
                 }
                 node.host = Arc::clone(&event.host);
                 node.started_at = event.at();
+                self.hosts_of_nodes.insert(Arc::clone(&event.host));
             }
             Observation::ImageApplied { offset, .. } => node.image.set(event.at(), *offset),
             Observation::ProcessEnded { .. } => {
                 node.started_at = Time::NEVER;
+                node.has_opened = false;
                 node.image.set(event.at(), Offset::ZERO);
                 for replica in node.replicas.values_mut() {
                     replica.go_offline(event.at());
@@ -235,18 +223,10 @@ impl Cluster {
             }
             Observation::DiskReplaced => {
                 for replica in node.replicas.values_mut() {
-                    replica.lose_log();
+                    // A twin has a copy of the files. The next start tells which are there.
+                    replica.lose_epochs();
                 }
             }
-            Observation::DiskFault { error: true, .. } => {}
-            Observation::DiskFault { path, .. } => match partition_of_file(path) {
-                Some(partition) => {
-                    if let Some(replica) = node.replicas.get_mut(&client_name(&partition)) {
-                        replica.is_damaged = true;
-                    }
-                }
-                None => node.has_damaged_checkpoint = true,
-            },
             _ => node.voter.observe(event),
         }
     }
@@ -275,11 +255,10 @@ impl Cluster {
             Fact::ClockSet { before_ns, after_ns, .. } if before_ns < after_ns => {
                 known::of(&mut self.wall_clocks, &fact.host).stepped_at = Some(fact.at());
             }
-            Fact::FileDamaged { path, next } => {
-                if let Some(replica) = partition_of_file(path).and_then(|it| self.replica_mut(fact.node, &it)) {
-                    replica.damaged.add(path, next.as_deref());
-                }
-            }
+            Fact::FileDamaged { path, next } => match self.nodes.get_mut(&fact.node) {
+                Some(node) => node.damaged(path, next.as_deref()),
+                None => _ = known::of(&mut self.unclaimed_damage, &fact.host).insert(path.clone()),
+            },
             Fact::RequestGotMemory { client_id, correlation_id } => {
                 let client_id = client_id.as_ref().map(Str::detached).unwrap_or_default();
                 let key = RequestKey { node: fact.node, client_id, correlation_id: *correlation_id };

@@ -66,11 +66,14 @@ pub struct Lineage {
     /// Where a leader wrote again after an append had failed, with the serial of the new batch.
     rewritten: BTreeMap<(LeaderEpoch, Offset), u64>,
     serial: u64,
+    /// Whether a log has batches that nobody was seen to write.
+    has_unseen: bool,
 }
 
 impl Lineage {
     /// `parent` is the last epoch of the leader's log, which ends at `start`.
     pub fn elected(&mut self, epoch: LeaderEpoch, leader: NodeId, start: Offset, parent: Option<LeaderEpoch>) {
+        self.has_unseen |= self.epochs.is_empty() && start > Offset::ZERO;
         let parent = parent.and_then(|last| self.view(last)?.epoch_at(start.plus(-1))).filter(|last| *last < epoch);
         let is_whole = start == Offset::ZERO || parent.is_some_and(|parent| self.epochs[&parent].is_whole);
         let new = Epoch { leader, start, committed: Offset::ZERO, parent, is_whole, next: start, compacted: start };
@@ -86,6 +89,7 @@ impl Lineage {
     /// A leader writes the offsets `base..next`.
     pub fn submit(&mut self, epoch: LeaderEpoch, base: Offset, next: Offset, at: Time) -> Stamp {
         self.serial += 1;
+        self.has_unseen |= !self.epochs.contains_key(&epoch);
         if self.epochs.get_mut(&epoch).is_some_and(|known| base < std::mem::replace(&mut known.next, next)) {
             self.rewritten.insert((epoch, base), self.serial);
         }
@@ -110,6 +114,11 @@ impl Lineage {
         if Some(offsets.start) < self.gaps_below && !offsets.is_empty() {
             self.gaps.push(NodeGaps { node, offsets, how });
         }
+    }
+
+    /// Whether compaction has passed an offset that a node has compacted or copied.
+    pub fn may_have_gap(&self, node: NodeId, offset: Offset) -> bool {
+        Some(offset) < self.gaps_below && self.gaps.iter().any(|it| it.node == node && it.offsets.contains(&offset))
     }
 
     /// Whether a node's last copy of a batch stems from a replica that had compacted it.
@@ -145,10 +154,6 @@ impl Lineage {
             have_lacked.extend(lacks.then_some(gaps.node));
             visit(gaps, lacks);
         }
-    }
-
-    pub fn leaders(&self) -> impl Iterator<Item = NodeId> {
-        self.epochs.values().map(|epoch| epoch.leader)
     }
 
     /// The log that ends in this epoch.
@@ -220,8 +225,13 @@ impl View<'_> {
         parent.map_or(Offset::ZERO, |parent| parent.committed.min(self.epoch.start))
     }
 
-    /// Whether everything in the log was seen when it was written.
+    /// Whether the epochs of all its offsets are known.
     pub const fn is_whole(self) -> bool {
         self.epoch.is_whole
+    }
+
+    /// Whether everything in the log was seen when it was written.
+    pub const fn was_seen(self) -> bool {
+        self.epoch.is_whole || !self.lineage.has_unseen
     }
 }

@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use check::Reason;
 use protocol::batch::Batch;
 use protocol::run_time::Time;
 use protocol::{Bytes, LeaderEpoch, NodeId, Offset};
 
 use crate::groups::log::{LogRecord, batch_records};
 use crate::rules::model::lineage::{Lineage, Stamp, View};
-use crate::rules::model::versions::Versions;
+use crate::rules::model::versions::{State, Versions};
+use crate::rules::reasons::{EXPIRED, REMOVED};
 
 /// A batch of a producer with an id.
 #[derive(Clone, Copy, Debug)]
@@ -68,15 +70,6 @@ impl Written {
     pub const fn is_open(self) -> bool {
         matches!(self.kind, Kind::Records { is_transactional: true, .. })
     }
-
-    /// Whether records of this epoch and sequence number may come next; `None` if the marker does not tell.
-    pub fn is_followed_by(self, epoch: i16, sequence: i32) -> Option<bool> {
-        match self.kind {
-            _ if epoch != self.epoch => Some(epoch > self.epoch && sequence == 0),
-            Kind::Records { next_sequence, .. } => Some(sequence == next_sequence),
-            Kind::Marker { .. } => None,
-        }
-    }
 }
 
 /// The records of a batch that a broker has made, with their places in the batch as offsets.
@@ -114,6 +107,8 @@ pub struct Log {
     open: Versions<Vec<(i64, Offset)>>,
     /// The highest offset to which a leader has moved its high watermark.
     pub committed: Option<Offset>,
+    /// The highest high watermark that a replica may have taken from a damaged checkpoint.
+    pub misread_committed: Option<Offset>,
     /// The offset in the metadata log at which each leader epoch begins.
     pub leader_epochs: BTreeMap<LeaderEpoch, Offset>,
     /// Below this offset some replica has compacted or deleted batches.
@@ -123,6 +118,12 @@ pub struct Log {
 }
 
 impl Log {
+    /// The leader of an epoch has moved its high watermark.
+    pub fn commit(&mut self, epoch: LeaderEpoch, to: Offset) {
+        self.lineage.commit(epoch, to);
+        self.committed = self.committed.max(Some(to));
+    }
+
     pub fn add(&mut self, stamp: Stamp, producer: i64, written: Written) {
         self.producers.entry(producer).or_default().push(stamp, Some(written));
         if let Kind::Marker { commits, .. } = written.kind {
@@ -154,25 +155,32 @@ impl Log {
         Some(self.open_below(view, end)?.first().map_or(end, |(_, first)| *first))
     }
 
-    /// The last batch of a producer below `end`.
-    pub fn last_of(&self, view: View<'_>, producer: i64, end: Offset) -> Option<(Stamp, Written)> {
-        self.producers.get(&producer)?.below(view, end)?.map(|(stamp, written)| (stamp, *written))
+    /// The last batch of a producer below `end`; `None` if that is not known.
+    pub fn last_of(&self, view: View<'_>, producer: i64, end: Offset) -> Option<State<'_, Written>> {
+        match self.producers.get(&producer) {
+            Some(versions) => versions.below(view, end),
+            None => view.was_seen().then_some(None),
+        }
     }
 
-    /// The offset of the marker that ends the transaction of a record, and whether it commits. `Some(None)` if the
-    /// transaction is open.
-    pub fn marker_behind(&self, view: View<'_>, producer: i64, record: Offset) -> Option<Option<(Offset, bool)>> {
-        let mut first = None;
+    /// The sequence number that a producer's next batch below `end` must have in an epoch, and the batch that tells so.
+    /// `None` if that is not known.
+    pub fn next_sequence(&self, view: View<'_>, (producer, epoch): (i64, i16), end: Offset) -> Option<(i32, Stamp)> {
+        let mut oldest = None;
         for version in self.producers.get(&producer)?.held(view) {
             let (stamp, written) = version?;
-            if stamp.offset <= record {
-                break;
+            if stamp.offset >= end {
+                continue;
             }
-            if let Kind::Marker { commits, .. } = written.as_ref()?.kind {
-                first = Some((stamp.offset, commits));
+            let written = written.as_ref()?;
+            match written.kind {
+                _ if written.epoch != epoch => return Some((0, oldest.unwrap_or(*stamp))),
+                Kind::Records { next_sequence, .. } => return Some((next_sequence, *stamp)),
+                // In version 1 the numbers go on behind a marker.
+                Kind::Marker { .. } => oldest = Some(*stamp),
             }
         }
-        Some(first)
+        Some((0, oldest?))
     }
 
     /// How the transaction of a record ends in the part of a log below `end`, however long ago that was.
@@ -195,12 +203,19 @@ impl Log {
         self.lineage.has_copied_gap(node, marker.stamp)
     }
 
+    /// Whether the leader's copy of a record stems from a replica that compacted it while it had a marker of its
+    /// producer behind it, which this log lacks.
+    pub fn was_compacted_for_lost_marker(&self, view: View<'_>, producer: i64, record: Offset) -> bool {
+        let mut behind = self.markers.range((producer, record)..(producer, Offset(i64::MAX))).flat_map(|(_, all)| all);
+        behind.any(|marker| view.holds(marker.stamp) == Some(false) && view.may_lack(record, marker.stamp))
+    }
+
     /// Why a leader may not know this batch of a producer any more.
-    pub fn why_forgotten(&self, producer: i64, stamp: Stamp) -> Option<&'static str> {
+    pub fn why_forgotten(&self, producer: i64, stamp: Stamp) -> Option<Reason> {
         if self.expired.get(&producer).is_some_and(|at| *at >= stamp.at) {
-            return Some("the producer had expired");
+            return Some(EXPIRED);
         }
-        self.is_removed(stamp.offset).then_some("the producer's last batch was compacted or deleted")
+        self.is_removed(stamp.offset).then_some(REMOVED)
     }
 
     pub fn is_removed(&self, offset: Offset) -> bool {

@@ -5,6 +5,8 @@ pub mod damage;
 pub mod limits;
 pub mod lineage;
 pub mod log;
+pub mod misread;
+mod node;
 pub mod replica;
 pub mod track;
 pub mod versions;

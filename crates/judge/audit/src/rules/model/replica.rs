@@ -9,7 +9,7 @@ use runtime::Observation;
 use runtime::observation::ReplicaRole;
 
 use crate::event::Stamped;
-use crate::rules::model::damage::DamagedOffsets;
+use crate::rules::model::damage::LogDamage;
 use crate::rules::model::lineage::Gaps;
 use crate::rules::model::log::Log;
 use crate::rules::model::track::Track;
@@ -66,9 +66,13 @@ pub struct Replica {
     pub last_epoch: Option<LeaderEpoch>,
     /// When its last truncation ended; `Time::NEVER` during one.
     pub cut_at: Time,
-    /// Whether a fault has changed bytes of its files.
-    pub is_damaged: bool,
-    pub damaged: DamagedOffsets,
+    /// Where the cut that is under way will end.
+    cutting_to: Option<Offset>,
+    /// Where it was last cut among offsets that compaction had passed. It may have no batch just below.
+    cut_in_gap_at: Option<Offset>,
+    /// Whether the present process has opened its log.
+    pub is_open: bool,
+    pub damage: LogDamage,
     /// When its coordinator of groups or transactions had loaded the log, while it has one.
     pub loaded_at: Option<Time>,
     /// When it last throttled each follower that was outside the ISR.
@@ -92,8 +96,10 @@ impl Replica {
             peaks: Peaks::default(),
             last_epoch: None,
             cut_at: Time::ZERO,
-            is_damaged: false,
-            damaged: DamagedOffsets::default(),
+            cutting_to: None,
+            cut_in_gap_at: None,
+            is_open: false,
+            damage: LogDamage::default(),
             loaded_at: None,
             throttled_at: BTreeMap::new(),
             role_epoch: LeaderEpoch::NONE,
@@ -109,14 +115,25 @@ impl Replica {
     pub fn go_offline(&mut self, at: Time) {
         self.role.set(at, Role::OFFLINE);
         self.loaded_at = None;
+        self.is_open = false;
+        self.cutting_to = None;
+    }
+
+    /// A read at an offset certainly finds a batch if it may go beyond the result.
+    pub fn last_possible_gap(&self, offset: Offset) -> Offset {
+        self.cut_in_gap_at.map_or(offset, |end| end.max(offset))
     }
 
     /// It has another log from now on.
     pub fn lose_log(&mut self) {
+        self.lose_epochs();
+        self.damage = LogDamage::default();
+    }
+
+    /// It is not known any more which batches it has.
+    pub fn lose_epochs(&mut self) {
         self.last_epoch = None;
         self.role_epoch = LeaderEpoch::NONE;
-        self.is_damaged = false;
-        self.damaged = DamagedOffsets::default();
     }
 
     /// Takes an event about this replica. `log` is that of its partition.
@@ -129,7 +146,9 @@ impl Replica {
                     self.last_epoch = None;
                 }
                 log.lineage.add_gaps(event.node, *self.end.now()..end, Gaps::Copied(None));
-                self.cut(at, end, log);
+                self.cut(event, end, log);
+                self.damage.opened(at, end);
+                self.is_open = true;
                 self.durable(end);
                 self.begins(at, start);
             }
@@ -142,7 +161,7 @@ impl Replica {
                 self.role_epoch = leader_epoch;
                 self.commits(at, high_watermark);
                 if role == ReplicaRole::Leader {
-                    let parent = if self.is_damaged { None } else { self.last_epoch };
+                    let parent = if self.damage.has_misread_batches() { None } else { self.last_epoch };
                     self.last_epoch = Some(leader_epoch);
                     log.lineage.elected(leader_epoch, event.node, epoch_start, parent);
                     log.lineage.commit(leader_epoch, high_watermark);
@@ -163,22 +182,29 @@ impl Replica {
                 self.commits(at, to);
                 self.min_isr = Some(min_isr);
                 if role == ReplicaRole::Leader {
-                    log.lineage.commit(leader_epoch, to);
-                    log.committed = log.committed.max(Some(to));
+                    log.commit(leader_epoch, to);
                 }
             }
             Observation::Truncating { to, .. } => {
-                self.cut(at, to, log);
+                self.cut(event, to, log);
+                self.cutting_to = Some(to);
                 self.cut_at = Time::NEVER;
             }
-            Observation::Truncated { to, .. } => self.cut(at, to, log),
+            Observation::Truncated { from, to, .. } => {
+                self.cut(event, to, log);
+                // A log that begins anew is cut to 0 first.
+                let kept = self.cutting_to.take().map_or(to, |asked| asked.min(to));
+                if kept < from {
+                    self.damage.cut(at, kept);
+                }
+            }
             Observation::LogFlushed { end, .. } => self.durable(end),
             Observation::LogStart { to, .. } => {
                 self.begins(at, to);
                 log.removed_below = log.removed_below.max(Some(to));
             }
             Observation::LogCleaned { end, .. } => {
-                self.damaged.cleaned(end);
+                self.damage.cleaned(end);
                 log.lineage.add_gaps(event.node, Offset::ZERO..end, Gaps::Compacted(self.last_epoch, *self.end.now()));
                 log.removed_below = log.removed_below.max(Some(end));
                 self.last_epoch.inspect(|last| log.lineage.compacted(*last, end));
@@ -188,14 +214,17 @@ impl Replica {
         }
     }
 
-    fn cut(&mut self, at: Time, to: Offset, log: &Log) {
+    fn cut(&mut self, event: &Stamped, to: Offset, log: &Log) {
+        let at = event.at();
         if !self.role.now().leads() {
             self.last_epoch = self.last_epoch.and_then(|last| log.lineage.view(last)?.epoch_at(to.plus(-1)));
         }
         self.end.set(at, to);
         self.cut_at = at;
         self.fetched = (self.role_epoch, self.role_epoch);
-        self.damaged.cut(to);
+        // The gap stays when the log grows behind it.
+        let below = self.cut_in_gap_at.map(|end| end.min(to));
+        self.cut_in_gap_at = if log.lineage.may_have_gap(event.node, to) { Some(to) } else { below };
     }
 
     fn commits(&mut self, at: Time, high_watermark: Offset) {
@@ -208,6 +237,7 @@ impl Replica {
         self.end.set(at, start.max(*self.end.now()));
         self.peaks.start = self.peaks.start.max(start.0);
         self.durable(start);
+        self.damage.begins(at, start);
     }
 
     fn durable(&mut self, end: Offset) {

@@ -2,14 +2,14 @@
 
 use std::collections::VecDeque;
 
+use check::Reason;
 use protocol::Offset;
 
 use crate::rules::model::lineage::{Stamp, View};
+use crate::rules::reasons::COMPACTED_AND_LOST;
 
 /// The most versions that are kept.
 const KEPT: usize = 128;
-
-const COMPACTED_AND_LOST: &str = "an election lost the record that compaction had kept of this key";
 
 /// A version; its value is `None` in a tombstone.
 pub type Version<T> = (Stamp, Option<T>);
@@ -50,11 +50,11 @@ impl<T> Versions<T> {
             Some(holds) => holds.then_some(Some(version)),
             None => Some(None),
         });
-        known.chain((self.is_cut || !view.is_whole()).then_some(None))
+        known.chain((self.is_cut || !view.was_seen()).then_some(None))
     }
 
     /// Why a leader may lack its newest value that `counts`: compaction has removed it for a later one, which is lost.
-    pub fn why_gone(&self, view: View<'_>, counts: impl Fn(&T) -> bool) -> Option<&'static str> {
+    pub fn why_gone(&self, view: View<'_>, counts: impl Fn(&T) -> bool) -> Option<Reason> {
         let is_lost = |stamp: Stamp| view.holds(stamp) == Some(false);
         let is_later = |(stamp, value): &&Version<T>| is_lost(*stamp) || value.as_ref().is_some_and(|it| !counts(it));
         let later = self.list.iter().rev().take_while(is_later).count();

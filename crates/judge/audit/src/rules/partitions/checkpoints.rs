@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use protocol::{Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
 
+use crate::damage::DAMAGED;
 use crate::rules::judge::{Judge, Promise};
-
-const DAMAGED: &str = "a fault had damaged a checkpoint";
+use crate::rules::model::misread::{LOG_STARTS, RECOVERY_POINTS};
+use crate::rules::ruling::{OrSkip, Ruling, Unknown};
 
 pub fn written(judge: &Judge<'_>, file: &str, offsets: &BTreeMap<TopicPartition, Offset>) {
     for (partition, offset) in offsets {
@@ -15,15 +16,15 @@ pub fn written(judge: &Judge<'_>, file: &str, offsets: &BTreeMap<TopicPartition,
         let replica = judge.node.replicas.get(partition);
         let Some(replica) = replica.filter(|replica| replica.role.now().kind != ReplicaRole::Offline) else { continue };
         let (reached, what) = match file {
-            "recovery-point-offset-checkpoint" => (replica.peaks.durable, "was durable below"),
-            "log-start-offset-checkpoint" => (replica.peaks.start, "began at"),
+            RECOVERY_POINTS => (replica.peaks.durable, "was durable below"),
+            LOG_STARTS => (replica.peaks.start, "began at"),
             _ => (replica.peaks.high_watermark, "was committed below"),
         };
-        let is_damaged = judge.node.has_damaged_checkpoint;
+        let is_misread = Some(*offset) <= judge.node.checkpoints.most(file, partition);
         judge.on(&replica.partition).require_unless(
             Promise::Early,
             offset.0 <= reached,
-            is_damaged.then_some(DAMAGED),
+            is_misread.then_some(DAMAGED),
             "a checkpoint has an offset that its replica has never reached",
             format_args!("{offset}, although the log {what} {reached} at most"),
         );
@@ -31,22 +32,17 @@ pub fn written(judge: &Judge<'_>, file: &str, offsets: &BTreeMap<TopicPartition,
 }
 
 /// A replica has this high watermark from its checkpoint or from a leader.
-pub fn adopted(judge: &Judge<'_>, partition: &TopicPartition, high_watermark: Offset) -> Option<()> {
+pub fn adopted(judge: &Judge<'_>, partition: &TopicPartition, high_watermark: Offset) -> Ruling {
     let Judge { cluster, node, .. } = judge;
-    let log = cluster.logs.get(partition)?;
-    let known = log.committed.unwrap_or(Offset::ZERO).max(*cluster.replica(node.id, partition)?.start.now());
-    let has_had_twin = || log.lineage.leaders().any(|id| cluster.nodes.get(&id).is_some_and(|it| it.has_had_twin));
-    let excuse = match high_watermark > known {
-        true if node.has_damaged_checkpoint => Some(DAMAGED),
-        true if has_had_twin() => Some("a leader may have committed it after its twin had taken over"),
-        _ => None,
-    };
+    let log = cluster.logs.get(partition).or_unjudged(Promise::Early, Unknown::Log)?;
+    let replica = cluster.replica(node.id, partition).or_unjudged(Promise::Early, Unknown::Log)?;
+    let known = log.committed.unwrap_or(Offset::ZERO).max(*replica.start.now());
     judge.on(partition).require_unless(
         Promise::Early,
         high_watermark <= known,
-        excuse,
+        (Some(high_watermark) <= log.misread_committed).then_some(DAMAGED),
         "a replica has a high watermark that no leader has reached",
         format_args!("{high_watermark}, although no more is committed than below {known}"),
     );
-    Some(())
+    Ok(())
 }

@@ -5,14 +5,16 @@ use std::time::Duration;
 use protocol::TopicPartition;
 
 use crate::rules::judge::{Judge, Promise};
+use crate::rules::reasons::DISK_FAILED;
+use crate::rules::ruling::{OrSkip, Ruling, Unknown};
 
 /// Judges that the cleaner has given up a log, `after` this time of work on it.
-pub fn gave_up(judge: &Judge<'_>, partition: &TopicPartition, after: Duration, error: &str) -> Option<()> {
-    let replica = judge.cluster.replica(judge.node.id, partition)?;
+pub fn gave_up(judge: &Judge<'_>, partition: &TopicPartition, after: Duration, error: &str) -> Ruling {
+    let replica = judge.cluster.replica(judge.node.id, partition).or_unjudged(Promise::Valid, Unknown::Log)?;
     let began_at = judge.now - after;
-    let damaged = replica.is_damaged.then_some("a fault had damaged the log");
-    let failed = (judge.stopwatch().failing_until() > began_at).then_some("the disk had failed during the cleaning");
+    let damaged = replica.damage.anywhere(began_at);
+    let failed = (judge.stopwatch().failing_until() > began_at).then_some(DISK_FAILED);
     let claim = "the cleaner gave up a sound log";
     judge.on(partition).require_unless(Promise::Valid, false, damaged.or(failed), claim, format_args!("{error}"));
-    Some(())
+    Ok(())
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use check::Reason;
 use history::Seconds;
 use history::hosts::HostOf;
 use protocol::batch::Batches;
@@ -18,10 +19,15 @@ use crate::rules::partitions::aborted;
 use crate::rules::partitions::offsets::{diverges, epoch_end, judge_epoch_end, judge_last_stable};
 use crate::rules::partitions::roles::Roles;
 use crate::rules::partitions::sessions::{Answered, Asked, Fetched, Reader, is_plain, size};
+use crate::rules::reasons::REMOVED;
+use crate::rules::ruling::Ruling;
 use crate::words::{Or, hosts};
 
 /// A broker that is short of memory lets no Fetch wait longer.
 const SCARCE_WAIT: Duration = Duration::from_millis(100);
+
+const WOKEN: Reason =
+    Reason::excuse("the broker had learnt of a new leader epoch of a partition in the evicted fetch session");
 
 pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetched: &Fetched<'_>) {
     let reader = Reader::of(request, x.request.version);
@@ -44,10 +50,10 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles, request: &FetchRequest, fetche
         part.judge_range(error);
         if error.is_ok() {
             part.judge_offsets();
-            part.judge_divergence();
+            x.count(part.judge_divergence());
             part.judge_records(room, is_first, fetched);
             if reader.reads_committed {
-                aborted::judge(&part.x, replica, data);
+                aborted::judge(&part.x, replica, asked.offset, data);
             }
             part.judge_wait(request);
         }
@@ -89,10 +95,10 @@ fn is_idle(x: &Exchange<'_>, fetched: &Fetched<'_>) -> bool {
 
 /// A new leader epoch ends a wait at once, but a leader reports its role only when it serves. A Fetch that reads the
 /// partition again waits for that. One whose session was evicted has nothing to read, and leaves before.
-fn why_woken(x: &Exchange<'_>, fetched: &Fetched<'_>) -> Option<&'static str> {
+fn why_woken(x: &Exchange<'_>, fetched: &Fetched<'_>) -> Option<Reason> {
     let is_outdated = |replica: &Replica| x.cluster.outdated_since(x.node, replica).is_some();
     (x.cluster.has_lost_session(x.node.id, x.request) && replicas(x, fetched).flatten().any(is_outdated))
-        .then_some("the broker had learnt of a new leader epoch of a partition in the evicted fetch session")
+        .then_some(WOKEN)
 }
 
 /// One partition of a Fetch.
@@ -137,7 +143,7 @@ impl Part<'_> {
             format_args!("{} instead of {}", data.log_start_offset, replica.start.now()),
         );
         let high_watermark = Offset(data.high_watermark);
-        judge_last_stable(x, replica, Offset(data.last_stable_offset), high_watermark..=high_watermark);
+        x.count(judge_last_stable(x, replica, Offset(data.last_stable_offset), high_watermark..=high_watermark));
         if data.preferred_read_replica >= 0 {
             x.require(
                 Promise::State,
@@ -148,10 +154,10 @@ impl Part<'_> {
         }
     }
 
-    fn judge_divergence(&self) {
+    fn judge_divergence(&self) -> Ruling {
         let Self { x, replica, asked, data, .. } = self;
         let last_epoch = LeaderEpoch(asked.last_epoch);
-        let Some((epoch, end)) = epoch_end(x, replica, last_epoch) else { return };
+        let (epoch, end) = epoch_end(x, replica, last_epoch)?;
         let said = &data.diverging_epoch;
         let detail = format_args!(
             "the fetcher ends at {} in epoch {last_epoch}; the leader's epoch {epoch} ends at {}",
@@ -160,11 +166,12 @@ impl Part<'_> {
         );
         let diverges = diverges(x, replica, last_epoch, asked.offset);
         if said.epoch < 0 {
-            return x.require(Promise::State, !diverges, "a leader served a fetcher whose log diverges", detail);
+            x.require(Promise::State, !diverges, "a leader served a fetcher whose log diverges", detail);
+            return Ok(());
         }
         let may_diverge = diverges || end.is_none() && replica.end.ever(x.read_at, |end| *end < asked.offset);
         x.require(Promise::State, may_diverge, "a leader said that a matching log diverges", detail);
-        judge_epoch_end(x, replica, last_epoch, (LeaderEpoch(said.epoch), Offset(said.end_offset)));
+        judge_epoch_end(x, replica, last_epoch, (LeaderEpoch(said.epoch), Offset(said.end_offset)))
     }
 
     /// `room` is what the partitions before have left of the response's size. `is_first`: they had no records.
@@ -173,20 +180,22 @@ impl Part<'_> {
         let offset = asked.offset;
         let Some(records) = data.records.as_ref().filter(|records| !records.is_empty()) else {
             let end = if reader.reads_committed { data.last_stable_offset } else { data.high_watermark };
-            let has_records =
-                end > offset.0 || !reader.replica.is_none() && replica.end.always(x.read_at, |it| *it > offset);
+            let reads_beyond = |offset: Offset| {
+                end > offset.0 || !reader.replica.is_none() && replica.end.always(x.read_at, |it| *it > offset)
+            };
+            let removed = (!reads_beyond(replica.last_possible_gap(offset))).then_some(REMOVED);
             let is_crowded_out = || fetched.answered.iter().any(|other| size(other.data) > 0);
             return x.require_unless(
                 Promise::State,
-                !has_records || !is_plain(data) || is_crowded_out(),
-                replica.damaged.excuse(offset).or(reader.throttled(replica, x.read_at)),
+                !reads_beyond(offset) || !is_plain(data) || is_crowded_out(),
+                removed.or(replica.damage.at(offset, x.read_at)).or(reader.throttled(replica, x.read_at)),
                 "a Fetch got no batch although there were records to read",
                 format_args!("at offset {offset}, with high watermark {}", data.high_watermark),
             );
         };
         let mut batches = Batches::new(records.clone()).map_while(Result::ok).map(|batch| batch.header);
         let first = batches.next();
-        let excuse = replica.damaged.excuse(offset);
+        let excuse = replica.damage.at(offset, x.read_at);
         x.require_unless(
             Promise::State,
             first.map_or(!is_first, |first| first.last_offset() >= offset),
@@ -220,11 +229,12 @@ impl Part<'_> {
 
     fn judge_wait(&self, request: &FetchRequest) {
         let Self { x, reader, replica, asked, data } = self;
+        let offset = replica.last_possible_gap(asked.offset);
         // As in Kafka, a Fetch does not wait for a topic that the broker has only learnt of later.
         if request.min_bytes <= 1
             && replica.role.always(x.read_at, |role| role.topic == replica.partition.topic)
             && size(data) > 0
-            && let Some(since) = reader.has_records_since(replica, x.free_at, asked.offset, data.last_stable_offset)
+            && let Some(since) = reader.has_records_since(replica, x.free_at, offset, data.last_stable_offset)
         {
             let claim = "a waiting Fetch was not answered when its records came";
             let may_wait = x.is_in_time(x.now, x.free_at, millis(request.max_wait_ms));

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use check::Reason;
 use history::Seconds;
 use history::hosts::HostOf;
 use protocol::messages::{AlterPartitionRequest, AlterPartitionResponse, FetchRequest};
@@ -17,6 +18,7 @@ use crate::rules::model::cluster::client_name;
 use crate::rules::model::replica::Replica;
 use crate::rules::partitions::sessions::{Asked, Fetched, is_plain};
 use crate::rules::parts::{Key, Partitioned};
+use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::words::hosts;
 
 /// A follower's Fetch that got a response.
@@ -96,11 +98,11 @@ fn needed(judge: &Judge<'_>, replica: &Replica) -> Option<Offset> {
 }
 
 /// Why the leader cannot tell whether the follower's records are its own.
-fn why_uncompared(x: &Exchange<'_>, replica: &Replica, asked: &Asked) -> Option<&'static str> {
+fn why_uncompared(x: &Exchange<'_>, replica: &Replica, asked: &Asked) -> Option<Reason> {
     let first = x.cluster.log_of(replica)?.1.epoch_at(asked.offset)?;
     let has_only_deleted = asked.start < asked.offset && replica.start.ever(x.read_at, |start| *start == asked.offset);
     (has_only_deleted && (0..first.0).contains(&asked.last_epoch))
-        .then_some("the follower's records were all below the leader's log start and first epoch")
+        .then_some(Reason::by_design("the follower's records were all below the leader's log start and first epoch"))
 }
 
 /// By node, and by the names that clients use.
@@ -202,15 +204,19 @@ impl Leaders {
         }
     }
 
-    pub fn proposed(&mut self, judge: &Judge<'_>, partition: &TopicPartition, isr: &[NodeId]) -> Option<()> {
-        let replica = judge.cluster.replica(judge.node.id, partition)?;
-        let leader = self.of(judge.node.id, client_name(partition))?;
+    pub fn proposed(&mut self, judge: &Judge<'_>, partition: &TopicPartition, isr: &[NodeId]) -> Ruling {
+        let replica = judge.cluster.replica(judge.node.id, partition).or_unjudged(Promise::Early, Unknown::Log)?;
+        let leader = self.of(judge.node.id, client_name(partition)).or_unjudged(Promise::Early, Unknown::Past)?;
         if std::mem::replace(&mut leader.has_proposed, true) {
-            return None;
+            // It repeats what was judged.
+            return Err(Skip::NoItem);
         }
         let needed = needed(judge, replica).unwrap_or(*replica.high_watermark.now());
         for id in isr.iter().filter(|id| !replica.isr.now().contains(id)) {
-            let Some((_, highest)) = leader.followers.get(id).and_then(|follower| follower.asked) else { continue };
+            let Some((_, highest)) = leader.followers.get(id).and_then(|follower| follower.asked) else {
+                judge.unjudged(Promise::Early, Unknown::Past);
+                continue;
+            };
             judge.on(partition).require(
                 Promise::Early,
                 highest >= needed,
@@ -218,10 +224,13 @@ impl Leaders {
                 format_args!("{} has fetched at offset {highest}; it needs all below {needed}", HostOf(id.0)),
             );
         }
-        let lag = judge.node.limits?.replica_lag;
+        let lag = judge.limits(Promise::Valid)?.replica_lag;
         let end = *replica.end.now();
         for id in replica.isr.now().iter().filter(|id| !isr.contains(id)) {
-            let Some(follower) = leader.followers.get(id) else { continue };
+            let Some(follower) = leader.followers.get(id) else {
+                judge.unjudged(Promise::Valid, Unknown::Past);
+                continue;
+            };
             let has_all = follower.served.is_some_and(|served| served.offset == end)
                 && follower.asked.is_some_and(|(offset, _)| offset == end);
             let caught_up_at = follower.caught_up_at.unwrap_or(Time::ZERO);
@@ -240,12 +249,12 @@ impl Leaders {
                 ),
             );
         }
-        Some(())
+        Ok(())
     }
 
     /// Judges that the node asks in time to remove the followers that lag.
-    pub fn tick(&self, judge: &Judge<'_>) -> Option<()> {
-        let lag = judge.node.limits?.replica_lag;
+    pub fn tick(&self, judge: &Judge<'_>) -> Ruling {
+        let lag = judge.limits(Promise::Prompt)?.replica_lag;
         for (name, replica) in judge.node.replicas.iter().filter(|(_, replica)| replica.role.now().leads()) {
             let Some(leader) = self.0.get(&(judge.node.id, name.clone())) else { continue };
             let from = replica.role.since().max(replica.isr.since());
@@ -265,7 +274,7 @@ impl Leaders {
                 }
             }
         }
-        Some(())
+        Ok(())
     }
 }
 

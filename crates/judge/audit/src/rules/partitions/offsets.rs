@@ -12,6 +12,8 @@ use crate::rules::model::lineage::View;
 use crate::rules::model::log::Log;
 use crate::rules::model::replica::Replica;
 use crate::rules::partitions::roles::{Demand, Roles};
+use crate::rules::reasons::REMOVED;
+use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::words::Both;
 
 const LATEST: i64 = -1;
@@ -20,18 +22,28 @@ const NEWEST: i64 = -3;
 /// The replica ids of consumers, and of tools that may ask any replica.
 const CONSUMER: i32 = -1;
 const DEBUGGING: i32 = -2;
-const REMOVED: &str = "the transaction's first batch was compacted or deleted";
 
 /// The log of a replica that has kept its role and its records since the request was read.
-pub fn steady_log<'a>(x: &Exchange<'a>, replica: &Replica) -> Option<(&'a Log, View<'a>)> {
-    let is_steady = replica.cut_at < x.read_at && replica.role.since() < x.read_at;
-    if is_steady { x.cluster.log_of(replica) } else { None }
+fn steady_log<'a>(x: &Exchange<'a>, promise: Promise, replica: &Replica) -> Ruling<(&'a Log, View<'a>)> {
+    if replica.cut_at >= x.read_at || replica.role.since() >= x.read_at {
+        return Err(Skip::Unjudged(promise, Unknown::Change));
+    }
+    if *replica.end.now() == Offset::ZERO && !replica.role.now().leads() {
+        return Err(Skip::NoItem);
+    }
+    x.log_of(promise, replica)
 }
 
 /// Judges a last stable offset that was read with one of these high watermarks.
-pub fn judge_last_stable(x: &Exchange<'_>, replica: &Replica, said: Offset, high_watermark: RangeInclusive<Offset>) {
-    let Some((log, view)) = steady_log(x, replica) else { return };
-    if let Some(least) = log.last_stable(view, *high_watermark.start()) {
+pub fn judge_last_stable(
+    x: &Exchange<'_>,
+    replica: &Replica,
+    said: Offset,
+    high_watermark: RangeInclusive<Offset>,
+) -> Ruling {
+    let (log, view) = steady_log(x, Promise::State, replica)?;
+    let last_stable = |end| log.last_stable(view, end).or_unjudged(Promise::State, Unknown::Log);
+    if let Some(least) = x.count(last_stable(*high_watermark.start())) {
         x.require(
             Promise::State,
             said >= least,
@@ -40,40 +52,48 @@ pub fn judge_last_stable(x: &Exchange<'_>, replica: &Replica, said: Offset, high
         );
     }
     // A log that was opened or cut does not wait for the commit of markers that it has.
-    if let Some(open) = log.last_stable(view, *replica.end.now()) {
-        let open = open.max(*replica.start.now());
-        x.require_unless(
-            Promise::State,
-            said <= open.min(*high_watermark.end()),
-            log.is_removed(open.plus(-1)).then_some(REMOVED),
-            "the last stable offset passed an open transaction or the high watermark",
-            format_args!(
-                "{said}, although the log is stable below {open} and committed below {}",
-                high_watermark.end()
-            ),
-        );
-    }
+    let open = last_stable(*replica.end.now())?.max(*replica.start.now());
+    x.require_unless(
+        Promise::State,
+        said <= open.min(*high_watermark.end()),
+        log.is_removed(open.plus(-1)).then_some(REMOVED),
+        "the last stable offset passed an open transaction or the high watermark",
+        format_args!("{said}, although the log is stable below {open} and committed below {}", high_watermark.end()),
+    );
+    Ok(())
 }
 
-/// The largest epoch up to `asked` in the log of a leader, with its end unless it is the present one. `None` if the
-/// replica has not led one epoch throughout, or need not know that epoch any more.
-pub fn epoch_end(x: &Exchange<'_>, replica: &Replica, asked: LeaderEpoch) -> Option<(LeaderEpoch, Option<Offset>)> {
+/// The largest epoch up to `asked` in the log of a leader, with its end unless it is the present one. There is no
+/// item if the replica does not lead, or need not know that epoch any more.
+pub fn epoch_end(x: &Exchange<'_>, replica: &Replica, asked: LeaderEpoch) -> Ruling<(LeaderEpoch, Option<Offset>)> {
     let role = replica.role.now();
-    if !role.leads() || replica.role.since() >= x.read_at || asked.0 < 0 || asked > role.epoch {
-        return None;
+    if !role.leads() || asked.0 < 0 || asked > role.epoch {
+        return Err(Skip::NoItem);
     }
-    x.led(replica)?.view.end_of(asked).filter(|(_, end)| end.is_none_or(|end| end > *replica.start.now()))
+    if replica.role.since() >= x.read_at {
+        return Err(Skip::Unjudged(Promise::State, Unknown::Change));
+    }
+    if asked < role.epoch && replica.damage.has_misread_epochs() {
+        return Err(Skip::Unjudged(Promise::State, Unknown::Damage));
+    }
+    let view = x.led(replica)?.view;
+    match view.end_of(asked) {
+        Some((_, Some(end))) if end <= *replica.start.now() => Err(Skip::NoItem),
+        Some(found) => Ok(found),
+        None if view.is_whole() => Err(Skip::NoItem),
+        None => Err(Skip::Unjudged(Promise::State, Unknown::Log)),
+    }
 }
 
 /// Whether a log that ends at this offset, in this epoch, has certainly left that of the leader.
 pub fn diverges(x: &Exchange<'_>, replica: &Replica, last_epoch: LeaderEpoch, offset: Offset) -> bool {
     epoch_end(x, replica, last_epoch)
-        .is_some_and(|(epoch, end)| epoch < last_epoch || end.is_some_and(|end| end < offset))
+        .is_ok_and(|(epoch, end)| epoch < last_epoch || end.is_some_and(|end| end < offset))
 }
 
 /// Judges what a leader says about the end of an epoch.
-pub fn judge_epoch_end(x: &Exchange<'_>, replica: &Replica, asked: LeaderEpoch, said: (LeaderEpoch, Offset)) {
-    let Some((epoch, end)) = epoch_end(x, replica, asked) else { return };
+pub fn judge_epoch_end(x: &Exchange<'_>, replica: &Replica, asked: LeaderEpoch, said: (LeaderEpoch, Offset)) -> Ruling {
+    let (epoch, end) = epoch_end(x, replica, asked)?;
     x.require(
         Promise::State,
         said.0 == epoch && end.map_or(replica.end.ever(x.read_at, |end| *end == said.1), |end| end == said.1),
@@ -84,9 +104,10 @@ pub fn judge_epoch_end(x: &Exchange<'_>, replica: &Replica, asked: LeaderEpoch, 
             end.unwrap_or(*replica.end.now())
         ),
     );
+    Ok(())
 }
 
-pub fn offset_for_leader_epoch(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
+pub fn offset_for_leader_epoch(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
     let (request, response) = x.decode::<OffsetForLeaderEpochRequest>()?;
     for Paired { key, asked, result } in x.paired(request, response) {
         let error = x.partition_error(result.error_code);
@@ -95,13 +116,13 @@ pub fn offset_for_leader_epoch(x: &Exchange<'_>, roles: &mut Roles) -> Option<()
             && error.is_ok()
         {
             let said = (LeaderEpoch(result.leader_epoch), Offset(result.end_offset));
-            judge_epoch_end(&x.on(&replica.partition), replica, LeaderEpoch(asked.leader_epoch), said);
+            x.count(judge_epoch_end(&x.on(&replica.partition), replica, LeaderEpoch(asked.leader_epoch), said));
         }
     }
-    Some(())
+    Ok(())
 }
 
-pub fn list_offsets(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
+pub fn list_offsets(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
     let (request, response) = x.decode::<ListOffsetsRequest>()?;
     for Paired { key, asked, result } in x.paired(request, response) {
         let error = x.partition_error(result.error_code);
@@ -111,7 +132,7 @@ pub fn list_offsets(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
         let x = x.on(&replica.partition);
         let said = Offset(result.offset);
         if asked.timestamp == LATEST && request.replica_id == CONSUMER {
-            judge_certainty(&x, replica, error);
+            x.count(judge_certainty(&x, replica, error));
         }
         let track = match asked.timestamp {
             _ if !error.is_ok() => continue,
@@ -120,11 +141,11 @@ pub fn list_offsets(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
             LATEST if request.isolation_level != 1 => &replica.high_watermark,
             LATEST => {
                 let first = replica.high_watermark.at(x.read_at).copied().unwrap_or(Offset::ZERO);
-                judge_last_stable(&x, replica, said, first..=*replica.high_watermark.now());
+                x.count(judge_last_stable(&x, replica, said, first..=*replica.high_watermark.now()));
                 continue;
             }
             _ if request.replica_id == CONSUMER && asked.timestamp >= NEWEST => {
-                judge_lookup(&x, replica, said, request.isolation_level == 1);
+                x.count(judge_lookup(&x, replica, said, request.isolation_level == 1));
                 continue;
             }
             _ => continue,
@@ -136,13 +157,14 @@ pub fn list_offsets(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
             format_args!("{said} instead of {} for timestamp {}", track.now(), asked.timestamp),
         );
     }
-    Some(())
+    Ok(())
 }
 
 /// A lookup by time finds only a record that the consumer may read.
-fn judge_lookup(x: &Exchange<'_>, replica: &Replica, found: Offset, reads_committed: bool) {
-    let Some((log, view)) = steady_log(x, replica) else { return };
-    let open = if reads_committed { log.last_stable(view, *replica.end.now()) } else { None };
+fn judge_lookup(x: &Exchange<'_>, replica: &Replica, found: Offset, reads_committed: bool) -> Ruling {
+    let (log, view) = steady_log(x, Promise::Early, replica)?;
+    let stable = || x.count(log.last_stable(view, *replica.end.now()).or_unjudged(Promise::Early, Unknown::Log));
+    let open = if reads_committed { stable() } else { None };
     let committed = *replica.high_watermark.now();
     let end = open.map_or(committed, |open| open.min(committed));
     let excuse = (found < committed && log.is_removed(end.plus(-1))).then_some(REMOVED);
@@ -154,14 +176,15 @@ fn judge_lookup(x: &Exchange<'_>, replica: &Replica, found: Offset, reads_commit
         claim,
         format_args!("offset {found}; it may read below {end}"),
     );
+    Ok(())
 }
 
 /// KIP-207: a leader names the end of its partition if, and only if, it has committed what former leaders may have.
-fn judge_certainty(x: &Exchange<'_>, replica: &Replica, error: ErrorCode) {
+fn judge_certainty(x: &Exchange<'_>, replica: &Replica, error: ErrorCode) -> Ruling {
+    let led = x.led(replica)?;
     if replica.role.since() >= x.read_at {
-        return;
+        return Err(Skip::Unjudged(Promise::Early, Unknown::Change));
     }
-    let Some(led) = x.led(replica) else { return };
     let start = led.view.epoch.start;
     let detail = format_args!("{error} with high watermark {}; its epoch begins at {start}", led.view.epoch.committed);
     if error.is_ok() {
@@ -170,9 +193,10 @@ fn judge_certainty(x: &Exchange<'_>, replica: &Replica, error: ErrorCode) {
     } else if error == ErrorCode::OffsetNotAvailable {
         x.require(Promise::Valid, led.from < start, "a leader withheld the end of its log without a reason", detail);
     }
+    Ok(())
 }
 
-pub fn delete_records(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
+pub fn delete_records(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
     let (request, response) = x.decode::<DeleteRecordsRequest>()?;
     for Paired { key, asked, result } in x.paired(request, response) {
         let error = x.partition_error(result.error_code);
@@ -198,13 +222,19 @@ pub fn delete_records(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
             );
         }
     }
-    Some(())
+    Ok(())
 }
 
-pub fn metadata(x: &Exchange<'_>) -> Option<()> {
+pub fn metadata(x: &Exchange<'_>) -> Ruling {
     let (_, response) = x.decode::<MetadataRequest>()?;
     for topic in &response.topics {
-        let Some(name) = x.cluster.topics.get(&topic.topic_id) else { continue };
+        let Some(name) = x.cluster.topics.get(&topic.topic_id) else {
+            // Before version 10 a response has only the name, which several topics may have had.
+            if !topic.partitions.is_empty() {
+                x.unjudged(Promise::State, Unknown::Topic);
+            }
+            continue;
+        };
         for said in &topic.partitions {
             let partition = TopicPartition::new(name.clone(), said.partition_index);
             let judge = x.judge.on(&partition);
@@ -221,5 +251,5 @@ pub fn metadata(x: &Exchange<'_>) -> Option<()> {
             }
         }
     }
-    Some(())
+    Ok(())
 }

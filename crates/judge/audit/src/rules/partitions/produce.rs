@@ -18,10 +18,12 @@ use crate::rules::model::lineage::View;
 use crate::rules::model::log::{Kind, Log, Written};
 use crate::rules::model::replica::Replica;
 use crate::rules::partitions::roles::{Demand, Roles};
+use crate::rules::reasons::DISK_FAILED;
+use crate::rules::ruling::{OrSkip, Ruling, Unknown, stored};
 
 const ALL: i16 = -1;
 
-pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
+pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
     let (request, response) = x.decode::<ProduceRequest>()?;
     // When the last partition had its outcome, if that is known of all.
     let mut due_at = Some(x.free_at);
@@ -36,8 +38,10 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
         let end = Offset(result.base_offset + i64::from(batch.last_offset_delta) + 1);
         let is_appended = result.base_offset >= 0;
         match error {
-            ErrorCode::None => judge_acknowledgement(&x, replica, request.acks, end),
-            ErrorCode::InvalidProducerEpoch if !batch.is_transactional() => judge_fencing(&x, replica, &batch),
+            ErrorCode::None => _ = x.count(judge_acknowledgement(&x, replica, request.acks, end)),
+            ErrorCode::InvalidProducerEpoch if !batch.is_transactional() => {
+                _ = x.count(judge_fencing(&x, replica, &batch))
+            }
             ErrorCode::RequestTimedOut if is_appended => x.require(
                 Promise::Valid,
                 x.has_passed(x.read_at, millis(request.timeout_ms)),
@@ -57,11 +61,18 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
             (Some(others), Some(own)) if is_known => Some(others.max(own)),
             _ => None,
         };
-        last = Some(x);
+        if is_appended && decided_at.is_some() {
+            last = Some(x);
+        }
     }
     let claim = "a waiting Produce request was not answered when its outcome was decided";
-    last?.within(due_at?, Duration::ZERO, claim, format_args!("acks {}", request.acks));
-    Some(())
+    last.or_no_item()?.within(
+        due_at.or_unjudged(Promise::Prompt, Unknown::Past)?,
+        Duration::ZERO,
+        claim,
+        format_args!("acks {}", request.acks),
+    );
+    Ok(())
 }
 
 pub fn header(part: &PartitionProduceData) -> Option<BatchHeader> {
@@ -70,7 +81,7 @@ pub fn header(part: &PartitionProduceData) -> Option<BatchHeader> {
     BatchHeader::parse(&bytes[..length]).ok()
 }
 
-fn judge_acknowledgement(x: &Exchange<'_>, replica: &Replica, acks: i16, end: Offset) {
+fn judge_acknowledgement(x: &Exchange<'_>, replica: &Replica, acks: i16, end: Offset) -> Ruling {
     if acks != ALL {
         x.require(
             Promise::Early,
@@ -78,7 +89,8 @@ fn judge_acknowledgement(x: &Exchange<'_>, replica: &Replica, acks: i16, end: Of
             "a batch was acknowledged before the leader had written it",
             format_args!("it ends at {end}, and the log at {}", replica.end.now()),
         );
-    } else if let Some(led) = x.led(replica) {
+    } else {
+        let led = x.led(replica)?;
         x.require(
             Promise::Early,
             led.view.epoch.committed >= end,
@@ -86,33 +98,38 @@ fn judge_acknowledgement(x: &Exchange<'_>, replica: &Replica, acks: i16, end: Of
             format_args!("it ends at {end}, and the leader's high watermark is {}", led.view.epoch.committed),
         );
     }
+    Ok(())
 }
 
-fn judge_fencing(x: &Exchange<'_>, replica: &Replica, batch: &BatchHeader) {
-    let Some(led) = x.led(replica) else { return };
-    if let Some(states) = led.log.producers.get(&batch.producer_id).and_then(|versions| led.states(versions)) {
-        x.require_unless(
-            Promise::Valid,
-            states.ever(|written| written.epoch > batch.producer_epoch),
-            (x.stopwatch().failing_until() > x.read_at).then_some("an append had failed"),
-            "a leader fenced a producer although it has no later epoch of it",
-            format_args!("producer {} epoch {}", batch.producer_id, batch.producer_epoch),
-        );
-    }
+fn judge_fencing(x: &Exchange<'_>, replica: &Replica, batch: &BatchHeader) -> Ruling {
+    let led = x.led(replica)?;
+    let versions = led.log.producers.get(&batch.producer_id).or_unjudged(Promise::Valid, Unknown::Unwritten)?;
+    let states = led.states(Promise::Valid, versions)?;
+    x.require_unless(
+        Promise::Valid,
+        states.ever(|written| written.epoch > batch.producer_epoch),
+        (x.stopwatch().failing_until() > x.read_at).then_some(DISK_FAILED),
+        "a leader fenced a producer although it has no later epoch of it",
+        format_args!("producer {} epoch {}", batch.producer_id, batch.producer_epoch),
+    );
+    Ok(())
 }
 
 /// A leader has refused a batch for its sequence number. `next` is the end of its log.
-pub fn out_of_order(judge: &Judge<'_>, partition: &TopicPartition, batch: ProducerBatch, next: Offset) -> Option<()> {
-    let (log, view) = judge.cluster.log_of(judge.cluster.replica(judge.node.id, partition)?)?;
-    let (stamp, last) = log.last_of(view, batch.id, next)?;
+pub fn out_of_order(judge: &Judge<'_>, partition: &TopicPartition, batch: ProducerBatch, next: Offset) -> Ruling {
+    let replica = judge.cluster.replica(judge.node.id, partition).or_unjudged(Promise::Valid, Unknown::Log)?;
+    let (log, view) = judge.log_of(Promise::Valid, replica)?;
+    let (stamp, last) = stored(Promise::Valid, log.last_of(view, batch.id, next))?;
+    let expected = log.next_sequence(view, (batch.id, batch.epoch), next);
+    let (sequence, told_at) = expected.or_unjudged(Promise::Valid, Unknown::Log)?;
     judge.on(partition).require_unless(
         Promise::Valid,
-        !last.is_followed_by(batch.epoch, batch.base_sequence)?,
-        log.why_forgotten(batch.id, stamp),
+        batch.epoch < last.epoch || batch.base_sequence != sequence,
+        log.why_forgotten(batch.id, told_at),
         "a leader refused the next batch of a producer as out of order",
         format_args!("the producer's last batch is {last} at offset {}", stamp.offset),
     );
-    Some(())
+    Ok(())
 }
 
 /// A leader begins to append a batch of a producer to this log.
@@ -122,25 +139,18 @@ pub fn submitted(
     log: (&Log, View<'_>),
     batch: &BatchHeader,
     new: Written,
-) {
+) -> Ruling {
     let (log, view) = log;
     let producer = batch.producer_id;
-    let Some((stamp, last)) = log.last_of(view, producer, Offset(i64::MAX)) else { return };
+    let (stamp, last) = stored(Promise::Fence, log.last_of(view, producer, Offset(i64::MAX)))?;
     let excuse = log.why_forgotten(producer, stamp);
     let detail = format_args!(
         "producer {producer}: {new}, from sequence {}, behind {last} at offset {}",
         batch.base_sequence, stamp.offset
     );
     if new.epoch < last.epoch {
-        return judge.require_unless(
-            Promise::Fence,
-            false,
-            excuse,
-            "a leader appended an old epoch of a producer",
-            detail,
-        );
-    }
-    if let Kind::Marker { coordinator_epoch, .. } = new.kind {
+        judge.require_unless(Promise::Fence, false, excuse, "a leader appended an old epoch of a producer", detail);
+    } else if let Kind::Marker { coordinator_epoch, .. } = new.kind {
         let mut held = log.producers[&producer].held(view).map_while(|version| version);
         let newer = held.find_map(|(stamp, written)| match written.as_ref()?.kind {
             Kind::Marker { coordinator_epoch: known, .. } => Some((known > coordinator_epoch).then_some(*stamp)),
@@ -156,7 +166,11 @@ pub fn submitted(
             detail,
         );
     } else if partition.topic != OFFSETS_TOPIC {
-        let follows = last.is_followed_by(new.epoch, batch.base_sequence).unwrap_or(true);
+        let expected = log.next_sequence(view, (producer, new.epoch), Offset(i64::MAX));
+        let (sequence, told_at) = expected.or_unjudged(Promise::Fence, Unknown::Log)?;
+        let follows = batch.base_sequence == sequence;
+        let excuse = log.why_forgotten(producer, told_at);
         judge.require_unless(Promise::Fence, follows, excuse, "a leader appended a batch out of sequence", detail);
     }
+    Ok(())
 }

@@ -13,6 +13,8 @@ use runtime::observation::ReplicaRole;
 use crate::event::Stamped;
 use crate::rules::exchange::Exchange;
 use crate::rules::judge::{Judge, Promise};
+use crate::rules::reasons::DISK_FAILED;
+use crate::rules::ruling::Unknown;
 
 use crate::rules::model::replica::{Replica, Role};
 use crate::rules::parts::Key;
@@ -60,7 +62,12 @@ pub struct Roles(BTreeMap<(NodeId, TopicPartition), (Time, Violation)>);
 impl Roles {
     /// Judges the error code of a partition, and returns the replica.
     pub fn judge<'a>(&mut self, x: &Exchange<'a>, key: &Key, error: ErrorCode, demand: Demand) -> Option<&'a Replica> {
-        let partition = key.resolve(x.cluster)?;
+        let Some(partition) = key.resolve(x.cluster) else {
+            if error.is_ok() {
+                x.unjudged(Promise::Fence, Unknown::Topic);
+            }
+            return None;
+        };
         let replica = x.node.replicas.get(&partition);
         let judge = x.judge.on(replica.map_or(&partition, |replica| &replica.partition));
         let topic = if key.id.is_zero() { None } else { x.cluster.topics.get(&key.id) };
@@ -78,13 +85,7 @@ impl Roles {
             {
                 let claim = "a leader sent a request of its own epoch elsewhere";
                 if error == ErrorCode::NotLeaderOrFollower && hides_storage_error(x) {
-                    judge.require_unless(
-                        Promise::Valid,
-                        false,
-                        Some("its version has no error for a disk"),
-                        claim,
-                        detail,
-                    );
+                    judge.require_unless(Promise::Valid, false, Some(DISK_FAILED), claim, detail);
                 } else {
                     let violation = judge.violation(claim, detail);
                     self.0.entry((x.node.id, replica.partition.clone())).or_insert((x.now, violation));

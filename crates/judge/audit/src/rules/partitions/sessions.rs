@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
 use std::time::Duration;
 
-use check::Violation;
+use check::{Reason, Violation};
 use protocol::messages::fetch_request::FetchPartition;
 use protocol::messages::fetch_response::PartitionData;
 use protocol::messages::{FetchRequest, FetchResponse};
@@ -17,12 +17,14 @@ use crate::rules::model::replica::Replica;
 use crate::rules::partitions::offsets::diverges;
 use crate::rules::partitions::roles::Demand;
 use crate::rules::parts::{Key, Partitioned};
+use crate::rules::reasons::{REMOVED, THROTTLED};
+use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::words::{Both, Or};
 
 /// How many of the partitions that a response leaves out are examined. They take turns.
 const EXAMINED: usize = 16;
 
-const THROTTLED: &str = "the leader throttled this Fetch of a follower outside the ISR";
+const LOST: Skip = Skip::Unjudged(Promise::Session, Unknown::Session);
 
 /// A partition of a Fetch response, and what the request or its session had asked of it.
 pub struct Answered<'a> {
@@ -52,7 +54,7 @@ impl Reader {
     }
 
     /// The excuse, if the replica has withheld records from it since this time.
-    pub fn throttled(self, replica: &Replica, from: Time) -> Option<&'static str> {
+    pub fn throttled(self, replica: &Replica, from: Time) -> Option<Reason> {
         let is_throttled = replica.throttled_at.get(&self.replica).is_some_and(|at| *at >= from);
         is_throttled.then_some(THROTTLED)
     }
@@ -114,7 +116,7 @@ const fn is_withheld(response: &FetchResponse) -> bool {
 
 /// Counts such a response. Its time is still judged.
 fn withheld<'a>(x: &Exchange<'_>, asked: impl Iterator<Item = (Key, Asked)>) -> Fetched<'a> {
-    x.excuse(Promise::Session, "a quota gave the Fetch a wait in place of its partitions");
+    x.excuse(Promise::Session, Reason::by_design("a quota gave the Fetch a wait in place of its partitions"));
     Fetched { omitted: asked.collect(), ..Fetched::default() }
 }
 
@@ -175,10 +177,10 @@ impl Sessions {
         x: &Exchange<'a>,
         request: &'a FetchRequest,
         response: &'a FetchResponse,
-    ) -> Option<Fetched<'a>> {
+    ) -> Ruling<Fetched<'a>> {
         let error = ErrorCode::from_code(response.error_code);
         if matches!(request.session_epoch, -1 | 0) {
-            return error.is_ok().then(|| self.full(x, request, response));
+            return error.is_ok().then(|| self.full(x, request, response)).or_no_item();
         }
         let session = self.0.get_mut(&(x.node.id, request.session_id));
         let expected = session.as_ref().map(|session| session.epoch);
@@ -190,25 +192,28 @@ impl Sessions {
         );
         let is_known = session.is_some() || !error.is_ok();
         x.require(Promise::Fence, is_known, "a broker served a fetch session that it never began", detail);
-        let session = session.filter(|session| !session.is_lost)?;
+        let session = session.or_no_item()?;
+        if session.is_lost {
+            return Err(if error.is_ok() { LOST } else { Skip::NoItem });
+        }
         let is_alone = session.unanswered == 1;
         session.unanswered = session.unanswered.saturating_sub(1);
         let is_next = request.session_epoch == session.epoch;
         if !error.is_ok() {
             let is_wrong = is_alone && is_next && error == ErrorCode::InvalidFetchSessionEpoch;
             x.require(Promise::Session, !is_wrong, "a broker refused the next epoch of a fetch session", detail);
-            return None;
+            return Err(Skip::NoItem);
         }
         let may_be_next = is_next || !is_alone && request.session_epoch > session.epoch;
         x.require(Promise::Fence, may_be_next, "a broker served a wrong epoch of a fetch session", detail);
         if !is_alone || !is_next {
             *session = Session { is_lost: true, ..Session::default() };
-            return None;
+            return Err(LOST);
         }
         if let Some(violation) = session.suspected.take() {
             x.breach(Promise::Session, violation);
         }
-        Some(session.advance(x, request, response))
+        Ok(session.advance(x, request, response))
     }
 
     fn full<'a>(&mut self, x: &Exchange<'a>, request: &'a FetchRequest, response: &'a FetchResponse) -> Fetched<'a> {
@@ -280,7 +285,8 @@ impl Session {
             let judge = x.judge.on(&replica.partition);
             let offset = entry.asked.offset;
             let just_before = x.read_at - Duration::from_nanos(1);
-            let waits = reader.has_records_since(replica, just_before, offset, -1) == Some(just_before);
+            let reads_beyond = |offset| reader.has_records_since(replica, just_before, offset, -1) == Some(just_before);
+            let waits = reads_beyond(replica.last_possible_gap(offset));
             let throttled = if waits { reader.throttled(replica, x.read_at) } else { None };
             if waits && has_records {
                 entry.passed_over += 1;
@@ -320,11 +326,13 @@ impl Session {
                     replica.high_watermark.now(),
                     replica.end.now()
                 );
-                let excuse = if has_other_news { None } else { throttled.or(replica.damaged.excuse(offset)) };
+                let excuse = if has_other_news { None } else { throttled.or(replica.damage.at(offset, x.read_at)) };
                 match excuse {
                     None => self.suspected = Some(judge.violation(claim, detail)),
                     excuse => judge.require_unless(Promise::Session, false, excuse, claim, detail),
                 }
+            } else if !has_records && reads_beyond(offset) {
+                judge.excuse(Promise::Session, REMOVED);
             }
         }
     }

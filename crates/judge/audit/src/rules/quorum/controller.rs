@@ -11,6 +11,7 @@ use runtime::Observation;
 use crate::event::Stamped;
 use crate::rules::exchange::{Exchange, Paired};
 use crate::rules::judge::Promise;
+use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::words::{Both, Or};
 
 /// The committed states of one thing, by the offsets of their records.
@@ -110,16 +111,18 @@ impl Controller {
         );
     }
 
-    pub fn registration(&mut self, x: &Exchange<'_>) -> Option<()> {
-        let (request, response) = x.decode::<BrokerRegistrationRequest>().filter(|(_, it)| it.error_code == 0)?;
+    pub fn registration(&mut self, x: &Exchange<'_>) -> Ruling {
+        let (request, response) = x.decode::<BrokerRegistrationRequest>()?;
+        only_accepted(response.error_code)?;
         self.given.insert((request.broker_id, response.broker_epoch));
         self.accepted(x, request.broker_id, response.broker_epoch);
         judge_committed(x, Offset(response.broker_epoch));
-        Some(())
+        Ok(())
     }
 
-    pub fn allocate_producer_ids(&mut self, x: &Exchange<'_>) -> Option<()> {
-        let (request, response) = x.decode::<AllocateProducerIdsRequest>().filter(|(_, it)| it.error_code == 0)?;
+    pub fn allocate_producer_ids(&mut self, x: &Exchange<'_>) -> Ruling {
+        let (request, response) = x.decode::<AllocateProducerIdsRequest>()?;
+        only_accepted(response.error_code)?;
         self.accepted(x, request.broker_id, request.broker_epoch);
         let start = response.producer_id_start;
         let end = start + i64::from(response.producer_id_len);
@@ -134,17 +137,21 @@ impl Controller {
             ),
         );
         self.blocks.insert(start, end);
-        judge_committed(x, *x.node.voter.end.at(x.read_at)?);
-        Some(())
+        judge_committed(x, *x.node.voter.end.at(x.read_at).or_unjudged(Promise::Early, Unknown::Past)?);
+        Ok(())
     }
 
-    pub fn alter_partition(&self, x: &Exchange<'_>) -> Option<()> {
-        let (request, response) = x.decode::<AlterPartitionRequest>().filter(|(_, it)| it.error_code == 0)?;
+    pub fn alter_partition(&self, x: &Exchange<'_>) -> Ruling {
+        let (request, response) = x.decode::<AlterPartitionRequest>()?;
+        only_accepted(response.error_code)?;
         self.accepted(x, request.broker_id, request.broker_epoch);
         for Paired { key, asked, result } in
             x.paired(request, response).into_iter().filter(|it| it.result.error_code == 0)
         {
-            let Some(topic) = x.cluster.topics.get(&key.id) else { continue };
+            let Some(topic) = x.cluster.topics.get(&key.id) else {
+                x.unjudged(Promise::Fence, Unknown::Topic);
+                continue;
+            };
             let partition = TopicPartition::new(topic.clone(), key.partition);
             let x = x.on(&partition);
             let known = self.partitions.get(&(key.id, key.partition)).and_then(|records| records.known(&x));
@@ -170,11 +177,16 @@ impl Controller {
                 self.judge_epoch(&x, member.broker_id, member.broker_epoch);
             }
             if steps > 0 {
-                judge_committed(&x, *x.node.voter.end.at(x.read_at)?);
+                judge_committed(&x, *x.node.voter.end.at(x.read_at).or_unjudged(Promise::Early, Unknown::Past)?);
             }
         }
-        Some(())
+        Ok(())
     }
+}
+
+/// The rules of the controller are about the requests that it accepts.
+pub const fn only_accepted(code: i16) -> Ruling {
+    if code == 0 { Ok(()) } else { Err(Skip::NoItem) }
 }
 
 /// The response rests on a record at this offset, or behind it.

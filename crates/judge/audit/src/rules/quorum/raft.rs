@@ -16,12 +16,13 @@ use crate::rules::exchange::Exchange;
 use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::limits::millis;
 use crate::rules::model::voter::Election;
+use crate::rules::ruling::{OrSkip, Ruling, Skip};
 use crate::words::{Both, Or};
 
-/// The first partition of a message, which is the only one in the quorum.
+/// The first partition of a message, which is the only one in the quorum. A message that is refused as a whole has none.
 macro_rules! only {
     ($topics:expr) => {
-        $topics.first()?.partitions.first()?
+        $topics.first().and_then(|topic| topic.partitions.first()).or_no_item()?
     };
 }
 
@@ -30,7 +31,7 @@ pub fn is_of_quorum(request: &FetchRequest) -> bool {
 }
 
 /// Judges a response of the quorum.
-pub fn answered(x: &Exchange<'_>) -> Option<()> {
+pub fn answered(x: &Exchange<'_>) -> Ruling {
     match x.request.frame.api {
         ApiKey::Vote => return vote(x),
         ApiKey::Fetch => return fetch(x),
@@ -47,7 +48,7 @@ pub fn answered(x: &Exchange<'_>) -> Option<()> {
             judge_leader(x, only!(request.topics).current_leader_epoch, only!(response.topics).error_code);
         }
     }
-    Some(())
+    Ok(())
 }
 
 /// What a voter has until its process has read `quorum-state`.
@@ -77,13 +78,13 @@ fn judge_leader(x: &Exchange<'_>, epoch: i32, code: i16) {
     );
 }
 
-fn vote(x: &Exchange<'_>) -> Option<()> {
+fn vote(x: &Exchange<'_>) -> Ruling {
     let (request, response) = x.decode::<VoteRequest>()?;
     let asked = only!(request.topics);
     let result = only!(response.topics);
     judge_epoch(x, asked.replica_epoch, result.error_code);
     if !result.vote_granted {
-        return None;
+        return Err(Skip::NoItem);
     }
     let voter = &x.node.voter;
     let candidate = (LeaderEpoch(asked.last_offset_epoch), Offset(asked.last_offset));
@@ -106,10 +107,10 @@ fn vote(x: &Exchange<'_>) -> Option<()> {
         "a voter granted its vote before that was durable",
         format_args!("{}, while its disk has {}", Or(vote, "no vote"), Or(*voter.election.now(), UNREAD)),
     );
-    Some(())
+    Ok(())
 }
 
-fn fetch(x: &Exchange<'_>) -> Option<()> {
+fn fetch(x: &Exchange<'_>) -> Ruling {
     let (request, response) = x.decode::<FetchRequest>()?;
     let asked = only!(request.topics);
     let data = only!(response.responses);
@@ -125,17 +126,19 @@ fn fetch(x: &Exchange<'_>) -> Option<()> {
     let (since, bound) = has_records_since.map_or((x.free_at, millis(request.max_wait_ms)), |at| (at, Duration::ZERO));
     let claim = "a Fetch of the metadata log waited beyond its records or its time";
     x.within(since, bound, claim, format_args!("at offset {}", asked.fetch_offset));
-    Some(())
+    Ok(())
 }
 
 /// Judges a request that a node writes.
-pub fn written(judge: &Judge<'_>, request: &WireMessage) -> Option<()> {
+pub fn written(judge: &Judge<'_>, request: &WireMessage) -> Ruling {
     let voter = &judge.node.voter;
     let epoch = match request.frame.api {
-        ApiKey::Vote => only!(request.decode::<VoteRequest>()?.topics).replica_epoch,
-        ApiKey::BeginQuorumEpoch => only!(request.decode::<BeginQuorumEpochRequest>()?.topics).leader_epoch,
+        ApiKey::Vote => only!(request.decode::<VoteRequest>().or_undecoded()?.topics).replica_epoch,
+        ApiKey::BeginQuorumEpoch => {
+            only!(request.decode::<BeginQuorumEpochRequest>().or_undecoded()?.topics).leader_epoch
+        }
         _ => {
-            let asked = only!(request.decode::<FetchRequest>()?.topics);
+            let asked = only!(request.decode::<FetchRequest>().or_undecoded()?.topics);
             // The request may have waited for its connection while the log was cut.
             let is_present = voter.election.now().is_some_and(|it| it.epoch.0 == asked.current_leader_epoch);
             if is_present && judge.cluster.voters.contains(&judge.node.id) {
@@ -146,7 +149,7 @@ pub fn written(judge: &Judge<'_>, request: &WireMessage) -> Option<()> {
                     format_args!("offset {}; its log is durable below {}", asked.fetch_offset, voter.durable.now()),
                 );
             }
-            return Some(());
+            return Ok(());
         }
     };
     judge.require(
@@ -155,7 +158,7 @@ pub fn written(judge: &Judge<'_>, request: &WireMessage) -> Option<()> {
         "a voter announced a quorum epoch before that was durable",
         format_args!("epoch {epoch}, while its disk has {}", Or(*voter.election.now(), UNREAD)),
     );
-    Some(())
+    Ok(())
 }
 
 /// When each node last read a fetch of each other one.
@@ -169,23 +172,23 @@ impl Contacts {
 
     /// Judges that a leader resigns when no majority fetches. Its timer of one and a half fetch timeouts begins anew
     /// whenever a majority has fetched since the last time, so the last but one may have begun before that.
-    pub fn tick(&self, judge: &Judge<'_>) -> Option<()> {
+    pub fn tick(&self, judge: &Judge<'_>) -> Ruling {
         let leads = &judge.node.voter.leads;
-        let epoch = (*leads.now())?;
+        let epoch = leads.now().or_no_item()?;
         let others = judge.cluster.voters.iter().filter(|voter| **voter != judge.node.id);
         let last =
             |voter: &NodeId| self.0.get(&(judge.node.id, *voter)).copied().unwrap_or(Time::ZERO).max(leads.since());
         let mut fetches: Vec<Time> = others.map(last).collect();
         fetches.sort_unstable();
         let needed = judge.cluster.voters.len() / 2;
-        let since = *fetches.get(fetches.len() - needed)?;
-        let timeout = judge.node.limits?.quorum_fetch * 3 / 2;
+        let since = *fetches.get(fetches.len() - needed).or_no_item()?;
+        let timeout = judge.limits(Promise::Prompt)?.quorum_fetch * 3 / 2;
         judge.within(
             since,
             if needed > 1 { 2 * timeout } else { timeout },
             "the quorum's leader stays although no majority fetches",
             format_args!("in epoch {epoch} none has since {}", Seconds(since.0)),
         );
-        Some(())
+        Ok(())
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use check::Reason;
 use history::Seconds;
 use history::hosts::HostOf;
 use protocol::messages::BrokerHeartbeatRequest;
@@ -11,9 +12,11 @@ use protocol::{NodeId, Offset};
 
 use crate::rules::exchange::Exchange;
 use crate::rules::judge::{Judge, Promise, SLACK};
+use crate::rules::reasons::UNANSWERED;
+use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 
 use crate::rules::model::track::Track;
-use crate::rules::quorum::controller::{Broker, Controller};
+use crate::rules::quorum::controller::{Broker, Controller, only_accepted};
 
 /// What one controller has heard from one registration of a broker.
 #[derive(Default)]
@@ -31,8 +34,8 @@ struct Session {
     moved_below: Option<(Time, Offset)>,
 }
 
-const OWN_FORMER: &str = "the only voter had started again, and the broker was its own former process";
-const UNANSWERED: &str = "no heartbeat with that offset had got a response";
+const OWN_FORMER: Reason =
+    Reason::excuse("the only voter had started again, and the broker was its own former process");
 
 impl Session {
     /// Whether a heartbeat got a response that was read by this time, and since the offsets are such. Others may not
@@ -57,17 +60,17 @@ struct Term {
 pub struct BrokerSessions(BTreeMap<NodeId, Term>);
 
 impl BrokerSessions {
-    fn term(&mut self, judge: &Judge<'_>) -> Option<&mut Term> {
+    fn term(&mut self, judge: &Judge<'_>) -> Ruling<&mut Term> {
         let leads = &judge.node.voter.leads;
-        leads.now().as_ref()?;
+        leads.now().or_no_item()?;
         let term = self.0.entry(judge.node.id).or_default();
         if term.since != leads.since() {
             *term = Term { since: leads.since(), ..Term::default() };
         }
-        Some(term)
+        Ok(term)
     }
 
-    pub fn read(&mut self, judge: &Judge<'_>, request: &BrokerHeartbeatRequest) -> Option<()> {
+    pub fn read(&mut self, judge: &Judge<'_>, request: &BrokerHeartbeatRequest) -> Ruling {
         let session = self.term(judge)?.sessions.entry((NodeId(request.broker_id), request.broker_epoch)).or_default();
         session.read_at = judge.now;
         session.offset.set(judge.now, Some(request.current_metadata_offset));
@@ -77,41 +80,42 @@ impl BrokerSessions {
         if request.want_shut_down {
             session.moves_from.get_or_insert(*judge.node.voter.end.now());
         }
-        Some(())
+        Ok(())
     }
 
-    pub fn answered(&mut self, x: &Exchange<'_>, controller: &Controller) -> Option<()> {
-        let (request, response) = x.decode::<BrokerHeartbeatRequest>().filter(|(_, it)| it.error_code == 0)?;
+    pub fn answered(&mut self, x: &Exchange<'_>, controller: &Controller) -> Ruling {
+        let (request, response) = x.decode::<BrokerHeartbeatRequest>()?;
+        only_accepted(response.error_code)?;
         controller.accepted(x, request.broker_id, request.broker_epoch);
-        let term = self.term(x).filter(|term| term.since < x.read_at)?;
+        let term = self.term(x)?;
+        if term.since >= x.read_at {
+            return Err(Skip::Unjudged(Promise::Prompt, Unknown::Change));
+        }
         term.active_since.get_or_insert(x.now);
         let key = (NodeId(request.broker_id), request.broker_epoch);
         if request.want_shut_down {
-            term.judge_shutdown(x, controller, key, response.should_shut_down);
+            x.count(term.judge_shutdown(x, controller, key, response.should_shut_down));
         }
-        let session = term.sessions.get_mut(&key)?;
+        let session = term.sessions.get_mut(&key).or_no_item()?;
         session.renewed.set(x.now, x.read_at.max(*session.renewed.now()));
         if request.want_shut_down && !response.should_shut_down {
             session.moved_below.get_or_insert((x.now, *x.node.voter.high_watermark.now()));
         }
-        Some(())
+        Ok(())
     }
 
     /// The node reports that a record at this offset has fenced a broker.
-    pub fn fenced(
-        &mut self,
-        judge: &Judge<'_>,
-        controller: &Controller,
-        broker: (NodeId, i64),
-        at: Offset,
-    ) -> Option<()> {
-        controller.brokers.get(&broker.0)?.below(at).filter(|before| !before.is_fenced && before.epoch == broker.1)?;
-        let limits = judge.node.limits?;
+    pub fn fenced(&mut self, judge: &Judge<'_>, controller: &Controller, broker: (NodeId, i64), at: Offset) -> Ruling {
+        let before = controller.brokers.get(&broker.0).and_then(|records| records.below(at));
+        before.filter(|before| !before.is_fenced && before.epoch == broker.1).or_no_item()?;
+        let limits = judge.limits(Promise::Valid)?;
         let term = self.term(judge)?;
-        let written_at = judge.node.voter.end.holds_since(term.since, |end| *end > at)?;
+        let written_at = judge.node.voter.end.holds_since(term.since, |end| *end > at);
+        // A new leader reports the records of former ones again.
+        let written_at = written_at.filter(|written_at| *written_at > term.since).or_no_item()?;
         let decided_at = judge.stopwatch().decided_from(written_at, limits.quorum_linger + SLACK);
         if decided_at <= term.since {
-            return None;
+            return Err(Skip::Unjudged(Promise::Valid, Unknown::Change));
         }
         let session = term.sessions.get(&broker);
         let renewed = session.and_then(|it| it.renewed.during(Time::ZERO).find(|read_at| **read_at < decided_at));
@@ -129,20 +133,23 @@ impl BrokerSessions {
             "the controller fenced a broker before its session had ended",
             format_args!("renewed at {}, fenced at {}", Seconds(renewed_at.0), Seconds(written_at.0)),
         );
-        Some(())
+        Ok(())
     }
 
     /// Judges that the brokers are fenced whose sessions have ended.
-    pub fn tick(&mut self, judge: &Judge<'_>, controller: &Controller) -> Option<()> {
-        let limits = judge.node.limits?;
+    pub fn tick(&mut self, judge: &Judge<'_>, controller: &Controller) -> Ruling {
         let term = self.term(judge)?;
+        let limits = judge.limits(Promise::Prompt)?;
         let voter = &judge.node.voter;
         // Kafka looks at the sessions eight times in each.
         let bound = limits.broker_session * 9 / 8 + limits.quorum_linger;
-        let committed = *voter.high_watermark.at(judge.now - Duration::from_millis(500))?;
+        let committed = *voter
+            .high_watermark
+            .at(judge.now - Duration::from_millis(500))
+            .or_unjudged(Promise::Prompt, Unknown::Past)?;
         for (id, broker) in unfenced(controller, *voter.high_watermark.now()) {
-            let heard_at =
-                term.sessions.get(&(id, broker.epoch)).map_or(Time::ZERO, |it| it.read_at).max(term.active_since?);
+            let active_since = term.active_since.or_unjudged(Promise::Prompt, Unknown::Past)?;
+            let heard_at = term.sessions.get(&(id, broker.epoch)).map_or(Time::ZERO, |it| it.read_at).max(active_since);
             // A record that is written when the session has ended would be committed by now.
             let ended_at = judge.deadline(heard_at, bound).at;
             if voter.end.at(ended_at).is_some_and(|end| *end < committed) {
@@ -155,27 +162,31 @@ impl BrokerSessions {
                 );
             }
         }
-        Some(())
+        Ok(())
     }
 }
 
 impl Term {
     /// A broker may shut down if, and only if, all others know that its partitions have moved.
-    fn judge_shutdown(&self, x: &Exchange<'_>, controller: &Controller, key: (NodeId, i64), may: bool) -> Option<()> {
+    fn judge_shutdown(&self, x: &Exchange<'_>, controller: &Controller, key: (NodeId, i64), may: bool) -> Ruling {
         let (leaving, _) = key;
-        let own = self.sessions.get(&key)?;
-        let (_, moved_below) = own.moved_below.filter(|(at, _)| *at < x.read_at)?;
-        let timeout = x.node.limits?.broker_session;
-        let others = unfenced(controller, *x.node.voter.high_watermark.at(x.read_at)?)
+        let promise = if may { Promise::Early } else { Promise::Prompt };
+        let own = self.sessions.get(&key).or_unjudged(promise, Unknown::Past)?;
+        // Its first request moves its partitions.
+        let (_, moved_below) = own.moved_below.filter(|(at, _)| *at < x.read_at).or_no_item()?;
+        let timeout = x.limits(promise)?.broker_session;
+        let committed = *x.node.voter.high_watermark.at(x.read_at).or_unjudged(promise, Unknown::Past)?;
+        let others = unfenced(controller, committed)
             .filter(|(id, _)| *id != leaving)
             .map(|(id, broker)| (id, self.sessions.get(&(id, broker.epoch))));
         if may {
             let is_alive = |session: &Session| !x.has_passed(*session.renewed.now(), timeout);
             // A fenced broker may go at once.
-            controller.brokers.get(&leaving)?.known(x).filter(|broker| !broker.is_fenced)?;
-            let from = own.moves_from?;
+            let known = controller.brokers.get(&leaving).and_then(|records| records.known(x));
+            known.filter(|broker| !broker.is_fenced).or_no_item()?;
+            let from = own.moves_from.or_unjudged(promise, Unknown::Past)?;
             if !is_alive(own) {
-                return None;
+                return Err(Skip::NoItem);
             }
             let is_unaware = |session: &Session| {
                 is_alive(session)
@@ -206,7 +217,7 @@ impl Term {
                 format_args!("{} had given them up below offset {moved_below}", HostOf(leaving.0)),
             );
         }
-        Some(())
+        Ok(())
     }
 }
 

@@ -158,12 +158,12 @@ fn a_topic_id_is_unknown_only_if_the_metadata_lack_it() {
             vec![m!(metadata_response::MetadataResponseTopic { topic_id, name: None, error_code: code.code() })];
         lab.call((m!(MetadataRequest { topics: Some(Vec::new()) }), m!(MetadataResponse { topics })));
     };
-    excused(SERVED, "the node's metadata had no topic", |lab, wrong| {
+    excused(SERVED, "the request was refused", |lab, wrong| {
         authorize(lab, 5, []);
         apply(lab, 6, (!wrong).then(|| m!(RemoveTopicRecord { topic_id: ORDERS_ID }).into()));
         describe(lab, ORDERS_ID, ErrorCode::UnknownTopicId);
     });
-    excused(SERVED, "the node's metadata had no topic", |lab, wrong| {
+    excused(SERVED, "the request was refused", |lab, wrong| {
         authorize(lab, 5, [Acl { resource_name: "*".into(), ..allow(READ) }]);
         describe(lab, Uuid::from_halves(9, 9), pick(wrong, ErrorCode::None, ErrorCode::UnknownTopicId));
     });
@@ -182,7 +182,7 @@ fn a_user_without_rights_gets_only_errors_that_tell_nothing() {
         excused(SERVED, "the request was refused", |lab, wrong| create(lab, pick(wrong, TopicAlreadyExists, code)));
     }
     for code in [RequestTimedOut, NotController] {
-        excused(SERVED, "no active controller", |lab, wrong| {
+        excused(SERVED, "the request was refused", |lab, wrong| {
             create(lab, code);
             refuse(lab, pick(wrong, code, TopicAuthorizationFailed));
         });
@@ -199,7 +199,7 @@ fn a_false_follower_and_a_transaction_without_an_id_are_denied() {
         fetch.request.replica_state.replica_id = 2;
         fetch.play(lab);
     });
-    excused(DENIED, "a batch of a transaction came without", |lab, wrong| {
+    excused(DENIED, "the request was refused", |lab, wrong| {
         authorize(lab, 5, [allow(WRITE)]);
         let (_, response) = partitions::produce(1, 0, ErrorCode::TransactionalIdAuthorizationFailed);
         lab.call((produce(1, batch(0, 2, !wrong).bytes), response));

@@ -263,7 +263,7 @@ fn an_upgrade_may_make_a_group_stable_in_the_next_epoch() {
 fn a_generation_goes_back_once_when_its_log_refuses_records() {
     let claim = "a generation did not rise by one at the end of a join phase, or changed at another time";
     for outside in [(1, 4), (0, 3)] {
-        excused(claim, "the log had refused records", |lab, wrong| {
+        excused(claim, "the phase of the classic group", |lab, wrong| {
             let (number, next) = pick(wrong, outside, (0, 4));
             complete(lab);
             lab.fact(Fact::Coordinator {
@@ -297,7 +297,7 @@ fn a_join_phase_waits_only_for_members_and_for_clients_with_an_id() {
     }
     // With version 3 a client gets no id to wait for: it has joined.
     for (wrong_version, wrong_ms) in [(4, 351), (3, 349)] {
-        excused(claim, "a client had asked for a member id", |lab, wrong| {
+        excused(claim, "the node had read a request", |lab, wrong| {
             load(lab);
             lab.version = Some(pick(wrong, wrong_version, 4));
             lab.read(&asks(300));

@@ -397,6 +397,30 @@ fn a_member_fetches_the_offset_that_is_committed_and_stable() {
 }
 
 #[test]
+fn compaction_removes_the_offset_of_a_transaction_whose_marker_is_lost_later() {
+    for outside in [(true, 0), (false, 1)] {
+        group_rule("OffsetFetch returned an offset that an open transaction may replace", |lab, wrong| {
+            let (has_ended, compacted) = pick(wrong, outside, (true, 1));
+            store(lab, 10, false);
+            let offset = lab.log(OFFSETS_TOPIC).end.0;
+            store(lab, 20, true);
+            if has_ended {
+                lab.append(OFFSETS_TOPIC, marker(0, 0));
+            }
+            lab.compact_and_lose(OFFSETS_TOPIC, offset + compacted, offset + 1);
+            fetch(lab, 5, 10, [ErrorCode::None; 2]);
+        });
+    }
+}
+
+#[test]
+fn a_partition_without_a_commit_has_no_offset() {
+    group_rule("OffsetFetch returned an offset that is not the committed one", |lab, wrong| {
+        fetch(lab, 5, pick(wrong, 0, -1), [ErrorCode::None; 2]);
+    });
+}
+
+#[test]
 fn a_deletion_excuses_only_a_missing_offset_of_its_topic() {
     let claim = "OffsetFetch returned an offset that is not the committed one";
     group_rule(claim, |lab, wrong| {

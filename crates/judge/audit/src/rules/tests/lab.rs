@@ -1,5 +1,6 @@
 //! Plays the steps of node 1 to the rules.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use protocol::batch::{Batch, BatchBuilder, Codec, ControlRecord};
@@ -48,9 +49,12 @@ pub fn excused(claim: &str, why: &str, play: impl Fn(&mut Lab, bool)) {
     rule(claim, &play);
     let mut lab = Lab::new();
     play(&mut lab, false);
-    let excuses = Vec::from_iter(lab.dispatcher.tallies.into_inner().into_iter().flat_map(|it| it.excused.into_keys()));
+    let mut excuses = lab.reasons();
+    // A lab plays only the steps that one rule needs, so others may lack theirs.
+    excuses.retain(|reason| !reason.leaves_unjudged() || reason.why.starts_with(why));
     assert!(matches!(excuses[..], [only] if only.why.starts_with(why)), "{claim}: the right run has {excuses:?}");
-    assert!(include_str!("../../../../../../docs/excuses.md").contains(excuses[0].why), "no row has: {excuses:?}");
+    let pages = [include_str!("../../../../../../docs/excuses.md"), include_str!("../../../../../../docs/rules.md")];
+    assert!(pages[usize::from(excuses[0].leaves_unjudged())].contains(excuses[0].why), "no row has: {excuses:?}");
 }
 
 /// Like [`rule`], for a right run that is in time by the stopwatch, and so needs no excuse.
@@ -59,7 +63,7 @@ pub fn timed(claim: &str, play: impl Fn(&mut Lab, bool)) {
     rule(claim, &play);
     let mut lab = Lab::new();
     play(&mut lab, false);
-    assert!(lab.dispatcher.tallies.into_inner().iter().all(|tally| tally.excused.is_empty()), "{claim}: it is excused");
+    assert!(lab.reasons().iter().all(|reason| reason.leaves_unjudged()), "{claim}: it is excused");
 }
 
 /// The first value in the wrong run, and the second in the right one.
@@ -144,6 +148,13 @@ impl Lab {
         lab.event(Observation::ProcessStarted);
         lab.event(Observation::ReplicaAssigned { partition: partition(ORDERS), topic_id: ORDERS_ID });
         lab
+    }
+
+    /// The reasons for which items were set aside.
+    pub fn reasons(&self) -> Vec<check::Reason> {
+        let tallies = self.dispatcher.tallies.borrow();
+        let reasons = BTreeSet::from_iter(tallies.iter().flat_map(|tally| tally.excused.keys().copied()));
+        reasons.into_iter().collect()
     }
 
     pub fn event(&mut self, what: Observation) {

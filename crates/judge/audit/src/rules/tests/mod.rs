@@ -7,12 +7,15 @@ macro_rules! m {
     };
 }
 
+mod aborted;
 mod access;
 mod classic;
 mod consumer;
+mod damage;
 mod fetch;
 mod lab;
 mod partitions;
 mod quorum;
 mod quotas;
+mod sessions;
 mod transactions;

@@ -524,15 +524,12 @@ fn a_replica_begins_with_a_high_watermark_that_a_leader_had() {
 }
 
 #[test]
-fn the_cleaner_gives_up_only_after_a_fault_of_the_disk() {
-    let give_up = |lab: &mut Lab, topic: &str, error: bool, later_ms: u64| {
-        lab.orders(2);
-        lab.event(Observation::DiskFault { fault: String::new(), path: format!("{topic}-0/0.log"), error });
-        lab.wait(later_ms);
-        let after = std::time::Duration::from_millis(100);
-        lab.fact(Fact::CleanerGaveUp { partition: partition(ORDERS), after, error: String::new() });
-    };
-    let claim = "the cleaner gave up a sound log";
-    excused(claim, "a fault had damaged", |lab, wrong| give_up(lab, pick(wrong, "audit", ORDERS), false, 0));
-    excused(claim, "the disk had failed", |lab, wrong| give_up(lab, ORDERS, true, pick(wrong, 1_101, 1_099)));
+fn sequence_numbers_go_on_behind_a_marker_of_their_epoch() {
+    for (epoch, next) in [(0, 2), (1, 0)] {
+        rule("a leader appended a batch out of sequence", |lab, wrong| {
+            lab.orders(2);
+            lab.append(ORDERS, marker(epoch, 0));
+            lab.append(ORDERS, batch(epoch, pick(wrong, 2 - next, next), false));
+        });
+    }
 }

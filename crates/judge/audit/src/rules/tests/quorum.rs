@@ -301,9 +301,9 @@ fn a_heartbeat_without_a_response_may_not_have_reached_the_controller() {
         beat(lab, (2, 2), 4, Some(first == 4));
     };
     let claim = "a broker may shut down before the others know that its partitions have moved";
-    excused(claim, "no heartbeat", |lab, wrong| shut_down(lab, (4, 3), wrong));
+    excused(claim, "the node had read a request", |lab, wrong| shut_down(lab, (4, 3), wrong));
     let claim = "a broker must wait with its shutdown although all others know that its partitions have moved";
-    excused(claim, "no heartbeat", |lab, wrong| shut_down(lab, (3, 4), wrong));
+    excused(claim, "the node had read a request", |lab, wrong| shut_down(lab, (3, 4), wrong));
 }
 
 #[test]

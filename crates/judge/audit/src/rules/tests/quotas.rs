@@ -4,9 +4,10 @@ use protocol::ErrorCode;
 use runtime::{Fact, Hindrance};
 
 use crate::rules::tests::access::{produce, secure};
-use crate::rules::tests::fetch::{Fetch, begin, next, records, wait};
+use crate::rules::tests::fetch::{Fetch, records, wait};
 use crate::rules::tests::lab::{Lab, ORDERS, batch, excused, pick, rule, timed};
 use crate::rules::tests::partitions;
+use crate::rules::tests::sessions::{begin, next};
 
 const TOO_SHORT: &str = "a client above its quota was not throttled enough";
 const TOO_LONG: &str = "a client was throttled for more than it had used";

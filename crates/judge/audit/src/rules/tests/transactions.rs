@@ -8,6 +8,7 @@ use protocol::{ErrorCode, LeaderEpoch, Offset, versioned};
 use runtime::observation::ReplicaRole;
 use runtime::{Fact, Hindrance, Observation};
 
+use crate::rules::tests::damage::reopen;
 use crate::rules::tests::lab::{Lab, ORDERS, TIMEOUT, batch, key, marker, partition, pick, rule, value};
 
 const ONGOING: i8 = 1;
@@ -99,8 +100,7 @@ fn a_transaction_keeps_its_age_on_a_leader_with_a_damaged_log() {
             let (epoch, began_ms, rest_ms) = pick(wrong, outside, (3, 0, 200));
             open(lab);
             lab.wait(300);
-            let path = format!("{TRANSACTIONS_TOPIC}-0/0.index");
-            lab.event(Observation::DiskFault { fault: "bit_rot".into(), path, error: false });
+            reopen(lab, TRANSACTIONS_TOPIC, "0.log");
             lab.lead(TRANSACTIONS_TOPIC, 2);
             write_aged(lab, ONGOING, epoch, &[0, 1], began_ms..300);
             lab.node = 2;

@@ -13,12 +13,14 @@ use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset, TopicPartition, Uuid};
 use runtime::WireMessage;
 
 use crate::rules::exchange::{Exchange, Led};
-use crate::rules::judge::{DELETED, Judge, Promise, SLACK};
+use crate::rules::judge::{Judge, Promise, SLACK};
 use crate::rules::model::cluster::client_name;
 use crate::rules::model::lineage::{Stamp, View};
 use crate::rules::model::log::{Kind, Log, Written};
 use crate::rules::partitions::roles::{Demand, Roles};
 use crate::rules::parts::Key;
+use crate::rules::reasons::DELETED;
+use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::rules::transactions::requests::added;
 use crate::rules::transactions::state::{Phase, Transaction, Transactions};
 use crate::words::{Or, with_epoch};
@@ -61,9 +63,10 @@ impl Markers {
     }
 
     /// A node has read a response to AddPartitionsToTxn.
-    pub fn verified(&mut self, judge: &Judge<'_>, response: &WireMessage) -> Option<()> {
-        let asked = &response.request.as_ref()?.decode::<AddPartitionsToTxnRequest>()?.transactions;
-        let results = &response.decode::<AddPartitionsToTxnResponse>()?.results_by_transaction;
+    pub fn verified(&mut self, judge: &Judge<'_>, response: &WireMessage) -> Ruling {
+        let asked = response.request.as_ref().and_then(|request| request.decode::<AddPartitionsToTxnRequest>());
+        let asked = &asked.or_undecoded()?.transactions;
+        let results = &response.decode::<AddPartitionsToTxnResponse>().or_undecoded()?.results_by_transaction;
         for (asked, result) in asked.iter().zip(results) {
             for (partition, _) in added(&result.topic_results).filter(|(_, code)| *code == 0) {
                 let partition = TopicPartition::new(partition.topic.detached(), partition.partition);
@@ -73,7 +76,7 @@ impl Markers {
                 epochs.insert(asked.producer_epoch, judge.now);
             }
         }
-        Some(())
+        Ok(())
     }
 
     /// A leader begins to append a batch of a transaction to this log.
@@ -83,12 +86,11 @@ impl Markers {
         partition: &TopicPartition,
         log: (&Log, View<'_>),
         producer: (i64, i16),
-    ) {
+    ) -> Ruling {
         let (log, view) = log;
-        let last = log.last_of(view, producer.0, Offset(i64::MAX));
-        let is_open = last.map_or(!view.is_whole(), |(_, last)| last.is_open());
-        if is_open || !judge.node.limits.is_some_and(|limits| limits.verifies_transactions) {
-            return;
+        let last = log.last_of(view, producer.0, Offset(i64::MAX)).or_unjudged(Promise::Early, Unknown::Log)?;
+        if last.is_some_and(|(_, last)| last.is_open()) || !judge.limits(Promise::Early)?.verifies_transactions {
+            return Err(Skip::NoItem);
         }
         let key = ProducerKey { node: judge.node.id, producer: producer.0, partition: client_name(partition) };
         let epochs = self.joined.get(&key);
@@ -99,6 +101,7 @@ impl Markers {
             "a leader began a transaction in its log before the coordinator had confirmed it",
             format_args!("{}", with_epoch(producer)),
         );
+        Ok(())
     }
 
     /// A coordinator writes that a transaction is complete, whose outcome it had written at `prepared`.
@@ -120,22 +123,22 @@ impl Markers {
 /// Judges the markers that a coordinator sends.
 pub fn written(judge: &Judge<'_>, transactions: &Transactions, request: &WriteTxnMarkersRequest) {
     for marker in &request.markers {
-        judge_sent(judge, transactions, marker);
+        judge.count(judge_sent(judge, transactions, marker));
     }
 }
 
-fn judge_sent(judge: &Judge<'_>, transactions: &Transactions, marker: &WritableTxnMarker) -> Option<()> {
-    let name = transactions.producers.get(&marker.producer_id)?;
+fn judge_sent(judge: &Judge<'_>, transactions: &Transactions, marker: &WritableTxnMarker) -> Ruling {
+    let name = transactions.producers.get(&marker.producer_id).or_unjudged(Promise::Early, Unknown::Unwritten)?;
     let id = &transactions.ids[name];
     let judge = judge.on(&id.home).about("transactional id", name);
-    judge.node.replicas.get(&id.home).filter(|replica| !replica.is_damaged)?;
-    let view = judge.cluster.logs.get(&id.home)?.lineage.view(LeaderEpoch(marker.coordinator_epoch));
+    let view = judge.cluster.logs.get(&id.home).and_then(|log| log.lineage.view(LeaderEpoch(marker.coordinator_epoch)));
     let view = view.filter(|view| view.epoch.leader == judge.node.id);
     let producer = (marker.producer_id, marker.producer_epoch);
     let claim = "a coordinator sent a marker with a coordinator epoch that is not its own";
     judge.require(Promise::Step, view.is_some(), claim, format_args!("epoch {}", marker.coordinator_epoch));
-    let view = view?;
-    let state = id.states.below(view, view.epoch.committed)?.map(|(_, state)| state);
+    let view = view.or_no_item()?;
+    let state =
+        id.states.below(view, view.epoch.committed).or_unjudged(Promise::Early, Unknown::Log)?.map(|(_, state)| state);
     let outcome = Phase::Prepare(marker.transaction_result);
     judge.require(
         Promise::Early,
@@ -143,11 +146,11 @@ fn judge_sent(judge: &Judge<'_>, transactions: &Transactions, marker: &WritableT
         "a coordinator sent a marker that is not the committed outcome of its transaction",
         format_args!("{outcome} of {}; committed is {}", with_epoch(producer), Or(state, "nothing")),
     );
-    Some(())
+    Ok(())
 }
 
 /// Judges a leader's response to markers.
-pub fn answered(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
+pub fn answered(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
     let (request, response) = x.decode::<WriteTxnMarkersRequest>()?;
     for (marker, result) in request.markers.iter().zip(&response.markers) {
         if result.producer_id != marker.producer_id {
@@ -156,17 +159,23 @@ pub fn answered(x: &Exchange<'_>, roles: &mut Roles) -> Option<()> {
         for (key, code) in results(result) {
             let error = x.partition_error(code);
             let replica = roles.judge(x, &key, error, Demand { may_refuse: true, ..Demand::LEADER });
-            if let Some(led) = replica.and_then(|replica| x.led(replica)) {
-                judge_result(&x.on(&led.replica.partition), &led, marker, error);
+            if let Some(led) = replica.and_then(|replica| x.count(x.led(replica))) {
+                x.count(judge_result(&x.on(&led.replica.partition), &led, marker, error));
             }
         }
     }
-    Some(())
+    Ok(())
 }
 
-fn judge_result(x: &Exchange<'_>, led: &Led<'_>, marker: &WritableTxnMarker, error: ErrorCode) -> Option<()> {
+fn judge_result(x: &Exchange<'_>, led: &Led<'_>, marker: &WritableTxnMarker, error: ErrorCode) -> Ruling {
     let epoch = marker.producer_epoch;
-    let states = led.states(led.log.producers.get(&marker.producer_id)?)?;
+    let promise = match error {
+        ErrorCode::None => Promise::Early,
+        ErrorCode::InvalidProducerEpoch => Promise::Valid,
+        _ => return Err(Skip::NoItem),
+    };
+    let versions = led.log.producers.get(&marker.producer_id).or_unjudged(promise, Unknown::Unwritten)?;
+    let states = led.states(promise, versions)?;
     let detail = format_args!(
         "{error} for producer {} epoch {epoch}, whose last batch is {}; the high watermark is {}",
         marker.producer_id,
@@ -177,12 +186,12 @@ fn judge_result(x: &Exchange<'_>, led: &Led<'_>, marker: &WritableTxnMarker, err
         let kind = Kind::Marker { commits: marker.transaction_result, coordinator_epoch: marker.coordinator_epoch };
         let is_committed = states.committed(|written| written.kind == kind && written.epoch == epoch);
         x.require(Promise::Early, is_committed, "a leader confirmed a marker before it was committed", detail);
-    } else if error == ErrorCode::InvalidProducerEpoch {
+    } else {
         let is_later = |written: &Written| {
             written.epoch > epoch || written.epoch == epoch && marker.transaction_version >= 2 && written.is_open()
         };
         let claim = "a leader refused a marker although it has no later transaction of the producer";
         x.require(Promise::Valid, states.ever(is_later), claim, detail);
     }
-    Some(())
+    Ok(())
 }

@@ -2,19 +2,21 @@
 
 use std::sync::Arc;
 
+use check::Reason;
 use history::Seconds;
 use protocol::messages::{EndTxnRequest, InitProducerIdRequest};
 use protocol::{Offset, Str};
 
 use crate::rules::judge::{Judge, Promise, SLACK};
 use crate::rules::model::versions::Versions;
+use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown, stored};
 use crate::rules::transactions::markers::Markers;
 use crate::rules::transactions::state::{Began, LAST_EPOCH, Phase, Transaction, TransactionalId, Transactions};
 use crate::rules::write::Write;
 use crate::stopwatch::TIMER_STEP;
 
 impl Transactions {
-    pub fn write(&mut self, write: &Write<'_>, markers: &Markers) -> Option<()> {
+    pub fn write(&mut self, write: &Write<'_>, markers: &Markers) -> Ruling {
         let name = write.key()?.name;
         let mut new = write
             .value()
@@ -24,7 +26,7 @@ impl Transactions {
         if let Some(new) = &mut new {
             self.producers.entry(new.producer).or_insert_with(|| name.clone());
             let before = id.states.newest(write.view);
-            // What a damaged log holds is not known, so the record itself has to tell which transaction goes on.
+            // If it is not known what the log holds, the record itself has to tell which transaction goes on.
             let is_same = |old: &&Transaction| {
                 old.phase == Phase::Ongoing && old.is_of((new.producer, new.epoch)) && old.began_ms == new.began_ms
             };
@@ -32,6 +34,9 @@ impl Transactions {
                 && let Some(old) = id.states.written().find(is_same)
             {
                 new.began = old.began.clone();
+            }
+            if let (Some(judge), None) = (write.judge, before) {
+                judge.unjudged(Promise::Step, Unknown::Log);
             }
             if let Some(Some((stamp, old))) = before {
                 if old.phase == Phase::Ongoing {
@@ -53,13 +58,13 @@ impl Transactions {
             }
         }
         id.states.push(write.stamp, new);
-        Some(())
+        Ok(())
     }
 
     /// Judges that the node aborts the transactions whose timeout is over.
     pub fn tick(&self, judge: &Judge<'_>) {
         for (name, id) in &self.ids {
-            judge_timeout(&judge.on(&id.home).about("transactional id", name), id);
+            judge.count(judge_timeout(&judge.on(&id.home).about("transactional id", name), id));
         }
     }
 }
@@ -123,31 +128,31 @@ fn judge_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transa
 }
 
 /// Why the coordinator may be wrong about the age of a transaction.
-fn why_wrong_age(judge: &Judge<'_>, open: &Transaction) -> Option<&'static str> {
+fn why_wrong_age(judge: &Judge<'_>, open: &Transaction) -> Option<Reason> {
     let Began { at: began_at, host } = &open.began;
     let was_wrong = |host: &str| judge.cluster.wall_clocks.get(host).is_some_and(|it| it.was_wrong_after(*began_at));
-    (was_wrong(&judge.node.host) || was_wrong(host)).then_some("a coordinator's wall clock was wrong")
+    (was_wrong(&judge.node.host) || was_wrong(host)).then_some(Reason::excuse("a coordinator's wall clock was wrong"))
 }
 
-fn judge_timeout(judge: &Judge<'_>, id: &TransactionalId) -> Option<()> {
-    let replica = judge.node.replicas.get(&id.home)?;
-    if !replica.role.now().leads() {
-        return None;
+fn judge_timeout(judge: &Judge<'_>, id: &TransactionalId) -> Ruling {
+    let replica = judge.node.replicas.get(&id.home).filter(|replica| replica.role.now().leads()).or_no_item()?;
+    let loaded_at = replica.loaded_at.or_no_item()?;
+    let (_, view) = judge.log_of(Promise::Prompt, replica)?;
+    let (stamp, open) = stored(Promise::Prompt, id.states.newest(view))?;
+    if open.phase != Phase::Ongoing {
+        return Err(Skip::NoItem);
     }
-    let loaded_at = replica.loaded_at?;
-    let (_, view) = judge.cluster.log_of(replica)?;
-    let (stamp, open) = id.states.newest(view)?.filter(|(_, state)| state.phase == Phase::Ongoing)?;
     let overdue_at = (open.began.at + open.timeout).max(loaded_at).max(replica.role.since()).max(replica.isr.since());
-    let settled_at = replica.high_watermark.holds_since(overdue_at, |end: &Offset| *end > stamp.offset)?;
+    let settled_at = replica.high_watermark.holds_since(overdue_at, |end: &Offset| *end > stamp.offset).or_no_item()?;
     // It can write only while enough replicas are in sync, and may have to wait for a new producer id.
     let is_whole = replica.min_isr.is_some_and(|least| replica.isr.now().len() >= least as usize);
     if !is_whole || open.epoch >= LAST_EPOCH {
-        return None;
+        return Err(Skip::NoItem);
     }
-    let check = judge.node.limits?.transaction_check;
+    let check = judge.limits(Promise::Prompt)?.transaction_check;
     // With a wrong wall clock the timeout counts from the first check that finds the transaction.
     let bound = if why_wrong_age(judge, open).is_some() { open.timeout + 2 * check } else { check };
     let claim = "a coordinator does not abort a transaction whose timeout is over";
     judge.within(settled_at, bound, claim, format_args!("{open} began at {}", Seconds(open.began.at.0)));
-    Some(())
+    Ok(())
 }

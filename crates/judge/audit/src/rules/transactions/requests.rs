@@ -8,6 +8,7 @@ use protocol::{ErrorCode, Str, TopicPartition};
 use crate::rules::exchange::Exchange;
 use crate::rules::judge::Promise;
 use crate::rules::model::versions::States;
+use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::rules::transactions::state::{Phase, Transaction, Transactions};
 use crate::words::{Or, with_epoch};
 
@@ -55,21 +56,27 @@ impl Outcome<'_> {
 }
 
 impl Transactions {
-    fn outcome<'a>(&'a self, x: &Exchange<'a>, name: &'a Str, producer: (i64, i16), code: i16) -> Option<Outcome<'a>> {
+    fn outcome<'a>(&'a self, x: &Exchange<'a>, name: &'a Str, producer: (i64, i16), code: i16) -> Ruling<Outcome<'a>> {
         let x = x.about("transactional id", name);
         let error = x.coordinator_error(code);
-        let id = self.ids.get(name)?;
+        if !error.is_ok() && !FATAL.contains(&error) {
+            return Err(Skip::NoItem);
+        }
+        let promise = if error.is_ok() { Promise::Early } else { Promise::Valid };
+        let id = self.ids.get(name).or_unjudged(promise, Unknown::Unwritten)?;
         let x = x.on(&id.home);
         let led = x.coordinator(&id.home, error.is_ok())?;
         // A producer may have heard of a state that a new coordinator has not committed again yet.
-        let states = id.states.since(led.view, led.from.max(led.view.inherited()))?;
-        Some(Outcome { x, producer, error, states })
+        let states =
+            id.states.since(led.view, led.from.max(led.view.inherited())).or_unjudged(promise, Unknown::Log)?;
+        Ok(Outcome { x, producer, error, states })
     }
 
-    pub fn init_producer_id(&self, x: &Exchange<'_>) -> Option<()> {
+    pub fn init_producer_id(&self, x: &Exchange<'_>) -> Ruling {
         let (request, response) = x.decode::<InitProducerIdRequest>()?;
         let producer = (request.producer_id, request.producer_epoch);
-        let outcome = self.outcome(x, request.transactional_id.as_ref()?, producer, response.error_code)?;
+        let outcome =
+            self.outcome(x, request.transactional_id.as_ref().or_no_item()?, producer, response.error_code)?;
         let given = (response.producer_id, response.producer_epoch);
         let is_new = producer.0 < 0;
         // An id that has expired begins anew for whoever asks.
@@ -77,14 +84,14 @@ impl Transactions {
             state.is_of(given) && (is_new || state.follows(producer) || state.producer != producer.0)
         };
         outcome.judge(|state| is_new || state.is_of(producer), |state| state.phase == Phase::Empty && is_given(state));
-        Some(())
+        Ok(())
     }
 
-    pub fn add_partitions(&self, x: &Exchange<'_>) -> Option<()> {
+    pub fn add_partitions(&self, x: &Exchange<'_>) -> Ruling {
         let (request, response) = x.decode::<AddPartitionsToTxnRequest>()?;
         let judge = |name, producer, only_verifies, results: &[AddPartitionsToTxnTopicResult]| {
             for (partition, code) in added(results) {
-                if let Some(outcome) = self.outcome(x, name, producer, code) {
+                if let Some(outcome) = x.count(self.outcome(x, name, producer, code)) {
                     outcome.judge_addition(only_verifies, |state| state.partitions.contains(&partition));
                 }
             }
@@ -97,18 +104,18 @@ impl Transactions {
                 judge(&asked.transactional_id, producer, asked.verify_only, &result.topic_results);
             }
         }
-        Some(())
+        Ok(())
     }
 
-    pub fn add_offsets(&self, x: &Exchange<'_>) -> Option<()> {
+    pub fn add_offsets(&self, x: &Exchange<'_>) -> Ruling {
         let (request, response) = x.decode::<AddOffsetsToTxnRequest>()?;
         let producer = (request.producer_id, request.producer_epoch);
         let outcome = self.outcome(x, &request.transactional_id, producer, response.error_code)?;
         outcome.judge_addition(false, |state| state.partitions.iter().any(|it| it.topic == OFFSETS_TOPIC));
-        Some(())
+        Ok(())
     }
 
-    pub fn end(&self, x: &Exchange<'_>) -> Option<()> {
+    pub fn end(&self, x: &Exchange<'_>) -> Ruling {
         let (request, response) = x.decode::<EndTxnRequest>()?;
         let producer = (request.producer_id, request.producer_epoch);
         let outcome = self.outcome(x, &request.transactional_id, producer, response.error_code)?;
@@ -127,7 +134,7 @@ impl Transactions {
                 format_args!("{} after {}", with_epoch(given), with_epoch(producer)),
             );
         }
-        Some(())
+        Ok(())
     }
 }
 
