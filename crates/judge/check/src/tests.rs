@@ -48,8 +48,10 @@ impl Fixture {
     /// The number of items that the check `id` has excused. `None` if it found a breach.
     pub(crate) fn excused(&self, id: &str) -> Option<u64> {
         let slug = crate::Check::of(id).expect("a check of this id").slug;
-        let excused = judge(&self.run).excused.into_iter().filter(|(of, ..)| *of == slug);
-        self.claim(id).is_none().then(|| excused.map(|(_, items, _)| items).sum())
+        let findings = judge(&self.run);
+        let excused: u64 = findings.excused.iter().filter(|it| it.0 == slug).map(|it| it.1).sum();
+        let unjudged: u64 = findings.not_judged.iter().filter(|it| it.slug == slug).map(|it| it.items).sum();
+        self.claim(id).is_none().then_some(excused + unjudged)
     }
 
     /// The claim of the check `id`, if it found a breach.
