@@ -124,7 +124,7 @@ impl Lab {
 
     /// Changes `orders/0`.
     pub fn change(&mut self, record: PartitionChangeRecord) {
-        self.commit([PartitionChangeRecord { topic_id: ORDERS, ..record }.into()]);
+        self.commit([PartitionChangeRecord { topic_id: ORDERS, partition_id: 0, ..record }.into()]);
     }
 
     /// A topic with this one partition, whose logs are empty.
