@@ -126,24 +126,23 @@ impl<'a> Debtor<'a> {
         self.cluster.stopwatches.of(self.host).deadline(since, period, []).at
     }
 
-    /// Whether the period is over, and the host has had the time to work since.
+    /// Whether the period is over. The host may have to work before its timer begins, and after it has ended.
     pub fn is_over(&self, since: Time, period: Duration) -> bool {
         let partitions = u32::try_from(self.cluster.metadata.partition_count()).unwrap_or(u32::MAX);
         let work = WORK + WORK_EACH * partitions;
         if since == Time::NEVER || self.known_until <= since + period + work {
             return false;
         }
-        let mut due_at = since + period;
-        let mut worked_from = self.known_until;
-        for host in self.peers.iter().copied().chain([self.host]) {
-            let stopwatch = self.cluster.stopwatches.of(host);
-            due_at = stopwatch.deadline(since, due_at - since, []).at;
-            worked_from = worked_from.min(stopwatch.decided_from(self.known_until, work));
-            if due_at >= worked_from {
+        let hosts = || self.peers.iter().copied().chain([self.host]).map(|host| self.cluster.stopwatches.of(host));
+        let begins_at = hosts().fold(since, |at, stopwatch| at.max(stopwatch.done_by(since, work / 2)));
+        let mut due_at = begins_at + period;
+        for stopwatch in hosts() {
+            if due_at >= self.known_until {
                 return false;
             }
+            due_at = stopwatch.deadline(begins_at, due_at - begins_at, []).at;
         }
-        true
+        hosts().all(|stopwatch| stopwatch.done_by(due_at, work / 2) < self.known_until)
     }
 
     /// Notes something undone, which the host may leave so for `period`. `detail` has the figures that show it.

@@ -124,6 +124,11 @@ impl Stopwatch {
         (at - since).max(self.timers.shown(at) - self.timers.shown(since)) >= timeout
     }
 
+    /// When the host has done what it began at `since`, if that may take `work`.
+    pub fn done_by(&self, since: Time, work: Duration) -> Time {
+        self.hindrances.after(since, work, &Timers::default(), &mut Stood::default())
+    }
+
     /// When the host may have decided what it reports at this time, if the work may take `work`.
     pub fn decided_from(&self, reported_at: Time, work: Duration) -> Time {
         self.hindrances.before(reported_at, work)

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use history::topics::name_of;
 use protocol::run_time::Time;
-use protocol::{ApiKey, TopicPartition};
+use protocol::{ApiKey, TopicPartition, Uuid};
 use runtime::{Fact, Observation, WireMessage};
 
 use crate::event::{MessageTimes, Stamped, StampedFact};
@@ -14,6 +14,7 @@ use crate::known;
 use crate::owed::model::batches::Batches;
 use crate::owed::model::metadata::Metadata;
 use crate::owed::model::process::Process;
+use crate::owed::model::replica::Replica;
 use crate::stopwatch::Stopwatches;
 use crate::survey::Survey;
 
@@ -28,9 +29,11 @@ pub struct Cluster {
     /// By the names that checkers use.
     pub batches: BTreeMap<TopicPartition, Batches>,
     pub stopwatches: Stopwatches,
-    /// By host: the directories in which a fault has changed bytes. A process may keep what it has read of them, so
-    /// this lasts until the log is removed.
+    /// By host: the directories of logs, and the checkpoints, in which a fault has changed bytes. A process may keep
+    /// what it has read of them, so this lasts until the log is removed or the disk replaced.
     damaged: BTreeMap<Arc<str>, BTreeSet<String>>,
+    /// By host: the topic id of the log that it opens. A twin becomes the node only after it has told that.
+    opening: BTreeMap<Arc<str>, Uuid>,
     /// When the link between two hosts was last disturbed. Their names are in order.
     disturbed_at: BTreeMap<[Arc<str>; 2], Time>,
 }
@@ -56,6 +59,8 @@ impl Cluster {
     fn damage(&mut self, host: &Arc<str>, path: &str) {
         if let Some(partition) = history::hosts::partition_of_file(path) {
             known::of(&mut self.damaged, host).insert(directory_of(&partition));
+        } else if let Some((checkpoint, _)) = path.split_once("-offset-checkpoint") {
+            known::of(&mut self.damaged, host).insert(format!("{checkpoint}-offset-checkpoint"));
         }
     }
 
@@ -75,6 +80,12 @@ impl Cluster {
             Observation::ProcessStarted | Observation::ProcessEnded { .. } => drop(self.processes.remove(host)),
             Observation::DiskReplaced => drop(self.damaged.remove(host)),
             Observation::DiskFault { path, error: false, .. } => self.damage(host, path),
+            Observation::ReplicaAssigned { topic_id, .. } => drop(self.opening.insert(Arc::clone(host), *topic_id)),
+            Observation::LogOpened { partition, .. } => {
+                if let (Some(process), Some(topic_id)) = (self.processes.get_mut(host), self.opening.get(host)) {
+                    process.replicas.insert(partition.clone(), Replica::new(*topic_id, event.at()));
+                }
+            }
             Observation::LogRemoved { partition } => {
                 known::of(&mut self.damaged, host).remove(&directory_of(partition));
             }
@@ -90,6 +101,7 @@ impl Cluster {
         let at = fact.at();
         match &fact.what {
             Fact::MessageRead(message) | Fact::MessageWritten(message) => self.message(fact, message),
+            Fact::RequestAbandoned(request) => self.disturb(request, at),
             Fact::BatchWritten { partition, leader_epoch, base, batch } => {
                 known::of(&mut self.batches, partition).written(*leader_epoch, *base, &batch.header);
             }
@@ -108,15 +120,17 @@ impl Cluster {
         }
     }
 
+    fn disturb(&mut self, message: &WireMessage, at: Time) {
+        let route = &message.route;
+        if self.processes.contains_key(&route.from) && self.processes.contains_key(&route.to) {
+            self.disturbed_at.insert(link(&route.from, &route.to), at);
+        }
+    }
+
     fn message(&mut self, fact: &StampedFact, message: &WireMessage) {
         let is_read = matches!(fact.what, Fact::MessageRead(_));
-        let route = &message.route;
-        if is_read
-            && fact.at() > message.written_at() + SLOW_MESSAGE
-            && self.processes.contains_key(&route.from)
-            && self.processes.contains_key(&route.to)
-        {
-            self.disturbed_at.insert(link(&route.from, &route.to), fact.at());
+        if is_read && fact.at() > message.written_at() + SLOW_MESSAGE {
+            self.disturb(message, fact.at());
         }
         if message.frame.api != ApiKey::WriteTxnMarkers || message.frame.is_answer != is_read {
             return;

@@ -18,6 +18,8 @@ pub struct Decision {
     pub offset: Offset,
     pub producer: i64,
     known_at: Time,
+    /// The offset of the metadata that the process had then.
+    pub metadata: Offset,
     /// The partitions that have not confirmed their marker, with how often it was sent.
     pub unconfirmed: BTreeMap<TopicPartition, i64>,
     /// The offset of the record that says that it is complete, unless that was refused.
@@ -86,7 +88,7 @@ impl Coordinator {
         for record in records.iter().filter(|record| !record.is_control) {
             let Some(key) = Key::read(topic, record) else { continue };
             if topic == TRANSACTIONS_TOPIC {
-                self.take_state(key.name, record, base.plus(record.offset - batch.header.base_offset.0), at);
+                self.take_state(key.name, record, base.plus(record.offset - batch.header.base_offset.0), at, metadata);
             } else if let Item::Offset(_) = key.item {
                 match record.value.clone() {
                     Some(value) if record.producer == NO_PRODUCER => {
@@ -98,7 +100,7 @@ impl Coordinator {
         }
     }
 
-    fn take_state(&mut self, id: Str, record: &LogRecord, offset: Offset, at: Time) {
+    fn take_state(&mut self, id: Str, record: &LogRecord, offset: Offset, at: Time, metadata: Offset) {
         const PREPARE_COMMIT: i8 = 2;
         const PREPARE_ABORT: i8 = 3;
         match record.value.as_ref().and_then(value::<TransactionLogValue>) {
@@ -110,7 +112,8 @@ impl Coordinator {
                     }
                 }
                 let producer = state.producer_id;
-                let decision = Decision { offset, producer, known_at: at, unconfirmed, completion: None, refusals: 0 };
+                let decision =
+                    Decision { offset, producer, known_at: at, metadata, unconfirmed, completion: None, refusals: 0 };
                 self.decisions.insert(id, decision);
             }
             _ => {

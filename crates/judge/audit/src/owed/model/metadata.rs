@@ -30,6 +30,8 @@ pub struct Metadata {
     pub ids: BTreeMap<Str, Uuid>,
     /// When each partition of an existing topic was last changed.
     changed: BTreeMap<(Uuid, i32), Offset>,
+    /// When the topic of each name was created.
+    pub created: BTreeMap<Str, Offset>,
     /// When each topic was deleted, by name and id.
     pub deleted: BTreeMap<Str, BTreeMap<Uuid, Offset>>,
     pub brokers_changed: i64,
@@ -78,6 +80,7 @@ impl Metadata {
 
     fn take(&mut self, last: Offset, record: &Record) {
         match record {
+            Record::Topic(it) => drop(self.created.insert(it.name.clone(), last)),
             Record::RemoveTopic(it) => {
                 if let Some(topic) = self.state.topics.get(&it.topic_id) {
                     let name = Str::from(topic.name.as_str());

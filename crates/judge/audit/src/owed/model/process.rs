@@ -52,6 +52,10 @@ pub struct Process {
     pub unsaved: Option<Unsaved>,
     /// When its wall clock was last set.
     pub clock_set_at: Time,
+    /// The log that it has compacted last, and when.
+    cleaned: Option<(TopicPartition, Time)>,
+    /// When it last compacted another log than that.
+    cleaned_other_at: Time,
     /// By the names that checkers use.
     pub replicas: BTreeMap<TopicPartition, Replica>,
     pub coordinators: BTreeMap<TopicPartition, Coordinator>,
@@ -71,6 +75,8 @@ impl Process {
             leading: None,
             unsaved: None,
             clock_set_at: Time::ZERO,
+            cleaned: None,
+            cleaned_other_at: Time::ZERO,
             replicas: BTreeMap::new(),
             coordinators: BTreeMap::new(),
         }
@@ -79,6 +85,11 @@ impl Process {
     /// Whether it owes anything.
     pub fn is_at_work(&self) -> bool {
         !self.is_ending && !self.node.is_none()
+    }
+
+    /// When it last compacted any log but this one.
+    pub fn cleaned_besides(&self, partition: &TopicPartition) -> Time {
+        self.cleaned.as_ref().filter(|(last, _)| last != partition).map_or(self.cleaned_other_at, |(_, at)| *at)
     }
 
     pub fn listens_at(&mut self, ports: usize) {
@@ -110,8 +121,12 @@ impl Process {
             Observation::QuorumHighWatermark { offset } => self.quorum_high_watermark = *offset,
             Observation::QuorumTrimmed { start } | Observation::QuorumReset { start } => self.quorum_start = *start,
             Observation::QuorumSnapshot { .. } => self.unsaved = None,
-            Observation::ReplicaAssigned { partition, topic_id } => {
-                self.replicas.insert(partition.clone(), Replica::new(*topic_id, at));
+            Observation::LogCleaned { partition, .. } => {
+                if let Some((before, at)) = self.cleaned.replace((partition.clone(), at))
+                    && before != *partition
+                {
+                    self.cleaned_other_at = at;
+                }
             }
             Observation::LogRemoved { partition } => {
                 self.replicas.remove(partition);

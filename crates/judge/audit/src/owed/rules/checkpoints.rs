@@ -59,7 +59,8 @@ pub fn write(node: &Node<'_>) {
         for partition in offsets.keys() {
             if !node.directories.contains_key(directory_of(partition).as_str()) {
                 let claim = "a checkpoint keeps the entry of a log that is gone";
-                debtor.on(partition).owes(interval, claim, format_args!("{file} names {partition}"));
+                let debtor = debtor.on(partition).unless(node.cluster.is_damaged(node.name(), file), DAMAGED);
+                debtor.owes(interval, claim, format_args!("{file} names {partition}"));
             }
         }
     }

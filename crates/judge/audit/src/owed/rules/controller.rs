@@ -70,7 +70,8 @@ fn balance(node: &Node<'_>, debtor: &Debtor<'_>, state: &MetadataPartition) {
 fn end_reassignment(debtor: &Debtor<'_>, state: &MetadataPartition) {
     let members = state.members();
     let is_complete = state.replicas.iter().all(|id| members.contains(id) || state.removing.contains(id));
-    if is_complete && state.adding.len() + state.removing.len() > 0 {
+    // An election makes an ISR of one replica, and Kafka looks at the reassignment before it elects.
+    if is_complete && members.len() > 1 && state.adding.len() + state.removing.len() > 0 {
         let claim = "the controller does not end a reassignment that is complete";
         debtor.owes(Duration::ZERO, claim, format_args!("all replicas that are to stay are in sync"));
     }

@@ -41,14 +41,11 @@ pub fn coordinate<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &Nodes<'a>) {
 fn end_transaction<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &Nodes<'a>, id: &Str, decision: &Decision) {
     let metadata = &node.cluster.metadata;
     let debtor = log.debtor.in_state(&[log.replica.epoch.0.into(), decision.offset.0]).unless(log.is_damaged, DAMAGED);
-    let mut is_confirmed = true;
     for (partition, sent) in &decision.unconfirmed {
-        let Some(target) = metadata.named(&partition.topic, partition.partition) else {
-            is_confirmed &= node.has_read(metadata.last_deletion(&partition.topic));
-            continue;
-        };
-        is_confirmed = false;
-        let is_known = node.has_read(target.changed) && metadata.is_active(target.state.leader);
+        // A topic that is deleted gets no marker, and the next one of its name needs none.
+        let is_old = metadata.created.get(&partition.topic).is_some_and(|created| *created <= decision.metadata);
+        let Some(target) = metadata.named(&partition.topic, partition.partition) else { continue };
+        let is_known = is_old && node.has_read(target.changed) && metadata.is_active(target.state.leader);
         if is_known
             && let Some(leader) = nodes.get(&NodeId(target.state.leader))
             && let Some(reached_from) = node.reaches_from(leader)
@@ -65,7 +62,7 @@ fn end_transaction<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &Nodes<'a>, id: &S
                 .owes(period, "a coordinator does not send a marker that is missing", detail);
         }
     }
-    if is_confirmed {
+    if decision.unconfirmed.is_empty() {
         let claim = "a coordinator does not complete a transaction that has all its markers";
         debtor.in_state(&[decision.refusals]).owes(BACKOFF, claim, format_args!("that of {id} is only decided"));
     }

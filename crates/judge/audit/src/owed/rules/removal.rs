@@ -154,6 +154,8 @@ impl<'a> Upkeep<'a> {
             let period = node.settings.time("log.cleaner.backoff.ms", 15_000) + self.cleaning;
             log.by_settings()
                 .in_state(&[from.0, node.clock()])
+                // Dirtier logs go first.
+                .not_before(node.process.cleaned_besides(log.partition))
                 .unless(replica.has_cleaner_given_up, GIVEN_UP)
                 .unless(log.is_damaged || checkpoints::is_damaged(node, checkpoints::CLEANER), DAMAGED)
                 .owes(period, "a log is not compacted when that is due", detail);

@@ -134,6 +134,12 @@ impl Lab {
         self.commit([topic.into(), PartitionRecord { leader: 1, leader_epoch: 0, ..state }.into()]);
         for node in [1, 2] {
             self.event(node, Observation::ReplicaAssigned { partition: partition.clone(), topic_id });
+            let [start, end] = [Offset::ZERO; 2];
+            let producers = Vec::new();
+            self.event(
+                node,
+                Observation::LogOpened { partition: partition.clone(), start, end, clean: true, producers },
+            );
             self.file(node, &format!("{}-0/{:020}.log", partition.topic, 0), 100);
             self.role(node, partition, node == 1, 0);
         }

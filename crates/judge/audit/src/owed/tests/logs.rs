@@ -1,7 +1,7 @@
 //! What a broker owes for its logs and files, and how the ledger treats any debt.
 
 use protocol::batch::{BatchBuilder, Codec};
-use protocol::{LeaderEpoch, Offset};
+use protocol::{LeaderEpoch, Offset, TopicPartition};
 use runtime::observation::ProducerBatch;
 use runtime::{Fact, Hindrance, Observation};
 
@@ -187,6 +187,8 @@ fn a_log_is_compacted_above_its_dirty_ratio() {
     lab.segment(20, 0);
     lab.wait(1_200);
     lab.segment(10, 101);
+    lab.wait(400);
+    lab.event(1, Observation::LogCleaned { partition: TopicPartition::new("audit", 0), end: Offset(1) });
     lab.breaks_after(300, DIRTY);
 }
 
