@@ -222,8 +222,7 @@ fn the_wait_for_a_new_leader_excuses_no_later_delay_of_a_fetch() {
 fn the_order_to_name_the_voters_excuses_no_later_epoch() {
     let faults = r#"timeline.faults=[
         { at = "storm", upgrade = "kraft.version", level = 1 },
-        { at = "storm + 3s", isolate = "c1", for = "3s" },
-        { at = "storm + 8s", isolate = "c2", for = "3s" },
+        { at = "storm + 3s", isolate = "controller", for = "5s" },
     ]"#;
     let breach = "one-quorum-leader — a voter began a new epoch although no majority had lost the leader";
     finds_with("no_prevote_after_naming", "votes", &[faults, "expect.reach=[]"], breach);
@@ -260,7 +259,16 @@ fn the_swarm_finds_bugs_of_rights_logins_and_quotas() {
 }
 
 #[test]
-fn a_log_that_the_cleaner_gives_up_is_found() {
-    let plan = "../crates/simctl/tests/plans/1700980-compaction-taken-for-retention";
-    finds("deleted_segment_ends_cleaning", plan, "1700980", "valid-accepted");
+fn a_bug_that_waits_for_damage_acts_only_on_the_damaged_node() {
+    for (host, acts) in [("leader(orders/0)", true), ("follower(orders/0)", false)] {
+        let faults = format!(
+            r#"timeline.faults=[{{ at = "steady", bit_rot = "{host}", files = "orders-0/leader-*", share = "100%" }}]"#
+        );
+        let phases = r#"timeline.phases=[{ name = "warmup", for = "1s" }, { name = "steady", for = "5s" }]"#;
+        let sets = [&faults, phases, "topics.orders.partitions=1", "expect.slo=[]", "expect.reach=[]"];
+        let output = run_with("fenced-fetcher", "1", Some("dirty_visible_after_damage"), &sets);
+        let report = String::from_utf8_lossy(&output.stdout);
+        assert!(report.contains("planted dirty_visible_after_damage"), "{host}: {report}");
+        assert_eq!(report.contains("dirty_visible_after_damage never ran"), !acts, "{host}: {report}");
+    }
 }

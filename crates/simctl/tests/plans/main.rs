@@ -1,41 +1,122 @@
 //! Plans of `swarm` that reach a rare order of events. Each scenario in this folder is what
 //! `simctl explain swarm --seed N` printed, and is named after its seed and its bug: `N-WORDS.toml`. Unlike the seed
-//! alone, it keeps its meaning when the swarm draws other plans. A plan may be replaced by a smaller, written one.
+//! alone, it keeps its meaning when the swarm draws other plans. A plan may be replaced by a smaller, written one. Its
+//! [`head`] says what it is kept for.
 //!
 //! The plans in `open/` raise an alarm that nobody has explained. Each begins with `# open: SLUG: what is known`.
 
+#![expect(clippy::disallowed_methods, reason = "a test reads its files")]
+
+mod head;
+
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Mutex;
 
-fn plans(folder: &str) -> impl Iterator<Item = PathBuf> {
-    let files = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder).read_dir().into_iter().flatten();
-    files.map(|entry| entry.expect("a file").path()).filter(|path| path.extension().is_some_and(|it| it == "toml"))
+use head::{Claim, Shown};
+use serde_json::Value;
+
+struct Plan {
+    path: PathBuf,
+    text: String,
+    seed: u64,
 }
 
-/// The exit code and the report.
-fn run(plan: &Path) -> (Option<i32>, String) {
-    let seed = plan.file_stem().and_then(|stem| stem.to_str()?.split('-').next()).expect("a seed");
-    let out = tempfile::tempdir().expect("a folder");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));
-    command.arg("run").arg(plan).arg("--seed").arg(seed).arg("--out").arg(out.path());
-    let output = command.output().expect("the program was built");
-    (output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned())
+struct Run {
+    code: Option<i32>,
+    report: String,
+    /// The content of `result.json`; null if there is none.
+    result: Value,
+}
+
+fn plans(folder: &str) -> Vec<Plan> {
+    let mut plans = Vec::new();
+    for entry in Path::new(env!("CARGO_MANIFEST_DIR")).join(folder).read_dir().into_iter().flatten() {
+        let path = entry.expect("a file").path();
+        if path.extension().is_some_and(|it| it == "toml") {
+            let seed = path.file_stem().and_then(|stem| stem.to_str()?.split('-').next()?.parse().ok());
+            let text = std::fs::read_to_string(&path).expect("a text");
+            plans.push(Plan { path, text, seed: seed.expect("a seed") });
+        }
+    }
+    plans
+}
+
+impl Plan {
+    fn claims(&self) -> Vec<Claim> {
+        head::claims(&self.text, self.seed)
+    }
+
+    fn run(&self, seed: u64, plant: Option<&str>) -> Run {
+        let out = tempfile::tempdir().expect("a folder");
+        let mut command = Command::new(env!("CARGO_BIN_EXE_simctl"));
+        command.arg("run").arg(&self.path).arg("--seed").arg(seed.to_string()).arg("--out").arg(out.path());
+        if let Some(plant) = plant {
+            command.args(["--plant", plant, "--set", "timeline.fail_fast=true"]);
+        }
+        let output = command.output().expect("the program was built");
+        let text = std::fs::read_to_string(out.path().join("latest/result.json")).unwrap_or_default();
+        Run {
+            code: output.status.code(),
+            report: String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned(),
+            result: serde_json::from_str(&text).unwrap_or_default(),
+        }
+    }
+
+    /// Runs each seed that the head names, or the own one if it names none. Returns what is not as it should be.
+    fn flaws(&self) -> Vec<String> {
+        let claims = self.claims();
+        let mut seeds: BTreeSet<u64> = claims.iter().map(|claim| claim.seed).collect();
+        if seeds.is_empty() {
+            seeds.insert(self.seed);
+        }
+        let path = self.path.display();
+        let mut flaws = Vec::new();
+        for seed in seeds {
+            let run = self.run(seed, None);
+            if run.code != Some(0) {
+                flaws.push(format!("{path}: {}", run.report));
+                continue;
+            }
+            for Claim { shown, .. } in claims.iter().filter(|claim| claim.seed == seed) {
+                let holds = match shown {
+                    Shown::Reason(why) => run.uses(why),
+                    Shown::Branch(name) => run.reaches(name),
+                    Shown::Plant(name) => self.run(seed, Some(name)).code == Some(1),
+                };
+                if !holds {
+                    let advice = format!("scripts/check/plans {} {path} --write", env!("CARGO_BIN_EXE_simctl"));
+                    flaws.push(format!("seed {seed} no longer shows {shown:?}; search another one: {advice}"));
+                }
+            }
+        }
+        flaws
+    }
+}
+
+impl Run {
+    fn uses(&self, why: &str) -> bool {
+        let lists = ["excused", "by_design", "unjudged"].map(|kind| self.result["usage"][kind].as_array());
+        lists.into_iter().flatten().flatten().any(|row| row[2] == why)
+    }
+
+    fn reaches(&self, branch: &str) -> bool {
+        self.result["sometimes"].as_array().into_iter().flatten().any(|row| row[0] == branch && row[1] != 0)
+    }
 }
 
 #[test]
-fn every_kept_plan_passes() {
-    assert!(plans("tests/plans").next().is_some());
+fn every_kept_plan_passes_and_shows_what_it_is_kept_for() {
+    let all = plans("tests/plans");
+    assert!(!all.is_empty());
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    let all: Vec<PathBuf> = plans("tests/plans").collect();
     let rest = Mutex::new(all.iter());
-    let failed = Mutex::new(Vec::new());
+    let flaws = Mutex::new(Vec::new());
     let work = || {
         for plan in std::iter::from_fn(|| rest.lock().unwrap().next()) {
-            let (code, report) = run(plan);
-            if code != Some(0) {
-                failed.lock().unwrap().push(format!("{}: {report}", plan.display()));
-            }
+            let found = plan.flaws();
+            flaws.lock().unwrap().extend(found);
         }
     };
     std::thread::scope(|scope| {
@@ -43,21 +124,20 @@ fn every_kept_plan_passes() {
             scope.spawn(work);
         }
     });
-    let failed = failed.into_inner().unwrap();
-    assert!(failed.is_empty(), "{}", failed.join("\n"));
+    let flaws = flaws.into_inner().unwrap();
+    assert!(flaws.is_empty(), "{}", flaws.join("\n"));
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "a test reads its files")]
 fn every_open_plan_still_raises_its_alarm() {
     for plan in plans("tests/plans/open") {
-        let text = std::fs::read_to_string(&plan).expect("a text");
-        let (slug, _) = text.strip_prefix("# open: ").and_then(|rest| rest.split_once(':')).expect("its first line");
-        let (code, report) = run(&plan);
+        let head = plan.text.strip_prefix("# open: ").and_then(|rest| rest.split_once(':'));
+        let (slug, _) = head.expect("its first line");
+        let Run { code, report, .. } = plan.run(plan.seed, None);
         assert!(
             code == Some(1) && report.contains(&format!("FAIL  {slug}")),
             "{}: if its cause is mended, move it to the kept plans; else find another seed for it\n{report}",
-            plan.display()
+            plan.path.display()
         );
     }
 }

@@ -39,7 +39,7 @@ fn the_page_of_histories_names_the_black_box_checks() {
 #[test]
 fn every_planted_bug_has_its_row_and_its_scenario() {
     let page = sections(PAGE);
-    let bugs = &section(&page, "Planted bugs").tables[0];
+    let bugs = &section(&page, "Planted bugs").tables[1];
     let disorder = &section(&page, "Planted non-determinism").tables[0];
     let listed = first_column(bugs).into_iter().chain(first_column(disorder));
     assert_same("planted bugs", listed, PLANTS.iter().map(|plant| plant.name));
