@@ -1,5 +1,6 @@
-# Sweeps the scenario `swarm`. A pull request gets the same 600 seeds each time, and each night 10,000 new ones; a sweep
-# that lacks a seed fails. The artefact `report` has report.html and a shrunk scenario for each group of failures.
+# Runs scripts/night. A pull request gets the same 600 seeds of `swarm` each time. Each night gets 10,000 new ones, and
+# the tagged scenarios. A sweep fails for an alarm that scenarios/swarm.known.toml does not cover, and if it lacks a
+# seed. The artefact `report` has report.html and a shrunk scenario for each new alarm; a cache keeps the past nights.
 # The night has the guided build, and compares its traces with those of the plain one.
 name: sweep
 
@@ -18,6 +19,7 @@ concurrency:
 
 env:
   IS_GATE: ${{ github.event_name == 'pull_request' }}
+  SIMCTL: program/simctl
 
 jobs:
   build:
@@ -28,7 +30,6 @@ jobs:
       - uses: Swatinem/rust-cache@v2
       - run: |
           mkdir program
-          cp scripts/sweep-summary program/
           if $IS_GATE; then
             cargo build --locked --release --package wavetank-simctl
             cp target/release/simctl program/
@@ -63,47 +64,66 @@ jobs:
   shard:
     needs: build
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 150
     strategy:
       fail-fast: false
       matrix:
         shard: ${{ fromJSON(github.event_name == 'pull_request' && '["1/2", "2/2"]' || '["1/8", "2/8", "3/8", "4/8", "5/8", "6/8", "7/8", "8/8"]') }}
     steps:
+      - uses: actions/checkout@v4
       - uses: actions/download-artifact@v4
         with:
           name: program
+          path: program
       - env:
           SHARD: ${{ matrix.shard }}
         run: |
-          chmod +x simctl
-          first=$((GITHUB_RUN_NUMBER * 10000))
-          seeds=$first..$((first + 10000)) budget=45m
-          if $IS_GATE; then seeds=600 budget=15m; fi
-          # The job `report` judges the runs. This one fails only if the sweep is refused.
-          ./simctl sweep swarm --seeds "$seeds" --shard "$SHARD" --budget "$budget" --double-run 5% --max-fail 50 \
-            --out shard || [ $? != 2 ]
-          find shard -type l -delete
+          chmod +x program/simctl
+          options=(--first $((GITHUB_RUN_NUMBER * 10000)) --budget 45m)
+          if $IS_GATE; then options=(--first 1 --seeds 600 --only-swarm --budget 15m); fi
+          scripts/night "${options[@]}" --shard "$SHARD" sweep night
       - if: ${{ !cancelled() }}
         uses: actions/upload-artifact@v4
         with:
           name: shard-${{ strategy.job-index }}
-          path: shard
+          path: night/shards
           retention-days: 1
 
   report:
     needs: shard
     if: ${{ !cancelled() }}
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 120
     steps:
+      - uses: actions/checkout@v4
       - uses: actions/download-artifact@v4
+        with:
+          name: program
+          path: program
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: shard-*
+          path: night/shards
+      - if: ${{ github.event_name != 'pull_request' }}
+        uses: actions/cache/restore@v4
+        with:
+          path: night/nights.jsonl
+          key: nights-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: nights-
       - run: |
-          chmod +x program/*
+          chmod +x program/simctl
           shrink=4m
           if $IS_GATE; then shrink=30s; fi
-          program/sweep-summary program/simctl report merge shard-* --out report --shrink "$shrink"
+          scripts/night --shrink "$shrink" report night
+      - if: ${{ !cancelled() && github.event_name != 'pull_request' }}
+        uses: actions/cache/save@v4
+        with:
+          path: night/nights.jsonl
+          key: nights-${{ github.run_id }}-${{ github.run_attempt }}
       - if: ${{ !cancelled() }}
         uses: actions/upload-artifact@v4
         with:
           name: report
-          path: report
+          path: |
+            night/report
+            night/nights.jsonl

@@ -17,6 +17,10 @@ fn scenarios(folder: &Path, before: &str, found: &mut Vec<(String, PathBuf)>) ->
         let Some(name) = path.file_stem().and_then(|stem| stem.to_str()).map(|stem| format!("{before}{stem}")) else {
             continue;
         };
+        // Known alarms and their plans are no scenarios to ship.
+        if name.ends_with(".known") || path.extension().is_some_and(|extension| extension == "known") {
+            continue;
+        }
         if path.is_dir() {
             scenarios(&path, &format!("{name}/"), found)?;
         } else if path.extension().is_some_and(|extension| extension == "toml") {

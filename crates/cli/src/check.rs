@@ -3,15 +3,19 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use chrono::NaiveDate;
 use clap::Args;
 use computer::estimate::Estimate;
 use computer::exit::USAGE;
+use history::counted;
 use scenario::units::show_duration;
 use scenario::{Reading, Rejection, Severity, property_names};
+use search::night::known::is_known_path;
 use server::paths::typed;
 
 use crate::arguments::cluster::ClusterOptions;
-use crate::arguments::values::set;
+use crate::arguments::night::read_known;
+use crate::arguments::values::{day, set};
 use crate::shared::load::{load, load_any};
 use crate::shared::terminal::Terminal;
 
@@ -19,6 +23,7 @@ use crate::shared::terminal::Terminal;
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   simctl check scenarios/*.toml       exit code 0 if all are good, 2 if not
+  simctl check swarm.known.toml       a file of known alarms, by the end of its name
   simctl check --properties           the Kafka properties that `config` may set")]
 pub struct CheckArguments {
     /// Scenario files, or names of those that `simctl list` shows
@@ -32,6 +37,9 @@ pub struct CheckArguments {
     /// List the Kafka properties that this version supports
     #[arg(long)]
     pub properties: bool,
+    /// For files of known alarms: the date; by default that in UTC
+    #[arg(long, value_name = "DAY", value_parser = day)]
+    pub today: Option<NaiveDate>,
 }
 
 /// Activates the planted bug `name`, if there is one. Returns `false` if this build has no such bug, and reports that.
@@ -97,8 +105,18 @@ pub fn check(arguments: &CheckArguments, terminal: &mut Terminal) -> io::Result<
         }
         return Ok(0);
     }
-    let Some(readings) = read_all_with(load_any, &arguments.files, &arguments.sets, terminal) else { return Ok(USAGE) };
-    for (file, reading) in arguments.files.iter().zip(&readings) {
+    let (of_alarms, files): (Vec<PathBuf>, _) = arguments.files.iter().cloned().partition(|file| is_known_path(file));
+    let mut code = 0;
+    for file in &of_alarms {
+        match read_known(file, arguments.today, terminal) {
+            Some(known) => {
+                terminal.print(&format!("ok  {}  {}", file.display(), counted(known.entries.len(), "known alarm")))?;
+            }
+            None => code = USAGE,
+        }
+    }
+    let Some(readings) = read_all_with(load_any, &files, &arguments.sets, terminal) else { return Ok(USAGE) };
+    for (file, reading) in files.iter().zip(&readings) {
         let scenario = &reading.scenario;
         let length = scenario.phase_starts().last().copied().unwrap_or(0);
         let drawn = if scenario.is_drawn() { ", the rest as the seed draws it" } else { "" };
@@ -119,5 +137,5 @@ pub fn check(arguments: &CheckArguments, terminal: &mut Terminal) -> io::Result<
         let of_seed = if scenario.is_drawn() { " with seed 1" } else { "" };
         terminal.print(&format!("    {}{of_seed}", Estimate::of(scenario).text()))?;
     }
-    Ok(0)
+    Ok(code)
 }

@@ -76,6 +76,7 @@ pub fn main(
         return server::serve_with(&SERVE, node, security);
     }
     cli.command.expand_options();
+    cli.command.drop_known_files();
     match &cli.command {
         // These run nothing, or what the command that started them has accepted.
         Command::List(_) | Command::Explain(_) | Command::Run(RunArguments { one_of_many: true, .. }) => {}

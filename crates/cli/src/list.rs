@@ -8,7 +8,9 @@ use clap::Args;
 use computer::exit::USAGE;
 use computer::shipped;
 use report::Verdict;
+use report::rules::Rule;
 use scenario::Scenario;
+use search::night::known::is_known_path;
 use server::paths::typed;
 
 use crate::shared::load::load_any;
@@ -21,6 +23,7 @@ use crate::shared::terminal::Terminal;
   simctl list --show power-loss  print one, as a file to begin with
   simctl list --tag nightly      those with a tag
   simctl list --plants           historical bugs for `simctl run --plant`
+  simctl list --rules            the names of the rules, as fingerprints have them
   simctl list --probes           the branches that a scenario's `reach` can name")]
 pub struct ListArguments {
     /// List only scenarios with this tag
@@ -38,6 +41,9 @@ pub struct ListArguments {
     /// List the branches that `reach` can name instead
     #[arg(long, conflicts_with = "plants")]
     pub probes: bool,
+    /// List the rules of all checks instead; `!` marks those of records
+    #[arg(long, conflicts_with_all = ["plants", "probes"])]
+    pub rules: bool,
 }
 
 /// The folder that is listed first.
@@ -72,11 +78,14 @@ fn group(path: &Path, scenario: &Scenario) -> (usize, String) {
     (1 + index, SUBJECTS.get(index).map_or("Other", |(heading, _)| heading).to_owned())
 }
 
-/// Every `.toml` file in a folder and its subfolders, sorted by path without the extension.
+/// Every scenario in a folder and its subfolders, sorted by path without the extension.
 fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut list = Vec::new();
     for entry in std::fs::read_dir(folder)? {
         let path = entry?.path();
+        if is_known_path(&path) {
+            continue;
+        }
         if path.is_dir() {
             list.extend(files(&path)?);
         } else if path.extension().is_some_and(|extension| extension == "toml") {
@@ -98,6 +107,13 @@ pub fn list(arguments: &ListArguments, terminal: &mut Terminal) -> io::Result<u8
     if arguments.probes {
         for probe in probe::PROBES {
             terminal.print(&format!("{:<30} {}", probe.name, probe.about))?;
+        }
+        return Ok(0);
+    }
+    if arguments.rules {
+        for rule in Rule::all() {
+            let mark = if rule.is_of_records { '!' } else { ' ' };
+            terminal.print(&format!("{:<50} {mark} {}", rule.name, rule.claim.replace("{}", "…")))?;
         }
         return Ok(0);
     }

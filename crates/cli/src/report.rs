@@ -11,6 +11,7 @@ use search::sweep::engine::Ending;
 use search::sweep::merge::{absent_scenarios, join, missing_shards, read_all};
 use server::paths::typed;
 
+use crate::arguments::night::NightOptions;
 use crate::arguments::values::time;
 use crate::shared::terminal::Terminal;
 use crate::sweep::conclusion::Conclusion;
@@ -28,6 +29,7 @@ pub enum ReportCommand {
   simctl report merge shard-1 shard-2 --out night    the tables and the page of the whole sweep
   simctl report merge s1 s2 s3                       the shards of `simctl run --on kafka:`
   simctl report merge artefacts --shrink 2m          also a small scenario for each group
+  simctl report merge shards --known my.known.toml   fail only for what is new
 
 The exit code is that of the whole sweep. If every run passed, it is 4 if a shard or a scenario
 is missing, and 124 if a shard did not run all of its seeds.")]
@@ -41,6 +43,8 @@ pub struct MergeArguments {
     /// Shrink one run of each group of failures, with this CPU time each
     #[arg(long, value_name = "TIME", value_parser = time)]
     pub shrink: Option<Duration>,
+    #[command(flatten)]
+    pub night: NightOptions,
     /// Also show faults and branches that never occurred
     #[arg(short, long)]
     pub verbose: bool,
@@ -48,7 +52,11 @@ pub struct MergeArguments {
 
 /// Runs the command.
 pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<u8> {
-    let MergeArguments { folders, out, shrink, verbose } = arguments;
+    let MergeArguments { folders, out, shrink, night, verbose } = arguments;
+    let night = match night.read(terminal) {
+        Ok(night) => night,
+        Err(code) => return Ok(code),
+    };
     let (parts, sources) = match read_all(folders).and_then(|sources| Ok((join(&sources)?, sources))) {
         Ok(read) => read,
         Err(error) => return Ok(terminal.refuse(&error.to_string())),
@@ -83,5 +91,6 @@ pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<
     if !ending.absent.is_empty() {
         ending.code = 4;
     }
-    Ok(Conclusion { out, shrink: *shrink, jobs: None, verbose: *verbose }.draw(&parts, &ending, terminal))
+    Ok(Conclusion { out, shrink: *shrink, jobs: None, verbose: *verbose, night: night.as_ref() }
+        .draw(&parts, &ending, terminal))
 }

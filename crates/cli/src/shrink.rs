@@ -198,5 +198,15 @@ fn conclude(case: &Case, scenario: String, verified: Verified, child: &ChildRun,
     let folder = format!("{}/{}", case.plan.name, folder::run_name(child.seed, turn, &[], child.plant.as_deref()));
     let page = child.out.join(&folder).join("report.html");
     terminal.print_result(&format!("page   {}\nrepro  {}", page.display(), line.command));
-    Shrunk { scenario, size: case.size_in_words(), command: line.command, folder, diagnosis: line.diagnosis }
+    let file = child.file.strip_prefix(&child.out).unwrap_or(&child.file).display().to_string();
+    Shrunk {
+        scenario,
+        file,
+        seed: child.seed,
+        fingerprint: line.fingerprint,
+        size: case.size_in_words(),
+        command: line.command,
+        folder,
+        diagnosis: line.diagnosis,
+    }
 }

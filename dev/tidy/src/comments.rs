@@ -98,7 +98,8 @@ fn every_scenario_says_what_it_is_about() {
     let mut count = 0;
     for entry in std::fs::read_dir(root().join("scenarios")).expect("the folder scenarios") {
         let path = entry.expect("a directory entry").path();
-        if path.extension().is_some_and(|extension| extension == "toml") {
+        let name = path.to_string_lossy();
+        if name.ends_with(".toml") && !name.ends_with(".known.toml") {
             let scenario: toml::Table = read(&path).parse().expect("a scenario");
             let about = scenario.get("about").and_then(|about| about.as_str()).unwrap_or_default();
             assert!(about.len() > 20, "{} needs an `about` that is a sentence", path.display());

@@ -123,12 +123,12 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "world",
         ],
     ),
-    ("shrink", &["explain", "protocol", "report", "scenario"]),
+    ("shrink", &["protocol", "report", "scenario"]),
     (
         "search",
         &[
-            "computer", "explain", "history", "probe", "protocol", "report", "runtime", "scenario", "server", "shrink",
-            "sim",
+            "computer", "explain", "history", "probe", "problem", "protocol", "report", "runtime", "scenario",
+            "server", "shrink", "sim",
         ],
     ),
     ("pages", &["audit", "computer", "explain", "history", "protocol", "report", "runtime", "search"]),

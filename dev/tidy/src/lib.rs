@@ -2,11 +2,14 @@
 #![cfg(test)]
 
 mod circles;
+mod claims;
 mod comments;
+mod debug_output;
 mod dependencies;
 mod idioms;
 mod imports;
 mod order;
+mod rule_names;
 mod sources;
 mod style;
 mod tables;

@@ -58,3 +58,8 @@ pub fn crates() -> BTreeMap<String, PathBuf> {
 pub fn is_of_these_tests(path: &Path) -> bool {
     path.ancestors().any(|folder| folder.ends_with("dev/tidy"))
 }
+
+/// Whether a file of the repository has only tests.
+pub fn is_test(path: &Path) -> bool {
+    path.iter().any(|part| part.to_string_lossy().trim_end_matches(".rs").ends_with("tests"))
+}

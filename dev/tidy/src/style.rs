@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::idioms::{Idiom, uses};
-use crate::sources::{all_rust, root, rust};
+use crate::sources::{all_rust, is_test, root, rust};
 
 /// An item that keeps an idiom.
 struct Exception {
@@ -46,10 +46,6 @@ fn keeps_released(path: &Path) -> bool {
         || path.iter().any(|part| part == "released")
         || path.starts_with("dev/harness")
         || path.starts_with("dev/releases")
-}
-
-fn is_test(path: &Path) -> bool {
-    path.iter().any(|part| part.to_string_lossy().trim_end_matches(".rs").ends_with("tests"))
 }
 
 #[test]

@@ -3,10 +3,12 @@
 pub mod cluster;
 pub mod commands;
 mod limits;
+pub mod night;
 pub mod target;
 pub mod values;
 
 use clap::{Parser, Subcommand};
+use search::night::known::is_known_path;
 
 use crate::bench::BenchArguments;
 use crate::calibrate::arguments::CalibrateArguments;
@@ -148,6 +150,15 @@ impl Command {
             _ => return,
         };
         sets.splice(..0, std::mem::take(cluster).sets());
+    }
+
+    /// Leaves out the files of known alarms that a pattern like `scenarios/*.toml` has put among scenarios.
+    pub fn drop_known_files(&mut self) {
+        if let Self::Run(RunArguments { files, .. }) | Self::Sweep(SweepArguments { files, .. }) = self
+            && !files.iter().all(|file| is_known_path(file))
+        {
+            files.retain(|file| !is_known_path(file));
+        }
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use chrono::NaiveDate;
 use scenario::units::ParseError;
 
 /// Why the value of an option cannot be read.
@@ -27,6 +28,8 @@ pub enum ValueError {
     Size(ParseError),
     #[error("the form is TOPIC/PARTITION@OFFSET, like orders/0@1500")]
     Record,
+    #[error("a day is like 2027-01-30")]
+    Day,
     #[error("the form is A..B")]
     Window,
     #[error(transparent)]
@@ -137,6 +140,11 @@ pub fn at_least_one(text: &str) -> Result<usize, ValueError> {
 
 pub fn size(text: &str) -> Result<u64, ValueError> {
     scenario::units::size(text).map_err(ValueError::Size)
+}
+
+/// Reads a date.
+pub fn day(text: &str) -> Result<NaiveDate, ValueError> {
+    search::night::read::read_day(text).ok_or(ValueError::Day)
 }
 
 #[cfg(test)]

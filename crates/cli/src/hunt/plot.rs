@@ -67,7 +67,7 @@ fn draw(area: &Area<'_>, tallies: &[Tally]) -> DrawResult {
 mod tests {
     use super::*;
     use crate::hunt::tally::Find;
-    use explain::symptom::LOSS;
+    use report::symptom::LOSS;
 
     #[test]
     fn a_bug_has_a_point_for_each_kind_of_check_that_found_it() {

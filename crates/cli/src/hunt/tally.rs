@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use check::{CHECKS, Input};
-use explain::symptom::{CRASH, OBJECTIVE};
 use pages::odds;
 use probe::Plant;
+use report::symptom::{CRASH, OBJECTIVE};
 use search::sweep::groups::distinct;
 
 /// One run with the bug.

@@ -116,6 +116,9 @@ fn read(arguments: &MergeArguments) -> Result<Vec<ShardFile>, ShardError> {
 
 /// Runs the command, for folders that have [`files`].
 pub fn merge(arguments: &MergeArguments, terminal: &mut Terminal) -> io::Result<u8> {
+    if arguments.night.known.is_some() {
+        return Ok(terminal.refuse("these are shards of one run on real brokers; --known judges sweeps"));
+    }
     let meter = Meter::start();
     let mut shards = match read(arguments) {
         Ok(shards) => shards.into_iter(),

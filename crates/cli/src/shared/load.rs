@@ -7,6 +7,7 @@ use computer::estimate::within_limits;
 use computer::shipped;
 use report::shell_word;
 use scenario::{Files, Reading, Rejection, code};
+use search::night::known::is_known_path;
 use wavetank::Beside;
 
 /// Reads a scenario from a file or from the program, for a command that runs it without programs.
@@ -44,6 +45,10 @@ fn load_with(read: Read, path: &Path, sets: &[String]) -> Result<Reading, Box<Re
         && let Some((name, text)) = shipped::find(path)
     {
         return read_text(read, name, text, sets);
+    }
+    if is_known_path(path) {
+        let advice = format!("give it to a sweep: --known {}", shell_word(&name));
+        return Err(Rejection::unreadable(&name, "this is the name of known alarms, not of a scenario", Some(advice)));
     }
     if path.is_dir() {
         let inside = format!("give its files: {}", path.join("*.toml").display());

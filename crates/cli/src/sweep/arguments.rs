@@ -8,6 +8,7 @@ use search::seeds::{Seeds, Shard};
 use server::paths::typed;
 
 use crate::arguments::cluster::ClusterOptions;
+use crate::arguments::night::NightOptions;
 use crate::arguments::values::{AtMost, at_least_one, at_most, set, share, time};
 
 /// `simctl sweep`.
@@ -19,6 +20,7 @@ use crate::arguments::values::{AtMost, at_least_one, at_most, set, share, time};
   simctl sweep FILE --seeds 1..51 --plant trunc_to_hw        how many seeds find a historical bug?
   simctl sweep FILE --seeds 10000 --shard 2/8 --budget 30m   a part; `simctl report merge` joins
   simctl sweep FILE --seeds 10000 --resume --shrink 2m       go on, and shrink what fails
+  simctl sweep FILE --seeds 10000 --known FILE.known.toml    fail only for what is new
   simctl sweep FILE --set load.writers.rate=1k/s,2k/s,4k/s   a table and a plot over the values
 
 Each seed that does not pass is printed at once, with the command that repeats it. Its report is in
@@ -68,8 +70,10 @@ pub struct SweepArguments {
     #[arg(long, value_name = "TIME", value_parser = time)]
     pub shrink: Option<Duration>,
     /// Keep plans that reach something new here; half the seeds vary them
-    #[arg(long, value_name = "DIR", value_parser = typed(), conflicts_with_all = ["sets", "config", "brokers", "profile"])]
+    #[arg(long, value_name = "DIR", value_parser = typed(), conflicts_with_all = ["known", "sets", "config", "brokers", "profile"])]
     pub corpus: Option<PathBuf>,
+    #[command(flatten)]
+    pub night: NightOptions,
     /// Leave time and memory out of the files, to compare them
     #[arg(long)]
     pub no_cost: bool,

@@ -4,14 +4,15 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use computer::exit::{BUG, INTERRUPTED};
+use computer::exit::{BUG, INTERRUPTED, OUT_OF_TIME};
 use computer::{folder, interrupt};
 use pages::page;
-use report::{words_of, wrap};
+use report::{shell_word, words_of, wrap};
+use search::night::book::Night;
 use search::shrink::Shrunk;
 use search::sweep::canary::Canary;
 use search::sweep::engine::Ending;
-use search::sweep::groups::Group;
+use search::sweep::groups::Member;
 use search::sweep::overview::Overview;
 use search::sweep::part::Part;
 use search::sweep::table;
@@ -19,9 +20,13 @@ use search::sweep::totals::{SweepCost, Totals, WIDTH, verdict_line, verdict_word
 use serde_json::{Value, json};
 
 use crate::arguments::commands::CommandArguments;
+use crate::arguments::night::NightFiles;
 use crate::shared::subject::SubjectArguments;
 use crate::shared::terminal::Terminal;
 use crate::shrink::{self, ShrinkArguments};
+
+/// The most alarms of a night that are shrunk, so that a build that breaks many rules still gets its report.
+const SHRUNK_MAX: usize = 20;
 
 /// What to do with the runs.
 pub struct Conclusion<'a> {
@@ -31,6 +36,8 @@ pub struct Conclusion<'a> {
     pub shrink: Option<Duration>,
     pub jobs: Option<usize>,
     pub verbose: bool,
+    /// With it, only alarms that are not known fail the sweep.
+    pub night: Option<&'a NightFiles>,
 }
 
 impl Conclusion<'_> {
@@ -38,28 +45,40 @@ impl Conclusion<'_> {
     pub fn draw(&self, parts: &[Part], ending: &Ending, terminal: &mut Terminal) -> u8 {
         let totals = Totals::of(parts);
         let mut overview = Overview::of(parts);
+        let lacks_parts = !ending.absent.is_empty();
+        let mut night = self.night.map(|files| Night::of(&files.known, parts, lacks_parts, files.trend.clone()));
         let mut errors = Vec::new();
         for part in parts {
-            if let Err(error) = table::finish(self.out, part, &overview.groups, &ending.absent) {
-                errors.push(error);
-            }
+            errors.extend(table::finish(self.out, part, &overview.groups, &ending.absent, night.as_ref()).err());
         }
-        for (group, shrunk) in overview.groups.iter().zip(&mut overview.shrunk) {
-            match self.shrunk(group, terminal) {
-                Ok(result) => *shrunk = result,
-                Err(error) => errors.push(error),
-            }
-        }
-        let proves_nothing = totals.done() == 0 || overview.canary().is_some_and(Canary::is_silent);
-        let code = if proves_nothing && totals.worst() == 0 && ending.code != INTERRUPTED {
-            4
+        if let Some(night) = &mut night {
+            errors.extend(night.trend.save().err());
+            self.shrink_alarms(night, &mut errors, terminal);
         } else {
-            ending.exit_code(&totals)
+            for (group, shrunk) in overview.groups.iter().zip(&mut overview.shrunk) {
+                if group.is_judged() {
+                    *shrunk = self.shrunk(group.simplest(), &mut errors, terminal);
+                }
+            }
+        }
+        let worst = night.as_ref().map_or(totals.worst(), Night::worst);
+        let proves_nothing = totals.done() == 0 || overview.canary().is_some_and(Canary::is_silent);
+        let code = match ending.exit_code(worst) {
+            code if proves_nothing && worst == 0 && code != INTERRUPTED => 4,
+            0 if night.as_ref().is_some_and(|night| !night.is_whole) => OUT_OF_TIME,
+            code => code,
         };
-        let shown = if totals.worst() == 0 { code } else { totals.worst() };
+        let shown = if worst == 0 { code } else { worst };
         let mut data = overview.json(verdict_word(shown), if parts.len() == 1 { "../" } else { "" });
         data["checks"] = totals.checks.json();
-        let page = match self.write_page(parts, &overview, &data) {
+        if let Some(night) = &night {
+            data["night"] = night.json();
+        }
+        let failures = |out: &Path, all: bool| {
+            let lines = night.as_ref().map_or_else(|| overview.lines(out, all), |night| night.lines(out, all));
+            [lines, overview.notes()].concat()
+        };
+        let page = match self.write_page(parts, &failures(Path::new(""), true), &data) {
             Ok(page) => Some(page),
             Err(error) => {
                 errors.push(error);
@@ -74,18 +93,29 @@ impl Conclusion<'_> {
         if let Some(whose) = Part::whose(parts) {
             lines.extend(wrap("  conduct  ", &words_of(&whose), " ", WIDTH));
         }
-        lines.extend(overview.lines(self.out, self.verbose));
+        lines.extend(failures(self.out, self.verbose));
         lines.extend(totals.details(self.verbose));
         lines.extend(ending.cost.as_ref().map(SweepCost::line));
-        lines.push(verdict_line(shown));
+        lines.push(match &night {
+            Some(night) => format!("{}   the night is {}", verdict_line(shown), night.headline()),
+            None => verdict_line(shown),
+        });
         lines.extend(ending.notes.iter().chain(&ending.absent).cloned());
         let name = |plain: &str| parts[0].head.order.file_name(plain);
         let others = if parts.len() > 1 { format!("; the same for {} more", parts.len() - 1) } else { String::new() };
         lines.push(format!("table  {}", parts[0].path(self.out, "sweep.csv").display()));
         lines.push(format!("       and beside it {} and {}{others}", name("sweep.json"), name("junit.xml")));
         lines.extend(page.as_ref().map(|page| format!("page   {}", page.display())));
-        lines.extend(overview.next(self.out).map(|command| format!("next   {command}")));
-        lines.extend(overview.commands().iter().map(|command| format!("again  {command}")));
+        let next = night.as_ref().map_or_else(|| overview.next(self.out), |night| night.next(self.out));
+        lines.extend(next.map(|command| format!("next   {command}")));
+        for mut command in overview.commands() {
+            if let Some(night) = &night {
+                // The commands of programs come last.
+                let option = format!(" --known {}", shell_word(&night.known.file.display().to_string()));
+                command.insert_str(command.find(" --seeds ").unwrap_or(command.len()), &option);
+            }
+            lines.push(format!("again  {command}"));
+        }
         // A reader that has taken the first line may close the pipe.
         terminal.print_result(&lines[0]);
         terminal.print_result(&lines[1..].join("\n"));
@@ -94,35 +124,61 @@ impl Conclusion<'_> {
         for group in data["groups"].as_array().expect("an overview has a list of groups") {
             terminal.event("group", group.clone());
         }
+        for alarm in data["night"]["alarms"].as_array().into_iter().flatten() {
+            terminal.event("alarm", alarm.clone());
+        }
         let runs = totals.done();
         let not_passed = totals.not_passed();
         let page = page.map(|page| page.display().to_string());
-        let end = json!({ "verdict": data["verdict"], "exit_code": code, "runs": runs, "not_passed": not_passed, "page": page });
+        let mut end = json!({ "verdict": data["verdict"], "exit_code": code, "runs": runs, "not_passed": not_passed, "page": page });
+        if let Some(night) = &night {
+            end["night"] = night.colour().into();
+        }
         terminal.event("finished", end);
         code
     }
 
-    fn shrunk(&self, group: &Group<'_>, terminal: &mut Terminal) -> io::Result<Option<Shrunk>> {
-        let Some(budget) = self.shrink else { return Ok(None) };
-        if !group.is_judged() || interrupt::is_requested() {
-            return Ok(None);
+    /// Shrinks a run of each alarm that makes the night red: first one of each cause.
+    fn shrink_alarms(&self, night: &mut Night<'_>, errors: &mut Vec<io::Error>, terminal: &mut Terminal) {
+        let alarms = &mut night.alarms;
+        let mut order: Vec<usize> = (0..alarms.len()).filter(|index| alarms[*index].to_shrink().is_some()).collect();
+        order.sort_by_key(|&index| {
+            index > 0 && alarms[index].cause > 0 && alarms[index - 1].cause == alarms[index].cause
+        });
+        if self.shrink.is_some() && order.len() > SHRUNK_MAX {
+            terminal.error(&format!("note: only {SHRUNK_MAX} of {} alarms are shrunk", order.len()));
         }
-        let subject = SubjectArguments { run: self.out.join(group.simplest().folder()), ..SubjectArguments::default() };
-        let shrunk = shrink::smallest(
-            &ShrinkArguments { subject, output: None, budget, jobs: self.jobs, commands: CommandArguments::default() },
-            terminal,
-        )?;
+        for index in order.into_iter().take(SHRUNK_MAX) {
+            alarms[index].shrunk = alarms[index].to_shrink().and_then(|run| self.shrunk(run, errors, terminal));
+        }
+    }
+
+    fn shrunk(&self, run: Member<'_>, errors: &mut Vec<io::Error>, terminal: &mut Terminal) -> Option<Shrunk> {
+        let budget = self.shrink?;
+        if interrupt::is_requested() {
+            return None;
+        }
+        let subject = SubjectArguments { run: self.out.join(run.folder()), ..SubjectArguments::default() };
+        let arguments =
+            ShrinkArguments { subject, output: None, budget, jobs: self.jobs, commands: CommandArguments::default() };
+        let shrunk = shrink::smallest(&arguments, terminal);
         terminal.print_result("");
-        Ok(shrunk.ok())
+        match shrunk {
+            Ok(shrunk) => shrunk.ok(),
+            Err(error) => {
+                errors.push(error);
+                None
+            }
+        }
     }
 
     /// Writes `report.json` and `report.html`: beside the table if there is one table, and else above the tables.
-    fn write_page(&self, parts: &[Part], overview: &Overview<'_>, data: &Value) -> io::Result<PathBuf> {
+    fn write_page(&self, parts: &[Part], summary: &[String], data: &Value) -> io::Result<PathBuf> {
         let head = &parts[0].head;
         let place = if parts.len() == 1 { self.out.join(&head.scenario) } else { self.out.to_owned() };
         let is_one_sweep = parts.iter().all(|part| part.head.order.options() == head.order.options());
         let name = |plain: &str| if is_one_sweep { head.order.file_name(plain) } else { plain.to_owned() };
-        let html = page::of_sweep(data, &overview.lines(Path::new(""), true).join("\n"));
+        let html = page::of_sweep(data, &summary.join("\n"));
         for (plain, text) in [("report.json", format!("{data}\n")), ("report.html", html)] {
             folder::save_as(&place.join(name(plain)), plain, text.as_bytes())?;
         }

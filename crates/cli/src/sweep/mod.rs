@@ -47,6 +47,11 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<
     }
     let Some(seeds) = seeds else { return Ok(terminal.refuse("a sweep needs --seeds, like --seeds 100")) };
     let Some(readings) = read_all(files, sets, terminal) else { return Ok(USAGE) };
+    let night = match arguments.night.read(terminal) {
+        Ok(night) => night,
+        Err(code) => return Ok(code),
+    };
+    let night = night.as_ref();
     let mut corpora = Vec::new();
     if let Some(root) = &arguments.corpus {
         for reading in &readings {
@@ -75,10 +80,11 @@ pub fn sweep(arguments: &SweepArguments, terminal: &mut Terminal) -> io::Result<
         ..ChildRun::new(&files[file], seed, arguments.timeout)
     };
     let max_fail = arguments.max_fail.0;
-    let engine = Engine { corpora: &corpora, child: &child, at_once, max_fail, budget, no_cost };
+    let known = night.map(|night| &night.known);
+    let engine = Engine { corpora: &corpora, child: &child, at_once, max_fail, known, budget, no_cost };
     let ending = engine.run(&mut parts, &mut appenders, &mut Printer::new(terminal, verbose).with_commands(true))?;
     drop(appenders);
-    Ok(Conclusion { out, shrink, jobs, verbose }.draw(&parts, &ending, terminal))
+    Ok(Conclusion { out, shrink, jobs, verbose, night }.draw(&parts, &ending, terminal))
 }
 
 fn read_plan(file: &Path) -> Option<Scenario> {
@@ -126,6 +132,7 @@ pub fn several(
         child: &|file, seed| arguments.child(&arguments.files[file], seed),
         at_once: pool::jobs(None),
         max_fail: None,
+        known: None,
         corpora: &[],
         budget: None,
         no_cost: false,
@@ -139,7 +146,7 @@ pub fn several(
     lines.extend(ending.notes.iter().cloned());
     lines.push(format!("again  simctl run {} --seed {seeds}{}", order.file_words(), order.options()));
     terminal.print_result(&lines.join("\n"));
-    Ok(ending.exit_code(&totals))
+    Ok(ending.exit_code(totals.worst()))
 }
 
 /// An empty part for each scenario. Warns if two have the same name, because their reports would be in one folder.

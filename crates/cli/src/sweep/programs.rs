@@ -13,6 +13,7 @@ use search::sweep::verdict::SweepVerdict;
 
 use super::conclusion::Conclusion;
 use super::progress::Printer;
+use crate::arguments::night::NightFiles;
 use crate::shared::terminal::Terminal;
 
 /// Makes runs like `child` with each seed, `repeat` times if that is given.
@@ -22,6 +23,7 @@ pub fn of_programs(
     (seeds, repeat): (&Seeds, Option<u32>),
     at_once: usize,
     verbose: bool,
+    night: Option<&NightFiles>,
     terminal: &mut Terminal,
 ) -> io::Result<u8> {
     let ChildRun { file, sets, out, .. } = child;
@@ -36,6 +38,7 @@ pub fn of_programs(
         child: &|_, seed| ChildRun { seed, ..child.clone() },
         at_once,
         max_fail: None,
+        known: None,
         budget: None,
         no_cost: false,
     };
@@ -44,5 +47,5 @@ pub fn of_programs(
     let records = &parts[0].records;
     let failed = records.iter().filter(|record| record.verdict == SweepVerdict::Fail).count();
     ending.notes.insert(0, format!("failed {failed} of {}", records.len()));
-    Ok(Conclusion { out, shrink: None, jobs: None, verbose }.draw(&parts, &ending, terminal))
+    Ok(Conclusion { out, shrink: None, jobs: None, verbose, night }.draw(&parts, &ending, terminal))
 }

@@ -34,7 +34,17 @@ impl<'a> Printer<'a> {
     fn print_run(&mut self, name: &str, Done { record, divergence, .. }: &Done) -> io::Result<()> {
         let record::Record { seed, verdict, why, command, .. } = record;
         let trace = record.line.as_ref().map(|line| &line.trace);
-        let event = json!({ "scenario": name, "seed": seed, "verdict": verdict, "why": why, "trace_hash": trace, "command": command });
+        let fingerprint = record.fingerprint();
+        let event = json!({
+            "scenario": name,
+            "seed": seed,
+            "verdict": verdict,
+            "why": why,
+            "trace_hash": trace,
+            "command": command,
+            "rule": fingerprint.as_ref().map(|it| &it.rule),
+            "fingerprint": fingerprint,
+        });
         self.terminal.event("run", event);
         let has_passed = *verdict == SweepVerdict::Pass;
         if has_passed && !self.show_passing {

@@ -10,6 +10,7 @@ use search::figures::{self, Amounts, Figures, NotRecovered, Unit};
 
 use super::arguments::{MessageFormat, SweepArguments};
 use super::knee::{self, Knee, knee};
+use crate::arguments::night::NightOptions;
 use crate::shared::answers::batch::{self, BatchArguments, CommandError, FinishedRun};
 use crate::shared::load::load;
 use crate::shared::terminal::Terminal;
@@ -72,11 +73,12 @@ pub fn values(arguments: &SweepArguments, terminal: &mut Terminal) -> Result<u8,
         shrink: None,
         corpus: None,
         double_run: 0,
+        night: NightOptions { known: None, .. },
         ..
     } = arguments
     else {
         return Err(CommandError::Usage(
-            "a sweep over values takes no --shard, --budget, --resume, --shrink or --double-run".to_owned(),
+            "a sweep over values takes no --shard, --budget, --resume, --shrink, --known or --double-run".to_owned(),
         ));
     };
     let lists = lists(sets);

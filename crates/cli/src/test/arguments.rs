@@ -8,6 +8,7 @@ use server::paths::typed;
 
 use crate::arguments::cluster::ClusterOptions;
 use crate::arguments::commands::CommandArguments;
+use crate::arguments::night::NightOptions;
 use crate::arguments::values::{at_least_one, set};
 
 /// `simctl test`.
@@ -51,6 +52,8 @@ pub struct TestArguments {
     /// Of several runs, also write the folders of those that pass
     #[arg(long)]
     pub keep: bool,
+    #[command(flatten)]
+    pub night: NightOptions,
     /// Also show each check, or each run that passes
     #[arg(short, long)]
     pub verbose: bool,

@@ -29,8 +29,15 @@ pub fn test(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8
     if let Some(parent) = arguments.parent {
         end_with_parent(parent)?;
     }
-    let Some(file) = &arguments.file else { return default_cases::run(arguments, terminal) };
     let is_one_run = arguments.seeds.is_none() && repeat.is_none();
+    if is_one_run && arguments.night.known.is_some() {
+        return Ok(terminal.refuse("--known judges many runs of a scenario; add --seeds or --repeat"));
+    }
+    let night = match arguments.night.read(terminal) {
+        Ok(night) => night,
+        Err(code) => return Ok(code),
+    };
+    let Some(file) = &arguments.file else { return default_cases::run(arguments, terminal) };
     if is_one_run {
         interrupt::listen();
     } else {
@@ -41,7 +48,8 @@ pub fn test(arguments: &TestArguments, terminal: &mut Terminal) -> io::Result<u8
         return Ok(test.run(terminal)?.print(arguments, terminal));
     }
     let seeds = arguments.seeds.clone().unwrap_or(Seeds::one(seed));
-    of_programs(&test.scenario, &child(&test), (&seeds, repeat), pool::sleeping_jobs(jobs), verbose, terminal)
+    let at_once = pool::sleeping_jobs(jobs);
+    of_programs(&test.scenario, &child(&test), (&seeds, repeat), at_once, verbose, night.as_ref(), terminal)
 }
 
 /// Ends this process, and with it its programs, when the `simctl` that has started it is gone.

@@ -171,6 +171,17 @@ pub fn nodes(list: &[NodeId]) -> String {
     format!("{{{}}}", names.join(","))
 }
 
+const fn quorum_role_name(role: QuorumRole) -> &'static str {
+    match role {
+        QuorumRole::Unattached => "unattached",
+        QuorumRole::Prospective => "prospective",
+        QuorumRole::Candidate => "candidate",
+        QuorumRole::Leader => "leader",
+        QuorumRole::Follower => "follower",
+        QuorumRole::Resigned => "resigned",
+    }
+}
+
 fn role_name(role: ReplicaRole) -> &'static str {
     match role {
         ReplicaRole::Leader => "leads",
@@ -198,7 +209,7 @@ pub fn describe(what: &Observation) -> String {
         Observation::BrokerStopped => "stopped in good order".to_owned(),
         Observation::Fatal { why } => format!("gives up: {why}"),
         Observation::QuorumState { role, epoch, leader, voted } => {
-            let role = format!("{role:?}").to_lowercase();
+            let role = quorum_role_name(*role);
             format!("quorum {role} epoch {epoch} leader {} voted {}", name(*leader), name(*voted))
         }
         Observation::QuorumPersisted { epoch, voted, .. } => {

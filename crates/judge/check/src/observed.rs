@@ -142,8 +142,8 @@ pub fn no_gap_no_step_back(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         let compacted = keyed.may_skip(partition, before, read.offset, Time(read.at_ns)).then_some(COMPACTED);
         let excuse = compacted.or_else(|| taken(run, partition, around, run.history.sent_ns(value)));
         tally.breach_unless(excuse, || {
-            let step = if read.offset <= before { "stepped back" } else { "left a gap" };
-            let mut violation = Violation::new(format!("a consumer {step}"))
+            let claim = if read.offset <= before { "a consumer stepped back" } else { "a consumer left a gap" };
+            let mut violation = Violation::new(claim)
                 .with("reader", run.history.client(read.load, read.client))
                 .with("offsets", format!("{partition}: {} after {}", read.offset.0, before.0));
             violation.partition = Some(partition.clone());

@@ -1,6 +1,5 @@
-//! Explains a run. `played` makes it with its evidence, `symptom` says what went wrong, `diagnosis` finds the first
-//! wrong step and tells its story, `waits` names what an outage, a record or a rebalance waited for, and `way` lists
-//! the steps of one record.
+//! Explains a run. `played` makes it with its evidence, `diagnosis` finds the first wrong step and tells its story,
+//! `waits` names what an outage, a record or a rebalance waited for, and `way` lists the steps of one record.
 
 #![doc(hidden)]
 
@@ -11,6 +10,5 @@ pub mod journal;
 pub mod played;
 pub mod proof;
 pub mod setting;
-pub mod symptom;
 pub mod waits;
 pub mod way;

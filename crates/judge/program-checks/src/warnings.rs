@@ -53,7 +53,7 @@ fn troubles(view: ProgramView<'_>, findings: &mut Findings) {
     for ((api, version), times) in &program.abandoned {
         let Some(times @ 2..) = times else { continue };
         findings.warn(format!(
-            "brokers closed {times} connections at its {api:?} requests of version {version}: they do not support that \
+            "brokers closed {times} connections at its {api} requests of version {version}: they do not support that \
              version, or cannot decode the request"
         ));
     }

@@ -143,9 +143,18 @@ fn peak_bytes() -> u64 {
 }
 
 /// The date and the time: `2026-03-01 02:15 UTC`.
-#[expect(clippy::disallowed_types, reason = "the time of day is what this returns")]
 pub fn now_utc() -> String {
-    utc(std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs())
+    utc(unix_seconds())
+}
+
+/// The date in UTC.
+pub fn today() -> chrono::NaiveDate {
+    chrono::DateTime::from_timestamp(unix_seconds().cast_signed(), 0).unwrap_or_default().date_naive()
+}
+
+#[expect(clippy::disallowed_types, reason = "the time of day is what this returns")]
+fn unix_seconds() -> u64 {
+    std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
 }
 
 fn utc(seconds: u64) -> String {

@@ -1,5 +1,7 @@
 //! Turns what a run left behind into its figures and its verdict, on any target.
 
+use std::collections::BTreeMap;
+
 use audit::event::Stamped;
 use history::counts::{BIN_NS, Counts};
 use history::{History, ReadBack, Setup};
@@ -21,7 +23,7 @@ use crate::shortfall::{Holds, Outcomes, Reason, Shortfall};
 use crate::stored::read::SCHEMA_VERSION;
 use crate::usage::Usage;
 use crate::work::{self, LoadSource, WorkInput};
-use crate::{acks, laws};
+use crate::{acks, laws, symptom};
 
 /// What happened in a run, apart from its records.
 pub struct Course<'a> {
@@ -95,6 +97,7 @@ pub fn blank(scenario: &Scenario, path: &str, sets: &[String], seed: u64, build:
         slo: Vec::new(),
         reached: Vec::new(),
         bound: None,
+        marks: BTreeMap::new(),
         crashes: Vec::new(),
         stops: Vec::new(),
         skipped: Vec::new(),
@@ -221,6 +224,7 @@ impl Course<'_> {
             source,
         });
         self.join_short_end(result);
+        symptom::add_marks(result, self.milestones);
         let shortfall = shortfall(result, source);
         decide(result, misses, shortfall.as_ref());
         if let Some(Shortfall { rates, reason: Reason::Overloaded }) = shortfall {

@@ -1,5 +1,7 @@
 //! The result of a run as it was released, and the functions that took it. Only the paths of releases lead here.
 
+use std::collections::BTreeMap;
+
 use history::exchanges::Exchanges;
 use scenario::released::Scenario;
 use scenario::timers::Bound;
@@ -8,6 +10,7 @@ use serde::{Serialize, Serializer};
 use crate::borders::BorderRow;
 use crate::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
 use crate::excuse::Excuse;
+use crate::fingerprint::Mark;
 use crate::idle::IdleRow;
 use crate::measure::{Delivery, Measured, Window};
 use crate::not_judged::NotJudged;
@@ -102,6 +105,7 @@ struct Unreleased {
     is_plant_unreached: bool,
     idle: Vec<IdleRow>,
     lacks_only_work: bool,
+    marks: BTreeMap<String, Mark>,
     programs: Vec<ProgramRow>,
     real: Option<RealTarget>,
 }
@@ -202,6 +206,7 @@ impl RunResult {
             is_plant_unreached: unreleased.is_plant_unreached,
             idle: unreleased.idle,
             lacks_only_work: unreleased.lacks_only_work,
+            marks: unreleased.marks,
             programs: unreleased.programs,
             real: unreleased.real,
         }
@@ -227,6 +232,7 @@ impl From<result::RunResult> for RunResult {
             is_plant_unreached: result.is_plant_unreached,
             idle: result.idle,
             lacks_only_work: result.lacks_only_work,
+            marks: result.marks,
             programs: result.programs,
             real: result.real,
         };

@@ -1,5 +1,7 @@
 //! The result of a run, and its rows.
 
+use std::collections::BTreeMap;
+
 use history::exchanges::Exchanges;
 use history::topics::named;
 use history::{Loss, Stuck};
@@ -10,6 +12,7 @@ use crate::borders::BorderRow;
 use crate::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
 use crate::command::{command_options, shell_word};
 use crate::excuse::Excuse;
+use crate::fingerprint::Mark;
 use crate::idle::IdleRow;
 use crate::measure::{Delivery, Measured, PhaseDelivery, PhaseRow, Window};
 use crate::not_judged::NotJudged;
@@ -351,6 +354,8 @@ pub struct RunResult {
     pub reached: Vec<ReachRow>,
     /// The longest unavailability that the configuration explains.
     pub bound: Option<Bound>,
+    /// By the slug of a broken check: what had happened to the subject of its wrong step.
+    pub marks: BTreeMap<String, Mark>,
     /// Processes that panicked or gave up.
     pub crashes: Vec<Crash>,
     /// Processes that stopped because a fault of their disk required it, or that had to give up their registration.

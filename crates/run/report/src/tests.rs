@@ -126,6 +126,7 @@ pub(crate) fn result() -> RunResult {
                 ("metadata fetch".into(), 255_000_000),
             ],
         }),
+        marks: Default::default(),
         crashes: Vec::new(),
         stops: Vec::new(),
         skipped: Vec::new(),

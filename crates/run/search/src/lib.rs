@@ -1,7 +1,8 @@
 //! Looks for failures in many runs, and for the smallest plan that has one.
 //!
 //! A `child` is a run in a process of its own, and a `line` is its result. A `sweep` makes and groups such runs,
-//! `shrink` makes them for the crate of that name, and `divergence` finds where two runs of one seed differ.
+//! `night` judges them against known alarms, `shrink` makes them for the crate of that name, and `divergence` finds
+//! where two runs of one seed differ.
 
 #![doc(hidden)]
 
@@ -11,6 +12,7 @@ pub mod divergence;
 pub mod figures;
 mod judged;
 pub mod line;
+pub mod night;
 pub mod plan;
 pub mod seeds;
 pub mod shrink;

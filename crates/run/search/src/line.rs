@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use explain::diagnosis::Diagnosis;
-use explain::symptom::{CRASH, Symptom, symptoms};
 use protocol::run_time::Time;
 use report::measure::{FaultSpan, Totals};
-use report::{CheckOutcome, Cost, RunResult, SloRow, SloVerdict, Verdict};
+use report::symptom::{CRASH, Symptom, fingerprint, symptoms};
+use report::{CheckOutcome, Cost, Fingerprint, RunResult, SloRow, SloVerdict, Verdict};
 use serde::{Deserialize, Deserializer, Serialize};
 use sim::{Recorded, Trace};
 
@@ -94,6 +94,9 @@ pub struct Line {
     pub command: String,
     /// The broken check or the missed objective. Runs that failed in the same way have the same signature.
     pub signature: String,
+    /// `None` if the run has passed. Earlier releases did not record it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fingerprint: Option<Fingerprint>,
     /// Why the run did not pass, as text for the user.
     pub why: String,
     /// What went wrong, the earliest first.
@@ -179,6 +182,7 @@ impl Line {
             trace: result.trace_hash.clone(),
             command: result.command(),
             signature,
+            fingerprint: fingerprint(result),
             why,
             symptoms,
             struck,

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use explain::symptom::{OBJECTIVE, Symptom, symptoms};
 use protocol::run_time::Time;
 use report::RunResult;
+use report::symptom::{OBJECTIVE, Symptom, symptoms};
 
 /// A run that broke a promise, crashed or missed an objective.
 #[derive(Clone, Debug)]
@@ -58,7 +58,8 @@ impl Failure {
 
     /// Whether both have the same first wrong step.
     pub fn is_like(&self, other: &Self) -> bool {
-        self.symptom.key() == other.symptom.key()
+        let rule = |failure: &Self| failure.symptom.fingerprint.as_ref().map(|it| it.rule.clone());
+        self.symptom.key() == other.symptom.key() && rule(self) == rule(other)
     }
 
     /// Whether both also have the same trace.

@@ -2,12 +2,11 @@
 //! `simctl explain swarm --seed N` printed, and is named after its seed and its bug: `N-WORDS.toml`. Unlike the seed
 //! alone, it keeps its meaning when the swarm draws other plans. A plan may be replaced by a smaller, written one. Its
 //! [`head`] says what it is kept for.
-//!
-//! The plans in `open/` raise an alarm that nobody has explained. Each begins with `# open: SLUG: what is known`.
 
 #![expect(clippy::disallowed_methods, reason = "a test reads its files")]
 
 mod head;
+mod known;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -126,18 +125,4 @@ fn every_kept_plan_passes_and_shows_what_it_is_kept_for() {
     });
     let flaws = flaws.into_inner().unwrap();
     assert!(flaws.is_empty(), "{}", flaws.join("\n"));
-}
-
-#[test]
-fn every_open_plan_still_raises_its_alarm() {
-    for plan in plans("tests/plans/open") {
-        let head = plan.text.strip_prefix("# open: ").and_then(|rest| rest.split_once(':'));
-        let (slug, _) = head.expect("its first line");
-        let Run { code, report, .. } = plan.run(plan.seed, None);
-        assert!(
-            code == Some(1) && report.contains(&format!("FAIL  {slug}")),
-            "{}: if its cause is mended, move it to the kept plans; else find another seed for it\n{report}",
-            plan.path.display()
-        );
-    }
 }

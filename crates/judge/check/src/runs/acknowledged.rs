@@ -97,14 +97,14 @@ fn of_writer(
             RunOutcome::DeletedEarly => {
                 lost += run.count;
                 let claim = "an acknowledged record was deleted within the retention of its topic";
-                count.breach(run.count, claim, (log, run.offset), who);
+                count.add_breach(run.count, claim, (log, run.offset), who);
             }
             RunOutcome::Replaced | RunOutcome::Missing => {
                 lost += run.count;
                 let began = epochs.iter().copied().filter(|start| *start >= kept_end).min();
                 let excused = began.map_or(0, |start| run.end().saturating_sub(start).min(run.count));
                 count.tally.excuse(excused as usize, ELECTED);
-                count.breach(run.count - excused, "an acknowledged record is gone", (log, run.offset), who);
+                count.add_breach(run.count - excused, "an acknowledged record is gone", (log, run.offset), who);
             }
         }
     }

@@ -16,7 +16,13 @@ pub(super) struct Count {
 impl Count {
     /// `who` is the label and the name of the client that is concerned.
     #[track_caller]
-    pub(super) fn breach(&mut self, records: u64, claim: &str, (log, offset): (&Log, u64), who: (&'static str, &str)) {
+    pub(super) fn add_breach(
+        &mut self,
+        records: u64,
+        claim: &str,
+        (log, offset): (&Log, u64),
+        who: (&'static str, &str),
+    ) {
         if records > 0 {
             self.broken += records;
             let violation = Violation::new(claim);

@@ -57,10 +57,10 @@ fn reads(seen: &Observed) -> (Count, Count) {
                 RunOutcome::There => one_value.tally.judged += count,
                 RunOutcome::Excused(why) => one_value.tally.excuse(count as usize, why),
                 RunOutcome::Replaced => {
-                    one_value.breach(count, "an offset has had two different records", (log, offset), who)
+                    one_value.add_breach(count, "an offset has had two different records", (log, offset), who)
                 }
                 RunOutcome::Missing | RunOutcome::DeletedEarly => {
-                    committed.breach(count, "a record that a consumer has read is gone", (log, offset), who);
+                    committed.add_breach(count, "a record that a consumer has read is gone", (log, offset), who);
                 }
             }
         }
@@ -73,7 +73,7 @@ fn reads(seen: &Observed) -> (Count, Count) {
                 committed.tally.judged = committed.tally.judged.saturating_sub(count);
                 committed.tally.excuse(count as usize, NEW_LEADER);
             } else {
-                committed.breach(
+                committed.add_breach(
                     count,
                     "a consumer has read a record above the high watermark",
                     (log, early.start),
@@ -117,7 +117,7 @@ fn no_gap_no_step_back(seen: &Observed) -> Count {
             }
             let claim =
                 if pair[0].end() < pair[1].offset { "a consumer skipped offsets" } else { "a consumer stepped back" };
-            count.breach(1, claim, (&seen.logs[log], pair[1].offset), ("read by", name));
+            count.add_breach(1, claim, (&seen.logs[log], pair[1].offset), ("read by", name));
         }
     }
     count
@@ -133,7 +133,7 @@ fn no_phantom(seen: &Observed) -> Count {
             let sent = writer.map_or(0, |writer| writer.sent.saturating_sub(run.sequence).min(run.count));
             let log = &seen.logs[log];
             let who = ("read by", name);
-            count.breach(
+            count.add_breach(
                 run.count - sent,
                 "a record was read that nobody has sent there",
                 (log, run.offset + sent),
@@ -141,7 +141,7 @@ fn no_phantom(seen: &Observed) -> Count {
             );
             if let Some((refused, first)) = writer.and_then(|_| failed[run.writer as usize].among(run.sequences())) {
                 let offset = run.offset + (first - run.sequence);
-                count.breach(refused, "a record was read whose send had certainly failed", (log, offset), who);
+                count.add_breach(refused, "a record was read whose send had certainly failed", (log, offset), who);
             }
         }
     }
@@ -171,12 +171,12 @@ fn copies_and_order(seen: &Observed) -> (Count, Count) {
             copies += records;
             once.tally.judged -= excused;
             once.tally.excuse(excused as usize, REPEATED);
-            once.breach(records - excused, "a record is there twice", (log, offset), who);
+            once.add_breach(records - excused, "a record is there twice", (log, offset), who);
         }
         if writer.is_idempotent {
             let early = found[index].end().saturating_sub(run.sequence).min(run.count);
             in_order.tally.judged += run.count;
-            in_order.breach(early - copies, DISORDER, (log, run.offset), who);
+            in_order.add_breach(early - copies, DISORDER, (log, run.offset), who);
         }
         found[index].insert(run.sequences());
     }
@@ -196,7 +196,7 @@ fn copies_and_order(seen: &Observed) -> (Count, Count) {
             };
             in_order.tally.judged += run.count - excused;
             in_order.tally.excuse(excused as usize, REPEATED);
-            in_order.breach(late - excused, DISORDER, (log, run.offset), ("sent by", &writer.name));
+            in_order.add_breach(late - excused, DISORDER, (log, run.offset), ("sent by", &writer.name));
             newest = newest.max(run.sequence);
         }
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use protocol::run_time::Time;
 use report::story_time;
 use transcript::Moment;
 
@@ -29,6 +30,8 @@ pub struct Analysis<'a> {
     /// When the failure showed, unless only the end of the run shows it.
     shown: Option<Moment>,
     stall: Stall,
+    /// The response that a client found wrong.
+    response: Option<WrongStep>,
 }
 
 pub struct Findings {
@@ -45,11 +48,25 @@ impl<'a> Analysis<'a> {
         let focus = |label, name: &Option<String>| Some(Focus::named(label, name.as_ref()?, run.transcript));
         let group = focus(GROUP, &subject.group);
         let transaction = focus(TRANSACTION, &subject.transaction);
-        Self { run, subject, group, transaction, shown, stall: Stall::default() }
+        Self { run, subject, group, transaction, shown, stall: Stall::default(), response: None }
     }
 
     fn end(&self) -> Moment {
         self.shown.unwrap_or(Moment::end_of(self.run.result.virtual_ns))
+    }
+
+    /// Finds the response that a host of the failure read at this time. Returns whether there is one.
+    pub fn look_at_response(&mut self, read_at: Time, why: &str) -> bool {
+        for exchange in &self.run.transcript.exchanges {
+            if let Some(response) = &exchange.response
+                && response.read.is_some_and(|read| time(read) == read_at)
+                && self.subject.hosts.iter().any(|host| **host == *exchange.from)
+            {
+                let why = format!("responds to the {} of {}: {why}", exchange.api, exchange.from);
+                self.response = Some(WrongStep::new(Line::of_exchange(exchange, &[], Class::Pinned), why, None));
+            }
+        }
+        self.response.is_some()
     }
 
     /// Finds who waits. With `follows_lagging` the story is that of the host for which the others may wait.
@@ -63,16 +80,20 @@ impl<'a> Analysis<'a> {
         }
     }
 
-    pub fn findings(&mut self) -> Findings {
+    /// `is_judged_by_rule`: whether a rule has judged the response itself, and not what it returned.
+    pub fn findings(&mut self, is_judged_by_rule: bool) -> Findings {
         let Stall { evidence: waits, lines, stops, .. } = std::mem::take(&mut self.stall);
         let run = self.run;
         let subject = &self.subject;
         let group = self.group.as_ref();
         let transaction = self.transaction.as_ref();
         let end = self.end();
-        let until = if end.id() > 0 { end } else { end_of(time(end) + RESPONSE_TIME) };
+        let response = self.response.take();
+        let until = if end.id() > 0 || response.is_some() { end } else { end_of(time(end) + RESPONSE_TIME) };
         let wrong =
             if subject.kind == Kind::Step { None } else { wrong_step::first(run, subject, group, transaction, until) };
+        // What a rule saw comes before a hint.
+        let wrong = if is_judged_by_rule { response.or(wrong) } else { wrong.or(response) };
         let wrong = wrong.or(stops.into_iter().next());
 
         let mut anchors = Vec::new();

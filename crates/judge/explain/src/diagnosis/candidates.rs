@@ -158,13 +158,15 @@ impl<'a> Candidates<'a> {
                     Line { series: Some(Series { name: line.text.clone(), outcome: String::new() }), ..line }
                 }
                 Observation::PartitionCommitted { leader_epoch, isr, .. } => {
-                    line(Class::Transition).in_series(format!("{leader_epoch} {isr:?}"), "")
+                    line(Class::Transition).in_series(format!("{leader_epoch} {}", audit::event::nodes(isr)), "")
                 }
                 what if is_milestone(what) && (is_named || self.subject.kind == Kind::Result) => {
                     line(Class::Transition)
                 }
-                what if is_named => {
-                    line(Class::Message).in_series(format!("{:?}", std::mem::discriminant(what)), &outcome_of(event))
+                _ if is_named => {
+                    let line = line(Class::Message);
+                    let series = line.text.replace(|letter: char| letter.is_ascii_digit(), "");
+                    line.in_series(series, &outcome_of(event))
                 }
                 _ => continue,
             });

@@ -4,7 +4,7 @@ use report::{Crash, StoryRow, ViolationRow};
 use transcript::{Content, Moment, Sent};
 
 use super::run_index::RunIndex;
-use crate::symptom::Symptom;
+use report::symptom::Symptom;
 
 /// The most frames of a backtrace.
 const FRAMES_MAX: usize = 10;

@@ -88,11 +88,13 @@ impl Line {
         let sent = if is_old { format!(", sent at {}", story_time(request.sent.at_ns)) } else { String::new() };
         let delivery = if response.read.is_none() { "; the response is never read" } else { "" };
         let line = Self::new(response.sent, to, format!("{api} of {from}{sent}{asked}: {answer}{delivery}"), class);
-        let outcome = match api {
-            _ if error.is_some() => format!("{error:?}"),
-            ApiKey::Fetch => response.content.has("diverging").to_string(),
-            ApiKey::Heartbeat | ApiKey::OffsetCommit => format!("{:?}", request.content.number("generation")),
-            ApiKey::Produce | ApiKey::ListOffsets => String::new(),
+        let outcome = match (error, api) {
+            (Some(error), _) => error.name().to_owned(),
+            (_, ApiKey::Fetch) => response.content.has("diverging").to_string(),
+            (_, ApiKey::Heartbeat | ApiKey::OffsetCommit) => {
+                request.content.number("generation").unwrap_or(-1).to_string()
+            }
+            (_, ApiKey::Produce | ApiKey::ListOffsets) => String::new(),
             _ => answer + &asked,
         };
         Self { shows_first: error.is_some(), ..line.in_series(series, &outcome) }

@@ -23,10 +23,10 @@ use serde::{Deserialize, Serialize};
 use transcript::Moment;
 
 use crate::played::Played;
-use crate::symptom::{CRASH, LOSS, PROGRESS, symptoms};
 use analysis::{Analysis, Findings};
 use crash::CrashContext;
 use line::{Class, Line};
+use report::symptom::{CRASH, LOSS, PROGRESS, Symptom, symptoms};
 use run_index::{RunIndex, time};
 use subject::{Kind, Subject};
 
@@ -36,6 +36,11 @@ const AFTER_FAILURE: Duration = Duration::from_secs(10);
 const OF_WAITING: &[&str] = &["all-owned", "rebalance-ends", "lso-advances"];
 /// The checks whose offsets are those of the metadata log.
 const OF_METADATA: &[&str] = &["isr-sound", "metadata-same"];
+
+/// The check whose rules judge single responses.
+const OF_CONDUCT: &str = "api-conduct";
+/// Stands for the host of a wrong step of which a check knows only when a client saw it.
+const CLIENT: &str = "client";
 
 /// The explanation of a broken promise or a crash, with the fields of `failure.json`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -56,18 +61,20 @@ impl Diagnosis {
     /// `None` if no promise was broken and no process crashed.
     pub fn of(played: &mut Played) -> Option<Self> {
         let result = &played.result;
+        let symptoms = symptoms(result);
         if let Some((check, violation)) = result.violation()
             && (result.blames_program() || result.real.is_some())
         {
             // The judge of programs has told the story, and a run on real brokers cannot be played again.
-            return Some(Self {
+            let mut diagnosis = Self {
                 check: check.slug.clone(),
                 failure: violation.clone(),
                 replay: String::new(),
                 command_places: Default::default(),
-            });
+            };
+            diagnosis.name_rule(symptoms.iter().find(|symptom| symptom.check == check.slug)?);
+            return Some(diagnosis);
         }
-        let symptoms = symptoms(result);
         let (first, later) = symptoms.split_first()?;
         let (check, mut failure) = match result.crashes.first() {
             Some(crash) if first.check == CRASH => (CRASH.to_owned(), crash::failure(crash, first)),
@@ -81,7 +88,7 @@ impl Diagnosis {
         if let Some(at_ns) = first.at_ns
             && root.story.iter().all(|line| !line.first_wrong)
         {
-            let host = "client".to_owned();
+            let host = CLIENT.to_owned();
             let text = first.claim.clone();
             root.story.push(StoryRow { at_ns, host, text, first_wrong: true, id: 0, by_check: true });
         }
@@ -101,8 +108,22 @@ impl Diagnosis {
         if first.check == CRASH {
             let later = later.iter().map(|it| ("later".to_owned(), format!("{} — {}", it.check, it.claim)));
             diagnosis.failure.evidence.extend(later);
+        } else {
+            diagnosis.name_rule(first);
         }
         Some(diagnosis)
+    }
+
+    /// Begins the evidence with the rule that broke first, and with the wrong step if that rule saw one.
+    fn name_rule(&mut self, first: &Symptom) {
+        let Some(fingerprint) = &first.fingerprint else { return };
+        let text = match self.failure.story.iter().find(|line| line.first_wrong) {
+            Some(step) if first.at_ns.is_some() => {
+                format!("{fingerprint}; the first wrong step is at {} on {}", story_time(step.at_ns), step.host)
+            }
+            _ => fingerprint.to_string(),
+        };
+        self.failure.evidence.insert(0, ("rule".to_owned(), text));
     }
 
     /// Adds the story of `root`, the earliest failure, which `check` has found.
@@ -131,7 +152,12 @@ impl Diagnosis {
         if analysis.subject.kind == Kind::Waiting {
             analysis.look_at_stall(check == PROGRESS);
         }
-        let Findings { evidence, lines, wrong, at } = analysis.findings();
+        if let Some(seen) = root.story.iter().position(|line| line.first_wrong && line.host == CLIENT)
+            && analysis.look_at_response(Time(root.story[seen].at_ns), &root.claim)
+        {
+            root.story.remove(seen);
+        }
+        let Findings { evidence, lines, wrong, at } = analysis.findings(check == OF_CONDUCT);
         let frame = story::select(run, &root, &self.failure, time(at), &analysis.subject);
         let failure = &mut self.failure;
         failure.evidence.extend(context.work.into_iter().chain(context.more).chain(evidence));

@@ -12,6 +12,7 @@ mod caller;
 mod exchanges;
 mod groups;
 mod offsets;
+mod plain;
 mod records;
 mod topics;
 mod transactions;

@@ -7,6 +7,8 @@ use protocol::ErrorCode;
 use protocol::run_time::Time;
 use runtime::surprise::{Breach, Exchange, Excuse};
 
+use super::plain::Plain;
+
 pub type Verdict = Result<(), Breach>;
 
 /// What may take something that is committed, or hide it.
@@ -40,7 +42,7 @@ pub fn demand(holds: bool, claim: &'static str, expected: Arguments<'_>) -> Verd
 
 #[track_caller]
 pub fn same<T: PartialEq + Debug + ?Sized>(got: &T, expected: &T, claim: &'static str) -> Verdict {
-    demand(got == expected, claim, format_args!("{expected:?}, not {got:?}"))
+    demand(got == expected, claim, format_args!("{}, not {}", Plain(expected), Plain(got)))
 }
 
 #[track_caller]

@@ -60,8 +60,9 @@ pub fn of_run(result: &RunResult, failure: Option<&Diagnosis>, timeline: &Value,
 /// The page of a sweep, from the content of its `report.json`.
 pub fn of_sweep(report: &Value, summary: &str) -> String {
     let mut data = report.clone();
-    data["is_cut"] = cut(&mut data["groups"]).into();
-    html(&format!("{} sweep", report["verdict"].as_str().unwrap_or_default()), data, include_str!("sweep.js"), summary)
+    data["is_cut"] = (cut(&mut data["groups"]) | data.get_mut("night").is_some_and(cut)).into();
+    let script = concat!(include_str!("night.js"), include_str!("sweep.js"));
+    html(&format!("{} sweep", report["verdict"].as_str().unwrap_or_default()), data, script, summary)
 }
 
 /// The page of a sheet, from the content of its `report.json` and its plots.

@@ -13,6 +13,7 @@ function groupCard(group, index) {
   document.body.append(html("section", { id: `group-${group.id}`, "data-tone": group.verdict === "inconclusive" ? "warn" : "bad" },
     html("h2", {}, `#${index + 1} ${group.check} — ${group.claim}`),
     facts([
+      ["fingerprint", group.fingerprint && html("code", {}, group.fingerprint)],
       ["found at", html("code", {}, group.site)],
       ["broke later", group.later_checks.join(", ")],
       ["simplest run", runLink(simplest, `${simplest.scenario}, seed ${simplest.seed}, after ${plural(simplest.faults, "fault")}`)],
@@ -106,21 +107,23 @@ function sweepPage() {
   /** @type {(of: (scenario: Row) => number) => string} */
   const sum = (of) => count(scenarios.reduce((total, scenario) => total + of(scenario), 0));
   const names = [...new Set(scenarios.map((scenario) => scenario.name))];
+  const { night } = data;
   const isWhole = scenarios.every((it) => it.runs >= it.planned);
   verdict(`sweep of ${names.length === 1 ? names[0] : plural(names.length, "scenario")}`,
     html("p", {}, html("strong", {}, `${sum((it) => it.totals.pass)} of ${sum((it) => it.runs)} runs passed`,
-      groups.length > 0 && `; the others are in ${plural(groups.length, "group")}`, !isWhole && `. ${sum((it) => it.planned)} were planned`)),
-    tiles(keyFigures(scenarios)),
-    facts([["canary", data.canary], ["unseen bugs", data.rarity], ["corpus", data.corpus], ["build", `simctl ${data.build.version} (${data.build.commit})`]]),
+      !night && groups.length > 0 && `; the others are in ${plural(groups.length, "group")}`, !isWhole && `. ${sum((it) => it.planned)} were planned`)),
+    tiles(night ? nightFigures(night) : keyFigures(scenarios)),
+    facts([["night", night && `${night.headline}; by ${night.file} on ${night.day}`], ["canary", data.canary], ["unseen bugs", data.rarity], ["corpus", data.corpus], ["build", `simctl ${data.build.version} (${data.build.commit})`]]),
     data.commands.length > 2 ? folded("Commands", ...data.commands.map(command)) : data.commands.map(command));
-  section("Failures", table("", groups, 3, [
+  if (night) nightSections(night);
+  else section("Failures", table("", groups, 3, [
     ["group", "Runs whose first wrong step was found by the same rule of this check", (row) => html("a", { href: `#group-${row.id}` }, `#${groups.indexOf(row) + 1}\u00a0${row.check}`)],
     ["first wrong step", "What the rule says in the group's first run", (row) => row.claim],
     ["faults in all runs", "The kinds of faults that had an effect before that step in every run of the group", (row) => row.common_faults.join(", ") || "-"],
     ["runs", "The size of the group", (row) => count(row.count)],
     ["simplest", "The seed with the fewest faults before that step", (row) => runLink(row.simplest, `seed ${row.simplest.seed}`)],
   ]));
-  groups.forEach(groupCard);
+  if (!night) groups.forEach(groupCard);
   /** @type {(name: string, meaning: string) => Column} */
   const total = (name, meaning) => [name, meaning, (row) => toned(count(row.totals[name]), row.totals[name] === 0 ? "dim" : name === "pass" ? "good" : "bad")];
   const failed = groups.flatMap((group) => group.runs);

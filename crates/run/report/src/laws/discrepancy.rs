@@ -12,7 +12,7 @@ pub(super) enum Discrepancy {
     OpenSends { in_history: u64, counted: u64 },
     #[error("{column} of {load} in {phase}: {in_phases} in the phases, {in_series} in the series")]
     Series { column: &'static str, load: String, phase: String, in_phases: u64, in_series: u64 },
-    #[error("in {phase}, p50 to max are {percentiles_us:?} us and the mean is {mean_us} us")]
+    #[error("in {phase}, p50 to max are {} us and the mean is {mean_us} us", .percentiles_us.map(|us| us.to_string()).join(", "))]
     Percentiles { phase: String, percentiles_us: [u64; 7], mean_us: u64 },
     #[error("`{objective}` has {value}, the tables have {}", range(*.least, *.most))]
     Objective { objective: String, value: f64, least: f64, most: f64 },

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use crate::borders::BorderRow;
 use crate::circumstances::{AcksRow, Conditions, OutageRow, OverloadRow};
+use crate::fingerprint::Fingerprint;
 use crate::measure::Window;
 use crate::real_target::RealTarget;
 use crate::responses::Responses;
@@ -13,6 +14,7 @@ use crate::result::{
 };
 use crate::stored::measured::StoredMeasured;
 use crate::stored::usage::StoredUsage;
+use crate::symptom;
 
 /// The result of a run of this release or of an earlier one. [`RunResult`] describes the fields.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -63,6 +65,11 @@ pub struct StoredResult {
     /// `None` if the build or the target did not observe them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub borders: Option<Vec<BorderRow>>,
+    /// The rule of the first wrong step. `None` if the run has passed, or the build that ran had no names for rules.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rule: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fingerprint: Option<Fingerprint>,
 }
 
 impl StoredResult {
@@ -74,7 +81,10 @@ impl StoredResult {
 
 impl From<&RunResult> for StoredResult {
     fn from(result: &RunResult) -> Self {
+        let fingerprint = symptom::fingerprint(result);
         Self {
+            rule: fingerprint.as_ref().map(|it| it.rule.clone()),
+            fingerprint,
             schema_version: result.schema_version,
             scenario: result.scenario.clone(),
             about: result.about.clone(),

@@ -8,6 +8,7 @@ pub mod runner;
 pub mod verify;
 
 use explain::diagnosis::Diagnosis;
+use report::Fingerprint;
 use serde::Serialize;
 pub use shrink::{Budget, Case, Found, TRIES, file_text, search};
 
@@ -16,6 +17,11 @@ pub use shrink::{Budget, Case, Found, TRIES, file_text, search};
 pub struct Shrunk {
     /// The text of its file.
     pub scenario: String,
+    /// That file, in the folder for reports.
+    pub file: String,
+    /// The seed with which it fails.
+    pub seed: u64,
+    pub fingerprint: Option<Fingerprint>,
     /// Its faults, brokers and time in a few words.
     pub size: String,
     /// The command that runs it.

@@ -15,7 +15,7 @@ use crate::child::ChildRun;
 const SCENARIO: &str = "canary";
 const PLANT: &str = "last_replica_standing";
 /// The check that must find it. For that, faults, loads, the final reading and the checks must all work.
-const CHECK: &str = explain::symptom::LOSS;
+const CHECK: &str = report::symptom::LOSS;
 /// Nearly every seed finds it.
 const SEEDS: u64 = 5;
 

@@ -11,9 +11,10 @@ use super::corpus::Corpus;
 use super::part::Part;
 use super::record::{self, Done};
 use super::table::Appender;
-use super::totals::{SweepCost, Totals};
+use super::totals::SweepCost;
 use super::verdict::SweepVerdict;
 use crate::child::ChildRun;
+use crate::night::known::{Allowance, Known};
 
 /// One seed of one scenario.
 struct Job {
@@ -74,6 +75,8 @@ pub struct Engine<'a> {
     pub at_once: usize,
     /// The number of runs that did not pass after which no more are started.
     pub max_fail: Option<usize>,
+    /// Its alarms do not count for `max_fail` while they are within their ceilings.
+    pub known: Option<&'a Known>,
     /// The wall time after which no more are started.
     pub budget: Option<Duration>,
     /// Whether records leave out what their runs cost.
@@ -91,7 +94,11 @@ impl Engine<'_> {
         let mut cost = SweepCost::default();
         let mut ended = 0;
         let mut not_passed = 0;
-        let has_failed = |not_passed: usize| self.max_fail.is_some_and(|most| not_passed >= most);
+        let mut not_known = 0;
+        let order = &parts[0].head.order;
+        let of_all_shards = order.seeds.iter().count() * order.turns().count() * parts.len();
+        let mut allowance = self.known.map(|known| Allowance::new(known, of_all_shards));
+        let has_failed = |not_known: usize| self.max_fail.is_some_and(|most| not_known >= most);
         let work = |index: usize| {
             let Job { part, seed, turn, twice } = jobs[index];
             let child = ChildRun { turn, ..(self.child)(part, seed) };
@@ -104,7 +111,10 @@ impl Engine<'_> {
             if let Some((index, Some(mut done))) = result {
                 let part = jobs[index].part;
                 ended += 1;
-                not_passed += usize::from(done.record.verdict != SweepVerdict::Pass);
+                if done.record.verdict != SweepVerdict::Pass {
+                    not_passed += 1;
+                    not_known += usize::from(!allowance.as_mut().is_some_and(|it| it.take(&done.record)));
+                }
                 cost.add(&done.record);
                 if self.no_cost {
                     done.record.forget_cost();
@@ -120,7 +130,7 @@ impl Engine<'_> {
             }
             let elapsed = watch.elapsed();
             observer.progress(Progress { ended, not_passed, total, elapsed });
-            !has_failed(not_passed) && !interrupt::is_requested() && self.budget.is_none_or(|budget| elapsed < budget)
+            !has_failed(not_known) && !interrupt::is_requested() && self.budget.is_none_or(|budget| elapsed < budget)
         })?;
         for part in &mut *parts {
             part.sort();
@@ -129,7 +139,7 @@ impl Engine<'_> {
         if ended < total {
             let (code, note) = if interrupt::is_requested() {
                 (INTERRUPTED, format!("interrupted after {ended} of {total} runs; the rest was not run"))
-            } else if has_failed(not_passed) {
+            } else if has_failed(not_known) {
                 (0, format!("stopped after {not_passed} that did not pass (--max-fail); {ended} of {total} done"))
             } else {
                 (OUT_OF_TIME, format!("out of time after {ended} of {total} runs (--budget)"))
@@ -156,7 +166,8 @@ pub struct Ending {
 }
 
 impl Ending {
-    pub fn exit_code(&self, totals: &Totals) -> u8 {
-        if self.code == INTERRUPTED || totals.worst() == 0 { self.code } else { totals.worst() }
+    /// `worst` is the exit code of the worst run that counts.
+    pub fn exit_code(&self, worst: u8) -> u8 {
+        if self.code == INTERRUPTED || worst == 0 { self.code } else { worst }
     }
 }

@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use report::markup::legal;
-use report::{Build, Style};
+use report::{Build, Fingerprint, Style};
 use serde::Serialize;
 
 use super::record::Record;
 use super::row::{Columns, Row};
 use super::summary::Summary;
 use super::verdict::SweepVerdict;
+use crate::night::book::Night;
 
 /// The description of a sweep.
 #[derive(Clone, Debug, Serialize)]
@@ -41,16 +42,19 @@ struct Failure<'a> {
     why: &'a str,
     /// The command that repeats the run.
     command: &'a str,
+    rule: String,
+    fingerprint: Fingerprint,
 }
 
 /// Makes `sweep.json`. `rows` are those of the records.
 pub(super) fn json(about: &About, records: &[Record], columns: &Columns, rows: &[Row]) -> Vec<u8> {
     let mut totals: BTreeMap<&str, u64> = BTreeMap::new();
     let mut failures = Vec::new();
-    for Record { seed, verdict, why, command, .. } in records {
+    for record @ Record { seed, verdict, why, command, .. } in records {
         *totals.entry(verdict.name()).or_default() += 1;
-        if *verdict != SweepVerdict::Pass {
-            failures.push(Failure { seed: *seed, verdict: *verdict, why, command });
+        if let Some(fingerprint) = record.fingerprint() {
+            let rule = fingerprint.rule.clone();
+            failures.push(Failure { seed: *seed, verdict: *verdict, why, command, rule, fingerprint });
         }
     }
     let mut all = serde_json::to_value(about).expect("plain data");
@@ -80,6 +84,17 @@ pub fn junit<'a>(
     incomplete: &[String],
     command: &str,
 ) -> Vec<u8> {
+    junit_of_night(scenario, runs, incomplete, command, None)
+}
+
+/// Like [`junit`]. A run that the night knows is skipped, and an entry past its last day is a failure.
+pub(crate) fn junit_of_night<'a>(
+    scenario: &str,
+    runs: impl IntoIterator<Item = (String, &'a Record)>,
+    incomplete: &[String],
+    command: &str,
+    night: Option<&Night<'_>>,
+) -> Vec<u8> {
     let mut suite = TestSuite::new(scenario);
     let mut total = Duration::ZERO;
     let mut add = |name: &str, time: Duration, status: TestCaseStatus, not_judged: &[String]| {
@@ -91,12 +106,19 @@ pub fn junit<'a>(
         suite.add_test_case(case);
         total += time;
     };
-    for (name, Record { verdict, why, command, wall_ms, line, .. }) in runs {
+    for (name, record @ Record { verdict, why, command, wall_ms, line, .. }) in runs {
         let diagnosis = line.as_ref().and_then(|line| line.diagnosis.as_ref());
         let story = diagnosis.map_or(why.clone(), |it| it.text(Style { colour: false, verbose: false }));
-        let status = match verdict {
-            SweepVerdict::Pass => TestCaseStatus::success(),
-            _ => not_passed(verdict.name(), why, format!("{}\n{command}", story.trim_end()).trim()),
+        let description = format!("{}\n{command}", story.trim_end());
+        let status = if *verdict == SweepVerdict::Pass {
+            TestCaseStatus::success()
+        } else if let Some(entry) = night.and_then(|night| night.entry_of(record)) {
+            let mut status = TestCaseStatus::skipped();
+            let message = format!("{}, known until {}: {why}", verdict.shown(), entry.until);
+            status.set_type("known").set_message(legal(&message)).set_description(legal(description.trim()));
+            status
+        } else {
+            not_passed(verdict.name(), why, description.trim())
         };
         let not_judged = line.as_ref().map_or(&[][..], |line| &line.not_judged);
         add(&name, Duration::from_millis(wall_ms.unwrap_or(0)), status, not_judged);
@@ -105,6 +127,10 @@ pub fn junit<'a>(
         let message = incomplete.join("; ");
         let description = format!("{message}\n{command}");
         add("the whole sweep", Duration::ZERO, not_passed("incomplete", &message, &description), &[]);
+    }
+    let expired = night.map(Night::expired).unwrap_or_default().join("; ");
+    if !expired.is_empty() {
+        add("the known alarms", Duration::ZERO, not_passed("expired", &expired, &expired), &[]);
     }
     suite.set_time(total);
     let mut report = Report::new("simctl");

@@ -4,11 +4,16 @@
 //! count, and neither do messages or the planted bug. A cluster that is stuck and a missed objective have no wrong
 //! step: those runs must also be linked by a kind of fault.
 
-use explain::symptom::{OBJECTIVE, PROGRESS, Symptom};
+use std::path::Path;
+
+use report::shell_word;
+use report::symptom::{OBJECTIVE, PROGRESS, Symptom};
+use serde_json::{Value, json};
 
 use super::part::Part;
 use super::record::Record;
 use super::verdict::SweepVerdict;
+use crate::shrink::Shrunk;
 use crate::token::digest;
 
 /// A run that did not pass.
@@ -28,6 +33,28 @@ impl<'a> Member<'a> {
     /// The run's folder, in the folder for reports.
     pub fn folder(self) -> String {
         format!("{}/{}", self.part.head.scenario, self.part.run_name(self.record))
+    }
+
+    /// The command with which to go on. `out` is the folder for reports.
+    pub(crate) fn next(self, shrunk: Option<&Shrunk>, out: &Path) -> String {
+        let (command, folder) = match shrunk {
+            Some(shrunk) => ("explain", shrunk.folder.clone()),
+            None => ("shrink", self.folder()),
+        };
+        let places = self.part.head.order.command_places.as_deref().unwrap_or_default();
+        format!("simctl {command} {}{places}", shell_word(&out.join(folder).display().to_string()))
+    }
+
+    /// The run in `report.json`.
+    pub(crate) fn json(self) -> Value {
+        let has_folder = self.record.line.as_ref().is_some_and(|line| !line.why.is_empty());
+        json!({
+            "scenario": self.part.head.scenario,
+            "seed": self.record.seed,
+            "faults": self.faults().count(),
+            "folder": has_folder.then(|| self.folder()),
+            "fingerprint": self.record.fingerprint(),
+        })
     }
 
     fn symptoms(self) -> &'a [Symptom] {
@@ -143,7 +170,7 @@ mod tests {
     fn groups(runs: &[(&str, &str, Option<u64>, &[&str])]) -> Vec<Vec<u64>> {
         let lines = runs.iter().map(|&(site, claim, at_ns, kinds)| {
             let check = if at_ns.is_some() { "log-matching" } else { PROGRESS }.to_owned();
-            let symptoms = vec![Symptom { check, site: site.into(), claim: claim.into(), at_ns }];
+            let symptoms = vec![Symptom { check, site: site.into(), claim: claim.into(), at_ns, fingerprint: None }];
             let struck = kinds.iter().map(|&kind| Struck { kind: kind.into(), hits: 1, ..Struck::default() }).collect();
             Some(Line { symptoms, struck, ..Line::default() })
         });

@@ -119,9 +119,9 @@ pub fn join(sources: &[(PathBuf, Part)]) -> Result<Vec<Part>, MergeError> {
     Ok(parts)
 }
 
-/// Whether two records are of one seed. If so, `kept` becomes the worse of them, and their traces must be the same.
+/// Whether two records are of one run. If so, `kept` becomes the worse of them, and their traces must be the same.
 fn is_repetition(other: &mut Record, kept: &mut Record) -> bool {
-    if other.seed != kept.seed {
+    if other.key() != kept.key() {
         return false;
     }
     if other.verdict > kept.verdict {

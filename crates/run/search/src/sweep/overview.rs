@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use report::{count, shell_word, words_of, wrap};
+use report::{count, words_of, wrap};
 use serde_json::{Value, json};
 
 use super::canary::Canary;
@@ -74,7 +74,7 @@ impl<'a> Overview<'a> {
         Some(format!("{} changed plans did not pass, and {} plans of seeds", not_passed(true), not_passed(false)))
     }
 
-    /// The groups and the canary. `out` is the folder for reports.
+    /// The groups. `out` is the folder for reports.
     pub fn lines(&self, out: &Path, all: bool) -> Vec<String> {
         let mut lines = Vec::new();
         let mut put = |head: &str, text: &str| lines.extend(wrap(head, &words_of(text), " ", 100));
@@ -109,6 +109,13 @@ impl<'a> Overview<'a> {
         if self.groups.len() > shown {
             put("           ", &format!("and {} more groups (-v, or the page)", self.groups.len() - shown));
         }
+        lines
+    }
+
+    /// The corpus and the canary.
+    pub fn notes(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        let mut put = |head: &str, text: &str| lines.extend(wrap(head, &words_of(text), " ", 100));
         if let Some(text) = self.corpus() {
             put("  corpus   ", &text);
         }
@@ -122,12 +129,7 @@ impl<'a> Overview<'a> {
     /// The command with which to go on, if something failed.
     pub fn next(&self, out: &Path) -> Option<String> {
         let (group, shrunk) = self.groups.iter().zip(&self.shrunk).find(|(group, _)| group.is_judged())?;
-        let (command, folder) = match shrunk {
-            Some(shrunk) => ("explain", shrunk.folder.clone()),
-            None => ("shrink", group.simplest().folder()),
-        };
-        let places = group.simplest().part.head.order.command_places.as_deref().unwrap_or_default();
-        Some(format!("simctl {command} {}{places}", shell_word(&out.join(folder).display().to_string())))
+        Some(group.simplest().next(shrunk.as_ref(), out))
     }
 
     /// The content of `report.json`. `root` leads from its folder to the folder for reports.
@@ -150,28 +152,23 @@ impl<'a> Overview<'a> {
 }
 
 fn group_json(group: &Group<'_>, shrunk: Option<&Shrunk>) -> Value {
-    let run = |member: Member<'_>| {
-        let has_folder = member.record.line.as_ref().is_some_and(|line| !line.why.is_empty());
-        let folder = has_folder.then(|| member.folder());
-        let scenario = &member.part.head.scenario;
-        let faults = member.faults().count();
-        json!({ "scenario": scenario, "seed": member.record.seed, "faults": faults, "folder": folder })
-    };
     let simplest = group.simplest();
     json!({
         "id": group.id,
         "verdict": simplest.record.verdict,
         "check": group.cause.check,
         "site": group.cause.site,
+        "rule": simplest.record.fingerprint().map(|it| it.rule),
+        "fingerprint": simplest.record.fingerprint(),
         "claim": group.cause.claim,
         "count": group.members.len(),
         "common_faults": group.common_faults(),
         "later_checks": group.later_checks(),
-        "simplest": run(simplest),
+        "simplest": simplest.json(),
         "command": simplest.record.command,
         "diagnosis": simplest.record.line.as_ref().map(|line| &line.diagnosis),
         "shrunk": shrunk,
-        "runs": group.members.iter().copied().map(run).collect::<Value>(),
+        "runs": group.members.iter().copied().map(Member::json).collect::<Value>(),
     })
 }
 

@@ -3,6 +3,7 @@
 use std::io;
 
 use computer::times;
+use report::{Fingerprint, rules};
 use serde::{Deserialize, Serialize};
 
 use super::verdict::SweepVerdict;
@@ -53,6 +54,27 @@ impl Record {
             (_, Some(line)) => &line.signature,
             (_, None) => "no result",
         }
+    }
+
+    /// `None` if the run has passed. In a journal of an earlier release its rule is `unnamed`.
+    pub fn fingerprint(&self) -> Option<Fingerprint> {
+        let rule = match (self.verdict, &self.line) {
+            (SweepVerdict::Pass, _) => return None,
+            (SweepVerdict::Hung, _) => rules::HUNG,
+            (SweepVerdict::Nondeterministic, _) => rules::NONDETERMINISTIC,
+            (SweepVerdict::Bug, Some(Line { fingerprint: Some(own), .. })) if own.rule == rules::BROKEN_LAW => {
+                &own.rule
+            }
+            (SweepVerdict::Bug, _) | (_, None) => rules::NO_RESULT,
+            (_, Some(Line { fingerprint: Some(own), .. })) => return Some(own.clone()),
+            (_, Some(_)) => "unnamed",
+        };
+        Some(Fingerprint::of_rule(rule))
+    }
+
+    /// Those of all its symptoms, the earliest first.
+    pub fn fingerprints(&self) -> impl Iterator<Item = &Fingerprint> {
+        self.line.iter().flat_map(|line| &line.symptoms).filter_map(|symptom| symptom.fingerprint.as_ref())
     }
 
     /// Whether it has the time and the memory of the run.

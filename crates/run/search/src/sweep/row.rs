@@ -30,7 +30,7 @@ const BOUNDED: [(&str, &str); 4] =
 pub(super) struct Columns {
     /// In the order of the cells of [`Self::row`].
     names: Vec<String>,
-    /// The last of them: the keys of the figures of loads and objectives.
+    /// Among them: the keys of the figures of loads and objectives.
     parts: Vec<String>,
 }
 
@@ -104,6 +104,7 @@ impl Columns {
         names.extend(FIGURES.map(|(name, _)| name.to_owned()));
         names.extend(["recover_after_s", "lower_bounds"].map(str::to_owned));
         names.extend(parts.iter().cloned());
+        names.extend(["rule", "fingerprint"].map(str::to_owned));
         Self { names, parts }
     }
 
@@ -157,6 +158,10 @@ impl Columns {
         }
         cells.push(Cell::text(&bounds.join("; ")));
         cells.extend(self.parts.iter().map(|key| figure(key)));
+        match record.fingerprint() {
+            Some(fingerprint) => cells.extend([Cell::text(&fingerprint.rule), Cell::Text(fingerprint.to_string())]),
+            None => cells.extend([Cell::Empty, Cell::Empty]),
+        }
         Row(cells)
     }
 
@@ -184,7 +189,7 @@ mod tests {
         }
         assert!(columns.csv_head().starts_with("seed,verdict,signature,trace_hash,"));
         let last = "e2e_p99_us,lag,errors,lost,evicted,repeated,not_recovered,recover_after_s,lower_bounds";
-        assert!(columns.csv_head().ends_with(&format!(",reached,group,mutated,{last}\r\n")));
+        assert!(columns.csv_head().ends_with(&format!(",reached,group,mutated,{last},rule,fingerprint\r\n")));
     }
 
     #[test]

@@ -12,6 +12,7 @@ use super::journal::{self, json_line};
 use super::part::Part;
 use super::record::{Record, title};
 use super::row::{Columns, Row};
+use crate::night::book::Night;
 
 /// Appends the runs of a sweep to its files as they end.
 pub struct Appender {
@@ -25,7 +26,7 @@ impl Appender {
     /// Writes the files with the runs that the part has already, so that a sweep that is killed leaves none that
     /// shows the verdict of an earlier one.
     pub fn begin(out: &Path, part: &Part) -> io::Result<Self> {
-        finish(out, part, &[], &[])?;
+        finish(out, part, &[], &[], None)?;
         let open = |plain: &str| -> io::Result<Box<dyn Write>> {
             Ok(Box::new(std::fs::OpenOptions::new().append(true).open(part.path(out, plain))?))
         };
@@ -40,7 +41,13 @@ impl Appender {
 }
 
 /// Writes all files of a sorted part. `gaps` says what the sweep lacks beyond this part.
-pub fn finish(out: &Path, part: &Part, groups: &[Group<'_>], gaps: &[String]) -> io::Result<()> {
+pub fn finish(
+    out: &Path,
+    part: &Part,
+    groups: &[Group<'_>],
+    gaps: &[String],
+    night: Option<&Night<'_>>,
+) -> io::Result<()> {
     let mut ids = vec![""; part.records.len()];
     for group in groups {
         for member in group.members.iter().filter(|member| std::ptr::eq(member.part, part)) {
@@ -65,5 +72,5 @@ pub fn finish(out: &Path, part: &Part, groups: &[Group<'_>], gaps: &[String]) ->
     save("sweep.csv", table.as_bytes())?;
     save("sweep.json", &export::json(&about, &part.records, &columns, &rows))?;
     let cases = part.records.iter().map(|record| (title(record.key()), record));
-    save("junit.xml", &export::junit(&about.scenario, cases, &about.incomplete, &about.command))
+    save("junit.xml", &export::junit_of_night(&about.scenario, cases, &about.incomplete, &about.command, night))
 }

@@ -8,6 +8,7 @@ mod engines;
 mod generated;
 mod judge;
 mod limits;
+mod nights;
 mod programs;
 mod reports;
 mod secrets;

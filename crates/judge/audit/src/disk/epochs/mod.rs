@@ -154,7 +154,7 @@ impl Epochs {
             self.tally.judged += 1;
         }
         self.log(event.node, partition).end = last.plus(1);
-        let claim = if epoch < before {
+        let contradiction = if epoch < before {
             format!("the batch before it is of epoch {before}")
         } else if epoch > role && !role.is_none() {
             format!("the replica's epoch is {role}")
@@ -164,7 +164,7 @@ impl Epochs {
         self.tally.breach(|| {
             Violation::new("a batch was appended with an epoch that its log does not allow")
                 .with("batch", format!("{partition} offset {} epoch {epoch} on {}", base.0, event.host))
-                .with("but", claim)
+                .with("but", contradiction)
                 .at(event)
         });
     }

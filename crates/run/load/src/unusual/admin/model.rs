@@ -87,7 +87,8 @@ impl Model {
     pub fn counts(&self, shown: &Configs, count: i32) -> Verdict {
         let range = self.stamped(shown).map_or(0, |(_, least)| *least)..=self.partitions;
         let claim = "a topic has a number of partitions that was not acknowledged";
-        demand(range.contains(&count), claim, format_args!("{range:?}")).unless(DECIDED, self.since)
+        demand(range.contains(&count), claim, format_args!("from {} to {}", range.start(), range.end()))
+            .unless(DECIDED, self.since)
     }
 }
 

@@ -15,6 +15,7 @@ use rand::seq::SliceRandom;
 use super::invalid::INVALID_OF_TOPICS;
 use super::model::{DECIDED, Model};
 use crate::unusual::caller::{Caller, To, UNKNOWN};
+use crate::unusual::plain::Plain;
 use crate::unusual::topics::{TIMEOUT_MS, Topic, creatable, placed, placement, replicas};
 use crate::unusual::verdict::{Unless, Verdict, among, default, demand, same};
 
@@ -126,7 +127,7 @@ pub async fn listed(caller: &mut Caller) -> Option<Vec<Topic>> {
     caller.judge(demand(
         refused.is_none(),
         "a topic exists that was refused or only validated",
-        format_args!("no {refused:?}"),
+        format_args!("no {}", Plain(&refused)),
     ))?;
     Some(topics.into_iter().filter(|it| it.name.starts_with(&*caller.name(OWN))).collect())
 }

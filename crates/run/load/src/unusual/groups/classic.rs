@@ -16,6 +16,7 @@ use protocol::{Bytes, ErrorCode, Str, TopicPartition, versioned};
 use super::member::{Identity, Member, NO_MEMBER, Omission};
 use super::model::Partitions;
 use crate::unusual::caller::ANY_VERSION;
+use crate::unusual::plain::Plain;
 use crate::unusual::verdict::{COMMITTED, IN_MEMORY, Unless, among, default, demand, same};
 
 pub const CONSUMER: &str = "consumer";
@@ -109,7 +110,7 @@ impl Member {
         let protocols = &self.life.protocols;
         let protocol = protocols.iter().find(|name| joined.protocol_name.as_deref() == Some(**name));
         let claim = "a group has a protocol that a member does not support";
-        let verdict = demand(protocol.is_some(), claim, format_args!("one of {protocols:?}"));
+        let verdict = demand(protocol.is_some(), claim, format_args!("one of {}", Plain(protocols)));
         self.caller.judge(verdict.unless(COMMITTED, self.caller.span.sent))?;
         let protocol = *protocol?;
         let id = &self.life.who.id;

@@ -10,6 +10,7 @@ use protocol::run_time::{Time, nanos};
 use protocol::{Bytes, Str, TopicPartition};
 use runtime::surprise::Excuse;
 
+use crate::unusual::plain::Plain;
 use crate::unusual::verdict::{COMMITTED, IN_MEMORY, PROMPT, Span, Unless, Verdict, demand};
 
 pub type Partitions = BTreeSet<TopicPartition>;
@@ -312,7 +313,8 @@ impl GroupModel {
     pub fn synced(&self, generation: i32, id: &Str, assignment: &Bytes) -> Verdict {
         let given = self.given.get(&(generation, assignment_key(id))).map_or(&[][..], Vec::as_slice);
         let claim = "a member got another assignment than its leader gave it";
-        let verdict = demand(self.is_mixed() || given.contains(assignment), claim, format_args!("one of {given:?}"));
+        let verdict =
+            demand(self.is_mixed() || given.contains(assignment), claim, format_args!("one of {}", Plain(given)));
         // A loss may bring back a member of KIP-848. Then no leader assigns, but the coordinator.
         match self.consumer_came {
             Some(since) if given.is_empty() => verdict.unless(&[Excuse::Loss], since),
@@ -325,7 +327,8 @@ impl GroupModel {
         let Some(membership) = self.members.get(id) else { return Ok(()) };
         let foreign = partitions.iter().find(|partition| !membership.topics.contains(&partition.topic));
         let claim = "a member got a partition of a topic to which it is not subscribed";
-        let verdict = demand(foreign.is_none(), claim, format_args!("only partitions of {:?}", membership.topics));
+        let verdict =
+            demand(foreign.is_none(), claim, format_args!("only partitions of {}", Plain(&membership.topics)));
         // A static member that returns to a classic group gets what its predecessor had.
         if !membership.is_classic || membership.instance.is_none() {
             verdict.unless(&[Excuse::LateRequest], membership.admitted.sent)?;
@@ -337,7 +340,7 @@ impl GroupModel {
         for (other, owner) in others {
             let shared = owner.owned.intersection(partitions).next();
             let claim = "a member got a partition that another one still owns";
-            let verdict = demand(shared.is_none(), claim, format_args!("not {shared:?}, which {other} owns"));
+            let verdict = demand(shared.is_none(), claim, format_args!("not {}, which {other} owns", Plain(shared)));
             owner.unless_moved(now, verdict)?;
         }
         self.members.entry(id.clone()).and_modify(|membership| membership.owned.clone_from(partitions));
@@ -383,7 +386,7 @@ impl GroupModel {
                 let partition = TopicPartition::new(topic.clone(), index);
                 let has_owner = owned.values().any(|owned| owned.contains(&partition));
                 let claim = "a group has settled without an owner for a partition";
-                demand(has_owner, claim, format_args!("an owner of {partition} among {owned:?}"))?;
+                demand(has_owner, claim, format_args!("an owner of {partition} among {}", Plain(&owned)))?;
             }
         }
         // Both of Kafka's assignors are even among members of one subscription: in all, or in each topic.
@@ -396,7 +399,11 @@ impl GroupModel {
         let are_alike =
             self.members.values().all(|membership| !membership.is_classic && membership.topics == first.topics);
         let is_fair = !are_alike || is_even(None) || first.topics.iter().all(|topic| is_even(Some(topic)));
-        demand(is_fair, "a group has settled with an uneven assignment", format_args!("an even one, not {owned:?}"))
+        demand(
+            is_fair,
+            "a group has settled with an uneven assignment",
+            format_args!("an even one, not {}", Plain(&owned)),
+        )
     }
 }
 

@@ -6,6 +6,7 @@ use protocol::run_time::Time;
 use protocol::{Str, TopicPartition};
 use runtime::surprise::Excuse;
 
+use crate::unusual::plain::Plain;
 use crate::unusual::verdict::{COMMITTED, Unless, Verdict, default, demand};
 
 /// What a commit stores. No two commits have the same offset.
@@ -70,7 +71,7 @@ impl OffsetModel {
             if got.is_some() { "a fetched offset is not the last committed one" } else { "a committed offset is gone" };
         let doubt = doubtful.iter().find(|(value, _)| is_got(value));
         let doubt = doubt.map(|(_, sent)| Excuse::NewLeaderEarlier { sent_ns: sent.0 });
-        let verdict = demand(place.is_some(), claim, format_args!("{partition}: one of {values:?}"));
+        let verdict = demand(place.is_some(), claim, format_args!("{partition}: one of {}", Plain(&values)));
         verdict.unless(COMMITTED, *since).or_after(doubt.as_slice())?;
         values.drain(..place.unwrap_or(0));
         Ok(())

@@ -7,6 +7,7 @@ use protocol::run_time::Time;
 use runtime::surprise::Excuse;
 
 use crate::unusual::batches::Written;
+use crate::unusual::plain::Plain;
 use crate::unusual::verdict::{Unless, Verdict, demand, same};
 
 /// How many records the model remembers.
@@ -27,7 +28,7 @@ struct Known {
 /// The form in which a breach names a record.
 impl fmt::Debug for Known {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "({}, {:?}, {:?})", self.offset, self.written, self.epoch)
+        write!(f, "offset {} with {} in epoch {}", self.offset, Plain(self.written), Plain(self.epoch))
     }
 }
 
@@ -121,7 +122,7 @@ impl Log {
         let is_its =
             offset < 0 || timestamp >= time && self.timestamp_at(offset).is_none_or(|known| known == timestamp);
         let claim = "a lookup by time does not find the first such record";
-        demand(is_first && is_its, claim, format_args!("{first:?}, or an earlier record at or after {time}"))
+        demand(is_first && is_its, claim, format_args!("{}, or an earlier record at or after {time}", Plain(first)))
             .unless(TAKEN, self.since)
     }
 
@@ -135,7 +136,8 @@ impl Log {
     pub fn epoch_ends(&self, epoch: i32, end: i64) -> Verdict {
         let stray = self.present().find(|known| known.epoch.is_some_and(|of| (of <= epoch) != (known.offset < end)));
         let claim = "a leader epoch does not end behind its last record";
-        demand(stray.is_none(), claim, format_args!("an end that agrees with {stray:?}")).unless(TAKEN, self.since)
+        demand(stray.is_none(), claim, format_args!("an end that agrees with {}", Plain(stray)))
+            .unless(TAKEN, self.since)
     }
 }
 

@@ -10,6 +10,7 @@ use super::model::TransactionOutcome;
 use super::producer::{Identity, Open, Transactor};
 use crate::unusual::batches::{Producer, produced};
 use crate::unusual::caller::To;
+use crate::unusual::plain::Plain;
 use crate::unusual::topics::NO_PARTITION;
 use crate::unusual::verdict::{COMMITTED, Unless, Verdict, among, demand, same};
 
@@ -71,7 +72,7 @@ impl Transactor {
         let is_newer =
             if got.0 == before.0 { got.1 > before.1 } else { before == NO_IDENTITY || before.1 > LAST_EPOCH / 2 };
         let verdict =
-            demand(is_newer, "a new producer does not get a later epoch", format_args!("one after {before:?}"));
+            demand(is_newer, "a new producer does not get a later epoch", format_args!("one after {}", Plain(before)));
         self.caller.judge(verdict.unless(COMMITTED, self.since))?;
         self.identity = got;
         self.timeout_ms = timeout_ms;
@@ -189,7 +190,7 @@ impl Transactor {
         let verdict = demand(
             is_next,
             "the end of a transaction does not give the next epoch",
-            format_args!("the one after {before:?}"),
+            format_args!("the one after {}", Plain(before)),
         );
         self.caller.judge(verdict.unless(COMMITTED, self.since))?;
         self.identity = next;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use protocol::run_time::Time;
 use runtime::surprise::Excuse;
 
+use crate::unusual::plain::Plain;
 use crate::unusual::verdict::{COMMITTED, Unless, Verdict, demand, same};
 
 /// The bits of a record's number that count within its transaction. The others are the transaction's number.
@@ -100,7 +101,7 @@ impl TransactionModel {
         let verdict = demand(
             is_returned == (*outcome == TransactionOutcome::Committed),
             claim,
-            format_args!("offset {offset} as {outcome:?}"),
+            format_args!("offset {offset} as {}", Plain(outcome)),
         );
         verdict.unless(COMMITTED, *began)
     }

@@ -17,6 +17,7 @@ use scenario::timers;
 use super::producer::{Identity, Open, Transactor};
 use crate::unusual::batches::{self, fetch_topic};
 use crate::unusual::caller::To;
+use crate::unusual::plain::Plain;
 use crate::unusual::verdict::{COMMITTED, IN_MEMORY, PROMPT, Unless, among, default, demand, same};
 
 /// What a coordinator tells of a transaction.
@@ -108,7 +109,7 @@ impl Transactor {
         let claim = "an offset is served while a transaction is about to replace it";
         self.caller.judge(self.unless_aborted(
             open,
-            demand(served.is_none(), claim, format_args!("UNSTABLE_OFFSET_COMMIT for {served:?}")),
+            demand(served.is_none(), claim, format_args!("UNSTABLE_OFFSET_COMMIT for {}", Plain(&served))),
         ))
     }
 

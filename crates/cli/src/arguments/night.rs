@@ -1,0 +1,57 @@
+//! The options that judge a sweep against a file of known alarms.
+
+use std::path::{Path, PathBuf};
+
+use chrono::NaiveDate;
+use clap::Args;
+use computer::exit::USAGE;
+use computer::machine::today;
+use search::night::known::Known;
+use search::night::read::read;
+use search::night::trend::Trend;
+use server::paths::typed;
+
+use super::values::day;
+use crate::shared::terminal::Terminal;
+
+#[derive(Args, Debug, Default)]
+pub struct NightOptions {
+    /// Fail only for alarms that this file does not cover
+    #[arg(long, value_name = "FILE", value_parser = typed())]
+    pub known: Option<PathBuf>,
+    /// With --known: the file of past nights, to read and to extend
+    #[arg(long, value_name = "FILE", value_parser = typed(), requires = "known")]
+    pub nights: Option<PathBuf>,
+    /// With --known: the date, like 2027-01-30; by default that in UTC
+    #[arg(long, value_name = "DAY", value_parser = day, requires = "known")]
+    pub today: Option<NaiveDate>,
+}
+
+/// What a night is judged by.
+pub struct NightFiles {
+    pub known: Known,
+    pub trend: Trend,
+}
+
+impl NightOptions {
+    /// `None` without `--known`. Problems are reported, and the error is an exit code.
+    pub fn read(&self, terminal: &mut Terminal) -> Result<Option<NightFiles>, u8> {
+        let Some(file) = &self.known else { return Ok(None) };
+        let known = read_known(file, self.today, terminal).ok_or(USAGE)?;
+        let trend = match &self.nights {
+            Some(file) => Trend::read(file).map_err(|error| terminal.refuse(&error))?,
+            None => Trend::default(),
+        };
+        Ok(Some(NightFiles { known, trend }))
+    }
+}
+
+/// Reports the problems of the file. `None` if one of them is an error.
+pub fn read_known(file: &Path, day: Option<NaiveDate>, terminal: &mut Terminal) -> Option<Known> {
+    let reading = read(file, day.unwrap_or_else(today));
+    let problems = reading.problems(file, terminal.colour_err());
+    if !problems.is_empty() {
+        terminal.error(&problems);
+    }
+    reading.known
+}

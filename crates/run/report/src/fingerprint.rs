@@ -1,0 +1,102 @@
+//! What the failures of one kind have in common, in all builds: `RULE`, `RULE+MARK` or `RULE: DETAIL`.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+/// What had happened to the subject of a wrong step before it. Of several, the first in this order counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[non_exhaustive]
+pub enum Mark {
+    /// It had lost committed records, as the run allows.
+    Border,
+    /// A fault had changed bytes of its files.
+    Damaged,
+    /// A second process had run under its node's id.
+    Twinned,
+}
+
+impl Mark {
+    pub const ALL: [Self; 3] = [Self::Border, Self::Damaged, Self::Twinned];
+
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::Border => "border",
+            Self::Damaged => "damaged",
+            Self::Twinned => "twinned",
+        }
+    }
+}
+
+/// It is stored as its text.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(from = "String", into = "String")]
+#[non_exhaustive]
+pub struct Fingerprint {
+    /// The name of a [`crate::rules::Rule`].
+    pub rule: String,
+    pub mark: Option<Mark>,
+    /// What tells the failures of a rule without a check apart, such as the text of an assertion. It may be empty.
+    pub detail: String,
+}
+
+impl Fingerprint {
+    pub fn of_rule(rule: &str) -> Self {
+        Self::with_detail(rule, "")
+    }
+
+    pub fn with_detail(rule: &str, detail: &str) -> Self {
+        Self { rule: rule.to_owned(), mark: None, detail: detail.trim().to_owned() }
+    }
+
+    /// Whether the two differ at most in their marks.
+    pub fn is_like(&self, other: &Self) -> bool {
+        self.rule == other.rule && self.detail == other.detail
+    }
+}
+
+impl fmt::Display for Fingerprint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.rule)?;
+        if let Some(mark) = self.mark {
+            write!(f, "+{}", mark.word())?;
+        }
+        if !self.detail.is_empty() {
+            write!(f, ": {}", self.detail)?;
+        }
+        Ok(())
+    }
+}
+
+impl From<String> for Fingerprint {
+    /// A mark that this build does not know stays a part of the rule.
+    fn from(text: String) -> Self {
+        let (head, detail) = text.split_once(": ").unwrap_or((&text, ""));
+        if let Some((rule, word)) = head.split_once('+')
+            && let Some(mark) = Mark::ALL.into_iter().find(|mark| mark.word() == word)
+        {
+            return Self { mark: Some(mark), ..Self::with_detail(rule, detail) };
+        }
+        Self::with_detail(head, detail)
+    }
+}
+
+impl From<Fingerprint> for String {
+    fn from(fingerprint: Fingerprint) -> Self {
+        fingerprint.to_string()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fingerprint_reads_back_from_its_text() {
+        for text in ["a/b", "a/b+border", "a/b+other", "crash/panic: x.rs: assertion failed: a+border"] {
+            assert_eq!(Fingerprint::from(text.to_owned()).to_string(), text);
+        }
+        let marked = Fingerprint::from("a/b+twinned".to_owned());
+        assert_eq!((marked.rule.as_str(), marked.mark), ("a/b", Some(Mark::Twinned)));
+    }
+}

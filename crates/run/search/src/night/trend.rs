@@ -1,0 +1,82 @@
+//! The file of past nights: a line of JSON for each, which any build reads and extends.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use computer::folder;
+use report::Fingerprint;
+use serde::{Deserialize, Serialize};
+
+/// The most nights that the file keeps.
+const NIGHTS_MAX: usize = 90;
+
+/// What is kept of a night.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PastNight {
+    pub day: String,
+    pub commit: String,
+    /// A digest of its commands.
+    pub sweep: String,
+    /// `green`, `red` or `incomplete`.
+    pub colour: String,
+    pub runs: usize,
+    /// The runs that did not pass.
+    pub alarms: BTreeMap<Fingerprint, usize>,
+}
+
+/// Why the file of nights cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum TrendError {
+    #[error(transparent)]
+    Unreadable(#[from] folder::ReadError),
+    #[error("{}:{line}:{column}: this is no night; delete the line, or give --nights another file", file.display())]
+    Damaged { file: PathBuf, line: usize, column: usize },
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Trend {
+    /// `None` if the nights are not kept.
+    file: Option<PathBuf>,
+    /// The oldest first.
+    pub(super) nights: Vec<PastNight>,
+}
+
+impl Trend {
+    /// A file that does not exist has no nights yet.
+    pub fn read(file: &Path) -> Result<Self, TrendError> {
+        let text = if file.exists() { folder::read(file)? } else { String::new() };
+        let mut nights = Vec::new();
+        for (line, text) in (1..).zip(text.lines()).filter(|(_, text)| !text.trim().is_empty()) {
+            match serde_json::from_str(text) {
+                Ok(night) => nights.push(night),
+                Err(error) => return Err(TrendError::Damaged { file: file.to_owned(), line, column: error.column() }),
+            }
+        }
+        Ok(Self { file: Some(file.to_owned()), nights })
+    }
+
+    /// Adds a night. It replaces an earlier report of the same sweep on the same day.
+    pub(super) fn add(&mut self, night: PastNight) {
+        self.nights.retain(|past| past.day != night.day || past.commit != night.commit || past.sweep != night.sweep);
+        self.nights.push(night);
+        self.nights.drain(..self.nights.len().saturating_sub(NIGHTS_MAX));
+    }
+
+    /// The nights before the last one.
+    pub(super) fn earlier(&self) -> &[PastNight] {
+        self.nights.split_last().map_or(&[], |(_, earlier)| earlier)
+    }
+
+    pub fn save(&self) -> io::Result<()> {
+        let Some(file) = &self.file else { return Ok(()) };
+        let mut text = String::new();
+        for night in &self.nights {
+            text += &(serde_json::to_string(night).expect("plain data") + "\n");
+        }
+        std::fs::create_dir_all(file.with_file_name("")).map_err(|error| folder::at(file, &error))?;
+        folder::save(file, text.as_bytes())
+    }
+}
