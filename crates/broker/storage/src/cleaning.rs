@@ -105,12 +105,18 @@ pub struct CleanedSegment {
     pub(crate) aborted: Vec<AbortedTransaction>,
     /// Its files besides the log.
     pub(crate) kinds: Vec<Kind>,
+    dropped_below: Offset,
 }
 
 impl CleanedSegment {
     /// The offset after its last one.
     pub const fn end(&self) -> Offset {
         self.segment.end
+    }
+
+    /// The cleaning has dropped no marker and no tombstone from this offset on, so far.
+    pub const fn dropped_below(&self) -> Offset {
+        self.dropped_below
     }
 
     /// The paths of its files, which must be removed if the log does not take it.
@@ -237,8 +243,9 @@ impl Cleaning {
                         }
                         None if self.output.is_some() => {
                             let aborted = filter.take_aborted();
+                            let dropped_below = filter.dropped_below();
                             self.stage = Some(Stage::Filtering(filter));
-                            return self.finish_segment(aborted).await.map(CleaningStep::Segment);
+                            return self.finish_segment(aborted, dropped_below).await.map(CleaningStep::Segment);
                         }
                         None if self.groups.is_empty() => return Ok(CleaningStep::Done(self.summary(&filter))),
                         None => self.begin_segment().await?,
@@ -409,7 +416,7 @@ impl Cleaning {
     }
 
     /// Makes the segment durable.
-    async fn finish_segment(&mut self, aborted: Vec<AbortedTransaction>) -> Result<Box<CleanedSegment>, DiskError> {
+    async fn finish_segment(&mut self, aborted: Vec<AbortedTransaction>, dropped_below: Offset) -> Result<Box<CleanedSegment>, DiskError> {
         self.fill_gap();
         self.write().await?;
         let Output { path, file, mut segment, .. } = self.output.take().expect("a segment is being written");
@@ -440,6 +447,7 @@ impl Cleaning {
             sources: sources.map(|source| source.id).collect(),
             cuts: self.plan.cuts,
             aborted,
+            dropped_below,
             kinds: files.into_iter().map(|(kind, _)| kind).collect(),
             segment,
         }))

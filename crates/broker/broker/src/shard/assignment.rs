@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use metadata::{Change, Image, PartitionRegistration, TopicImage};
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-use protocol::{Str, TopicIdPartition, TopicPartition, Uuid};
+use protocol::{Offset, Str, TopicIdPartition, TopicPartition, Uuid};
 use rand::Rng;
 use replication::{BrokerState, Event, FetcherEvent, Partition, PartitionState};
 use runtime::Observation;
@@ -216,6 +216,8 @@ impl Shard {
             let cleaned = cleaned.and_then(|cleaned| cleaned.offsets.get(&hosted.name)).copied();
             let active = hosted.log.segment_bases().last().expect("a log has a segment");
             hosted.cleaning.restore(cleaned, hosted.log.log_start_offset(), active);
+            // What former processes have dropped is not stored. It lies in the part that they have cleaned.
+            hosted.machine.note_dropped_below(hosted.cleaning.cleaned.unwrap_or(Offset::ZERO));
         }
         if hosted.log.config().compacted {
             self.cleaner.configure(&image);

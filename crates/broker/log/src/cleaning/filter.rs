@@ -139,6 +139,8 @@ pub struct Filter {
     /// The horizon of tombstones and markers that are clean for the first time.
     horizon: Timestamp,
     keeps_markers: bool,
+    /// The offset behind the last marker or tombstone that has passed its horizon.
+    dropped_below: Offset,
     /// The aborted transactions of the markers that stay, since the last call of [`Filter::take_aborted`].
     aborted: Vec<AbortedTransaction>,
     /// Which records of one batch stay: a bit for each.
@@ -166,6 +168,7 @@ impl Filter {
             now,
             horizon: Timestamp(now.0.saturating_add(delete_retention_ms)),
             keeps_markers: false,
+            dropped_below: Offset::ZERO,
             aborted: Vec::new(),
             staying: Vec::new(),
             unreadable: None,
@@ -197,6 +200,11 @@ impl Filter {
             self.transactions.forget_batches();
         }
         std::mem::take(&mut self.aborted)
+    }
+
+    /// No marker and no tombstone was dropped from this offset on.
+    pub const fn dropped_below(&self) -> Offset {
+        self.dropped_below
     }
 
     pub const fn filtered(&self) -> Filtered {
@@ -248,7 +256,10 @@ impl Filter {
             MarkerUse::Done => {}
         }
         match batch.header.delete_horizon() {
-            Some(horizon) if horizon <= self.now && !self.keeps_markers => Ok(self.empty(batch, is_border)),
+            Some(horizon) if horizon <= self.now && !self.keeps_markers => {
+                self.dropped_below = batch.header.last_offset().plus(1);
+                Ok(self.empty(batch, is_border))
+            }
             Some(_) => Ok(Fate::Stays),
             None => batch.retain(|_| true, Some(self.horizon)).map(Fate::Replaced),
         }
@@ -270,10 +281,13 @@ impl Filter {
             let index = record.index as usize;
             let is_tombstone = record.value.is_none();
             self.staying.resize(index / 64 + 1, 0);
-            if self.stays(offset_in(header, record.offset_delta), record.key.map(|_| key), !(is_tombstone && expired)) {
+            let offset = offset_in(header, record.offset_delta);
+            if self.stays(offset, record.key.map(|_| key), !(is_tombstone && expired)) {
                 kept += 1;
                 tombstones |= is_tombstone;
                 self.staying[index / 64] |= 1 << (index % 64);
+            } else if is_tombstone && expired {
+                self.dropped_below = self.dropped_below.max(offset.plus(1));
             }
         });
         if let Err(error) = walked {

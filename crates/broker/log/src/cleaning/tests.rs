@@ -35,6 +35,8 @@ struct Log {
     aborted: AbortedTransactions,
     /// Whether a replica is out of sync.
     is_awaited: bool,
+    /// Of the last cleaning.
+    dropped_below: Option<Offset>,
 }
 
 impl Log {
@@ -97,6 +99,7 @@ impl Log {
                 }
             }
         }
+        self.dropped_below = Some(filter.dropped_below());
         self.aborted.replace(part, filter.take_aborted());
         self.batches = kept;
         filter.end().0
@@ -158,8 +161,10 @@ fn tombstones_stay_for_a_while_after_they_are_clean() {
     assert_eq!(log.clean(9 + HOUR).offsets(), [1, 2, 3]);
     log.is_awaited = true;
     assert_eq!(log.clean(10 + HOUR).offsets(), [1, 2, 3], "a replica may lack it");
+    assert_eq!(log.dropped_below, Some(Offset(0)));
     log.is_awaited = false;
     assert_eq!(log.clean(10 + HOUR).offsets(), [1, 2]);
+    assert_eq!(log.dropped_below, Some(Offset(4)));
 }
 
 #[test]

@@ -49,6 +49,8 @@ pub(super) struct FollowerState {
     /// `None` until the follower fetches. The low watermark cannot rise before.
     pub(super) log_start_offset: Option<Offset>,
     broker_epoch: Option<BrokerEpoch>,
+    /// The registration with which it has fetched from the start of this log. That process has copied nothing else.
+    pub(super) copies_from_start: Option<BrokerEpoch>,
     /// The last time at which it had all records of the leader; `None` if it never had.
     pub(super) caught_up: Option<Monotonic>,
     /// The time of its last fetch, and the leader's end at this time.
@@ -215,6 +217,9 @@ impl Leader {
         follower.last_fetch = Some((now.mono, leader_end));
         follower.broker_epoch = Some(fetch.broker_epoch);
         follower.log_start_offset = Some(fetch.log_start_offset);
+        if fetch.offset <= replica.log_start_offset {
+            follower.copies_from_start = Some(replica.registration(fetch.replica, fetch.broker_epoch));
+        }
         let moved = follower.log_end_offset.replace(fetch.offset) != Some(fetch.offset);
         if moved || !instrument::planted!(idle_follower_never_joins) {
             self.maybe_expand(replica, fetch.replica, out);

@@ -18,6 +18,7 @@ mod event;
 mod follower;
 mod leader;
 mod low_watermark;
+mod outdated;
 mod plan;
 mod read;
 mod replica;
@@ -74,6 +75,7 @@ impl Partition {
                 high_watermark: log.high_watermark.clamp(log.log_start_offset, log.log_end_offset),
                 undecided: Undecided::new(log.open),
                 last_stable_offset: Offset::ZERO,
+                dropped_below: Offset::ZERO,
                 epochs: log.epochs,
                 leader: NodeId::NONE,
                 leader_epoch: LeaderEpoch::NONE,

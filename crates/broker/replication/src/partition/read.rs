@@ -48,16 +48,14 @@ impl Partition {
             }
             if epoch < from.last_fetched_epoch || end < from.offset {
                 instrument::sometimes!("diverging_epoch_answered");
-                return Ok(FetchPlan::Diverging {
-                    diverging: Diverging { epoch, end },
-                    high_watermark: replica.high_watermark,
-                    last_stable_offset: replica.last_stable_offset,
-                    log_start_offset: replica.log_start_offset,
-                });
+                return Ok(replica.plan_cut(Diverging { epoch, end }));
             }
         }
         if from.offset < replica.log_start_offset || from.offset > replica.log_end_offset {
             return Err(ErrorCode::OffsetOutOfRange);
+        }
+        if self.is_outdated(from) {
+            return Ok(replica.plan_cut(Diverging { epoch: from.last_fetched_epoch, end: Offset::ZERO }));
         }
         let (limit, kind) = if is_follower {
             (replica.log_end_offset, ReadLimit::LogEnd)
@@ -165,6 +163,15 @@ impl Partition {
 }
 
 impl Replica {
+    const fn plan_cut(&self, diverging: Diverging) -> FetchPlan {
+        FetchPlan::Diverging {
+            diverging,
+            high_watermark: self.high_watermark,
+            last_stable_offset: self.last_stable_offset,
+            log_start_offset: self.log_start_offset,
+        }
+    }
+
     /// Whether a fetch comes from a registration that has been replaced (KIP-903).
     fn is_stale(&self, id: NodeId, epoch: BrokerEpoch) -> bool {
         !epoch.is_none() && self.brokers.get(&id).is_some_and(|broker| epoch < broker.epoch)

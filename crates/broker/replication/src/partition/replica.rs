@@ -33,6 +33,8 @@ pub(super) struct Replica {
     pub(super) undecided: Undecided,
     /// Invariant: equals [`Replica::find_last_stable`] between two steps.
     pub(super) last_stable_offset: Offset,
+    /// Compaction has dropped no marker and no tombstone from here on.
+    pub(super) dropped_below: Offset,
     /// The leader epochs, including those of assigned appends. The log has a durable copy.
     pub(super) epochs: LeaderEpochCache,
 
@@ -159,6 +161,7 @@ impl Replica {
         if !instrument::planted!(hw_kept_at_restart) {
             self.high_watermark = at;
         }
+        self.dropped_below = Offset::ZERO;
         self.epochs.clear();
         out.push(Effect::Restart { at });
         self.fire_readers(Fired::Changed, out);
@@ -170,6 +173,7 @@ impl Replica {
         self.next_offset = end;
         self.high_watermark = self.high_watermark.min(end);
         self.log_start_offset = self.log_start_offset.min(end);
+        self.dropped_below = self.dropped_below.min(end);
         self.epochs.truncate_from_end(end);
     }
 

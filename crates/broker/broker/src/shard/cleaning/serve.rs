@@ -25,6 +25,7 @@ impl Shard {
                 let Some(hosted) = hosted(&mut self.slots, log) else { return };
                 let partition = hosted.name.clone();
                 let end = segment.end();
+                hosted.machine.note_dropped_below(segment.dropped_below());
                 self.ctx.env.observe(Observation::LogCleaned { partition, end });
                 self.ctx.env.before(effect!("partition.replace"));
                 let ticket = hosted.log.replace(segment);

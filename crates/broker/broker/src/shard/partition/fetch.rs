@@ -86,12 +86,19 @@ impl HostedPartition {
                 None
             }
             Ok(FetchPlan::Diverging { diverging, high_watermark, last_stable_offset, log_start_offset }) => {
-                ctx.env.observe(Observation::EpochEnd {
-                    partition: self.name.clone(),
-                    asked: part.from.last_fetched_epoch,
-                    epoch: diverging.epoch,
-                    end: diverging.end,
-                });
+                if diverging.end == Offset::ZERO && self.machine.is_outdated(&part.from) {
+                    tracing::info!(
+                        partition = %self.name, follower = %part.from.replica, %offset,
+                        "a follower copies the log again, since markers or tombstones behind its end may be gone"
+                    );
+                } else {
+                    ctx.env.observe(Observation::EpochEnd {
+                        partition: self.name.clone(),
+                        asked: part.from.last_fetched_epoch,
+                        epoch: diverging.epoch,
+                        end: diverging.end,
+                    });
+                }
                 data.high_watermark = high_watermark;
                 data.last_stable_offset = last_stable_offset;
                 data.log_start_offset = log_start_offset;

@@ -155,7 +155,7 @@ impl Part<'_> {
     }
 
     fn judge_divergence(&self) -> Ruling {
-        let Self { x, replica, asked, data, .. } = self;
+        let Self { x, reader, replica, asked, data } = self;
         let last_epoch = LeaderEpoch(asked.last_epoch);
         let (epoch, end) = epoch_end(x, replica, last_epoch)?;
         let said = &data.diverging_epoch;
@@ -167,6 +167,11 @@ impl Part<'_> {
         let diverges = diverges(x, replica, last_epoch, asked.offset);
         if said.epoch < 0 {
             x.require(Promise::State, !diverges, "a leader served a fetcher whose log diverges", detail);
+            return Ok(());
+        }
+        // A follower that may have missed a marker or a tombstone has to copy the whole log again.
+        let is_behind_compaction = x.led(replica)?.log.is_removed(asked.offset);
+        if is_behind_compaction && !reader.replica.is_none() && said.epoch == asked.last_epoch && said.end_offset == 0 {
             return Ok(());
         }
         let may_diverge = diverges || end.is_none() && replica.end.ever(x.read_at, |end| *end < asked.offset);
