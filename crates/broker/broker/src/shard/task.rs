@@ -138,7 +138,8 @@ impl Shard {
                 if let Some(Slot::Open(hosted, _)) = self.slots.get_mut(&partition)
                     && self.stopping.is_none()
                 {
-                    let commit = UnverifiedCommit { producer, leader_epoch: hosted.view.leader_epoch, request, reply };
+                    let leader_epoch = hosted.view.leader_epoch;
+let commit = UnverifiedCommit { producer, epoch_each: transaction.joins, leader_epoch, request, reply };
                     return hosted.verify_commit(&mut self.ctx, transaction, commit);
                 }
                 self.coordinate::<Coordinator>(partition, request.into(), reply);

@@ -99,10 +99,11 @@ impl HostedPartition {
             }
             self.refuse_unverified(id, ErrorCode::InvalidProducerEpoch);
         }
+        let epoch_each = transaction.joins;
         let number = self.request_verification(ctx, transaction, (id, epoch));
         let batches = vec![UnverifiedBatch { acks, part, reply: reply.clone() }];
         let leader_epoch = self.view.leader_epoch;
-        self.verifications.waiting.insert(id, Verification { number, epoch, leader_epoch, batches });
+        self.verifications.waiting.insert(id, Verification { number, epoch, epoch_each, leader_epoch, batches });
     }
 
     /// Keeps a group's offsets until the coordinator of their transaction has responded.
@@ -126,7 +127,7 @@ impl HostedPartition {
     /// The coordinator has responded.
     pub fn verified(&mut self, ctx: &mut Context, response: &Verified) {
         if let Some(commit) = self.verifications.commits.remove(&response.number) {
-            let UnverifiedCommit { producer, leader_epoch, request, reply } = commit;
+            let UnverifiedCommit { producer, leader_epoch, request, reply, .. } = commit;
             return match response.error {
                 // Another leader may have had the marker meanwhile.
                 _ if leader_epoch != self.view.leader_epoch => {
@@ -160,15 +161,19 @@ impl HostedPartition {
     /// an epoch of its own, goes on waiting.
     pub fn refuse_ended(&mut self, end: &TransactionEnd) {
         let id = end.producer_id;
-        let has_ended = |epoch: i16| epoch < end.producer_epoch || epoch == end.producer_epoch && !end.epoch_each;
+        // The request tells, too: at `transaction.version` 0 a coordinator does not store the producer's version, so
+        // its successor repeats the marker without it.
+        let has_ended = |epoch: i16, epoch_each: bool| {
+            epoch < end.producer_epoch || epoch == end.producer_epoch && !end.epoch_each && !epoch_each
+        };
         let (ended, kept): (BTreeMap<_, _>, _) = std::mem::take(&mut self.verifications.commits)
             .into_iter()
-            .partition(|(_, commit): &(u64, UnverifiedCommit)| commit.producer.0 == id && has_ended(commit.producer.1));
+            .partition(|(_, commit): &(u64, UnverifiedCommit)| commit.producer.0 == id && has_ended(commit.producer.1, commit.epoch_each));
         self.verifications.commits = kept;
         for UnverifiedCommit { request, reply, .. } in ended.into_values() {
             drop(reply.send(request.refused(ErrorCode::InvalidTxnState)));
         }
-        if self.verifications.waiting.get(&id).is_some_and(|waiting| has_ended(waiting.epoch)) {
+        if self.verifications.waiting.get(&id).is_some_and(|waiting| has_ended(waiting.epoch, waiting.epoch_each)) {
             self.refuse_unverified(id, ErrorCode::InvalidTxnState);
         }
     }

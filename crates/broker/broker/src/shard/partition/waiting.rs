@@ -115,6 +115,8 @@ pub struct Verifications {
 pub struct UnverifiedCommit {
     /// The producer's id and epoch.
     pub producer: (i64, i16),
+    /// Whether its producer has an epoch for each transaction.
+    pub epoch_each: bool,
     /// The epoch in which it arrived.
     pub leader_epoch: LeaderEpoch,
     pub request: Box<coordinator::Request>,
@@ -125,6 +127,8 @@ pub struct UnverifiedCommit {
 pub struct Verification {
     pub number: u64,
     pub epoch: i16,
+    /// Whether their producer has an epoch for each transaction.
+    pub epoch_each: bool,
     /// The epoch in which they arrived.
     pub leader_epoch: LeaderEpoch,
     pub batches: Vec<UnverifiedBatch>,
