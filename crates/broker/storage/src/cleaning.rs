@@ -416,7 +416,11 @@ impl Cleaning {
     }
 
     /// Makes the segment durable.
-    async fn finish_segment(&mut self, aborted: Vec<AbortedTransaction>, dropped_below: Offset) -> Result<Box<CleanedSegment>, DiskError> {
+    async fn finish_segment(
+        &mut self,
+        aborted: Vec<AbortedTransaction>,
+        dropped_below: Offset,
+    ) -> Result<Box<CleanedSegment>, DiskError> {
         self.fill_gap();
         self.write().await?;
         let Output { path, file, mut segment, .. } = self.output.take().expect("a segment is being written");

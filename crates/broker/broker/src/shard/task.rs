@@ -139,7 +139,8 @@ impl Shard {
                     && self.stopping.is_none()
                 {
                     let leader_epoch = hosted.view.leader_epoch;
-let commit = UnverifiedCommit { producer, epoch_each: transaction.joins, leader_epoch, request, reply };
+                    let commit =
+                        UnverifiedCommit { producer, epoch_each: transaction.joins, leader_epoch, request, reply };
                     return hosted.verify_commit(&mut self.ctx, transaction, commit);
                 }
                 self.coordinate::<Coordinator>(partition, request.into(), reply);

@@ -65,7 +65,8 @@ mod tests {
             let mut records = Chunks::new();
             for (base, last) in batches {
                 let delta = i32::try_from(last - base).unwrap();
-                let mut batch = BatchBuilder::new(Codec::None).at(Offset(*base), LeaderEpoch(0)).last_offset_delta(delta);
+                let mut batch =
+                    BatchBuilder::new(Codec::None).at(Offset(*base), LeaderEpoch(0)).last_offset_delta(delta);
                 batch.append_at(0, Timestamp(1), None, None, &[]);
                 records.append(batch.build().unwrap().bytes);
             }

@@ -166,9 +166,11 @@ impl HostedPartition {
         let has_ended = |epoch: i16, epoch_each: bool| {
             epoch < end.producer_epoch || epoch == end.producer_epoch && !end.epoch_each && !epoch_each
         };
-        let (ended, kept): (BTreeMap<_, _>, _) = std::mem::take(&mut self.verifications.commits)
-            .into_iter()
-            .partition(|(_, commit): &(u64, UnverifiedCommit)| commit.producer.0 == id && has_ended(commit.producer.1, commit.epoch_each));
+        let (ended, kept): (BTreeMap<_, _>, _) = std::mem::take(&mut self.verifications.commits).into_iter().partition(
+            |(_, commit): &(u64, UnverifiedCommit)| {
+                commit.producer.0 == id && has_ended(commit.producer.1, commit.epoch_each)
+            },
+        );
         self.verifications.commits = kept;
         for UnverifiedCommit { request, reply, .. } in ended.into_values() {
             drop(reply.send(request.refused(ErrorCode::InvalidTxnState)));
