@@ -6,6 +6,7 @@
 
 #![doc(hidden)]
 
+mod batch_sizes;
 mod borders;
 mod by_partition;
 mod checker;

@@ -6,6 +6,7 @@
 //! reported. It is [`Held::Unseen`] and contradicts nothing. This module never looks into a broker.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 
 use history::Forgetting;
 use history::hosts::{partition_of, partition_of_file};
@@ -13,6 +14,7 @@ use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::Observation;
 use runtime::observation::{ProcessEnd, ProducerBatch, ReplicaRole};
 
+use crate::batch_sizes::BatchSizes;
 use crate::by_partition::ByPartition;
 use crate::damage::DamagedFile;
 use crate::event::Stamped;
@@ -75,6 +77,8 @@ pub struct Replica {
     start: Offset,
     /// Its start when it last derived its producers from the log. It need not know the batches below.
     pub known_from: Offset,
+    /// What it has read at least when it last derived its producers. Below, it knows only the last batch of each.
+    read_again: Range<Offset>,
     /// Whether the log is about to begin anew.
     is_anew: bool,
     /// The end of the log.
@@ -114,6 +118,7 @@ impl Default for Replica {
             expired: BTreeMap::new(),
             start: Offset::ZERO,
             known_from: Offset::ZERO,
+            read_again: Offset::ZERO..Offset::ZERO,
             is_anew: false,
             is_open: false,
             harm: None,
@@ -167,7 +172,16 @@ impl Replica {
         let expired = self.expired.get(&id).and_then(|ends| ends.iter().rfind(|below| **below <= next));
         let expired = expired.filter(|below| **below >= self.known_from);
         let started = (self.known_from > Offset::ZERO).then_some((self.known_from, Forgetting::LogStart));
-        expired.map(|below| (*below, Forgetting::Expiry)).or(started)
+        let far_back = self.far_back(id).map(|below| (below, Forgetting::FarBack));
+        expired.map(|below| (*below, Forgetting::Expiry)).or(far_back).or(started)
+    }
+
+    /// Below which offset it has not read a producer's batches again, if one of the last five is there.
+    fn far_back(&self, id: i64) -> Option<Offset> {
+        let batches = self.writers.get(&id)?;
+        let (_, last) = batches.iter().rfind(|(batch, at)| batch.base_sequence >= 0 && *at < self.read_again.end)?;
+        let below = self.read_again.start.min(*last);
+        batches.iter().any(|(_, at)| (self.known_from..below).contains(at)).then_some(below)
     }
 
     /// The epoch of the last batch whose append was reported.
@@ -259,6 +273,7 @@ impl Replica {
 #[derive(Default, Debug)]
 pub struct Shadow {
     replicas: ByPartition<BTreeMap<NodeId, Replica>>,
+    sizes: ByPartition<BatchSizes>,
 }
 
 impl Shadow {
@@ -315,6 +330,11 @@ impl Shadow {
         unseen
     }
 
+    /// A leader has written a batch of this size.
+    pub(crate) fn note_size(&mut self, partition: &TopicPartition, base: Offset, bytes: usize) {
+        self.sizes.of(partition).written(base, bytes);
+    }
+
     /// A replica has let a producer expire when its log ended at `next`.
     pub fn expired(&mut self, partition: &TopicPartition, node: NodeId, id: i64, next: Offset) {
         self.at(partition, node).expired.entry(id).or_default().push(next);
@@ -344,7 +364,9 @@ impl Shadow {
             Observation::DiskFault { path, error: false, .. } => self.damaged(node, path),
             Observation::DiskFault { fault, path, .. } if fault == "fsync_error" => self.not_synced(node, path),
             Observation::LogOpened { partition, start, end, .. } => {
+                let read_again = self.sizes.of(partition).read_again(*end);
                 let replica = self.at(partition, node);
+                replica.read_again = read_again;
                 replica.found(*end);
                 replica.forget_cleaned();
                 replica.is_open = true;
@@ -384,7 +406,9 @@ impl Shadow {
                 replica.unseen = vec![(Offset::ZERO, Offset(i64::MAX))];
             }
             Observation::Truncated { partition, to, .. } => {
+                let read_again = self.sizes.of(partition).read_again(*to);
                 let replica = self.at(partition, node);
+                replica.read_again = read_again;
                 replica.cut(*to);
                 replica.forget_cleaned();
                 replica.extend_unseen(*to);

@@ -18,6 +18,9 @@ pub const fn reason(cause: Forgetting) -> Reason {
         Forgetting::Expiry => Reason::by_design("the producer had expired on the leader"),
         Forgetting::LogStart => Reason::by_design("the producer's batches were below the start of the leader's log"),
         Forgetting::NewTopic => Reason::by_design("the producer's batches were in an earlier topic of the name"),
+        Forgetting::FarBack => {
+            Reason::by_design("the producer's batches were more than 4 MiB before the end of an opened log")
+        }
         _ => Reason::excuse("the producer's batches were lost in an election"),
     }
 }

@@ -120,6 +120,8 @@ pub enum Forgetting {
     Loss,
     /// They were in an earlier topic of the same name.
     NewTopic,
+    /// They were more than 4 MiB before the end of its log when it opened or cut that log, and not the last one.
+    FarBack,
 }
 
 /// A replica raised the start of its log.

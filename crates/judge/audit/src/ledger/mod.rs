@@ -163,6 +163,9 @@ impl Ledger {
                 }
             }
             Fact::ProducerExpired { partition, id, next, .. } => self.shadow.expired(partition, fact.node, *id, *next),
+            Fact::BatchWritten { partition, base, batch, .. } => {
+                self.shadow.note_size(partition, *base, batch.bytes.len());
+            }
             _ => {}
         }
     }

@@ -176,6 +176,43 @@ mod tests {
     }
 
     #[test]
+    fn an_opened_log_knows_the_last_batch_and_those_in_its_last_4_mib() {
+        let batch = |base_sequence| ProducerBatch { id: 7, epoch: 0, base_sequence };
+        let must_know = |sequence, bytes| {
+            let mut shadow = crate::shadow::Shadow::default();
+            let event =
+                |what| Stamped { id: 0, at_ns: 0, host: "b1".into(), node: protocol::NodeId(1), cause: 0, what };
+            for number in 0..5 {
+                let base = Offset(number.into());
+                shadow.note_size(&orders(), base, bytes);
+                shadow.fold(&event(Observation::Appended {
+                    partition: orders(),
+                    base,
+                    last: base,
+                    leader_epoch: LeaderEpoch(0),
+                    crc: 0,
+                    producer: Some(batch(number)),
+                }));
+            }
+            let start = Offset(0);
+            let end = Offset(5);
+            shadow.fold(&event(Observation::LogOpened {
+                partition: orders(),
+                start,
+                end,
+                clean: true,
+                producers: vec![],
+            }));
+            let forgotten = shadow.replica(&orders(), protocol::NodeId(1)).unwrap().forgotten(7, end);
+            forgotten.is_none_or(|(below, _)| below <= Offset(sequence))
+        };
+        assert!(must_know(0, 800_000));
+        assert!(must_know(1, 1 << 20) && !must_know(0, 1 << 20));
+        assert!(!must_know(1, (1 << 20) + 1));
+        assert!(must_know(4, 5 << 20) && !must_know(3, 5 << 20));
+    }
+
+    #[test]
     fn a_leader_must_accept_repeated_recent_batches() {
         let batch = |base_sequence| ProducerBatch { id: 7, epoch: 0, base_sequence };
         let refused = |sequence, cut: Option<i64>, on_the_way| {

@@ -37,9 +37,10 @@ pub fn word_of<T: PartialEq>(words: &[(&'static str, T)], value: T) -> &'static 
     words.iter().find(|(_, known)| *known == value).expect("every value has a word").0
 }
 
-pub const FORGETTINGS: [(&str, Forgetting); 4] = [
+pub const FORGETTINGS: [(&str, Forgetting); 5] = [
     ("expiry", Forgetting::Expiry),
     ("log_start", Forgetting::LogStart),
     ("loss", Forgetting::Loss),
     ("new_topic", Forgetting::NewTopic),
+    ("far_back", Forgetting::FarBack),
 ];
