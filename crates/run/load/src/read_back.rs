@@ -60,6 +60,7 @@ pub async fn read_back(
     };
     let transacted: Vec<TopicPartition> = partitions.iter().filter(is_transacted).cloned().collect();
     let mut committed = BTreeMap::new();
+    let mut began = env.mono();
     if !transacted.is_empty() {
         let stable = Admin::new(env, ClientConfig { isolation_level: IsolationLevel::ReadCommitted, ..config });
         let due = env.mono() + timers::transaction_bound(scenario);
@@ -80,6 +81,7 @@ pub async fn read_back(
             bookmark.found = Some(found);
             recorder.amend(index, |transaction| transaction.bookmark = Some(bookmark));
         }
+        began = env.mono();
         committed = read(&stable, recorder, &transacted, true, timeout).await.partitions;
     }
     let has_gaps =
@@ -87,7 +89,7 @@ pub async fn read_back(
     let deadline = env.mono() + timeout;
     let mut back = read(&admin, recorder, partitions, has_gaps, timeout).await;
     look_up(&admin, &mut back, deadline).await;
-    ReadBack { committed, ..back }
+    ReadBack { committed, began_ns: Some(began.0), ..back }
 }
 
 /// Reads partitions with the settings of `admin`. If the logs have gaps, their last batches may have no records, and

@@ -33,6 +33,12 @@ pub trait Ending {
     /// Whether every broker serves, and all replicas are in sync.
     fn is_whole(&self) -> bool;
 
+    /// Holds retention and compaction, or lets them go on, if the target can.
+    fn hold_logs(&mut self, _is_held: bool) {}
+
+    /// Ends the processes of all clients, if the target can.
+    fn stop_clients(&mut self) {}
+
     /// Reads these partitions once.
     async fn read(&mut self, partitions: &[TopicPartition]) -> Reading;
 
@@ -93,16 +99,18 @@ pub async fn end<C: Ending>(
         return Ok(Ended { healed, ..Ended::stopped(cluster.now()) });
     }
 
+    cluster.hold_logs(true);
     let read_back = read_back(cluster, partitions, healed.due()).await;
     let has_recovered = cluster.is_whole() && cluster.recorder().pending() == 0 && read_back.has_all(partitions);
     // A cluster is blamed for not recovering only once it has had all its time.
     if !has_recovered && cluster.now() < healed.due() {
+        cluster.hold_logs(false);
         cluster.wait_until(healed.due()).await?;
+        cluster.hold_logs(true);
     }
 
-    let mut groups = Vec::new();
-    let mut groups_ended = cluster.now();
-    if plan.groups().next().is_some() {
+    let has_groups = plan.groups().next().is_some();
+    if has_groups {
         if plan.loads.iter().any(|load| load.options.shape.handling.works()) {
             cluster.recorder().stop_work(cluster.now().0);
             // Members need a moment to notice.
@@ -110,9 +118,10 @@ pub async fn end<C: Ending>(
         }
         cluster.await_groups().await?;
         cluster.recorder().end_groups();
-        groups_ended = cluster.now();
-        groups = cluster.describe_groups().await;
     }
+    let groups_ended = cluster.now();
+    cluster.stop_clients();
+    let groups = if has_groups { cluster.describe_groups().await } else { Vec::new() };
 
     // It is no longer whole if a session that a fault had interrupted has run out meanwhile.
     if has_recovered && cluster.is_whole() {

@@ -3,7 +3,8 @@
 //! [`run`] is a function of scenario, seed, planted bug and build. The world's time starts at 0. The phases begin at
 //! a whole second, once the cluster has formed; reports call the time before that the phase `setup`. After the last
 //! phase everything is healed, and the cluster gets the time that it may take to recover, which follows from its
-//! timeouts. Then a new consumer reads every partition.
+//! timeouts. Then a new consumer reads every partition, the clients are stopped, and logs, groups and disks are judged
+//! in one state.
 //!
 //! With an [`Outside`], the run is also a function of its inputs.
 

@@ -3,14 +3,13 @@
 //! The check folds the records of `__consumer_offsets` by rules of its own, and compares the result with the responses
 //! of the coordinators after the members of all groups had ended. So the log had nothing uncommitted then.
 //!
-//! The disks are read after the last response. If that one is slow, the sessions of a group that was described before
-//! it end meanwhile. Then only the offsets of that group can be compared, as far as they have not expired.
+//! A run asks again until nothing has changed between the responses and its reading of the disks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use check::groups::steps::NO_GROUP;
 use check::{Excused, Judgement, Tally, Violation};
-use history::{GroupAnswer, GroupEnd, GroupFacts};
+use history::{GroupAnswer, GroupEnd};
 use protocol::hash::fnv1a;
 use protocol::messages::consumer_group_describe_response::{
     DescribedGroup as ConsumerGroup, TopicPartitions as DescribedPartitions,
@@ -32,13 +31,6 @@ use crate::groups::table::{Item, Key, Table, value};
 use crate::groups::witness::Shared;
 use crate::run_end::RunEnd;
 
-/// The last state of a group that a coordinator reported.
-struct Reported {
-    partition: TopicPartition,
-    at: Time,
-    members: u32,
-}
-
 type Partitions = BTreeSet<(Uuid, i32)>;
 
 fn is_readable(item: &Item, bytes: &Bytes) -> bool {
@@ -53,8 +45,8 @@ fn is_readable(item: &Item, bytes: &Bytes) -> bool {
     }
 }
 
-/// How the offsets in the log differ from the response, and whether they have only expired since.
-fn offsets_differ(table: &Table, end: &GroupEnd, facts: Option<&GroupFacts>) -> Option<(String, bool)> {
+/// How the offsets in the log differ from the response.
+fn offsets_differ(table: &Table, end: &GroupEnd) -> Option<String> {
     let described = end.offsets.as_ref()?;
     let group = Str::from(end.name.as_str());
     let own = table.of(&group).filter_map(|(item, bytes)| {
@@ -63,15 +55,10 @@ fn offsets_differ(table: &Table, end: &GroupEnd, facts: Option<&GroupFacts>) -> 
         Some((partition.clone(), (Offset(read.offset), LeaderEpoch(read.leader_epoch))))
     });
     let own: BTreeMap<_, _> = own.collect();
-    let has_expired = |partition: &TopicPartition| {
-        let last = facts.and_then(|facts| facts.expired.get(partition)?.last());
-        !own.contains_key(partition) && last.is_some_and(|(at_ns, _)| *at_ns >= end.asked_ns)
-    };
-    let have_expired = described.iter().filter(|(partition, _)| !has_expired(partition)).eq(&own);
     let shown = |(partition, (offset, epoch)): (&TopicPartition, &(Offset, LeaderEpoch))| {
         format!("{partition} at {offset} in leader epoch {epoch}")
     };
-    Some((difference(own.iter().map(shown), described.iter().map(shown))?, have_expired))
+    difference(own.iter().map(shown), described.iter().map(shown))
 }
 
 fn classic_differs(table: &Table, group: &Str, described: &ClassicGroup) -> Option<String> {
@@ -144,8 +131,8 @@ fn listed<'a>(topics: impl Iterator<Item = (Uuid, &'a Vec<i32>)>) -> Partitions 
 }
 
 pub struct CoordinatorState {
-    /// By group.
-    reported: BTreeMap<String, Reported>,
+    /// By group: the partition that has its records.
+    homes: BTreeMap<String, TopicPartition>,
     /// When the deletion of each topic was first reported.
     deleted_at: BTreeMap<Uuid, Time>,
     witness: Shared,
@@ -154,23 +141,7 @@ pub struct CoordinatorState {
 
 impl CoordinatorState {
     pub fn new(witness: &Shared) -> Self {
-        Self {
-            reported: BTreeMap::new(),
-            deleted_at: BTreeMap::new(),
-            witness: witness.clone(),
-            tally: Tally::default(),
-        }
-    }
-
-    /// Whether the group was reported, after it was asked for, with fewer members than the response has.
-    fn has_shrunk(&self, end: &GroupEnd) -> bool {
-        let described = match &end.answer {
-            GroupAnswer::Classic(group) => group.members.len(),
-            GroupAnswer::Consumer(group) => group.members.len(),
-            GroupAnswer::None => 0,
-        };
-        let reported = self.reported.get(&end.name);
-        reported.is_some_and(|it| it.at > Time(end.asked_ns) && (it.members as usize) < described)
+        Self { homes: BTreeMap::new(), deleted_at: BTreeMap::new(), witness: witness.clone(), tally: Tally::default() }
     }
 
     /// Whether the response equals the log without the topics that were deleted before it was asked for. As in Kafka,
@@ -224,11 +195,8 @@ impl Checker for CoordinatorState {
     }
 
     fn observe(&mut self, event: &Stamped) {
-        if let Observation::GroupState { partition, group, members, .. } = &event.what {
-            self.reported.insert(
-                group.to_string(),
-                Reported { partition: partition.clone(), at: event.at(), members: *members },
-            );
+        if let Observation::GroupState { partition, group, .. } = &event.what {
+            self.homes.insert(group.to_string(), partition.clone());
         } else if let Observation::TopicDeleted { topic_id, .. } = &event.what {
             self.deleted_at.entry(*topic_id).or_insert(event.at());
         }
@@ -249,7 +217,6 @@ impl Checker for CoordinatorState {
                 });
             }
         }
-        let facts = self.witness.run(run).group_facts;
         for end in run.groups.iter().filter(|end| end.offsets.is_some() || end.answer != GroupAnswer::None) {
             let group = Str::from(end.name.as_str());
             let members = match &end.answer {
@@ -257,18 +224,14 @@ impl Checker for CoordinatorState {
                 GroupAnswer::Consumer(described) => consumers_differ(&table, &group, described, &[]),
                 GroupAnswer::None => None,
             };
-            let shrunk = self.has_shrunk(end).then_some("a member was removed after the group was described");
             let deleted =
                 self.lacks_only_deleted(&table, end).then_some("a topic was deleted before the group was described");
-            let offsets = offsets_differ(&table, end, facts.get(&end.name)).map(|(difference, have_expired)| {
-                (difference, have_expired.then_some("an offset expired after the group was described"))
-            });
-            let differences = offsets.into_iter().chain(members.map(|difference| (difference, deleted.or(shrunk))));
-            let Some((difference, excuse)) = differences.min_by_key(|(_, excuse)| excuse.is_some()) else {
+            let offsets = offsets_differ(&table, end).map(|difference| (difference, None));
+            let Some((difference, excuse)) = offsets.or(members.map(|difference| (difference, deleted))) else {
                 self.tally.judged += 1;
                 continue;
             };
-            let is_damaged = self.reported.get(&end.name).is_some_and(|Reported { partition, .. }| {
+            let is_damaged = self.homes.get(&end.name).is_some_and(|partition| {
                 let leader = self.witness.lock().ledger.lock().leader(partition);
                 let is_damaged = run.disks.iter().any(|disk| Some(disk.node) == leader && !disk.damage.is_empty());
                 is_damaged && logs.get(partition).is_none_or(|(leads, _)| !leads)

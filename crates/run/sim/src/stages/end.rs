@@ -1,5 +1,6 @@
 //! How a simulated cluster takes the course of [`player::ending`].
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -10,10 +11,11 @@ use load::record::Recorder;
 use load::start::READER;
 use player::ending::{Ended, Ending, Healed, RECOVERY_MAX, Reading};
 use protocol::run_time::Time;
-use protocol::{ApiKey, LeaderEpoch, TopicPartition};
+use protocol::{ApiKey, TopicPartition};
 use report::CoreRow;
-use runtime::{Env, lock};
-use scenario::timers;
+use runtime::{Env, Observation, lock};
+use scenario::{Scenario, timers};
+use world::Stop;
 
 use crate::programs::judge::await_caught_up;
 use crate::stages::stage::Stage;
@@ -35,6 +37,10 @@ impl Stage<'_> {
     /// Lets a core recover if the scenario asks for that, and then all nodes.
     pub async fn end(&mut self) -> SimulatedEnd {
         let scenario = self.scenario;
+        if scenario.core_first || !self.driver.timeline.faults.is_empty() {
+            // To heal a cluster, nodes are paused and disks replaced.
+            lock(&self.watch).processes.fault_begins();
+        }
         let mut core = None;
         // That step writes records of its own to every partition, which a program could not parse.
         if scenario.core_first && scenario.needs_cluster() && self.programs.is_none() {
@@ -47,9 +53,15 @@ impl Stage<'_> {
             had_core: core.is_some(),
             is_cut_short: false,
             read_timeout: Duration::from_secs(60),
+            healed: None,
+            read_at: BTreeMap::new(),
         };
-        // The disks are looked at right after this, before a coordinator notices that the members are gone.
-        let Ok(ended) = player::ending::end(&mut cluster, scenario, &partitions).await;
+        let Ok(mut ended) = player::ending::end(&mut cluster, scenario, &partitions).await;
+        if let Some(healed) = cluster.healed
+            && scenario.needs_cluster()
+        {
+            cluster.come_to_rest(&mut ended, &partitions, healed).await;
+        }
         let is_cut_short = cluster.is_cut_short;
         let stuck = stuck::at_the_end(scenario, &self.setup, &lock(&self.watch), &self.driver.up(), &ended.read_back);
         SimulatedEnd { ended, stopped: false, is_cut_short, core, core_row, stuck }
@@ -62,11 +74,15 @@ impl Stage<'_> {
     }
 }
 
-struct Recovering<'s, 'a> {
-    stage: &'s mut Stage<'a>,
+pub(super) struct Recovering<'s, 'a> {
+    pub stage: &'s mut Stage<'a>,
     had_core: bool,
     is_cut_short: bool,
     read_timeout: Duration,
+    /// With all the time that the recovery may take.
+    healed: Option<Healed>,
+    /// When the last reading of each partition began.
+    pub read_at: BTreeMap<TopicPartition, Time>,
 }
 
 impl Recovering<'_, '_> {
@@ -74,9 +90,10 @@ impl Recovering<'_, '_> {
         self.stage.driver.cluster().env(READER).cloned().expect("no fault ends the reader")
     }
 
-    fn leader_epochs(&self, partitions: &[TopicPartition]) -> Vec<Option<LeaderEpoch>> {
-        let watch = lock(&self.stage.watch);
-        partitions.iter().map(|it| watch.cluster.partitions.get(it).map(|state| state.leader_epoch)).collect()
+    /// Asks the coordinators for the groups of this scenario.
+    pub async fn describe(&mut self, scenario: &Scenario) -> Vec<GroupEnd> {
+        let env = self.reader();
+        describe(scenario, &env, brokers::bootstrap(scenario), &|| self.now().0).await
     }
 }
 
@@ -103,7 +120,8 @@ impl Ending for Recovering<'_, '_> {
         if self.had_core || scenario.needs_cluster() && scenario.faults.iter().any(|fault| fault.within_budget) {
             ending::replace_disks(world, watch, driver, setup, &bound).await;
         }
-        Ok(Healed { at: world.now(), bound: Duration::from_nanos(bound.total_ns) })
+        lock(watch).processes.heal(world.now());
+        Ok(*self.healed.insert(Healed { at: world.now(), bound: Duration::from_nanos(bound.total_ns) }))
     }
 
     async fn await_recovery(&mut self, healed: Healed) -> Result<(), Infallible> {
@@ -133,14 +151,39 @@ impl Ending for Recovering<'_, '_> {
         ending::is_whole(&lock(&self.stage.watch))
     }
 
+    fn hold_logs(&mut self, is_held: bool) {
+        let Stage { world, scenario, driver, watch, .. } = &mut *self.stage;
+        lock(watch).changes.is_following = true;
+        for host in scenario.cluster.broker_hosts() {
+            if let Some(env) = driver.cluster().env(&host) {
+                broker::shard::hold_logs(env, is_held);
+            }
+        }
+        let what = if is_held { "retention and compaction are held" } else { "retention and compaction go on" };
+        world.observe(None, Observation::Note { what: what.to_owned() });
+    }
+
+    fn stop_clients(&mut self) {
+        let Stage { world, scenario, driver, .. } = &mut *self.stage;
+        // Programs have ended by now.
+        for host in scenario.client_hosts() {
+            if let Some(id) = driver.cluster().id(&host)
+                && scenario.program_on(&host).is_none()
+            {
+                world.stop(id, Stop::Exit);
+            }
+        }
+    }
+
     async fn read(&mut self, partitions: &[TopicPartition]) -> Reading {
         let env = self.reader();
         let Stage { scenario, recorder, .. } = &*self.stage;
-        let before = self.leader_epochs(partitions);
         let bootstrap = brokers::bootstrap(scenario);
         let read_back = read_back(scenario, &env, bootstrap, recorder, partitions, self.read_timeout).await;
-        // Replicas differ in what they have compacted, so all readings of a partition must be of one leader.
-        Reading { read_back, is_consistent: self.leader_epochs(partitions) == before }
+        for partition in partitions {
+            self.read_at.insert(partition.clone(), Time(read_back.began_ns.unwrap_or(0)));
+        }
+        Reading { read_back, is_consistent: self.outdated(partitions).is_empty() }
     }
 
     async fn await_groups(&mut self) -> Result<(), Infallible> {
@@ -158,8 +201,6 @@ impl Ending for Recovering<'_, '_> {
 
     async fn describe_groups(&mut self) -> Vec<GroupEnd> {
         self.stage.world.sleep(WRITTEN).await;
-        let env = self.reader();
-        let Stage { world, scenario, .. } = &*self.stage;
-        describe(scenario, &env, brokers::bootstrap(scenario), &|| world.now().0).await
+        self.describe(self.stage.scenario).await
     }
 }

@@ -6,6 +6,7 @@ mod end;
 mod judge;
 mod play;
 mod stage;
+mod still;
 mod verdict;
 
 use program_host::Bridge;

@@ -98,6 +98,7 @@ impl<'a> Target<'a> for Driver<'a> {
         let mattered = self.mattered(&self.applied[index]);
         let now = self.now();
         self.with_watch(|watch| watch.budget.end(now, index, mattered));
+        self.with_watch(|watch| watch.processes.fault_ends(Time(now)));
     }
 
     fn after_end(&mut self, index: usize) {
@@ -141,10 +142,12 @@ impl<'a> Target<'a> for Driver<'a> {
         !self.stopping.is_empty() || self.processes.are_busy() || self.topics.are_busy()
     }
 
-    /// Like a supervisor, also starts those again that had to give up their registration, as to a former twin.
+    /// Like a supervisor, also starts them again. A host with a twin waits until that has ended.
     fn reap_failed(&mut self) {
-        let mut running = std::mem::take(&mut self.processes.outlived);
-        self.with_watch(|watch| running.extend(watch.processes.unregistered.iter().copied().map(host_of)));
+        let outlived = std::mem::take(&mut self.processes.outlived);
+        let mut running = outlived.clone();
+        self.with_watch(|watch| running.extend(watch.processes.to_start.iter().copied().map(host_of)));
+        running.retain(|host| !self.processes.twins.iter().any(|twin| twin.host == *host) || outlived.contains(host));
         running.retain(|host| self.cluster.is_up(host));
         self.cluster.end_failed_processes();
         let (running, ended): (Vec<_>, Vec<_>) = running.into_iter().partition(|host| self.cluster.is_up(host));

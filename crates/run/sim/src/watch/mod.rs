@@ -1,6 +1,7 @@
 //! [`Watch`] receives every event of the world and passes it on: to the checkers, and to what faults, reports and
 //! stories need. It never looks into a process.
 
+mod changes;
 mod cluster;
 mod logs;
 mod processes;
@@ -32,6 +33,7 @@ use crate::goals::Goals;
 use crate::programs::observed::Observed;
 use crate::triggers::{NamedEvent, Triggers, event_of};
 use crate::twins::{Origin, Twins};
+use changes::Changes;
 use cluster::ClusterState;
 use logs::LogEnds;
 use processes::Processes;
@@ -60,6 +62,7 @@ pub struct Watch {
     pub cluster: ClusterState,
     pub processes: Processes,
     pub ends: LogEnds,
+    pub(crate) changes: Changes,
     twins: Twins,
     pub(crate) surveyor: Surveyor,
     pub removals: Removals,
@@ -103,6 +106,7 @@ impl Watch {
             cluster: ClusterState::default(),
             processes: Processes::default(),
             ends: LogEnds::default(),
+            changes: Changes::default(),
             twins: Twins::default(),
             surveyor: Surveyor::default(),
             removals: Removals::default(),
@@ -174,6 +178,7 @@ impl Watch {
 
     /// Commands can wait for what follows the beginning of a fault.
     pub(crate) fn fault_begins(&mut self, label: &str) {
+        self.processes.fault_begins();
         if let Some(log) = &mut self.log {
             log.begins(label);
         }
@@ -307,6 +312,9 @@ impl Watch {
             let until = self.muted_until.entry(api).or_default();
             *until = (*until).max(fact.at + wait);
         }
+        if let Fact::BatchWritten { partition, .. } = &fact.what {
+            self.changes.note(partition, fact.at);
+        }
         if let Fact::ResponseJudged(_) = fact.what {
             *self.judged_responses.entry(fact.host.0).or_default() += 1;
         }
@@ -375,6 +383,7 @@ impl Watch {
         for (kind, node) in changes {
             self.hit(kind, partition_of(&event.what), node, at);
         }
+        self.changes.observe(event, &self.cluster);
         self.ends.observe(event, &self.processes, &self.topics);
     }
 }

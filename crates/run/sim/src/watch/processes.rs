@@ -1,7 +1,11 @@
-//! Tells a process that crashed from one that had to stop, because of its disk or its registration.
+//! The supervisor's view of processes: which exits fail the run, and which hosts are started again.
+//!
+//! An exit fails the run if it is a panic, or if no fault came before it that concerns what the process names: its disk
+//! or its registration. So after the healing a process may only stop for what faults have left behind.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use audit::event::Stamped;
 use history::hosts::{host_of, node_id, partition_of_file};
@@ -15,6 +19,9 @@ use runtime::observation::ProcessEnd;
 
 use super::registrations::{Registrations, SUPERSEDED, TIMED_OUT};
 
+/// How often a host is started again after exits that fail the run.
+const STARTS_AFTER_CRASHES: usize = 3;
+
 /// What a node's process has done since it started.
 #[derive(Default)]
 struct ProcessLife {
@@ -26,6 +33,8 @@ struct ProcessLife {
     given_up: bool,
     /// The process has begun to take part in the quorum.
     started: bool,
+    /// It was started when everything was healed, or later.
+    is_after_healing: bool,
 }
 
 #[derive(Default)]
@@ -36,11 +45,16 @@ pub struct Processes {
     pub stops: Vec<Crash>,
     /// Nodes that are down because their disk failed, and have not been started again.
     pub given_up_by_disk: BTreeSet<NodeId>,
-    /// Brokers that had to give up their registration, and have not been started again.
-    pub unregistered: BTreeSet<NodeId>,
+    /// Nodes that have given up and are to be started again at once. The others wait for the `restart_after` of their
+    /// fault, or for the healing.
+    pub to_start: BTreeSet<NodeId>,
     pub registrations: Registrations,
     /// Whether a running broker may end because its disk is full, as Kafka's does.
     pub ends_when_full: bool,
+    faults_in_force: usize,
+    /// When the last fault ended.
+    calm_since: Option<Time>,
+    is_healed: bool,
     /// By host.
     lives: BTreeMap<Arc<str>, ProcessLife>,
     /// Nodes whose disk has or had damaged data, or has lost data that had been fsynced, with the logs of the damaged
@@ -49,6 +63,28 @@ pub struct Processes {
 }
 
 impl Processes {
+    pub const fn fault_begins(&mut self) {
+        self.faults_in_force += 1;
+    }
+
+    pub const fn fault_ends(&mut self, now: Time) {
+        self.faults_in_force = self.faults_in_force.saturating_sub(1);
+        self.calm_since = Some(now);
+    }
+
+    /// Everything is healed.
+    pub fn heal(&mut self, now: Time) {
+        if std::mem::take(&mut self.faults_in_force) > 0 {
+            self.calm_since = Some(now);
+        }
+        self.is_healed = true;
+    }
+
+    /// For how long no fault has been in force; `None` if there was none yet.
+    fn calm(&self, now: Time) -> Option<Duration> {
+        if self.faults_in_force > 0 { Some(Duration::ZERO) } else { self.calm_since.map(|since| now - since) }
+    }
+
     pub fn has_damage(&self, node: NodeId) -> bool {
         self.damaged.contains_key(&node)
     }
@@ -81,10 +117,10 @@ impl Processes {
                 self.crashes.push(Crash { at_ns, host: event.host.to_string(), message: format!("panicked: {why}") });
             }
             Observation::ProcessStarted => {
-                self.lives.remove(&event.host);
+                *self.life(event) = ProcessLife { is_after_healing: self.is_healed, ..ProcessLife::default() };
                 if is_original(event) {
                     self.given_up_by_disk.remove(&event.node);
-                    self.unregistered.remove(&event.node);
+                    self.to_start.remove(&event.node);
                 }
             }
             Observation::DiskFault { fault, error, path } => {
@@ -108,16 +144,26 @@ impl Processes {
         let crash = Crash { at_ns: event.at_ns, host: event.host.to_string(), message: format!("gave up: {why}") };
         if std::mem::replace(&mut self.life(event).given_up, true) {
             // The process itself and the process's end both report this.
-        } else if has_rival && is_of_registration(why) {
+            return;
+        }
+        let now = event.at();
+        let cause = self.calm(now).and_then(|calm| self.registrations.cause(event.node, now, why, calm));
+        let mut starts_again = true;
+        if has_rival && is_of_registration(why) {
             self.stops.push(crash);
-        } else if let Some(excuse) = self.registrations.excuse(event.node, Time(event.at_ns), why) {
-            self.unregistered.insert(event.node);
-            self.stops.push(Crash { message: format!("{} ({excuse})", crash.message), ..crash });
+        } else if let Some(cause) = cause {
+            self.stops.push(Crash { message: format!("{} ({cause})", crash.message), ..crash });
         } else if self.disk_explains(event, why) {
             self.given_up_by_disk.extend(is_original(event).then_some(event.node));
             self.stops.push(crash);
+            // After the healing a start is tried once more. Only damage can stop that process.
+            starts_again = self.is_healed && !self.life(event).is_after_healing;
         } else {
+            starts_again = self.crashes.iter().filter(|it| it.host == crash.host).count() < STARTS_AFTER_CRASHES;
             self.crashes.push(crash);
+        }
+        if starts_again && is_original(event) {
+            self.to_start.insert(event.node);
         }
     }
 

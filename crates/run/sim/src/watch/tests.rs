@@ -4,9 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use audit::event::{Stamped, StampedFact};
-use protocol::messages::BrokerRegistrationResponse;
-use protocol::run_time::MILLISECOND as MS;
-use protocol::{ApiKey, BrokerEpoch, ErrorCode, LeaderEpoch, Message, NodeId, Offset};
+use protocol::run_time::{MILLISECOND as MS, Time};
+use protocol::{ApiKey, BrokerEpoch, Chunks, LeaderEpoch, NodeId, Offset};
 use runtime::observation::QuorumRole;
 use runtime::{Fact, Frame, Observation, Outgoing, Route, WireMessage};
 
@@ -93,7 +92,27 @@ fn a_twin_explains_only_that_a_broker_gives_up_its_registration() {
     }
 }
 
-/// b1 is the controller. b2 is unfenced in epoch 5, and starts again at 1 s.
+#[test]
+fn a_host_is_started_again_after_any_exit_unless_that_cannot_help() {
+    let starts = |processes: &mut Processes, why: &str| {
+        processes.observe(&event(0, 2, Observation::Fatal { why: why.to_owned() }), false);
+        let starts = processes.to_start.contains(&NodeId(2));
+        processes.observe(&event(0, 2, Observation::ProcessStarted), false);
+        starts
+    };
+    let mut processes = Processes::default();
+    assert_eq!([(); 4].map(|()| starts(&mut processes, "epoch 3 has two leaders")), [true, true, true, false]);
+    assert_eq!(processes.crashes.len(), 4);
+
+    let rot = Observation::DiskFault { fault: "bit_rot".into(), path: "a-1/0.log".into(), error: false };
+    processes.observe(&event(0, 2, rot), false);
+    assert!(!starts(&mut processes, "log of a/1: bad"), "its fault says when");
+    processes.heal(Time::ZERO);
+    assert_eq!([(); 2].map(|()| starts(&mut processes, "log of a/1: bad")), [true, false]);
+    assert_eq!((processes.crashes.len(), processes.stops.len()), (4, 3));
+}
+
+/// b1 is the controller. b2 starts at 1 s.
 struct Scene(Processes);
 
 impl Scene {
@@ -101,8 +120,7 @@ impl Scene {
         let mut processes = Processes::default();
         processes.registrations.timeout = Duration::from_secs(60);
         processes.registrations.session = Duration::from_secs(9);
-        processes.registrations.heartbeat = Duration::from_secs(2);
-        Self(processes).commits(0, 5, false).sees(1_000, 2, Observation::ProcessStarted)
+        Self(processes).sees(1_000, 2, Observation::ProcessStarted)
     }
 
     fn sees(mut self, ms: u64, node: i32, what: Observation) -> Self {
@@ -112,96 +130,52 @@ impl Scene {
         self
     }
 
-    fn commits(self, ms: u64, epoch: i64, fenced: bool) -> Self {
-        let broker = NodeId(2);
-        let epoch = BrokerEpoch(epoch);
-        self.sees(ms, 1, Observation::BrokerCommitted { broker, epoch, fenced, offset: Offset(0) })
-    }
-
-    fn leads(self, ms: u64, leads: bool) -> Self {
-        let role = if leads { QuorumRole::Leader } else { QuorumRole::Follower };
+    fn leads(self, ms: u64) -> Self {
+        let role = QuorumRole::Leader;
         self.sees(ms, 1, Observation::QuorumState { role, epoch: LeaderEpoch(1), leader: NodeId(1), voted: NodeId(1) })
     }
 
-    /// b1 reads a request of b2, or b2 reads a response with this code.
-    fn reads(mut self, ms: u64, api: ApiKey, written_ms: u64, code: Option<ErrorCode>) -> Self {
-        let error_code = code.map_or(0, ErrorCode::code);
-        let body = BrokerRegistrationResponse { error_code, ..Default::default() }.to_chunks(0).unwrap();
-        let outgoing = Outgoing::new(Frame { api, is_answer: code.is_some(), bytes: 0 }, 0, 0, &body);
-        let (from, to) = if code.is_some() { ("b1", 2) } else { ("b2", 1) };
+    fn has_fault_until(mut self, ms: u64) -> Self {
+        self.0.fault_begins();
+        self.0.fault_ends(Time(ms * MS));
+        self
+    }
+
+    /// b1 reads a request of b2.
+    fn reads(mut self, ms: u64, api: ApiKey, written_ms: u64) -> Self {
+        let body = Chunks::new();
+        let outgoing = Outgoing::new(Frame { api, is_answer: false, bytes: 0 }, 0, 0, &body);
         let mut route = Route::default();
-        route.from = from.into();
+        route.from = "b2".into();
         let read = Fact::MessageRead(Arc::new(WireMessage::new(&outgoing, route, written_ms * MS)));
-        self.0.registrations.fact(&StampedFact::new(0, ms * MS, format!("b{to}").into(), NodeId(to), read));
+        self.0.registrations.fact(&StampedFact::new(0, ms * MS, "b1".into(), NodeId(1), read));
         self
     }
 
-    fn pauses(mut self, ms: u64, begins: bool) -> Self {
-        let pause = Fact::Hindered { by: runtime::Hindrance::Standstill, begins };
-        self.0.registrations.fact(&StampedFact::new(0, ms * MS, "b2".into(), NodeId::NONE, pause));
-        self
-    }
-
-    fn restarts(self, ms: u64, why: &str) -> bool {
+    fn may_exit(self, ms: u64, why: &str) -> bool {
         let Self(processes) = self.sees(ms, 2, Observation::Fatal { why: why.to_owned() });
-        let restarts = processes.unregistered.contains(&NodeId(2));
-        assert_eq!((processes.stops.len(), processes.crashes.len()), if restarts { (1, 0) } else { (0, 1) });
-        restarts
+        assert_eq!(processes.stops.len() + processes.crashes.len(), 1);
+        processes.crashes.is_empty()
     }
 }
 
 #[test]
-fn a_broker_may_fail_to_register_only_while_its_former_session_is_renewed() {
-    let told = |code| Scene::new().leads(2_000, true).reads(3_000, ApiKey::BrokerRegistration, 3_000, Some(code));
-    let led_until = |ms| told(ErrorCode::DuplicateBrokerRegistration).leads(ms, false);
-    assert!(led_until(12_999).restarts(61_000, TIMED_OUT));
-    assert!(!led_until(13_000).restarts(61_000, TIMED_OUT));
-    assert!(led_until(4_000).leads(50_001, true).restarts(61_000, TIMED_OUT));
-    assert!(!led_until(4_000).leads(50_000, true).restarts(61_000, TIMED_OUT));
-    assert!(!led_until(4_000).restarts(60_999, TIMED_OUT));
-    assert!(!led_until(4_000).restarts(61_000, "epoch 3 has two leaders"));
-    assert!(!led_until(4_000).commits(4_000, 5, true).restarts(61_000, TIMED_OUT));
-    assert!(!told(ErrorCode::NotController).leads(4_000, false).restarts(61_000, TIMED_OUT));
-}
-
-#[test]
-fn a_broker_may_fail_to_register_if_the_session_of_its_stopped_process_outlasts_the_controller() {
-    let led_until = |ms, code| {
-        let stopped = Scene::new().leads(2_000, true).reads(3_000, ApiKey::BrokerHeartbeat, 3_000, None);
-        let started = stopped.commits(3_000, 5, true).sees(4_000, 2, Observation::ProcessStarted);
-        started.reads(5_000, ApiKey::BrokerRegistration, 5_000, Some(code)).leads(ms, false)
-    };
-    let duplicate = ErrorCode::DuplicateBrokerRegistration;
-    assert!(led_until(13_999, duplicate).restarts(64_000, TIMED_OUT));
-    assert!(!led_until(14_000, duplicate).restarts(64_000, TIMED_OUT));
-    assert!(!led_until(13_999, duplicate).leads(63_000, true).restarts(64_000, TIMED_OUT));
-    assert!(!led_until(13_999, ErrorCode::NotController).restarts(64_000, TIMED_OUT));
-}
-
-#[test]
-fn a_broker_may_fail_to_register_if_no_controller_led_while_it_ran() {
-    let paused_until = |ms| Scene::new().pauses(5_000, true).leads(5_001, true).pauses(ms, false);
-    assert!(Scene::new().restarts(61_000, TIMED_OUT));
-    assert!(!Scene::new().restarts(60_999, TIMED_OUT));
-    assert!(paused_until(61_000).restarts(61_000, TIMED_OUT));
-    assert!(!paused_until(60_999).restarts(61_000, TIMED_OUT));
-    assert!(!Scene::new().leads(4_999, true).pauses(5_000, true).pauses(61_000, false).restarts(61_000, TIMED_OUT));
+fn a_broker_may_fail_to_register_only_if_faults_left_it_no_time_or_no_controller() {
+    let until = |ms| Scene::new().leads(2_000).has_fault_until(ms);
+    assert!(until(31_001).may_exit(61_000, TIMED_OUT));
+    assert!(!until(31_000).may_exit(61_000, TIMED_OUT));
+    assert!(!until(60_000).may_exit(60_999, TIMED_OUT), "its time is not over");
+    assert!(!until(60_000).may_exit(61_000, "epoch 3 has two leaders"));
+    assert!(Scene::new().has_fault_until(1_000).may_exit(61_000, TIMED_OUT));
+    assert!(!Scene::new().may_exit(61_000, TIMED_OUT), "there was no fault");
 }
 
 #[test]
 fn a_former_process_may_supersede_only_a_broker_without_a_session() {
-    let elected = || Scene::new().leads(2_000, true);
-    let heard = || elected().reads(3_000, ApiKey::BrokerHeartbeat, 3_000, None);
-    let asked = |scene: Scene, ms, written_ms| scene.reads(ms, ApiKey::BrokerRegistration, written_ms, None);
-    let restarts = |scene: Scene, epoch| scene.commits(13_000, epoch, true).restarts(14_000, SUPERSEDED);
-    assert!(restarts(asked(heard(), 12_000, 999), 6));
-    assert!(!restarts(asked(heard(), 11_999, 999), 6), "its session lasts");
-    assert!(restarts(asked(elected(), 11_000, 999), 6));
-    assert!(!restarts(asked(elected(), 10_999, 999), 6), "the election has renewed its session");
-    assert!(restarts(asked(elected().commits(2_000, 5, true), 10_999, 999), 6));
-    assert!(!restarts(asked(heard(), 12_000, 1_000), 6), "the request is its own");
-    assert!(!restarts(asked(asked(heard(), 12_000, 999), 12_001, 12_001), 6), "its own came later");
-    assert!(!restarts(asked(heard(), 12_000, 999), 5), "nothing was registered");
-    assert!(!restarts(asked(Scene::new(), 12_000, 999), 6), "the reader does not lead");
-    assert!(!asked(heard(), 12_000, 999).commits(13_000, 6, true).restarts(14_000, TIMED_OUT));
+    let heard = || Scene::new().has_fault_until(1_000).leads(2_000).reads(3_000, ApiKey::BrokerHeartbeat, 3_000);
+    let asked = |ms, written_ms| heard().reads(ms, ApiKey::BrokerRegistration, written_ms);
+    assert!(asked(12_000, 999).may_exit(14_000, SUPERSEDED));
+    assert!(!asked(11_999, 999).may_exit(14_000, SUPERSEDED), "its session lasts");
+    assert!(!asked(12_000, 1_000).may_exit(14_000, SUPERSEDED), "the request is its own");
+    assert!(!asked(12_000, 999).may_exit(14_000, TIMED_OUT));
 }

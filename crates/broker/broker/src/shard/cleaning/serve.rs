@@ -7,6 +7,7 @@ use replication::Role;
 use runtime::{Observation, effect};
 
 use super::request::{Candidate, CleaningEnd, CleaningJob, CleaningRequest, LogId};
+use crate::shard::hold::are_logs_held;
 use crate::shard::partition::state::HostedPartition;
 use crate::shard::partition::waiting::Purpose;
 use crate::shard::rules;
@@ -16,6 +17,7 @@ impl Shard {
     pub fn cleaning(&mut self, request: CleaningRequest) {
         match request {
             CleaningRequest::Survey(reply) => drop(reply.send(self.survey())),
+            CleaningRequest::Begin(..) | CleaningRequest::Replace(..) if are_logs_held(&self.ctx.env) => {}
             CleaningRequest::Begin(log, reply) => {
                 if let Some(job) = self.begin_cleaning(log) {
                     let _ = reply.send(Box::new(job));

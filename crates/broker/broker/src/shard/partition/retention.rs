@@ -9,12 +9,16 @@ use runtime::Fact;
 use super::state::HostedPartition;
 use crate::shard::conditions::is_stepped;
 use crate::shard::context::Context;
+use crate::shard::hold::are_logs_held;
 
 impl HostedPartition {
     /// Raises the log start to the first record that retention keeps, at leaders and followers alike, and removes the
     /// segments below it.
     pub fn retain(&mut self, ctx: &mut Context) {
         if self.closed || self.view.role == Role::Offline || self.is_cutting() || self.cleaning.is_running {
+            return;
+        }
+        if are_logs_held(&ctx.env) {
             return;
         }
         let mut now = ctx.now.wall;
