@@ -34,6 +34,7 @@ impl Partition {
             return false;
         }
         follower.copies_from_start != Some(replica.registration(from.replica, from.broker_epoch))
+            && !instrument::planted!(old_log_misses_marker)
     }
 }
 

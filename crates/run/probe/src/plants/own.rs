@@ -9,6 +9,11 @@ pub(super) const PLANTS: &[Plant] = &[
         about: "compaction removes the marker of a transaction that a snapshot of the producers has as open",
     },
     Plant {
+        name: "old_log_misses_marker",
+        source: "this broker, seed 8100362",
+        about: "a follower copies from the end of an old log, although compaction has dropped a marker behind it",
+    },
+    Plant {
         name: "no_abort_at_last_epoch",
         source: "this broker, seed 701090",
         about: "a transaction that times out at the last producer epoch is not aborted before the next check",
