@@ -154,6 +154,7 @@ impl Ending for Recovering<'_, '_> {
     fn hold_logs(&mut self, is_held: bool) {
         let Stage { world, scenario, driver, watch, .. } = &mut *self.stage;
         lock(watch).changes.is_following = true;
+        lock(watch).surveyor.are_logs_held = is_held;
         for host in scenario.cluster.broker_hosts() {
             if let Some(env) = driver.cluster().env(&host) {
                 broker::shard::hold_logs(env, is_held);

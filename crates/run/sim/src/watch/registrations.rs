@@ -1,7 +1,6 @@
 //! Tells whether a fault came before a broker gave up its registration.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use audit::event::{Stamped, StampedFact};

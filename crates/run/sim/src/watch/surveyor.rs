@@ -22,6 +22,8 @@ const MOST_SINCE_START: u32 = 200;
 
 #[derive(Default)]
 pub struct Surveyor {
+    /// Whether the end of the run holds retention and compaction.
+    pub are_logs_held: bool,
     /// By the name of each host of the cluster.
     properties: BTreeMap<String, Arc<BTreeMap<String, String>>>,
     has_file_limit: bool,
@@ -63,6 +65,7 @@ impl Surveyor {
         let mut survey = Survey::default();
         survey.at = event.at;
         survey.after = event.id;
+        survey.are_logs_held = self.are_logs_held;
         let mut ids = Vec::new();
         for (number, (name, _)) in hosts {
             let id = HostId(*number);
