@@ -1,4 +1,4 @@
-//! How many items each check has judged, and how many it has excused for each reason: in one run, or in many.
+//! How many items each check has judged, and how many it has set aside for each reason: in one run, or in many.
 
 use std::collections::BTreeMap;
 
@@ -32,13 +32,34 @@ struct Items {
     /// In runs in which the check held.
     judged: u64,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    excused: BTreeMap<String, u64>,
+    excused: ByReason,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    by_design: ByReason,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    unjudged: ByReason,
 }
 
+/// Numbers of items.
+type ByReason = BTreeMap<String, u64>;
+
 impl Items {
-    fn all_excused(&self) -> u64 {
-        self.excused.values().sum()
+    fn all(&self) -> u64 {
+        self.judged + sum(&self.excused) + sum(&self.by_design) + sum(&self.unjudged)
     }
+}
+
+fn sum(items: &ByReason) -> u64 {
+    items.values().sum()
+}
+
+fn add_all(items: &mut ByReason, more: &ByReason) {
+    for (why, count) in more {
+        *items.entry(why.clone()).or_default() += count;
+    }
+}
+
+fn rows(items: &ByReason) -> Value {
+    items.iter().map(|(why, items)| json!({ "why": why, "items": items })).collect()
 }
 
 /// By the slug of the check.
@@ -56,6 +77,12 @@ impl JudgedItems {
         for excuse in &result.excused {
             *all.items(&excuse.slug).excused.entry(excuse.why.clone()).or_default() += excuse.items;
         }
+        for row in &result.by_design {
+            *all.items(&row.slug).by_design.entry(row.why.clone()).or_default() += row.items;
+        }
+        for row in &result.not_judged {
+            *all.items(&row.slug).unjudged.entry(row.why.clone()).or_default() += row.items;
+        }
         all
     }
 
@@ -67,42 +94,59 @@ impl JudgedItems {
         for (slug, more) in &other.0 {
             let items = self.items(slug);
             items.judged += more.judged;
-            for (why, excused) in &more.excused {
-                *items.excused.entry(why.clone()).or_default() += excused;
-            }
+            add_all(&mut items.excused, &more.excused);
+            add_all(&mut items.by_design, &more.by_design);
+            add_all(&mut items.unjudged, &more.unjudged);
         }
     }
 
-    /// Lines for a terminal: the checks that excused something, or `in_full` all checks and all reasons.
+    /// Lines for a terminal: the checks with excused or unjudged items, or `in_full` all checks and all reasons.
     pub fn lines(&self, in_full: bool, width: usize) -> Vec<String> {
+        if !in_full {
+            let mut lines = self.shares("  unjudged ", |items| &items.unjudged, width);
+            lines.extend(self.shares("  excused  ", |items| &items.excused, width));
+            return lines;
+        }
         let mut lines = Vec::new();
-        if in_full {
-            for (index, (slug, items)) in self.0.iter().enumerate() {
-                lines.push(format!("  {:<8} {slug}: {}", if index == 0 { "judged" } else { "" }, count(items.judged)));
-                for (why, excused) in &items.excused {
-                    let text = format!("{} excused, as {why}", count(*excused));
+        for (index, (slug, items)) in self.0.iter().enumerate() {
+            lines.push(format!("  {:<8} {slug}: {}", if index == 0 { "judged" } else { "" }, count(items.judged)));
+            let kinds = [("by design", &items.by_design), ("excused", &items.excused), ("unjudged", &items.unjudged)];
+            for (kind, by_reason) in kinds {
+                for (why, number) in by_reason {
+                    let text = format!("{} {kind}, as {why}", count(*number));
                     lines.extend(wrap("             ", &words_of(&text), " ", width));
                 }
             }
-        } else if self.0.values().any(|items| !items.excused.is_empty()) {
-            let mut words = Vec::new();
-            for (slug, items) in &self.0 {
-                let excused = items.all_excused();
-                if excused > 0 {
-                    words.push(format!("{slug} {} of {}", count(excused), count(excused + items.judged)));
-                }
-            }
-            words.push("(-v says why)".to_owned());
-            lines.extend(wrap("  excused  ", &words, " · ", width));
         }
         lines
+    }
+
+    /// The share that one kind of items has in each check.
+    fn shares(&self, label: &str, kind: fn(&Items) -> &ByReason, width: usize) -> Vec<String> {
+        let mut words = Vec::new();
+        for (slug, items) in &self.0 {
+            let number = sum(kind(items));
+            if number > 0 {
+                words.push(format!("{slug} {} of {}", count(number), count(items.all())));
+            }
+        }
+        if words.is_empty() {
+            return Vec::new();
+        }
+        words.push("(-v says why)".to_owned());
+        wrap(label, &words, " · ", width)
     }
 
     /// A row for each check.
     pub fn json(&self) -> Value {
         let row = |(slug, items): (&String, &Items)| {
-            let excused = items.excused.iter().map(|(why, items)| json!({ "why": why, "items": items }));
-            json!({ "slug": slug, "judged": items.judged, "excused": excused.collect::<Value>() })
+            json!({
+                "slug": slug,
+                "judged": items.judged,
+                "excused": rows(&items.excused),
+                "by_design": rows(&items.by_design),
+                "unjudged": rows(&items.unjudged),
+            })
         };
         self.0.iter().map(row).collect()
     }
@@ -120,5 +164,15 @@ mod tests {
         assert_eq!(all.lines(false, 100), ["  excused  a 7 of 12 · (-v says why)"]);
         assert_eq!(all.json()[0]["excused"][1], json!({ "why": "it was late", "items": 3 }));
         assert_eq!(all.lines(true, 100).len(), 4);
+    }
+
+    #[test]
+    fn unjudged_items_and_those_by_design_are_not_among_the_excused_ones() {
+        let text = r#"{"a": {"judged": 5, "by_design": {"it was compacted": 3}, "unjudged": {"it crossed": 2}}}"#;
+        let mut all: JudgedItems = serde_json::from_str(text).unwrap();
+        all.add(&all.clone());
+        assert_eq!(all.lines(false, 100), ["  unjudged a 4 of 20 · (-v says why)"]);
+        assert_eq!(all.json()[0]["by_design"], json!([{ "why": "it was compacted", "items": 6 }]));
+        assert_eq!(all.json()[0]["excused"], json!([]));
     }
 }

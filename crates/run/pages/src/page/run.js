@@ -149,24 +149,28 @@ function checks(result) {
   const order = ["violated", "held", "nothing-to-judge", "not-judged"];
   /** @type {[string, number, string][]} */
   const excused = data.result.usage.excused ?? [];
+  /** @type {[string, number, string][]} */
+  const byDesign = data.result.usage.by_design ?? [];
   /** @type {Row[]} */
-  const notJudged = data.result.usage.not_judged ?? [];
+  const notJudged = data.result.usage.unjudged ?? [];
   // Results of earlier releases have the class `bug` without a broken check.
   const isBroken = result.checks.some((row) => row.outcome === "violated" && !row.allowed);
   return [
     table("", order.flatMap((outcome) => result.checks.filter((row) => row.outcome === outcome)), 4, [
       ["check", "One promise of Kafka's, with its id in the manual", (row) => html("span", {}, row.slug, toned(` ${row.id}`, "dim"))],
       ["verdict", "A check that had nothing to judge, or excused every item, has not held", (row) => row.outcome === "held" ? toned("✓ held", "good")
-        : row.claim ? toned(row.allowed ? "broken, allowed" : "✗ broken", "bad") : row.outcome === "nothing-to-judge" && excused.some(([slug]) => slug === row.slug) ? toned("excused every item", "warn")
+        : row.claim ? toned(row.allowed ? "broken, allowed" : "✗ broken", "bad") : row.outcome === "nothing-to-judge" && [...excused, ...byDesign].some(([slug]) => slug === row.slug) ? toned("excused every item", "warn")
         : toned(row.outcome.replaceAll("-", " "), "dim")],
       ["of", "What it judged, or its first counterexample", (row) =>
         row.claim ? folded(row.claim, facts(row.evidence)) : row.why ? toned(row.why, "dim") : `${row.unit}: ${count(row.judged)}`],
       ["excused", "The items that an observed event excuses, by reason. They are not among the judged ones", (row) =>
         excuses(excused.filter(([slug]) => slug === row.slug).map(([, items, why]) => ({ items, why })))],
+      ["by design", "The items that Kafka removes or forgets on purpose, by reason", (row) =>
+        excuses(byDesign.filter(([slug]) => slug === row.slug).map(([, items, why]) => ({ items, why })))],
     ]),
     table("Not judged", notJudged, 2, [
-      ["check", "The cluster was not seen to make its promise for these items", (row) => row.slug],
-      ["why", "The premise that is missing", (row) => row.why],
+      ["check", "It says nothing about these items", (row) => row.slug],
+      ["why", "What the check cannot know, or the premise that is missing", (row) => row.why],
       ["items", "How many items", (row) => count(row.items)],
     ]),
     table("Processes that ended by themselves", [...result.crashes, ...result.stops], 3, [

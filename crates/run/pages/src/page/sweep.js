@@ -141,6 +141,8 @@ function sweepPage() {
   section("Checks", table("", data.checks, 2, [
     ["check", "One promise of Kafka's", (row) => row.slug],
     ["excused", "The items that an observed event excuses, by reason", (row) => excuses(row.excused)],
+    ["by design", "The items that Kafka removes or forgets on purpose, by reason", (row) => excuses(row.by_design)],
+    ["unjudged", "The items of which the check cannot know whether they keep the promise", (row) => excuses(row.unjudged)],
     ["judged", "The other items of the runs in which it held", (row) => (row.judged > 0 ? count(row.judged) : toned("none", "warn"))],
   ]));
   section("Coverage",
