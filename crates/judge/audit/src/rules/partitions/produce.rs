@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use history::Seconds;
-use protocol::batch::{BatchHeader, HEADER_SIZE};
+use protocol::batch::{BatchHeader, Batches, Codec, HEADER_SIZE};
 use protocol::messages::ProduceRequest;
 use protocol::messages::produce_request::PartitionProduceData;
 use protocol::run_time::nanos;
@@ -29,6 +29,10 @@ pub fn judge(x: &Exchange<'_>, roles: &mut Roles) -> Ruling {
     let mut due_at = Some(x.free_at);
     let mut last = None;
     for Paired { key, asked, result } in x.paired(request, response) {
+        if result.error_code == ErrorCode::UnknownServerError.code() && is_badly_compressed(asked) {
+            due_at = None;
+            continue;
+        }
         let error = x.partition_error(result.error_code);
         let (Some(replica), Some(batch)) = (roles.judge(x, &key, error, Demand::LEADER), header(asked)) else {
             due_at = None;
@@ -79,6 +83,17 @@ pub fn header(part: &PartitionProduceData) -> Option<BatchHeader> {
     let mut bytes = [0; HEADER_SIZE];
     let length = part.records.as_ref()?.copy_to(&mut bytes);
     BatchHeader::parse(&bytes[..length]).ok()
+}
+
+/// Whether a batch is compressed, and does not expand to records with consecutive offsets. Kafka has no error for that.
+fn is_badly_compressed(part: &PartitionProduceData) -> bool {
+    if header(part).is_none_or(|header| matches!(header.codec(), Ok(Codec::None))) {
+        return false;
+    }
+    let Some(Ok(batch)) = Batches::new(part.records.clone().unwrap_or_default()).next() else { return true };
+    let Ok(records) = batch.records() else { return true };
+    let mut numbered = records.zip(batch.header.base_offset.0..);
+    numbered.any(|(record, offset)| !record.is_ok_and(|record| record.offset == Offset(offset)))
 }
 
 fn judge_acknowledgement(x: &Exchange<'_>, replica: &Replica, acks: i16, end: Offset) -> Ruling {

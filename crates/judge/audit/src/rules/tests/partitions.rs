@@ -1,5 +1,6 @@
 //! The rules of Produce, of requests for offsets and metadata, of the ISR and of checkpoints.
 
+use protocol::batch::{BatchBuilder, Codec};
 use protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse, ProduceRequest, ProduceResponse};
 use protocol::{ErrorCode, LeaderEpoch, Offset};
 use runtime::observation::{ProducerBatch, ReplicaRole};
@@ -7,7 +8,7 @@ use runtime::{Fact, Hindrance, Observation};
 
 use crate::rules::tests::fetch::{Fetch, records};
 use crate::rules::tests::lab::{
-    Lab, ORDERS, ORDERS_ID, TIMEOUT, batch, excused, ids, marker, partition, pick, rule, timed,
+    Lab, ORDERS, ORDERS_ID, TIMEOUT, batch, excused, ids, marker, one_record, partition, pick, rule, timed,
 };
 
 /// A request for a batch of this producer epoch, which gets offset 0.
@@ -29,6 +30,21 @@ fn only_a_forced_response_is_passed_over() {
             lab.call(produce(-1, 0, ErrorCode::RequestTimedOut));
         }
     });
+}
+
+#[test]
+fn only_a_batch_that_does_not_expand_may_get_an_unknown_error() {
+    for sound in [Codec::None, Codec::Lz4] {
+        rule("a response has an error that clients of its API cannot handle", |lab, wrong| {
+            lab.orders(0);
+            let mut sent = one_record(BatchBuilder::new(pick(wrong, sound, Codec::None)), None, None);
+            sent.header.attributes = sent.header.attributes.with_codec(pick(wrong, sound, Codec::Lz4));
+            let (mut request, response) = produce(1, 0, ErrorCode::UnknownServerError);
+            let bytes = [&sent.header.to_bytes()[..], &sent.body().to_vec()].concat();
+            request.topic_data[0].partition_data[0].records = Some(bytes.into());
+            lab.call((request, response));
+        });
+    }
 }
 
 #[test]
