@@ -46,7 +46,10 @@ impl From<&Border> for BorderRow {
 
 impl fmt::Display for BorderRow {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let lost = counted(self.records, "committed record");
+        let lost = match self.records {
+            0 => "committed markers".to_owned(),
+            records => counted(records, "committed record"),
+        };
         write!(f, "{} lost {lost} from offset {} at {}", self.partition, self.from, Seconds(self.opened_ns))?;
         let mut crossed = Vec::new();
         for (names, noun) in [(&self.groups, "group"), (&self.transactional_ids, "transactional id")] {
