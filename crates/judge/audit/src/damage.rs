@@ -1,11 +1,13 @@
 //! A file whose bytes a fault has changed: to what it belongs, and when a broker reads it.
 //!
 //! Damage explains nothing until those bytes are read. It ends when the file is written anew or removed, which
-//! [`HostDisk::damage`](crate::HostDisk::damage) shows at each start of a process.
+//! [`HostDisk::damage`] shows at each start of a process.
 
 use check::Reason;
 use history::hosts::partition_of_file;
 use protocol::{Offset, TopicPartition};
+
+use crate::run_end::HostDisk;
 
 pub(crate) const DAMAGED: Reason = Reason::excuse("a fault had damaged a file that was read");
 
@@ -55,6 +57,11 @@ impl DamagedFile {
             Self::Unused => false,
         }
     }
+}
+
+/// Whether a process that starts on this disk may read damaged bytes for its replica of a partition.
+pub(crate) fn has_damaged_log(disk: &HostDisk, partition: &TopicPartition) -> bool {
+    disk.damage.iter().any(|damage| DamagedFile::at(&damage.path).is_read_by(partition, false))
 }
 
 /// The offset in the name of a file.

@@ -25,6 +25,7 @@ use protocol::{Bytes, LeaderEpoch, Offset, Str, TopicPartition, Uuid};
 use runtime::Observation;
 
 use crate::checker::Checker;
+use crate::damage::{DAMAGED, has_damaged_log};
 use crate::event::Stamped;
 use crate::groups::log::{LogRecord, records};
 use crate::groups::table::{Item, Key, Table, value};
@@ -233,17 +234,15 @@ impl Checker for CoordinatorState {
             };
             let is_damaged = self.homes.get(&end.name).is_some_and(|partition| {
                 let leader = self.witness.lock().ledger.lock().leader(partition);
-                let is_damaged = run.disks.iter().any(|disk| Some(disk.node) == leader && !disk.damage.is_empty());
+                let is_damaged =
+                    run.disks.iter().any(|disk| Some(disk.node) == leader && has_damaged_log(disk, partition));
                 is_damaged && logs.get(partition).is_none_or(|(leads, _)| !leads)
             });
-            self.tally.count_breach(
-                excuse.or(is_damaged.then_some("a fault had damaged the coordinator's log")),
-                || {
-                    Violation::new("a coordinator's response differs from its log")
-                        .with("group", end.name.as_str())
-                        .with("difference", difference)
-                },
-            );
+            self.tally.count_breach(excuse.map(Into::into).or(is_damaged.then_some(DAMAGED)), || {
+                Violation::new("a coordinator's response differs from its log")
+                    .with("group", end.name.as_str())
+                    .with("difference", difference)
+            });
         }
         self.tally.verdict(NO_GROUP)
     }

@@ -10,6 +10,7 @@ use protocol::run_time::{Time, nanos};
 use protocol::{LeaderEpoch, Monotonic, NodeId, Offset, TopicPartition};
 use runtime::Observation;
 
+use crate::damage::has_damaged_log;
 use crate::event::Stamped;
 use crate::groups::coordinator::Coordinator;
 use crate::run_end::RunEnd;
@@ -107,10 +108,11 @@ impl Succession {
     }
 
     /// Whether the partition takes no records in the end, and one of its replicas is damaged.
-    pub fn is_halted(&self, end: &RunEnd) -> bool {
+    pub fn is_halted(&self, partition: &TopicPartition, end: &RunEnd) -> bool {
         let Some(PartitionState { leader, isr, replicas, .. }) = &self.state else { return false };
         let is_down = |node: &NodeId| end.spoilt.contains(node);
-        let is_damaged = |node: &NodeId| end.disks.iter().any(|disk| disk.node == *node && !disk.damage.is_empty());
+        let is_damaged =
+            |node: &NodeId| end.disks.iter().any(|disk| disk.node == *node && has_damaged_log(disk, partition));
         let takes_records =
             !leader.is_none() && !isr.iter().any(is_down) && isr.len() >= self.min_isr.min(replicas.len());
         !takes_records && replicas.iter().any(|node| is_down(node) || is_damaged(node))

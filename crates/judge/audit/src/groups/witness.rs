@@ -225,7 +225,7 @@ impl Witness {
         }
         self.crossings.add_rollbacks(&self.ledger.lock(), run);
         run.homes = self.homes.iter().map(|(partition, name)| (name.to_string(), partition.clone())).collect();
-        let halted = self.successions.iter().filter(|(of, it)| it.is_halted(end) || it.is_unreadable(of, end));
+        let halted = self.successions.iter().filter(|(of, it)| it.is_halted(of, end) || it.is_unreadable(of, end));
         run.halted = halted.map(|(it, _)| it.clone()).collect();
     }
 

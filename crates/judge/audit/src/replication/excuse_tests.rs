@@ -273,7 +273,7 @@ fn damage_excuses_only_its_own_log() {
         let what = Observation::DiskFault { fault: "bit_rot".to_owned(), path: path.to_owned(), error: false };
         uncommitted(|fixture| fixture.emit(2, what))
     };
-    assert_eq!(rot("orders-0/00000000000000000000.log"), Some(vec!["the replica ran on damaged files"]));
+    assert_eq!(rot("orders-0/00000000000000000000.log"), Some(vec!["a fault had damaged a file that was read"]));
     assert_eq!(rot("orders-1/00000000000000000000.log"), None);
     assert_eq!(uncommitted(|fixture| reopen(fixture, 2, ProcessEnd::PowerLost, 1)), None);
 }

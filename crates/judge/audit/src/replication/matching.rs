@@ -6,9 +6,10 @@ use check::lost::reason;
 use history::hosts::HostOf;
 use protocol::{Offset, TopicPartition};
 
+use crate::damage::DAMAGED;
 use crate::event::Stamped;
 use crate::ledger::{FirstAppend, Ledger};
-use crate::replication::memory::{DAMAGED, Memory, shown};
+use crate::replication::memory::{Memory, shown};
 use crate::shadow::{Held, HeldBatch};
 
 impl Memory {
@@ -68,10 +69,8 @@ impl Memory {
             }
         }
         if let Some((base, mark, held)) = wrong {
-            let excuse = known
-                .replaced(replica.leader_epoch, base)
-                .map(reason)
-                .or(replica.is_damaged().then_some(DAMAGED.into()));
+            let excuse =
+                known.replaced(replica.leader_epoch, base).map(reason).or(replica.is_damaged().then_some(DAMAGED));
             self.matching.breach_unless(excuse, || {
                 Violation::new("two replicas differ below the high watermark of both")
                     .with("batch", format!("{partition} offset {}", base.0))

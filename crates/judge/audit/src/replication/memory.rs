@@ -76,7 +76,6 @@ impl PartitionMemory {
     }
 }
 
-pub(super) const DAMAGED: &str = "the replica ran on damaged files";
 pub(super) const OTHER_DISK: &str = "a process took over whose disk had another batch there";
 
 pub(super) struct Memory {

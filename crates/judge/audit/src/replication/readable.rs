@@ -9,9 +9,10 @@ use check::Violation;
 use check::lost::reason;
 use protocol::{Offset, TopicPartition};
 
+use crate::damage::DAMAGED;
 use crate::event::Stamped;
 use crate::ledger::{Contradiction, Ledger};
-use crate::replication::memory::{DAMAGED, Memory, committed, shown};
+use crate::replication::memory::{Memory, committed, shown};
 
 impl Memory {
     /// Judges a fetch: a consumer got the batches with these offsets while the high watermark was this one.

@@ -6,9 +6,10 @@ use history::hosts::HostOf;
 use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
 
+use crate::damage::DAMAGED;
 use crate::event::Stamped;
 use crate::ledger::{CommittedIsr, Ledger};
-use crate::replication::memory::{Advance, DAMAGED, Memory};
+use crate::replication::memory::{Advance, Memory};
 use crate::words::hosts;
 
 const LOST: &str = "the member had the offsets until its disk lost them";

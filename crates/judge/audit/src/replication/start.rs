@@ -19,10 +19,11 @@ use protocol::run_time::Time;
 use protocol::{NodeId, Offset, TopicPartition};
 use runtime::observation::ReplicaRole;
 
+use crate::damage::DAMAGED;
 use crate::event::Stamped;
 use crate::known::{self, Offset0};
 use crate::ledger::Ledger;
-use crate::replication::memory::{DAMAGED, Memory};
+use crate::replication::memory::Memory;
 use crate::replication::starts::{Fall, Raise};
 use crate::run_end::{HostDisk, RunEnd};
 use crate::shadow::Replica;
@@ -74,12 +75,15 @@ impl Memory {
             self.starts.fell(event.node, partition, Fall { at: event.at(), to: start, is_forgotten: !is_damaged });
             // A process that exits may have had no space for the marker of a clean shutdown or for the log starts.
             let is_clean = clean && self.starts.clean.contains(&event.node);
-            self.log_start.breach_unless(is_damaged.then_some(DAMAGED).or((!is_clean).then_some(UNCLEAN_STOP)), || {
-                Violation::new("a log start went back over a clean stop")
-                    .with("log", format!("{partition} on {}", event.host))
-                    .with("start", format!("{} -> {}", before.0, start.0))
-                    .at(event)
-            });
+            self.log_start.breach_unless(
+                is_damaged.then_some(DAMAGED).or((!is_clean).then_some(UNCLEAN_STOP.into())),
+                || {
+                    Violation::new("a log start went back over a clean stop")
+                        .with("log", format!("{partition} on {}", event.host))
+                        .with("start", format!("{} -> {}", before.0, start.0))
+                        .at(event)
+                },
+            );
         }
     }
 

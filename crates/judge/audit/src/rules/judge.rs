@@ -164,7 +164,8 @@ impl<'a> Judge<'a> {
         let mut violation = Violation::new(claim);
         violation.partition = self.partition.cloned();
         violation.evidence.extend(self.partition.map(|partition| ("partition", partition.to_string())));
-        violation.evidence.extend(self.names.iter().flatten().map(|(label, name)| (*label, (*name).to_owned())));
+        let names = self.names.iter().flatten().filter(|(_, name)| !name.is_empty());
+        violation.evidence.extend(names.map(|(label, name)| (*label, (*name).to_owned())));
         if let Some(request) = self.request
             && let Some(read_at) = request.read_at()
             && read_at < self.now

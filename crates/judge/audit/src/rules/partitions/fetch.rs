@@ -172,6 +172,7 @@ impl Part<'_> {
         // A follower that may have missed a marker or a tombstone has to copy the whole log again.
         let is_behind_compaction = x.led(replica)?.log.is_removed(asked.offset);
         if is_behind_compaction && !reader.replica.is_none() && said.epoch == asked.last_epoch && said.end_offset == 0 {
+            x.excuse(Promise::State, REMOVED);
             return Ok(());
         }
         let may_diverge = diverges || end.is_none() && replica.end.ever(x.read_at, |end| *end < asked.offset);
