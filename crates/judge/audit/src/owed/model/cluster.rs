@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use history::topics::name_of;
+use protocol::messages::DeleteRecordsRequest;
 use protocol::run_time::Time;
 use protocol::{ApiKey, TopicPartition, Uuid};
 use runtime::{Fact, Observation, WireMessage};
@@ -104,6 +105,15 @@ impl Cluster {
             Fact::RequestAbandoned(request) => self.disturb(request, at),
             Fact::BatchWritten { partition, leader_epoch, base, batch } => {
                 known::of(&mut self.batches, partition).written(*leader_epoch, *base, &batch.header);
+                // A batch of a transaction may have waited long for its coordinator since it was measured.
+                if !batch.header.is_transactional()
+                    && !partition.topic.starts_with("__")
+                    && let Some(process) = self.processes.get_mut(&fact.host)
+                    && let Some(replica) = process.replicas.get_mut(partition)
+                {
+                    let largest = &mut replica.acts.get_mut().largest_batch;
+                    *largest = (*largest).max(batch.bytes.len() as i64);
+                }
             }
             Fact::MetadataApplied { last, records } => {
                 self.metadata.applied(*last, records);
@@ -131,6 +141,13 @@ impl Cluster {
         let is_read = matches!(fact.what, Fact::MessageRead(_));
         if is_read && fact.at() > message.written_at() + SLOW_MESSAGE {
             self.disturb(message, fact.at());
+        }
+        if message.frame.api == ApiKey::DeleteRecords
+            && !message.frame.is_answer
+            && let Some(process) = self.processes.get_mut(&fact.host)
+            && let Some(request) = message.decode::<DeleteRecordsRequest>()
+        {
+            process.asked_to_delete.extend(request.topics.iter().map(|topic| topic.name.detached()));
         }
         if message.frame.api != ApiKey::WriteTxnMarkers || message.frame.is_answer != is_read {
             return;

@@ -1,9 +1,10 @@
 //! A process of the cluster, as it reports itself.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use history::topics::name_of;
 use protocol::run_time::Time;
-use protocol::{Bytes, LeaderEpoch, NodeId, Offset, TopicPartition};
+use protocol::{Bytes, LeaderEpoch, NodeId, Offset, Str, TopicPartition};
 use runtime::observation::QuorumRole;
 use runtime::{CoordinatorStep, Fact, Observation};
 
@@ -59,6 +60,8 @@ pub struct Process {
     /// By the names that checkers use.
     pub replicas: BTreeMap<TopicPartition, Replica>,
     pub coordinators: BTreeMap<TopicPartition, Coordinator>,
+    /// The topics for which it has read a DeleteRecords request.
+    pub asked_to_delete: BTreeSet<Str>,
 }
 
 impl Process {
@@ -79,6 +82,7 @@ impl Process {
             cleaned_other_at: Time::ZERO,
             replicas: BTreeMap::new(),
             coordinators: BTreeMap::new(),
+            asked_to_delete: BTreeSet::new(),
         }
     }
 
@@ -90,6 +94,10 @@ impl Process {
     /// When it last compacted any log but this one.
     pub fn cleaned_besides(&self, partition: &TopicPartition) -> Time {
         self.cleaned.as_ref().filter(|(last, _)| last != partition).map_or(self.cleaned_other_at, |(_, at)| *at)
+    }
+
+    pub fn was_asked_to_delete(&self, partition: &TopicPartition) -> bool {
+        self.asked_to_delete.contains(name_of(&partition.topic))
     }
 
     pub fn listens_at(&mut self, ports: usize) {
@@ -122,6 +130,9 @@ impl Process {
             Observation::QuorumTrimmed { start } | Observation::QuorumReset { start } => self.quorum_start = *start,
             Observation::QuorumSnapshot { .. } => self.unsaved = None,
             Observation::LogCleaned { partition, .. } => {
+                if let Some(replica) = self.replicas.get_mut(partition) {
+                    replica.acts.get_mut().has_compacted = true;
+                }
                 if let Some((before, at)) = self.cleaned.replace((partition.clone(), at))
                     && before != *partition
                 {

@@ -22,6 +22,28 @@ pub struct SeenSegment {
     pub first_ms: i64,
 }
 
+/// Since when the surveys have shown a replica with the same settings.
+#[derive(Clone, Copy)]
+pub struct Watched {
+    /// The settings, and all else whose change lets the observation begin again.
+    pub identity: [i64; 4],
+    pub since: Time,
+    /// Whether no request with other settings can be under way.
+    pub is_settled: bool,
+    /// The same for a compaction.
+    pub has_ended_cleaning: bool,
+}
+
+/// What a replica has done that its settings must allow. All but the first are acts of a leader.
+#[derive(Clone, Copy, Default)]
+pub struct Acts {
+    pub has_compacted: bool,
+    pub has_raised_start: bool,
+    /// In bytes.
+    pub largest_batch: i64,
+    pub least_min_isr: Option<usize>,
+}
+
 pub struct Replica {
     pub topic_id: Uuid,
     pub role: ReplicaRole,
@@ -46,6 +68,8 @@ pub struct Replica {
     /// Producers that expired while appends were under way, with the offset behind these.
     expired: BTreeMap<i64, Offset>,
     pub active: Cell<Option<SeenSegment>>,
+    pub watched: Cell<Option<Watched>>,
+    pub acts: Cell<Acts>,
 }
 
 impl Replica {
@@ -67,6 +91,8 @@ impl Replica {
             producers: BTreeMap::new(),
             expired: BTreeMap::new(),
             active: Cell::new(None),
+            watched: Cell::new(None),
+            acts: Cell::default(),
         }
     }
 
@@ -113,8 +139,17 @@ impl Replica {
                 self.durable = *end;
                 self.unflushed = self.unflushed.max(*end);
             }
-            Observation::HighWatermark { to, .. } => self.high_watermark = *to,
-            Observation::LogStart { to, .. } => self.start = *to,
+            Observation::HighWatermark { role, to, min_isr, .. } => {
+                self.high_watermark = *to;
+                if *role == ReplicaRole::Leader {
+                    let least = &mut self.acts.get_mut().least_min_isr;
+                    *least = Some(least.unwrap_or(usize::MAX).min(*min_isr as usize));
+                }
+            }
+            Observation::LogStart { to, .. } => {
+                self.start = *to;
+                self.acts.get_mut().has_raised_start |= self.role == ReplicaRole::Leader;
+            }
             _ => {}
         }
     }

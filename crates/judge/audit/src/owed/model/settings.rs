@@ -111,6 +111,7 @@ impl<'a> Settings<'a> {
             retention_bytes: self.inherited("retention.bytes", "log.retention.bytes", -1),
             segment_bytes: self.inherited("internal.segment.bytes", "internal.segment.bytes", segment_bytes),
             segment_ms: if is_compacted { segment_ms.min(max_lag_ms) } else { segment_ms },
+            max_message_bytes: self.inherited("max.message.bytes", "message.max.bytes", 1_048_588),
             flush: millis(self.inherited("flush.ms", "log.flush.interval.ms", flush_ms).saturating_add(scheduler_ms)),
             flush_messages: self.inherited("flush.messages", "log.flush.interval.messages", i64::MAX),
             dirty_ratio: ratio.and_then(|text| text.parse().ok()).unwrap_or(0.5),
@@ -135,6 +136,7 @@ pub struct LogSettings {
     pub retention_bytes: i64,
     pub segment_bytes: i64,
     pub segment_ms: i64,
+    pub max_message_bytes: i64,
     /// `flush.ms`, and an interval of the scheduler.
     pub flush: Duration,
     pub flush_messages: i64,

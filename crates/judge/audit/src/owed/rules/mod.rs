@@ -4,6 +4,7 @@ mod assignments;
 mod checkpoints;
 mod controller;
 mod coordinators;
+mod limits;
 mod quorum;
 mod removal;
 mod replication;
@@ -38,6 +39,7 @@ pub fn list_debts(nodes: &Nodes<'_>, metadata: &Metadata, survey: &Survey) {
                 writing::flush(log);
                 writing::roll(log);
                 upkeep.expire_producers(log);
+                limits::obey(node, log, upkeep.cleaning_of_all);
             }
             if log.is_configured && !survey.are_logs_held {
                 upkeep.remove_below_start(log);

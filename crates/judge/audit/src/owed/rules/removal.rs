@@ -24,6 +24,8 @@ pub struct Upkeep<'a> {
     retention_interval: Duration,
     /// The longest time that it takes to compact all logs once. Each is read twice, and written.
     cleaning: Duration,
+    /// The same with the logs that are not compacted now, but may have been.
+    pub cleaning_of_all: Duration,
 }
 
 /// Files that are marked as deleted go after `delay`, and indexes go with their segment.
@@ -56,8 +58,13 @@ pub fn remove_below(debtor: &Debtor<'_>, directory: &Directory<'_>, start: Offse
 impl<'a> Upkeep<'a> {
     pub fn of(node: &'a Node<'a>) -> Self {
         let mut bytes = 0;
-        for log in node.logs.values().filter(|log| log.settings.is_compacted) {
-            bytes += log.directory.segments.iter().map(|segment| segment.size).sum::<i64>();
+        let mut all_bytes = 0;
+        for log in node.logs.values() {
+            let size: i64 = log.directory.segments.iter().map(|segment| segment.size).sum();
+            all_bytes += size;
+            if log.settings.is_compacted {
+                bytes += size;
+            }
         }
         let throttle = node.settings.text("log.cleaner.io.max.bytes.per.second").and_then(|text| text.parse().ok());
         let rate = throttle.unwrap_or(CLEANER_RATE).clamp(1.0, CLEANER_RATE);
@@ -66,6 +73,7 @@ impl<'a> Upkeep<'a> {
             begins_at: node.tasks_begin_at(),
             retention_interval: node.settings.time("log.retention.check.interval.ms", 300_000),
             cleaning: Duration::from_secs_f64(3.0 * bytes as f64 / rate),
+            cleaning_of_all: Duration::from_secs_f64(3.0 * all_bytes as f64 / rate),
         }
     }
 

@@ -61,7 +61,7 @@ fn a_follower_takes_records_high_watermark_and_start() {
     lab.appended(2, &orders(), 10);
     lab.breaks_after(FETCH_MS, "the high watermark of a follower stays behind that of its leader");
 
-    let mut lab = Lab::new(&[]);
+    let mut lab = Lab::new(&[("log.retention.bytes", "1000000")]);
     lab.event(1, Observation::LogStart { partition: orders(), from: Offset::ZERO, to: Offset(3) });
     lab.breaks_after(FETCH_MS, "the log start of a follower stays behind that of its leader");
 }

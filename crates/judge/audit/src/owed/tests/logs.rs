@@ -119,7 +119,7 @@ fn damage_of_a_log_leaves_its_debt_unjudged_and_that_of_another_log_does_not() {
 
 #[test]
 fn a_segment_goes_when_the_log_starts_at_its_end() {
-    let mut lab = with_two_segments(&[]);
+    let mut lab = with_two_segments(&[("log.retention.bytes", "1000000")]);
     let start = |lab: &mut Lab, to| {
         for node in [1, 2] {
             lab.event(node, Observation::LogStart { partition: orders(), from: Offset::ZERO, to: Offset(to) });

@@ -1,0 +1,60 @@
+//! A log follows its present settings: it stops what they no longer allow, and does not begin before they allow it.
+
+use std::time::Duration;
+
+use crate::owed::model::replica::{Acts, Watched};
+use crate::owed::node::{DAMAGED, Log, Node};
+
+const HOUR_MS: i64 = 3_600_000;
+
+/// Judges what a replica has done since nothing can be under way that began with other settings. `cleaning` is the
+/// longest time that such a compaction may take.
+pub fn obey(node: &Node<'_>, log: &Log<'_>, cleaning: Duration) {
+    let replica = log.replica;
+    let settings = log.settings;
+    let replicas = log.registered.state.replicas.len();
+    let identity = [settings.changed, replica.epoch.0.into(), replicas as i64, node.clock()];
+    let debtor = log.debtor.in_state(&identity).unless(log.is_damaged, DAMAGED);
+    let Some(mut watched) = replica.watched.get().filter(|watched| watched.identity == identity) else {
+        let watched = Watched { identity, since: debtor.now(), is_settled: false, has_ended_cleaning: false };
+        return replica.watched.set(node.has_read(log.registered.changed).then_some(watched));
+    };
+    let mut acts = replica.acts.get();
+    if !watched.is_settled {
+        acts = Acts::default();
+        watched.is_settled = debtor.is_over(watched.since, Duration::ZERO);
+    }
+    if !watched.has_ended_cleaning {
+        acts.has_compacted = false;
+        watched.has_ended_cleaning = debtor.is_over(watched.since, cleaning);
+    }
+    replica.watched.set(Some(watched));
+    replica.acts.set(acts);
+
+    if acts.has_compacted && !settings.is_compacted {
+        let claim = "a log is compacted although its policy does not say so";
+        debtor.owes(Duration::ZERO, claim, format_args!("cleanup.policy has no `compact`"));
+    }
+    // Short limits are left to C-ACK, which knows the age of each record.
+    let may_expire = settings.retention_ms >= 0
+        && (settings.retention_ms < 24 * HOUR_MS
+            || log.batches.is_none()
+            || node.is_older(log.newest_below(replica.start), HOUR_MS));
+    let may_delete = settings.deletes && (settings.retention_bytes >= 0 || may_expire);
+    if acts.has_raised_start && !may_delete && !node.process.was_asked_to_delete(log.partition) {
+        let claim = "a leader deletes records although its topic keeps them";
+        debtor.owes(Duration::ZERO, claim, format_args!("the log begins at {} now", replica.start));
+    }
+    if acts.largest_batch > settings.max_message_bytes {
+        let limit = settings.max_message_bytes;
+        let detail = format_args!("it took a batch of {} bytes, and max.message.bytes is {limit}", acts.largest_batch);
+        debtor.owes(Duration::ZERO, "a leader takes a batch beyond the limit of its topic", detail);
+    }
+    if let Some(used) = acts.least_min_isr
+        && used < settings.min_isr.min(replicas)
+    {
+        let detail =
+            format_args!("it has committed with a minimum of {used}, and min.insync.replicas is {}", settings.min_isr);
+        debtor.owes(Duration::ZERO, "a leader commits with a lower minimum ISR than its topic has", detail);
+    }
+}
