@@ -88,11 +88,13 @@ pub(super) fn follow(action: &mut Action, wait: u64, dice: &mut Dice) -> Trigger
     }
     let skip = if dice.one_in(4) { u32::try_from(dice.log(1, 5)).unwrap_or(1) } else { 0 };
     let times = if dice.one_in(4) { u32::try_from(dice.even(2, 3)).unwrap_or(2) } else { 1 };
+    // There `times` is the number of requests.
+    let times = if matches!(action, Action::ForceError(_)) { 1 } else { times };
     let event = placeless(TriggerEvent::Reached(event));
     Trigger { event, delay: delay(dice), skip, times, wait: Some(wait) }
 }
 
-/// Every second message that is late or lost is followed by the end, or a pause, of a host at one side of its link.
+/// Every second message that is late, lost or refused is followed by the end, or a pause, of a host at one side of its link.
 pub(super) fn crash_after(hit: &DrawnFault, label: &str, wait: u64, dice: &mut Dice) -> Option<(DrawnFault, Trigger)> {
     let (Target::Link(link), false) = (hit.action.target(), hit.action.before_link().is_empty()) else { return None };
     let is_node = |term: &&NodeTerm| !matches!(term, NodeTerm::Host(name) if !term::is_host(name));

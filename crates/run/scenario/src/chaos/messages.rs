@@ -81,6 +81,22 @@ const OF_TRANSACTIONS: &[Requests] = &[
     requests(4, Pair::Coordinator, &[ApiKey::WriteTxnMarkers]),
 ];
 
+/// Requests whose responses change what a node stores or believes.
+const WITH_RESPONSES: &[Requests] = &[
+    requests(10, Pair::Follower, &[ApiKey::Fetch]),
+    requests(4, Pair::Leader, &[ApiKey::AlterPartition]),
+    requests(3, Pair::Voter, &[ApiKey::Fetch]),
+    requests(1, Pair::Voters, &[ApiKey::Vote]),
+    requests(1, Pair::Broker, &[ApiKey::BrokerHeartbeat]),
+];
+
+/// Requests that name the epoch of their broker.
+const WITH_EPOCH: &[Requests] = &[
+    requests(3, Pair::Leader, &[ApiKey::AlterPartition]),
+    requests(2, Pair::Follower, &[ApiKey::Fetch]),
+    requests(1, Pair::Broker, &[ApiKey::BrokerHeartbeat]),
+];
+
 /// Requests or responses between hosts that have something to decide.
 pub(super) struct Exchange {
     pub pair: Pair,
@@ -106,6 +122,11 @@ impl Exchange {
         *(if self.of.answers { &mut link.from } else { &mut link.to }) = vec![responder];
     }
 
+    /// One of the roles in whose epochs the messages are valid.
+    pub fn role(&self, dice: &mut Dice) -> NodeTerm {
+        dice.pick(&self.roles).clone()
+    }
+
     /// The group that the messages are about.
     fn group(&self) -> Option<&str> {
         self.roles.iter().find_map(NodeTerm::group)
@@ -113,7 +134,7 @@ impl Exchange {
 
     /// Draws a state in which the messages are out of date.
     pub fn awaited(&self, dice: &mut Dice) -> Awaited {
-        let role = dice.pick(&self.roles).clone();
+        let role = self.role(dice);
         let mut states = vec![(3, Awaited::NextEpoch(role.clone()))];
         states.extend(self.group().map(|group| (6, Awaited::NextGeneration(group.to_owned()))));
         if matches!(self.pair, Pair::Transactor | Pair::Coordinator | Pair::Verifier) {
@@ -162,6 +183,16 @@ impl Targets {
     /// The same of transactions only.
     pub fn transactional_exchange(&self, answers_one_in: u64, dice: &mut Dice) -> Option<Exchange> {
         self.exchange_of(OF_TRANSACTIONS, answers_one_in, dice)
+    }
+
+    /// Responses of one node to another.
+    pub fn responses(&self, dice: &mut Dice) -> Option<Exchange> {
+        self.exchange_of(WITH_RESPONSES, 1, dice)
+    }
+
+    /// Requests that name the epoch of their broker.
+    pub fn requests_with_epoch(&self, dice: &mut Dice) -> Option<Exchange> {
+        self.exchange_of(WITH_EPOCH, u64::MAX, dice)
     }
 
     fn exchange_of(&self, table: &[Requests], answers_one_in: u64, dice: &mut Dice) -> Option<Exchange> {

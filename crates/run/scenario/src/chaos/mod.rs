@@ -9,8 +9,10 @@
 //! and the state of the cluster at its time decides whether it fires.
 
 mod chains;
+mod configs;
 mod dice;
 mod drawn;
+mod errors;
 mod events;
 mod files;
 mod messages;

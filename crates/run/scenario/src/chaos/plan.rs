@@ -4,7 +4,7 @@ use crate::chaos::chains::{self, Step};
 use crate::chaos::dice::Dice;
 use crate::chaos::drawn::{DrawnFault, MS, S, at_once};
 use crate::chaos::targets::Targets;
-use crate::chaos::{events, security, service, swarm};
+use crate::chaos::{configs, events, security, service, swarm};
 use crate::fault::{Action, At, FaultLine, Heal, Trigger, TriggerEvent, Upgrade};
 use crate::model::Scenario;
 use crate::model::chaos::{Chaos, ChaosWord};
@@ -38,8 +38,14 @@ impl Plan {
 /// The most faults of a plan, which is enough for every window.
 const FAULTS_MAX: usize = 2_000;
 
-/// A swarm may put a chain into a time of this length in which no fault begins.
+/// A swarm may put a chain into a time of this length in which no fault begins, or of a sixth of a short window.
 const PAUSE: u64 = 3 * S;
+
+/// The window for which the times of single faults are drawn.
+const USUAL_WINDOW: u64 = 20 * S;
+
+/// A fault of this length outlasts a session of `timers = "fast"`.
+const NOTICED: u64 = 2 * S;
 
 impl Scenario {
     /// The plan of `seed`. It is always the same, and every seed has one.
@@ -93,6 +99,7 @@ fn strike(plan: &mut Plan, chaos: &Chaos, seed: u64) {
     } else {
         storm(&mut lines, plan, &weights, &dice);
     }
+    configs::spare_eligible_replicas(&plan.scenario, &mut lines.drawn);
     plan.scenario.max_concurrent = Some(chaos.max_concurrent);
     // Freezing nodes gives most partitions a new leader epoch, which also ends whatever was stuck in the old one.
     plan.scenario.core_first = !(chaos.swarm && dice("out/core").one_in(3));
@@ -123,6 +130,7 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
     // When the last fault so far begins, and the times at which there is room for a further chain.
     let mut last = 0;
     let mut pauses = Vec::new();
+    let pause = PAUSE.min(length / 6 / (6 * MS) * (6 * MS));
     while lines.drawn.len() < FAULTS_MAX {
         let interval = match chaos.every {
             Distribution::Fixed(nanos) => nanos,
@@ -133,7 +141,7 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
         let interval = (u128::from(interval) * u128::from(plan.pace) / 1_000 / 1_000_000).max(1);
         let free = at.max(last);
         at = at.saturating_add(u64::try_from(interval * 1_000_000).unwrap_or(u64::MAX));
-        pauses.extend((at.min(length).saturating_sub(free) >= PAUSE).then(|| free + PAUSE / 6));
+        pauses.extend((at.min(length).saturating_sub(free) >= pause).then(|| free + pause / 6));
         if at >= length {
             break;
         }
@@ -156,6 +164,8 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
         };
         let Some(mut hit) = word.draw(&targets, &mut of_words[chosen]) else { continue };
         assert_eq!(ChaosWord::of(&hit.action), Some(word), "the rule of a word draws that word");
+        hit.lasts = hit.lasts.map(|time| fitted(time, length));
+        hit.restart_after = hit.restart_after.map(|time| fitted(time, length));
         let next = word.followed_by(&hit, &mut of_words[chosen]);
         let on = (next.is_empty() && of_events.share(on_event))
             .then(|| events::follow(&mut hit.action, length - at, &mut of_events));
@@ -179,6 +189,15 @@ fn storm(lines: &mut Lines<'_>, plan: &Plan, weights: &[u64], dice: &dyn Fn(&str
             lines.add_steps(at, chains::filler(&targets, &mut of_fillers));
         }
     }
+}
+
+/// Long times shrink with a short window. Otherwise most faults would last to its end: nothing would strike a node that
+/// recovers, and `max_concurrent` would leave no room for later faults.
+fn fitted(time: u64, window: u64) -> u64 {
+    if time <= NOTICED || window >= USUAL_WINDOW {
+        return time;
+    }
+    NOTICED + (time - NOTICED) / MS * (window / MS) / (USUAL_WINDOW / MS) * MS
 }
 
 /// The faults of a plan.

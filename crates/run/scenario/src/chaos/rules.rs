@@ -11,9 +11,9 @@ use world::{Lose, Which};
 
 use crate::chaos::dice::Dice;
 use crate::chaos::drawn::{DrawnFault, MS, S, at_once, elect, held, lasting, returning};
-use crate::chaos::files;
 use crate::chaos::messages::Exchange;
 use crate::chaos::targets::{Targets, placeless};
+use crate::chaos::{configs, errors, files};
 use crate::fault::{
     Action, ClientAction, ClockAction, DiskAction, ELR_FEATURE, NetworkAction, ProcessAction, Slower, Target,
     TopicAction, TopicOrder, Upgrade,
@@ -63,11 +63,12 @@ impl ChaosWord {
             Self::CreateTopic
             | Self::DeleteTopic
             | Self::RecreateTopic
-            | Self::AlterConfig
             | Self::DeleteRecords
             | Self::ElectLeaders
             | Self::Reassign
             | Self::AddPartitions => self.draw_topic(targets, dice)?,
+            Self::AlterConfig => configs::draw(targets, dice)?,
+            Self::ForceError => errors::draw(targets, dice)?,
             Self::Upgrade => {
                 targets.topic(dice)?;
                 at_once(Action::Upgrade(Upgrade::highest(dice.pick::<&str>(&["metadata.version", ELR_FEATURE]))?))
@@ -289,21 +290,14 @@ impl ChaosWord {
             }
             Self::DeleteTopic => {
                 let topic = placeless(targets.topic(dice)?);
-                lasting(TopicAction { topic, order: TopicOrder::Delete }, dice.log(50 * MS, 5 * S))
+                let mut fault = at_once(TopicAction { topic, order: TopicOrder::Delete });
+                // Programs are judged by what their topics hold in the end.
+                fault.details.for_good = !targets.has_programs && dice.one_in(3);
+                fault.lasts = (!fault.details.for_good).then(|| dice.log(50 * MS, 5 * S));
+                fault
             }
             Self::RecreateTopic => {
                 at_once(TopicAction { topic: placeless(targets.topic(dice)?), order: TopicOrder::Recreate })
-            }
-            Self::AlterConfig => {
-                let topic = placeless(targets.topic(dice)?);
-                let (name, value) = match dice.below(4) {
-                    0 => ("segment.ms", dice.log(200, 10_000)),
-                    1 => ("index.interval.bytes", dice.log_binary(64, 8 << 10)),
-                    2 => ("flush.messages", dice.log(1, 100)),
-                    _ => ("retention.bytes", dice.log_binary(2 << 10, 64 << 10)),
-                };
-                let order = TopicOrder::AlterConfig([(name.to_owned(), value.to_string())].into());
-                lasting(TopicAction { topic, order }, dice.log(500 * MS, 15 * S))
             }
             Self::DeleteRecords => {
                 let topic = placeless(targets.topic(dice)?);

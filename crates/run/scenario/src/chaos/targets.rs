@@ -4,11 +4,12 @@ use history::Keep;
 use protocol::topics::TRANSACTIONS_TOPIC;
 
 use crate::chaos::dice::Dice;
+use crate::chaos::drawn::{MS, S};
 use crate::diagnostic::Spanned;
 use crate::model::program::{Life, Promise};
 use crate::model::{Load, Scenario, Timers, Topic, Work, client_host};
-use crate::node;
 use crate::term::{LinkTerm, NodeTerm};
+use crate::{node, timers};
 
 /// The hosts and topics that a seed's faults may hit.
 pub(super) struct Targets {
@@ -28,6 +29,12 @@ pub(super) struct Targets {
     /// The number of partitions of `__transaction_state`; 0 without transactions.
     transaction_partitions: u32,
     needs_cluster: bool,
+    pub has_unusual_loads: bool,
+    pub has_programs: bool,
+    /// `replica.lag.time.max.ms` in ns, within what fits a chain.
+    pub replica_lag: u64,
+    /// Whether nodes wait for a response for longer than two elections take.
+    pub is_patient: bool,
     pub keep: Keep,
     pub timers: Timers,
 }
@@ -56,6 +63,7 @@ impl Targets {
                 transactors.extend(program.hosts());
             }
         }
+        let ms = |name| timers::number(scenario, name).unsigned_abs().saturating_mul(MS);
         Self {
             hosts: scenario.cluster.hosts(),
             brokers: scenario.cluster.brokers,
@@ -67,6 +75,10 @@ impl Targets {
             transactors,
             needs_cluster: scenario.needs_cluster(),
             transaction_partitions: node::internal_partitions(scenario, TRANSACTIONS_TOPIC).unwrap_or(0),
+            has_programs: !scenario.programs.is_empty(),
+            has_unusual_loads: scenario.unusual().next().is_some(),
+            replica_lag: ms("replica.lag.time.max.ms").clamp(100 * MS, 3 * S),
+            is_patient: ms("request.timeout.ms").min(ms("replica.socket.timeout.ms")) > 3 * S,
             keep: scenario.expect.keep,
             timers: scenario.cluster.timers,
         }

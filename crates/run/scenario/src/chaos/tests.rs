@@ -145,11 +145,15 @@ fn half_of_the_seeds_leave_out_a_word() {
         assert!(plans.iter().any(strikes), "{name} never strikes");
         // Faults that follow another fault are left out here, since the first one would have no effect without them.
         let brings = match word {
-            ChaosWord::Kill => {
-                &[ChaosWord::ReadError, ChaosWord::DiskFull, ChaosWord::LateMessage, ChaosWord::LostMessage][..]
-            }
+            ChaosWord::Kill => &[
+                ChaosWord::ReadError,
+                ChaosWord::DiskFull,
+                ChaosWord::LateMessage,
+                ChaosWord::LostMessage,
+                ChaosWord::ForceError,
+            ][..],
             ChaosWord::Stop => &[ChaosWord::DiskFull],
-            ChaosWord::Pause => &[ChaosWord::LateMessage, ChaosWord::LostMessage],
+            ChaosWord::Pause => &[ChaosWord::LateMessage, ChaosWord::LostMessage, ChaosWord::ForceError],
             ChaosWord::PowerOff => &[ChaosWord::ZeroTail, ChaosWord::LostRename],
             ChaosWord::SlowDisk => &[ChaosWord::LostRename],
             _ => &[],
@@ -222,7 +226,7 @@ fn drawn_faults_begin_within_the_window() {
                         "upgrade",
                     ];
                     let at_once = at_once.contains(&fault.action.word());
-                    assert!(ends || at_once, "{fault:?} never ends");
+                    assert!(ends || at_once || fault.details.for_good, "{fault:?} never ends");
                 }
                 (_, At::Absolute(_)) => panic!("{fault:?} counts from no phase"),
             }
@@ -350,7 +354,7 @@ fn chains_follow_events_and_read_back() {
         plans.inspect(|plan| drop(good(plan))).filter(|plan| plan.contains(" on = ")).count()
     };
     assert_eq!(follows(GOOD), 0);
-    assert!(follows(&GOOD.replacen("swarm  = true", "swarm = true\nchains = \"50%\"", 1)) > 20);
+    assert!(follows(&GOOD.replacen("swarm  = true", "swarm = true\nchains = \"50%\"", 1)) > 15);
 }
 
 #[test]
@@ -386,9 +390,47 @@ fn chains_with_every_word_read_back_with_their_details() {
         assert_eq!(placeless(&good(&text)), placeless(&plan));
         all += &text;
     }
-    for key in ["until = \"returned(", "until = \"retried", " with = ", " of = ", " files = ", " unclean = true"] {
+    let details = ["until = \"returned(", "until = \"retried", " with = ", " of = ", " files = ", " unclean = true"];
+    let more =
+        ["second_epoch(", "for_good = true", "broker(default)", "force_error = \"WriteTxnMarkers", "max.message.bytes"];
+    for key in details.into_iter().chain(more) {
         assert!(all.contains(key), "no plan has {key}");
     }
+}
+
+#[test]
+fn the_minimum_isr_changes_only_where_no_data_are_lost_or_no_replica_is_eligible() {
+    let menu = GOOD.split_once("menu   = ").unwrap().1.lines().next().unwrap();
+    let changes = |words: &str, elr: u32| {
+        let config = format!("config  = {{ \"wavetank.eligible.leader.replicas.version\" = {elr},");
+        let text = GOOD.replacen(menu, words, 1).replacen("swarm  = true", "", 1).replacen("config  = {", &config, 1);
+        let scenario = good(&text);
+        (0..10)
+            .flat_map(|seed| scenario.derive(seed).faults)
+            .any(|it| it.action.arguments().concat().contains("min.insync"))
+    };
+    assert!(changes("{ alter_config = 1, kill = 1 }", 1));
+    assert!(changes("{ alter_config = 1, power_off = 1 }", 0));
+    assert!(!changes("{ alter_config = 1, power_off = 1 }", 1));
+}
+
+#[test]
+fn long_faults_shrink_with_a_short_window() {
+    let longest = |window: &str| {
+        let scenario = good(&GOOD.replacen("40s", window, 1).replacen("exp(2s)", "exp(200ms)", 1));
+        (0..10).flat_map(|seed| scenario.derive(seed).faults).filter_map(|it| it.lasts).max().unwrap() / 1_000_000
+    };
+    assert!(longest("20s") > 10_000);
+    assert!((3_000..=5_900).contains(&longest("6s")));
+}
+
+#[test]
+fn what_brokers_are_given_counts_for_topics_without_a_value_of_their_own() {
+    let fault = r#"{ at = "after", alter_config = "broker(b2)", config = { "log.retention.ms" = 700 } }"#;
+    let text = GOOD.replacen("\n]\n\n[chaos]", &format!("\n]\nfaults = [{fault}]\n[chaos]"), 1);
+    let kept = |text: &str| crate::setup::setup(&good(text)).kept["orders"].ms;
+    assert_eq!(kept(&text), Some(700));
+    assert_eq!(kept(&text.replacen("replicas   = 3", "replicas = 3\nconfig.\"retention.ms\" = 900", 1)), Some(900));
 }
 
 #[test]

@@ -109,6 +109,7 @@ words! {
     LostMessage = "lost_message";
     AddPartitions = "add_partitions";
     Upgrade = "upgrade";
+    ForceError = "force_error";
     ExpireCertificate = "expire_certificate";
     ChangePassword = "change_password";
     Revoke = "revoke";
@@ -183,7 +184,7 @@ impl ChaosWord {
                 SecurityFault::ChangePassword(_) => Self::ChangePassword,
                 SecurityFault::Revoke(_) => Self::Revoke,
             },
-            Action::ForceError(_) => return None,
+            Action::ForceError(_) => Self::ForceError,
             Action::BrokerConfig(_) => Self::AlterConfig,
             Action::Upgrade(_) => Self::Upgrade,
             Action::Client(ClientAction::Rest(_)) => Self::Rest,

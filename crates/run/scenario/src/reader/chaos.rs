@@ -9,10 +9,7 @@ use crate::reader::timeline::KEEP_WORDS;
 use crate::{fault, units};
 
 /// Words of `faults` that no seed may draw, and why.
-pub const NOT_RANDOM: &[(&str, &str)] = &[
-    ("heal", "`for`, `restart_after` and `heal_at_end` say when a fault ends"),
-    ("force_error", "which errors a client must survive is for its scenario to say"),
-];
+pub const NOT_RANDOM: &[(&str, &str)] = &[("heal", "`for`, `restart_after` and `heal_at_end` say when a fault ends")];
 
 /// The words that `menu` may have.
 pub fn words() -> impl Iterator<Item = &'static str> {

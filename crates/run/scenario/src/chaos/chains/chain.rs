@@ -120,6 +120,12 @@ impl<'a> Chain<'a> {
         self.push(on, lasting(NetworkAction::LateMessage { of, nth: None, by }, lasts));
     }
 
+    /// For some seconds these messages are late, but not so late that their senders give up.
+    pub fn slow_messages(&mut self, of: MessageTerm) {
+        let by = self.dice.log(100 * MS, 500 * MS);
+        self.push(None, lasting(NetworkAction::LateMessage { of, nth: None, by }, 5 * S));
+    }
+
     /// A leader has records that one follower, or all, get late.
     pub fn hold_records(&mut self, leader: &NodeTerm, on: Option<Trigger>) {
         let behind = if self.dice.one_in(3) { self.follower() } else { NodeTerm::Except(Box::new(leader.clone())) };

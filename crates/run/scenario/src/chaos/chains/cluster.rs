@@ -66,7 +66,7 @@ pub fn rejoin(chain: &mut Chain<'_>) -> Option<()> {
 
 /// An administrator changes a topic while a broker is away.
 pub fn absence(chain: &mut Chain<'_>) -> Option<()> {
-    use ChaosWord::{AddPartitions, AlterConfig, DeleteRecords, ElectLeaders, Reassign, RecreateTopic};
+    use ChaosWord::{AddPartitions, AlterConfig, DeleteRecords, DeleteTopic, ElectLeaders, Reassign, RecreateTopic};
     let away = chain.pick(&[chain.leader(), chain.follower(), NodeTerm::Any]);
     chain.remove(away);
     if chain.dice.one_in(4) {
@@ -84,6 +84,7 @@ pub fn absence(chain: &mut Chain<'_>) -> Option<()> {
             DeleteRecords,
             DeleteRecords,
             RecreateTopic,
+            DeleteTopic,
             ElectLeaders,
             AlterConfig,
             AddPartitions,

@@ -78,7 +78,7 @@ pub fn failing_files(chain: &mut Chain<'_>) -> Option<()> {
 
 impl Chain<'_> {
     /// The leader gets records that its followers lack, so it has to cut its log if it is replaced. Returns it.
-    fn outrun_followers(&mut self) -> NodeTerm {
+    pub fn outrun_followers(&mut self) -> NodeTerm {
         let leader = self.leader();
         self.hold_records(&leader, None);
         self.pass(200 * MS, 500 * MS);

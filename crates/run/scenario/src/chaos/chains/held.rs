@@ -15,18 +15,53 @@ use crate::term::NodeTerm;
 /// Any message is held.
 pub fn outdated(chain: &mut Chain<'_>) -> Option<()> {
     let exchange = chain.targets.exchange(4, chain.dice)?;
-    outdate(chain, exchange)
+    let state = exchange.awaited(chain.dice);
+    outdate(chain, exchange, state)
 }
 
 /// A message of a transaction is held.
 pub fn outdated_transaction(chain: &mut Chain<'_>) -> Option<()> {
     let exchange = chain.targets.transactional_exchange(5, chain.dice)?;
-    outdate(chain, exchange)
+    let state = exchange.awaited(chain.dice);
+    outdate(chain, exchange, state)
 }
 
-fn outdate(chain: &mut Chain<'_>, mut exchange: Exchange) -> Option<()> {
+/// A request with a broker's epoch arrives when its next process has registered.
+pub fn former_process(chain: &mut Chain<'_>) -> Option<()> {
+    chain.quiet += S;
+    let exchange = chain.targets.requests_with_epoch(chain.dice)?;
+    outdate(chain, exchange, Awaited::Registered)
+}
+
+/// A response is held while its role moves twice.
+pub fn overtaken(chain: &mut Chain<'_>) -> Option<()> {
+    chain.quiet += 3 * S;
+    let mut exchange = chain.targets.responses(chain.dice)?;
     (chain.topic, chain.partition) = exchange.partition.clone();
-    let state = exchange.awaited(chain.dice);
+    let role = exchange.role(chain.dice);
+    let requester = chain.pick(exchange.requesters());
+    provoke(chain, &mut exchange, &requester)?;
+    let returns = chain.dice.one_in(2);
+    let state = if returns { Awaited::Returned(role.clone()) } else { Awaited::SecondEpoch(role.clone()) };
+    let fault = held(exchange, state, Some(1), WAIT, chain.dice);
+    chain.push(None, fault);
+    let on = Some(Trigger { wait: Some(WAIT), ..chain.struck(0) });
+    if !chain.targets.is_patient {
+        // Otherwise it would give the request up.
+        let pause = lasting(ProcessAction::Pause(vec![placeless(requester)]), chain.dice.log(2 * S, 4 * S));
+        chain.push(on.clone(), pause);
+    }
+    if chain.dice.one_in(2) {
+        chain.depose(&role, on);
+    } else {
+        chain.bounce(role.clone(), on);
+    }
+    chain.give_back(&role);
+    Some(())
+}
+
+fn outdate(chain: &mut Chain<'_>, mut exchange: Exchange, state: Awaited) -> Option<()> {
+    (chain.topic, chain.partition) = exchange.partition.clone();
     let requester = chain.pick(exchange.requesters());
     if let (Pair::Transactor, Awaited::NextEpoch(role) | Awaited::Returned(role)) = (exchange.pair, &state) {
         exchange.ask_only(role.clone());

@@ -7,7 +7,7 @@ use super::chain::{Chain, between};
 use crate::chaos::drawn::{MS, S, lasting, returning};
 use crate::chaos::targets::placeless;
 use crate::fault::{DiskAction, NetworkAction, ProcessAction, Slower, Trigger};
-use crate::model::chaos::ChaosWord::{DeleteRecords, Reassign, RecreateTopic};
+use crate::model::chaos::ChaosWord::{AlterConfig, DeleteRecords, Reassign, RecreateTopic};
 use crate::reach::ReachKind;
 use crate::term::NodeTerm;
 
@@ -44,6 +44,8 @@ pub fn full_disk(chain: &mut Chain<'_>) -> Option<()> {
         1 => {
             let host = chain.pick(&chain.targets.all_voters());
             chain.push(None, full(host.clone()));
+            // The metadata log has to grow.
+            chain.administer(AlterConfig)?;
             chain.pass(lasts / 4, lasts / 2);
             chain.stop(host);
         }
@@ -72,6 +74,44 @@ pub fn missed_metadata(chain: &mut Chain<'_>) -> Option<()> {
         _ => chain.fail(host, &files),
     }
     Some(())
+}
+
+/// The disk of the controller stalls during a change; a node starts with damaged snapshots; or the snapshot that a
+/// broker fetches is replaced meanwhile.
+pub fn troubled_metadata(chain: &mut Chain<'_>) -> Option<()> {
+    match chain.dice.below(3) {
+        0 => {
+            let stall = lasting(DiskAction::Stall(placeless(NodeTerm::Controller)), chain.dice.log(S, 3 * S));
+            chain.push(None, stall);
+            chain.administer(AlterConfig)?;
+        }
+        1 => {
+            let host = chain.end_a_node();
+            chain.pass(700 * MS, S);
+            // A vote that rots may become another vote, which no quorum can handle.
+            let spares_vote = chain.targets.all_voters().contains(&host) || chain.dice.one_in(2);
+            chain.rot(host, if spares_vote { "*.checkpoint" } else { "quorum-state" });
+        }
+        _ => {
+            let host = chain.pick(&chain.targets.all_brokers());
+            let away = chain.dice.log(S, 2 * S);
+            chain.take_away(host.clone(), None, away);
+            let of = between(&[ApiKey::FetchSnapshot], false, vec![host], chain.targets.all_voters());
+            chain.slow_messages(of);
+            for _ in 0..6 {
+                chain.pass(300 * MS, 700 * MS);
+                chain.administer(Reassign)?;
+            }
+        }
+    }
+    Some(())
+}
+
+/// The files of a leader rot while it runs, and then a new replica reads its log from the beginning.
+pub fn rotten_reads(chain: &mut Chain<'_>) -> Option<()> {
+    let files = format!("{}/{}", chain.dir(), chain.pick(&["*.log", "*.log", "*.index"]));
+    chain.rot(chain.leader(), &files);
+    chain.administer(Reassign)
 }
 
 /// A broker loses its session while a twin waits to register. It learns of that late.

@@ -6,11 +6,13 @@
 //! 2. A fault makes the cluster change something: a leader, an ISR, an assignment.
 //! 3. One or two further faults follow the events of that change.
 
+mod again;
 mod chain;
 mod cluster;
 mod disks;
 mod held;
 mod midway;
+mod operations;
 mod requests;
 mod roles;
 mod standing;
@@ -20,12 +22,14 @@ use crate::chaos::targets::Targets;
 use crate::fault::{Action, NetworkAction};
 use crate::model::Timers;
 use crate::model::chaos::Chaos;
+use again::{comeback, failing_coordinator, flapping_isr, flapping_member, repeated_transaction, short_lives};
 use chain::Chain;
 pub(super) use chain::{Step, between, messages};
 use cluster::{absence, election, failover, rebalance, rejoin, restart};
 use disks::{damaged_files, failing_files};
-use held::{outdated, outdated_transaction};
-use midway::{failing_change, full_disk, missed_metadata, slow_reads, superseded};
+use held::{former_process, outdated, outdated_transaction, overtaken};
+use midway::{failing_change, full_disk, missed_metadata, rotten_reads, slow_reads, superseded, troubled_metadata};
+use operations::{lowered_limit, refused, refused_transaction, slow_shutdown};
 use requests::{late_transaction, paused_transaction, straggler, unreplicated, unreplicated_transaction};
 use roles::{controller_failover, coordinator_failover, wrong_clock};
 use standing::{last_replica, partial_cut, slow_background};
@@ -66,6 +70,20 @@ const KINDS: &[WeightedKind] = &[
     kind(2, last_replica),
     kind(6, damaged_files),
     kind(6, failing_files),
+    kind(3, flapping_isr),
+    kind(3, short_lives),
+    kind(2, comeback),
+    kind(4, flapping_member),
+    kind(1, failing_coordinator),
+    kind(2, refused),
+    kind(2, lowered_limit),
+    kind(1, slow_shutdown),
+    kind(2, overtaken),
+    kind(1, former_process),
+    kind(1, superseded),
+    kind(1, slow_reads),
+    of_transactions(6, repeated_transaction),
+    of_transactions(5, refused_transaction),
     of_transactions(9, outdated_transaction),
     of_transactions(9, late_transaction),
     of_transactions(3, paused_transaction),
@@ -73,8 +91,19 @@ const KINDS: &[WeightedKind] = &[
 ];
 
 /// The kinds that a swarm puts between its other faults, so that they make none of these rarer.
-const FILLERS: &[Kind] =
-    &[failing_files, failing_files, failing_change, failing_change, slow_reads, full_disk, missed_metadata, superseded];
+const FILLERS: &[Kind] = &[
+    failing_files,
+    failing_files,
+    failing_change,
+    failing_change,
+    slow_reads,
+    full_disk,
+    missed_metadata,
+    superseded,
+    troubled_metadata,
+    troubled_metadata,
+    rotten_reads,
+];
 
 /// The share of a seed's draws that are chains, in parts per million, and the weight of each kind.
 pub(super) fn mixture(chaos: &Chaos, targets: &Targets, dice: &mut Dice) -> (u32, Vec<u64>) {

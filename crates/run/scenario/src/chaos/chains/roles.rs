@@ -112,9 +112,14 @@ pub fn coordinator_failover(chain: &mut Chain<'_>) -> Option<()> {
         chain.strike(role.clone(), on);
     }
     if chain.dice.one_in(2) {
-        // The successor takes long to load the log.
+        // The successor takes long to load the log, or fails to read it.
         let read = Some(Slower::Takes(chain.dice.log(20 * MS, S)));
-        let slow = DiskAction::Slow { host: placeless(NodeTerm::There), read, write: None, fsync: None };
+        let host = placeless(NodeTerm::There);
+        let slow = if chain.dice.one_in(3) {
+            DiskAction::ReadError(host, world::Which::Nth(1))
+        } else {
+            DiskAction::Slow { host, read, write: None, fsync: None }
+        };
         let files = format!("{}-*/*", log_of(&role)?.0);
         chain.push(Some(after(ReachKind::LeaderChanged, &role, 0)), lasting(slow, 3 * S).of_files(Some(&files)));
     }
