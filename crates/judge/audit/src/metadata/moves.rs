@@ -21,9 +21,12 @@ pub(super) fn ended_early(
     }
     let is_planned = before.replicas.iter().all(|id| after.replicas.contains(id) != before.removing.contains(id));
     let is_smaller = after.replicas.len() < old.len();
+    // A step ends the reassignment first. If it then elects a replica outside the ISR, that replaces the ISR.
+    let is_replaced = after.leader >= 0 && after.leader != before.leader && !before.members().contains(&after.leader);
     let members = after.members();
+    let was_in_sync = |id: &i32| members.contains(id) || is_replaced && before.members().contains(id);
     let behind =
-        after.replicas.iter().find(|id| (is_smaller || is_planned && !old.contains(id)) && !members.contains(id))?;
+        after.replicas.iter().find(|id| (is_smaller || is_planned && !old.contains(id)) && !was_in_sync(id))?;
     let mut violation = Violation::new("a reassignment ended before its replicas were in sync")
         .with("partition", format!("{partition}: from {} to {}", hosts_of(&old), hosts_of(&after.replicas)))
         .with("behind", format!("{}; the ISR is {}", HostOf(*behind), hosts_of(&members)));
