@@ -92,7 +92,8 @@ pub fn all_with(
     checkers.extend(quorum::checkers(setup));
     let witness = Shared::new(setup, &ledger);
     witness.lock().disks = parsed;
-    checkers.extend(groups::all(setup, &witness));
+    let initial_delays = limits.iter().map(|(node, limits)| (*node, limits.initial_rebalance)).collect();
+    checkers.extend(groups::all(setup, initial_delays, &witness));
     checkers.extend(transactions::checkers(&witness));
     checkers.extend(rules::checkers(setup, limits, policy));
     checkers.push(Box::<owed::WorkDone>::default());

@@ -10,7 +10,7 @@ use std::time::Duration;
 use check::{StoryLine, Tally, Violation};
 use history::Seconds;
 use protocol::batch::Batch;
-use protocol::messages::{OffsetCommitValue, TransactionLogValue};
+use protocol::messages::{GroupMetadataValue, OffsetCommitValue, TransactionLogValue};
 use protocol::run_time::Time;
 use protocol::{Monotonic, Now, Offset, Str, TopicPartition, Uuid};
 
@@ -100,6 +100,10 @@ impl Coordinator {
         self.table.revert(from.0);
         self.rebalancing.clear();
         self.overdue.clear();
+    }
+
+    pub fn classic_record(&self, group: &Str) -> Option<GroupMetadataValue> {
+        self.table.get(&Key::new(group, Item::Classic))
     }
 
     pub fn group_entered(&mut self, group: &Str, state: &str, at: Time) {

@@ -4,7 +4,7 @@
 //! | file | has |
 //! |---|---|
 //! | `checkers` | the checkers that need nothing but the witness |
-//! | `rebalance` | whether rebalances end: C-GRP-LIVE |
+//! | `rebalance`, `members` | whether rebalances end: C-GRP-LIVE |
 //! | `state` | the responses of coordinators, compared with the bytes of `__consumer_offsets`: C-GRP-FOLD |
 //! | `witness` | the facts that excuse an item, gathered with the files below |
 //! | `succession` | who coordinates when |
@@ -19,6 +19,7 @@ mod coordinator;
 mod crossings;
 mod due;
 pub mod log;
+mod members;
 mod rebalance;
 mod requests;
 mod revocations;
@@ -30,17 +31,21 @@ pub mod witness;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
+use std::time::Duration;
+
 use history::Setup;
+use protocol::NodeId;
 
 use crate::checker::Checker;
 use checkers::{Expiry, OfGroups};
 use witness::Shared;
 
-/// The checkers of groups, in the order of the report.
-pub fn all(setup: &Setup, witness: &Shared) -> Vec<Box<dyn Checker>> {
+/// The checkers of groups, in the order of the report. `initial_delays` has `group.initial.rebalance.delay.ms`.
+pub fn all(setup: &Setup, initial_delays: BTreeMap<NodeId, Duration>, witness: &Shared) -> Vec<Box<dyn Checker>> {
     let black_box = ["C-GRP-EXCL", "C-GRP-COVER", "C-GRP-OFF", "C-GRP-FENCE", "C-GRP-LOSS"];
     let mut all = Vec::from(black_box.map(|id| OfGroups::boxed(id, witness)));
-    all.push(Box::new(rebalance::RebalanceEnds::new(setup, witness)));
+    all.push(Box::new(rebalance::RebalanceEnds::new(setup, initial_delays, witness)));
     all.push(Box::new(state::CoordinatorState::new(witness)));
     all.push(Box::new(Expiry { witness: witness.clone(), is_of_groups: true }));
     all

@@ -1,94 +1,154 @@
 //! What C-GRP-LIVE reads in the events: rebalances end.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use check::{Excused, Judgement, Tally, Violation};
 use history::{Seconds, Setup};
+use protocol::messages::{JoinGroupRequest, JoinGroupResponse};
 use protocol::run_time::{Time, nanos};
-use protocol::{Monotonic, Str, TopicPartition};
-use runtime::{CoordinatorStep, Fact, Observation};
+use protocol::{ApiKey, ErrorCode, NodeId, Str, TopicPartition};
+use runtime::{CoordinatorStep, Fact, Observation, WireMessage};
 
 use crate::checker::Checker;
 use crate::event::{Stamped, StampedFact};
+use crate::groups::members::Members;
 use crate::groups::witness::Shared;
 use crate::run_end::RunEnd;
+use crate::stopwatch::Stopwatches;
 
-/// A coordinator that takes a step has handled the timeouts that were due so long before its last one.
-const HANDLED: Duration = Duration::from_millis(100);
+const JOIN_PHASE: &str = "PreparingRebalance";
+const SYNC_PHASE: &str = "CompletingRebalance";
+
+/// A group at one coordinator.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Place {
+    host: Arc<str>,
+    group: Str,
+}
 
 /// A state of a rebalance.
 struct Waiting {
     since: Stamped,
     partition: TopicPartition,
-    /// The coordinator's clock at its first step in this state.
-    began_at: Option<Monotonic>,
-    /// That clock at its first step after the end of the timeouts.
-    overdue_at: Option<Monotonic>,
-    /// Whether it has gone on working after that.
-    was_running: bool,
+    is_join_phase: bool,
+    /// Whether the group's record had no members when it began, so that it may wait for more.
+    is_first: bool,
 }
 
-/// C-GRP-LIVE: a coordinator waits for the members of a group no longer than their timeouts allow. A fault may hold
-/// the coordinator itself up, or its clock.
+/// C-GRP-LIVE: by its stopwatch, a coordinator waits for the members of a group no longer than their timeouts allow.
 pub struct RebalanceEnds {
-    /// The longest time that a group of loads may spend in one state of a rebalance.
+    /// The longest wait of a group of loads. It holds where no member is known.
     of_loads: Duration,
-    /// Faults that act now.
-    faults: BTreeSet<String>,
-    /// When the last fault ended; `Time::NEVER` while one acts.
-    calm_since: Time,
-    /// By the coordinator's host and the group.
-    open: BTreeMap<(Arc<str>, Str), Waiting>,
+    /// `group.initial.rebalance.delay.ms`.
+    initial_delays: BTreeMap<NodeId, Duration>,
+    stopwatches: Stopwatches,
+    members: BTreeMap<Place, Members>,
+    open: BTreeMap<Place, Waiting>,
     witness: Shared,
     tally: Tally,
 }
 
 impl RebalanceEnds {
-    pub fn new(setup: &Setup, witness: &Shared) -> Self {
+    pub fn new(setup: &Setup, initial_delays: BTreeMap<NodeId, Duration>, witness: &Shared) -> Self {
         Self {
             of_loads: Duration::from_nanos(setup.rebalance_ns),
-            faults: BTreeSet::new(),
-            calm_since: Time::ZERO,
+            initial_delays,
+            stopwatches: Stopwatches::default(),
+            members: BTreeMap::new(),
             open: BTreeMap::new(),
             witness: witness.clone(),
             tally: Tally::default(),
         }
     }
 
-    fn left(&mut self, group: &Str, waiting: &Waiting, at: Time) {
-        let took = at - waiting.since.at();
-        let most = longest_wait(&self.witness, group, self.of_loads);
-        if took <= most {
-            self.tally.judged += 1;
-            return;
+    /// Adds the members in the group's record, and returns whether it has any.
+    fn add_recorded(&mut self, place: &Place, partition: &TopicPartition) -> bool {
+        let Some(record) = self.witness.lock().classic_record(&place.host, partition, &place.group) else {
+            return false;
+        };
+        self.members.entry(place.clone()).or_default().add_recorded(&record);
+        !record.members.is_empty()
+    }
+
+    fn entered(&mut self, event: &Stamped, partition: &TopicPartition, group: &Str, state: &str) {
+        let place = Place { host: Arc::clone(&event.host), group: group.clone() };
+        let before = self.open.remove(&place);
+        if let Some(waiting) = &before {
+            self.left(&place, waiting, event.at());
         }
-        let was_held_up = waiting.since.at() < self.calm_since && !waiting.was_running;
-        self.tally.count_breach(was_held_up.then_some("a fault held the coordinator up"), || {
-            Violation::new("a group waited too long for its members")
-                .with("took", format!("{}, the timeouts allow {}", Seconds(nanos(took)), Seconds(nanos(most))))
-                .at(&waiting.since)
-        });
+        let mut is_first = false;
+        match state {
+            JOIN_PHASE if before.is_none() => is_first = !self.add_recorded(&place, partition),
+            JOIN_PHASE => {}
+            SYNC_PHASE => self.members.entry(place.clone()).or_default().generation_began(),
+            _ => {
+                if let Some(members) = self.members.get_mut(&place) {
+                    members.settled();
+                    if members.is_empty() {
+                        self.members.remove(&place);
+                    }
+                }
+                return;
+            }
+        }
+        let is_join_phase = state == JOIN_PHASE;
+        self.open
+            .insert(place, Waiting { since: event.clone(), partition: partition.clone(), is_join_phase, is_first });
+    }
+
+    fn left(&mut self, place: &Place, waiting: &Waiting, at: Time) {
+        // A group that has become a classic one may get its record after its first state.
+        if waiting.is_first {
+            self.add_recorded(place, &waiting.partition);
+        }
+        let since = waiting.since.at();
+        let asked = self.members.get(place).and_then(|members| members.longest_wait(since, waiting.is_join_phase));
+        let mut most = asked.unwrap_or(self.of_loads);
+        if waiting.is_first {
+            most = most.max(self.initial_delays.get(&waiting.since.node).copied().unwrap_or_default());
+        }
+        let deadline = self.stopwatches.of(&place.host).deadline(since, most, None);
+        self.tally.judged += 1;
+        if at > deadline.at {
+            self.tally.breach(|| {
+                let took = format!("{}, the timeouts allow {}", Seconds(nanos(at - since)), Seconds(nanos(most)));
+                Violation::new("a group waited too long for its members")
+                    .with("took", format!("{took}; the host's stopwatch {deadline}"))
+                    .at(&waiting.since)
+            });
+        }
     }
 
     /// Coordinators end, and the next ones begin anew.
-    fn end(&mut self, at: Time, ends: impl Fn(&str, &Waiting) -> bool) {
-        for (key, waiting) in std::mem::take(&mut self.open) {
-            if ends(&key.0, &waiting) {
-                self.left(&key.1, &waiting, at);
-            } else {
-                self.open.insert(key, waiting);
+    fn end(&mut self, at: Time, ends: impl Fn(&Place, &Waiting) -> bool) {
+        let ended = Vec::from_iter(self.open.extract_if(.., |place, waiting| ends(place, waiting)));
+        for (place, waiting) in ended {
+            self.left(&place, &waiting, at);
+            if let Some(members) = self.members.get_mut(&place) {
+                members.settled();
             }
         }
     }
-}
 
-/// The longest time that a group may spend in one state, by the timeouts that its members have sent. Those of a user's
-/// program may be longer than those of the loads. Static members that are away may hold it up twice.
-fn longest_wait(witness: &Shared, group: &Str, of_loads: Duration) -> Duration {
-    let asked = witness.lock().join_timeouts(group);
-    of_loads.max(2 * asked.rebalance + asked.session)
+    fn asked(&mut self, fact: &StampedFact, request: &Arc<WireMessage>) {
+        if let Some(join) = request.decode::<JoinGroupRequest>() {
+            let place = Place { host: Arc::clone(&fact.host), group: join.group_id.detached() };
+            self.members.entry(place).or_default().asked(request, join, fact.at());
+        }
+    }
+
+    fn answered(&mut self, fact: &StampedFact, response: &WireMessage) {
+        if let Some(request) = &response.request
+            && let Some(join) = request.decode::<JoinGroupRequest>()
+            && let Some(answer) = response.decode::<JoinGroupResponse>()
+            && let Some(members) =
+                self.members.get_mut(&Place { host: Arc::clone(&fact.host), group: join.group_id.clone() })
+        {
+            members.answered(request, ErrorCode::from_code(answer.error_code));
+        }
+    }
 }
 
 impl Checker for RebalanceEnds {
@@ -97,47 +157,31 @@ impl Checker for RebalanceEnds {
     }
 
     fn observe(&mut self, event: &Stamped) {
+        self.stopwatches.observe(event);
         match &event.what {
-            Observation::FaultBegan { label, .. } => {
-                self.faults.insert(label.clone());
-                self.calm_since = Time::NEVER;
+            Observation::GroupState { partition, group, state, .. } => self.entered(event, partition, group, state),
+            Observation::ProcessEnded { .. } => {
+                self.end(event.at(), |_, it| it.since.node == event.node);
+                self.members.retain(|place, _| place.host != event.host);
             }
-            Observation::FaultEnded { label } => {
-                self.faults.remove(label);
-                if self.faults.is_empty() {
-                    self.calm_since = event.at();
-                }
-            }
-            Observation::GroupState { partition, group, state, .. } => {
-                let key = (Arc::clone(&event.host), group.clone());
-                if let Some(waiting) = self.open.remove(&key) {
-                    self.left(group, &waiting, event.at());
-                }
-                if matches!(*state, "PreparingRebalance" | "CompletingRebalance") {
-                    let since = event.clone();
-                    let partition = partition.clone();
-                    self.open.insert(
-                        key,
-                        Waiting { since, partition, began_at: None, overdue_at: None, was_running: false },
-                    );
-                }
-            }
-            Observation::ProcessEnded { .. } => self.end(event.at(), |_, it| it.since.node == event.node),
             _ => {}
         }
     }
 
+    fn follows_messages(&self) -> bool {
+        true
+    }
+
     fn observe_fact(&mut self, fact: &StampedFact) {
-        let Fact::Coordinator { partition, now, step } = &fact.what else { return };
-        let is_own = |host: &str, waiting: &Waiting| *host == *fact.host && waiting.partition == *partition;
-        if matches!(step, CoordinatorStep::Refused(_) | CoordinatorStep::Ended) {
-            return self.end(fact.at(), is_own);
-        }
-        let now = now.mono;
-        for ((_, group), waiting) in self.open.iter_mut().filter(|((host, _), waiting)| is_own(host, waiting)) {
-            if now > *waiting.began_at.get_or_insert(now) + longest_wait(&self.witness, group, self.of_loads) {
-                waiting.was_running = now >= *waiting.overdue_at.get_or_insert(now) + HANDLED;
+        match &fact.what {
+            Fact::MessageRead(message) | Fact::MessageWritten(message)
+                if message.frame.api != ApiKey::JoinGroup || fact.is_forced => {}
+            Fact::MessageRead(request) if !request.frame.is_answer => self.asked(fact, request),
+            Fact::MessageWritten(response) if response.frame.is_answer => self.answered(fact, response),
+            Fact::Coordinator { partition, step: CoordinatorStep::Refused(_) | CoordinatorStep::Ended, .. } => {
+                self.end(fact.at(), |place, waiting| place.host == fact.host && waiting.partition == *partition);
             }
+            _ => self.stopwatches.observe_fact(fact),
         }
     }
 

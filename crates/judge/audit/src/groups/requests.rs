@@ -35,13 +35,6 @@ impl Begun {
     }
 }
 
-/// The longest timeouts in the JoinGroup requests of a group.
-#[derive(Clone, Copy, Default)]
-pub struct JoinTimeouts {
-    pub session: Duration,
-    pub rebalance: Duration,
-}
-
 #[derive(Default)]
 pub struct Requests {
     pub upsets: Vec<Upset>,
@@ -51,8 +44,6 @@ pub struct Requests {
     pub hosts: BTreeMap<(Str, Str), Arc<str>>,
     /// By group: the shortest rebalance timeout, and when it was first read.
     pub rebalance_timeouts: BTreeMap<Str, (Duration, Time)>,
-    /// By group.
-    pub join_timeouts: BTreeMap<Str, JoinTimeouts>,
     /// By the host of a client: when it wrote the latest EndTxn of version 1 that has arrived, and for which producer.
     ends: BTreeMap<Arc<str>, (Time, i64)>,
     /// The same for heartbeats.
@@ -163,11 +154,6 @@ impl Requests {
                 let join: &JoinGroupRequest = request.decode()?;
                 self.has_timeout(&join.group_id, join.rebalance_timeout_ms, at);
                 let session = Duration::from_millis(u64::try_from(join.session_timeout_ms).ok()?);
-                // In version 0 the session is also the rebalance timeout.
-                let rebalance = u64::try_from(join.rebalance_timeout_ms).map_or(session, Duration::from_millis);
-                let longest = self.join_timeouts.entry(join.group_id.clone()).or_default();
-                longest.session = longest.session.max(session);
-                longest.rebalance = longest.rebalance.max(rebalance);
                 // The coordinator's clock may be slow.
                 let kept = 2 * session;
                 let until = self.joining.entry(join.group_id.clone()).or_default();

@@ -7,6 +7,7 @@ use std::time::Duration;
 use check::Tally;
 use history::{GroupFacts, LogFacts, Run, Setup};
 use protocol::batch::AnyBatch;
+use protocol::messages::GroupMetadataValue;
 use protocol::run_time::{Time, nanos};
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{Now, Offset, Str, TopicPartition};
@@ -16,7 +17,7 @@ use crate::disk::parsed::ParsedDisks;
 use crate::event::{Stamped, StampedFact, partition_of};
 use crate::groups::coordinator::{Change, Coordinator, Step};
 use crate::groups::crossings::{Crossings, Written};
-use crate::groups::requests::{Begun, JoinTimeouts, Requests};
+use crate::groups::requests::{Begun, Requests};
 use crate::groups::succession::{CoordinatorInstance, Succession};
 use crate::known;
 use crate::ledger::{self, BatchId};
@@ -73,9 +74,9 @@ fn is_internal(partition: &TopicPartition) -> bool {
 }
 
 impl Witness {
-    /// What the members of a group have asked for so far.
-    pub fn join_timeouts(&self, group: &Str) -> JoinTimeouts {
-        self.requests.join_timeouts.get(group).copied().unwrap_or_default()
+    /// The record of a classic group, as the coordinator on this host has it.
+    pub fn classic_record(&self, host: &str, partition: &TopicPartition, group: &Str) -> Option<GroupMetadataValue> {
+        self.successions.get(partition)?.instances.get(host)?.coordinator.classic_record(group)
     }
 
     pub fn observe(&mut self, event: &Stamped) {

@@ -10,6 +10,7 @@ pub struct Limits {
     pub(crate) quorum_fetch: Duration,
     pub(crate) quorum_linger: Duration,
     pub(crate) consumer_session: Duration,
+    pub(crate) initial_rebalance: Duration,
     pub(crate) transaction_check: Duration,
     pub(crate) verifies_transactions: bool,
     /// The most members of a classic group.
@@ -38,6 +39,7 @@ impl Limits {
             quorum_fetch: millis(number("controller.quorum.fetch.timeout.ms")),
             quorum_linger: millis(number("controller.quorum.append.linger.ms")),
             consumer_session: millis(number("group.consumer.session.timeout.ms")),
+            initial_rebalance: millis(number("group.initial.rebalance.delay.ms")),
             transaction_check: millis(number("transaction.abort.timed.out.transaction.cleanup.interval.ms")),
             verifies_transactions,
             group_size: usize::try_from(number("group.max.size")).unwrap_or(usize::MAX),

@@ -1,5 +1,7 @@
 //! The witness sees exactly the events that excuse, and the checks of expiry find what is early or overdue.
 
+mod rebalances;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -282,41 +284,6 @@ fn a_request_is_late_only_if_the_producer_has_gone_on() {
     };
     assert_eq!(ends(4, [18, 15]), late(40));
     assert_eq!((ends(4, [15, 18]), ends(5, [18, 15])), (Vec::new(), Vec::new()));
-}
-
-#[test]
-fn a_fault_excuses_a_long_rebalance_only_while_the_coordinator_does_not_run() {
-    let judge = |has_fault: bool, woke: &[u64]| {
-        let mut scene = Scene::new(OFFSETS_TOPIC);
-        if has_fault {
-            scene.event(1, 1, Observation::FaultBegan { label: String::new(), what: String::new() });
-        }
-        scene.state(10, "PreparingRebalance", 1);
-        for at_ms in woke.iter() {
-            scene.step(*at_ms, CoordinatorStep::Woke);
-        }
-        scene.state(500, "Stable", 1);
-        scene.judge("C-GRP-LIVE").excused()
-    };
-    assert_eq!((judge(true, &[20, 500]), judge(true, &[20, 200, 300]), judge(false, &[])), (Some(1), None, None));
-}
-
-#[test]
-fn a_group_may_wait_as_long_as_its_own_members_have_asked_for() {
-    let holds = |group: &'static str, stable_ms: u64| {
-        let mut scene = Scene::new(OFFSETS_TOPIC);
-        let join = protocol::messages::JoinGroupRequest {
-            group_id: group.into(),
-            session_timeout_ms: 200,
-            rebalance_timeout_ms: 150,
-            ..Default::default()
-        };
-        scene.arrives(&join, 5, 1, 2);
-        scene.state(10, "PreparingRebalance", 1);
-        scene.state(stable_ms, "Stable", 1);
-        scene.judge("C-GRP-LIVE").excused().is_some()
-    };
-    assert_eq!([holds("billing", 510), holds("billing", 511), holds("other", 510)], [true, false, false]);
 }
 
 #[test]
