@@ -20,7 +20,7 @@ use super::wall_clocks::{Setting, WallClocks};
 use crate::event::{MessageTimes, Stamped, StampedFact};
 use crate::groups::witness::Shared;
 use crate::ledger::Log;
-use crate::stopwatch::Timers;
+use crate::stopwatch::{SLACK, Stopwatches};
 
 const BORDER: Reason = Reason::unjudged("a partition that the client relied on has had a border");
 
@@ -45,8 +45,7 @@ pub struct Evidence {
     /// When an operation last failed on the disk of each node.
     disk_errors: BTreeMap<NodeId, Time>,
     clocks: WallClocks,
-    /// The monotonic clocks of the hosts that have drifted.
-    timers: BTreeMap<Arc<str>, Timers>,
+    stopwatches: Stopwatches,
     /// The checksums of the forwarded requests that have arrived, and when one last arrived again.
     forwarded: BTreeSet<u32>,
     repeated_at: Option<Time>,
@@ -54,11 +53,20 @@ pub struct Evidence {
 
 impl Evidence {
     pub fn new(witness: &Shared) -> Self {
-        let (leaders, requests, disk_errors, clocks, timers, forwarded) = Default::default();
-        Self { witness: witness.clone(), leaders, requests, disk_errors, clocks, timers, forwarded, repeated_at: None }
+        Self {
+            witness: witness.clone(),
+            leaders: BTreeMap::new(),
+            requests: BTreeMap::new(),
+            disk_errors: BTreeMap::new(),
+            clocks: WallClocks::default(),
+            stopwatches: Stopwatches::default(),
+            forwarded: BTreeSet::new(),
+            repeated_at: None,
+        }
     }
 
     pub fn observe(&mut self, event: &Stamped) {
+        self.stopwatches.observe(event);
         let node = event.node;
         let at = event.at();
         match &event.what {
@@ -97,13 +105,11 @@ impl Evidence {
     }
 
     pub fn observe_fact(&mut self, fact: &StampedFact) {
+        self.stopwatches.observe_fact(fact);
         match &fact.what {
             Fact::MessageRead(message) if !message.frame.is_answer => self.arrived(message, fact.at()),
             &Fact::ClockSet { after_ns: ahead_ns, drift_ppm, .. } => {
                 self.clocks.set(&fact.host, Setting { at: fact.at(), ahead_ns, drift_ppm })
-            }
-            Fact::TimersSet { drift_ppm } => {
-                self.timers.entry(fact.host.clone()).or_default().set(fact.at(), *drift_ppm)
             }
             Fact::Coordinator { step: CoordinatorStep::Refused(_), .. } => {
                 _ = self.disk_errors.insert(fact.node, fact.at())
@@ -169,7 +175,7 @@ impl Evidence {
         let leaders = || partitions.iter().filter_map(|partition| self.leaders.get(partition));
         let terms = || leaders().flat_map(|leaders| leaders.terms_since(since));
         let timers = |from: Time, to: Time| {
-            terms().filter_map(move |it| Some((self.timers.get(&*host_of(it.node))?, it.within(from, to))))
+            terms().map(move |it| (&self.stopwatches.of(&host_of(it.node)).timers, it.within(from, to)))
         };
         let requests = self.requests.get(client);
         let last = &exchanges[exchanges.len().saturating_sub(1)..];
@@ -199,12 +205,18 @@ impl Evidence {
             Excuse::SessionRenewed { from_ns, hold_ns, until_ns } => {
                 let from = Time(from_ns);
                 let hold = Duration::from_nanos(hold_ns);
-                let mut starts: Vec<Time> =
-                    leaders().flat_map(|leaders| leaders.terms_since(from)).map(|term| term.from).collect();
-                starts.sort_unstable();
-                let renew = |last: Time, start: Time| if start <= last + hold { last.max(start) } else { last };
-                let renewed_at = starts.into_iter().fold(from, renew);
-                from < renewed_at && Time(until_ns) <= renewed_at + hold
+                let mut later = Vec::from_iter(leaders().flat_map(|leaders| leaders.terms_since(from)));
+                later.retain(|term| term.from > from);
+                later.sort_unstable_by_key(|term| term.from);
+                let mut renewed_until = None;
+                for term in later {
+                    if term.from <= renewed_until.unwrap_or(from + hold) {
+                        let deadline = self.stopwatches.of(&host_of(term.node)).deadline(term.from, hold, None);
+                        // A host that stands has renewed the session only until the next one leads.
+                        renewed_until = Some(deadline.at.min(term.until + hold + SLACK));
+                    }
+                }
+                Some(Time(until_ns)) <= renewed_until
             }
             Excuse::FastTimer { from_ns, due_ns, seen_ns } => {
                 let due_at = Time(due_ns);

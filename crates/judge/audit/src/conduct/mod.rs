@@ -32,6 +32,11 @@ impl ApiConduct {
     }
 
     fn judge(&mut self, fact: &StampedFact, surprise: &Surprise) {
+        let is_in_time = |excuse: &Excuse| is_of_timer(*excuse) && self.evidence.has(*excuse, &fact.host, surprise);
+        if surprise.breach.excuses.iter().any(is_in_time) {
+            self.tally.judged += 1;
+            return;
+        }
         let mut excuses = surprise.breach.excuses.iter();
         if let Some(excuse) = excuses.find(|excuse| self.evidence.has(**excuse, &fact.host, surprise)) {
             return self.tally.excuse(1, reason(*excuse));
@@ -45,6 +50,11 @@ impl ApiConduct {
     }
 }
 
+/// Whether it asks what a leader's stopwatch showed. What is in time by that needs no excuse.
+const fn is_of_timer(excuse: Excuse) -> bool {
+    matches!(excuse, Excuse::FastTimer { .. } | Excuse::SlowTimer { .. } | Excuse::SessionRenewed { .. })
+}
+
 const fn reason(excuse: Excuse) -> &'static str {
     match excuse {
         Excuse::Expiry => "what the client relied on had expired",
@@ -53,11 +63,8 @@ const fn reason(excuse: Excuse) -> &'static str {
         Excuse::RepeatedForward => "a controller got a forwarded request twice",
         Excuse::FormerLeader | Excuse::FormerLeaderEarlier => "a leader that had been replaced responded",
         Excuse::NewLeader | Excuse::NewLeaderEarlier { .. } => "the high watermark of a new leader was behind",
-        Excuse::SessionRenewed { .. } => "a new coordinator had renewed the session of a silent member",
         Excuse::TurnedAway { .. } => "a full group had refused the JoinGroup of that member",
-        Excuse::FastTimer { .. } | Excuse::SlowTimer { .. } | Excuse::ClockMoved { .. } => {
-            "the clock of a leader was wrong"
-        }
+        Excuse::ClockMoved { .. } => "the wall clock of a leader was wrong",
         _ => "a failover took what was only in memory",
     }
 }

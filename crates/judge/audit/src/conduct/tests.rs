@@ -80,7 +80,7 @@ impl Scene {
         let exchange = Exchange::new(NodeId(node), 1_990 * MILLISECOND, 2_000 * MILLISECOND, true);
         let surprise = Surprise::new(breach, subject, vec![exchange], Default::default());
         let scene = self.fact(2_000, Fact::ResponseJudged(Some(Arc::new(surprise))));
-        assert_eq!(scene.0.breach().is_none(), !scene.0.excused().is_empty());
+        assert_eq!(scene.0.breach().is_none() && !super::is_of_timer(excuse), !scene.0.excused().is_empty());
         scene.0.breach().is_none()
     }
 }
@@ -152,8 +152,14 @@ fn a_failover_renews_only_a_session_that_is_not_over() {
         until_ns: ms * MILLISECOND,
     };
     let moved = |ms: u64| Scene::new().leads(ms, 2, 1, (10, 10));
-    assert!(moved(800).excuses(until(1_500), 2));
-    assert!(!moved(800).excuses(until(1_501), 2));
+    assert!(moved(800).excuses(until(1_550), 2));
+    assert!(!moved(800).excuses(until(1_551), 2));
+    let slow = || {
+        let mut scene = moved(800);
+        scene.0.observe_fact(&StampedFact::new(1, 0, "b2".into(), NodeId(2), Fact::TimersSet { drift_ppm: -125_000 }));
+        scene
+    };
+    assert_eq!([1_649, 1_651].map(|ms| slow().excuses(until(ms), 2)), [true, false]);
     assert!(!moved(801).excuses(until(1_500), 2));
     assert!(moved(800).leads(1_500, 3, 2, (10, 10)).excuses(until(1_990), 3));
     assert!(!Scene::new().excuses(until(800), 1));
@@ -210,7 +216,7 @@ fn a_wall_clock_excuses_by_what_that_of_the_leader_has_moved_meanwhile() {
 }
 
 #[test]
-fn drift_excuses_a_timer_by_what_the_clock_of_a_leader_has_gained_or_lost() {
+fn a_timer_may_be_off_by_what_the_clock_of_a_leader_has_gained_or_lost() {
     let from_ns = 1_000 * MILLISECOND;
     let seen_ns = 2_000 * MILLISECOND;
     let early = |ms: u64| Excuse::FastTimer { from_ns, due_ns: seen_ns + ms * MILLISECOND, seen_ns };
