@@ -38,8 +38,8 @@ use crate::feature::{self, METADATA_VERSION};
 
 const SESSION: Timer =
     Timer::of(TimerKind::Silence, "broker.session.timeout.ms", "the session of a silent broker to end");
-const NEXT_ATTEMPT: Timer =
-    Timer::of(TimerKind::Repeat, "broker.heartbeat.interval.ms", "a broker's next attempt to register");
+/// It only says when the old session ended. What kept the broker from asking earlier is not known here.
+const NEXT_ATTEMPT: Timer = Timer::fixed(TimerKind::Repeat, "a broker's next attempt to register");
 
 /// The state of a broker after a heartbeat.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

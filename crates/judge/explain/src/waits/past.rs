@@ -69,7 +69,7 @@ impl<'a> Past<'a> {
         self.timers[..end].last().copied().filter(|ended| ended.event == event)
     }
 
-    /// The period after which a node has found that a timer of its silence had run out, if it has asked for that.
+    /// The time from the end of a timer of a node's silence until that node has asked again, if it had waited for that.
     pub fn period_after(&self, silence: &EndedTimer) -> Option<&'a EndedTimer> {
         let first = self.timers.partition_point(|ended| ended.event < silence.event);
         let mut same = self.timers[first..].iter().take_while(|ended| ended.event == silence.event);

@@ -43,6 +43,7 @@ pub fn account(past: &Past<'_>, figure: &Figure) -> Account {
             now: time.end,
             waits: Vec::new(),
             followed: BTreeSet::new(),
+            late_attempt: None,
         };
         walk.follow(ending.event, time.end);
         walk.unexplained(time.start, &Reason::Unknown);
@@ -66,6 +67,8 @@ struct Walk<'a> {
     waits: Vec<Wait>,
     /// Each condition is followed once, so the walk ends.
     followed: BTreeSet<Condition>,
+    /// The event whose own causes the walk follows now, although it has shown that a timer had run out.
+    late_attempt: Option<Cause>,
 }
 
 /// What the walk knows of a host that has repeated its attempts.
@@ -152,6 +155,7 @@ impl<'a> Walk<'a> {
     fn step(&mut self, event: &'a CausedEvent, chain: &mut Chain) -> Option<&'a CausedEvent> {
         // Code may notice that a time is over when something else has woken it just before its alarm.
         if let Some(ended) = self.past.timer(event.id)
+            && self.late_attempt != Some(event.id)
             && (matches!(event.what, Occurrence::Timer(_)) || ended.timer.kind != TimerKind::Repeat)
         {
             return self.timer(event, ended, chain);
@@ -366,11 +370,29 @@ impl<'a> Walk<'a> {
         }
     }
 
+    /// Explains the time from the end of a timer to the attempt that has found it over. The host of the timer cannot
+    /// know why that came no earlier, so the causes of the attempt say it.
+    fn attempt_after(&mut self, period: &EndedTimer) {
+        let start = self.time.start;
+        self.time.start = start.max(period.began);
+        let outer = self.late_attempt.replace(period.event);
+        self.follow(period.event, self.now);
+        self.unexplained(period.began, &Reason::Unknown);
+        self.late_attempt = outer;
+        self.time.start = start;
+        // While a fault held the attempt up, a shorter timer would have changed nothing.
+        if let Some(Wait { reason: Reason::Fault { label, .. }, .. }) = self.waits.last()
+            && let Some(row) = self.past.played.result.measured.faults.iter().find(|row| row.span.label == *label)
+        {
+            self.give(Time(row.span.start_ns), |past| past.fault_called(&row.span.label));
+        }
+    }
+
     /// Explains the time until a host decided that another one was gone. The last sign of life is no cause of that. But
     /// a host that has just taken on its role could not have begun earlier.
     fn silence(&mut self, ended: &EndedTimer, reason: &Reason) {
         if let Some(period) = self.past.period_after(ended) {
-            self.give(period.began, |past| timer_reason::of(past, period, &[], None));
+            self.attempt_after(period);
         }
         self.give(ended.began, |_| reason.clone());
         if let Some(span) = silence::stop_before(self.past, ended) {

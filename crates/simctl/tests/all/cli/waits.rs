@@ -91,6 +91,17 @@ fn a_broker_that_restarts_waits_for_its_own_session() {
 }
 
 #[test]
+fn what_holds_a_broker_beyond_its_old_session_is_not_taken_for_its_next_attempt() {
+    let first = "{at='8s',stop='b1',restart_after='4s'}";
+    let sets = "--set cluster.brokers=2 --set topics.orders.replicas=2 --set cluster.conduct=kafka";
+    for second in ["stop='b1',restart_after='12s'", "pause='b1',for='12s'"] {
+        let faults = format!("{first},{{at='13s',{second},label='it'}}");
+        let sets = format!("{sets} --set timeline.phases=[{{name='main',for='30s'}}]");
+        waits("outage", &faults, &sets, &[("the fault `it`", 11.9..12.1)]);
+    }
+}
+
+#[test]
 fn a_fault_is_named_for_the_time_in_which_it_held_the_way() {
     for word in ["pause", "hang", "stall_disk"] {
         let faults = format!("{{at='8s',{word}='{LEADER}',for='4s',label='it'}}");
