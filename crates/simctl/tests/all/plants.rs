@@ -244,6 +244,14 @@ fn the_swarm_finds_bugs_of_each_part() {
 }
 
 #[test]
+fn work_of_the_disk_hides_no_fetch_that_sleeps() {
+    let breach = "answered-in-time — a waiting Fetch was not answered when its records came";
+    for fsync in ["hardware.disk.fsync=9ms", "hardware.disk.fsync=11ms"] {
+        finds_with("fetch_sleeps_after_disk_error", "regressions/full-disk-with-slow-fsyncs", &[fsync], breach);
+    }
+}
+
+#[test]
 fn a_throttle_excuses_nothing_for_members_of_the_isr() {
     finds("throttle_holds_isr", "throttled-reassignment", "1", "answered-in-time");
 }

@@ -81,7 +81,7 @@ pub(super) const PLANTS: &[Plant] = &[
     },
     Plant {
         name: "rebalance_waits_for_the_silent",
-        source: "the excuse for a fault during a rebalance",
+        source: "the bound of a rebalance during a fault",
         about: "a join phase has no end while a member is silent",
     },
     Plant {

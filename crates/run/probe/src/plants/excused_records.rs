@@ -85,12 +85,12 @@ pub(super) const PLANTS: &[Plant] = &[
     },
     Plant {
         name: "fetch_sleeps_after_disk_error",
-        source: "the excuse for a failing disk",
+        source: "the stopwatch after an error of the disk",
         about: "after an error of its disk, a shard no longer wakes the fetch sessions that wait",
     },
     Plant {
         name: "no_shrink_after_refusal",
-        source: "the excuse for a refused change of the ISR",
+        source: "the bound after a refused change of the ISR",
         about: "after a change of the ISR was refused, a leader no longer looks for followers that lag",
     },
     Plant {
@@ -100,7 +100,7 @@ pub(super) const PLANTS: &[Plant] = &[
     },
     Plant {
         name: "held_fetch_never_wakes",
-        source: "the excuse for a replica that is not ready",
+        source: "the stopwatch after a new role",
         about: "records do not wake a Fetch that has waited for its leader to begin an epoch",
     },
 ];
