@@ -123,8 +123,11 @@ impl RebalanceEnds {
 
     /// Coordinators end, and the next ones begin anew.
     fn end(&mut self, at: Time, ends: impl Fn(&Place, &Waiting) -> bool) {
-        let ended = Vec::from_iter(self.open.extract_if(.., |place, waiting| ends(place, waiting)));
-        for (place, waiting) in ended {
+        for (place, waiting) in std::mem::take(&mut self.open) {
+            if !ends(&place, &waiting) {
+                self.open.insert(place, waiting);
+                continue;
+            }
             self.left(&place, &waiting, at);
             if let Some(members) = self.members.get_mut(&place) {
                 members.settled();

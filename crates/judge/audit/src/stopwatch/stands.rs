@@ -95,7 +95,9 @@ impl Stands {
     /// Adds a stand that includes the present instant.
     pub fn add(&mut self, from: Time, until: Time, cause: Cause) {
         let mut new = Stand { from, until, causes: Causes::only(cause) };
-        while let Some(last) = self.known.pop_back_if(|last| last.until >= new.from) {
+        while self.known.back().is_some_and(|last| last.until >= new.from)
+            && let Some(last) = self.known.pop_back()
+        {
             new.from = new.from.min(last.from);
             new.until = new.until.max(last.until);
             new.causes.0 |= last.causes.0;
