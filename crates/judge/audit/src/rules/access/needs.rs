@@ -87,10 +87,12 @@ pub fn parts(x: &Exchange<'_>, part: Part<'_>) -> Ruling {
             }
         }
         ApiKey::ListOffsets => {
-            partitions!(part, x.response.decode::<m::ListOffsetsResponse>().or_undecoded()?.topics, name, partitions, [] Describe);
+            let response: &m::ListOffsetsResponse = x.response.decode().or_undecoded()?;
+            partitions!(part, response.topics, name, partitions, [] Describe);
         }
         ApiKey::DeleteRecords => {
-            partitions!(part, x.response.decode::<m::DeleteRecordsResponse>().or_undecoded()?.topics, name, partitions, [] Delete);
+            let response: &m::DeleteRecordsResponse = x.response.decode().or_undecoded()?;
+            partitions!(part, response.topics, name, partitions, [] Delete);
         }
         ApiKey::DescribeProducers => {
             let response: &m::DescribeProducersResponse = x.response.decode().or_undecoded()?;

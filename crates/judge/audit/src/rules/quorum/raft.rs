@@ -19,7 +19,7 @@ use crate::rules::model::voter::Election;
 use crate::rules::ruling::{OrSkip, Ruling, Skip};
 use crate::words::{Both, Or};
 
-/// The first partition of a message, which is the only one in the quorum. A message that is refused as a whole has none.
+/// The first partition of a message, which is the only one in the quorum. One that is refused as a whole has none.
 macro_rules! only {
     ($topics:expr) => {
         $topics.first().and_then(|topic| topic.partitions.first()).or_no_item()?
