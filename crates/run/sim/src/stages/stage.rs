@@ -63,7 +63,6 @@ impl<'a> Stage<'a> {
         // Without unusual clients their check has nothing to judge. It is left out unless the scenario names it.
         let is_named = |slug: &str| scenario.expect.safety.iter().any(|wanted| wanted == slug);
         checkers.retain(|it| it.id() != "C-API" || scenario.unusual().next().is_some() || is_named(it.slug()));
-        checkers.retain(|it| it.id() != "C-OWED" || is_named(it.slug()));
         let watch = Arc::new(Mutex::new(Watch::new(
             checkers,
             budget(scenario, &setup),
