@@ -13,10 +13,10 @@ pub const ROUNDING_MS: i64 = 100;
 /// No batch before the next step has a timestamp above `newest_ms`.
 #[derive(Clone, Copy)]
 pub struct Step {
-    base: Offset,
+    pub base: Offset,
     pub newest_ms: i64,
-    /// Whether the batch at `base` has that timestamp, before it is rounded.
-    pub is_exact: bool,
+    /// The epoch of the batch at `base`, if that has this timestamp before it is rounded.
+    pub reached_in: Option<LeaderEpoch>,
 }
 
 struct Ended {
@@ -51,8 +51,8 @@ impl Batches {
         let overwrites = self.last_base.replace(base).is_some_and(|last| base <= last);
         if overwrites || rounded_ms > before_ms {
             self.steps.truncate(self.steps.partition_point(|step| step.base < base));
-            let is_exact = !overwrites && rounded_ms < i64::MAX;
-            self.steps.push(Step { base, newest_ms: rounded_ms.max(before_ms), is_exact });
+            let reached_in = (before_ms < rounded_ms && rounded_ms < i64::MAX).then_some(epoch);
+            self.steps.push(Step { base, newest_ms: rounded_ms.max(before_ms), reached_in });
         }
 
         self.epoch = self.epoch.max(Some(epoch));

@@ -15,9 +15,11 @@ pub struct SeenSegment {
     pub identity: [i64; 4],
     /// When it was first seen.
     pub since: Time,
-    /// Whether no append with other settings can be under way. The next two are as they were then.
+    /// Whether no append with other settings can be under way. The next three are as they were then.
     pub is_settled: bool,
     pub size: i64,
+    /// The end of the log.
+    pub end: Offset,
     /// Its first batch has no larger timestamp.
     pub first_ms: i64,
 }

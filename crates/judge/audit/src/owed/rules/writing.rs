@@ -41,7 +41,14 @@ pub fn roll(log: &Log<'_>) {
         // An append that is under way may have begun with other settings.
         let is_settled = log.settings.changed == 0 || debtor.is_over(since, Duration::ZERO);
         let first_ms = log.newest_below(replica.end);
-        return replica.active.set(Some(SeenSegment { identity, since, is_settled, size: active.size, first_ms }));
+        return replica.active.set(Some(SeenSegment {
+            identity,
+            since,
+            is_settled,
+            size: active.size,
+            end: replica.end,
+            first_ms,
+        }));
     };
     let claim = "a segment takes records beyond its limits";
     let base = active.base;
@@ -53,7 +60,10 @@ pub fn roll(log: &Log<'_>) {
     // A follower may never get a batch that its leader has compacted.
     let has_all = |is_cleaned: bool| replica.role == ReplicaRole::Leader || !is_cleaned;
     let step = log.batches.filter(|it| has_all(it.is_cleaned)).and_then(|it| it.step_below(replica.end));
-    let Some(step) = step.filter(|step| step.is_exact) else { return };
+    // The log may have other batches than those of another epoch.
+    let Some(step) = step.filter(|step| step.base >= seen.end && step.reached_in == Some(replica.epoch)) else {
+        return;
+    };
     let span_ms = step.newest_ms.saturating_sub(seen.first_ms).saturating_sub(ROUNDING_MS);
     let limit = log.settings.segment_ms;
     if span_ms > limit {

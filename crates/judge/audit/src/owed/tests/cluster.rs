@@ -10,8 +10,8 @@ use protocol::messages::{
 };
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{
-    ApiKey, Bytes, Chunks, ErrorCode, LeaderEpoch, Message, Monotonic, NodeId, Now, Offset, Timestamp, TopicPartition,
-    Uuid, versioned,
+    ApiKey, BrokerEpoch, Bytes, Chunks, ErrorCode, LeaderEpoch, Message, Monotonic, NodeId, Now, Offset, Timestamp,
+    TopicPartition, Uuid, versioned,
 };
 use runtime::observation::QuorumRole;
 use runtime::{CoordinatorStep, Fact, Frame, Observation, Outgoing, Route, WireMessage};
@@ -35,6 +35,19 @@ fn a_broker_takes_each_role() {
     let mut lab = Lab::new(&[]);
     lab.event(2, Observation::LogRemoved { partition: orders() });
     lab.breaks_after(0, NO_ROLE);
+}
+
+#[test]
+fn a_twin_has_the_log_whose_opening_has_made_it_the_node() {
+    let mut lab = Lab::new(&[]);
+    lab.event(2, Observation::ReplicaAssigned { partition: orders(), topic_id: ORDERS });
+    lab.event(2, Observation::ProcessStarted);
+    let [start, end] = [Offset::ZERO, Offset(10)];
+    lab.event(2, Observation::LogOpened { partition: orders(), start, end, clean: true, producers: Vec::new() });
+    lab.event(2, Observation::BrokerRunning { epoch: BrokerEpoch(0) });
+    lab.role(2, &orders(), false, 0);
+    idle(&mut lab);
+    lab.wait(800);
 }
 
 #[test]

@@ -177,6 +177,15 @@ fn a_segment_with_records_grows_only_within_its_limits() {
     lab.breaks_after(0, UNROLLED);
 }
 
+#[test]
+fn a_replica_is_not_held_to_the_timestamps_of_a_leader_that_it_does_not_follow() {
+    let mut lab = Lab::new(&[("log.roll.ms", "1000")]);
+    let batch = batch(BatchBuilder::new(Codec::None), BEGINNING_MS + 5_000);
+    lab.fact(2, Fact::BatchWritten { partition: orders(), leader_epoch: LeaderEpoch(1), base: Offset(10), batch });
+    append_unflushed(&mut lab, 10);
+    lab.wait(800);
+}
+
 const COMPACTED: &[(&str, &str)] = &[("log.cleanup.policy", "compact"), ("log.cleaner.backoff.ms", "300")];
 
 #[test]
