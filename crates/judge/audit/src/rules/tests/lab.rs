@@ -53,7 +53,7 @@ pub fn excused(claim: &str, why: &str, play: impl Fn(&mut Lab, bool)) {
     // A lab plays only the steps that one rule needs, so others may lack theirs.
     excuses.retain(|reason| !reason.leaves_unjudged() || reason.why.starts_with(why));
     assert!(matches!(excuses[..], [only] if only.why.starts_with(why)), "{claim}: the right run has {excuses:?}");
-    let pages = [include_str!("../../../../../../docs/excuses.md"), include_str!("../../../../../../docs/rules.md")];
+    let pages = [include_str!("../../../../../../docs/reasons.md"), include_str!("../../../../../../docs/rules.md")];
     assert!(pages[usize::from(excuses[0].leaves_unjudged())].contains(excuses[0].why), "no row has: {excuses:?}");
 }
 
