@@ -287,7 +287,7 @@ fn a_request_is_late_only_if_the_producer_has_gone_on() {
 }
 
 #[test]
-fn a_response_is_compared_with_the_log_but_for_what_was_removed_after_it() {
+fn a_response_must_equal_the_log_whatever_was_removed_after_it() {
     // The log is empty. The response was asked for at 200 ms, and has a member or an offset.
     let judge = |has_member: bool, after: &dyn Fn(&mut Scene)| {
         let mut scene = Scene::new(OFFSETS_TOPIC);
@@ -301,14 +301,9 @@ fn a_response_is_compared_with_the_log_but_for_what_was_removed_after_it() {
         after(&mut scene);
         scene.judge("C-GRP-FOLD").excused()
     };
-    assert_eq!(judge(true, &|it| it.state(201, "Empty", 0)), Some(1));
-    assert_eq!(judge(true, &|it| it.state(199, "Empty", 0)), None, "the member was removed before the request");
-    assert_eq!(judge(true, &|it| it.state(201, "Stable", 1)), None, "no member was removed");
-    assert_eq!(judge(false, &|it| it.state(201, "Empty", 0)), None, "offsets are compared all the same");
-    assert_eq!(
-        (judge(false, &|it| it.write(200, OFFSET, None)), judge(false, &|it| it.write(199, OFFSET, None))),
-        (Some(1), None)
-    );
+    assert_eq!(judge(true, &|it| it.state(201, "Empty", 0)), None, "a run asks again after such a change");
+    assert_eq!(judge(true, &|it| it.state(201, "Stable", 1)), None);
+    assert_eq!(judge(false, &|it| it.write(200, OFFSET, None)), None, "the same holds for an offset that expires");
 }
 
 #[test]
