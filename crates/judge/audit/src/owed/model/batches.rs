@@ -29,7 +29,7 @@ struct Ended {
 pub struct Batches {
     steps: Vec<Step>,
     last_base: Option<Offset>,
-    epoch: Option<LeaderEpoch>,
+    highest_base: Option<Offset>,
     /// The largest timestamp of each producer.
     pub producers: BTreeMap<i64, i64>,
     /// The least of these that a producer has had.
@@ -55,9 +55,10 @@ impl Batches {
             self.steps.push(Step { base, newest_ms: rounded_ms.max(before_ms), reached_in });
         }
 
-        self.epoch = self.epoch.max(Some(epoch));
-        let is_of_last_leader = self.epoch == Some(epoch);
-        while is_of_last_leader && let Some(lost) = self.ended.pop_if(|ended| ended.marker >= base) {
+        // Where two leaders have written, a replica may lack the marker of either.
+        let is_alone = self.highest_base < Some(base);
+        self.highest_base = self.highest_base.max(Some(base));
+        while let Some(lost) = self.ended.pop_if(|ended| ended.marker >= base) {
             self.begin(lost.producer, lost.first);
         }
         if !header.has_producer() {
@@ -70,7 +71,7 @@ impl Batches {
         if !header.is_control() && header.is_transactional() {
             self.begin(producer, base);
         } else if header.is_control()
-            && is_of_last_leader
+            && is_alone
             && let Some(first) = self.open.remove(&producer)
         {
             self.ended.push(Ended { producer, first, marker: base });

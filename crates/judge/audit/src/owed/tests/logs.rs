@@ -235,6 +235,11 @@ fn a_producer_expires_unless_its_transaction_is_open() {
     with_producer(BatchBuilder::new(Codec::None)).breaks_after(2_000 - 1_400 + 300, claim);
     with_producer(BatchBuilder::new(Codec::None).transactional()).wait(2_000);
 
+    // Another leader has written the marker at an offset at which the replica has other records.
+    let mut lab = with_producer(BatchBuilder::new(Codec::None).transactional());
+    lab.submit(9, batch(BatchBuilder::new(Codec::None).producer(7, 0, -1).transactional().control(), BEGINNING_MS));
+    lab.wait(2_000);
+
     let mut lab = with_producer(BatchBuilder::new(Codec::None));
     lab.fact(2, Fact::ProducerExpired { partition: orders(), id: 7, last: Offset(9), next: Offset(10) });
     lab.wait(2_000);
