@@ -87,12 +87,15 @@ impl<K: Clone + Ord> Session<K> {
         for (key, asked) in listed {
             let rank = self.next_rank;
             self.next_rank += 1;
+            let mut has_not_advanced = false;
             let mut reported = match self.ranks.get_mut(&key) {
                 Some(known) => {
                     let before = std::mem::replace(known, rank);
                     self.due.remove(&before);
                     present.remove(&before);
-                    self.entries.remove(&before).expect("a rank is an entry's").reported
+                    let entry = self.entries.remove(&before).expect("a rank is an entry's");
+                    has_not_advanced = asked.offset <= entry.asked.offset;
+                    entry.reported
                 }
                 None => {
                     self.ranks.insert(key.clone(), rank);
@@ -100,8 +103,10 @@ impl<K: Clone + Ord> Session<K> {
                 }
             };
             // A follower ignores the log start beside a diverging epoch, and in the response of a former epoch. If its
-            // log ends there, it cannot join the ISR without it.
-            if asked.offset == reported.1 && (Offset::ZERO..asked.offset).contains(&asked.log_start_offset) {
+            // log ends there, it cannot join the ISR without it. Otherwise DeleteRecords waits for it until the next
+            // record comes.
+            let lacks_start = (Offset::ZERO..reported.1).contains(&asked.log_start_offset);
+            if lacks_start && (asked.offset == reported.1 || has_not_advanced) {
                 reported.1 = Offset::NONE;
             }
             self.due.insert(rank);

@@ -135,6 +135,20 @@ fn the_log_start_is_repeated_for_a_follower_that_was_cut_back_to_it() {
 }
 
 #[test]
+fn the_log_start_is_repeated_for_a_follower_that_was_cut_back_above_it() {
+    for (start, must) in [(0, true), (5, false)] {
+        let mut leader = Leader::new(1000);
+        let session = leader.open(at(0), &[1]);
+        let response = PartitionResponse { log_start_offset: Offset(5), ..partition_response(6) };
+        leader.begin(at(0), SessionRequest { listed: vec![(1, asked(7))], ..request(session, 1, &[]) });
+        assert!(leader.cache.tell(SessionEntry { session, rank: 1 }, response));
+        let listed = vec![(1, PartitionFetch { log_start_offset: Offset(start), ..asked(6) })];
+        leader.begin(at(0), SessionRequest { listed, ..request(session, 2, &[]) });
+        assert_eq!(leader.cache.tell(SessionEntry { session, rank: 2 }, response), must, "{start}");
+    }
+}
+
+#[test]
 fn responses_contain_changes_and_errors() {
     let mut leader = Leader::new(1000);
     let id = leader.open(at(0), &[1]);
