@@ -5,6 +5,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "a test reads its files")]
 
+mod excuses;
 mod head;
 mod known;
 
@@ -97,7 +98,7 @@ impl Plan {
 impl Run {
     fn uses(&self, why: &str) -> bool {
         let lists = ["excused", "by_design", "unjudged"].map(|kind| self.result["usage"][kind].as_array());
-        lists.into_iter().flatten().flatten().any(|row| row[2] == why)
+        lists.into_iter().flatten().flatten().any(|row| row[2] == why || row["why"] == why)
     }
 
     fn reaches(&self, branch: &str) -> bool {
@@ -125,4 +126,21 @@ fn every_kept_plan_passes_and_shows_what_it_is_kept_for() {
     });
     let flaws = flaws.into_inner().unwrap();
     assert!(flaws.is_empty(), "{}", flaws.join("\n"));
+}
+
+#[test]
+fn every_excuse_is_used_by_a_kept_plan_or_listed_as_without_one() {
+    let mut unused = excuses::all();
+    assert!(!unused.is_empty());
+    for claim in plans("tests/plans").iter().flat_map(Plan::claims) {
+        if let Shown::Reason(why) = claim.shown {
+            unused.remove(&why);
+        }
+    }
+    let lines = include_str!("without-plan.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let listed: BTreeSet<String> = lines.map(str::to_owned).collect();
+    let new = Vec::from_iter(unused.difference(&listed));
+    assert!(new.is_empty(), "no plan has `# uses:` for these excuses: {new:#?}");
+    let stale = Vec::from_iter(listed.difference(&unused));
+    assert!(stale.is_empty(), "these have a plan or are no excuses; remove them from without-plan.txt: {stale:#?}");
 }
