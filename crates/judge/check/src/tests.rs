@@ -45,13 +45,12 @@ impl Fixture {
         self.run.read_back.to_mut().partitions.insert(orders(), sample::read_back(values));
     }
 
-    /// The number of items that the check `id` has excused. `None` if it found a breach.
+    /// The number of items that the check `id` has set aside. `None` if it found a breach.
     pub(crate) fn excused(&self, id: &str) -> Option<u64> {
         let slug = crate::Check::of(id).expect("a check of this id").slug;
         let findings = judge(&self.run);
-        let excused: u64 = findings.excused.iter().filter(|it| it.0 == slug).map(|it| it.1).sum();
-        let unjudged: u64 = findings.not_judged.iter().filter(|it| it.slug == slug).map(|it| it.items).sum();
-        self.claim(id).is_none().then_some(excused + unjudged)
+        let items = findings.set_aside.iter().filter(|it| it.slug == slug).map(|it| it.items).sum();
+        self.claim(id).is_none().then_some(items)
     }
 
     /// The claim of the check `id`, if it found a breach.
