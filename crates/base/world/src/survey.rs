@@ -11,6 +11,9 @@ use crate::fault::registry::AnyFault;
 use crate::ids::HostId;
 use crate::world::World;
 
+/// A link or a card with bytes for so long is taken for full.
+const BACKLOG_NS: u64 = 1_000_000;
+
 /// A file without its content.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -54,8 +57,8 @@ impl World {
         self.with(|inner| inner.host(host).net.listeners.len())
     }
 
-    /// The pairs of these hosts between which a fault may have struck a message since a time, or an attempt to connect
-    /// has to be repeated. A pair may be there in one order or in both.
+    /// The pairs of these hosts between which a fault may have struck a message since a time, an attempt to connect
+    /// has to be repeated, or bytes wait for a link or a network card. A pair may be there in one order or in both.
     #[doc(hidden)]
     pub fn disturbed_links(&self, hosts: &[HostId], since: Time) -> BTreeSet<(HostId, HostId)> {
         let around = |some: &[HostId]| Link { from: some.to_vec(), to: hosts.to_vec(), both: false }.pairs();
@@ -89,6 +92,15 @@ impl World {
                     | NetworkFault::ResetConnections(ResetOf::Host(host)) => around(&[*host]),
                     NetworkFault::Swizzle { hosts, .. } => around(hosts),
                 });
+            }
+            let soon = inner.now.saturating_add(BACKLOG_NS);
+            for &from in hosts {
+                let is_card_full = inner.hardware.is_card_busy_at(from, soon);
+                for &to in hosts {
+                    if from != to && (is_card_full || inner.net.links.is_busy_at(from, to, soon)) {
+                        pairs.insert((from, to));
+                    }
+                }
             }
             for attempt in inner.net.attempts.values() {
                 if attempt.tries > 0 {

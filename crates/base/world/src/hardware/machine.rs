@@ -136,6 +136,12 @@ impl Hardware {
         ends[0] != ends[1] && ends.into_iter().flatten().any(|machine| self.machines[machine].card.is_some())
     }
 
+    /// Whether the card of a host has bytes that will not have passed by this time.
+    pub fn is_card_busy_at(&self, host: HostId, at: u64) -> bool {
+        let card = self.machine_of(host).and_then(|machine| self.machines[machine].card.as_ref());
+        card.is_some_and(|card| card.out.is_busy_at(at) || card.into.is_busy_at(at))
+    }
+
     /// Sends bytes through the cards of both hosts, and returns when they have passed.
     pub fn pass(&mut self, now: u64, from: HostId, to: HostId, bytes: u64) -> u64 {
         if !self.has_card(from, to) {

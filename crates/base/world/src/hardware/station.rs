@@ -60,6 +60,11 @@ impl Station {
         }
     }
 
+    /// Whether it has work that lasts beyond this time.
+    pub fn is_busy_at(&self, at: u64) -> bool {
+        self.free_at.iter().any(|free_at| *free_at > at)
+    }
+
     /// The account, without the work that lies after `now`.
     pub fn account(&self, now: u64) -> Account {
         let done =

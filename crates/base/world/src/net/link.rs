@@ -159,6 +159,12 @@ impl Links {
         })
     }
 
+    /// Whether a link has bytes that will not have left by this time.
+    pub fn is_busy_at(&self, from: HostId, to: HostId, at: u64) -> bool {
+        let link = self.rows.get(from.index()).and_then(|row| row.get(to.index())?.as_deref());
+        link.is_some_and(|link| link.busy_until > at)
+    }
+
     #[inline]
     pub fn get(&mut self, streams: Streams, hosts: &[HostState], from: HostId, to: HostId) -> &mut Link {
         if !matches!(self.rows.get(from.index()).and_then(|row| row.get(to.index())), Some(Some(_))) {

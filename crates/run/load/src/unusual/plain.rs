@@ -13,8 +13,9 @@ impl<T: Debug> fmt::Display for Plain<T> {
         let mut text = String::new();
         // What ends each of the values that have begun.
         let mut ends = Vec::new();
-        for line in format!("{:#?}", self.0).lines() {
-            let line = line.trim().trim_end_matches(',');
+        let debug = format!("{:#?}", self.0);
+        let mut lines = debug.lines().map(|line| line.trim().trim_end_matches(',')).peekable();
+        while let Some(line) = lines.next() {
             if matches!(line, ")" | "]" | "}") {
                 text.truncate(text.trim_end_matches(", ").len());
                 text.extend([ends.pop().unwrap_or_default(), ", "]);
@@ -27,6 +28,10 @@ impl<T: Debug> fmt::Display for Plain<T> {
                 continue;
             }
             if name == "throttle_time_ms" || (!name.is_empty() && UNSET.contains(&value)) {
+                continue;
+            }
+            if !name.is_empty() && value == "Some(" && lines.next_if(|inner| UNSET.contains(inner)).is_some() {
+                lines.next();
                 continue;
             }
             if !name.is_empty() {

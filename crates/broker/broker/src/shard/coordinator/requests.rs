@@ -123,7 +123,9 @@ impl Shard {
         }
         let request_timeout = Config::ms(self.ctx.config.numbers.request_timeout_ms);
         let name = format!("broker-{}-{purpose}", self.ctx.node);
-        let options = ClientOptions { request_timeout, ..ClientOptions::new(name) };
+        let mut options = ClientOptions { request_timeout, ..ClientOptions::new(name) };
+        // As in Kafka, a request that cannot be sent times out too. Its partition may have another leader by then.
+        options.connect_timeout = options.connect_timeout.min(request_timeout);
         let channel = Channel::timed(Peer::Broker, &self.ctx.env, address, ChannelOptions::new(options), &TIMERS);
         channels(self).insert(broker, channel.clone());
         Some(channel)

@@ -10,7 +10,7 @@ use runtime::observation::ReplicaRole;
 
 use crate::groups::table::{Item, value};
 use crate::owed::model::coordinator::{Coordinator, Decision};
-use crate::owed::node::{DAMAGED, FEW_FILES, Log, Node, Nodes};
+use crate::owed::node::{DAMAGED, FEW_FILES, Log, Node, Nodes, RECONNECT};
 
 /// The pause before a coordinator repeats a marker or a record.
 pub const BACKOFF: Duration = Duration::from_millis(100);
@@ -51,8 +51,8 @@ fn end_transaction<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &Nodes<'a>, id: &S
             && let Some(reached_from) = node.reaches_from(leader)
         {
             let detail = format_args!("{partition} has not confirmed the marker of {id}, which was sent {sent} times");
-            // Another request to that leader may be under way.
-            let period = node.settings.request_timeout() + BACKOFF;
+            // A request to a former leader may be under way, which waits for its turn, its connection and its response.
+            let period = RECONNECT + 2 * node.settings.request_timeout() + BACKOFF;
             debtor
                 .named(&partition.topic)
                 .in_state(&[partition.partition.into(), *sent, target.changed.0])

@@ -301,7 +301,7 @@ fn a_marker_is_sent_until_it_is_confirmed() {
     let mut lab = decided();
     lab.wait(1_000);
     mark(&mut lab, ErrorCode::KafkaStorageError);
-    lab.breaks_after(600 + 100, "a coordinator does not send a marker that is missing");
+    lab.breaks_after(1_200 + 2 * 600 + 100, "a coordinator does not send a marker that is missing");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use report::CheckOutcome;
 
-use super::support::{small, with_a_spare, with_config, with_controllers_and_a_spare};
+use super::support::{inconclusive, small, with_a_spare, with_config, with_controllers_and_a_spare};
 
 #[test]
 fn a_recreated_topic_begins_empty() {
@@ -28,7 +28,8 @@ fn a_deleted_topic_returns_when_the_fault_ends() {
 fn a_topic_that_is_deleted_for_good_does_not_return() {
     let gone = r#"at = "storm", delete_topic = "orders", for_good = true, label = "gone""#;
     let again = r#"at = "storm + 1s", recreate_topic = "orders", within_budget = true, label = "again""#;
-    let run = small(&[gone, again], &[], 2, 1);
+    let run = inconclusive(&[gone, again], 2, 1);
+    assert_eq!(run.0.why, ["the fault again was refused: the topic is deleted for good"]);
     assert_eq!([run.hits("gone"), run.hits("again")], [1, 0]);
     assert!(run.errors("after") > 0);
 }
