@@ -152,7 +152,9 @@ impl Diagnosis {
         if analysis.subject.kind == Kind::Waiting {
             analysis.look_at_stall(check == PROGRESS);
         }
-        if let Some(seen) = root.story.iter().position(|line| line.first_wrong && line.host == CLIENT)
+        // The time that another check gives need not be that of a response.
+        if check == OF_CONDUCT
+            && let Some(seen) = root.story.iter().position(|line| line.first_wrong && line.host == CLIENT)
             && analysis.look_at_response(Time(root.story[seen].at_ns), &root.claim)
         {
             root.story.remove(seen);

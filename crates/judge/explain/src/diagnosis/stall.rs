@@ -8,6 +8,7 @@ use history::hosts::{host_of, node_id};
 use protocol::{ApiKey, ErrorCode, TopicPartition};
 use report::story_time;
 use runtime::Observation;
+use runtime::observation::ProcessEnd;
 use transcript::{Exchange, Moment};
 
 use super::line::{Class, Line};
@@ -281,7 +282,12 @@ fn streaks<'a>(run: &RunIndex<'a>, past: &[&Stamped], at: Moment) -> Vec<Streak<
             }
         }
     }
-    let ends: Vec<_> = past.iter().filter(|it| matches!(it.what, Observation::ProcessEnded { .. })).collect();
+    // A run stops its clients at its end, which ends none of their waits.
+    let ends_waits = |event: &&Stamped| match event.what {
+        Observation::ProcessEnded { how, .. } => how != ProcessEnd::Exited || node_id(&event.host).is_some(),
+        _ => false,
+    };
+    let ends: Vec<_> = past.iter().filter(ends_waits).collect();
     let lasts = |Streak { first, last, .. }: &Streak<'_>| {
         let sent = last.request.sent;
         let has_ended = |host: &str| ends.iter().any(|end| *end.host == *host && moment(end) > sent);

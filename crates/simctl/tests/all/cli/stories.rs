@@ -51,7 +51,10 @@ fn a_stuck_partition_has_its_replicas_its_waits_and_the_brokers_error() {
         "writers-1 gets NOT_ENOUGH_REPLICAS for Produce",
         "b2 log: ERROR offline",
     ];
-    tells(&Workdir::new(), &format!("canary --seed 1 --plant stray_log_adopted --set {faults}"), &phrases);
+    let run = format!("canary --seed 1 --plant stray_log_adopted --set {faults}");
+    tells(&Workdir::new(), &format!("{run} --set expect.safety=['progress']"), &phrases);
+    // With all checks a rule sees it earlier.
+    tells(&Workdir::new(), &run, &["work-done/role", "partition orders~2/0", "it has not opened its log"]);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::time::Duration;
 use history::topics::name_of;
 use protocol::messages::DeleteRecordsRequest;
 use protocol::run_time::Time;
-use protocol::{ApiKey, TopicPartition, Uuid};
+use protocol::{ApiKey, Str, TopicPartition, Uuid};
 use runtime::{Fact, Observation, WireMessage};
 
 use crate::event::{MessageTimes, Stamped, StampedFact};
@@ -29,6 +29,8 @@ pub struct Cluster {
     pub processes: BTreeMap<Arc<str>, Process>,
     /// By the names that checkers use.
     pub batches: BTreeMap<TopicPartition, Batches>,
+    /// The name that checkers use for each topic.
+    pub topics: BTreeMap<Uuid, Str>,
     pub stopwatches: Stopwatches,
     /// By host: the directories of logs, and the checkpoints, in which a fault has changed bytes. A process may keep
     /// what it has read of them, so this lasts until the log is removed or the disk replaced.
@@ -70,6 +72,9 @@ impl Cluster {
         let host = &event.host;
         match &event.what {
             Observation::Acknowledged { .. } | Observation::Served { .. } => return,
+            Observation::PartitionCommitted { partition, topic_id, .. } => {
+                self.topics.insert(*topic_id, partition.topic.clone());
+            }
             Observation::ProcessStarted if !event.node.is_none() => {
                 self.processes.insert(Arc::clone(host), Process::new(event.node, event.at()));
                 // A twin has taken over.

@@ -28,7 +28,9 @@ pub fn take_roles(node: &Node<'_>, partitions: &[(TopicPartition, Registered<'_>
             continue;
         }
         let epoch = state.leader_epoch;
-        let debtor = node.debtor.on(log.map_or(partition, |log| log.partition)).in_state(&[changed.0]);
+        let topic = node.cluster.topics.get(topic_id).unwrap_or(&partition.topic);
+        let in_history = TopicPartition::new(topic.clone(), partition.partition);
+        let debtor = node.debtor.on(log.map_or(&in_history, |log| log.partition)).in_state(&[changed.0]);
         let claim = "a broker does not take the role that its metadata give it";
         match log {
             Some(log) => {
