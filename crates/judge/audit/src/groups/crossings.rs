@@ -115,8 +115,8 @@ impl Crossings {
         borders
     }
 
-    /// A border takes each of its groups back from its closing to their first lost batch, or to any earlier time if lost
-    /// batches had taken the place of older records.
+    /// A border takes each of its groups back from its closing to their first lost batch, or to any earlier time if
+    /// lost batches had taken the place of older records.
     pub fn add_rollbacks(&self, ledger: &Ledger, run: &mut Run<'_>) {
         for (partition, border) in all_borders(ledger) {
             let Time(opened_ns) = border.opened_at;
@@ -171,8 +171,8 @@ mod tests {
     use super::*;
     use crate::ledger::tests::Story;
 
-    /// Every 10 ms from then on a batch is written: of the group `kept`, of producer 8, of the group `lost`, and a marker
-    /// of producer 7. The last two are lost at 50 ms, and their leader ends at 60 ms.
+    /// Every 10 ms from then on a batch is written: of the group `kept`, of producer 8, of the group `lost`, and a
+    /// marker of producer 7. The last two are lost at 50 ms, and their leader ends at 60 ms.
     fn scene(is_allowed: bool) -> (Story, Crossings) {
         let mut story = Story::new(TopicPartition::new("own", 0), is_allowed);
         let mut crossings = Crossings::default();

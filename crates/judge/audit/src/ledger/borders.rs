@@ -14,6 +14,14 @@ use runtime::observation::ReplicaRole;
 use crate::event::Stamped;
 use crate::shadow::Replica;
 
+/// A node has begun to lead.
+pub struct Elected {
+    /// It must have the committed batches below this offset.
+    pub owed: Offset,
+    /// What its election has taken from the ledger, if it was allowed to.
+    pub loss: Option<LossyElection>,
+}
+
 /// A committed batch that a leader lacked.
 #[derive(Clone, Copy)]
 pub struct LostBatch {

@@ -15,7 +15,7 @@ use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use super::Ledger;
-use super::borders::{Election, LostBatch};
+use super::borders::{Elected, Election, LostBatch};
 use super::log::{BatchId, FirstAppend, Log};
 use crate::event::Stamped;
 use crate::known::Offset0;
@@ -23,14 +23,6 @@ use crate::shadow::{Harm, Replica, Shadow};
 
 /// The `election_type` of ElectLeaders that asks for unclean elections.
 const UNCLEAN: i8 = 1;
-
-/// A node has begun to lead.
-pub struct Elected {
-    /// It must have the committed batches below this offset.
-    pub owed: Offset,
-    /// What its election has taken from the ledger, if it was allowed to.
-    pub loss: Option<LossyElection>,
-}
 
 impl Ledger {
     /// A client has asked for elections. Each request allows one unclean election in each of its partitions.

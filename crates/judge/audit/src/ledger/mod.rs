@@ -32,8 +32,7 @@ use crate::event::{Stamped, StampedFact, partition_of};
 use crate::known::Offset0;
 use crate::shadow::Shadow;
 use crate::takeovers::Takeovers;
-pub(crate) use borders::Election;
-pub(crate) use elections::Elected;
+pub(crate) use borders::{Elected, Election};
 pub(crate) use log::{BatchId, CommittedIsr, Contradiction, FirstAppend, Log};
 
 /// One ledger for all checkers. Clones share it. The first checker of replication feeds it, before the others get the

@@ -4,7 +4,8 @@
 
 use instrument::plants::Confinement;
 
-use crate::plants::{Plant, row_named};
+use crate::plants::row::Plant;
+use crate::plants::table::row_named;
 
 /// The event that a bug waits for, and what it acts on from then on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

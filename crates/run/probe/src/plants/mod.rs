@@ -13,6 +13,7 @@ mod own;
 mod replication;
 mod row;
 mod security;
+mod table;
 mod transactions;
 mod undone;
 mod unseen;
@@ -21,45 +22,8 @@ pub use confined::{Occasion, confine};
 use instrument::same;
 pub use instrument::{chosen, is_planted};
 pub use row::Plant;
-
-const PARTS: &[&[Plant]] = &[
-    replication::PLANTS,
-    controllers::PLANTS,
-    logs::PLANTS,
-    groups::PLANTS,
-    transactions::PLANTS,
-    unseen::PLANTS,
-    own::PLANTS,
-    excused_groups::PLANTS,
-    excused_records::PLANTS,
-    delayed::PLANTS,
-    security::PLANTS,
-    undone::PLANTS,
-    nondeterminism::PLANTS,
-];
-
-const COUNT: usize = {
-    let mut part = 0;
-    let mut count = 0;
-    while part < PARTS.len() {
-        count += PARTS[part].len();
-        part += 1;
-    }
-    count
-};
-
-/// All bugs that can be planted.
-pub const PLANTS: &[Plant] = &{
-    let mut all = [PARTS[0][0]; COUNT];
-    let mut part = 0;
-    let mut at = 0;
-    while part < PARTS.len() {
-        all.split_at_mut(at).1.split_at_mut(PARTS[part].len()).0.copy_from_slice(PARTS[part]);
-        at += PARTS[part].len();
-        part += 1;
-    }
-    all
-};
+pub use table::PLANTS;
+use table::row_named;
 
 /// Why a bug cannot be planted.
 #[derive(Debug, thiserror::Error)]
@@ -96,10 +60,6 @@ pub fn find_plant(name: &str) -> Option<&'static Plant> {
     }
     let bug = confined::parse(name)?.bug;
     Some(Box::leak(Box::new(Plant { name: name.to_owned().leak(), ..*bug })))
-}
-
-fn row_named(name: &str) -> Option<&'static Plant> {
-    PLANTS.iter().find(|plant| plant.name == name)
 }
 
 /// The row of a name, for [`planted!`], which looks it up at compile time.

@@ -6,9 +6,9 @@
 use protocol::ErrorCode::*;
 use protocol::{ApiKey, ErrorCode};
 
-use crate::chaos::chains::between;
 use crate::chaos::dice::Dice;
 use crate::chaos::drawn::{DrawnFault, MS, S, lasting};
+use crate::chaos::messages::between;
 use crate::chaos::targets::Targets;
 use crate::fault::{Action, ForcedError};
 use crate::term::NodeTerm;

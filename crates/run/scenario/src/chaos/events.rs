@@ -94,7 +94,8 @@ pub(super) fn follow(action: &mut Action, wait: u64, dice: &mut Dice) -> Trigger
     Trigger { event, delay: delay(dice), skip, times, wait: Some(wait) }
 }
 
-/// Every second message that is late, lost or refused is followed by the end, or a pause, of a host at one side of its link.
+/// Every second message that is late, lost or refused is followed by the end, or a pause, of a host at one side of its
+/// link.
 pub(super) fn crash_after(hit: &DrawnFault, label: &str, wait: u64, dice: &mut Dice) -> Option<(DrawnFault, Trigger)> {
     let (Target::Link(link), false) = (hit.action.target(), hit.action.before_link().is_empty()) else { return None };
     let is_node = |term: &&NodeTerm| !matches!(term, NodeTerm::Host(name) if !term::is_host(name));

@@ -7,6 +7,18 @@ use crate::chaos::targets::{DrawnPartition, Targets, placeless};
 use crate::fault::{Awaited, Content, Details, MessageTerm, WITH_PARTITIONS};
 use crate::term::{self, LinkTerm, NodeTerm};
 
+/// The requests of these APIs from some hosts to others, or their responses.
+pub(super) fn between(
+    apis: &[ApiKey],
+    answers: bool,
+    requesters: Vec<NodeTerm>,
+    responders: Vec<NodeTerm>,
+) -> MessageTerm {
+    let (from, to) = if answers { (responders, requesters) } else { (requesters, responders) };
+    let link = placeless(LinkTerm { from, to, one_way: true });
+    MessageTerm { controller: false, apis: apis.to_vec(), answers, link }
+}
+
 /// Who asks whom.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Pair {

@@ -10,9 +10,10 @@
 use history::Keep;
 use protocol::ApiKey;
 
-use crate::chaos::chains::{Step, between, messages};
+use crate::chaos::chains::{Step, messages};
 use crate::chaos::dice::Dice;
 use crate::chaos::drawn::{DrawnFault, MS, S, at_once, lasting, returning};
+use crate::chaos::messages::between;
 use crate::chaos::targets::{DrawnPartition, Targets, placeless};
 use crate::fault::{Action, DiskAction, MessageTerm, NetworkAction, ProcessAction, Slower};
 use crate::model::{Scenario, Timers};

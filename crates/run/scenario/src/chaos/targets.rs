@@ -1,10 +1,10 @@
 //! Draws the hosts of a fault: as terms that are resolved when it fires, or by name.
 
 use history::Keep;
+use protocol::run_time::{MILLISECOND as MS, SECOND as S};
 use protocol::topics::TRANSACTIONS_TOPIC;
 
 use crate::chaos::dice::Dice;
-use crate::chaos::drawn::{MS, S};
 use crate::diagnostic::Spanned;
 use crate::model::program::{Life, Promise};
 use crate::model::{Load, Scenario, Timers, Topic, Work, client_host};

@@ -1,8 +1,8 @@
 //! The errors with which Kafka can refuse a request of each API.
 //!
 //! Left out are codes that tell a client that its request is done (DUPLICATE_SEQUENCE_NUMBER), and those whose response
-//! needs the broker's state (MEMBER_ID_REQUIRED). The APIs that only nodes use have only errors after which the node asks
-//! again. After one like FENCED_LEADER_EPOCH it would wait for metadata that never come.
+//! needs the broker's state (MEMBER_ID_REQUIRED). The APIs that only nodes use have only errors after which the node
+//! asks again. After one like FENCED_LEADER_EPOCH it would wait for metadata that never come.
 
 use protocol::ErrorCode::*;
 use protocol::{ApiKey, ErrorCode};

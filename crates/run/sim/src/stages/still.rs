@@ -1,7 +1,8 @@
 //! The last step of a simulated run: logs, groups and disks are read in one state.
 //!
 //! Retention and the cleaner are held since the read-back began, and the clients have been stopped. What still changes
-//! is a request that was under way, a timer of a coordinator, or a new leader. Whatever that has outdated is read again.
+//! is a request that was under way, a timer of a coordinator, or a new leader. Whatever that has outdated is read
+//! again.
 
 use std::collections::BTreeSet;
 

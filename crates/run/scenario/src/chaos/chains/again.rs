@@ -2,9 +2,10 @@
 
 use protocol::ApiKey;
 
-use super::chain::{Chain, WAIT, between, messages};
+use super::chain::{Chain, WAIT, messages};
 use crate::chaos::drawn::{MS, S, held, lasting, returning};
 use crate::chaos::events::delay;
+use crate::chaos::messages::between;
 use crate::chaos::targets::placeless;
 use crate::fault::{
     Awaited, ClientAction, Content, DiskAction, MessageTerm, NetworkAction, ProcessAction, Slower, Trigger,

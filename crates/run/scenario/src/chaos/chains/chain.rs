@@ -8,11 +8,12 @@ use world::Lose;
 use crate::chaos::dice::Dice;
 use crate::chaos::drawn::{DrawnFault, MS, S, lasting, returning};
 use crate::chaos::events::delay;
+use crate::chaos::messages::between;
 use crate::chaos::targets::{DrawnPartition, Targets, placeless};
 use crate::fault::{Action, ClientAction, MessageTerm, NetworkAction, ProcessAction, Trigger, TriggerEvent};
 use crate::model::chaos::ChaosWord;
 use crate::reach::{EventTerm, ReachKind};
-use crate::term::{self, LinkTerm, NodeTerm};
+use crate::term::{self, NodeTerm};
 
 /// How long a fault waits for its event.
 pub const WAIT: u64 = 7 * S;
@@ -42,13 +43,6 @@ pub struct Chain<'a> {
 /// The requests of one host to another, or their responses.
 pub fn messages(apis: &[ApiKey], answers: bool, requester: NodeTerm, responder: NodeTerm) -> MessageTerm {
     between(apis, answers, vec![requester], vec![responder])
-}
-
-/// The same between several hosts.
-pub fn between(apis: &[ApiKey], answers: bool, requesters: Vec<NodeTerm>, responders: Vec<NodeTerm>) -> MessageTerm {
-    let (from, to) = if answers { (responders, requesters) } else { (requesters, responders) };
-    let link = placeless(LinkTerm { from, to, one_way: true });
-    MessageTerm { controller: false, apis: apis.to_vec(), answers, link }
 }
 
 impl<'a> Chain<'a> {

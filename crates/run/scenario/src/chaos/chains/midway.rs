@@ -3,8 +3,9 @@
 use protocol::ApiKey;
 use protocol::topics::METADATA_TOPIC;
 
-use super::chain::{Chain, between};
+use super::chain::Chain;
 use crate::chaos::drawn::{MS, S, lasting, returning};
+use crate::chaos::messages::between;
 use crate::chaos::targets::placeless;
 use crate::fault::{DiskAction, NetworkAction, ProcessAction, Slower, Trigger};
 use crate::model::chaos::ChaosWord::{AlterConfig, DeleteRecords, Reassign, RecreateTopic};

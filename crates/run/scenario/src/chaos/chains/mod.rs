@@ -24,7 +24,7 @@ use crate::model::Timers;
 use crate::model::chaos::Chaos;
 use again::{comeback, failing_coordinator, flapping_isr, flapping_member, repeated_transaction, short_lives};
 use chain::Chain;
-pub(super) use chain::{Step, between, messages};
+pub(super) use chain::{Step, messages};
 use cluster::{absence, election, failover, rebalance, rejoin, restart};
 use disks::{damaged_files, failing_files};
 use held::{former_process, outdated, outdated_transaction, overtaken};

@@ -2,11 +2,12 @@
 
 use protocol::ApiKey;
 
-use super::chain::{Chain, between};
+use super::chain::Chain;
 use crate::chaos::configs;
 use crate::chaos::drawn::{MS, S, returning};
 use crate::chaos::errors::{self, Refusals};
 use crate::chaos::events::delay;
+use crate::chaos::messages::between;
 use crate::chaos::targets::placeless;
 use crate::fault::ProcessAction;
 use crate::model::chaos::ChaosWord::{AddPartitions, ElectLeaders, Reassign};

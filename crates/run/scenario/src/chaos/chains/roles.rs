@@ -4,9 +4,10 @@
 use protocol::ApiKey;
 use protocol::topics::OFFSETS_TOPIC;
 
-use super::chain::{Chain, WAIT, between};
+use super::chain::{Chain, WAIT};
 use crate::chaos::drawn::{MS, S, at_once, elect, lasting, returning};
 use crate::chaos::events::delay;
+use crate::chaos::messages::between;
 use crate::chaos::targets::placeless;
 use crate::fault::{ClockAction, DiskAction, NetworkAction, ProcessAction, Slower, Trigger, TriggerEvent};
 use crate::model::chaos::ChaosWord;

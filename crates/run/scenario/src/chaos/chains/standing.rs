@@ -3,9 +3,10 @@
 use history::Keep;
 use protocol::ApiKey;
 
-use super::chain::{Chain, between, messages};
+use super::chain::{Chain, messages};
 use crate::chaos::drawn::{MS, S, elect, lasting};
 use crate::chaos::files;
+use crate::chaos::messages::between;
 use crate::chaos::targets::placeless;
 use crate::fault::{Action, DiskAction, MessageTerm, NetworkAction, Slower};
 use crate::model::chaos::ChaosWord;
