@@ -283,11 +283,14 @@ fn streaks<'a>(run: &RunIndex<'a>, past: &[&Stamped], at: Moment) -> Vec<Streak<
         }
     }
     // A run stops its clients at its end, which ends none of their waits.
-    let ends_waits = |event: &&Stamped| match event.what {
-        Observation::ProcessEnded { how, .. } => how != ProcessEnd::Exited || node_id(&event.host).is_some(),
-        _ => false,
-    };
-    let ends: Vec<_> = past.iter().filter(ends_waits).collect();
+    let mut ends = Vec::new();
+    for event in past {
+        if let Observation::ProcessEnded { how, .. } = event.what
+            && (how != ProcessEnd::Exited || !node_id(&event.host).is_none())
+        {
+            ends.push(event);
+        }
+    }
     let lasts = |Streak { first, last, .. }: &Streak<'_>| {
         let sent = last.request.sent;
         let has_ended = |host: &str| ends.iter().any(|end| *end.host == *host && moment(end) > sent);
