@@ -168,6 +168,8 @@ pub struct Cleaning {
     /// The groups of segments that follow.
     groups: VecDeque<Range<usize>>,
     output: Option<Output>,
+    /// The base of the segment whose files exist and are not handed over yet.
+    unfinished: Option<Offset>,
     /// The leader epoch of the last batch that was written.
     epoch: LeaderEpoch,
     bytes_read: u64,
@@ -193,6 +195,7 @@ impl Cleaning {
             read_epoch: LeaderEpoch::NONE,
             groups: VecDeque::new(),
             output: None,
+            unfinished: None,
             epoch: LeaderEpoch::NONE,
             bytes_read: 0,
             bytes_written: 0,
@@ -260,10 +263,10 @@ impl Cleaning {
 
     /// Removes the files that are not complete.
     pub async fn abandon(self) {
-        if let Some(output) = self.output {
+        if let Some(base) = self.unfinished {
             for kind in [Kind::Log, Kind::Index, Kind::TimeIndex, Kind::TxnIndex] {
                 // What is left is removed at the next start.
-                let _ = self.disk.remove(&cleaned(output.segment.base, kind, &self.plan.dir)).await;
+                let _ = self.disk.remove(&cleaned(base, kind, &self.plan.dir)).await;
             }
         }
     }
@@ -388,6 +391,7 @@ impl Cleaning {
         let path = cleaned(segment.base, Kind::Log, &self.plan.dir);
         let file = self.disk.open(&path, OpenMode::Truncate).await;
         let file = file.map_err(|error| DiskError::new("create", path.as_str(), None, error))?;
+        self.unfinished = Some(segment.base);
         let end = segment.base;
         self.output = Some(Output { path, file, segment, data: Chunks::new(), end, open: None });
         Ok(())
@@ -440,6 +444,7 @@ impl Cleaning {
             let written = write_all(&self.disk, &path, bytes.clone()).await;
             written.map_err(|error| DiskError::new("write", path, None, error))?;
         }
+        self.unfinished = None;
         segment.slot = Slot::Open(file);
         segment.new = false;
         segment.named = true;
