@@ -9,7 +9,7 @@ use explain::diagnosis::Diagnosis;
 use protocol::run_time::Time;
 use report::measure::{FaultSpan, Totals};
 use report::symptom::{CRASH, Symptom, fingerprint, symptoms};
-use report::{CheckOutcome, Cost, Fingerprint, RunResult, SloRow, SloVerdict, Verdict};
+use report::{CheckOutcome, Cost, Fingerprint, RunResult, SloRow, SloVerdict, Verdict, rules};
 use serde::{Deserialize, Deserializer, Serialize};
 use sim::{Recorded, Trace};
 
@@ -97,6 +97,9 @@ pub struct Line {
     /// `None` if the run has passed. Earlier releases did not record it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fingerprint: Option<Fingerprint>,
+    /// What a run that has missed an objective would be inconclusive for, had it met them all.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub doubts: Vec<Fingerprint>,
     /// Why the run did not pass, as text for the user.
     pub why: String,
     /// What went wrong, the earliest first.
@@ -160,6 +163,21 @@ pub struct Line {
     pub recorded: Vec<Recorded>,
 }
 
+/// See [`Line::doubts`].
+fn doubts(result: &RunResult) -> Vec<Fingerprint> {
+    let mut doubts = Vec::new();
+    for (rule, holds) in [
+        (rules::NOT_REACHED, result.reached.iter().any(|row| row.times == 0)),
+        (rules::NO_WORK, result.idle.iter().any(|row| row.excuse.is_none())),
+        (rules::NOT_JUDGED, result.not_judged.iter().any(|it| it.prevents_pass && !result.allowed.contains(&it.slug))),
+    ] {
+        if holds && result.verdict == Verdict::Slo {
+            doubts.push(Fingerprint::with_detail(rule, &result.scenario));
+        }
+    }
+    doubts
+}
+
 impl Line {
     /// Makes the line from a result.
     pub fn of(result: &RunResult, cost: &Cost) -> Self {
@@ -183,6 +201,7 @@ impl Line {
             command: result.command(),
             signature,
             fingerprint: fingerprint(result),
+            doubts: doubts(result),
             why,
             symptoms,
             struck,

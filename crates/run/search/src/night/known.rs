@@ -80,7 +80,7 @@ impl Known {
     }
 
     /// `None` if the run has passed. If a known alarm is followed by a failure that no entry may cover, the run counts
-    /// as that failure.
+    /// as that failure. The same holds for an objective or a doubt without an entry, since these follow from no step.
     pub fn standing(&self, record: &Record) -> Option<Standing> {
         let fingerprint = record.fingerprint()?;
         let entry = self.entry_of(&fingerprint);
@@ -88,6 +88,12 @@ impl Known {
             for later in record.fingerprints() {
                 if why_never_known(later).is_some() {
                     return Some(Standing { fingerprint: later.clone(), entry: None });
+                }
+            }
+            let objectives = record.fingerprints().filter(|it| it.rule == rules::MISSED);
+            for other in objectives.chain(record.line.iter().flat_map(|line| &line.doubts)) {
+                if self.entry_of(other).is_none() {
+                    return Some(Standing { fingerprint: other.clone(), entry: None });
                 }
             }
         }

@@ -66,6 +66,21 @@ fn a_ceiling_is_a_share_of_a_large_sweep_and_what_chance_gives_in_a_small_one() 
 }
 
 #[test]
+fn a_known_alarm_hides_no_objective_and_no_doubt_of_its_run() {
+    let soft = "objective/missed: throughput >= 6/s";
+    let hard = "objective/missed: throughput >= 4/s";
+    assert_eq!(headline(&known(&[soft]), &sweep(9, &[&[soft]])), "GREEN: 0 new, 1 known, 0 gone");
+    assert!(headline(&known(&[soft]), &sweep(9, &[&[soft, hard]])).starts_with("RED: 1 new"));
+    assert!(headline(&known(&[LATE]), &sweep(9, &[&[LATE, hard]])).starts_with("RED: 1 new"));
+    assert!(headline(&known(&[soft, hard]), &sweep(9, &[&[soft, hard]])).starts_with("GREEN"));
+
+    let mut parts = sweep(9, &[&[soft]]);
+    let unreached = Fingerprint::from("inconclusive/not-reached: mine".to_owned());
+    parts[0].records[0].line.as_mut().unwrap().doubts.push(unreached);
+    assert!(headline(&known(&[soft]), &parts).starts_with("RED: 1 new"));
+}
+
+#[test]
 fn only_an_alarm_with_its_own_entry_and_below_its_ceiling_is_known() {
     let known = known(&[LATE, STALE]);
     assert_eq!(headline(&known, &sweep(9, &[&[LATE, "progress/core"]])), "GREEN: 0 new, 1 known, 1 gone");

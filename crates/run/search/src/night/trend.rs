@@ -49,6 +49,7 @@ impl Trend {
     pub fn read(file: &Path) -> Result<Self, TrendError> {
         let text = if file.exists() { folder::read(file)? } else { String::new() };
         let mut nights = Vec::new();
+        let text = text.trim_start_matches('\u{feff}');
         for (line, text) in (1..).zip(text.lines()).filter(|(_, text)| !text.trim().is_empty()) {
             match serde_json::from_str(text) {
                 Ok(night) => nights.push(night),
