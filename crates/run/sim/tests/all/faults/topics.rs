@@ -31,7 +31,8 @@ fn a_topic_that_is_deleted_for_good_does_not_return() {
     let run = inconclusive(&[gone, again], 2, 1);
     assert_eq!(run.0.why, ["the fault again was refused: the topic is deleted for good"]);
     assert_eq!([run.hits("gone"), run.hits("again")], [1, 0]);
-    assert!(run.errors("after") > 0);
+    let after = run.0.measured.phases.iter().find(|row| row.phase == "after" && row.load == "writers").unwrap();
+    assert_eq!((after.offered, after.acked), (300, 0));
 }
 
 #[test]
