@@ -110,6 +110,11 @@ fn replay(
         {
             group.current_state_timestamp = -1;
         }
+        if instrument::planted!(loaded_offsets_expire)
+            && let Record::Offset(_, Some(offset)) = &mut decoded
+        {
+            offset.expire_timestamp = offset.expire_timestamp.max(0);
+        }
         names.detach(&mut decoded);
         state.end_other_protocol(record.offset, &decoded);
         state.replay(record.offset, producer, decoded);

@@ -35,7 +35,8 @@ impl StateWriter {
         records: impl Iterator<Item = Bytes> + Send + 'static,
     ) {
         let Self { env, files, post, voters } = self;
-        let id = SnapshotId { end: last.plus(1), epoch };
+        let is_short = instrument::planted!(snapshot_named_one_short) && last > Offset::ZERO;
+        let id = SnapshotId { end: if is_short { last } else { last.plus(1) }, epoch };
         let voters = voters.as_of(last).records();
         env.clone().spawn_detached("snapshot", async move {
             let written = write(&files, id, (timestamp, voters), env.now().wall, records).await;

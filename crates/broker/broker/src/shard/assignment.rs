@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use metadata::{Change, Image, PartitionRegistration, TopicImage};
+use metadata::{Change, Image, PartitionRegistration, ResourceKind, TopicImage};
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{Offset, Str, TopicIdPartition, TopicPartition, Uuid};
 use rand::Rng;
@@ -36,6 +36,9 @@ impl Shard {
         }
         if changed.delta.changes.iter().any(|changed| matches!(changed.change, Change::Config { .. })) {
             self.configs_changed(&image);
+            if instrument::planted!(defaults_replace_overrides) && !first {
+                self.forget_overrides(changed);
+            }
         }
         if changed
             .delta
@@ -88,6 +91,25 @@ impl Shard {
         }
         for (node, source) in &self.sources {
             source.moved(address(image, &self.ctx.config, *node));
+        }
+    }
+
+    /// The planted bug `defaults_replace_overrides`: from the second change of the brokers' values on, open logs get
+    /// the configuration of a topic without values of its own.
+    fn forget_overrides(&mut self, changed: &ImageChanged) {
+        let of_brokers = changed.delta.changes.iter().any(|it| match &it.change {
+            Change::Config { resource, .. } => resource.kind == ResourceKind::Broker,
+            _ => false,
+        });
+        if !of_brokers || !std::mem::replace(&mut self.ctx.past.has_new_defaults, true) {
+            return;
+        }
+        for slot in self.slots.values_mut() {
+            if let Slot::Open(hosted, _) = slot {
+                hosted.log.configure(rules::log_config(&changed.image, &self.ctx.config, &Str::EMPTY));
+                let config = rules::partition_config(&changed.image, &self.ctx.config, &Str::EMPTY);
+                hosted.run(&mut self.ctx, Event::Configured(config));
+            }
         }
     }
 
@@ -270,6 +292,11 @@ impl Shard {
             };
             let assigned = image.topic_named(&found.partition.topic).filter(is_here).map(|topic| topic.id);
             match assigned {
+                _ if instrument::planted!(nameless_log_stops_start) && found.is_nameless && found.damage.is_none() => {
+                    self.ctx.fatal.get_or_insert(format!("log of {}: it has no topic id", found.partition));
+                }
+                Some(_) if instrument::planted!(strays_inverted) => self.take_out(found.partition.clone(), true),
+                None if instrument::planted!(strays_inverted) => {}
                 Some(topic_id) if found.is_nameless => self.name(image, found, topic_id),
                 Some(_) if assigned == found.topic_id || instrument::planted!(stray_log_adopted) => {}
                 None if instrument::planted!(unassigned_log_stays) => {}

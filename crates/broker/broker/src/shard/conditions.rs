@@ -18,4 +18,5 @@ pub fn is_stepped(now: Now) -> bool {
 pub struct Past {
     pub has_removal: bool,
     pub has_disk_error: bool,
+    pub has_new_defaults: bool,
 }

@@ -170,10 +170,11 @@ struct Values<'a> {
 
 impl<'a> Values<'a> {
     pub fn new(image: &'a Image, config: &'a Config, topic: &Str) -> Self {
-        Self {
-            own: image.configs(&ConfigResource::topic(topic.clone())).map(AsRef::as_ref),
-            inherited: image.inherited(config.node_id, &config.topic_defaults),
+        let mut inherited = image.inherited(config.node_id, &config.topic_defaults);
+        if instrument::planted!(cluster_defaults_ignored) {
+            inherited.cluster = None;
         }
+        Self { own: image.configs(&ConfigResource::topic(topic.clone())).map(AsRef::as_ref), inherited }
     }
 
     /// The value of a key, if one is set.

@@ -66,7 +66,11 @@ impl Group {
 
     fn join_without_id(&mut self, core: &mut Core, token: Token, caller: &Caller, request: &JoinGroupRequest) {
         let name = request.group_instance_id.as_ref().unwrap_or(&caller.client_id);
-        let id = core.member_id(name);
+        let id = if instrument::planted!(static_id_from_state_time) && request.group_instance_id.is_some() {
+            Str::from(format!("{name}-{}", self.since.0))
+        } else {
+            core.member_id(name)
+        };
         match &request.group_instance_id {
             Some(instance)
                 if instrument::planted!(static_id_kept_in_rebalance)
@@ -145,7 +149,7 @@ impl Group {
             if instrument::planted!(static_return_rewinds_offsets) {
                 rewind(core, &self.name);
             }
-            let skips = caller.version >= SKIPS_ASSIGNMENT_FROM;
+            let skips = caller.version >= SKIPS_ASSIGNMENT_FROM && !instrument::planted!(static_leader_not_told);
             let response = JoinGroupResponse {
                 members: if skips && led { self.member_list() } else { Vec::new() },
                 skip_assignment: skips && led,

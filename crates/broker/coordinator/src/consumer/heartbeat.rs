@@ -96,6 +96,12 @@ impl Groups {
             (Some(group), _) => (group.index.members, group.clocks.contains_key(&request.member_id)),
             (None, _) if !joins => return Err(ApiError::no_group(name)),
             (None, Some(old)) => {
+                if instrument::planted!(classic_instance_not_released)
+                    && request.instance_id.as_ref().is_some_and(|instance| old.statics.contains_key(instance))
+                {
+                    let message = format!("A member of group {name} has this instance id.");
+                    return Err(ApiError::new(ErrorCode::UnreleasedInstanceId, message));
+                }
                 converted = upgrade::converted(core, old)?;
                 (old.members.len(), old.members.contains_key(&request.member_id))
             }
@@ -191,7 +197,8 @@ fn check_member(core: &Core, group: &Group, request: &Request) -> Result<(), Api
             Some(owner) if joins => {
                 let member = group.member(core, owner).expect("the index has present members");
                 let is_away = group.assignment(core, owner).is_some_and(|it| it.member_epoch == PAUSES);
-                if !is_away && member.classic_member_metadata.is_none() {
+                let holds_on = instrument::planted!(classic_instance_not_released);
+                if !is_away && (member.classic_member_metadata.is_none() || holds_on) {
                     let message = format!("{owner} of group {name} has the instance id {instance}.");
                     return Err(ApiError::new(ErrorCode::UnreleasedInstanceId, message));
                 }

@@ -70,7 +70,7 @@ impl Groups {
             let is_current = group.target_epoch(core) == epoch
                 && group.clocks.keys().all(|it| has_its_target(group.current(core, it)));
             let group = self.downgrade(core, classic, name);
-            if is_current {
+            if is_current || instrument::planted!(downgrade_without_rebalance) {
                 let response =
                     JoinGroupResponse { members: Vec::new(), leader: Str::EMPTY, ..group.generation_of(&id) };
                 core.reply(token, Response::Join(response));

@@ -53,7 +53,7 @@ pub fn keys_of(core: &Core, group: &Str) -> BTreeSet<OffsetKey> {
 
 /// Removes the offsets of deleted topics, for all groups.
 pub fn topics_removed(core: &mut Core, removed: &[(Uuid, Str)]) {
-    if removed.is_empty() {
+    if removed.is_empty() || instrument::planted!(offsets_outlive_topic) {
         return;
     }
     core.saw_deletion = true;

@@ -113,7 +113,8 @@ pub fn prepare(core: &mut Core, id: &str, before: Transaction, phase: Phase) -> 
         version: 2,
         ..before
     };
-    let response = if next_id == NO_ID { (next.producer_id, next.producer_epoch) } else { (next_id, 0) };
+    let keeps_id = next_id == NO_ID || instrument::planted!(end_names_exhausted_id);
+    let response = if keeps_id { (next.producer_id, next.producer_epoch) } else { (next_id, 0) };
     core.write(id.into(), Some(next));
     Ok(response)
 }

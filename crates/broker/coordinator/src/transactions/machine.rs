@@ -209,6 +209,9 @@ impl Coordinator {
             Serving::In(_) if instrument::planted!(failed_change_stays_pending) && self.is_still_pending(request) => {
                 Err(ErrorCode::ConcurrentTransactions)
             }
+            Serving::In(_) if instrument::planted!(earlier_start_stays_pending) && self.is_still_pending(request) => {
+                Err(ErrorCode::ConcurrentTransactions)
+            }
             Serving::In(_) => Ok(()),
             Serving::Loading => Err(ErrorCode::CoordinatorLoadInProgress),
             Serving::Ended => Err(ErrorCode::NotCoordinator),
@@ -228,6 +231,15 @@ impl Coordinator {
 
     /// Serves a request, which may wait until `until`.
     fn request(&mut self, token: Token, request: Request, until: Monotonic) {
+        if instrument::planted!(earlier_start_stays_pending)
+            && let Request::Add { transaction, .. } = &request
+            && !transaction.verify_only
+            && let Found::Settled(last) = self.core.table.find(&transaction.transactional_id)
+            && last.phase.is_idle()
+            && last.started > self.core.now.wall.0
+        {
+            self.still_pending.insert(transaction.transactional_id.detached());
+        }
         match self.check(&request) {
             Ok(()) => match self.obstacle(&request) {
                 Some(id) if self.core.now.mono < until => self.held.keep(id, until, token, request),

@@ -85,6 +85,10 @@ impl Markers {
         for partition in partitions {
             let registration = match core.image.partition_named(&partition) {
                 Some(registration) if !core.saw_deletion => registration,
+                None if instrument::planted!(marker_awaits_deleted_topic) => {
+                    self.without_leader.entry(id.clone()).or_default().insert(partition);
+                    continue;
+                }
                 _ => {
                     self.done(&id, &partition);
                     continue;

@@ -98,7 +98,9 @@ impl ProducerStates {
     /// The last thing of each known producer, which a cleaning must keep.
     pub fn last(&self) -> Producers {
         let last = |(id, state): (i64, &crate::ProducerState)| {
-            let batch = state.window().last().map(|last| LastOfProducer::Batch(last.end));
+            let by_sequence = instrument::planted!(empty_batches_kept_by_sequence);
+            let end = state.window().last().map(|last| if by_sequence { Offset(last.last.into()) } else { last.end });
+            let batch = end.map(LastOfProducer::Batch);
             (id, batch.unwrap_or(LastOfProducer::Marker(state.epoch)))
         };
         self.iter().map(last).collect()
@@ -232,6 +234,9 @@ impl Filter {
         let header = &batch.header;
         let last = if header.has_producer() { self.producers.get(&header.producer_id) } else { None };
         let is_last_of_producer = last.is_some_and(|last| match last {
+            LastOfProducer::Batch(sequence) if instrument::planted!(empty_batches_kept_by_sequence) => {
+                sequence.0 == i64::from(header.base_sequence) + i64::from(header.last_offset_delta)
+            }
             LastOfProducer::Batch(offset) => *offset == header.last_offset(),
             LastOfProducer::Marker(epoch) => header.is_control() && *epoch == header.producer_epoch,
         });

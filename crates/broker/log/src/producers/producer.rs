@@ -102,16 +102,23 @@ impl ProducerState {
         }
         self.last_timestamp = span.max_timestamp;
         if producer.is_control {
+            if instrument::planted!(marker_renews_no_producer) {
+                self.last_timestamp = self.window().last().map_or(Timestamp::NONE, |last| last.timestamp);
+            }
             self.transaction_start = Offset::NONE;
             if let Some(marker) = producer.marker {
                 self.coordinator_epoch = marker.coordinator_epoch;
             }
             return;
         }
-        if producer.is_transactional && self.transaction_start.is_none() {
-            self.transaction_start = span.base;
+        let mut batch = SequenceSpan::of(span, producer);
+        if instrument::planted!(wrapped_sequence_moves_base) && batch.last < batch.first {
+            batch.base = batch.end.plus(i64::from(batch.first) - i64::from(batch.last));
         }
-        self.window.push(SequenceSpan::of(span, producer));
+        if producer.is_transactional && self.transaction_start.is_none() {
+            self.transaction_start = batch.base;
+        }
+        self.window.push(batch);
     }
 }
 

@@ -209,7 +209,8 @@ impl Work<'_> {
         let want_fence = request.want_fence && known_to >= session.metadata_offset;
         *session = Session { contact: now, metadata_offset: known_to, limit: ReplicaLimit::of(request), ..*session };
         let shutdown_offset = session.shutdown_offset;
-        let caught_up = known_to >= broker.registered_at;
+        let lags = instrument::planted!(unfenced_only_at_log_end) && known_to < self.state.committed();
+        let caught_up = known_to >= broker.registered_at && !lags;
 
         let next = if broker.fenced {
             if request.want_shut_down {
@@ -239,6 +240,9 @@ impl Work<'_> {
             Next::Fenced | Next::ShutdownNow if !broker.fenced => self.fence(id),
             Next::Unfenced if broker.fenced => self.unfence(id),
             Next::ControlledShutdown if shutdown_offset.is_none() => self.begin_controlled_shutdown(id),
+            Next::ControlledShutdown if instrument::planted!(shutdown_offset_moves) => {
+                self.begin_controlled_shutdown(id);
+            }
             _ => {}
         }
         if next == Next::ShutdownNow && !self.is_like_kafka {

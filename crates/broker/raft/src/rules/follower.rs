@@ -42,6 +42,13 @@ impl Quorum {
         }
     }
 
+    /// The planted bug `catching_up_is_silence`: whether a response counts without a renewal of the fetch timeout.
+    pub(crate) fn is_heard_silently(&self, node: NodeId) -> bool {
+        instrument::planted!(catching_up_is_silence)
+            && matches!(self.role, Role::Follower(_))
+            && self.election.leader == Some(node)
+    }
+
     /// Notes a successful response of `node`. Returns whether `node` is the current leader, which is then alive.
     pub(crate) fn on_leader_response(&mut self, now: Now, node: NodeId) -> bool {
         let deadline = self.config.is_voter().then(|| now.mono + self.config.fetch_timeout);
@@ -64,7 +71,8 @@ impl Quorum {
         response: FetchResponse,
         out: &mut Effects,
     ) -> bool {
-        if !self.on_leader_response(now, node) {
+        let is_silent = (response.diverging.is_some() || response.snapshot.is_some()) && self.is_heard_silently(node);
+        if !is_silent && !self.on_leader_response(now, node) {
             return false;
         }
         if let Some(theirs) = response.diverging {

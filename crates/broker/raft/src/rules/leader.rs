@@ -160,6 +160,14 @@ impl Quorum {
                 return;
             }
         }
+        if instrument::planted!(quorum_refuses_shorter_log) {
+            let leader = self.leader();
+            let known = leader.voters.get(&request.replica.id).or(leader.observers.get(&request.replica));
+            if known.is_some_and(|known| known.end > Some(request.offset)) {
+                let response = self.fetch_refusal(ErrorCode::UnknownLeaderEpoch);
+                return out.push(Effect::Reply { to: from, response });
+            }
+        }
         self.note_fetch(now, request.replica, Some(request.offset));
         self.update_leader_high_watermark(out);
         let until = now.mono + Duration::from_millis(request.max_wait_ms.into());

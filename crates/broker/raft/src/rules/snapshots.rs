@@ -128,7 +128,7 @@ impl Quorum {
         response: FetchSnapshotResponse,
         out: &mut Effects,
     ) -> bool {
-        if !self.on_leader_response(now, node) {
+        if !self.is_heard_silently(node) && !self.on_leader_response(now, node) {
             return false;
         }
         let Role::Follower(role) = &mut self.role else { return false };

@@ -27,6 +27,8 @@ pub(super) struct Follower {
     mistrusted: bool,
     /// Whether the log is known to be a prefix of the leader's. One that was emptied is.
     reconciled: bool,
+    /// Whether its fetches name no last epoch. Only a planted bug sets it.
+    pub(super) skips_comparison: bool,
 }
 
 impl Follower {
@@ -37,6 +39,7 @@ impl Follower {
             leader_log_start: Offset::ZERO,
             mistrusted: false,
             reconciled: false,
+            skips_comparison: false,
         };
         follower.log_moved(replica, out);
         follower
@@ -49,7 +52,7 @@ impl Follower {
             leader: replica.leader,
             leader_epoch: replica.leader_epoch,
             offset: replica.log_end_offset,
-            last_fetched_epoch: replica.epochs.latest_epoch(),
+            last_fetched_epoch: if self.skips_comparison { LeaderEpoch::NONE } else { replica.epochs.latest_epoch() },
             log_start_offset: replica.log_start_offset,
         })
     }
@@ -97,6 +100,9 @@ impl Follower {
             {
                 self.leader_high_watermark = Some(fetched.high_watermark);
                 return self.take_leader_facts(replica, out);
+            }
+            if instrument::planted!(diverging_below_start) && fetched.log_start_offset > replica.log_end_offset {
+                return self.mistrust("a log start above the log's end", out);
             }
             let to = truncation_offset(replica, diverging);
             self.reconciled |= to < replica.log_start_offset;

@@ -123,7 +123,9 @@ impl Leader {
             self.next_isr_check = now.mono + replica.config.lag_time_max / 2;
             self.maybe_shrink(replica, now, out);
             // A replica outside the ISR may have held the high watermark, and be fenced or late by now.
-            self.maybe_increment_high_watermark(replica, now, out);
+            if !instrument::planted!(hw_rests_after_isr_change) {
+                self.maybe_increment_high_watermark(replica, now, out);
+            }
         }
     }
 
@@ -137,7 +139,9 @@ impl Leader {
         // Metadata can repeat a state that is already known from a response to AlterPartition. A change that was
         // requested since then may still be committed, so it stays in flight. Kafka forgets it here.
         self.isr_changed(replica);
-        self.maybe_increment_high_watermark(replica, now, out);
+        if !instrument::planted!(hw_rests_after_isr_change) {
+            self.maybe_increment_high_watermark(replica, now, out);
+        }
     }
 
     /// Why a producer's batch is refused now, if it is.
@@ -267,7 +271,9 @@ impl Leader {
                 replica.isr = isr.into();
                 self.pending = None;
                 self.isr_changed(replica);
-                self.maybe_increment_high_watermark(replica, now, out);
+                if !instrument::planted!(hw_rests_after_isr_change) {
+                    self.maybe_increment_high_watermark(replica, now, out);
+                }
             }
             AlterResponse::NotDone => {
                 instrument::sometimes!("isr_change_refused");

@@ -266,6 +266,9 @@ impl Partition {
         }
         let new_epoch = state.leader_epoch > self.replica.leader_epoch;
         let newer_state = state.partition_epoch > self.replica.partition_epoch;
+        let skips_comparison = instrument::planted!(same_leader_no_truncation)
+            && state.leader == self.replica.leader
+            && state.leader_epoch > self.replica.leader_epoch.next();
         let replica = &mut self.replica;
         replica.leader = state.leader;
         replica.leader_epoch = state.leader_epoch;
@@ -290,7 +293,9 @@ impl Partition {
                 _ => {
                     replica.fire_producers(Fired::NotLeader, out);
                     replica.fire_readers(Fired::Changed, out);
-                    self.role = RoleState::Follower(Follower::new(replica, out));
+                    let mut follower = Follower::new(replica, out);
+                    follower.skips_comparison = skips_comparison;
+                    self.role = RoleState::Follower(follower);
                 }
             }
         }

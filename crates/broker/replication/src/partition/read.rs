@@ -43,7 +43,7 @@ impl Partition {
             else {
                 return Err(ErrorCode::OffsetOutOfRange);
             };
-            if from.offset < replica.log_start_offset {
+            if from.offset < replica.log_start_offset && !instrument::planted!(diverging_below_start) {
                 return Err(ErrorCode::OffsetOutOfRange);
             }
             if epoch < from.last_fetched_epoch || end < from.offset {

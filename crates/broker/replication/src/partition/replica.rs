@@ -72,6 +72,9 @@ impl Replica {
 
     /// Ends the waits of fetches and deletions for which `kind` has reached their offset.
     pub(super) fn fire_reached(&mut self, kind: WatchKind, reached: Offset, out: &mut Effects) {
+        if instrument::planted!(follower_wakes_no_reader) && self.leader != self.id {
+            return;
+        }
         for token in self.watches.take_reached(kind, reached) {
             out.push(Effect::Fire { token, why: Fired::Reached });
         }

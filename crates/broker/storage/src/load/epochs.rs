@@ -22,6 +22,9 @@ impl Loader<'_> {
             Err(error) => return Err(failed("read", &path)(error).into()),
         };
         self.stored_epochs = LeaderEpochCache::parse(&text).ok();
+        if instrument::planted!(no_fsync_epoch_file) && self.stored_epochs.is_none() {
+            return Err(OpenError::Malformed { path, why: "the leader epochs cannot be read".to_owned() });
+        }
         Ok(Some(text))
     }
 
@@ -55,6 +58,9 @@ impl Loader<'_> {
             }
         };
         for (epoch, base) in std::mem::take(&mut self.epochs) {
+            if instrument::planted!(recovery_skips_epoch_zero) && epoch.0 == 0 {
+                continue;
+            }
             if epoch.0 < 0 || epochs.epoch_of(base) == Some(epoch) {
                 continue;
             }

@@ -64,6 +64,7 @@ impl Log {
             }
             Err(error) => return self.break_down("write", self.epoch_tmp(), None, error),
         };
+        let syncs = !(instrument::planted!(no_fsync_epoch_file) && self.epoch_file.waiting.is_empty());
         let (step, op) = match (&writing.step, output) {
             (EpochsStep::Open, DiskOutput::Opened(file)) => {
                 // The current epochs are written, which may be newer than those that the write was started for.
@@ -74,8 +75,8 @@ impl Log {
             (EpochsStep::Write(file), DiskOutput::Short { at, len, rest }) => {
                 (EpochsStep::Write(file.clone()), DiskOp::WriteAt { file: file.clone(), at: at + len, data: rest })
             }
-            (EpochsStep::Write(file), _) => (EpochsStep::Sync, DiskOp::Sync { file: file.clone() }),
-            (EpochsStep::Sync, _) => {
+            (EpochsStep::Write(file), _) if syncs => (EpochsStep::Sync, DiskOp::Sync { file: file.clone() }),
+            (EpochsStep::Write(_) | EpochsStep::Sync, _) => {
                 let to = join(&self.dir, EPOCH_FILE);
                 (EpochsStep::Rename, DiskOp::Rename { from: format!("{to}.tmp"), to })
             }

@@ -17,6 +17,7 @@ mod table;
 mod transactions;
 mod undone;
 mod unseen;
+mod unseen_again;
 
 pub use confined::{Occasion, confine};
 use instrument::same;

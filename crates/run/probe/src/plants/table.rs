@@ -3,7 +3,7 @@
 use crate::plants::row::Plant;
 use crate::plants::{
     controllers, delayed, excused_groups, excused_records, groups, logs, nondeterminism, own, replication, security,
-    transactions, undone, unseen,
+    transactions, undone, unseen, unseen_again,
 };
 
 const PARTS: &[&[Plant]] = &[
@@ -13,6 +13,7 @@ const PARTS: &[&[Plant]] = &[
     groups::PLANTS,
     transactions::PLANTS,
     unseen::PLANTS,
+    unseen_again::PLANTS,
     own::PLANTS,
     excused_groups::PLANTS,
     excused_records::PLANTS,

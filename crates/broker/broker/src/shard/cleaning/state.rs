@@ -54,6 +54,9 @@ impl CleaningState {
     /// The log was cut, and now ends at `end`.
     pub fn cut(&mut self, end: Offset) {
         self.alive = None;
+        if instrument::planted!(cut_keeps_cleaned_offset) {
+            return;
+        }
         self.is_lowered |= self.cleaned.is_some_and(|cleaned| cleaned > end);
         self.cleaned = self.cleaned.map(|cleaned| cleaned.min(end));
     }

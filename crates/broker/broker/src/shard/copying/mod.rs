@@ -2,12 +2,14 @@
 
 pub mod source;
 
+use protocol::batch::{AnyBatch, AnyBatches};
 use protocol::messages::{FetchResponse, ListOffsetsResponse};
 use protocol::{ErrorCode, LeaderEpoch, NodeId, Timestamp, TopicIdPartition};
 use replication::{Event, FetchOutcome, FetcherEvent, Role};
 use transport::client::RpcError;
 
 use self::source::{LeaderRange, Source, SourceContext, SourceResponse};
+use crate::shard::rules;
 use crate::shard::state::{Shard, Slot};
 
 impl Shard {
@@ -68,6 +70,10 @@ impl Shard {
             if let SourceResponse::Fetched { records, .. } = &part {
                 counts |= self.ctx.follower_throttle.add(self.ctx.now.mono, partition, records.len());
             }
+            if instrument::planted!(copy_checks_batch_size) && self.is_too_large(partition, &part) {
+                answers.push((partition, FetchOutcome::Error(ErrorCode::MessageTooLarge)));
+                continue;
+            }
             let mut outcome = part.summary();
             if let (SourceResponse::Fetched { fetched, records }, Some(Slot::Open(hosted, _))) =
                 (part, self.slots.get_mut(&partition))
@@ -87,6 +93,14 @@ impl Shard {
         if let Some(source) = self.sources.get_mut(&from) {
             source.step(self.ctx.now, FetcherEvent::Answered { session, answers });
         }
+    }
+
+    /// The planted bug `copy_checks_batch_size`: whether a batch of the response exceeds `max.message.bytes`.
+    fn is_too_large(&self, partition: TopicIdPartition, part: &SourceResponse) -> bool {
+        let (SourceResponse::Fetched { records, .. }, Some(image)) = (part, &self.image) else { return false };
+        let Some(topic) = image.topic(partition.topic_id) else { return false };
+        let max = rules::max_batch(image, &self.ctx.config, &topic.name);
+        AnyBatches::new(records.clone()).any(|it| matches!(it, Ok(AnyBatch::Now(batch)) if batch.bytes.len() > max))
     }
 
     /// If a response has exceeded the rate, the listed replicas outside the ISR rest.

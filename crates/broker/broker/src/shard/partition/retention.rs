@@ -34,7 +34,8 @@ impl HostedPartition {
             self.store_start(ctx);
             self.run(ctx, Event::LogStart { offset });
         }
-        if !(instrument::planted!(follower_keeps_segments) && self.view.role == Role::Follower) {
+        let trims = !instrument::planted!(compacted_log_never_trimmed) || self.log.config().retention.delete;
+        if trims && !(instrument::planted!(follower_keeps_segments) && self.view.role == Role::Follower) {
             self.log.trim(ctx.now.wall);
         }
         self.settle(ctx);

@@ -85,6 +85,7 @@ impl HostedPartition {
                     WatchKind::HighWatermark | WatchKind::Replicated | WatchKind::LowWatermark => high_watermark,
                 };
             let is_deaf = instrument::planted!(fetch_sleeps_after_disk_error) && ctx.past.has_disk_error;
+            let is_deaf = is_deaf || instrument::planted!(follower_wakes_no_reader) && !role && now.leader != ctx.node;
             ctx.session_changed(parked.place, wakes && !is_deaf);
             !wakes
         });
