@@ -10,6 +10,7 @@ use protocol::{Offset, TopicPartition};
 use crate::run_end::HostDisk;
 
 pub(crate) const DAMAGED: Reason = Reason::excuse("a fault had damaged a file that was read");
+pub(crate) const DISK_FAILED: Reason = Reason::excuse("an operation of the disk had failed");
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum DamagedFile {

@@ -12,6 +12,7 @@ use protocol::TopicPartition;
 use protocol::hash::{fnv1a, mix64};
 use protocol::run_time::Time;
 
+use crate::damage::DISK_FAILED;
 use crate::owed::model::cluster::Cluster;
 use crate::survey::Survey;
 
@@ -23,11 +24,32 @@ pub const WORK_EACH: Duration = Duration::from_millis(2);
 
 const FORKED: Reason = Reason::unjudged("the nodes have not applied one sound metadata log");
 
+const NOT_DUE: Reason = Reason::by_design("the work was not due yet when its circumstances changed or the run ended");
+const HINDERED: Reason = Reason::unjudged("a fault held the work up until its circumstances changed or the run ended");
+
+/// Those whose state can end a debt that was not paid.
+pub struct Parties {
+    /// The debtor and its peers.
+    pub hosts: Vec<Arc<str>>,
+    pub log: Option<TopicPartition>,
+}
+
 struct Debt {
+    parties: Parties,
+    /// A hash of their state at the last survey that has shown the debt.
+    circumstances: u64,
     /// The first and the last survey that have shown it.
     since: Time,
     seen_at: Time,
+    /// When a host that nothing hinders would have paid it.
+    due_at: Time,
     is_counted: bool,
+}
+
+impl Debt {
+    fn why_unpaid(&self) -> Reason {
+        if self.seen_at <= self.due_at { NOT_DUE } else { HINDERED }
+    }
 }
 
 #[derive(Default)]
@@ -38,15 +60,32 @@ pub struct Ledger {
 }
 
 impl Ledger {
-    /// Closes the debts that this survey has not shown.
-    pub fn close_all_but_of(&mut self, survey: &Survey) {
-        let tally = &mut self.tally;
-        self.debts.retain(|_, debt| {
-            let is_open = debt.seen_at == survey.at;
-            tally.judged += u64::from(!is_open && !debt.is_counted);
-            is_open
-        });
+    /// Closes the debts that this survey has not shown. One counts as paid only if its circumstances are the same.
+    pub fn close_all_but_of(&mut self, survey: &Survey, circumstances: impl Fn(&Parties) -> u64) {
+        for debt in self.debts.values_mut().filter(|debt| !debt.is_counted) {
+            let present = circumstances(&debt.parties);
+            if debt.seen_at == survey.at {
+                debt.circumstances = present;
+            } else if debt.circumstances == present {
+                self.tally.judged += 1;
+            } else {
+                self.tally.excuse(1, debt.why_unpaid());
+            }
+        }
+        self.debts.retain(|_, debt| debt.seen_at == survey.at);
     }
+
+    /// Closes the debts that are open at the end of the run.
+    pub fn close_all(&mut self) {
+        for debt in std::mem::take(&mut self.debts).values().filter(|debt| !debt.is_counted) {
+            self.tally.excuse(1, debt.why_unpaid());
+        }
+    }
+}
+
+/// A hash that also depends on these numbers.
+pub fn mixed(hash: u64, numbers: &[i64]) -> u64 {
+    numbers.iter().fold(hash, |hash, number| mix64(hash ^ number.cast_unsigned()))
 }
 
 /// A host in one survey. It knows what a debt is about, so a rule gives only its claim, its period and its figures.
@@ -57,6 +96,7 @@ pub struct Debtor<'a> {
     survey: &'a Survey,
     host: &'a Arc<str>,
     partition: Option<&'a TopicPartition>,
+    is_of_log: bool,
     /// The hosts without which it cannot pay.
     peers: &'a [&'a Arc<str>],
     identity: u64,
@@ -64,6 +104,7 @@ pub struct Debtor<'a> {
     /// Until when its conduct is known.
     known_until: Time,
     unknown: Option<Reason>,
+    is_tried_once: bool,
 }
 
 impl<'a> Debtor<'a> {
@@ -74,16 +115,23 @@ impl<'a> Debtor<'a> {
             survey,
             host,
             partition: None,
+            is_of_log: false,
             peers: &[],
             identity: fnv1a(host.bytes()),
             not_before: Time::ZERO,
             known_until: survey.at,
             unknown: cluster.metadata.is_unknown.then_some(FORKED),
+            is_tried_once: false,
         }
     }
 
     pub fn on(self, partition: &'a TopicPartition) -> Self {
         Self { partition: Some(partition), ..self }.named(&partition.topic).in_state(&[partition.partition.into()])
+    }
+
+    /// For work on an open log. A cut of the log, which was at this time, ends its debts.
+    pub fn on_log(self, partition: &'a TopicPartition, cut_at: Time) -> Self {
+        Self { is_of_log: true, ..self }.on(partition).in_state(&[cut_at.0.cast_signed()])
     }
 
     /// Tells the debt from others of its rule.
@@ -93,8 +141,7 @@ impl<'a> Debtor<'a> {
 
     /// When one of these numbers changes, the debt ends, and another one may begin.
     pub fn in_state(self, numbers: &[i64]) -> Self {
-        let identity = numbers.iter().fold(self.identity, |hash, number| mix64(hash ^ number.cast_unsigned()));
-        Self { identity, ..self }
+        Self { identity: mixed(self.identity, numbers), ..self }
     }
 
     /// The stopwatches of these hosts count, too.
@@ -117,6 +164,11 @@ impl<'a> Debtor<'a> {
         Self { unknown: self.unknown.or(condition.then_some(why)), ..self }
     }
 
+    /// For work that a process does not repeat after an error of its disk.
+    pub const fn tried_once(self) -> Self {
+        Self { is_tried_once: true, ..self }
+    }
+
     pub const fn now(&self) -> Time {
         self.survey.at
     }
@@ -126,10 +178,13 @@ impl<'a> Debtor<'a> {
         self.cluster.stopwatches.of(self.host).deadline(since, period, []).at
     }
 
+    fn work(&self) -> Duration {
+        WORK + WORK_EACH * u32::try_from(self.cluster.metadata.partition_count()).unwrap_or(u32::MAX)
+    }
+
     /// Whether the period is over. The host may have to work before its timer begins, and after it has ended.
     pub fn is_over(&self, since: Time, period: Duration) -> bool {
-        let partitions = u32::try_from(self.cluster.metadata.partition_count()).unwrap_or(u32::MAX);
-        let work = WORK + WORK_EACH * partitions;
+        let work = self.work();
         if since == Time::NEVER || self.known_until <= since + period + work {
             return false;
         }
@@ -145,13 +200,20 @@ impl<'a> Debtor<'a> {
         hosts().all(|stopwatch| stopwatch.done_by(due_at, work / 2) < self.known_until)
     }
 
+    fn new_debt(&self, period: Duration) -> Debt {
+        let now = self.survey.at;
+        let hosts = self.peers.iter().copied().chain([self.host]).cloned().collect();
+        let log = if self.is_of_log { self.partition.cloned() } else { None };
+        let due_at = now + period + self.work();
+        Debt { parties: Parties { hosts, log }, circumstances: 0, since: now, seen_at: now, due_at, is_counted: false }
+    }
+
     /// Notes something undone, which the host may leave so for `period`. `detail` has the figures that show it.
     #[track_caller]
     pub fn owes(&self, period: Duration, claim: &'static str, detail: Arguments<'_>) {
         let now = self.survey.at;
         let Ledger { debts, tally } = &mut *self.ledger.borrow_mut();
-        let debt =
-            debts.entry(self.named(claim).identity).or_insert(Debt { since: now, seen_at: now, is_counted: false });
+        let debt = debts.entry(self.named(claim).identity).or_insert_with(|| self.new_debt(period));
         debt.seen_at = now;
         let since = debt.since.max(self.not_before);
         if debt.is_counted || !self.is_over(since, period) {
@@ -167,7 +229,8 @@ impl<'a> Debtor<'a> {
                 format!("on {} at {}, and still at {}", self.host, Seconds((since + period).0), Seconds(now.0)),
             )
             .at(&Undone { debtor: self, detail });
-        tally.count_breach(self.unknown, || violation);
+        let has_failed = self.is_tried_once && self.cluster.stopwatches.of(self.host).failing_until() > debt.since;
+        tally.count_breach(self.unknown.or(has_failed.then_some(DISK_FAILED)), || violation);
     }
 }
 

@@ -28,7 +28,9 @@ use crate::survey::Survey;
 use ledger::{Debtor, Ledger};
 use model::cluster::Cluster;
 use model::directory::directories;
-use node::{Node, Nodes};
+use model::process::Stage;
+use model::settings::Settings;
+use node::{Node, Nodes, circumstances};
 
 #[derive(Default)]
 pub struct WorkDone {
@@ -67,14 +69,21 @@ impl Checker for WorkDone {
         let disks: Vec<_> = survey.hosts.iter().map(|host| directories(&host.files)).collect();
         let mut nodes = Nodes::new();
         for (host, directories) in survey.hosts.iter().zip(&disks) {
-            if let Some(process) = cluster.processes.get(&host.host).filter(|process| process.is_at_work()) {
-                let debtor = Debtor::new(&self.ledger, cluster, survey, &host.host);
-                let debtor = debtor.in_state(&[process.started_at.0.cast_signed()]);
-                nodes.insert(process.node, Node::new(cluster, process, host, directories, debtor));
+            let Some(process) = cluster.processes.get(&host.host) else { continue };
+            let debtor = Debtor::new(&self.ledger, cluster, survey, &host.host);
+            let debtor = debtor.in_state(&[process.started_at.0.cast_signed()]);
+            match process.stage {
+                Stage::Working if !process.node.is_none() => {
+                    nodes.insert(process.node, Node::new(cluster, process, host, directories, debtor));
+                }
+                Stage::Stopping => {
+                    rules::stop(&debtor, Settings::new(&cluster.metadata, process.node, &host.properties))
+                }
+                Stage::Working | Stage::Over => {}
             }
         }
         rules::list_debts(&nodes, &cluster.metadata, survey);
-        self.ledger.borrow_mut().close_all_but_of(survey);
+        self.ledger.borrow_mut().close_all_but_of(survey, |parties| circumstances(&nodes, survey, parties));
     }
 
     fn breach(&self) -> Option<Violation> {
@@ -82,7 +91,9 @@ impl Checker for WorkDone {
     }
 
     fn finish(&mut self, _run: &RunEnd) -> Judgement {
-        self.ledger.get_mut().tally.verdict("no work of a node became due")
+        let ledger = self.ledger.get_mut();
+        ledger.close_all();
+        ledger.tally.verdict("no work of a node became due")
     }
 
     fn excused(&self) -> Excused {

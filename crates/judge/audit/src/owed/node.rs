@@ -9,7 +9,7 @@ use history::topics::name_of;
 use protocol::run_time::Time;
 use protocol::{NodeId, Offset, TopicPartition};
 
-use crate::owed::ledger::Debtor;
+use crate::owed::ledger::{Debtor, Parties, mixed};
 use crate::owed::model::batches::Batches;
 use crate::owed::model::cluster::{Cluster, directory_of};
 use crate::owed::model::directory::Directory;
@@ -17,7 +17,7 @@ use crate::owed::model::metadata::Registered;
 use crate::owed::model::process::Process;
 use crate::owed::model::replica::Replica;
 use crate::owed::model::settings::{LogSettings, Settings};
-use crate::survey::HostSurvey;
+use crate::survey::{HostSurvey, Survey};
 
 pub const DAMAGED: Reason = Reason::unjudged("a fault has changed bytes that the work may need");
 pub const FEW_FILES: Reason = Reason::unjudged("the process may have had no file descriptor left");
@@ -27,6 +27,23 @@ pub const RECONNECT: Duration = Duration::from_millis(1_200);
 
 /// The nodes that are at work.
 pub type Nodes<'a> = BTreeMap<NodeId, Node<'a>>;
+
+/// A hash of all that can end a debt although it was not paid.
+pub fn circumstances(nodes: &Nodes<'_>, survey: &Survey, parties: &Parties) -> u64 {
+    let mut hash = u64::from(survey.are_logs_held);
+    for node in nodes.values().filter(|node| parties.hosts.contains(node.name())) {
+        let started_at = node.process.started_at.0.cast_signed();
+        let failing_until = node.cluster.stopwatches.of(node.name()).failing_until().0.cast_signed();
+        let leads = node.process.leading.as_ref().map_or(-1, |leading| leading.epoch.0.into());
+        let brokers = node.cluster.metadata.brokers_changed;
+        hash = mixed(hash, &[started_at, failing_until, leads, brokers, node.clock(), node.settings.changed()]);
+        if let Some(log) = parties.log.as_ref().and_then(|partition| node.logs.get(partition)) {
+            let cut_at = log.replica.cut_at.0.cast_signed();
+            hash = mixed(hash, &[cut_at, log.replica.epoch.0.into(), log.registered.changed.0, log.settings.changed]);
+        }
+    }
+    hash
+}
 
 pub struct Node<'a> {
     pub cluster: &'a Cluster,
@@ -107,7 +124,7 @@ impl<'a> Node<'a> {
                 settings,
                 is_configured: self.has_read(Offset(settings.changed)),
                 is_damaged: self.cluster.is_damaged(&self.host.host, &name),
-                debtor: self.debtor.on(partition).in_state(&[replica.cut_at.0.cast_signed()]),
+                debtor: self.debtor.on_log(partition, replica.cut_at),
             };
             self.logs.insert(partition, log);
         }

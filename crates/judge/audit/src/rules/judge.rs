@@ -16,6 +16,8 @@ use crate::rules::model::cluster::{Cluster, Node};
 pub use crate::stopwatch::SLACK;
 use crate::stopwatch::{Deadline, Restart, Stopwatch, TIMER_STEP};
 
+const DISK_FULL: Reason = Reason::unjudged("a wait has no bound while the host's disk is full");
+
 /// The checks of this folder.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Promise {
@@ -131,6 +133,9 @@ impl<'a> Judge<'a> {
         claim: &str,
         detail: Arguments<'_>,
     ) {
+        if self.now > since + bound + SLACK && self.stopwatch().is_disk_full() {
+            return self.excuse(Promise::Prompt, DISK_FULL);
+        }
         if self.is_in_time(self.now, since, bound) {
             return self.require(Promise::Prompt, true, claim, detail);
         }

@@ -9,7 +9,6 @@ pub const EXPIRED: Reason = Reason::by_design("the producer had expired");
 pub const THROTTLED: Reason = Reason::by_design("the leader throttled this Fetch of a follower outside the ISR");
 pub const REFUSED_FIRST: Reason = Reason::by_design("the request was refused before its rights were looked at");
 
-pub const DISK_FAILED: Reason = Reason::excuse("an operation of the disk had failed");
 pub const COMPACTED_AND_LOST: Reason =
     Reason::excuse("an election lost the record that compaction had kept of this key");
 

@@ -134,9 +134,13 @@ impl Stopwatch {
         self.hindrances.before(reported_at, work)
     }
 
+    pub const fn is_disk_full(&self) -> bool {
+        self.full > 0
+    }
+
     /// Until when the process may not have repeated what its disk has refused; 0 if that never happened.
     pub fn failing_until(&self) -> Time {
-        if self.full > 0 { Time::NEVER } else { self.failed_at.map_or(Time::ZERO, |at| self.retry_after(at)) }
+        if self.is_disk_full() { Time::NEVER } else { self.failed_at.map_or(Time::ZERO, |at| self.retry_after(at)) }
     }
 
     fn retry_after(&self, refused_at: Time) -> Time {

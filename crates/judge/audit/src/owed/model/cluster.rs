@@ -4,17 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use history::topics::name_of;
+use history::topics::{name_of, named};
 use protocol::messages::DeleteRecordsRequest;
 use protocol::run_time::Time;
 use protocol::{ApiKey, Str, TopicPartition, Uuid};
 use runtime::{Fact, Observation, WireMessage};
 
+use crate::damage::DamagedFile;
 use crate::event::{MessageTimes, Stamped, StampedFact};
 use crate::known;
 use crate::owed::model::batches::Batches;
 use crate::owed::model::metadata::Metadata;
-use crate::owed::model::process::Process;
+use crate::owed::model::process::{Process, Stage};
 use crate::owed::model::replica::Replica;
 use crate::stopwatch::Stopwatches;
 use crate::survey::Survey;
@@ -32,9 +33,11 @@ pub struct Cluster {
     /// The name that checkers use for each topic.
     pub topics: BTreeMap<Uuid, Str>,
     pub stopwatches: Stopwatches,
-    /// By host: the directories of logs, and the checkpoints, in which a fault has changed bytes. A process may keep
-    /// what it has read of them, so this lasts until the log is removed or the disk replaced.
+    /// By host: the directories of logs, and the checkpoints, with damaged bytes that a process may have read. It may
+    /// keep what it has read of them, so this lasts until the log is removed or the disk replaced.
     damaged: BTreeMap<Arc<str>, BTreeSet<String>>,
+    /// By host: the directories of open logs with a damaged file that only the next process reads.
+    unread: BTreeMap<Arc<str>, BTreeSet<String>>,
     /// By host: the topic id of the log that it opens. A twin becomes the node only after it has told that.
     opening: BTreeMap<Arc<str>, Uuid>,
     /// When the link between two hosts was last disturbed. Their names are in order.
@@ -60,8 +63,12 @@ impl Cluster {
     }
 
     fn damage(&mut self, host: &Arc<str>, path: &str) {
-        if let Some(partition) = history::hosts::partition_of_file(path) {
-            known::of(&mut self.damaged, host).insert(directory_of(&partition));
+        let file = DamagedFile::at(path);
+        if let DamagedFile::OfLog(partition, _) = &file {
+            let is_open =
+                self.processes.get(host).is_some_and(|it| it.replicas.keys().any(|own| named(own) == *partition));
+            let directories = if file.is_read_by(partition, is_open) { &mut self.damaged } else { &mut self.unread };
+            known::of(directories, host).insert(directory_of(partition));
         } else if let Some((checkpoint, _)) = path.split_once("-offset-checkpoint") {
             known::of(&mut self.damaged, host).insert(format!("{checkpoint}-offset-checkpoint"));
         }
@@ -70,6 +77,11 @@ impl Cluster {
     pub fn observe(&mut self, event: &Stamped) {
         self.stopwatches.observe(event);
         let host = &event.host;
+        if matches!(event.what, Observation::ProcessEnded { .. })
+            && let Some(mut unread) = self.unread.remove(host)
+        {
+            known::of(&mut self.damaged, host).append(&mut unread);
+        }
         match &event.what {
             Observation::Acknowledged { .. } | Observation::Served { .. } => return,
             Observation::PartitionCommitted { partition, topic_id, .. } => {
@@ -80,7 +92,7 @@ impl Cluster {
                 // A twin has taken over.
                 for (_, other) in self.processes.iter_mut().filter(|(name, it)| *name != host && it.node == event.node)
                 {
-                    other.is_ending = true;
+                    other.stage = Stage::Over;
                 }
             }
             Observation::ProcessStarted | Observation::ProcessEnded { .. } => drop(self.processes.remove(host)),
@@ -152,7 +164,12 @@ impl Cluster {
             && let Some(process) = self.processes.get_mut(&fact.host)
             && let Some(request) = message.decode::<DeleteRecordsRequest>()
         {
-            process.asked_to_delete.extend(request.topics.iter().map(|topic| topic.name.detached()));
+            for topic in &request.topics {
+                for asked in &topic.partitions {
+                    let partition = TopicPartition::new(topic.name.detached(), asked.partition_index);
+                    process.asked_deletions.entry(partition).or_default().add(asked.offset);
+                }
+            }
         }
         if message.frame.api != ApiKey::WriteTxnMarkers || message.frame.is_answer != is_read {
             return;
@@ -174,6 +191,8 @@ impl Cluster {
             self.disturbed_at.insert(link(one, other), survey.at);
         }
         for host in &survey.hosts {
+            // Such a file may have been written anew since.
+            self.unread.remove(&host.host);
             for path in &host.damaged {
                 self.damage(&host.host, path);
             }

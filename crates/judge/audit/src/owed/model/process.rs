@@ -1,11 +1,11 @@
 //! A process of the cluster, as it reports itself.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
-use history::topics::name_of;
+use history::topics::named;
 use protocol::run_time::Time;
-use protocol::{Bytes, LeaderEpoch, NodeId, Offset, Str, TopicPartition};
-use runtime::observation::QuorumRole;
+use protocol::{Bytes, LeaderEpoch, NodeId, Offset, TopicPartition};
+use runtime::observation::{QuorumRole, ReplicaRole};
 use runtime::{CoordinatorStep, Fact, Observation};
 
 use crate::event::{Stamped, partition_of};
@@ -37,13 +37,46 @@ pub struct Unsaved {
     pub bytes: i64,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Stage {
+    Working,
+    /// It has closed a listener in order to stop, and owes only its end.
+    Stopping,
+    /// It has stopped or given up, or a twin has taken over.
+    Over,
+}
+
+/// The DeleteRecords requests that a process has read for one partition.
+#[derive(Default)]
+pub struct AskedDeletions {
+    /// The highest offset that one has named.
+    below: i64,
+    /// How many have named the high watermark, and not moved the log start yet.
+    to_high_watermark: u32,
+}
+
+impl AskedDeletions {
+    pub fn add(&mut self, offset: i64) {
+        self.below = self.below.max(offset);
+        self.to_high_watermark += u32::from(offset == -1);
+    }
+
+    /// Whether one of them has asked for this log start.
+    fn take(&mut self, start: Offset) -> bool {
+        if start.0 > self.below && self.to_high_watermark > 0 {
+            self.to_high_watermark -= 1;
+            self.below = start.0;
+        }
+        start.0 <= self.below
+    }
+}
+
 pub struct Process {
     /// [`NodeId::NONE`] while another process is the node.
     pub node: NodeId,
     pub started_at: Time,
     pub running: Option<Running>,
-    /// Whether it has given up, or closed a listener in order to stop.
-    pub is_ending: bool,
+    pub stage: Stage,
     listeners: usize,
     /// The last offset of its metadata.
     pub applied: Offset,
@@ -57,11 +90,13 @@ pub struct Process {
     cleaned: Option<(TopicPartition, Time)>,
     /// When it last compacted another log than that.
     cleaned_other_at: Time,
+    /// When its cleaner last gave up a log. It waits for its back-off then.
+    pub cleaner_gave_up_at: Time,
     /// By the names that checkers use.
     pub replicas: BTreeMap<TopicPartition, Replica>,
     pub coordinators: BTreeMap<TopicPartition, Coordinator>,
-    /// The topics for which it has read a DeleteRecords request.
-    pub asked_to_delete: BTreeSet<Str>,
+    /// By the names that clients use.
+    pub asked_deletions: BTreeMap<TopicPartition, AskedDeletions>,
 }
 
 impl Process {
@@ -70,7 +105,7 @@ impl Process {
             node,
             started_at,
             running: None,
-            is_ending: false,
+            stage: Stage::Working,
             listeners: 0,
             applied: Offset::NONE,
             quorum_high_watermark: Offset::ZERO,
@@ -80,15 +115,11 @@ impl Process {
             clock_set_at: Time::ZERO,
             cleaned: None,
             cleaned_other_at: Time::ZERO,
+            cleaner_gave_up_at: Time::ZERO,
             replicas: BTreeMap::new(),
             coordinators: BTreeMap::new(),
-            asked_to_delete: BTreeSet::new(),
+            asked_deletions: BTreeMap::new(),
         }
-    }
-
-    /// Whether it owes anything.
-    pub fn is_at_work(&self) -> bool {
-        !self.is_ending && !self.node.is_none()
     }
 
     /// When it last compacted any log but this one.
@@ -96,12 +127,10 @@ impl Process {
         self.cleaned.as_ref().filter(|(last, _)| last != partition).map_or(self.cleaned_other_at, |(_, at)| *at)
     }
 
-    pub fn was_asked_to_delete(&self, partition: &TopicPartition) -> bool {
-        self.asked_to_delete.contains(name_of(&partition.topic))
-    }
-
     pub fn listens_at(&mut self, ports: usize) {
-        self.is_ending |= ports < self.listeners;
+        if ports < self.listeners && self.stage == Stage::Working {
+            self.stage = Stage::Stopping;
+        }
         self.listeners = ports;
     }
 
@@ -114,7 +143,7 @@ impl Process {
                     self.running = Some(Running { epoch: epoch.0, since: at });
                 }
             }
-            Observation::Fatal { .. } | Observation::BrokerStopped => self.is_ending = true,
+            Observation::Fatal { .. } | Observation::BrokerStopped => self.stage = Stage::Over,
             Observation::QuorumState { role: QuorumRole::Leader, epoch, .. } => {
                 if self.leading.as_ref().is_none_or(|leading| leading.epoch != *epoch) {
                     self.leading = Some(Leading { epoch: *epoch, written: VecDeque::new(), decided_until: None });
@@ -139,6 +168,15 @@ impl Process {
                     self.cleaned_other_at = at;
                 }
             }
+            Observation::LogStart { partition, to, .. } => {
+                if let Some(replica) = self.replicas.get_mut(partition) {
+                    replica.start = *to;
+                    if replica.role == ReplicaRole::Leader {
+                        let asked = self.asked_deletions.get_mut(&named(partition));
+                        replica.acts.get_mut().has_deleted_unasked |= !asked.is_some_and(|asked| asked.take(*to));
+                    }
+                }
+            }
             Observation::LogRemoved { partition } => {
                 self.replicas.remove(partition);
                 self.coordinators.remove(partition);
@@ -160,6 +198,7 @@ impl Process {
                 }
             }
             Fact::CleanerGaveUp { partition, .. } => {
+                self.cleaner_gave_up_at = at;
                 if let Some(replica) = self.replicas.get_mut(partition) {
                     replica.has_cleaner_given_up = true;
                 }

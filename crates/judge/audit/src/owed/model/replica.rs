@@ -40,7 +40,7 @@ pub struct Watched {
 #[derive(Clone, Copy, Default)]
 pub struct Acts {
     pub has_compacted: bool,
-    pub has_raised_start: bool,
+    pub has_deleted_unasked: bool,
     /// In bytes.
     pub largest_batch: i64,
     pub least_min_isr: Option<usize>,
@@ -147,10 +147,6 @@ impl Replica {
                     let least = &mut self.acts.get_mut().least_min_isr;
                     *least = Some(least.unwrap_or(usize::MAX).min(*min_isr as usize));
                 }
-            }
-            Observation::LogStart { to, .. } => {
-                self.start = *to;
-                self.acts.get_mut().has_raised_start |= self.role == ReplicaRole::Leader;
             }
             _ => {}
         }

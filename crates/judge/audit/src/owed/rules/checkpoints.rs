@@ -51,9 +51,13 @@ pub fn write(node: &Node<'_>) {
         for (log, name) in node.logs.values().zip(&names) {
             let stored = offsets.get(name).copied();
             if let Some(due) = missing(file, log, stored) {
-                let state = [stored.map_or(-1, |offset| offset.0), log.replica.cut_at.0.cast_signed()];
+                let debtor = debtor.on_log(log.partition, log.replica.cut_at);
                 let detail = format_args!("{file} has {}, the log {due}", Or(stored, "nothing"));
-                debtor.on(log.partition).in_state(&state).owes(interval, "a checkpoint stays behind its log", detail);
+                debtor.in_state(&[stored.map_or(-1, |offset| offset.0)]).owes(
+                    interval,
+                    "a checkpoint stays behind its log",
+                    detail,
+                );
             }
         }
         for partition in offsets.keys() {

@@ -41,7 +41,7 @@ pub fn obey(node: &Node<'_>, log: &Log<'_>, cleaning: Duration) {
             || log.batches.is_none()
             || node.is_older(log.newest_below(replica.start), HOUR_MS));
     let may_delete = settings.deletes && (settings.retention_bytes >= 0 || may_expire);
-    if acts.has_raised_start && !may_delete && !node.process.was_asked_to_delete(log.partition) {
+    if acts.has_deleted_unasked && !may_delete {
         let claim = "a leader deletes records although its topic keeps them";
         debtor.owes(Duration::ZERO, claim, format_args!("the log begins at {} now", replica.start));
     }

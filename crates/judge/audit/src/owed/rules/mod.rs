@@ -8,12 +8,14 @@ mod limits;
 mod quorum;
 mod removal;
 mod replication;
+mod stopping;
 mod writing;
 
 use crate::disk::reader::checkpointed;
 use crate::owed::model::metadata::Metadata;
 use crate::owed::node::Nodes;
 use crate::survey::Survey;
+pub use stopping::stop;
 
 pub fn list_debts(nodes: &Nodes<'_>, metadata: &Metadata, survey: &Survey) {
     let partitions = metadata.partitions();

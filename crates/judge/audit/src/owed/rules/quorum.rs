@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use check::Reason;
 use protocol::Offset;
 use protocol::topics::METADATA_TOPIC;
 
@@ -9,6 +10,8 @@ use crate::owed::ledger::{Debtor, WORK};
 use crate::owed::model::directory::numbered;
 use crate::owed::node::{DAMAGED, Node};
 use crate::owed::rules::removal;
+
+const FAILED: Reason = Reason::unjudged("an error of the disk may have ended the snapshot");
 
 fn directory_name() -> String {
     format!("{METADATA_TOPIC}-0")
@@ -35,11 +38,15 @@ pub fn write_snapshots(node: &Node<'_>) {
     let interval = node.settings.time("metadata.log.max.snapshot.interval.ms", 3_600_000);
     let is_old = !interval.is_zero() && node.debtor.after(unsaved.since, interval + WORK) < unsaved.last_at;
     let has_failed = unsaved.since < node.cluster.stopwatches.of(node.name()).failing_until();
-    if (unsaved.bytes >= bytes || is_old) && !has_failed && !node.cluster.metadata.state.in_transaction() {
+    if (unsaved.bytes >= bytes || is_old) && !node.cluster.metadata.state.in_transaction() {
         let claim = "a node writes no snapshot of the metadata when one is due";
         let since = history::Seconds(unsaved.since.0);
         let detail = format_args!("it has written none since {since}, and has applied {} bytes", unsaved.bytes);
-        debtor(node).in_state(&[unsaved.since.0.cast_signed()]).owes(Duration::ZERO, claim, detail);
+        debtor(node).in_state(&[unsaved.since.0.cast_signed()]).unless(has_failed, FAILED).owes(
+            Duration::ZERO,
+            claim,
+            detail,
+        );
     }
 }
 

@@ -7,12 +7,14 @@ use protocol::Offset;
 use protocol::run_time::Time;
 use runtime::observation::ReplicaRole;
 
-use crate::owed::ledger::Debtor;
+use crate::owed::ledger::{Debtor, WORK};
 use crate::owed::model::directory::{Directory, numbered};
 use crate::owed::node::{DAMAGED, Log, Node};
 use crate::owed::rules::checkpoints;
 
 const GIVEN_UP: Reason = Reason::by_design("the cleaner leaves a log alone after an error");
+
+const OTHERS_FIRST: Reason = Reason::by_design("a throttled cleaner was busy with other logs");
 
 /// A cleaner reads and writes at least so many bytes in a second, unless it is throttled.
 const CLEANER_RATE: f64 = 5e6;
@@ -26,9 +28,11 @@ pub struct Upkeep<'a> {
     cleaning: Duration,
     /// The same with the logs that are not compacted now, but may have been.
     pub cleaning_of_all: Duration,
+    is_cleaner_throttled: bool,
 }
 
-/// Files that are marked as deleted go after `delay`, and indexes go with their segment.
+/// Files that are marked as deleted go after `delay`, and indexes go with their segment. One that the disk refuses to
+/// rename or delete goes when its log is opened.
 pub fn delete_marked(debtor: &Debtor<'_>, directory: &Directory<'_>, delay: Duration) {
     for file in directory.files {
         let Some((base, kind)) = numbered(file) else { continue };
@@ -41,7 +45,11 @@ pub fn delete_marked(debtor: &Debtor<'_>, directory: &Directory<'_>, delay: Dura
             continue;
         };
         let claim = "a file that is out of use is not deleted";
-        debtor.named(kind).in_state(&[file.id]).owes(period, claim, format_args!("{} is still there", file.path));
+        debtor.named(kind).in_state(&[file.id]).tried_once().owes(
+            period,
+            claim,
+            format_args!("{} is still there", file.path),
+        );
     }
 }
 
@@ -74,6 +82,7 @@ impl<'a> Upkeep<'a> {
             retention_interval: node.settings.time("log.retention.check.interval.ms", 300_000),
             cleaning: Duration::from_secs_f64(3.0 * bytes as f64 / rate),
             cleaning_of_all: Duration::from_secs_f64(3.0 * all_bytes as f64 / rate),
+            is_cleaner_throttled: rate < CLEANER_RATE,
         }
     }
 
@@ -160,10 +169,12 @@ impl<'a> Upkeep<'a> {
         if is_dirty || is_overdue {
             let detail = format_args!("{dirty_bytes} bytes from offset {from} on are dirty, {clean_bytes} are clean");
             let period = node.settings.time("log.cleaner.backoff.ms", 15_000) + self.cleaning;
+            // Dirtier logs go first. The period has one turn for each, but a slow cleaner may find them dirty again.
+            let is_busy = node.process.cleaned_besides(log.partition) + self.cleaning + WORK >= log.debtor.now();
             log.by_settings()
                 .in_state(&[from.0, node.clock()])
-                // Dirtier logs go first.
-                .not_before(node.process.cleaned_besides(log.partition))
+                .not_before(node.process.cleaner_gave_up_at)
+                .unless(self.is_cleaner_throttled && is_busy, OTHERS_FIRST)
                 .unless(replica.has_cleaner_given_up, GIVEN_UP)
                 .unless(log.is_damaged || checkpoints::is_damaged(node, checkpoints::CLEANER), DAMAGED)
                 .owes(period, "a log is not compacted when that is due", detail);

@@ -42,6 +42,24 @@ fn retention_ends_with_its_limit() {
 }
 
 #[test]
+fn a_request_allows_only_the_deletion_that_it_names() {
+    for (asked, allowed) in [(3, 3), (-1, 5)] {
+        let raise = |lab: &mut Lab, to| {
+            for node in [1, 2] {
+                lab.event(node, Observation::LogStart { partition: orders(), from: Offset(0), to: Offset(to) });
+            }
+        };
+        let mut lab = Lab::new(&[]);
+        let process = lab.checker.cluster.processes.get_mut("b1").unwrap();
+        process.asked_deletions.entry(orders()).or_default().add(asked);
+        raise(&mut lab, allowed);
+        lab.wait(1_000);
+        raise(&mut lab, allowed + 1);
+        lab.breaks_after(0, "a leader deletes records although its topic keeps them");
+    }
+}
+
+#[test]
 fn a_lower_limit_of_batches_applies() {
     changes("max.message.bytes", ["1000", "60"], append, "a leader takes a batch beyond the limit of its topic");
 }

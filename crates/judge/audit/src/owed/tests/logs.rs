@@ -1,8 +1,11 @@
 //! What a broker owes for its logs and files, and how the ledger treats any debt.
 
+use std::time::Duration;
+
+use check::ReasonKind;
 use protocol::batch::{BatchBuilder, Codec};
 use protocol::{LeaderEpoch, Offset, TopicPartition};
-use runtime::observation::ProducerBatch;
+use runtime::observation::{ProcessEnd, ProducerBatch};
 use runtime::{Fact, Hindrance, Observation};
 
 use crate::checker::Checker;
@@ -46,10 +49,60 @@ fn a_pause_delays_a_debt_by_its_length() {
 }
 
 #[test]
-fn a_process_that_stops_owes_nothing() {
-    let mut lab = with_marked_file();
+fn a_process_that_stops_owes_only_its_end() {
+    let mut lab = Lab::new(&[("log.segment.delete.delay.ms", "1000"), ("broker.session.timeout.ms", "1000")]);
+    lab.file(1, MARKED, 5);
     lab.listeners = 0;
+    lab.breaks_after(8_000, "a process that has begun to stop does not end");
+}
+
+fn count(lab: &Lab, kind: ReasonKind) -> u64 {
+    lab.checker.excused().iter().filter(|(reason, _)| reason.kind == kind).map(|(_, items)| items).sum()
+}
+
+#[test]
+fn a_debt_that_ends_unpaid_is_not_judged() {
+    for (is_paused, unjudged) in [(false, 0), (true, 1)] {
+        let mut lab = with_marked_file();
+        lab.wait(400);
+        if is_paused {
+            lab.fact(1, Fact::Hindered { by: Hindrance::Standstill, begins: true });
+            lab.wait(2_000);
+        }
+        let judged = lab.checker.ledger.borrow().tally.judged;
+        lab.event(1, Observation::BrokerStopped);
+        lab.wait(20);
+        assert_eq!(lab.checker.ledger.borrow().tally.judged, judged);
+        assert_eq!(count(&lab, ReasonKind::Unjudged), unjudged);
+        assert!(count(&lab, ReasonKind::ByDesign) > 0);
+    }
+}
+
+#[test]
+fn a_debt_that_is_open_at_the_end_is_counted() {
+    let mut lab = with_marked_file();
+    lab.fact(1, Fact::Hindered { by: Hindrance::FullDisk, begins: true });
     lab.wait(2_000);
+    assert_eq!(count(&lab, ReasonKind::Unjudged), 0);
+    lab.checker.ledger.get_mut().close_all();
+    assert_eq!(count(&lab, ReasonKind::Unjudged), 1);
+}
+
+#[test]
+fn a_file_may_stay_only_if_the_disk_has_failed_at_its_time() {
+    let fail = |lab: &mut Lab| {
+        lab.event(1, Observation::DiskFault { fault: "write_error".to_owned(), path: String::new(), error: true });
+    };
+    let mut lab = with_marked_file();
+    fail(&mut lab);
+    lab.wait(3_000);
+    assert_eq!(count(&lab, ReasonKind::Excuse), 1);
+
+    let mut lab = Lab::new(&[("log.segment.delete.delay.ms", "1000")]);
+    fail(&mut lab);
+    lab.wait(1_000);
+    lab.file(1, MARKED, 5);
+    lab.breaks_after(1_000, UNUSED);
 }
 
 #[test]
@@ -106,15 +159,27 @@ fn nothing_is_due_while_the_end_of_the_run_holds_the_logs() {
 }
 
 #[test]
-fn damage_of_a_log_leaves_its_debt_unjudged_and_that_of_another_log_does_not() {
+fn only_damage_that_a_log_may_read_leaves_its_debt_unjudged() {
     let mut lab = with_two_segments(&[("log.retention.bytes", "50")]);
-    lab.disks[0].damaged.push("orders-0/00000000000000000000.timeindex".to_owned());
+    lab.disks[0].damaged.push("orders-0/00000000000000000000.log".to_owned());
     lab.wait(1_200);
-    assert_eq!(lab.checker.excused().values().sum::<u64>(), 1);
+    assert_eq!(count(&lab, ReasonKind::Unjudged), 1);
 
-    let mut lab = with_two_segments(&[("log.retention.bytes", "50")]);
-    lab.disks[0].damaged.push("audit-0/00000000000000000000.timeindex".to_owned());
-    lab.breaks_after(400, RETAINED);
+    for unread in ["audit-0/00000000000000000000.log", "orders-0/00000000000000000000.timeindex"] {
+        let mut lab = with_two_segments(&[("log.retention.bytes", "50")]);
+        lab.disks[0].damaged.push(unread.to_owned());
+        lab.breaks_after(400, RETAINED);
+    }
+}
+
+#[test]
+fn the_next_process_reads_a_damaged_index() {
+    let mut lab = Lab::new(&[]);
+    lab.disks[0].damaged.push("orders-0/00000000000000000000.timeindex".to_owned());
+    lab.wait(20);
+    assert!(!lab.checker.cluster.is_damaged("b1", "orders-0"));
+    lab.event(1, Observation::ProcessEnded { how: ProcessEnd::PowerLost, why: String::new() });
+    assert!(lab.checker.cluster.is_damaged("b1", "orders-0"));
 }
 
 #[test]
@@ -196,8 +261,33 @@ fn a_log_is_compacted_above_its_dirty_ratio() {
     lab.segment(20, 0);
     lab.wait(1_200);
     lab.segment(10, 101);
-    lab.wait(400);
+    lab.breaks_after_with(300, DIRTY, clean_another);
+}
+
+fn clean_another(lab: &mut Lab) {
     lab.event(1, Observation::LogCleaned { partition: TopicPartition::new("audit", 0), end: Offset(1) });
+}
+
+#[test]
+fn a_cleaner_that_gives_up_a_log_waits_for_its_back_off() {
+    let mut lab = with_two_segments(COMPACTED);
+    lab.wait(700);
+    let partition = TopicPartition::new("audit", 0);
+    lab.fact(1, Fact::CleanerGaveUp { partition, after: Duration::ZERO, error: String::new() });
+    lab.breaks_after(300, DIRTY);
+}
+
+#[test]
+fn a_throttled_cleaner_may_leave_a_log_only_while_it_cleans_others() {
+    let throttled = || with_two_segments(&[COMPACTED, &[("log.cleaner.io.max.bytes.per.second", "1e5")]].concat());
+    let mut lab = throttled();
+    lab.wait(700);
+    clean_another(&mut lab);
+    lab.wait(500);
+    assert!(lab.checker.excused().keys().any(|reason| reason.why.starts_with("a throttled cleaner")));
+
+    let mut lab = throttled();
+    clean_another(&mut lab);
     lab.breaks_after(300, DIRTY);
 }
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use protocol::TopicPartition;
 
+use crate::damage::DISK_FAILED;
 use crate::rules::judge::{Judge, Promise};
-use crate::rules::reasons::DISK_FAILED;
 use crate::rules::ruling::{OrSkip, Ruling, Unknown};
 
 /// Judges that the cleaner has given up a log, `after` this time of work on it.

@@ -11,6 +11,7 @@ use protocol::topics::OFFSETS_TOPIC;
 use protocol::{ErrorCode, Offset, TopicPartition};
 use runtime::observation::ProducerBatch;
 
+use crate::damage::DISK_FAILED;
 use crate::rules::exchange::{Exchange, Paired};
 use crate::rules::judge::{Judge, Promise};
 use crate::rules::model::limits::millis;
@@ -18,7 +19,6 @@ use crate::rules::model::lineage::View;
 use crate::rules::model::log::{Kind, Log, Written};
 use crate::rules::model::replica::Replica;
 use crate::rules::partitions::roles::{Demand, Roles};
-use crate::rules::reasons::DISK_FAILED;
 use crate::rules::ruling::{OrSkip, Ruling, Unknown, stored};
 
 const ALL: i16 = -1;

@@ -10,10 +10,10 @@ use protocol::{ApiKey, ErrorCode, NodeId, TopicPartition};
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
 
+use crate::damage::DISK_FAILED;
 use crate::event::Stamped;
 use crate::rules::exchange::Exchange;
 use crate::rules::judge::{Judge, Promise};
-use crate::rules::reasons::DISK_FAILED;
 use crate::rules::ruling::Unknown;
 
 use crate::rules::model::replica::{Replica, Role};

@@ -201,6 +201,18 @@ fn a_fetch_waits_for_its_records_or_its_time() {
 }
 
 #[test]
+fn a_late_response_on_a_full_disk_is_not_judged() {
+    for (ms, is_judged) in [(500, true), (2_000, false)] {
+        let mut lab = Lab::new();
+        wait(&mut lab, Fetch::new(|_, _| {}), |lab| {
+            lab.fact(Fact::Hindered { by: Hindrance::FullDisk, begins: true });
+            lab.wait(ms);
+        });
+        assert_eq!(lab.reasons().iter().any(|reason| reason.why.ends_with("disk is full")), !is_judged);
+    }
+}
+
+#[test]
 fn the_stopwatch_stands_while_a_host_is_hindered() {
     use Hindrance::{DiskStall, FullDisk, Standstill};
     for (by, after_ms) in [(Standstill, 550), (DiskStall, 550), (FullDisk, 1_550)] {

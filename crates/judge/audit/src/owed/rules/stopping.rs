@@ -1,0 +1,15 @@
+//! A process that has closed a listener in order to stop comes to its end.
+
+use std::time::Duration;
+
+use crate::owed::ledger::Debtor;
+use crate::owed::model::settings::Settings;
+
+/// How long a leader of the quorum looks for a successor, and the listeners wait for their last responses.
+const LAST_STEPS: Duration = Duration::from_secs(7);
+
+/// A controller also waits up to a session for the brokers that stop with it.
+pub fn stop(debtor: &Debtor<'_>, settings: Settings<'_>) {
+    let period = settings.time("broker.session.timeout.ms", 9_000) + LAST_STEPS;
+    debtor.owes(period, "a process that has begun to stop does not end", format_args!("it has closed a listener"));
+}
