@@ -9,10 +9,10 @@ use std::ops::Range;
 
 use history::topics::{name_of, named};
 use history::{Keep, LossyElection};
-use protocol::messages::ElectLeadersRequest;
+use protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
 use protocol::run_time::Time;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-use protocol::{LeaderEpoch, Offset, TopicPartition};
+use protocol::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
 
 use super::Ledger;
 use super::borders::{Elected, Election, LostBatch};
@@ -37,6 +37,29 @@ impl Ledger {
                 .as_ref()
                 .is_none_or(|topics| topics.iter().any(|it| it.topic == topic && it.partitions.contains(&partition)));
             known.unclean_asked += u32::from(is_named);
+        }
+    }
+
+    /// A request that is refused in a partition allows nothing there, unless the controller has read it twice and
+    /// elected at the first time.
+    pub(super) fn elections_answered(&mut self, request: &ElectLeadersRequest, response: &ElectLeadersResponse) {
+        const REFUSALS: [ErrorCode; 2] = [ErrorCode::ElectionNotNeeded, ErrorCode::EligibleLeadersNotAvailable];
+        if request.election_type != UNCLEAN {
+            return;
+        }
+        for (partition, known) in self.logs.iter_mut() {
+            let TopicPartition { topic, partition } = named(partition);
+            let of_topic = response.replica_election_results.iter().filter(|it| it.topic == topic);
+            let result = of_topic.flat_map(|it| &it.partition_result).find(|it| it.partition_id == partition);
+            let is_refused = match result {
+                Some(result) => REFUSALS.contains(&ErrorCode::from_code(result.error_code)),
+                // The response to a request for all partitions leaves out those that need no election.
+                None => request.topic_partitions.is_none() && response.error_code == 0,
+            };
+            let has_elected = known.unclean.last() > known.led.keys().next_back();
+            if is_refused && !has_elected {
+                known.unclean_asked = known.unclean_asked.saturating_sub(1);
+            }
         }
     }
 

@@ -84,7 +84,7 @@ pub struct Log {
     electable: BTreeMap<LeaderEpoch, Vec<NodeId>>,
     /// The epochs in which the controller elected another replica.
     pub(super) unclean: BTreeSet<LeaderEpoch>,
-    /// The requests for an unclean election that none has followed yet.
+    /// The requests for an unclean election that were not refused, and that none has followed yet.
     pub(super) unclean_asked: u32,
 }
 

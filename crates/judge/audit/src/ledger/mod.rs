@@ -156,9 +156,15 @@ impl Ledger {
 
     pub fn observe_fact(&mut self, fact: &StampedFact) {
         match &fact.what {
-            Fact::MessageWritten(message) if message.frame.api == ApiKey::ElectLeaders && !message.frame.is_answer => {
-                if let Some(request) = message.decode() {
-                    self.asked_for_elections(request);
+            Fact::MessageWritten(message) if message.frame.api == ApiKey::ElectLeaders => {
+                if !message.frame.is_answer {
+                    if let Some(request) = message.decode() {
+                        self.asked_for_elections(request);
+                    }
+                } else if let Some(request) = message.request.as_ref().and_then(|request| request.decode())
+                    && let Some(response) = message.decode()
+                {
+                    self.elections_answered(request, response);
                 }
             }
             Fact::ProducerExpired { partition, id, next, .. } => self.shadow.expired(partition, fact.node, *id, *next),
@@ -179,7 +185,7 @@ impl Ledger {
     fn commit(&mut self, event: &Stamped, partition: &TopicPartition, epoch: LeaderEpoch, offsets: Range<Offset>) {
         let to = offsets.end;
         let log = self.logs.of(partition);
-        let Some(replica) = self.shadow.replica(partition, event.node) else { return };
+        let replica = self.shadow.replica(partition, event.node).expect("the shadow has taken this event first");
         let end = log.surviving(Some(replica), epoch, offsets, event.at());
         self.losses += u64::from(end < to);
         for (base, batch) in replica.batches(log.committed_end.0, end) {

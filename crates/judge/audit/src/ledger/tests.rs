@@ -2,10 +2,11 @@
 
 use history::Setup;
 use history::sample::orders;
-use protocol::messages::ElectLeadersRequest;
 use protocol::messages::elect_leaders_request::TopicPartitions;
+use protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
+use protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
 use protocol::run_time::{MILLISECOND, Time};
-use protocol::{LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicPartition};
+use protocol::{ErrorCode, LeaderEpoch, NodeId, Offset, PartitionEpoch, TopicPartition};
 use runtime::Observation;
 use runtime::observation::{ProcessEnd, ProducerBatch, ReplicaRole};
 
@@ -183,4 +184,20 @@ fn a_client_may_ask_for_an_unclean_election() {
         ledger.logs.of(&orders()).unclean_asked
     };
     assert_eq!([elect(1, 0), elect(0, 0), elect(1, 1)], [1, 0, 0]);
+}
+
+#[test]
+fn a_request_that_is_refused_allows_no_unclean_election() {
+    let left_after = |error: ErrorCode| {
+        let request = ElectLeadersRequest { election_type: 1, topic_partitions: None, ..Default::default() };
+        let partition_result = vec![PartitionResult { error_code: error.code(), ..Default::default() }];
+        let result = ReplicaElectionResult { topic: orders().topic, partition_result, ..Default::default() };
+        let response = ElectLeadersResponse { replica_election_results: vec![result], ..Default::default() };
+        let mut ledger = Ledger::default();
+        ledger.logs.of(&orders());
+        ledger.asked_for_elections(&request);
+        ledger.elections_answered(&request, &response);
+        ledger.logs.of(&orders()).unclean_asked
+    };
+    assert_eq!([ErrorCode::ElectionNotNeeded, ErrorCode::RequestTimedOut, ErrorCode::None].map(left_after), [0, 1, 1]);
 }
