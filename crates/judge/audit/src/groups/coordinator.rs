@@ -32,6 +32,8 @@ pub enum Change {
     Transaction(Str),
     OffsetRemoved(Str, TopicPartition, Offset),
     GroupRemoved(Str),
+    /// Something of this group is removed that was not due, since a client has asked for that.
+    DeletedOnRequest(Str),
     /// This member of this group is removed, and has not given up partitions for its rebalance timeout.
     MissedRevocation(Str, Str),
     /// An offset of this group, or this transactional id, was due and has expired.
@@ -153,6 +155,7 @@ impl Coordinator {
                 let is_due = early == Some(None);
                 if matches!(early, Some(Some(_))) && step.requests.is_deleting(&step.fact.host, &key.name) {
                     early = Some(None);
+                    changes.push(Change::DeletedOnRequest(key.name.clone()));
                 }
                 match (&key.item, early) {
                     (_, None) => {}

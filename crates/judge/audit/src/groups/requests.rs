@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use history::{Upset, UpsetBy};
 use protocol::messages::{
-    ConsumerGroupHeartbeatRequest, DeleteGroupsRequest, EndTxnRequest, JoinGroupRequest, OffsetDeleteRequest,
-    WriteTxnMarkersRequest,
+    ConsumerGroupHeartbeatRequest, DeleteGroupsRequest, DeleteGroupsResponse, EndTxnRequest, JoinGroupRequest,
+    OffsetDeleteRequest, OffsetDeleteResponse, WriteTxnMarkersRequest,
 };
 use protocol::run_time::Time;
-use protocol::{ApiKey, Str};
+use protocol::{ApiKey, ErrorCode, Str};
 use runtime::{Fact, WireMessage};
 
 use crate::event::{MessageTimes, StampedFact};
@@ -50,6 +50,8 @@ pub struct Requests {
     heartbeats: BTreeMap<Arc<str>, Time>,
     /// By broker and group: the requests to delete something that have no response yet.
     deleting: BTreeMap<(Arc<str>, Str), i64>,
+    /// The same for those that timed out. Their tombstones may still wait for the log.
+    timed_out: BTreeMap<(Arc<str>, Str), u32>,
     /// By group: until when a client that asked to join may keep it.
     joining: BTreeMap<Str, Time>,
 }
@@ -76,6 +78,7 @@ impl Requests {
             Fact::MessageWritten(response) => {
                 if let Some(it) = &response.request {
                     self.count_deleting(it, -1);
+                    self.note_timeouts(it, response);
                 }
             }
             _ => {}
@@ -83,7 +86,38 @@ impl Requests {
     }
 
     pub fn is_deleting(&self, broker: &Arc<str>, group: &Str) -> bool {
-        self.deleting.get(&(Arc::clone(broker), group.clone())).is_some_and(|requests| *requests > 0)
+        let key = (Arc::clone(broker), group.clone());
+        self.deleting.get(&key) > Some(&0) || self.timed_out.get(&key) > Some(&0)
+    }
+
+    /// A broker has written a batch with tombstones that only a request explains. One that timed out explains one.
+    pub fn deleted(&mut self, broker: &Arc<str>, group: &Str) {
+        if let Some(requests) = self.timed_out.get_mut(&(Arc::clone(broker), group.clone())) {
+            *requests = requests.saturating_sub(1);
+        }
+    }
+
+    fn note_timeouts(&mut self, request: &WireMessage, response: &WireMessage) {
+        let timeout = ErrorCode::CoordinatorNotAvailable.code();
+        let mut note = |group: &Str| {
+            *self.timed_out.entry((Arc::clone(&request.route.to), group.detached())).or_default() += 1;
+        };
+        match request.frame.api {
+            ApiKey::DeleteGroups => {
+                let results = response.decode().map(|it: &DeleteGroupsResponse| &it.results[..]);
+                for result in results.unwrap_or_default().iter().filter(|it| it.error_code == timeout) {
+                    note(&result.group_id);
+                }
+            }
+            ApiKey::OffsetDelete => {
+                if response.decode().is_some_and(|it: &OffsetDeleteResponse| it.error_code == timeout)
+                    && let Some(request) = request.decode::<OffsetDeleteRequest>()
+                {
+                    note(&request.group_id);
+                }
+            }
+            _ => {}
+        }
     }
 
     pub fn is_joining(&self, group: &Str, at: Time) -> bool {
@@ -189,5 +223,27 @@ mod tests {
             requests.is_deleting(&"b1".into(), &"g".into())
         };
         assert_eq!([true, false].map(is_deleting), [false, true]);
+    }
+
+    #[test]
+    fn a_deletion_that_timed_out_explains_one_later_batch() {
+        let wire = |is_answer, body: Encoder| {
+            let body = body.finish();
+            let mut route = Route::default();
+            route.to = "b1".into();
+            let frame = Frame { api: ApiKey::OffsetDelete, is_answer, bytes: 0 };
+            WireMessage::new(&Outgoing::new(frame, 0, 0, &body), route, 0)
+        };
+        for (error, is_open) in [(ErrorCode::CoordinatorNotAvailable, true), (ErrorCode::NonEmptyGroup, false)] {
+            let mut request = Encoder::new();
+            OffsetDeleteRequest { group_id: "g".into(), ..Default::default() }.encode(&mut request, 0).unwrap();
+            let mut response = Encoder::new();
+            OffsetDeleteResponse { error_code: error.code(), ..Default::default() }.encode(&mut response, 0).unwrap();
+            let mut requests = Requests::default();
+            requests.note_timeouts(&wire(false, request), &wire(true, response));
+            assert_eq!(requests.is_deleting(&"b1".into(), &"g".into()), is_open);
+            requests.deleted(&"b1".into(), &"g".into());
+            assert!(!requests.is_deleting(&"b1".into(), &"g".into()));
+        }
     }
 }

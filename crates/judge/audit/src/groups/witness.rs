@@ -152,12 +152,14 @@ impl Witness {
         }
         succession.changed(fact.at());
         if let Some((id, changes)) = wrote {
-            self.wrote(partition, id, changes, fact.at());
+            self.wrote(partition, id, changes, fact);
         }
     }
 
-    fn wrote(&mut self, partition: &TopicPartition, id: BatchId, changes: Vec<Change>, at: Time) {
+    fn wrote(&mut self, partition: &TopicPartition, id: BatchId, changes: Vec<Change>, fact: &StampedFact) {
+        let at = fact.at();
         let mut written = Written { at, ..Written::default() };
+        let mut deleted = BTreeSet::new();
         for change in changes {
             match change {
                 Change::Transaction(id) => {
@@ -173,6 +175,7 @@ impl Witness {
                     self.group(partition, &group).expired.entry(of).or_default().push((at.0, offset));
                 }
                 Change::GroupRemoved(group) => self.group(partition, &group).removed.push(at.0),
+                Change::DeletedOnRequest(group) => _ = deleted.insert(group),
                 Change::MissedRevocation(group, member) => {
                     let host = self.requests.hosts.get(&(group.clone(), member)).cloned();
                     self.missed_revocations.entry(group).or_default().extend(host.map(|host| (at, host)));
@@ -185,6 +188,9 @@ impl Witness {
                     }
                 }
             }
+        }
+        for group in &deleted {
+            self.requests.deleted(&fact.host, group);
         }
         self.crossings.written.insert((partition.clone(), id), written);
     }
