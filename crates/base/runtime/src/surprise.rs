@@ -63,6 +63,9 @@ pub enum Excuse {
     LostRecordServed { offset: i64 },
     /// A full group refused a JoinGroup of a member, which removes it. `member` is a hash of its id.
     TurnedAway { member: u64 },
+    /// The node that responded may have read a damaged segment, or a damaged index, of one of the partitions. That may
+    /// lie at any time.
+    DamagedSegment,
 }
 
 impl Excuse {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use check::Reason;
 use check::lost::ID_CROSSED;
 use history::hosts::host_of;
+use history::topics::named;
 use protocol::messages::{JoinGroupRequest, JoinGroupResponse};
 use protocol::run_time::Time;
 use protocol::topics::{METADATA_TOPIC, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
@@ -17,6 +18,7 @@ use runtime::{CoordinatorStep, Fact, Observation, WireMessage};
 
 use super::leaders::{Leaders, Term};
 use super::wall_clocks::{Setting, WallClocks};
+use crate::damage::{DamagedFile, LogFile};
 use crate::event::{MessageTimes, Stamped, StampedFact};
 use crate::groups::witness::Shared;
 use crate::ledger::Log;
@@ -44,6 +46,8 @@ pub struct Evidence {
     requests: BTreeMap<Arc<str>, Requests>,
     /// When an operation last failed on the disk of each node.
     disk_errors: BTreeMap<NodeId, Time>,
+    /// By node: the logs in which a fault has damaged a segment or an index, by the names that clients use.
+    damaged: BTreeMap<NodeId, BTreeSet<TopicPartition>>,
     clocks: WallClocks,
     stopwatches: Stopwatches,
     /// The checksums of the forwarded requests that have arrived, and when one last arrived again.
@@ -58,6 +62,7 @@ impl Evidence {
             leaders: BTreeMap::new(),
             requests: BTreeMap::new(),
             disk_errors: BTreeMap::new(),
+            damaged: BTreeMap::new(),
             clocks: WallClocks::default(),
             stopwatches: Stopwatches::default(),
             forwarded: BTreeSet::new(),
@@ -81,8 +86,10 @@ impl Evidence {
                 self.of(partition).leads(node, *leader_epoch, *log_end_offset, at);
                 self.of(partition).commits(node, *high_watermark, at);
             }
-            Observation::ReplicaRole { partition, .. } | Observation::LogRemoved { partition } => {
+            Observation::ReplicaRole { partition, .. } => self.of(partition).ends(node, at),
+            Observation::LogRemoved { partition } => {
                 self.of(partition).ends(node, at);
+                self.damaged.entry(node).or_default().remove(&named(partition));
             }
             Observation::HighWatermark { partition, role: ReplicaRole::Leader, to, .. } => {
                 self.of(partition).commits(node, *to, at);
@@ -100,6 +107,12 @@ impl Evidence {
                 }
             }
             Observation::DiskFault { error: true, .. } => _ = self.disk_errors.insert(node, at),
+            Observation::DiskFault { path, .. } => {
+                if let DamagedFile::OfLog(partition, LogFile::Segment(_) | LogFile::Index(_)) = DamagedFile::at(path) {
+                    self.damaged.entry(node).or_default().insert(partition);
+                }
+            }
+            Observation::DiskReplaced => drop(self.damaged.remove(&node)),
             _ => {}
         }
     }
@@ -191,6 +204,10 @@ impl Evidence {
             Excuse::SlowRequest => is_since(requests.and_then(|it| it.slow_at)),
             Excuse::TurnedAway { .. } => {
                 requests.is_some_and(|it| it.turned_away.iter().any(|(of, at)| *of == excuse && *at >= since))
+            }
+            Excuse::DamagedSegment => {
+                let damaged = last.first().and_then(|exchange| self.damaged.get(&exchange.node));
+                damaged.is_some_and(|logs| partitions.iter().any(|partition| logs.contains(&named(partition))))
             }
             Excuse::RepeatedForward => is_since(self.repeated_at),
             Excuse::FormerLeader => self.was_replaced(client, &partitions, last),

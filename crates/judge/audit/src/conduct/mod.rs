@@ -16,6 +16,7 @@ use runtime::Fact;
 use runtime::surprise::{Excuse, Surprise};
 
 use crate::checker::Checker;
+use crate::damage::DAMAGED;
 use crate::event::{Stamped, StampedFact};
 use crate::groups::witness::Shared;
 use crate::run_end::RunEnd;
@@ -64,6 +65,7 @@ const fn reason(excuse: Excuse) -> &'static str {
         Excuse::FormerLeader | Excuse::FormerLeaderEarlier => "a leader that had been replaced responded",
         Excuse::NewLeader | Excuse::NewLeaderEarlier { .. } => "the high watermark of a new leader was behind",
         Excuse::TurnedAway { .. } => "a full group had refused the JoinGroup of that member",
+        Excuse::DamagedSegment => DAMAGED.why,
         Excuse::ClockMoved { .. } => "the wall clock of a leader was wrong",
         _ => "a failover took what was only in memory",
     }

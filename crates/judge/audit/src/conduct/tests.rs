@@ -114,6 +114,18 @@ fn a_damaged_file_is_no_loss() {
 }
 
 #[test]
+fn a_lookup_may_be_wrong_only_at_a_node_with_a_damaged_segment_of_its_log() {
+    let excuses = |path: &str, node| {
+        let rot = Observation::DiskFault { fault: "bit_rot".to_owned(), path: path.to_owned(), error: false };
+        Scene::new().event(500, node, rot).excuses(Excuse::DamagedSegment, 1)
+    };
+    assert!(excuses("own-0/00000000000000000000.log", 1));
+    assert!(!excuses("own-0/00000000000000000000.log", 2));
+    assert!(!excuses("own-1/00000000000000000000.log", 1));
+    assert!(!excuses("own-0/leader-epoch-checkpoint", 1));
+}
+
+#[test]
 fn a_transactional_id_that_has_crossed_stays_unjudged() {
     for (owner, has_crossed) in [("t", true), ("another", false)] {
         let scene = Scene::with(&elected(TopicPartition::new("other", 0), 500, 1).kill(1).ledger);

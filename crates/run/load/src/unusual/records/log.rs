@@ -124,6 +124,8 @@ impl Log {
         let claim = "a lookup by time does not find the first such record";
         demand(is_first && is_its, claim, format_args!("{}, or an earlier record at or after {time}", Plain(first)))
             .unless(TAKEN, self.since)
+            // A search reads only the headers of the batches that it passes over, so it checks no CRC.
+            .or_after(&[Excuse::DamagedSegment])
     }
 
     /// Judges the record with the largest timestamp. One above the high watermark hides it.
