@@ -104,6 +104,7 @@ impl Budget {
         }
         for (name, partition) in &self.partitions {
             self.check_partition(now, name, partition, impact)?;
+            self.check_successors(name, partition, impact)?;
         }
         if self.keep == Keep::Service {
             let reached = |id: &NodeId| !impact.away.contains(id) && self.nodes[id].reachable();
@@ -208,6 +209,33 @@ impl Budget {
         } else {
             Ok(())
         }
+    }
+
+    /// A replica that a lasting fault may still harm can join the ISR at any time. It would be left alone there if all
+    /// sound members may end at a time that nobody knows.
+    fn check_successors(
+        &self,
+        name: &TopicPartition,
+        partition: &BudgetPartition,
+        impact: &Impact,
+    ) -> Result<(), BudgetRefusal> {
+        let begins_to_lose =
+            |id: NodeId| [Harm::DropsPages, Harm::Twin].iter().any(|it| impact.harm.contains(&(id, *it)));
+        let members = partition.electable();
+        let mut damaged = Vec::new();
+        for id in partition.replicas.iter().filter(|id| !members.contains(id)) {
+            if begins_to_lose(*id) || self.nodes.get(id).is_some_and(|node| !node.losing.is_empty()) {
+                damaged.push(*id);
+            }
+        }
+        let is_worse = damaged.iter().any(|id| begins_to_lose(*id)) || !members.is_disjoint(&impact.later);
+        let may_end = |id: &NodeId| impact.later.contains(id) || !self.nodes[id].later.is_empty();
+        let are_all_ending =
+            members.iter().any(may_end) && members.iter().all(|id| may_end(id) || partition.damaged.contains_key(id));
+        if !damaged.is_empty() && is_worse && are_all_ending {
+            return Err(BudgetRefusal::Partition { partition: name.clone(), damaged });
+        }
+        Ok(())
     }
 
     /// Whether the crash of a process that a fault damages will be known: its successor finds no marker of a clean
