@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use protocol::ErrorCode;
 use scenario::{
     Action, ClientAction, ClockAction, DiskAction, FaultLine, NetworkAction, Owed, ProcessAction, SecurityFault,
+    TopicAction, TopicOrder,
 };
 
 use crate::idle::IdleRow;
@@ -37,6 +39,28 @@ pub(super) fn has_drawn_effect(input: &WorkInput<'_>, result: &RunResult) -> boo
     let hits = hits_by_label(result);
     let mut drawn = input.fault_lines.iter().filter(|line| input.scenario.has_drawn(line));
     drawn.any(|line| hits.get(line.label.as_str()).is_some_and(|hits| *hits > 0))
+}
+
+/// Whether a fault that a seed drew has changed the limit or the clock by which a leader gives this error.
+pub(super) fn has_drawn_limit(input: &WorkInput<'_>, result: &RunResult, error: ErrorCode) -> bool {
+    let hits = hits_by_label(result);
+    let mut drawn = input.fault_lines.iter().filter(|line| input.scenario.has_drawn(line));
+    drawn.any(|line| may_cause(&line.action, error) && hits.get(line.label.as_str()).is_some_and(|hits| *hits > 0))
+}
+
+fn may_cause(action: &Action, error: ErrorCode) -> bool {
+    let config = match action {
+        Action::Clock(_) => return error == ErrorCode::InvalidTimestamp,
+        Action::Topic(TopicAction { order: TopicOrder::AlterConfig(config), .. }) => config,
+        Action::BrokerConfig(change) => &change.config,
+        _ => return false,
+    };
+    config.keys().any(|key| match error {
+        ErrorCode::MessageTooLarge => key == "max.message.bytes" || key == "message.max.bytes",
+        ErrorCode::RecordListTooLarge => key.ends_with("segment.bytes"),
+        ErrorCode::InvalidTimestamp => key.contains("message.timestamp."),
+        _ => false,
+    })
 }
 
 /// Whether a fault had an effect that can take a right away, or force the error of a missing one.

@@ -43,4 +43,6 @@ pub(super) enum LackKind {
     Unasked,
     /// The scenario rules its work out, whatever the faults are.
     RuledOut,
+    /// A limit has refused all its records with this error.
+    Refused(ErrorCode),
 }

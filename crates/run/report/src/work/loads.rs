@@ -6,7 +6,7 @@ use scenario::{Load, Owed, Work};
 
 use crate::idle::{IdleExcuse, IdleRow};
 use crate::result::RunResult;
-use crate::work::faults::{has_drawn_effect, may_have_denied};
+use crate::work::faults::{has_drawn_effect, has_drawn_limit, may_have_denied};
 use crate::work::input::{LoadSource, WorkInput, is_shard};
 use crate::work::lack::{Lack, LackKind, with_refusal};
 use crate::work::reading::Reading;
@@ -37,7 +37,11 @@ pub(super) fn idle(input: &WorkInput<'_>, result: &RunResult) -> Vec<IdleRow> {
     for (load, lack) in idle {
         let name = &load.name.value;
         let mut row = IdleRow::new(scenario, Owed::Work(name), with_refusal(lack.sentence, name, result));
-        if is_drawn && lack.kind != LackKind::RuledOut && working.contains(&role(load)) {
+        let is_ruled_out = match lack.kind {
+            LackKind::Refused(error) => !has_drawn_limit(input, result, error),
+            kind => kind == LackKind::RuledOut,
+        };
+        if is_drawn && !is_ruled_out && working.contains(&role(load)) {
             row.excuse.get_or_insert(IdleExcuse::Drawn);
         }
         rows.push(row);

@@ -151,7 +151,7 @@ fn a_transactional_writer_owes_a_commit_unless_it_aborts_all() {
 }
 
 #[test]
-fn a_refusal_is_named_and_no_fault_explains_one_by_a_limit() {
+fn a_refusal_is_named() {
     let load = scenario("").loads.remove(0);
     let lack = |error: ErrorCode| {
         Writing { offered: 9, errors: [(error.code(), 9)].into(), ..Writing::default() }.lack(&load).unwrap()
@@ -161,7 +161,29 @@ fn a_refusal_is_named_and_no_fault_explains_one_by_a_limit() {
         (&*few.sentence, few.kind),
         ("no record of `even` was acknowledged: NOT_ENOUGH_REPLICAS", LackKind::Undone)
     );
-    assert_eq!(lack(ErrorCode::MessageTooLarge).kind, LackKind::RuledOut);
+    assert_eq!(lack(ErrorCode::MessageTooLarge).kind, LackKind::Refused(ErrorCode::MessageTooLarge));
+}
+
+#[test]
+fn a_drawn_fault_explains_only_the_refusals_by_the_limit_that_it_changes() {
+    let explains = |keys: &str, hits, error| {
+        let fault = format!(r#"{{ at = "steady", {keys}, for = "1s", label = "chaos-01-x", within_budget = true }}"#);
+        let scenario = scenario(&format!("timeline.faults = [{fault}]"));
+        let mut result = crate::tests::result();
+        result.measured.faults[0].span.label = "chaos-01-x".to_owned();
+        result.measured.faults[0].span.hits = hits;
+        let loads = LoadSource::Counts(&Counts::default());
+        let fault_lines = &scenario.faults;
+        let input = WorkInput { scenario: &scenario, fault_lines, missed_faults: &[], loads, has_obstacle: false };
+        faults::has_drawn_limit(&input, &result, error)
+    };
+    let lowered = r#"alter_config = "orders", config = { "max.message.bytes" = 100 }"#;
+    let clock = r#"clock_offset = "b1", by = "-2h""#;
+    assert!(explains(lowered, 1, ErrorCode::MessageTooLarge));
+    assert!(!explains(lowered, 0, ErrorCode::MessageTooLarge));
+    assert!(!explains(lowered, 1, ErrorCode::RecordListTooLarge));
+    assert!(explains(clock, 1, ErrorCode::InvalidTimestamp));
+    assert!(!explains(clock, 1, ErrorCode::MessageTooLarge));
 }
 
 #[test]

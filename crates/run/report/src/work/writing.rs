@@ -97,7 +97,7 @@ impl Writing {
         if let Some((error, keys)) = LIMITS.iter().find(|(error, _)| self.errors.contains_key(&error.code())) {
             lack.sentence.push_str(&format!(": {} (see {keys})", error.name()));
             if self.acked == 0 {
-                lack.kind = LackKind::RuledOut;
+                lack.kind = LackKind::Refused(*error);
             }
         } else if let Some((code, _)) = self.errors.iter().max_by_key(|(_, records)| **records) {
             lack.sentence.push_str(&format!(": {}", ErrorCode::from_code(*code).name()));
