@@ -108,8 +108,8 @@ impl Findings {
 }
 
 pub(crate) const UNPROTECTED: Reason =
-    Reason::excuse("a record that is acknowledged with acks=1 may be lost with its leader");
-const NOT_IDEMPOTENT: Reason = Reason::excuse("a producer without idempotence may write a record again");
+    Reason::by_design("a record that is acknowledged with acks=1 may be lost with its leader");
+const NOT_IDEMPOTENT: Reason = Reason::by_design("a producer without idempotence may write a record again");
 
 /// Runs all black-box checks on a history.
 pub fn judge(run: &Run<'_>) -> Findings {

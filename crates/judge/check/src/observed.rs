@@ -11,6 +11,7 @@ use crate::judgement::{Judgement, Violation};
 use crate::keyed::{COMPACTED, Keyed};
 use crate::lost::{ID_CROSSED, taken};
 use crate::mistaken;
+use crate::reason::Reason;
 use crate::tally::Tally;
 
 /// Where a value was seen at an offset.
@@ -196,14 +197,17 @@ pub fn no_phantom(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         };
         if let Some(why) = wrong {
             let is_of_program = value == Value::Foreign && run.log_facts.of(partition).is_of_program(offset);
-            tally.breach_unless(is_of_program.then_some("a program sent the record at this offset"), || {
-                let mut violation = Violation::new("a record was read that must not be there")
-                    .with("record", format!("{partition} offset {}: {}", offset.0, run.show(value)))
-                    .with("why", why);
-                violation.partition = Some(partition.clone());
-                violation.at_ns = read_at.map(|at| at.0);
-                violation
-            });
+            tally.breach_unless(
+                is_of_program.then_some(Reason::by_design("a program sent the record at this offset")),
+                || {
+                    let mut violation = Violation::new("a record was read that must not be there")
+                        .with("record", format!("{partition} offset {}: {}", offset.0, run.show(value)))
+                        .with("why", why);
+                    violation.partition = Some(partition.clone());
+                    violation.at_ns = read_at.map(|at| at.0);
+                    violation
+                },
+            );
         }
     };
     for read in &run.history.reads {

@@ -3,6 +3,10 @@
 use history::{Run, StuckClass};
 use protocol::TopicPartition;
 
+use crate::reason::Reason;
+
+pub(crate) const OVERLOAD: Reason = Reason::excuse("it depends on a link or machine that was full before any fault");
+
 /// The excuse for something that has not ended, and that `needs` some partitions to take records.
 pub fn obstacle(run: &Run<'_>, needs: impl Fn(&TopicPartition) -> bool) -> Option<&'static str> {
     let stuck = || run.stuck.iter().filter(|stuck| !stuck.in_core);
@@ -12,7 +16,7 @@ pub fn obstacle(run: &Run<'_>, needs: impl Fn(&TopicPartition) -> bool) -> Optio
         Some("the controllers had not recovered")
     } else {
         let is_overloaded = run.may_be_overloaded_anywhere() || run.log_facts.overloaded.iter().any(needs);
-        is_overloaded.then_some("a partition that it needs was overloaded before any fault")
+        is_overloaded.then_some(OVERLOAD.why)
     }
 }
 

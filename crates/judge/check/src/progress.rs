@@ -8,17 +8,19 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use history::topics::name_of;
 use history::{CoreEnd, Keep, Premise, Recovery, Run, Seconds, Send, SendOutcome, Stuck, StuckClass};
 use protocol::TopicPartition;
 use protocol::run_time::{Time, nanos};
 
 use crate::forgotten;
 use crate::judgement::{Judgement, Violation};
+use crate::obstacle::OVERLOAD;
 use crate::premise::{NO_READ_RIGHT, denied, is_denied, missing};
 use crate::reason::Reason;
 use crate::tally::Tally;
 
-const OVERLOAD: Reason = Reason::excuse("it depends on a link or machine that was full before any fault");
+const NO_TOPIC: Reason = Reason::by_design("its transaction waits for a topic that stays deleted");
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     judge_with(run, tally, |_| None)
@@ -71,12 +73,34 @@ pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicParti
         });
         judge(&partition, problem);
     }
+    let without_topic = without_topic(run);
+    let mut waiting = 0;
     for send in &run.history.sends {
         let age = run.ended_ns.saturating_sub(send.sent_ns.max(recovery.healed_ns));
         let is_late = send.outcome == SendOutcome::Unresolved && age > recovery.bound_ns;
+        if is_late && without_topic.contains(&send.id) {
+            waiting += 1;
+            continue;
+        }
         judge(&send.partition, is_late.then(|| format!("a send of {} has no outcome", Seconds(send.sent_ns))));
     }
+    tally.excuse(waiting, NO_TOPIC);
     tally.verdict("there was no topic and no send")
+}
+
+/// The sends of transactions of version 1 to topics that were deleted and not created again. Their producer repeats
+/// AddPartitionsToTxn without end, as Kafka's does.
+fn without_topic(run: &Run<'_>) -> BTreeSet<u64> {
+    let history = &run.history;
+    let mut deleted = BTreeSet::new();
+    for (partition, is_gone) in history.partitions.iter().zip(&history.gone) {
+        if *is_gone && !run.setup.topics.iter().any(|topic| topic.name == name_of(&partition.topic)) {
+            deleted.insert(partition);
+        }
+    }
+    let of_version_1 = history.transactions.iter().filter(|transaction| !transaction.has_own_epoch);
+    let sends = of_version_1.flat_map(|transaction| &transaction.sends).copied();
+    sends.filter(|id| deleted.contains(&history.sends[*id as usize].partition)).collect()
 }
 
 /// Why a partition need not have recovered, if its class is allowed.

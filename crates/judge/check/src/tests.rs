@@ -116,6 +116,24 @@ fn a_send_without_an_outcome_after_the_bound_breaks_c_live() {
 }
 
 #[test]
+fn only_a_transaction_of_version_1_may_wait_for_a_topic_that_stays_deleted() {
+    let breaks = |has_own_epoch, is_back: bool| {
+        let mut fixture = Fixture::new(Keep::Committed);
+        fixture.run.recovery = Some(Recovery::new(0, 98, 0));
+        fixture.sent(0, -1, SendOutcome::Unresolved);
+        fixture.read_back(&[]);
+        let history = fixture.run.history.to_mut();
+        history.gone[0] = true;
+        history.transactions.push(history::Transaction { has_own_epoch, sends: vec![0], ..Default::default() });
+        if !is_back {
+            fixture.run.setup.topics.clear();
+        }
+        fixture.claim("C-LIVE").is_some()
+    };
+    assert_eq!([breaks(false, false), breaks(true, false), breaks(false, true)], [false, true, true]);
+}
+
+#[test]
 fn a_lost_acknowledged_record_breaks_c_ack() {
     let mut fixture = Fixture::new(Keep::Committed);
     fixture.acknowledged(0, 0);

@@ -78,14 +78,14 @@ fn excuse(
     read: &PartitionRead,
     lookup: &Lookup,
     (offset, time): (Offset, Timestamp),
-) -> Option<&'static str> {
+) -> Option<Reason> {
     // If the newest record of a log is not committed, the leader names none at all.
     let is_newer = |send: &Send| {
         let is_open = matches!(send.outcome, SendOutcome::Unknown(_) | SendOutcome::Unresolved);
         send.partition == *partition && is_open && (send.timestamp == Timestamp::NONE || send.timestamp > time)
     };
     if lookup.asked.is_none() && lookup.offset.is_none() && run.history.sends.iter().any(is_newer) {
-        return Some("a newer record may not have been committed");
+        return Some(Reason::unjudged("a newer record may not have been committed"));
     }
     let is_better = match lookup.asked {
         Some(asked) => lookup.timestamp >= asked && (offset.is_none() || lookup.offset < offset),
@@ -96,20 +96,20 @@ fn excuse(
         && read.at(lookup.offset).is_none()
         && is_better
     {
-        return Some("it found the offset of a transaction's marker");
+        return Some(Reason::by_design("it found the offset of a transaction's marker"));
     }
     // A request that nobody waits for may arrive so late that the log grows between the reading and the lookup.
     let wanted = lookup.asked.unwrap_or(lookup.timestamp);
     if read.times.iter().all(|it| *it < wanted)
         && first_late(run, partition, read.end, wanted) == Some((lookup.offset, lookup.timestamp))
     {
-        return Some("a consumer got that record behind the end of the read-back");
+        return Some(Reason::excuse("a consumer got that record behind the end of the read-back"));
     }
     let facts = &run.log_facts;
     let cleaning = facts.of(&named(partition)).cleanings.last();
     let is_cleaned = cleaning.is_some_and(|(at_ns, end)| Some(*at_ns) >= run.read_back.began_ns && offset < *end);
     (run.setup.compacted(partition).is_some() && (is_cleaned || !facts.are_complete))
-        .then_some("the log was compacted after it was read")
+        .then_some(Reason::unjudged("the log was compacted after it was read"))
 }
 
 /// The first record from `end` on that is new enough, among those that consumers got since the read-back began.

@@ -24,6 +24,7 @@ pub(crate) mod records;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
+use check::Reason;
 use check::forgotten::reason;
 use check::{Excused, Judgement, Tally, Violation};
 use history::topics::named;
@@ -45,7 +46,7 @@ use crate::run_end::{HostDisk, RunEnd};
 #[cfg(test)]
 mod tests;
 
-const CLEANED: &str = "compaction had passed the gap in a topic that a program created";
+const CLEANED: Reason = Reason::by_design("compaction had passed the gap in a topic that a program created");
 
 /// What is known about one partition's log on one node.
 #[derive(Debug, Default)]
@@ -239,7 +240,8 @@ impl RecoverySound {
         let gone =
             written.into_iter().flatten().filter(|(id, at)| **at >= log.first && !log.producers.ends(**id, **at));
         let (expired, gone): (Vec<_>, Vec<_>) = gone.partition(|(id, at)| log.producers.has_expired(**id, **at));
-        self.tally.excuse(expired.len() + log.producers.excused, "the producer had expired on a replica");
+        self.tally
+            .excuse(expired.len() + log.producers.excused, Reason::by_design("the producer had expired on a replica"));
         if let Some((id, at)) = gone.first() {
             self.tally.breach(|| {
                 Violation::new("a compacted log lacks the last batch of a producer")

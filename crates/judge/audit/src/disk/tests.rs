@@ -295,7 +295,7 @@ fn an_undeclared_topic_may_have_gaps_only_below_the_cleaned_offset() {
         emit(&mut checker, Observation::LogCleaned { partition, end: Offset(cleaned) });
         let log = [batch(1, 2, 1, 7), batch(5, 1, 1, 8), batch(9, 1, 1, 9)].concat();
         let run = RunEnd { disks: vec![disk(1, &[(SEGMENT, log)])], ..RunEnd::default() };
-        (claim(checker.finish(&run)), checker.excused().get(&CLEANED.into()).copied())
+        (claim(checker.finish(&run)), checker.excused().get(&CLEANED).copied())
     };
     let broken = Some("a log has a gap that compaction has not passed".to_owned());
     assert_eq!(story(0, 9), (None, Some(3)));

@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use check::Reason;
 use check::groups::steps::NO_GROUP;
 use check::{Excused, Judgement, Tally, Violation};
 use history::{GroupAnswer, GroupEnd};
@@ -225,8 +226,9 @@ impl Checker for CoordinatorState {
                 GroupAnswer::Consumer(described) => consumers_differ(&table, &group, described, &[]),
                 GroupAnswer::None => None,
             };
-            let deleted =
-                self.lacks_only_deleted(&table, end).then_some("a topic was deleted before the group was described");
+            let deleted = self
+                .lacks_only_deleted(&table, end)
+                .then_some(Reason::by_design("a topic was deleted before the group was described"));
             let offsets = offsets_differ(&table, end).map(|difference| (difference, None));
             let Some((difference, excuse)) = offsets.or(members.map(|difference| (difference, deleted))) else {
                 self.tally.judged += 1;
@@ -238,7 +240,7 @@ impl Checker for CoordinatorState {
                     run.disks.iter().any(|disk| Some(disk.node) == leader && has_damaged_log(disk, partition));
                 is_damaged && logs.get(partition).is_none_or(|(leads, _)| !leads)
             });
-            self.tally.count_breach(excuse.map(Into::into).or(is_damaged.then_some(DAMAGED)), || {
+            self.tally.count_breach(excuse.or(is_damaged.then_some(DAMAGED)), || {
                 Violation::new("a coordinator's response differs from its log")
                     .with("group", end.name.as_str())
                     .with("difference", difference)

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
+use check::Reason;
 use protocol::{NodeId, Offset};
 use runtime::lock;
 
 use crate::metadata::log::{self, Batch, ReadError, Snapshot};
 use crate::run_end::{HostDisk, RunEnd};
 
-pub(super) const BEYOND: &str = "no disk has the committed metadata log that far";
+pub(super) const BEYOND: Reason = Reason::unjudged("no disk has the committed metadata log that far");
 
 /// The committed batches of the metadata log, and whether these are all.
 pub(super) type CommittedLog = Result<(Vec<Batch>, bool), UnreadableLog>;

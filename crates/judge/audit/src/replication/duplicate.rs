@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 
+use check::Reason;
 use check::Violation;
 use check::age::is_due;
 use check::forgotten::reason;
@@ -95,8 +96,10 @@ impl Memory {
             Held::Batch(held) => held.last.plus(1) != at.plus(records.into()),
             Held::Unseen | Held::Nothing => false,
         };
-        let other = records.is_some_and(ends_elsewhere).then_some("the refused batch had another last sequence number");
-        self.no_duplicate.breach_unless(excuse.or(other.map(Into::into)), || {
+        let other = records
+            .is_some_and(ends_elsewhere)
+            .then_some(Reason::by_design("the refused batch had another last sequence number"));
+        self.no_duplicate.breach_unless(excuse.or(other), || {
             Violation::new("a leader refused a repeat of a batch that it had to know")
                 .with(
                     "batch",

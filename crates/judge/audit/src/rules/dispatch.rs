@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use check::Event;
+use check::Reason;
 use protocol::batch::Batch;
 use protocol::messages::{FetchRequest, FetchSnapshotRequest};
 use protocol::run_time::Time;
@@ -127,7 +128,8 @@ impl Dispatcher {
         match &fact.what {
             Fact::MessageWritten(message) if message.frame.is_answer => {
                 self.connections.written(message);
-                self.tallies.get_mut()[Promise::Valid as usize].excuse(1, "a fault forced the response");
+                self.tallies.get_mut()[Promise::Valid as usize]
+                    .excuse(1, Reason::unjudged("a fault forced the response"));
             }
             Fact::MessageRead(message) if message.frame.is_answer => self.connections.read(message, fact.at()),
             _ => {}

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use check::Reason;
 use check::Violation;
 use check::lost::ID_CROSSED;
 use check::obstacle::obstacle;
@@ -80,14 +81,16 @@ impl Replica<'_> {
     }
 
     /// A leader forgets the epochs of a producer when that expires.
-    fn expired(&self, producer: i64, before: Option<DiskBatch>, batch: &DiskBatch) -> Option<&'static str> {
+    fn expired(&self, producer: i64, before: Option<DiskBatch>, batch: &DiskBatch) -> Option<Reason> {
         let partition = &self.log.partition;
         let ledger = self.witness.ledger.lock();
         let appended_at =
             |batch: &DiskBatch| Some(ledger.logs.get(partition)?.first_seen.get(&(batch.base, batch.epoch))?.at);
         let between = appended_at(&before?).unwrap_or(Time::ZERO)..=appended_at(batch).unwrap_or(Time::NEVER);
         let mut expiries = self.witness.forgotten.get(&(partition.clone(), producer))?.iter();
-        expiries.any(|at| between.contains(at)).then_some("the producer had expired between the two batches")
+        expiries
+            .any(|at| between.contains(at))
+            .then_some(Reason::by_design("the producer had expired between the two batches"))
     }
 
     fn markers(&self, disks: &[HostDisk], tallies: &mut Tallies) {

@@ -59,7 +59,7 @@ pub(crate) fn zombie_commit_rejected(run: &Run<'_>, tally: &mut Tally) -> Judgem
             match &step.what {
                 GroupAct::Assigned { .. } => generations.assign(step),
                 GroupAct::Committed { outcome: CommitOutcome::Done, .. } if step.epoch == GroupStep::NO_EPOCH => {
-                    tally.excuse(1, "the commit was recorded without its generation");
+                    tally.excuse(1, Reason::unjudged("the commit was recorded without its generation"));
                 }
                 GroupAct::Committed { offsets, sent_ns, outcome: CommitOutcome::Done } => {
                     let commit = Commit { step, offsets, sent_at: Time(*sent_ns) };

@@ -8,6 +8,7 @@ use protocol::ErrorName;
 use crate::groups::refusals;
 use crate::groups::steps::{nothing_in_the_end, obstacle_of};
 use crate::judgement::{Judgement, Violation};
+use crate::reason::Reason;
 use crate::tally::Tally;
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
@@ -31,8 +32,9 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             }
             _ => format!("it was a member for certain at {}", Seconds(step.heard_ns)),
         };
-        let has_left = (step.what == GroupAct::Left).then_some("the member had left, and did not try to join again");
-        tally.count_breach(has_left.or_else(|| obstacle_of(run, &group.name)), || {
+        let has_left = (step.what == GroupAct::Left)
+            .then_some(Reason::by_design("the member had left, and did not try to join again"));
+        tally.count_breach(has_left.or_else(|| obstacle_of(run, &group.name).map(Reason::excuse)), || {
             let mut violation = Violation::new("a client has no place in its group in the end")
                 .with("member", history.host(client))
                 .with("last", why);

@@ -222,7 +222,7 @@ pub(crate) fn all_owned(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             if owned.contains(&index) && kept.contains(&index) {
                 tally.judged += 1;
             } else if owned.contains(&index) {
-                tally.excuse(1, "its owner gave it up only after the groups had ended");
+                tally.excuse(1, Reason::unjudged("its owner gave it up only after the groups had ended"));
             } else if let Some(why) = refusals::of_readers(run, &refused, group, &partition.topic) {
                 tally.excuse(1, why);
             } else {

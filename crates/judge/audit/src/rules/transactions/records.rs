@@ -131,7 +131,7 @@ fn judge_decision(judge: &Judge<'_>, name: &Str, old: &Transaction, new: &Transa
 fn why_wrong_age(judge: &Judge<'_>, open: &Transaction) -> Option<Reason> {
     let Began { at: began_at, host } = &open.began;
     let was_wrong = |host: &str| judge.cluster.wall_clocks.get(host).is_some_and(|it| it.was_wrong_after(*began_at));
-    (was_wrong(&judge.node.host) || was_wrong(host)).then_some(Reason::excuse("a coordinator's wall clock was wrong"))
+    (was_wrong(&judge.node.host) || was_wrong(host)).then_some(Reason::excuse("the wall clock of a leader was wrong"))
 }
 
 fn judge_timeout(judge: &Judge<'_>, id: &TransactionalId) -> Ruling {

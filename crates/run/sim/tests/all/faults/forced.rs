@@ -8,7 +8,7 @@ const PRODUCE: &str = r#"at = "storm", force_error = "Produce writers-1 -> leade
 
 /// How many responses the rules have passed over.
 fn passed_over(run: &Run) -> u64 {
-    run.0.excused.iter().filter(|excuse| excuse.why == "a fault forced the response").map(|excuse| excuse.items).sum()
+    run.0.not_judged.iter().filter(|row| row.why == "a fault forced the response").map(|row| row.items).sum()
 }
 
 #[test]
