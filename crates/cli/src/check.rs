@@ -108,10 +108,13 @@ pub fn check(arguments: &CheckArguments, terminal: &mut Terminal) -> io::Result<
     let (of_alarms, files): (Vec<PathBuf>, _) = arguments.files.iter().cloned().partition(|file| is_known_path(file));
     let mut code = 0;
     for file in &of_alarms {
-        match read_known(file, arguments.today, terminal) {
-            Some(known) => {
-                terminal.print(&format!("ok  {}  {}", file.display(), counted(known.entries.len(), "known alarm")))?;
-            }
+        let Some(known) = read_known(file, arguments.today, terminal) else {
+            code = USAGE;
+            continue;
+        };
+        let plans: Vec<PathBuf> = known.entries.into_iter().map(|entry| entry.plan).collect();
+        match read_all_with(load_any, &plans, &arguments.sets, terminal) {
+            Some(_) => terminal.print(&format!("ok  {}  {}", file.display(), counted(plans.len(), "known alarm")))?,
             None => code = USAGE,
         }
     }

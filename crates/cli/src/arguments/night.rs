@@ -6,6 +6,7 @@ use chrono::NaiveDate;
 use clap::Args;
 use computer::exit::USAGE;
 use computer::machine::today;
+use report::shell_word;
 use search::night::known::Known;
 use search::night::read::read;
 use search::night::trend::Trend;
@@ -31,6 +32,8 @@ pub struct NightOptions {
 pub struct NightFiles {
     pub known: Known,
     pub trend: Trend,
+    /// The options that judge another sweep in the same way, each after a blank.
+    pub options: String,
 }
 
 impl NightOptions {
@@ -42,7 +45,9 @@ impl NightOptions {
             Some(file) => Trend::read(file).map_err(|error| terminal.refuse(&error))?,
             None => Trend::default(),
         };
-        Ok(Some(NightFiles { known, trend }))
+        let mut options = format!(" --known {}", shell_word(&file.display().to_string()));
+        options.extend(self.today.map(|day| format!(" --today {day}")));
+        Ok(Some(NightFiles { known, trend, options }))
     }
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use computer::exit::{BUG, INTERRUPTED, OUT_OF_TIME};
 use computer::{folder, interrupt};
 use pages::page;
-use report::{shell_word, words_of, wrap};
+use report::{words_of, wrap};
 use search::night::book::Night;
 use search::shrink::Shrunk;
 use search::sweep::canary::Canary;
@@ -109,10 +109,9 @@ impl Conclusion<'_> {
         let next = night.as_ref().map_or_else(|| overview.next(self.out), |night| night.next(self.out));
         lines.extend(next.map(|command| format!("next   {command}")));
         for mut command in overview.commands() {
-            if let Some(night) = &night {
+            if let Some(files) = self.night {
                 // The commands of programs come last.
-                let option = format!(" --known {}", shell_word(&night.known.file.display().to_string()));
-                command.insert_str(command.find(" --seeds ").unwrap_or(command.len()), &option);
+                command.insert_str(command.find(" --seeds ").unwrap_or(command.len()), &files.options);
             }
             lines.push(format!("again  {command}"));
         }

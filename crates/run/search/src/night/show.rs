@@ -60,6 +60,9 @@ impl Night<'_> {
         let mut lines = Vec::new();
         put(&mut lines, "  night    ", &self.headline());
         put(&mut lines, "           ", &format!("by {} on {}", self.known.file.display(), self.known.today));
+        if self.runs == 0 {
+            put(&mut lines, "           ", "it has no run; a shard is empty if there are fewer seeds than shards");
+        }
         let mut hidden = 0;
         let mut proposals = Vec::new();
         for (index, alarm) in self.alarms.iter().enumerate() {
@@ -124,6 +127,11 @@ impl Night<'_> {
             {
                 details.push(format!("it follows the known {first}"));
             }
+        }
+        if let Some(what) = alarm.fingerprint().and_then(why_never_known)
+            && alarm.status == Status::New
+        {
+            details.push(format!("no entry may cover {what}"));
         }
         if let Some(shrunk) = &alarm.shrunk {
             details.push(format!("{}, shrunk: {}", out.join(&shrunk.file).display(), shrunk.size));

@@ -209,3 +209,27 @@ fn each_mistake_has_its_place_and_its_advice() {
     }
     assert!(read(&entry("stalled/no-commit").replace("10000", "100"), "2026-12-21").known.is_some());
 }
+
+#[test]
+fn a_night_that_is_reported_late_is_compared_with_the_days_before_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("nights.jsonl");
+    let mut days = Vec::new();
+    for day in ["2027-01-10", "2027-01-12", "2027-01-11", "2027-01-13"] {
+        let known = read("", day).known.unwrap();
+        let parts = sweep(1, &[]);
+        let night = Night::of(&known, &parts, false, Trend::read(&file).unwrap());
+        night.trend.save().unwrap();
+        days.push(String::from_iter(night.trend.nights.iter().map(|night| &night.day[9..])));
+    }
+    assert_eq!(days, ["0", "02", "01", "0123"]);
+}
+
+#[test]
+fn a_night_says_why_it_offers_no_entry_and_why_it_is_empty() {
+    let known = known(&[]);
+    let text = |parts: &[Part]| Night::of(&known, parts, false, Trend::default()).lines(Path::new(""), true).join("\n");
+    assert!(text(&sweep(9, &[&[LOST]])).contains("no entry may cover a lost"));
+    assert!(!text(&sweep(9, &[&[LATE]])).contains("no entry may cover"));
+    assert!(text(&[part(Vec::new())]).contains("it has no run"));
+}

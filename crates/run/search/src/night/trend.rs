@@ -42,6 +42,8 @@ pub struct Trend {
     file: Option<PathBuf>,
     /// The oldest first.
     pub(super) nights: Vec<PastNight>,
+    /// Those of days after the one that was added. They are only kept.
+    later: Vec<PastNight>,
 }
 
 impl Trend {
@@ -56,12 +58,15 @@ impl Trend {
                 Err(error) => return Err(TrendError::Damaged { file: file.to_owned(), line, column: error.column() }),
             }
         }
-        Ok(Self { file: Some(file.to_owned()), nights })
+        Ok(Self { file: Some(file.to_owned()), nights, later: Vec::new() })
     }
 
     /// Adds a night. It replaces an earlier report of the same sweep on the same day.
     pub(super) fn add(&mut self, night: PastNight) {
         self.nights.retain(|past| past.day != night.day || past.commit != night.commit || past.sweep != night.sweep);
+        self.nights.append(&mut self.later);
+        self.nights.sort_by(|one, other| one.day.cmp(&other.day));
+        self.later = self.nights.split_off(self.nights.partition_point(|past| past.day <= night.day));
         self.nights.push(night);
         self.nights.drain(..self.nights.len().saturating_sub(NIGHTS_MAX));
     }
@@ -74,7 +79,7 @@ impl Trend {
     pub fn save(&self) -> io::Result<()> {
         let Some(file) = &self.file else { return Ok(()) };
         let mut text = String::new();
-        for night in &self.nights {
+        for night in self.nights.iter().chain(&self.later) {
             text += &(serde_json::to_string(night).expect("plain data") + "\n");
         }
         std::fs::create_dir_all(file.with_file_name("")).map_err(|error| folder::at(file, &error))?;
