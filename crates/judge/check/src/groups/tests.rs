@@ -104,7 +104,7 @@ fn a_member_that_has_left_owns_nothing_and_needs_no_place_until_it_tries_again()
 }
 
 #[test]
-fn only_the_commit_that_lacks_its_generation_is_excused() {
+fn only_the_commit_that_lacks_its_generation_is_unjudged() {
     let no_epoch = history::GroupStep::NO_EPOCH;
     // Two commits after another member was assigned partitions in generation 9.
     let judged = |generations: [i32; 2]| {
@@ -113,8 +113,8 @@ fn only_the_commit_that_lacks_its_generation_is_excused() {
         steps[0].epoch = 9;
         steps[1].epoch = generations[0];
         steps[2].epoch = generations[1];
-        let excused = crate::judge(&fixture.run).excused.into_iter().find(|it| it.0 == "zombie-commit-rejected");
-        (fixture.judge("C-GRP-FENCE"), excused.map(|(_, commits, _)| commits))
+        let aside = crate::judge(&fixture.run).set_aside.into_iter().find(|it| it.slug == "zombie-commit-rejected");
+        (fixture.judge("C-GRP-FENCE"), aside.map(|it| it.items))
     };
     assert!(matches!(judged([no_epoch, no_epoch]), (Judgement::NothingToJudge { .. }, Some(2))));
     assert!(matches!(judged([no_epoch, 9]), (Judgement::Held { .. }, Some(1))));
