@@ -99,7 +99,7 @@ impl Ledger {
         let is_unclean = is_allowed && known.is_unclean(event, epoch);
         known.unclean_asked = known.unclean_asked.saturating_sub(is_unclean.into());
         let may_vanish = || {
-            let newest = known.lineage.epoch_at(owed.plus(-1)).and_then(|epoch| {
+            let newest = known.origins.epoch_at(owed.plus(-1)).and_then(|epoch| {
                 known.first_seen.range(..(owed, LeaderEpoch::NONE)).rfind(|((_, of), _)| *of == epoch)
             });
             let since = newest.map_or(Time::ZERO, |(_, seen)| seen.at);
@@ -224,13 +224,13 @@ impl Log {
     /// Up to where a replica has the committed batches, at most to `end`.
     fn shared_end(&self, replica: &Replica, end: Offset) -> Offset {
         let mut batches = replica.batches(Offset::ZERO, end);
-        let shared = batches.rfind(|(base, batch)| self.lineage.epoch_at(*base) == Some(batch.epoch));
+        let shared = batches.rfind(|(base, batch)| self.origins.epoch_at(*base) == Some(batch.epoch));
         shared.map_or(replica.known_from, |(_, batch)| batch.last.plus(1)).min(end)
     }
 
     fn forget_from(&mut self, from: Offset) {
         self.committed.split_off(&from);
-        self.lineage.cut(from);
+        self.origins.cut(from);
         self.committed_end = self.committed_end.min(Offset0(from));
         self.acknowledged_end = self.acknowledged_end.min(Offset0(from));
     }

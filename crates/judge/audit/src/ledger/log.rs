@@ -10,7 +10,7 @@ use runtime::observation::ProducerBatch;
 
 use crate::known::Offset0;
 use crate::ledger::borders::Election;
-use crate::ledger::lineage::Lineage;
+use crate::ledger::origins::Origins;
 use crate::shadow::{Held, HeldBatch, Replica};
 
 /// A batch of a partition: its first offset, and the epoch in which it was written.
@@ -56,7 +56,7 @@ pub struct Log {
     /// The committed batches from `cleaned` on, by base offset.
     pub committed: BTreeMap<Offset, HeldBatch>,
     /// The epoch of each committed offset is that of the leader which wrote it.
-    pub lineage: Lineage,
+    pub origins: Origins,
     /// All offsets below are committed.
     pub committed_end: Offset0,
     /// All offsets below are committed, or were acknowledged with acks=all.
@@ -118,7 +118,7 @@ impl Log {
     pub fn committed_from(&self, from: Offset) -> impl Iterator<Item = (BatchId, FirstAppend)> {
         let seen = self.first_seen.range((from, LeaderEpoch::NONE)..);
         seen.take_while(|((base, _), _)| *base < self.committed_end.0)
-            .filter(|((base, epoch), _)| self.lineage.epoch_at(*base) == Some(*epoch))
+            .filter(|((base, epoch), _)| self.origins.epoch_at(*base) == Some(*epoch))
             .map(|(id, seen)| (*id, *seen))
     }
 

@@ -6,14 +6,14 @@
 //! | file | has |
 //! |---|---|
 //! | `log` | the entries of one partition |
-//! | `lineage` | the epoch and the producer of each committed offset |
+//! | `origins` | the epoch and the producer of each committed offset |
 //! | `elections` | which elections may lose committed records, and what each takes |
 //! | `borders` | when such a loss begins and ends |
 
 mod borders;
 mod elections;
-mod lineage;
 mod log;
+mod origins;
 #[cfg(test)]
 pub(crate) mod tests;
 
@@ -189,7 +189,7 @@ impl Ledger {
         let end = log.surviving(Some(replica), epoch, offsets, event.at());
         self.losses += u64::from(end < to);
         for (base, batch) in replica.batches(log.committed_end.0, end) {
-            log.lineage.add(base, batch);
+            log.origins.add(base, batch);
             if base >= log.cleaned.0 {
                 log.committed.insert(base, batch);
             }

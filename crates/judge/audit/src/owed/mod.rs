@@ -1,16 +1,16 @@
 //! C-OWED: what a node owes without being asked is done (docs/rules.md#c-owed-work-done).
 //!
-//! At each [`Survey`] the rules list what is undone. The `ledger` keeps since when, and judges that by the stopwatch of
+//! At each [`Survey`] the rules list what is undone. The `Debts` keep since when, and judges that by the stopwatch of
 //! the host. So a rule compares states only, and has no excuse of its own for time.
 //!
 //! | module | has |
 //! |---|---|
 //! | `rules` | what is owed, by machine |
-//! | `ledger` | the open debts, and the description of a breach |
+//! | `debts` | the open debts, and the description of a breach |
 //! | `node` | a node at the instant of a survey |
 //! | `model` | what is known from events and facts |
 
-mod ledger;
+mod debts;
 mod model;
 mod node;
 mod rules;
@@ -25,7 +25,7 @@ use crate::checker::Checker;
 use crate::event::{Stamped, StampedFact};
 use crate::run_end::RunEnd;
 use crate::survey::Survey;
-use ledger::{Debtor, Ledger};
+use debts::{Debtor, Debts};
 use model::cluster::Cluster;
 use model::directory::directories;
 use model::process::Stage;
@@ -35,7 +35,7 @@ use node::{Node, Nodes, circumstances};
 #[derive(Default)]
 pub struct WorkDone {
     cluster: Cluster,
-    ledger: RefCell<Ledger>,
+    debts: RefCell<Debts>,
 }
 
 impl Checker for WorkDone {
@@ -70,7 +70,7 @@ impl Checker for WorkDone {
         let mut nodes = Nodes::new();
         for (host, directories) in survey.hosts.iter().zip(&disks) {
             let Some(process) = cluster.processes.get(&host.host) else { continue };
-            let debtor = Debtor::new(&self.ledger, cluster, survey, &host.host);
+            let debtor = Debtor::new(&self.debts, cluster, survey, &host.host);
             let debtor = debtor.in_state(&[process.started_at.0.cast_signed()]);
             match process.stage {
                 Stage::Working if !process.node.is_none() => {
@@ -83,20 +83,20 @@ impl Checker for WorkDone {
             }
         }
         rules::list_debts(&nodes, &cluster.metadata, survey);
-        self.ledger.borrow_mut().close_all_but_of(survey, |parties| circumstances(&nodes, survey, parties));
+        self.debts.borrow_mut().close_all_but_of(survey, |parties| circumstances(&nodes, survey, parties));
     }
 
     fn breach(&self) -> Option<Violation> {
-        self.ledger.borrow().tally.first()
+        self.debts.borrow().tally.first()
     }
 
     fn finish(&mut self, _run: &RunEnd) -> Judgement {
-        let ledger = self.ledger.get_mut();
-        ledger.close_all();
-        ledger.tally.verdict("no work of a node became due")
+        let debts = self.debts.get_mut();
+        debts.close_all();
+        debts.tally.verdict("no work of a node became due")
     }
 
     fn excused(&self) -> Excused {
-        self.ledger.borrow().tally.excused.clone()
+        self.debts.borrow().tally.excused.clone()
     }
 }

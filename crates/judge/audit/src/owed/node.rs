@@ -9,7 +9,7 @@ use history::topics::name_of;
 use protocol::run_time::Time;
 use protocol::{NodeId, Offset, TopicPartition};
 
-use crate::owed::ledger::{Debtor, Parties, mixed};
+use crate::owed::debts::{Debtor, Parties, mixed};
 use crate::owed::model::batches::Batches;
 use crate::owed::model::cluster::{Cluster, directory_of};
 use crate::owed::model::directory::Directory;

@@ -126,7 +126,7 @@ impl Memory {
             let Some(log) = ledger.logs.get(partition) else { continue };
             for expiry in &known.expiries {
                 let (base, batch) = expiry.last;
-                if log.lineage.epoch_at(base) == Some(batch.epoch) && log.lineage.producer_at(base) == batch.producer {
+                if log.origins.epoch_at(base) == Some(batch.epoch) && log.origins.producer_at(base) == batch.producer {
                     by_batch.entry((partition, base)).or_default().push(expiry);
                 }
             }

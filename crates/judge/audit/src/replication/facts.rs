@@ -47,7 +47,7 @@ impl Memory {
         for log in reader::logs(&disk.files, &self.setup) {
             for (batch, bytes) in log.contents(&disk.files) {
                 let is_passed = batch.last >= offsets.start && batch.base < offsets.end;
-                if is_passed && committed.lineage.epoch_at(batch.base) == Some(batch.epoch) {
+                if is_passed && committed.origins.epoch_at(batch.base) == Some(batch.epoch) {
                     known.read_end.0 = batch.last.plus(1).min(offsets.end);
                     let sends = records::of_batch(batch.base, &bytes).filter(|(offset, _)| offsets.contains(offset));
                     known.facts.deleted.extend(sends.map(|(offset, send)| (offset, Value::Of(send))));
@@ -92,7 +92,7 @@ impl Memory {
         let history = &run.history;
         let mut see = |partition: &TopicPartition, offset: Offset, value: Value| {
             if self.partitions.get(partition).is_some_and(|known| !known.forgotten.is_empty())
-                && let Some(id) = ledger.logs.get(partition).and_then(|log| log.lineage.producer_at(offset))
+                && let Some(id) = ledger.logs.get(partition).and_then(|log| log.origins.producer_at(offset))
                 && let Some(send) = history.send_of(value)
             {
                 clients.entry(id).or_default().insert(send.client_id());

@@ -9,7 +9,7 @@ use history::hosts::node_name;
 use protocol::{NodeId, Offset, TopicPartition};
 
 use crate::metadata::replay::MetadataPartition;
-use crate::owed::ledger::Debtor;
+use crate::owed::debts::Debtor;
 use crate::owed::model::metadata::Registered;
 use crate::owed::model::settings::millis;
 use crate::owed::node::Node;

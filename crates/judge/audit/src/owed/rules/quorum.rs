@@ -6,7 +6,7 @@ use check::Reason;
 use protocol::Offset;
 use protocol::topics::METADATA_TOPIC;
 
-use crate::owed::ledger::{Debtor, WORK};
+use crate::owed::debts::{Debtor, WORK};
 use crate::owed::model::directory::numbered;
 use crate::owed::node::{DAMAGED, Node};
 use crate::owed::rules::removal;

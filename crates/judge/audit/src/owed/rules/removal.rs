@@ -7,7 +7,7 @@ use protocol::Offset;
 use protocol::run_time::Time;
 use runtime::observation::ReplicaRole;
 
-use crate::owed::ledger::{Debtor, WORK};
+use crate::owed::debts::{Debtor, WORK};
 use crate::owed::model::directory::{Directory, numbered};
 use crate::owed::node::{DAMAGED, Log, Node};
 use crate::owed::rules::checkpoints;

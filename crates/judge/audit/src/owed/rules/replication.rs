@@ -7,7 +7,7 @@ use protocol::NodeId;
 use protocol::run_time::Time;
 use runtime::observation::ReplicaRole;
 
-use crate::owed::ledger::Debtor;
+use crate::owed::debts::Debtor;
 use crate::owed::node::{DAMAGED, FEW_FILES, Log, Node, Nodes};
 
 const THROTTLED: Reason = Reason::unjudged("the replication of the topic is throttled");

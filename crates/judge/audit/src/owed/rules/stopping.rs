@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::owed::ledger::Debtor;
+use crate::owed::debts::Debtor;
 use crate::owed::model::settings::Settings;
 
 /// How long a leader of the quorum looks for a successor, and the listeners wait for their last responses.

@@ -17,7 +17,7 @@ use runtime::{Fact, Observation};
 use crate::checker::Checker;
 use crate::event::{Stamped, StampedFact};
 use crate::owed::WorkDone;
-use crate::owed::ledger::WORK;
+use crate::owed::debts::WORK;
 use crate::survey::{HostSurvey, Survey, SurveyedFile};
 
 /// A message or a record with these fields, and the defaults of the others.

@@ -1,4 +1,4 @@
-//! What a broker owes for its logs and files, and how the ledger treats any debt.
+//! What a broker owes for its logs and files, and how any debt is counted.
 
 use std::time::Duration;
 
@@ -29,10 +29,10 @@ fn with_marked_file() -> Lab {
 fn a_debt_that_is_paid_in_time_is_judged_once() {
     let mut lab = with_marked_file();
     lab.wait(1_400);
-    let judged = lab.checker.ledger.borrow().tally.judged;
+    let judged = lab.checker.debts.borrow().tally.judged;
     lab.remove(1, MARKED);
     lab.wait(20);
-    assert_eq!(lab.checker.ledger.borrow().tally.judged, judged + 1);
+    assert_eq!(lab.checker.debts.borrow().tally.judged, judged + 1);
     // Another file of that name has its own time.
     lab.file(1, MARKED, 5);
     lab.breaks_after(1_000, UNUSED);
@@ -69,10 +69,10 @@ fn a_debt_that_ends_unpaid_is_not_judged() {
             lab.fact(1, Fact::Hindered { by: Hindrance::Standstill, begins: true });
             lab.wait(2_000);
         }
-        let judged = lab.checker.ledger.borrow().tally.judged;
+        let judged = lab.checker.debts.borrow().tally.judged;
         lab.event(1, Observation::BrokerStopped);
         lab.wait(20);
-        assert_eq!(lab.checker.ledger.borrow().tally.judged, judged);
+        assert_eq!(lab.checker.debts.borrow().tally.judged, judged);
         assert_eq!(count(&lab, ReasonKind::Unjudged), unjudged);
         assert!(count(&lab, ReasonKind::ByDesign) > 0);
     }
@@ -84,7 +84,7 @@ fn a_debt_that_is_open_at_the_end_is_counted() {
     lab.fact(1, Fact::Hindered { by: Hindrance::FullDisk, begins: true });
     lab.wait(2_000);
     assert_eq!(count(&lab, ReasonKind::Unjudged), 0);
-    lab.checker.ledger.get_mut().close_all();
+    lab.checker.debts.get_mut().close_all();
     assert_eq!(count(&lab, ReasonKind::Unjudged), 1);
 }
 

@@ -14,9 +14,9 @@ struct Stretch {
 
 /// The offsets at which the epoch or the producer changes, in order.
 #[derive(Default, Debug)]
-pub struct Lineage(Vec<Stretch>);
+pub struct Origins(Vec<Stretch>);
 
-impl Lineage {
+impl Origins {
     /// Takes the next committed batch.
     pub(super) fn add(&mut self, base: Offset, batch: HeldBatch) {
         if self.0.last().is_none_or(|last| last.epoch != batch.epoch || last.producer != batch.producer) {

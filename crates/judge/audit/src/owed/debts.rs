@@ -53,16 +53,16 @@ impl Debt {
 }
 
 #[derive(Default)]
-pub struct Ledger {
+pub struct Debts {
     /// By a hash of the host, the rule, the subject and its state.
-    debts: BTreeMap<u64, Debt>,
+    open: BTreeMap<u64, Debt>,
     pub tally: Tally,
 }
 
-impl Ledger {
+impl Debts {
     /// Closes the debts that this survey has not shown. One counts as paid only if its circumstances are the same.
     pub fn close_all_but_of(&mut self, survey: &Survey, circumstances: impl Fn(&Parties) -> u64) {
-        for debt in self.debts.values_mut().filter(|debt| !debt.is_counted) {
+        for debt in self.open.values_mut().filter(|debt| !debt.is_counted) {
             let present = circumstances(&debt.parties);
             if debt.seen_at == survey.at {
                 debt.circumstances = present;
@@ -72,12 +72,12 @@ impl Ledger {
                 self.tally.excuse(1, debt.why_unpaid());
             }
         }
-        self.debts.retain(|_, debt| debt.seen_at == survey.at);
+        self.open.retain(|_, debt| debt.seen_at == survey.at);
     }
 
     /// Closes the debts that are open at the end of the run.
     pub fn close_all(&mut self) {
-        for debt in std::mem::take(&mut self.debts).values().filter(|debt| !debt.is_counted) {
+        for debt in std::mem::take(&mut self.open).values().filter(|debt| !debt.is_counted) {
             self.tally.excuse(1, debt.why_unpaid());
         }
     }
@@ -91,7 +91,7 @@ pub fn mixed(hash: u64, numbers: &[i64]) -> u64 {
 /// A host in one survey. It knows what a debt is about, so a rule gives only its claim, its period and its figures.
 #[derive(Clone, Copy)]
 pub struct Debtor<'a> {
-    ledger: &'a RefCell<Ledger>,
+    debts: &'a RefCell<Debts>,
     cluster: &'a Cluster,
     survey: &'a Survey,
     host: &'a Arc<str>,
@@ -108,9 +108,9 @@ pub struct Debtor<'a> {
 }
 
 impl<'a> Debtor<'a> {
-    pub fn new(ledger: &'a RefCell<Ledger>, cluster: &'a Cluster, survey: &'a Survey, host: &'a Arc<str>) -> Self {
+    pub fn new(debts: &'a RefCell<Debts>, cluster: &'a Cluster, survey: &'a Survey, host: &'a Arc<str>) -> Self {
         Self {
-            ledger,
+            debts,
             cluster,
             survey,
             host,
@@ -212,8 +212,8 @@ impl<'a> Debtor<'a> {
     #[track_caller]
     pub fn owes(&self, period: Duration, claim: &'static str, detail: Arguments<'_>) {
         let now = self.survey.at;
-        let Ledger { debts, tally } = &mut *self.ledger.borrow_mut();
-        let debt = debts.entry(self.named(claim).identity).or_insert_with(|| self.new_debt(period));
+        let Debts { open, tally } = &mut *self.debts.borrow_mut();
+        let debt = open.entry(self.named(claim).identity).or_insert_with(|| self.new_debt(period));
         debt.seen_at = now;
         let since = debt.since.max(self.not_before);
         if debt.is_counted || !self.is_over(since, period) {
