@@ -195,6 +195,11 @@ impl Follower {
         } else if start > replica.log_end_offset {
             self.reconciled = true;
             replica.restart(start, out);
+        } else if let Some(damaged) = replica.epochs.entries().iter().find(|entry| entry.epoch > leader_epoch)
+            && !instrument::planted!(future_epoch_kept)
+        {
+            // No leader has had this epoch, and no CRC covers it. The leader would refuse each Fetch that names it.
+            replica.truncate(damaged.start, out);
         }
     }
 

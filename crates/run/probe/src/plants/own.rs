@@ -148,4 +148,9 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "this broker",
         about: "a classic group is in no list while its upgrade waits for replication",
     },
+    Plant {
+        name: "future_epoch_kept",
+        source: "this broker",
+        about: "a follower keeps a batch whose damaged leader epoch is beyond its leader's, and never copies again",
+    },
 ];

@@ -45,6 +45,11 @@ pub(super) const PLANTS: &[Plant] = &[
         about: "When `flush.ms` has passed, the log is not flushed",
     },
     Plant {
+        name: "flush_keeps_former_time",
+        source: "this broker",
+        about: "A lowered `flush.ms` counts only after the next flush",
+    },
+    Plant {
         name: "follower_not_checkpointed",
         source: "Kafka's rule for checkpoints",
         about: "The checkpoints get the offsets of leaders only",

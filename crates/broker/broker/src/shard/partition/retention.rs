@@ -66,6 +66,9 @@ impl HostedPartition {
     /// Starts the time of `flush.ms` for appended records, unless a running one ends earlier. That may have begun
     /// before `flush.ms` was lowered.
     pub fn unflushed(&mut self, now: Monotonic) {
+        if instrument::planted!(flush_keeps_former_time) && self.flush_at.is_some() {
+            return;
+        }
         if let Some(interval) = self.upkeep.flush_interval {
             self.flush_at = Some(self.flush_at.unwrap_or(Monotonic::NEVER).min(now + interval));
         }

@@ -83,3 +83,13 @@ fn the_first_outcome_of_a_partition_counts() {
     }
     assert!(gather.outcomes().map(|it| it.error).eq([ErrorCode::None, ErrorCode::CorruptMessage]));
 }
+
+#[test]
+fn a_follower_cuts_off_batches_of_an_epoch_beyond_that_of_its_leader() {
+    for (last_epoch, effects) in [(1, &[][..]), (2, &[Effect::Truncate { to: Offset(3) }])] {
+        let mut story = Story::new(2, 2, 5, 0);
+        story.partition.replica.epochs.assign(LeaderEpoch(last_epoch), Offset(3));
+        let range = Event::LeaderRange { leader_epoch: LeaderEpoch(1), start: Offset(0), end: Offset(9) };
+        assert_eq!(story.step(range).out, effects);
+    }
+}
