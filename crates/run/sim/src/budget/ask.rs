@@ -212,7 +212,7 @@ impl Budget {
     }
 
     /// A replica that a lasting fault may still harm can join the ISR at any time. It would be left alone there if all
-    /// sound members may end at a time that nobody knows.
+    /// sound members may leave it at a time that nobody knows.
     fn check_successors(
         &self,
         name: &TopicPartition,
@@ -228,11 +228,20 @@ impl Budget {
                 damaged.push(*id);
             }
         }
-        let is_worse = damaged.iter().any(|id| begins_to_lose(*id)) || !members.is_disjoint(&impact.later);
-        let may_end = |id: &NodeId| impact.later.contains(id) || !self.nodes[id].later.is_empty();
-        let are_all_ending =
-            members.iter().any(may_end) && members.iter().all(|id| may_end(id) || partition.damaged.contains_key(id));
-        if !damaged.is_empty() && is_worse && are_all_ending {
+        // A process that ends at once lets nobody join.
+        let begins_to_leave = |id: &NodeId| {
+            let is_away = impact.away.contains(id) && !impact.ended.contains(id);
+            is_away || impact.later.contains(id) || impact.disturbed.contains(id)
+        };
+        let may_leave = |id: &NodeId| {
+            let node = &self.nodes[id];
+            let is_troubled = [&node.later, &node.disturbed, &node.away].iter().any(|faults| !faults.is_empty());
+            begins_to_leave(id) || node.running && is_troubled
+        };
+        let is_worse = damaged.iter().any(|id| begins_to_lose(*id)) || members.iter().any(begins_to_leave);
+        let may_all_leave = members.iter().any(may_leave)
+            && members.iter().all(|id| may_leave(id) || partition.damaged.contains_key(id));
+        if !damaged.is_empty() && is_worse && may_all_leave {
             return Err(BudgetRefusal::Partition { partition: name.clone(), damaged });
         }
         Ok(())

@@ -33,13 +33,14 @@ fn the_leader_of_damaged_followers_is_spared() {
 }
 
 #[test]
-fn the_last_member_may_not_end_later_while_a_replica_that_may_still_lose_data_can_join() {
-    let ends_later = Impact { later: [NodeId(1)].into(), ..Impact::default() };
+fn the_last_member_may_not_leave_later_while_a_replica_that_may_still_lose_data_can_join() {
+    let ends_later = Impact { later: [NodeId(2)].into(), ..Impact::default() };
+    let disturbs = Impact { disturbed: [NodeId(2)].into(), ..Impact::default() };
     let loses = harm(3, Harm::DropsPages);
-    for (first, second) in [(&ends_later, &loses), (&loses, &ends_later)] {
-        for (isr, is_refused) in [(&[1][..], true), (&[1, 2][..], false)] {
+    for (first, second) in [(&ends_later, &loses), (&loses, &ends_later), (&disturbs, &loses), (&loses, &disturbs)] {
+        for (isr, is_refused) in [(&[2][..], true), (&[1, 2][..], false)] {
             let mut fixture = BudgetFixture::new(Keep::Committed);
-            fixture.isr(1, 1, isr);
+            fixture.isr(2, 2, isr);
             assert_eq!(fixture.ask(first), Ok(()));
             fixture.begin(first);
             assert_eq!(refused_for_partition(&fixture.ask(second)), is_refused);
