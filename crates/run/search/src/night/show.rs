@@ -138,7 +138,7 @@ impl Night<'_> {
         }
         if !self.trend.earlier().is_empty() {
             let counts: Vec<String> = self.last_nights().iter().map(|it| runs_in(it, alarm).to_string()).collect();
-            let before = self.last_seen(alarm).map_or("never before".to_owned(), |day| format!("last on {day}"));
+            let before = self.last_seen(alarm).map_or("never before".to_owned(), |day| format!("before that on {day}"));
             details.push(format!("runs in the last nights: {}; {before}", counts.join(" ")));
         }
         details

@@ -113,21 +113,25 @@ pub fn join(sources: &[(PathBuf, Part)]) -> Result<Vec<Part>, MergeError> {
     for part in &mut parts {
         part.head.order.shard = None;
         part.sort();
-        part.records.dedup_by(is_repetition);
+        // A seed does not fix what a program does.
+        let is_deterministic = part.head.order.command_places.is_none();
+        part.records.dedup_by(|other, kept| is_repetition(other, kept, is_deterministic));
     }
     parts.sort_by_key(|part| (part.head.order.options(), part.head.index, part.head.scenario.clone()));
     Ok(parts)
 }
 
-/// Whether two records are of one run. If so, `kept` becomes the worse of them, and their traces must be the same.
-fn is_repetition(other: &mut Record, kept: &mut Record) -> bool {
+/// Whether two records are of one run. If so, `kept` becomes the worse of them. The traces of a deterministic run must
+/// be the same.
+fn is_repetition(other: &mut Record, kept: &mut Record, is_deterministic: bool) -> bool {
     if other.key() != kept.key() {
         return false;
     }
     if other.verdict > kept.verdict {
         std::mem::swap(other, kept);
     }
-    if !kept.mutated
+    if is_deterministic
+        && !kept.mutated
         && !other.mutated
         && let Some(one) = &kept.line
         && let Some(two) = &other.line
@@ -158,4 +162,23 @@ pub fn absent_scenarios(sources: &[(PathBuf, Part)]) -> Vec<String> {
         there.extend(head.order.files.get(head.index).map(|file| format!("{file}{options}")));
     }
     asked.difference(&there).map(|file| format!("there is no journal of {file}")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::line::Line;
+    use crate::sweep::part::tests::part;
+
+    #[test]
+    fn only_runs_of_programs_may_have_two_traces_for_a_seed() {
+        for (commands, verdict) in [(None, SweepVerdict::Nondeterministic), (Some(" -- app"), SweepVerdict::Fail)] {
+            let sources = ["a", "b"].map(|trace| {
+                let mut part = part(vec![Some(Line { trace: trace.to_owned(), ..Line::default() })]);
+                part.head.order.command_places = commands.map(str::to_owned);
+                (PathBuf::new(), part)
+            });
+            assert_eq!(join(&sources).unwrap()[0].records[0].verdict, verdict);
+        }
+    }
 }
