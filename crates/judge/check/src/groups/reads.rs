@@ -4,10 +4,11 @@ use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
 use history::topics::{is_first_of_its_name, named};
-use history::{CommitOutcome, GroupAct, GroupStep, Run, Seconds};
+use history::{CommitOutcome, GroupAct, GroupStep, Run, Seconds, SendOutcome};
 use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
+use crate::fate::TOPIC_DELETED;
 use crate::groups::steps::{NO_GROUP, by_group};
 use crate::judgement::{Judgement, Violation};
 use crate::keyed::{COMPACTED, Keyed};
@@ -75,6 +76,28 @@ fn inherited(run: &Run<'_>, all: &BTreeMap<u32, Progress>, partition: &TopicPart
     former.map(|(_, progress)| progress.end).chain(own.read.first().copied()).max().unwrap_or(Offset::ZERO)
 }
 
+/// How many acknowledged records of deleted topics the group has passed over. Their logs cannot be asked for.
+fn unread_of_deleted(run: &Run<'_>, all: &BTreeMap<u32, Progress>) -> usize {
+    let history = &run.history;
+    let mut deleted = BTreeMap::new();
+    for (index, progress) in all.iter().filter(|(index, _)| history.gone[**index as usize]) {
+        deleted.insert(&history.partitions[*index as usize], progress);
+    }
+    if deleted.is_empty() {
+        return 0;
+    }
+    let mut unread = 0;
+    for send in &history.sends {
+        if let SendOutcome::Ok(offset) = send.outcome
+            && let Some(progress) = deleted.get(&send.partition)
+            && (Offset::ZERO..progress.end).contains(&offset)
+        {
+            unread += usize::from(progress.read.binary_search(&offset).is_err());
+        }
+    }
+    unread
+}
+
 /// Excuses an offset that a log's start passed while the group had neither read nor committed anything behind it.
 pub(crate) fn deleted_first(run: &Run<'_>, group: &str, partition: u32) -> impl Fn(Offset) -> Option<Reason> {
     let history = &*run.history;
@@ -113,18 +136,22 @@ pub(crate) fn at_least_once(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         let is_of_group = |load: u16| history.group_of(load).is_some_and(|info| info.name == group);
         let reads_committed = history.reading_committed.iter().any(|load| is_of_group(*load));
         let all = progress(run, &steps, is_of_group);
-        // The records of a deleted topic cannot be asked for.
-        for (index, progress) in all.iter().filter(|(index, _)| !history.gone[**index as usize]) {
-            let partition = &history.partitions[*index as usize];
+        tally.excuse(unread_of_deleted(run, &all), TOPIC_DELETED);
+        let unread = Progress { read: Vec::new(), end: Offset::ZERO };
+        for (index, partition) in (0..).zip(&history.partitions) {
+            if history.gone[index as usize] {
+                continue;
+            }
+            let progress = all.get(&index).unwrap_or(&unread);
             let view = if reads_committed && run.setup.is_transacted(partition) {
                 &run.read_back.committed
             } else {
                 &run.read_back.partitions
             };
             let inherited = inherited(run, &all, partition, progress);
-            let deleted_first = deleted_first(run, group, *index);
+            let deleted_first = deleted_first(run, group, index);
             let records = view.get(partition).into_iter().flat_map(|back| &back.records);
-            for (offset, value) in records.take_while(|(offset, _)| *offset < progress.end) {
+            for (offset, value) in records.take_while(|(offset, _)| *offset < progress.end.max(inherited)) {
                 if progress.read.binary_search(offset).is_ok() {
                     tally.judged += 1;
                     continue;

@@ -296,6 +296,22 @@ fn a_group_passes_over_records_only_up_to_its_offset_in_a_former_topic() {
 }
 
 #[test]
+fn what_a_group_passes_over_in_a_deleted_topic_and_in_its_successor_is_counted() {
+    let mut fixture = group(vec![(1, 0, GroupAct::Started)]);
+    for offset in 0..4 {
+        fixture.acknowledged(offset as u64, offset);
+    }
+    let again = TopicPartition::new("orders~2", 0);
+    fixture.run.read_back.to_mut().partitions.insert(again.clone(), sample::read_back(&[0, 1, 2, 3]));
+    let history = fixture.run.history.to_mut();
+    history.partitions.push(again);
+    history.gone = vec![true, false];
+    history.reads = vec![history::Read { load: 0, ..sample::read(2, 0) }];
+    let aside = crate::judge(&fixture.run).set_aside.into_iter().filter(|it| it.slug == "at-least-once");
+    assert_eq!(Vec::from_iter(aside.map(|it| it.items)), [2, 3]);
+}
+
+#[test]
 fn a_group_passes_over_a_record_only_after_the_start_of_the_log() {
     let judge = |start: i64, committed_ns: u64, read_ns: u64| {
         let mut fixture = group(vec![(30, 0, committed(2, committed_ns))]);
