@@ -105,6 +105,7 @@ pub struct Debtor<'a> {
     known_until: Time,
     unknown: Option<Reason>,
     is_tried_once: bool,
+    why_later: Option<Reason>,
 }
 
 impl<'a> Debtor<'a> {
@@ -122,6 +123,7 @@ impl<'a> Debtor<'a> {
             known_until: survey.at,
             unknown: cluster.metadata.is_unknown.then_some(FORKED),
             is_tried_once: false,
+            why_later: None,
         }
     }
 
@@ -162,6 +164,11 @@ impl<'a> Debtor<'a> {
     /// If the condition holds, a debt whose time is over is counted for this reason, and is no breach.
     pub fn unless(self, condition: bool, why: Reason) -> Self {
         Self { unknown: self.unknown.or(condition.then_some(why)), ..self }
+    }
+
+    /// If the condition holds, a debt whose time is over is counted for this reason, and its time begins again.
+    pub fn put_off_if(self, condition: bool, why: Reason) -> Self {
+        Self { why_later: condition.then_some(why), ..self }
     }
 
     /// For work that a process does not repeat after an error of its disk.
@@ -218,6 +225,10 @@ impl<'a> Debtor<'a> {
         let since = debt.since.max(self.not_before);
         if debt.is_counted || !self.is_over(since, period) {
             return;
+        }
+        if let Some(why) = self.why_later {
+            *debt = self.new_debt(period);
+            return tally.excuse(1, why);
         }
         debt.is_counted = true;
         let mut violation = Violation::new(claim);

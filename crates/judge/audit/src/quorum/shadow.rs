@@ -53,6 +53,13 @@ impl NodeLog {
         self.batches.range(from..to.max(from)).map(|(_, batch)| *batch)
     }
 
+    /// What a snapshot covers counts as present and durable.
+    fn reset(&mut self, start: Offset) {
+        self.batches.clear();
+        self.end = start;
+        self.flushed = start;
+    }
+
     fn cut(&mut self, end: Offset) {
         // The search begins at the end: every append comes here, and a log may be long.
         while self.batches.last_key_value().is_some_and(|(_, batch)| batch.last >= end) {
@@ -89,7 +96,11 @@ impl QuorumShadow {
         }
         let log = self.nodes.entry(event.node).or_default();
         match &event.what {
-            Observation::QuorumOpened { end, .. } => {
+            Observation::QuorumOpened { start, end } => {
+                // The process before may have ended while it replaced the log by a snapshot.
+                if start == end {
+                    log.reset(*start);
+                }
                 log.cut(*end);
                 log.high_watermark = Offset::NONE;
             }
@@ -99,12 +110,7 @@ impl QuorumShadow {
                 log.end = last.plus(1);
             }
             Observation::QuorumTruncated { end } => log.cut(*end),
-            // What a snapshot covers counts as present and durable.
-            Observation::QuorumReset { start } => {
-                log.batches.clear();
-                log.end = *start;
-                log.flushed = *start;
-            }
+            Observation::QuorumReset { start } => log.reset(*start),
             Observation::QuorumFlushed { end } => log.flushed = log.flushed.max(*end),
             Observation::QuorumHighWatermark { offset } => log.high_watermark = *offset,
             _ => unreachable!("sorted out above"),

@@ -191,6 +191,16 @@ fn different_committed_logs_are_found() {
 }
 
 #[test]
+fn only_a_log_that_is_opened_empty_has_lost_its_batches_to_a_snapshot() {
+    for (start, differs) in [(5, false), (1, true)] {
+        let mut fixture = QuorumFixture::committed();
+        fixture.append(3, 0, 0, 1, 10).append(3, 1, 4, 2, 99).flush(3, 5);
+        fixture.emit(3, Observation::QuorumOpened { start: Offset(start), end: Offset(5) }).high_watermark(3, 5);
+        assert_eq!(fixture.verdicts().iter().any(|(_, claim)| claim.starts_with("two logs")), differs);
+    }
+}
+
+#[test]
 fn a_commit_on_a_single_disk_is_found() {
     let mut fixture = QuorumFixture::new();
     fixture.append(1, 0, 0, 1, 10).append(2, 0, 0, 1, 10).flush(1, 1).high_watermark(1, 1);

@@ -160,9 +160,16 @@ impl Memory {
     }
 
     pub(super) fn observe_superseded(&mut self, event: &Stamped) {
-        if let Observation::Appended { partition, last, leader_epoch, .. } = &event.what {
-            let node = node_id(original_of(&event.host).unwrap_or(&*event.host));
-            self.partition(partition).superseded_ends.insert((node, *leader_epoch), last.plus(1));
+        match &event.what {
+            Observation::Appended { partition, last, leader_epoch, .. } => {
+                let node = node_id(original_of(&event.host).unwrap_or(&*event.host));
+                self.partition(partition).superseded_ends.insert((node, *leader_epoch), last.plus(1));
+            }
+            // Its disk may become that of the node again.
+            Observation::LogCleaned { partition, end } => {
+                self.partition(partition).facts.cleanings.push((event.at_ns, *end));
+            }
+            _ => {}
         }
     }
 

@@ -29,7 +29,7 @@ struct Ended {
 pub struct Batches {
     steps: Vec<Step>,
     last_base: Option<Offset>,
-    highest_base: Option<Offset>,
+    highest: Option<Offset>,
     /// The largest timestamp of each producer.
     pub producers: BTreeMap<i64, i64>,
     /// The least of these that a producer has had.
@@ -56,8 +56,8 @@ impl Batches {
         }
 
         // Where two leaders have written, a replica may lack the marker of either.
-        let is_alone = self.highest_base < Some(base);
-        self.highest_base = self.highest_base.max(Some(base));
+        let is_alone = self.highest < Some(base);
+        self.highest = self.highest.max(Some(base.plus(header.last_offset_delta.into())));
         while let Some(lost) = self.ended.pop_if(|ended| ended.marker >= base) {
             self.begin(lost.producer, lost.first);
         }

@@ -7,14 +7,14 @@ use protocol::Offset;
 use protocol::run_time::Time;
 use runtime::observation::ReplicaRole;
 
-use crate::owed::debts::{Debtor, WORK};
+use crate::owed::debts::Debtor;
 use crate::owed::model::directory::{Directory, numbered};
 use crate::owed::node::{DAMAGED, Log, Node};
 use crate::owed::rules::checkpoints;
 
 const GIVEN_UP: Reason = Reason::by_design("the cleaner leaves a log alone after an error");
 
-const OTHERS_FIRST: Reason = Reason::by_design("a throttled cleaner was busy with other logs");
+const OTHERS_FIRST: Reason = Reason::by_design("the cleaner was busy with other logs");
 
 /// A cleaner reads and writes at least so many bytes in a second, unless it is throttled.
 const CLEANER_RATE: f64 = 5e6;
@@ -28,7 +28,6 @@ pub struct Upkeep<'a> {
     cleaning: Duration,
     /// The same with the logs that are not compacted now, but may have been.
     pub cleaning_of_all: Duration,
-    is_cleaner_throttled: bool,
 }
 
 /// Files that are marked as deleted go after `delay`, and indexes go with their segment. One that the disk refuses to
@@ -82,7 +81,6 @@ impl<'a> Upkeep<'a> {
             retention_interval: node.settings.time("log.retention.check.interval.ms", 300_000),
             cleaning: Duration::from_secs_f64(3.0 * bytes as f64 / rate),
             cleaning_of_all: Duration::from_secs_f64(3.0 * all_bytes as f64 / rate),
-            is_cleaner_throttled: rate < CLEANER_RATE,
         }
     }
 
@@ -96,7 +94,7 @@ impl<'a> Upkeep<'a> {
         for file in log.directory.files {
             if file.path.ends_with(".cleaned") || file.path.ends_with(".swap") {
                 let claim = "a cleaning leaves its files behind";
-                let debtor = log.by_settings().in_state(&[file.id]);
+                let debtor = log.by_settings().in_state(&[file.id]).tried_once();
                 debtor.owes(self.cleaning, claim, format_args!("{} is still there", file.path));
             }
         }
@@ -169,12 +167,12 @@ impl<'a> Upkeep<'a> {
         if is_dirty || is_overdue {
             let detail = format_args!("{dirty_bytes} bytes from offset {from} on are dirty, {clean_bytes} are clean");
             let period = node.settings.time("log.cleaner.backoff.ms", 15_000) + self.cleaning;
-            // Dirtier logs go first. The period has one turn for each, but a slow cleaner may find them dirty again.
-            let is_busy = node.process.cleaned_besides(log.partition) + self.cleaning + WORK >= log.debtor.now();
+            // Dirtier logs go first. The period has one turn for each, but the cleaner may find them dirty again.
+            let is_busy = !log.debtor.is_over(node.process.cleaned_besides(log.partition), self.cleaning);
             log.by_settings()
                 .in_state(&[from.0, node.clock()])
                 .not_before(node.process.cleaner_gave_up_at)
-                .unless(self.is_cleaner_throttled && is_busy, OTHERS_FIRST)
+                .put_off_if(is_busy, OTHERS_FIRST)
                 .unless(replica.has_cleaner_given_up, GIVEN_UP)
                 .unless(log.is_damaged || checkpoints::is_damaged(node, checkpoints::CLEANER), DAMAGED)
                 .owes(period, "a log is not compacted when that is due", detail);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use check::ReasonKind;
 use protocol::batch::{BatchBuilder, Codec};
-use protocol::{LeaderEpoch, Offset, TopicPartition};
+use protocol::{LeaderEpoch, Offset, Timestamp, TopicPartition};
 use runtime::observation::{ProcessEnd, ProducerBatch};
 use runtime::{Fact, Hindrance, Observation};
 
@@ -261,7 +261,7 @@ fn a_log_is_compacted_above_its_dirty_ratio() {
     lab.segment(20, 0);
     lab.wait(1_200);
     lab.segment(10, 101);
-    lab.breaks_after_with(300, DIRTY, clean_another);
+    lab.breaks_after(300, DIRTY);
 }
 
 fn clean_another(lab: &mut Lab) {
@@ -278,17 +278,15 @@ fn a_cleaner_that_gives_up_a_log_waits_for_its_back_off() {
 }
 
 #[test]
-fn a_throttled_cleaner_may_leave_a_log_only_while_it_cleans_others() {
-    let throttled = || with_two_segments(&[COMPACTED, &[("log.cleaner.io.max.bytes.per.second", "1e5")]].concat());
-    let mut lab = throttled();
-    lab.wait(700);
+fn a_log_waits_only_while_the_cleaner_is_busy_with_others() {
+    let mut lab = with_two_segments(&[("log.cleanup.policy", "compact"), ("log.cleaner.backoff.ms", "1000")]);
+    lab.wait(1_400);
     clean_another(&mut lab);
-    lab.wait(500);
-    assert!(lab.checker.excused().keys().any(|reason| reason.why.starts_with("a throttled cleaner")));
-
-    let mut lab = throttled();
+    lab.wait(300);
+    assert!(lab.checker.excused().keys().any(|reason| reason.why.starts_with("the cleaner was busy")));
+    lab.wait(600);
     clean_another(&mut lab);
-    lab.breaks_after(300, DIRTY);
+    lab.breaks_after(100, DIRTY);
 }
 
 #[test]
@@ -328,6 +326,18 @@ fn a_producer_expires_unless_its_transaction_is_open() {
     // Another leader has written the marker at an offset at which the replica has other records.
     let mut lab = with_producer(BatchBuilder::new(Codec::None).transactional());
     lab.submit(9, batch(BatchBuilder::new(Codec::None).producer(7, 0, -1).transactional().control(), BEGINNING_MS));
+    lab.wait(2_000);
+
+    // The same, within a batch of the replica.
+    let mut lab = with_producer(BatchBuilder::new(Codec::None).transactional());
+    let mut two_records = BatchBuilder::new(Codec::None);
+    two_records.append(Timestamp(BEGINNING_MS), None, None, &[]);
+    lab.submit(10, batch(two_records, BEGINNING_MS));
+    lab.submit(11, batch(BatchBuilder::new(Codec::None).producer(7, 0, -1).transactional().control(), BEGINNING_MS));
+    for node in [1, 2] {
+        lab.appended(node, &orders(), 11);
+        lab.high_watermark(node, &orders(), 12);
+    }
     lab.wait(2_000);
 
     let mut lab = with_producer(BatchBuilder::new(Codec::None));

@@ -189,7 +189,11 @@ impl Part<'_> {
             let reads_beyond = |offset: Offset| {
                 end > offset.0 || !reader.replica.is_none() && replica.end.always(x.read_at, |it| *it > offset)
             };
-            let removed = (!reads_beyond(replica.last_possible_gap(offset))).then_some(REMOVED);
+            // A cut that takes a marker lets the last stable offset go back among compacted offsets.
+            let log = x.cluster.logs.get(&replica.partition);
+            let ends_in_gap =
+                reader.reads_committed && log.is_some_and(|log| log.lineage.may_have_gap(x.node.id, Offset(end)));
+            let removed = (ends_in_gap || !reads_beyond(replica.last_possible_gap(offset))).then_some(REMOVED);
             let is_crowded_out = || fetched.answered.iter().any(|other| size(other.data) > 0);
             return x.require_unless(
                 Promise::State,
