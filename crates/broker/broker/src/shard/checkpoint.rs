@@ -1,12 +1,12 @@
 //! One task writes the checkpoints of the log directory for all shards.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use log::OffsetCheckpoint;
 use protocol::{Offset, TopicIdPartition, TopicPartition};
 use runtime::{Env, Fact, Inbox, Post, inbox};
-use storage::{Checkpoint, DiskError, IndexChecksums, SegmentChecksums, partition_dir};
+use storage::{Checkpoint, DiskError, IndexChecksums, SegmentChecksums, Startup, partition_dir};
 use tokio::sync::oneshot;
 
 use super::cleaning::request::LogId;
@@ -59,7 +59,7 @@ pub enum Report {
 pub fn start(env: &Env, storage: &Storage, fatal: FatalCallback) -> Post<Report> {
     let (post, inbox) = inbox(usize::MAX);
     let startup = Arc::clone(&storage.startup);
-    let writer = Writer {
+    let mut writer = Writer {
         env: env.clone(),
         storage: storage.clone(),
         high_watermarks: startup.high_watermarks.offsets.clone(),
@@ -72,6 +72,15 @@ pub fn start(env: &Env, storage: &Storage, fatal: FatalCallback) -> Post<Report>
         has_new_checksums: false,
         fatal,
     };
+    if !instrument::planted!(stale_checkpoint_entry_kept) {
+        for name in writer.names_without_log(&startup) {
+            // Only a cleaning may claim the directory, since the recovery points must be written before.
+            if !writer.is_claimed {
+                writer.cleaned.remove(&name);
+            }
+            post.post(Report::Gone(name, oneshot::channel().0));
+        }
+    }
     env.spawn_detached("checkpoints", writer.run(inbox));
     post
 }
@@ -94,6 +103,16 @@ struct Writer {
 }
 
 impl Writer {
+    /// The previous process may have removed a log although it could not write the checkpoints.
+    fn names_without_log(&self, startup: &Startup) -> BTreeSet<TopicPartition> {
+        let all = [&self.high_watermarks, &self.recovery_points, &self.log_starts, &self.cleaned];
+        let mut names: BTreeSet<TopicPartition> = all.into_iter().flat_map(BTreeMap::keys).cloned().collect();
+        for found in &startup.partitions {
+            names.remove(&found.partition);
+        }
+        names
+    }
+
     pub async fn run(mut self, mut inbox: Inbox<Report>) {
         let mut lowered = Vec::new();
         while let Some(first) = inbox.recv().await {

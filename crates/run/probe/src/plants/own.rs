@@ -153,4 +153,9 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "this broker",
         about: "a follower keeps a batch whose damaged leader epoch is beyond its leader's, and never copies again",
     },
+    Plant {
+        name: "stale_checkpoint_entry_kept",
+        source: "this broker",
+        about: "a start keeps the entries of a log that the process before has removed after a failed checkpoint",
+    },
 ];
