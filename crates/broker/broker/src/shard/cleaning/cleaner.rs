@@ -149,7 +149,7 @@ impl Cleaner {
         Some(chosen)
     }
 
-    /// Returns whether the log was cleaned.
+    /// Returns whether the next log may follow at once: this one was cleaned, or it was cut or removed meanwhile.
     async fn clean(&self, chosen: &Candidate, secret: [u8; 16]) -> bool {
         let (reply, response) = oneshot::channel();
         self.submit(CleaningRequest::Begin(chosen.log, reply), &chosen.name);
@@ -179,8 +179,9 @@ impl Cleaner {
                 CleaningEnd::Failed
             }
         };
+        let is_disturbed = Arc::strong_count(&alive) == 1;
         self.submit(CleaningRequest::End(chosen.log, end), &chosen.name);
-        matches!(end, CleaningEnd::Clean(_))
+        is_disturbed || matches!(end, CleaningEnd::Clean(_))
     }
 
     /// `None` if the log was cut or removed meanwhile.
