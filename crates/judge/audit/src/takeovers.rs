@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use history::hosts::original_of;
 use protocol::NodeId;
 use runtime::Observation;
 
@@ -14,9 +15,12 @@ use crate::event::Stamped;
 pub(crate) struct Takeovers(BTreeMap<NodeId, Arc<str>>);
 
 impl Takeovers {
-    /// Takes an event. Returns whether a process on another host is the node from now on.
+    /// Takes an event. Returns whether a process with another disk is the node from now on. Each twin has a new copy.
     pub(crate) fn observe(&mut self, event: &Stamped) -> bool {
-        event.what == Observation::ProcessStarted
-            && self.0.insert(event.node, Arc::clone(&event.host)).is_some_and(|before| before != event.host)
+        if event.what != Observation::ProcessStarted {
+            return false;
+        }
+        let before = self.0.insert(event.node, Arc::clone(&event.host));
+        before.is_some_and(|before| before != event.host || original_of(&before).is_some())
     }
 }
