@@ -1,7 +1,7 @@
 //! The aborted transactions of a log that is being opened, and the files that are written again.
 //!
-//! A segment without a `.txnindex` file has no aborted transactions, if its other indexes are valid. If they are not,
-//! or if the file is damaged, the markers are searched in the batches. The file is then written durably before the
+//! A segment without a `.txnindex` file has no aborted transactions, if its other indexes are valid. If they are not
+//! and no checksum proves the file, or if it is damaged, the markers are searched in the batches. The file is then written durably before the
 //! other indexes, which prove that it can be trusted.
 
 use std::ops::Range;
@@ -59,14 +59,10 @@ impl Loader<'_> {
     /// The transactions in the segment's file; `None` if the markers must be searched.
     async fn load_file(&mut self, segment: &mut Segment) -> Result<Option<AbortedTransactions>, OpenError> {
         if self.doubted.contains(&segment.base) {
-            return Ok((!self.aborting.contains(&segment.base)).then(AbortedTransactions::new));
+            let none = (!self.aborting.contains(&segment.base)).then(AbortedTransactions::new);
+            return Ok(self.load_proven_file(segment).await?.or(none));
         }
-        let bytes = if segment.has_aborted {
-            let path = segment.index_path(Kind::TxnIndex, self.dir);
-            self.disk.read_all(&path).await.map_err(failed("read", &path))?.to_vec()
-        } else {
-            Vec::new()
-        };
+        let bytes = self.read_file(segment).await?;
         let is_damaged = self.is_damaged(segment, segment.size, Kind::TxnIndex, &bytes);
         let file = if is_damaged { None } else { AbortedTransactions::parse(&bytes, segment.offsets()) };
         if file.is_none() && !is_damaged {
@@ -78,6 +74,30 @@ impl Loader<'_> {
             self.recovery.indexes_rebuilt.push(segment.base);
         }
         Ok(file)
+    }
+
+    /// The transactions in the file of a segment whose other indexes are not valid, if its checksum proves it. The
+    /// batches prove less: their CRCs may not have been checked, and a damaged marker tells no outcome or a wrong one.
+    async fn load_proven_file(&self, segment: &mut Segment) -> Result<Option<AbortedTransactions>, OpenError> {
+        let Some(stored) = self.stored_crcs(segment, segment.size) else { return Ok(None) };
+        // After a crash, a segment may have been cut and have grown to that size again. Its file went with the cut.
+        if !segment.has_aborted && !self.how.clean || instrument::planted!(aborts_from_damaged_markers) {
+            return Ok(None);
+        }
+        let bytes = self.read_file(segment).await?;
+        segment.crc.note(Kind::TxnIndex, &bytes);
+        if stored.of(Kind::TxnIndex) != segment.crc.of(Kind::TxnIndex) {
+            return Ok(None);
+        }
+        Ok(AbortedTransactions::parse(&bytes, segment.offsets()))
+    }
+
+    async fn read_file(&self, segment: &Segment) -> Result<Vec<u8>, OpenError> {
+        if !segment.has_aborted {
+            return Ok(Vec::new());
+        }
+        let path = segment.index_path(Kind::TxnIndex, self.dir);
+        Ok(self.disk.read_all(&path).await.map_err(failed("read", &path))?.to_vec())
     }
 
     /// Searches the markers of a part of the log in one pass, from the nearest snapshot of the producers before it.

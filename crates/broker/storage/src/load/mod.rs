@@ -21,7 +21,7 @@ use protocol::{Chunks, LeaderEpoch, Offset};
 use runtime::{Disk, DiskResult, OpenFile, OpenMode};
 
 use crate::batches::peek;
-use crate::checksums::SegmentChecksums;
+use crate::checksums::{Crcs, SegmentChecksums};
 use crate::config::{LogConfig, OpenHow};
 use crate::error::{DiskError, OpenError};
 use crate::event::Token;
@@ -187,14 +187,19 @@ impl Loader<'_> {
     /// segment of this size.
     fn is_damaged(&self, segment: &mut Segment, size: u64, kind: Kind, bytes: &[u8]) -> bool {
         segment.crc.note(kind, bytes);
-        let found = self.checksums.binary_search_by_key(&(segment.base.0, size), |it| (it.base, it.size));
-        let is_damaged = found.is_ok_and(|index| self.checksums[index].crc.of(kind) != segment.crc.of(kind))
+        let is_damaged = self.stored_crcs(segment, size).is_some_and(|stored| stored.of(kind) != segment.crc.of(kind))
             && !instrument::planted!(index_checksum_ignored);
         if is_damaged {
             let file = segment.index_path(kind, self.dir);
             tracing::warn!(%file, "an index does not match its checksum, and is built again from the batches");
         }
         is_damaged
+    }
+
+    /// The checksums that the last process has stored for the segment of this size.
+    fn stored_crcs(&self, segment: &Segment, size: u64) -> Option<Crcs> {
+        let index = self.checksums.binary_search_by_key(&(segment.base.0, size), |it| (it.base, it.size)).ok()?;
+        Some(self.checksums[index].crc)
     }
 
     fn id(&mut self) -> SegmentId {

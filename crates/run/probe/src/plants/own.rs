@@ -158,4 +158,9 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "this broker",
         about: "a start keeps the entries of a log that the process before has removed after a failed checkpoint",
     },
+    Plant {
+        name: "aborts_from_damaged_markers",
+        source: "this broker, seed 9402162",
+        about: "a start that builds a time index again also replaces a sound index of aborted transactions",
+    },
 ];
