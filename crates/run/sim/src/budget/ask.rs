@@ -290,7 +290,9 @@ impl Budget {
         }
         let node = &self.nodes[&id];
         let rots = !node.rot.is_empty() || impact.harm.contains(&(id, Harm::Rot));
-        rots && (!node.later.is_empty() || impact.later.contains(&id))
+        // A process that is asked to stop goes on for a while.
+        let is_stopping = node.running && !node.ending.is_empty();
+        rots && (is_stopping || !node.later.is_empty() || impact.later.contains(&id))
     }
 
     fn check_quorum(&self, impact: &Impact) -> Result<(), BudgetRefusal> {

@@ -49,6 +49,15 @@ fn the_last_member_may_not_leave_later_while_a_replica_that_may_still_lose_data_
 }
 
 #[test]
+fn the_disk_of_a_voter_rots_only_when_its_stop_is_over() {
+    let mut fixture = BudgetFixture::new(Keep::Nothing);
+    fixture.begin(&kill(&[2]));
+    assert!(matches!(fixture.ask(&harm(2, Harm::Rot)), Err(BudgetRefusal::Quorum { .. })));
+    fixture.ended(2, ProcessEnd::Exited);
+    assert_eq!(fixture.ask(&harm(2, Harm::Rot)), Ok(()));
+}
+
+#[test]
 fn a_leaving_replica_is_no_anchor() {
     let mut fixture = BudgetFixture::new(Keep::Committed);
     assert_eq!(fixture.ask(&power_off(&[2, 3])), Ok(()), "there is b1");
