@@ -410,6 +410,13 @@ impl Checker for RecoverySound {
         }
     }
 
+    /// The disk of such a process may become that of the node again.
+    fn observe_superseded(&mut self, event: &Stamped) {
+        if matches!(event.what, Observation::LogCleaned { .. }) {
+            self.observe(event);
+        }
+    }
+
     fn excused(&self) -> Excused {
         self.tally.excused.clone()
     }

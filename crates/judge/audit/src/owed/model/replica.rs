@@ -53,6 +53,8 @@ pub struct Replica {
     pub start: Offset,
     pub end: Offset,
     pub high_watermark: Offset,
+    /// When that last moved.
+    pub high_watermark_at: Time,
     /// The log is certainly durable below.
     pub durable: Offset,
     /// The records from here on are certainly not flushed.
@@ -62,6 +64,8 @@ pub struct Replica {
     pub maximal_isr: Vec<NodeId>,
     /// When it was opened, or last cut.
     pub cut_at: Time,
+    /// Whether it was cut since it was opened.
+    pub was_cut: bool,
     /// The offset of the metadata that its process had at the last append.
     pub metadata_at_append: Offset,
     pub has_cleaner_given_up: bool,
@@ -83,11 +87,13 @@ impl Replica {
             start: Offset::ZERO,
             end: Offset::ZERO,
             high_watermark: Offset::ZERO,
+            high_watermark_at: at,
             durable: Offset::ZERO,
             unflushed: Offset::ZERO,
             in_sync: 0,
             maximal_isr: Vec::new(),
             cut_at: at,
+            was_cut: false,
             metadata_at_append: Offset::NONE,
             has_cleaner_given_up: false,
             producers: BTreeMap::new(),
@@ -135,6 +141,7 @@ impl Replica {
                 self.durable = self.durable.min(*to);
                 self.unflushed = *to;
                 self.cut_at = at;
+                self.was_cut = true;
                 self.producers.clear();
             }
             Observation::LogFlushed { end, .. } => {
@@ -143,6 +150,7 @@ impl Replica {
             }
             Observation::HighWatermark { role, to, min_isr, .. } => {
                 self.high_watermark = *to;
+                self.high_watermark_at = at;
                 if *role == ReplicaRole::Leader {
                     let least = &mut self.acts.get_mut().least_min_isr;
                     *least = Some(least.unwrap_or(usize::MAX).min(*min_isr as usize));

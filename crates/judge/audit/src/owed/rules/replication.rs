@@ -12,6 +12,9 @@ use crate::owed::node::{DAMAGED, FEW_FILES, Log, Node, Nodes};
 
 const THROTTLED: Reason = Reason::unjudged("the replication of the topic is throttled");
 
+/// A follower takes no high watermark from such a response, and a fetch session does not tell it again.
+const TOLD_ONCE: Reason = Reason::by_design("the leader's high watermark has not moved since it told of a divergence");
+
 /// How long a partition may wait for the turn of each other one of its follower.
 pub const TURN: Duration = Duration::from_millis(10);
 
@@ -66,7 +69,9 @@ pub fn follow<'a>(node: &Node<'a>, log: &Log<'a>, nodes: &'a Nodes<'a>) {
     } else if own.high_watermark < theirs.high_watermark {
         let claim = "the high watermark of a follower stays behind that of its leader";
         let detail = format_args!("it has {}, and {name} has {}", own.high_watermark, theirs.high_watermark);
-        debtor.in_state(&[own.high_watermark.0]).owes(fetch_period(node), claim, detail);
+        let was_told = own.was_cut && theirs.high_watermark_at <= own.cut_at;
+        let debtor = debtor.in_state(&[own.high_watermark.0, was_told.into()]);
+        debtor.unless(was_told, TOLD_ONCE).owes(fetch_period(node), claim, detail);
     }
     if own.start < theirs.start && theirs.start <= own.high_watermark {
         let claim = "the log start of a follower stays behind that of its leader";

@@ -80,6 +80,19 @@ fn a_follower_takes_records_high_watermark_and_start() {
 }
 
 #[test]
+fn a_follower_that_has_cut_its_log_owes_only_a_later_high_watermark() {
+    let mut lab = Lab::new(&[]);
+    lab.append(&[1], 10, BEGINNING_MS);
+    lab.wait(20);
+    let leader_epoch = LeaderEpoch(0);
+    lab.event(2, Observation::Truncated { partition: orders(), from: Offset(12), to: Offset(11), leader_epoch });
+    lab.wait(2_000);
+    lab.append(&[1], 11, BEGINNING_MS);
+    lab.appended(2, &orders(), 11);
+    lab.breaks_after(FETCH_MS, "the high watermark of a follower stays behind that of its leader");
+}
+
+#[test]
 fn a_follower_has_time_to_connect_again_after_a_fault_of_its_link() {
     let mut lab = Lab::new(&[]);
     lab.appended(1, &orders(), 10);
