@@ -1,8 +1,8 @@
 //! The aborted transactions of a log that is being opened, and the files that are written again.
 //!
 //! A segment without a `.txnindex` file has no aborted transactions, if its other indexes are valid. If they are not
-//! and no checksum proves the file, or if it is damaged, the markers are searched in the batches. The file is then written durably before the
-//! other indexes, which prove that it can be trusted.
+//! and no checksum proves the file, or if it is damaged, the markers are searched in the batches. The file is then
+//! written durably before the other indexes, which prove that it can be trusted.
 
 use std::ops::Range;
 
