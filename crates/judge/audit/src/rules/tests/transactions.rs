@@ -62,6 +62,23 @@ fn prepare(lab: &mut Lab, is_committed: bool) {
 }
 
 #[test]
+fn a_producer_waits_only_for_a_change_or_for_a_transaction_that_has_not_ended() {
+    for (is_committed, ms) in [(false, 2_000), (true, 1_000)] {
+        rule("a coordinator lets a producer wait although its last transaction has ended", |lab, wrong| {
+            prepare(lab, true);
+            lab.receive(mark(1, ErrorCode::None));
+            write(lab, COMPLETE_COMMIT, 4, &[]);
+            if wrong || is_committed {
+                lab.commit(TRANSACTIONS_TOPIC);
+            }
+            lab.call(end(4, ErrorCode::ConcurrentTransactions, -1));
+            lab.wait(pick(wrong, 1_100, ms));
+            lab.call(end(4, ErrorCode::ConcurrentTransactions, -1));
+        });
+    }
+}
+
+#[test]
 fn states_follow_each_other() {
     let step = |lab: &mut Lab, status: i8, epoch: i16, partitions: &[i32]| {
         open(lab);

@@ -22,7 +22,11 @@ impl Transactions {
             .value()
             .map(|value| Transaction::of(&value, Began { at: write.stamp.at, host: Arc::clone(write.host) }));
         let id = self.ids.entry(name.clone());
-        let id = id.or_insert_with(|| TransactionalId { home: write.home.clone(), states: Versions::default() });
+        let id = id.or_insert_with(|| TransactionalId {
+            home: write.home.clone(),
+            states: Versions::default(),
+            first_refusal: None.into(),
+        });
         if let Some(new) = &mut new {
             self.producers.entry(new.producer).or_insert_with(|| name.clone());
             let before = id.states.newest(write.view);

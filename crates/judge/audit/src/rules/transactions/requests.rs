@@ -1,5 +1,8 @@
 //! What a coordinator answers producers: it accepts the present epoch only, and responds when the state is committed.
 
+use std::time::Duration;
+
+use history::Seconds;
 use protocol::messages::add_partitions_to_txn_response::AddPartitionsToTxnTopicResult;
 use protocol::messages::{AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, EndTxnRequest, InitProducerIdRequest};
 use protocol::topics::OFFSETS_TOPIC;
@@ -9,7 +12,7 @@ use crate::rules::exchange::Exchange;
 use crate::rules::judge::Promise;
 use crate::rules::model::versions::States;
 use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
-use crate::rules::transactions::state::{Phase, Transaction, Transactions};
+use crate::rules::transactions::state::{Phase, Refusal, Transaction, Transactions};
 use crate::words::{Or, with_epoch};
 
 /// The errors that end a producer or its transaction.
@@ -20,6 +23,9 @@ const FATAL: &[ErrorCode] = &[
     ErrorCode::InvalidTxnState,
     ErrorCode::TransactionAbortable,
 ];
+
+/// How long a coordinator may take until a change that it has decided is in its log.
+const CHANGE: Duration = Duration::from_secs(1);
 
 /// The result of one request about one transactional id.
 struct Outcome<'a> {
@@ -59,6 +65,9 @@ impl Transactions {
     fn outcome<'a>(&'a self, x: &Exchange<'a>, name: &'a Str, producer: (i64, i16), code: i16) -> Ruling<Outcome<'a>> {
         let x = x.about("transactional id", name);
         let error = x.coordinator_error(code);
+        if error == ErrorCode::ConcurrentTransactions {
+            x.count(self.judge_wait(&x, name));
+        }
         if !error.is_ok() && !FATAL.contains(&error) {
             return Err(Skip::NoItem);
         }
@@ -70,6 +79,26 @@ impl Transactions {
         let states =
             id.states.since(led.view, led.from.max(led.view.inherited())).or_unjudged(promise, Unknown::Log)?;
         Ok(Outcome { x, producer, error, states })
+    }
+
+    /// An id without a transaction may let its producer wait only for a change, which the log soon has or refuses.
+    fn judge_wait(&self, x: &Exchange<'_>, name: &Str) -> Ruling {
+        let id = self.ids.get(name).or_unjudged(Promise::Prompt, Unknown::Unwritten)?;
+        let x = x.on(&id.home);
+        let led = x.coordinator(&id.home, false)?;
+        let newest = id.states.newest(led.view).or_unjudged(Promise::Prompt, Unknown::Log)?;
+        let (stamp, state) = newest.or_no_item()?;
+        if stamp.offset >= led.from || matches!(state.phase, Phase::Ongoing | Phase::Prepare(_)) {
+            return Err(Skip::NoItem);
+        }
+        let this = Refusal { epoch: led.view.last, offset: stamp.offset, at: x.now };
+        let earlier = id.first_refusal.get().filter(|it| it.epoch == this.epoch && it.offset == this.offset);
+        let first = earlier.unwrap_or(this);
+        id.first_refusal.set(Some(first));
+        let claim = "a coordinator lets a producer wait although its last transaction has ended";
+        let detail = format_args!("CONCURRENT_TRANSACTIONS since {}; the state is {state}", Seconds(first.at.0));
+        x.within(first.at, CHANGE, claim, detail);
+        Ok(())
     }
 
     pub fn init_producer_id(&self, x: &Exchange<'_>) -> Ruling {

@@ -1,5 +1,6 @@
 //! The states that coordinators have written for each transactional id.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
@@ -7,7 +8,7 @@ use std::time::Duration;
 
 use protocol::messages::TransactionLogValue;
 use protocol::run_time::Time;
-use protocol::{Str, TopicPartition};
+use protocol::{LeaderEpoch, Offset, Str, TopicPartition};
 
 use crate::rules::model::limits::millis;
 use crate::rules::model::versions::Versions;
@@ -143,6 +144,15 @@ pub struct TransactionalId {
     /// Its partition of `__transaction_state`.
     pub home: TopicPartition,
     pub states: Versions<Transaction>,
+    pub first_refusal: Cell<Option<Refusal>>,
+}
+
+/// A coordinator of this epoch gave CONCURRENT_TRANSACTIONS while the state at this offset was the last one.
+#[derive(Clone, Copy)]
+pub struct Refusal {
+    pub epoch: LeaderEpoch,
+    pub offset: Offset,
+    pub at: Time,
 }
 
 #[derive(Default)]
