@@ -22,6 +22,8 @@ pub enum CoordinatorStep {
     Wrote { base: Offset, epoch: LeaderEpoch, batch: Batch },
     /// The log has refused the records from this offset on. The coordinator goes on with what the log has.
     Refused(Offset),
+    /// It has refused a change, because the records exceed `max.message.bytes` of its topic.
+    TooLarge,
     /// One of its deadlines has come.
     Woke,
     /// It learns that the topics with these ids and names were deleted.

@@ -339,6 +339,26 @@ fn an_overload_excuses_only_partitions_that_it_reached_and_that_got_records() {
 }
 
 #[test]
+fn a_send_waits_without_end_only_in_version_1_for_a_topic_that_stays_deleted() {
+    let waits = |topic: &str, is_gone: bool, has_own_epoch: bool| {
+        let mut fixture = Fixture::watched(Keep::Committed, 0);
+        fixture.run.recovery = Some(Recovery::new(0, S, 0));
+        fixture.sent(0, -1, SendOutcome::Unresolved);
+        fixture.read_back(&[]);
+        let history = fixture.run.history.to_mut();
+        history.sends[0].partition = protocol::TopicPartition::new(topic, 0);
+        history.partitions = vec![history.sends[0].partition.clone()];
+        history.gone = vec![is_gone];
+        history.transactions.push(Transaction { sends: vec![0], has_own_epoch, ..Transaction::default() });
+        fixture.outcome("C-LIVE").map(|(_, reasons)| reasons)
+    };
+    assert_eq!(waits("audit", true, false), Some(vec!["its transaction waits for a topic that stays deleted"]));
+    assert_eq!(waits("audit", true, true), None, "in version 2 the send times out");
+    assert_eq!(waits("audit", false, false), None, "the topic was not deleted");
+    assert_eq!(waits("orders", true, false), None, "the topic was created again");
+}
+
+#[test]
 fn only_the_offsets_of_a_program_may_hold_its_records() {
     let outcome = |of_program: i64, value: Value| {
         let mut fixture = Fixture::watched(Keep::Committed, 1);

@@ -55,7 +55,7 @@ pub(super) async fn phase(
     let busy = driver.busy_topics();
     let partitions: Vec<TopicPartition> = setup.partitions().filter(|it| !busy.contains(&*it.topic)).collect();
     let load = u16::try_from(scenario.loads.len()).expect("fewer loads than that");
-    let mut fresh = FreshSends::new(&env, scenario, recorder, load, allowed);
+    let mut fresh = FreshSends::new(&env, scenario, setup, recorder, load, allowed);
     let mut took = None;
     while world.now() <= healed_at + allowed {
         for partition in &partitions {

@@ -6,20 +6,20 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use client::{Acks, Outcome, Producer, ProducerRecord};
-use history::{Send, SendOutcome};
+use history::{Send, SendOutcome, Setup};
 use load::record::Recorder;
 use load::value;
 use protocol::run_time::Time;
 use protocol::{Timestamp, TopicPartition};
 use runtime::{Env, lock};
-use scenario::{Scenario, Topic};
+use scenario::Scenario;
 
 use crate::brokers;
 
 /// The size of a value.
 const SIZE: usize = 64;
 
-/// The key of all records if there are compacted topics, which take no records without keys. No load uses it.
+/// The key of all records if a topic is ever compacted, and then takes none without a key. No load uses it.
 const KEY: u64 = 1 << 40;
 
 /// How the last send to a partition ended.
@@ -46,7 +46,14 @@ pub struct FreshSends {
 impl FreshSends {
     /// A producer that has sent nothing yet. `load` is the index in the history that its sends get. A send is given
     /// up after `timeout`.
-    pub fn new(env: &Env, scenario: &Scenario, recorder: &Recorder, load: u16, timeout: Duration) -> Self {
+    pub fn new(
+        env: &Env,
+        scenario: &Scenario,
+        setup: &Setup,
+        recorder: &Recorder,
+        load: u16,
+        timeout: Duration,
+    ) -> Self {
         let mut config = load::config::config(scenario, "core", brokers::bootstrap(scenario));
         config.acks = Acks::All;
         config.linger = Duration::ZERO;
@@ -75,7 +82,8 @@ impl FreshSends {
                 assert!(before == Some(SendState::Waiting), "a send waits until its one outcome");
             }
         });
-        let key = scenario.topics.iter().any(Topic::is_compacted).then_some(KEY);
+        // A request that changes the policy may arrive after its fault has ended.
+        let key = scenario.topics.iter().any(|topic| setup.compacted.contains_key(&topic.name.value)).then_some(KEY);
         Self { env: env.clone(), producer, recorder: recorder.clone(), load, key, states, sends: BTreeMap::new() }
     }
 

@@ -8,19 +8,21 @@
 //! by itself. [`records`] reads the records.
 //!
 //! A key comes back only after a long chain of events, which few runs have. So each disk is also judged, before each
-//! start and at the end, by the first link: [`leftovers`] finds older records of a key in the clean part of a log.
+//! start and at the end, by the first link: [`leftovers`] finds older records of a key in the clean part of a log,
+//! and [`markers`] those that have begun to expire too early.
 //!
 //! Kafka breaks the last promise for a replica that fetches the offset of a tombstone only after its time: it may keep
 //! the old value. Such a fetch excuses that key.
 
 mod leftovers;
+mod markers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use check::age::is_due;
 use check::compaction::{Judge, NO_KEY, NO_TOMBSTONE, View};
-use check::{Excused, Judgement, Tally, Violation};
+use check::{Excused, Judgement, Reason, Tally, Violation};
 use history::topics::named;
 use history::{Run, Send, Setup};
 use protocol::run_time::Time;
@@ -36,12 +38,15 @@ use crate::groups::log::batch_records;
 use crate::known::{self, Offset0};
 use crate::run_end::{HostDisk, RunEnd};
 use leftovers::{Leftover, leftovers};
+use markers::Markers;
 
 #[cfg(test)]
 mod tests;
 
 /// The file in which a broker says up to where its logs are clean.
 const CLEANED: &str = "cleaner-offset-checkpoint";
+
+const COPIED_LATE: Reason = Reason::by_design("a replica copied the marker when it may have been compacted");
 
 /// The checkers. The first one feeds and judges both, so it must be the first to see events and to finish.
 pub(crate) fn checkers(setup: &Setup, disks: ParsedDisks) -> [Box<dyn Checker>; 2] {
@@ -62,6 +67,8 @@ struct Append {
     from: Offset,
     to: Offset,
     at: Time,
+    /// Whether they were committed already, so that the replica may have got them from a compacted log.
+    is_late: bool,
 }
 
 #[derive(Default)]
@@ -118,7 +125,9 @@ impl Memory {
             Observation::Appended { last, .. } => {
                 let end = last.plus(1);
                 let before = self.ends.insert((node, partition.clone()), end).unwrap_or(Offset::ZERO);
-                known::of(&mut self.got, partition).push(Append { from: before.min(*last), to: end, at: event.at() });
+                let from = before.min(*last);
+                let is_late = from < known::of(&mut self.committed, partition).0;
+                known::of(&mut self.got, partition).push(Append { from, to: end, at: event.at(), is_late });
             }
             Observation::LogOpened { end, .. } | Observation::Truncated { to: end, .. } => {
                 self.ends.insert((node, partition.clone()), *end);
@@ -169,11 +178,26 @@ impl Memory {
         for log in compacted(&self.disks.get(disk, &self.setup), &self.setup) {
             let Some(end) = cleaned.get(&named(&log.partition)) else { continue };
             let mut records = Vec::new();
-            for (_, bytes) in log.contents(&disk.files) {
+            let mut markers = Markers::default();
+            let start = known::of(&mut self.starts, &log.partition).0;
+            for (batch, bytes) in log.contents(&disk.files) {
                 batch_records(&records::uncompressed(&bytes), &mut records);
+                if batch.base >= start {
+                    markers.take(batch.base, &bytes);
+                }
+            }
+            for offset in markers.expiring {
+                let mut got = self.got.get(&log.partition).into_iter().flatten();
+                let is_copied = got.any(|it| it.is_late && (it.from..it.to).contains(&offset));
+                self.tombstones.count_breach(is_copied.then_some(COPIED_LATE), || Violation {
+                    partition: Some(log.partition.clone()),
+                    ..Violation::new(
+                        "compaction has begun to expire the marker of a transaction whose records are left",
+                    )
+                    .with("marker", format!("{} offset {offset} on the disk of {}", log.partition, disk.host))
+                });
             }
             self.keeps_last.judged += 1;
-            let start = known::of(&mut self.starts, &log.partition).0;
             for Leftover { offset, later, is_deleted } in leftovers(&records, start.0..end.0) {
                 let (tally, violation) = if is_deleted {
                     (&mut self.tombstones, Violation::new("compaction has left the old value of a deleted key"))

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use check::{StoryLine, Tally, Violation};
+use check::{Reason, StoryLine, Tally, Violation};
 use history::Seconds;
 use protocol::batch::Batch;
 use protocol::messages::{GroupMetadataValue, OffsetCommitValue, TransactionLogValue};
@@ -15,6 +15,7 @@ use protocol::run_time::Time;
 use protocol::{Monotonic, Now, Offset, Str, TopicPartition, Uuid};
 
 use crate::event::StampedFact;
+use crate::groups::deletions::Deletions;
 use crate::groups::due::{Due, Group, due};
 use crate::groups::log::{LogRecord, batch_records};
 use crate::groups::requests::Requests;
@@ -24,6 +25,8 @@ use crate::groups::table::{Item, Key, StoredOffset, Table, value};
 /// Something is overdue if it was due at the ends of so many intervals in a row.
 const INTERVALS: u8 = 4;
 
+const TIMED_OUT: Reason = Reason::by_design("a deletion had timed out while its tombstones waited for the log");
+
 /// What a record has changed.
 pub enum Change {
     /// Anything of a group.
@@ -32,7 +35,7 @@ pub enum Change {
     Transaction(Str),
     OffsetRemoved(Str, TopicPartition, Offset),
     GroupRemoved(Str),
-    /// Something of this group is removed that was not due, since a client has asked for that.
+    /// Something of this group is removed that was not due, since a request that has no response yet asks for that.
     DeletedOnRequest(Str),
     /// This member of this group is removed, and has not given up partitions for its rebalance timeout.
     MissedRevocation(Str, Str),
@@ -58,6 +61,8 @@ pub struct Coordinator {
     revocations: Revocations,
     /// The offsets of topics that it knows to be deleted.
     deleted: BTreeSet<Key>,
+    /// By group: how many deletions have timed out here before their tombstones were written.
+    timed_out: BTreeMap<Str, u32>,
     /// Its wall clock when it last woke. It decides then what to remove.
     pub woke_ms: i64,
     /// The earliest time that its wall clock has shown in the present interval.
@@ -84,6 +89,7 @@ impl Coordinator {
             rebalancing: BTreeMap::new(),
             revocations: Revocations::new(now),
             deleted: BTreeSet::new(),
+            timed_out: BTreeMap::new(),
             woke_ms: i64::MIN,
             earliest_ms: i64::MAX,
             interval_ends: Monotonic::default(),
@@ -102,6 +108,12 @@ impl Coordinator {
         self.table.revert(from.0);
         self.rebalancing.clear();
         self.overdue.clear();
+        self.timed_out.clear();
+    }
+
+    /// Such a deletion explains one later batch of tombstones.
+    pub fn deletion_timed_out(&mut self, group: Str) {
+        *self.timed_out.entry(group).or_default() += 1;
     }
 
     pub fn classic_record(&self, group: &Str) -> Option<GroupMetadataValue> {
@@ -135,6 +147,7 @@ impl Coordinator {
     pub fn wrote(&mut self, (base, batch): (Offset, &Batch), step: &Step<'_>, tally: &mut Tally) -> Vec<Change> {
         let mut changes = Vec::new();
         let mut removed_groups = Vec::new();
+        let mut deleted_late = BTreeSet::new();
         for mut record in records(batch) {
             record.offset += base.0 - batch.header.base_offset.0;
             if !record.is_control
@@ -153,9 +166,14 @@ impl Coordinator {
                 }
                 let mut early = self.early(&key, &record, step);
                 let is_due = early == Some(None);
-                if matches!(early, Some(Some(_))) && step.requests.is_deleting(&step.fact.host, &key.name) {
-                    early = Some(None);
-                    changes.push(Change::DeletedOnRequest(key.name.clone()));
+                if matches!(early, Some(Some(_))) {
+                    if step.deletions.is_open(&step.fact.host, &key.name) {
+                        early = Some(None);
+                        changes.push(Change::DeletedOnRequest(key.name.clone()));
+                    } else if self.timed_out.get(&key.name) > Some(&0) {
+                        early = Some(None);
+                        deleted_late.insert(key.name.clone());
+                    }
                 }
                 match (&key.item, early) {
                     (_, None) => {}
@@ -173,6 +191,10 @@ impl Coordinator {
                 }
             }
             self.table.take(&self.partition.topic, &record);
+        }
+        for group in deleted_late {
+            self.timed_out.entry(group).and_modify(|deletions| *deletions -= 1);
+            tally.excuse(1, TIMED_OUT);
         }
         for (key, early) in removed_groups {
             changes.extend(early.is_none().then(|| Change::GroupRemoved(key.name.clone())));
@@ -281,6 +303,7 @@ pub struct Step<'a> {
     /// That of its replica.
     pub high_watermark: Offset,
     pub requests: &'a Requests,
+    pub deletions: &'a Deletions,
 }
 
 const fn kind(key: &Key) -> &'static str {

@@ -10,13 +10,14 @@
 //! | `succession` | who coordinates when |
 //! | `coordinator`, `due` | whether each expiry was due, and what is due expires: C-GRP-EXP, C-TXN-EXP |
 //! | `revocations` | members that are removed because they give up no partitions |
-//! | `requests` | requests that arrive late |
+//! | `requests`, `deletions` | requests that arrive late, and those that delete |
 //! | `crossings` | the groups and transactional ids that have crossed a border |
 //! | `table`, `log` | the records of coordinators |
 
 pub mod checkers;
 mod coordinator;
 mod crossings;
+mod deletions;
 mod due;
 pub mod log;
 mod members;

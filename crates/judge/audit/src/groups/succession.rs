@@ -6,12 +6,14 @@ use std::sync::Arc;
 
 use history::GroupFacts;
 use history::hosts::partition_of_file;
+use protocol::batch::{AnyBatch, Batch};
 use protocol::run_time::{Time, nanos};
 use protocol::{LeaderEpoch, Monotonic, NodeId, Offset, TopicPartition};
 use runtime::Observation;
+use runtime::observation::ReplicaRole;
 
 use crate::damage::has_damaged_log;
-use crate::event::Stamped;
+use crate::event::{Stamped, StampedFact};
 use crate::groups::coordinator::Coordinator;
 use crate::run_end::RunEnd;
 
@@ -31,12 +33,19 @@ pub struct CoordinatorInstance {
     pub clock: (Time, Monotonic),
 }
 
+/// Where and when a leader began its epoch.
+struct EpochStart {
+    offset: Offset,
+    at: Time,
+}
+
 #[derive(Default)]
 pub struct Succession {
     pub instances: BTreeMap<Arc<str>, CoordinatorInstance>,
     /// By host.
     pub high_watermarks: BTreeMap<Arc<str>, Offset>,
     newest: Option<LeaderEpoch>,
+    starts: BTreeMap<LeaderEpoch, EpochStart>,
     /// What holds for all groups of the partition.
     pub facts: GroupFacts,
     /// The last state that the controller committed.
@@ -69,6 +78,32 @@ impl Succession {
         set(&mut self.facts.two_coordinators, self.instances.len() > 1, at);
     }
 
+    /// A coordinator has read these batches. If a leader in between lacked one of them, that leader has answered from a
+    /// state that does not last: the writer of the batch may have removed its members.
+    pub fn loaded(&mut self, fact: &StampedFact, batches: &[AnyBatch]) {
+        let Some(own) = self.instances.get(&fact.host).map(|instance| instance.epoch) else { return };
+        for batch in batches {
+            let AnyBatch::Now(Batch { header, .. }) = batch else { continue };
+            if header.leader_epoch >= own {
+                continue;
+            }
+            let mut between = self.starts.range(header.leader_epoch.next()..own);
+            if let Some((&epoch, start)) = between.find(|(_, start)| start.offset <= header.last_offset()) {
+                self.doubt(start.at, fact.at());
+                self.starts.remove(&epoch);
+            }
+        }
+    }
+
+    /// This time counts as one with two coordinators.
+    fn doubt(&mut self, Time(from_ns): Time, Time(until_ns): Time) {
+        let GroupFacts { sole_coordinator, two_coordinators, .. } = &mut self.facts;
+        sole_coordinator.retain(|time| time.start < from_ns);
+        // A time that lasts stays the last one.
+        let place = two_coordinators.partition_point(|time| time.end != u64::MAX);
+        two_coordinators.insert(place, from_ns..until_ns);
+    }
+
     pub fn read_clock(&mut self, host: &str, at: Time, mono: Monotonic) {
         let Some(instance) = self.instances.get_mut(host) else { return };
         let (before_at, before) = std::mem::replace(&mut instance.clock, (at, mono));
@@ -93,6 +128,9 @@ impl Succession {
                     isr: isr.clone(),
                     replicas: replicas.clone(),
                 });
+            }
+            Observation::ReplicaRole { role: ReplicaRole::Leader, leader_epoch, log_end_offset, .. } => {
+                self.starts.entry(*leader_epoch).or_insert(EpochStart { offset: *log_end_offset, at: event.at() });
             }
             Observation::HighWatermark { min_isr, .. } => self.min_isr = self.min_isr.max(*min_isr as usize),
             _ => {}

@@ -11,12 +11,13 @@ use protocol::messages::GroupMetadataValue;
 use protocol::run_time::{Time, nanos};
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{Now, Offset, Str, TopicPartition};
-use runtime::{CoordinatorStep, Fact, Observation, lock};
+use runtime::{CoordinatorStep, Fact, Observation, WireMessage, lock};
 
 use crate::disk::parsed::ParsedDisks;
 use crate::event::{Stamped, StampedFact, partition_of};
 use crate::groups::coordinator::{Change, Coordinator, Step};
 use crate::groups::crossings::{Crossings, Written};
+use crate::groups::deletions::Deletions;
 use crate::groups::requests::{Begun, Requests};
 use crate::groups::succession::{CoordinatorInstance, Succession};
 use crate::known;
@@ -67,6 +68,7 @@ pub struct Witness {
     homes: BTreeSet<(TopicPartition, Str)>,
     begun: Begun,
     requests: Requests,
+    deletions: Deletions,
 }
 
 fn is_internal(partition: &TopicPartition) -> bool {
@@ -91,6 +93,7 @@ impl Witness {
                 }
             }
             None if matches!(event.what, Observation::ProcessEnded { .. }) => {
+                self.deletions.process_ended(&event.host);
                 for succession in self.successions.values_mut() {
                     succession.instances.remove(&event.host);
                     succession.changed(event.at());
@@ -106,7 +109,24 @@ impl Witness {
             Fact::ProducerExpired { partition, id, .. } => {
                 self.forgotten.entry((partition.clone(), *id)).or_default().push(fact.at());
             }
-            _ => self.requests.observe(fact, &self.begun),
+            _ if fact.is_forced => {}
+            Fact::MessageRead(request) if !request.frame.is_answer => {
+                self.deletions.read(request);
+                self.requests.arrived(request, fact.at(), &self.begun);
+            }
+            Fact::MessageWritten(response) => self.answered(&fact.host, response),
+            _ => {}
+        }
+    }
+
+    fn answered(&mut self, host: &str, response: &WireMessage) {
+        let Some(request) = &response.request else { return };
+        for group in self.deletions.answered(request, response) {
+            if let Some((home, _)) = self.groups.get(&group)
+                && let Some(instance) = known::of(&mut self.successions, home).instances.get_mut(host)
+            {
+                instance.coordinator.deletion_timed_out(group);
+            }
         }
     }
 
@@ -120,11 +140,14 @@ impl Witness {
             succession.begin(&fact.host, instance);
         }
         succession.read_clock(&fact.host, fact.at(), now.mono);
+        if let CoordinatorStep::Read(batches) = step {
+            succession.loaded(fact, batches);
+        }
         let Some(instance) = succession.instances.get_mut(&fact.host) else { return };
         let coordinator = &mut instance.coordinator;
         let tally = if partition.topic == OFFSETS_TOPIC { &mut self.offsets_expire } else { &mut self.ids_expire };
         let high_watermark = succession.high_watermarks.get(&fact.host).copied().unwrap_or(Offset::ZERO);
-        let circumstances = Step { fact, now, high_watermark, requests: &self.requests };
+        let circumstances = Step { fact, now, high_watermark, requests: &self.requests, deletions: &self.deletions };
         let mut wrote = None;
         match step {
             CoordinatorStep::Read(batches) => {
@@ -190,7 +213,7 @@ impl Witness {
             }
         }
         for group in &deleted {
-            self.requests.deleted(&fact.host, group);
+            self.deletions.written(&fact.host, group);
         }
         self.crossings.written.insert((partition.clone(), id), written);
     }

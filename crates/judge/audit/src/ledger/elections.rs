@@ -43,7 +43,10 @@ impl Ledger {
     /// A request that is refused in a partition allows nothing there, unless the controller has read it twice and
     /// elected at the first time.
     pub(super) fn elections_answered(&mut self, request: &ElectLeadersRequest, response: &ElectLeadersResponse) {
-        const REFUSALS: [ErrorCode; 2] = [ErrorCode::ElectionNotNeeded, ErrorCode::EligibleLeadersNotAvailable];
+        // After these errors the controller may have elected, or may still get the request.
+        const UNCERTAIN: [ErrorCode; 4] =
+            [ErrorCode::None, ErrorCode::RequestTimedOut, ErrorCode::NotController, ErrorCode::UnknownServerError];
+        let refuses = |code| !UNCERTAIN.contains(&ErrorCode::from_code(code));
         if request.election_type != UNCLEAN {
             return;
         }
@@ -52,9 +55,11 @@ impl Ledger {
             let of_topic = response.replica_election_results.iter().filter(|it| it.topic == topic);
             let result = of_topic.flat_map(|it| &it.partition_result).find(|it| it.partition_id == partition);
             let is_refused = match result {
-                Some(result) => REFUSALS.contains(&ErrorCode::from_code(result.error_code)),
+                Some(result) => refuses(result.error_code),
                 // The response to a request for all partitions leaves out those that need no election.
-                None => request.topic_partitions.is_none() && response.error_code == 0,
+                None => {
+                    request.topic_partitions.is_none() && (response.error_code == 0 || refuses(response.error_code))
+                }
             };
             let has_elected = known.unclean.last() > known.led.keys().next_back();
             if is_refused && !has_elected {

@@ -200,4 +200,5 @@ fn a_request_that_is_refused_allows_no_unclean_election() {
         ledger.logs.of(&orders()).unclean_asked
     };
     assert_eq!([ErrorCode::ElectionNotNeeded, ErrorCode::RequestTimedOut, ErrorCode::None].map(left_after), [0, 1, 1]);
+    assert_eq!([ErrorCode::ClusterAuthorizationFailed, ErrorCode::NotController].map(left_after), [0, 1]);
 }

@@ -22,6 +22,9 @@ pub const WORK: Duration = Duration::from_millis(500);
 /// That time is so much longer for each partition of the cluster, since all may become due together.
 pub const WORK_EACH: Duration = Duration::from_millis(2);
 
+/// How often a debt may be put off.
+const PUT_OFF_AT_MOST: u8 = 3;
+
 const FORKED: Reason = Reason::unjudged("the nodes have not applied one sound metadata log");
 
 const NOT_DUE: Reason = Reason::by_design("the work was not due yet when its circumstances changed or the run ended");
@@ -44,6 +47,7 @@ struct Debt {
     /// When a host that nothing hinders would have paid it.
     due_at: Time,
     is_counted: bool,
+    times_put_off: u8,
 }
 
 impl Debt {
@@ -104,7 +108,8 @@ pub struct Debtor<'a> {
     /// Until when its conduct is known.
     known_until: Time,
     unknown: Option<Reason>,
-    is_tried_once: bool,
+    /// The directory of work that is not repeated after an error of the disk.
+    tried_once_in: Option<&'a str>,
     why_later: Option<Reason>,
 }
 
@@ -122,7 +127,7 @@ impl<'a> Debtor<'a> {
             not_before: Time::ZERO,
             known_until: survey.at,
             unknown: cluster.metadata.is_unknown.then_some(FORKED),
-            is_tried_once: false,
+            tried_once_in: None,
             why_later: None,
         }
     }
@@ -167,13 +172,14 @@ impl<'a> Debtor<'a> {
     }
 
     /// If the condition holds, a debt whose time is over is counted for this reason, and its time begins again.
+    /// That has an end.
     pub fn put_off_if(self, condition: bool, why: Reason) -> Self {
         Self { why_later: condition.then_some(why), ..self }
     }
 
-    /// For work that a process does not repeat after an error of its disk.
-    pub const fn tried_once(self) -> Self {
-        Self { is_tried_once: true, ..self }
+    /// For work in a directory that a process does not repeat after an error of its disk there.
+    pub const fn tried_once_in(self, directory: &'a str) -> Self {
+        Self { tried_once_in: Some(directory), ..self }
     }
 
     pub const fn now(&self) -> Time {
@@ -212,7 +218,25 @@ impl<'a> Debtor<'a> {
         let hosts = self.peers.iter().copied().chain([self.host]).cloned().collect();
         let log = if self.is_of_log { self.partition.cloned() } else { None };
         let due_at = now + period + self.work();
-        Debt { parties: Parties { hosts, log }, circumstances: 0, since: now, seen_at: now, due_at, is_counted: false }
+        Debt {
+            parties: Parties { hosts, log },
+            circumstances: 0,
+            since: now,
+            seen_at: now,
+            due_at,
+            is_counted: false,
+            times_put_off: 0,
+        }
+    }
+
+    /// Counts one item for all the time in which no rule looks at this process.
+    pub fn is_not_followed(&self, why: Reason) {
+        let Debts { open, tally } = &mut *self.debts.borrow_mut();
+        let debt = open.entry(self.identity).or_insert_with(|| self.new_debt(Duration::ZERO));
+        debt.seen_at = self.survey.at;
+        if !std::mem::replace(&mut debt.is_counted, true) {
+            tally.excuse(1, why);
+        }
     }
 
     /// Notes something undone, which the host may leave so for `period`. `detail` has the figures that show it.
@@ -226,8 +250,10 @@ impl<'a> Debtor<'a> {
         if debt.is_counted || !self.is_over(since, period) {
             return;
         }
-        if let Some(why) = self.why_later {
-            *debt = self.new_debt(period);
+        if let Some(why) = self.why_later
+            && debt.times_put_off < PUT_OFF_AT_MOST
+        {
+            *debt = Debt { times_put_off: debt.times_put_off + 1, ..self.new_debt(period) };
             return tally.excuse(1, why);
         }
         debt.is_counted = true;
@@ -240,7 +266,8 @@ impl<'a> Debtor<'a> {
                 format!("on {} at {}, and still at {}", self.host, Seconds((since + period).0), Seconds(now.0)),
             )
             .at(&Undone { debtor: self, detail });
-        let has_failed = self.is_tried_once && self.cluster.stopwatches.of(self.host).failing_until() > debt.since;
+        let has_failed =
+            self.tried_once_in.is_some_and(|directory| self.cluster.has_failed(self.host, directory, debt.since));
         tally.count_breach(self.unknown.or(has_failed.then_some(DISK_FAILED)), || violation);
     }
 }

@@ -19,7 +19,7 @@ mod tests;
 
 use std::cell::RefCell;
 
-use check::{Excused, Judgement, Violation};
+use check::{Excused, Judgement, Reason, Violation};
 
 use crate::checker::Checker;
 use crate::event::{Stamped, StampedFact};
@@ -31,6 +31,8 @@ use model::directory::directories;
 use model::process::Stage;
 use model::settings::Settings;
 use node::{Node, Nodes, circumstances};
+
+const SUPERSEDED: Reason = Reason::unjudged("another process had taken the node's id");
 
 #[derive(Default)]
 pub struct WorkDone {
@@ -79,7 +81,8 @@ impl Checker for WorkDone {
                 Stage::Stopping => {
                     rules::stop(&debtor, Settings::new(&cluster.metadata, process.node, &host.properties))
                 }
-                Stage::Working | Stage::Over => {}
+                Stage::Working | Stage::Superseded => debtor.is_not_followed(SUPERSEDED),
+                Stage::Over => {}
             }
         }
         rules::list_debts(&nodes, &cluster.metadata, survey);

@@ -18,6 +18,7 @@ use crate::rules::access::Access;
 use crate::rules::connections::Connections;
 use crate::rules::exchange::Exchange;
 use crate::rules::groups::classic::{Classic, Entered};
+use crate::rules::groups::member_ids::MemberIds;
 use crate::rules::groups::offsets as group_offsets;
 use crate::rules::groups::state::{Group, Groups};
 use crate::rules::judge::{Judge, Overdue, Promise, Tallies};
@@ -30,6 +31,7 @@ use crate::rules::partitions::roles::Roles;
 use crate::rules::partitions::sessions::{Reader, Sessions};
 use crate::rules::partitions::{checkpoints, cleaner, fetch, offsets, produce};
 use crate::rules::quorum::controller::Controller;
+use crate::rules::quorum::following::Followers;
 use crate::rules::quorum::raft::{self, Contacts};
 use crate::rules::quorum::sessions::BrokerSessions;
 use crate::rules::transactions::markers::{self, Markers};
@@ -57,10 +59,12 @@ struct Rules {
     sessions: Sessions,
     leaders: Leaders,
     contacts: Contacts,
+    followers: Followers,
     controller: Controller,
     brokers: BrokerSessions,
     groups: Groups,
     classic: Classic,
+    member_ids: MemberIds,
     transactions: Transactions,
     markers: Markers,
 }
@@ -223,7 +227,13 @@ impl Rules {
         self.leaders.observe(judge, event);
         self.controller.observe(event);
         match &event.what {
-            Observation::ProcessEnded { .. } => self.sessions.process_ended(event.node),
+            Observation::ProcessEnded { .. } => {
+                self.sessions.process_ended(event.node);
+                self.followers.release(event.node);
+            }
+            Observation::QuorumState { role, epoch, .. } => {
+                _ = judge.count(self.followers.entered(judge, *role, *epoch))
+            }
             Observation::ReplicaRole { partition, high_watermark: to, .. }
             | Observation::HighWatermark { partition, role: ReplicaRole::Follower, to, .. } => {
                 judge.count(checkpoints::adopted(judge, partition, *to));
@@ -274,12 +284,17 @@ impl Rules {
         }
     }
 
-    fn request_written(&self, judge: &Judge<'_>, request: &WireMessage) -> Ruling {
+    fn request_written(&mut self, judge: &Judge<'_>, request: &WireMessage) -> Ruling {
         match request.frame.api {
             ApiKey::Fetch if !raft::is_of_quorum(request.decode().or_undecoded()?) => {
                 isr::fetch_written(judge, request.decode().or_undecoded()?)
             }
-            ApiKey::Fetch | ApiKey::Vote | ApiKey::BeginQuorumEpoch => raft::written(judge, request)?,
+            ApiKey::Fetch => {
+                self.followers.fetches(judge.node.id);
+                raft::written(judge, request)?;
+            }
+            ApiKey::FetchSnapshot => self.followers.fetches(judge.node.id),
+            ApiKey::Vote | ApiKey::BeginQuorumEpoch => raft::written(judge, request)?,
             ApiKey::WriteTxnMarkers => markers::written(judge, &self.transactions, request.decode().or_undecoded()?),
             _ => {}
         }
@@ -304,6 +319,7 @@ impl Rules {
                 let replica = NodeId(request.decode::<FetchSnapshotRequest>().or_undecoded()?.replica_id);
                 self.contacts.fetched(judge.node.id, replica, judge.now);
             }
+            ApiKey::EndQuorumEpoch => self.followers.release(judge.node.id),
             ApiKey::BrokerHeartbeat => self.brokers.read(judge, request.decode().or_undecoded()?)?,
             ApiKey::ConsumerGroupHeartbeat => drop(self.groups.heard(judge, request.decode().or_undecoded()?)),
             api if is_of_classic_member(api) => self.classic.heard(judge, &self.groups, request)?,
@@ -319,6 +335,7 @@ impl Rules {
                 response.request.as_ref().or_undecoded()?.decode().or_undecoded()?,
                 response.decode().or_undecoded()?,
             ),
+            ApiKey::Fetch | ApiKey::FetchSnapshot => _ = self.followers.response_read(judge, response),
             ApiKey::WriteTxnMarkers => self.markers.marked(judge, response.decode().or_undecoded()?),
             ApiKey::AddPartitionsToTxn => self.markers.verified(judge, response)?,
             _ => {}
@@ -347,7 +364,10 @@ impl Rules {
             ApiKey::BrokerHeartbeat => self.brokers.answered(x, &self.controller),
             ApiKey::AlterPartition => self.controller.alter_partition(x),
             ApiKey::AllocateProducerIds => self.controller.allocate_producer_ids(x),
-            ApiKey::JoinGroup => self.classic.join(x, &self.groups),
+            ApiKey::JoinGroup => {
+                x.count(self.member_ids.given(x));
+                self.classic.join(x, &self.groups)
+            }
             ApiKey::SyncGroup => self.classic.sync(x, &self.groups),
             ApiKey::Heartbeat => self.classic.heartbeat(x, &self.groups),
             ApiKey::LeaveGroup => self.classic.leave(x, &self.groups),

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Deref;
 
+use check::Reason;
 use protocol::run_time::Time;
 use protocol::{ErrorCode, Offset, Request, TopicPartition};
 use runtime::WireMessage;
@@ -13,6 +14,7 @@ use crate::rules::model::log::Log;
 use crate::rules::model::replica::{Replica, Role};
 use crate::rules::model::versions::{States, Versions};
 use crate::rules::parts::{Key, Partitioned};
+use crate::rules::reasons::TOO_LARGE;
 use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 use crate::words::Or;
 
@@ -75,20 +77,22 @@ impl<'a> Exchange<'a> {
 
     /// Reads and judges an error code of a partition's replica.
     pub fn partition_error(&self, code: i16) -> ErrorCode {
-        self.error(code, OF_COORDINATORS)
+        self.error(code, OF_COORDINATORS, None)
     }
 
     /// Reads and judges an error code of a coordinator.
     pub fn coordinator_error(&self, code: i16) -> ErrorCode {
-        self.error(code, OF_PARTITIONS)
+        let is_too_large = code == ErrorCode::UnknownServerError.code() && self.node.too_large_at >= Some(self.read_at);
+        self.error(code, OF_PARTITIONS, is_too_large.then_some(TOO_LARGE))
     }
 
-    fn error(&self, code: i16, foreign: &[ErrorCode]) -> ErrorCode {
+    fn error(&self, code: i16, foreign: &[ErrorCode], excuse: Option<Reason>) -> ErrorCode {
         let error = ErrorCode::from_code(code);
         if !error.is_ok() {
-            self.require(
+            self.require_unless(
                 Promise::Valid,
                 error != ErrorCode::UnknownServerError && !foreign.contains(&error),
+                excuse,
                 "a response has an error that clients of its API cannot handle",
                 format_args!("{error}"),
             );

@@ -8,6 +8,7 @@ pub const REMOVED: Reason = Reason::by_design("compaction or deletion had remove
 pub const EXPIRED: Reason = Reason::by_design("the producer had expired");
 pub const THROTTLED: Reason = Reason::by_design("the leader throttled this Fetch of a follower outside the ISR");
 pub const REFUSED_FIRST: Reason = Reason::by_design("the request was refused before its rights were looked at");
+pub const TOO_LARGE: Reason = Reason::by_design("the records of the change were too large for the coordinator's log");
 
 pub const COMPACTED_AND_LOST: Reason =
     Reason::excuse("an election lost the record that compaction had kept of this key");

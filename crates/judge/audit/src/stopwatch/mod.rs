@@ -32,7 +32,7 @@ pub const TIMER_STEP: Duration = Duration::from_millis(1);
 pub const SLACK: Duration = Duration::from_millis(50);
 
 /// How long a process may wait before it repeats a write that was refused.
-const RETRY: Duration = Duration::from_secs(1);
+pub const RETRY: Duration = Duration::from_secs(1);
 
 /// An event at which a wait begins again.
 #[derive(Clone, Copy)]

@@ -247,6 +247,7 @@ impl HostedPartition {
                 %partition, name = ?&*name, bytes_at_least = size, limit,
                 "a change of one of these {what} is refused: its records are too large; raise max.message.bytes of the topic"
             );
+            self.report_step(ctx, || CoordinatorStep::TooLarge);
         }
         for effect in effects.into_iter().map(M::effect) {
             // A leader that is elected again takes no records until its epoch has begun. If it refused them, all its

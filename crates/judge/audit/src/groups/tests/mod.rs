@@ -8,19 +8,19 @@ use std::time::Duration;
 use check::Judgement;
 use history::sample;
 use history::{GroupAnswer, GroupEnd, Run, Setup, Upset, UpsetBy};
-use protocol::batch::{BatchBuilder, Codec};
+use protocol::batch::{AnyBatch, BatchBuilder, Codec};
 use protocol::messages::describe_groups_response::DescribedGroup;
 use protocol::messages::write_txn_markers_request::WritableTxnMarker;
 use protocol::messages::{
     ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupHeartbeatRequest, ConsumerGroupMemberMetadataValue,
-    DeleteGroupsRequest, EndTxnRequest, GroupMetadataValue, OffsetCommitValue, TransactionLogValue,
-    WriteTxnMarkersRequest,
+    DeleteGroupsRequest, EndTxnRequest, GroupMetadataValue, OffsetCommitValue, OffsetDeleteRequest,
+    OffsetDeleteResponse, TransactionLogValue, WriteTxnMarkersRequest,
 };
 use protocol::run_time::MILLISECOND;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{
-    Bytes, Encoder, LeaderEpoch, Message, Monotonic, NodeId, Now, Offset, Request, Timestamp, TopicPartition, Uuid,
-    versioned,
+    Bytes, Encoder, ErrorCode, LeaderEpoch, Message, Monotonic, NodeId, Now, Offset, Request, Timestamp,
+    TopicPartition, Uuid, versioned,
 };
 use runtime::observation::ReplicaRole;
 use runtime::{CoordinatorStep, Damage, Fact, Frame, Observation, Outgoing, Route, WireMessage};
@@ -51,6 +51,7 @@ struct Scene {
     next: Offset,
     /// How far the wall clock is ahead.
     ahead_ms: i64,
+    is_forced: bool,
     end: RunEnd,
 }
 
@@ -58,7 +59,14 @@ impl Scene {
     fn new(topic: &str) -> Self {
         let checkers = crate::all(&Setup { rebalance_ns: 100 * MILLISECOND, ..Setup::default() });
         let end = RunEnd { history: sample::group(Vec::new()), ..RunEnd::default() };
-        let mut scene = Self { checkers, partition: TopicPartition::new(topic, 0), next: Offset(0), ahead_ms: 0, end };
+        let mut scene = Self {
+            checkers,
+            partition: TopicPartition::new(topic, 0),
+            next: Offset(0),
+            ahead_ms: 0,
+            is_forced: false,
+            end,
+        };
         let lifetime = Duration::from_millis(100);
         scene.step(0, CoordinatorStep::Began { epoch: LeaderEpoch(0), lifetime, interval: lifetime / 10 });
         scene.step(0, CoordinatorStep::Serves);
@@ -75,6 +83,7 @@ impl Scene {
 
     fn fact(&mut self, at_ms: u64, what: Fact) {
         let fact = StampedFact::new(0, at_ms * MILLISECOND, "b1".into(), NodeId(1), what);
+        let fact = StampedFact { is_forced: self.is_forced, ..fact };
         for it in self.checkers.iter_mut().filter(|it| it.id().starts_with("C-GRP-")) {
             it.observe_fact(&fact);
         }
@@ -124,15 +133,26 @@ impl Scene {
         );
     }
 
-    fn arrives<R: Request + Message>(&mut self, request: &R, version: i16, written_ms: u64, read_ms: u64) {
+    fn wire(&self, frame: Frame, message: &impl Message, version: i16, written_ms: u64) -> WireMessage {
         let mut body = Encoder::new();
-        request.encode(&mut body, version).unwrap();
+        message.encode(&mut body, version).unwrap();
         let body = body.finish();
-        let outgoing = Outgoing::new(Frame { api: R::KEY, is_answer: false, bytes: 0 }, version, 0, &body);
         let mut route = Route::default();
         route.from = self.end.history.client(0, 0).into();
         route.to = "b1".into();
-        self.fact(read_ms, Fact::MessageRead(Arc::new(WireMessage::new(&outgoing, route, written_ms * MILLISECOND))));
+        WireMessage::new(&Outgoing::new(frame, version, 0, &body), route, written_ms * MILLISECOND)
+    }
+
+    fn arrives<R: Request + Message>(&mut self, request: &R, version: i16, written_ms: u64, read_ms: u64) {
+        let request = self.wire(Frame { api: R::KEY, is_answer: false, bytes: 0 }, request, version, written_ms);
+        self.fact(read_ms, Fact::MessageRead(Arc::new(request)));
+    }
+
+    fn answers<R: Request + Message>(&mut self, request: &R, response: &R::Response, at_ms: u64) {
+        let frame = |is_answer| Frame { api: R::KEY, is_answer, bytes: 0 };
+        let mut response = self.wire(frame(true), response, 0, at_ms);
+        response.request = Some(Arc::new(self.wire(frame(false), request, 0, at_ms)));
+        self.fact(at_ms, Fact::MessageWritten(Arc::new(response)));
     }
 
     /// The number of excused items, or the claim of a breach.
@@ -175,6 +195,73 @@ fn an_offset_expires_when_its_group_was_empty_for_the_retention_by_that_clock() 
         (judge(60, &|it| it.step(55, deleted("orders"))), judge(60, &|it| it.step(55, deleted("audit")))),
         (Some(0), None)
     );
+}
+
+#[test]
+fn a_deletion_that_timed_out_explains_one_later_batch_of_that_coordinator() {
+    let delete_early = |scene: &mut Scene| {
+        scene.commit(30);
+        scene.write(30, OFFSET, None);
+    };
+    let judge = |error: ErrorCode, meanwhile: &dyn Fn(&mut Scene), afterwards: &dyn Fn(&mut Scene)| {
+        let mut scene = Scene::new(OFFSETS_TOPIC);
+        scene.empty_group(10);
+        let request = OffsetDeleteRequest { group_id: "billing".into(), ..Default::default() };
+        scene.arrives(&request, 0, 20, 20);
+        meanwhile(&mut scene);
+        scene.answers(&request, &OffsetDeleteResponse { error_code: error.code(), ..Default::default() }, 30);
+        afterwards(&mut scene);
+        delete_early(&mut scene);
+        scene.judge("C-GRP-EXP").excused()
+    };
+    let timeout = ErrorCode::CoordinatorNotAvailable;
+    assert_eq!(judge(timeout, &|_| {}, &|_| {}), Some(1));
+    assert_eq!(judge(ErrorCode::NonEmptyGroup, &|_| {}, &|_| {}), None);
+    assert_eq!(judge(timeout, &delete_early, &|_| {}), None, "its tombstones were written before the response");
+    assert_eq!(judge(timeout, &|_| {}, &delete_early), None, "they were written after it");
+    let lifetime = Duration::from_millis(100);
+    let next = CoordinatorStep::Began { epoch: LeaderEpoch(1), lifetime, interval: lifetime };
+    assert_eq!(judge(timeout, &|_| {}, &|scene| scene.step(30, next.clone())), None, "another epoch has begun");
+}
+
+#[test]
+fn a_coordinator_is_in_doubt_if_a_later_one_has_records_that_it_lacked() {
+    let doubtful = |start: i64| {
+        let mut scene = Scene::new(OFFSETS_TOPIC);
+        scene.commit(1);
+        let role = Observation::ReplicaRole {
+            partition: scene.partition.clone(),
+            role: ReplicaRole::Leader,
+            leader_epoch: LeaderEpoch(1),
+            log_end_offset: Offset(start),
+            high_watermark: Offset::ZERO,
+            epoch_start: Offset(start),
+        };
+        scene.event(10, 2, role);
+        let lifetime = Duration::from_millis(100);
+        scene.step(20, CoordinatorStep::Began { epoch: LeaderEpoch(2), lifetime, interval: lifetime });
+        let mut batch = BatchBuilder::new(Codec::None);
+        batch.append(Timestamp(0), None, None, &[]);
+        let mut batch = batch.build().unwrap();
+        batch.header.leader_epoch = LeaderEpoch(0);
+        scene.step(20, CoordinatorStep::Read(vec![AnyBatch::Now(batch)]));
+        scene.history().group_facts["billing"].two_coordinators.first().cloned()
+    };
+    assert_eq!([doubtful(0), doubtful(1)], [Some(10 * MILLISECOND..20 * MILLISECOND), None]);
+}
+
+#[test]
+fn a_request_whose_response_is_forced_deletes_nothing() {
+    let judge = |is_forced| {
+        let mut scene = Scene::new(OFFSETS_TOPIC);
+        scene.commit(10);
+        scene.is_forced = is_forced;
+        scene.arrives(&DeleteGroupsRequest { groups_names: vec!["billing".into()], ..Default::default() }, 2, 20, 20);
+        scene.is_forced = false;
+        scene.write(30, OFFSET, None);
+        scene.judge("C-GRP-EXP").excused()
+    };
+    assert_eq!([true, false].map(judge), [None, Some(0)]);
 }
 
 #[test]

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use history::topics::{name_of, named};
-use protocol::messages::DeleteRecordsRequest;
+use protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 use protocol::run_time::Time;
-use protocol::{ApiKey, Str, TopicPartition, Uuid};
-use runtime::{Fact, Observation, WireMessage};
+use protocol::{ApiKey, ErrorCode, Str, TopicPartition, Uuid};
+use runtime::{Fact, Hindrance, Observation, WireMessage};
 
 use crate::damage::DamagedFile;
 use crate::event::{MessageTimes, Stamped, StampedFact};
@@ -17,7 +17,7 @@ use crate::owed::model::batches::Batches;
 use crate::owed::model::metadata::Metadata;
 use crate::owed::model::process::{Process, Stage};
 use crate::owed::model::replica::Replica;
-use crate::stopwatch::Stopwatches;
+use crate::stopwatch::{RETRY, Stopwatches};
 use crate::survey::Survey;
 
 /// A link on which a message is under way for longer counts as disturbed, whatever the cause.
@@ -38,6 +38,9 @@ pub struct Cluster {
     damaged: BTreeMap<Arc<str>, BTreeSet<String>>,
     /// By host: the directories of open logs with a damaged file that only the next process reads.
     unread: BTreeMap<Arc<str>, BTreeSet<String>>,
+    /// By host and directory: until when an operation there that has failed may hold the process up. The directory at
+    /// the top has no name.
+    failing_until: BTreeMap<Arc<str>, BTreeMap<String, Time>>,
     /// By host: the topic id of the log that it opens. A twin becomes the node only after it has told that.
     opening: BTreeMap<Arc<str>, Uuid>,
     /// When the link between two hosts was last disturbed. Their names are in order.
@@ -53,9 +56,46 @@ fn link(one: &Arc<str>, other: &Arc<str>) -> [Arc<str>; 2] {
     [Arc::clone(one.min(other)), Arc::clone(one.max(other))]
 }
 
+/// Notes what a DeleteRecords request asks for, and takes back what its response refuses.
+fn follow_deletions(process: &mut Process, message: &WireMessage) -> Option<()> {
+    // After these errors the log start may have moved.
+    const UNCERTAIN: [ErrorCode; 4] =
+        [ErrorCode::None, ErrorCode::RequestTimedOut, ErrorCode::NotLeaderOrFollower, ErrorCode::KafkaStorageError];
+    let request: &DeleteRecordsRequest = message.request.as_deref().unwrap_or(message).decode()?;
+    let response = if message.frame.is_answer { Some(message.decode::<DeleteRecordsResponse>()?) } else { None };
+    for topic in &request.topics {
+        for asked in &topic.partitions {
+            let partition = TopicPartition::new(topic.name.detached(), asked.partition_index);
+            let deletions = process.asked_deletions.entry(partition).or_default();
+            let Some(response) = response else {
+                deletions.add(asked.offset);
+                continue;
+            };
+            let of_topic = response.topics.iter().filter(|it| it.name == topic.name);
+            let mut results =
+                of_topic.flat_map(|it| &it.partitions).filter(|it| it.partition_index == asked.partition_index);
+            if results.all(|it| !UNCERTAIN.contains(&ErrorCode::from_code(it.error_code))) {
+                deletions.refused(asked.offset);
+            }
+        }
+    }
+    Some(())
+}
+
 impl Cluster {
     pub fn is_damaged(&self, host: &str, directory: &str) -> bool {
         self.damaged.get(host).is_some_and(|directories| directories.contains(directory))
+    }
+
+    /// Whether an operation in a directory, or on the one at the top, has failed since shortly before a time. A full
+    /// disk concerns all directories.
+    pub fn has_failed(&self, host: &Arc<str>, directory: &str, since: Time) -> bool {
+        let Some(directories) = self.failing_until.get(host) else { return false };
+        [directory, ""].iter().any(|name| directories.get(*name).is_some_and(|until| *until > since))
+    }
+
+    fn failed(&mut self, host: &Arc<str>, directory: &str, until: Time) {
+        known::of(&mut self.failing_until, host).insert(directory.to_owned(), until);
     }
 
     pub fn disturbed_at(&self, one: &Arc<str>, other: &Arc<str>) -> Option<Time> {
@@ -92,12 +132,16 @@ impl Cluster {
                 // A twin has taken over.
                 for (_, other) in self.processes.iter_mut().filter(|(name, it)| *name != host && it.node == event.node)
                 {
-                    other.stage = Stage::Over;
+                    other.stage = Stage::Superseded;
                 }
             }
             Observation::ProcessStarted | Observation::ProcessEnded { .. } => drop(self.processes.remove(host)),
             Observation::DiskReplaced => drop(self.damaged.remove(host)),
             Observation::DiskFault { path, error: false, .. } => self.damage(host, path),
+            Observation::DiskFault { path, error: true, .. } => {
+                let directory = path.split_once('/').map_or(path.as_str(), |(directory, _)| directory);
+                self.failed(host, directory, event.at() + RETRY);
+            }
             Observation::ReplicaAssigned { topic_id, .. } => drop(self.opening.insert(Arc::clone(host), *topic_id)),
             Observation::LogOpened { partition, .. } => {
                 if let (Some(process), Some(topic_id)) = (self.processes.get_mut(host), self.opening.get(host)) {
@@ -140,6 +184,9 @@ impl Cluster {
             }
             what => {
                 self.stopwatches.observe_fact(fact);
+                if matches!(what, Fact::Hindered { by: Hindrance::FullDisk, .. }) {
+                    self.failed(&fact.host, "", self.stopwatches.of(&fact.host).failing_until());
+                }
                 if let Some(process) = self.processes.get_mut(&fact.host) {
                     process.observe_fact(what, at);
                 }
@@ -160,16 +207,9 @@ impl Cluster {
             self.disturb(message, fact.at());
         }
         if message.frame.api == ApiKey::DeleteRecords
-            && !message.frame.is_answer
             && let Some(process) = self.processes.get_mut(&fact.host)
-            && let Some(request) = message.decode::<DeleteRecordsRequest>()
         {
-            for topic in &request.topics {
-                for asked in &topic.partitions {
-                    let partition = TopicPartition::new(topic.name.detached(), asked.partition_index);
-                    process.asked_deletions.entry(partition).or_default().add(asked.offset);
-                }
-            }
+            follow_deletions(process, message);
         }
         if message.frame.api != ApiKey::WriteTxnMarkers || message.frame.is_answer != is_read {
             return;

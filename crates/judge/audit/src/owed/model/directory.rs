@@ -17,6 +17,7 @@ pub struct Segment {
 
 #[derive(Default)]
 pub struct Directory<'a> {
+    pub name: &'a str,
     pub files: &'a [SurveyedFile],
     pub segments: Vec<Segment>,
 }
@@ -54,7 +55,8 @@ pub fn directories(files: &[SurveyedFile]) -> BTreeMap<&str, Directory<'_>> {
                 segments.push(Segment { base, end: None, id: file.id, size: file.size });
             }
         }
-        all.insert(parent(&files[0]), Directory { files, segments });
+        let name = parent(&files[0]);
+        all.insert(name, Directory { name, files, segments });
     }
     all.remove("");
     all

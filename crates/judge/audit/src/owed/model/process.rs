@@ -42,32 +42,48 @@ pub enum Stage {
     Working,
     /// It has closed a listener in order to stop, and owes only its end.
     Stopping,
-    /// It has stopped or given up, or a twin has taken over.
+    /// It has stopped or given up.
     Over,
+    /// A twin has taken over.
+    Superseded,
 }
 
-/// The DeleteRecords requests that a process has read for one partition.
+/// The DeleteRecords requests that a process has read for one partition, and not refused.
 #[derive(Default)]
 pub struct AskedDeletions {
-    /// The highest offset that one has named.
+    /// The highest log start that one of them has explained.
     below: i64,
-    /// How many have named the high watermark, and not moved the log start yet.
-    to_high_watermark: u32,
+    /// What the others have named.
+    offsets: Vec<i64>,
 }
 
 impl AskedDeletions {
+    const HIGH_WATERMARK: i64 = -1;
+
     pub fn add(&mut self, offset: i64) {
-        self.below = self.below.max(offset);
-        self.to_high_watermark += u32::from(offset == -1);
+        if offset == Self::HIGH_WATERMARK || offset > self.below {
+            self.offsets.push(offset);
+        }
+    }
+
+    pub fn refused(&mut self, offset: i64) {
+        self.remove(offset);
+    }
+
+    fn remove(&mut self, offset: i64) -> bool {
+        let place = self.offsets.iter().position(|asked| *asked == offset);
+        place.map(|place| self.offsets.swap_remove(place)).is_some()
     }
 
     /// Whether one of them has asked for this log start.
-    fn take(&mut self, start: Offset) -> bool {
-        if start.0 > self.below && self.to_high_watermark > 0 {
-            self.to_high_watermark -= 1;
-            self.below = start.0;
+    fn take(&mut self, Offset(start): Offset) -> bool {
+        let is_named = start <= self.below || self.offsets.iter().any(|asked| start <= *asked);
+        if !is_named && !self.remove(Self::HIGH_WATERMARK) {
+            return false;
         }
-        start.0 <= self.below
+        self.below = self.below.max(start);
+        self.offsets.retain(|asked| *asked == Self::HIGH_WATERMARK || *asked > start);
+        true
     }
 }
 

@@ -52,7 +52,7 @@ pub fn remove_logs(node: &Node<'_>) {
         let debtor = node.debtor.named(name);
         if name.ends_with("-delete") {
             let claim = "the directory of a removed replica is not deleted";
-            debtor.tried_once().owes(node.settings.delete_delay(), claim, format_args!("{name} is still there"));
+            debtor.tried_once_in(name).owes(node.settings.delete_delay(), claim, format_args!("{name} is still there"));
         } else if let Some(partition) = partition_of(name).filter(|it| it.topic != METADATA_TOPIC) {
             let changed = match metadata.named(&partition.topic, partition.partition) {
                 Some(it) if it.state.replicas.contains(&node.process.node.0) => continue,

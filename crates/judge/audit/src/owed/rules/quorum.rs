@@ -74,6 +74,6 @@ pub fn remove_old_files(node: &Node<'_>) {
     if (0..bytes).contains(&limit) || end < node.process.quorum_start {
         let claim = "a node keeps a snapshot of the metadata beyond their retention";
         let detail = format_args!("{} is still there, with {bytes} bytes from it on", oldest.path);
-        debtor.in_state(&[oldest.id]).tried_once().owes(interval, claim, detail);
+        debtor.in_state(&[oldest.id]).tried_once_in(directory.name).owes(interval, claim, detail);
     }
 }

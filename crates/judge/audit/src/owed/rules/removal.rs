@@ -44,7 +44,7 @@ pub fn delete_marked(debtor: &Debtor<'_>, directory: &Directory<'_>, delay: Dura
             continue;
         };
         let claim = "a file that is out of use is not deleted";
-        debtor.named(kind).in_state(&[file.id]).tried_once().owes(
+        debtor.named(kind).in_state(&[file.id]).tried_once_in(directory.name).owes(
             period,
             claim,
             format_args!("{} is still there", file.path),
@@ -94,7 +94,7 @@ impl<'a> Upkeep<'a> {
         for file in log.directory.files {
             if file.path.ends_with(".cleaned") || file.path.ends_with(".swap") {
                 let claim = "a cleaning leaves its files behind";
-                let debtor = log.by_settings().in_state(&[file.id]).tried_once();
+                let debtor = log.by_settings().in_state(&[file.id]).tried_once_in(log.directory.name);
                 debtor.owes(self.cleaning, claim, format_args!("{} is still there", file.path));
             }
         }

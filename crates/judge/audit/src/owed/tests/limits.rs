@@ -51,7 +51,12 @@ fn a_request_allows_only_the_deletion_that_it_names() {
         };
         let mut lab = Lab::new(&[]);
         let process = lab.checker.cluster.processes.get_mut("b1").unwrap();
-        process.asked_deletions.entry(orders()).or_default().add(asked);
+        let deletions = process.asked_deletions.entry(orders()).or_default();
+        deletions.add(asked);
+        for refused in [9, -1] {
+            deletions.add(refused);
+            deletions.refused(refused);
+        }
         raise(&mut lab, allowed);
         lab.wait(1_000);
         raise(&mut lab, allowed + 1);

@@ -9,6 +9,7 @@ use runtime::observation::{ProcessEnd, ProducerBatch};
 use runtime::{Fact, Hindrance, Observation};
 
 use crate::checker::Checker;
+use crate::owed::model::process::Stage;
 use crate::owed::tests::lab::{BEGINNING_MS, Lab, batch, orders};
 
 const MARKED: &str = "orders-0/00000000000000000000.log.deleted";
@@ -90,16 +91,20 @@ fn a_debt_that_is_open_at_the_end_is_counted() {
 
 #[test]
 fn a_file_may_stay_only_if_the_disk_has_failed_at_its_time() {
-    let fail = |lab: &mut Lab| {
-        lab.event(1, Observation::DiskFault { fault: "write_error".to_owned(), path: String::new(), error: true });
+    let fail = |lab: &mut Lab, path: &str| {
+        lab.event(1, Observation::DiskFault { fault: "write_error".to_owned(), path: path.to_owned(), error: true });
     };
     let mut lab = with_marked_file();
-    fail(&mut lab);
+    fail(&mut lab, "audit-0/00000000000000000000.log");
+    lab.breaks_after(2_000, UNUSED);
+
+    let mut lab = with_marked_file();
+    fail(&mut lab, MARKED);
     lab.wait(3_000);
     assert_eq!(count(&lab, ReasonKind::Excuse), 1);
 
     let mut lab = Lab::new(&[("log.segment.delete.delay.ms", "1000")]);
-    fail(&mut lab);
+    fail(&mut lab, MARKED);
     lab.wait(1_000);
     lab.file(1, MARKED, 5);
     lab.breaks_after(1_000, UNUSED);
@@ -287,6 +292,20 @@ fn a_log_waits_only_while_the_cleaner_is_busy_with_others() {
     lab.wait(600);
     clean_another(&mut lab);
     lab.breaks_after(100, DIRTY);
+}
+
+#[test]
+fn a_log_does_not_starve_behind_a_busy_cleaner() {
+    let mut lab = with_two_segments(COMPACTED);
+    lab.breaks_after_with(3 * 840 + 300, DIRTY, clean_another);
+}
+
+#[test]
+fn a_process_that_is_not_the_node_is_counted_once() {
+    let mut lab = with_marked_file();
+    lab.checker.cluster.processes.get_mut("b1").unwrap().stage = Stage::Superseded;
+    lab.wait(2_000);
+    assert_eq!(count(&lab, ReasonKind::Unjudged), 1);
 }
 
 #[test]

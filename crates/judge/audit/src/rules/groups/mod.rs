@@ -5,6 +5,7 @@ pub mod classic;
 pub mod consumer;
 pub mod generation;
 pub mod join_phase;
+pub mod member_ids;
 pub mod offsets;
 pub mod records;
 pub mod state;

@@ -282,6 +282,11 @@ impl Cluster {
                     replica.loaded_at = matches!(step, CoordinatorStep::Serves).then_some(fact.at());
                 }
             }
+            Fact::Coordinator { step: CoordinatorStep::TooLarge, .. } => {
+                if let Some(node) = self.nodes.get_mut(&fact.node) {
+                    node.too_large_at = Some(fact.at());
+                }
+            }
             Fact::FollowerThrottled { partition, follower } => {
                 if let Some(leader) =
                     self.replica_mut(fact.node, partition).filter(|it| !it.isr.now().contains(follower))

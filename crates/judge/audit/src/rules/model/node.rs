@@ -48,6 +48,8 @@ pub struct Node {
     pub checkpoints: MisreadCheckpoints,
     /// Whether its process has opened a log, and so has read the checkpoints.
     pub has_opened: bool,
+    /// When one of its coordinators last refused a change for the size of its records.
+    pub too_large_at: Option<Time>,
 }
 
 impl Node {
@@ -64,6 +66,7 @@ impl Node {
             waiting: Waiting::default(),
             checkpoints: MisreadCheckpoints::default(),
             has_opened: false,
+            too_large_at: None,
         }
     }
 

@@ -28,6 +28,11 @@ impl<T> Records<T> {
         self.0.range(..end).next_back().map(|(_, state)| state)
     }
 
+    /// The offset of the last record.
+    pub fn newest(&self) -> Option<Offset> {
+        self.0.keys().next_back().copied()
+    }
+
     /// The state that the controller of an exchange has certainly known, unless it knows a later one.
     pub fn known(&self, x: &Exchange<'_>) -> Option<&T> {
         self.below(*x.node.voter.high_watermark.at(x.read_at)?)

@@ -16,7 +16,7 @@ use crate::rules::reasons::UNANSWERED;
 use crate::rules::ruling::{OrSkip, Ruling, Skip, Unknown};
 
 use crate::rules::model::track::Track;
-use crate::rules::quorum::controller::{Broker, Controller, only_accepted};
+use crate::rules::quorum::controller::{Broker, Controller, Records, only_accepted};
 
 /// What one controller has heard from one registration of a broker.
 #[derive(Default)]
@@ -87,6 +87,9 @@ impl BrokerSessions {
         let (request, response) = x.decode::<BrokerHeartbeatRequest>()?;
         only_accepted(response.error_code)?;
         controller.accepted(x, request.broker_id, request.broker_epoch);
+        if !request.want_fence && !request.want_shut_down && !response.should_shut_down {
+            x.count(judge_unfencing(x, controller, request, response.is_fenced));
+        }
         let term = self.term(x)?;
         if term.since >= x.read_at {
             return Err(Skip::Unjudged(Promise::Prompt, Unknown::Change));
@@ -219,6 +222,23 @@ impl Term {
         }
         Ok(())
     }
+}
+
+/// A broker that wants to serve may do so once it has read all records about itself.
+fn judge_unfencing(x: &Exchange<'_>, controller: &Controller, request: &BrokerHeartbeatRequest, stays: bool) -> Ruling {
+    let id = NodeId(request.broker_id);
+    let newest = controller.brokers.get(&id).and_then(Records::newest).or_unjudged(Promise::Prompt, Unknown::Past)?;
+    x.require(
+        Promise::Prompt,
+        !stays || request.current_metadata_offset < newest.0,
+        "the controller keeps a broker fenced that has caught up",
+        format_args!(
+            "{} has read offset {}; its last record is {newest}",
+            HostOf(id.0),
+            request.current_metadata_offset
+        ),
+    );
+    Ok(())
 }
 
 /// The brokers that are unfenced in the metadata below an offset.

@@ -169,6 +169,43 @@ fn a_member_stays_for_its_session() {
 }
 
 #[test]
+fn a_static_member_that_returns_has_a_new_id() {
+    let returns = |lab: &mut Lab, given: &str, leader: &str| {
+        let (request, response) = join("", given, 3);
+        let request = JoinGroupRequest { group_instance_id: Some("i".into()), ..request };
+        lab.call((request, JoinGroupResponse { leader: leader.into(), ..response }));
+    };
+    rule("a member got an id that was given before", |lab, wrong| {
+        returns(lab, "a", "x");
+        returns(lab, pick(wrong, "a", "b"), "x");
+    });
+    for right_version in [8, 9] {
+        rule("a static member was told that its former id leads", |lab, wrong| {
+            returns(lab, "a", "a");
+            lab.version = Some(pick(wrong, 9, right_version));
+            returns(lab, "b", pick(wrong || right_version == 8, "a", "b"));
+        });
+    }
+}
+
+#[test]
+fn a_change_that_is_too_large_explains_only_its_own_error() {
+    let claim = "a response has an error that clients of its API cannot handle";
+    excused(claim, "the records of the change were too large", |lab, wrong| {
+        let refuse = |lab: &mut Lab| {
+            let now = Now { mono: Monotonic::default(), wall: Timestamp(0) };
+            lab.fact(Fact::Coordinator { partition: partition(OFFSETS_TOPIC), now, step: CoordinatorStep::TooLarge });
+        };
+        let request = join("", "", 0).0;
+        let response = m!(JoinGroupResponse { error_code: ErrorCode::UnknownServerError.code() });
+        lab.serve(&request, refuse, &response);
+        if wrong {
+            lab.call((request, response));
+        }
+    });
+}
+
+#[test]
 fn generations_rise_by_one() {
     rule("a generation did not rise by one at the end of a join phase, or changed at another time", |lab, wrong| {
         prepare(lab);

@@ -154,8 +154,45 @@ fn beat(lab: &mut Lab, (broker_id, broker_epoch): (i32, i64), offset: i64, shut_
             current_metadata_offset: offset,
             want_shut_down: shut_down.is_some()
         }),
-        m!(BrokerHeartbeatResponse { should_shut_down: shut_down == Some(true) }),
+        m!(BrokerHeartbeatResponse { should_shut_down: shut_down == Some(true), is_fenced: false }),
     ));
+}
+
+#[test]
+fn a_broker_that_has_caught_up_is_unfenced() {
+    rule("the controller keeps a broker fenced that has caught up", |lab, wrong| {
+        enter(lab, QuorumRole::Leader, -1);
+        broker(lab, 2, 2, true, 2);
+        commit(lab, 3);
+        let current_metadata_offset = pick(wrong, 2, 1);
+        lab.call((
+            m!(BrokerHeartbeatRequest { broker_id: 2, broker_epoch: 2, current_metadata_offset }),
+            m!(BrokerHeartbeatResponse { is_fenced: true }),
+        ));
+    });
+}
+
+#[test]
+fn a_voter_stays_with_a_leader_that_answers() {
+    let claim = "a voter gave up its leader before its fetch timeout";
+    let give_up = |lab: &mut Lab, meanwhile: &dyn Fn(&mut Lab)| {
+        enter(lab, QuorumRole::Follower, -1);
+        lab.event(Observation::QuorumFlushed { end: Offset(2) });
+        lab.wait(500);
+        let Fetch { request, response } = fetch(3);
+        lab.receive((request.clone(), response));
+        lab.send(&request);
+        meanwhile(lab);
+        enter(lab, QuorumRole::Prospective, -1);
+    };
+    rule(claim, |lab, wrong| give_up(lab, &|lab| lab.wait(pick(wrong, TIMEOUT - 2, TIMEOUT))));
+    rule(claim, |lab, wrong| {
+        give_up(lab, &|lab| {
+            if !wrong {
+                lab.read(&m!(EndQuorumEpochRequest {}));
+            }
+        });
+    });
 }
 
 #[test]

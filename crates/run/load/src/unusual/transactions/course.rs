@@ -192,6 +192,11 @@ impl Transactor {
             "the end of a transaction does not give the next epoch",
             format_args!("the one after {}", Plain(before)),
         );
+        // A cluster of version 1 aborts at the timeout without a new id, and takes the EndTxn for a repetition of that.
+        if !is_next && !commits && next == (before.0, i16::MAX) {
+            self.caller.judge(self.unless_aborted(open, verdict))?;
+            return None;
+        }
         self.caller.judge(verdict.unless(COMMITTED, self.since))?;
         self.identity = next;
         Some(())

@@ -8,7 +8,7 @@ use crate::chaos::drawn::{MS, S, lasting, returning};
 use crate::chaos::messages::between;
 use crate::chaos::targets::placeless;
 use crate::fault::{DiskAction, NetworkAction, ProcessAction, Slower, Trigger};
-use crate::model::chaos::ChaosWord::{AlterConfig, DeleteRecords, Reassign, RecreateTopic};
+use crate::model::chaos::ChaosWord::{AddPartitions, AlterConfig, DeleteRecords, Reassign, RecreateTopic};
 use crate::reach::ReachKind;
 use crate::term::NodeTerm;
 
@@ -20,6 +20,22 @@ pub fn failing_change(chain: &mut Chain<'_>) -> Option<()> {
     chain.fail(host, &files);
     chain.pass(MS, 20 * MS);
     chain.change_log()
+}
+
+/// A replica loses power just after its log was created, trimmed or removed, while its fsyncs are slow.
+pub fn interrupted_change(chain: &mut Chain<'_>) -> Option<()> {
+    let host = chain.pick(&[chain.leader(), chain.follower()]);
+    let fsync = chain.dice.log(5 * MS, 100 * MS);
+    let slow =
+        DiskAction::Slow { host: placeless(host.clone()), read: None, write: None, fsync: Some(Slower::Takes(fsync)) };
+    chain.push(None, lasting(slow, S));
+    let word = chain.pick(&[DeleteRecords, DeleteRecords, AddPartitions, RecreateTopic]);
+    chain.administer(word)?;
+    chain.pass(2 * fsync, 12 * fsync);
+    let end = if chain.dice.one_in(4) { ProcessAction::Kill(vec![placeless(host)]) } else { chain.power_off(host) };
+    let back = chain.dice.log(100 * MS, S);
+    chain.push(None, returning(end, back));
+    Some(())
 }
 
 /// A follower catches up from a slow disk, and meanwhile the log that it reads changes.

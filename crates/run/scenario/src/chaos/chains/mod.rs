@@ -28,7 +28,10 @@ pub(super) use chain::{Step, messages};
 use cluster::{absence, election, failover, rebalance, rejoin, restart};
 use disks::{damaged_files, failing_files};
 use held::{former_process, outdated, outdated_transaction, overtaken};
-use midway::{failing_change, full_disk, missed_metadata, rotten_reads, slow_reads, superseded, troubled_metadata};
+use midway::{
+    failing_change, full_disk, interrupted_change, missed_metadata, rotten_reads, slow_reads, superseded,
+    troubled_metadata,
+};
 use operations::{lowered_limit, refused, refused_transaction, slow_shutdown};
 use requests::{late_transaction, paused_transaction, straggler, unreplicated, unreplicated_transaction};
 use roles::{controller_failover, coordinator_failover, wrong_clock};
@@ -82,6 +85,7 @@ const KINDS: &[WeightedKind] = &[
     kind(1, former_process),
     kind(1, superseded),
     kind(1, slow_reads),
+    kind(4, interrupted_change),
     of_transactions(6, repeated_transaction),
     of_transactions(5, refused_transaction),
     of_transactions(9, outdated_transaction),
@@ -103,6 +107,9 @@ const FILLERS: &[Kind] = &[
     troubled_metadata,
     troubled_metadata,
     rotten_reads,
+    interrupted_change,
+    interrupted_change,
+    lowered_limit,
 ];
 
 /// The share of a seed's draws that are chains, in parts per million, and the weight of each kind.

@@ -55,7 +55,7 @@ fn refuse(chain: &mut Chain<'_>, table: &'static [Refusals]) -> Option<()> {
 
 /// A limit goes below what a log holds, and then that log is copied, recovered or loaded.
 pub fn lowered_limit(chain: &mut Chain<'_>) -> Option<()> {
-    if chain.dice.one_in(3) {
+    if !chain.dice.one_in(3) {
         chain.remove(chain.follower());
         chain.pass(500 * MS, 1_500 * MS);
     }

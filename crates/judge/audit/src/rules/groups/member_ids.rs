@@ -1,0 +1,44 @@
+//! The ids that coordinators give to the members of classic groups.
+
+use std::collections::BTreeMap;
+
+use protocol::messages::JoinGroupRequest;
+use protocol::{ErrorCode, Str};
+
+use crate::rules::exchange::Exchange;
+use crate::rules::judge::Promise;
+use crate::rules::ruling::{Ruling, Skip};
+
+/// From this version of JoinGroup on, a static leader that returns is told that it leads (KIP-814).
+const TELLS_LEADER_FROM: i16 = 9;
+
+/// By group and member id: the instance id of the member.
+#[derive(Default)]
+pub struct MemberIds(BTreeMap<(Str, Str), Option<Str>>);
+
+impl MemberIds {
+    /// Judges the response to a JoinGroup that asks for an id. Only a new id fences the former process of a static
+    /// member.
+    pub fn given(&mut self, x: &Exchange<'_>) -> Ruling {
+        let (request, response) = x.decode::<JoinGroupRequest>()?;
+        let error = ErrorCode::from_code(response.error_code);
+        if !request.member_id.is_empty() || !matches!(error, ErrorCode::None | ErrorCode::MemberIdRequired) {
+            return Err(Skip::NoItem);
+        }
+        let id = &response.member_id;
+        let x = x.about("group", &request.group_id).about("member", id);
+        let key = |id: &Str| (request.group_id.detached(), id.detached());
+        let instance = request.group_instance_id.as_ref().map(Str::detached);
+        if instance.is_some() && error.is_ok() && x.request.version >= TELLS_LEADER_FROM {
+            x.require(
+                Promise::State,
+                response.leader == *id || self.0.get(&key(&response.leader)) != Some(&instance),
+                "a static member was told that its former id leads",
+                format_args!("the leader is {}", response.leader),
+            );
+        }
+        let is_new = self.0.insert(key(id), instance).is_none();
+        x.require(Promise::Step, is_new, "a member got an id that was given before", format_args!("{id}"));
+        Ok(())
+    }
+}
