@@ -138,6 +138,7 @@ impl Member {
                 pipeline.get_ready().await;
             }
             let mut member = self.new_member(&env, &recorder);
+            let began = env.mono();
             let mut leaves = false;
             self.noted = env.mono();
             let mut copy_at = self.noted;
@@ -172,9 +173,12 @@ impl Member {
                         self.work(first, &mut member, &env, &recorder, &mut rng).await;
                     }
                     Ok(event) => {
-                        let is_denied = matches!(event, GroupEvent::Failed { error } if DENIALS.contains(&error));
+                        // A group that refuses a member at once is likely to refuse the next one, too.
+                        let is_young = env.mono().since(began) < self.config.retry_backoff;
+                        let is_refused =
+                            matches!(event, GroupEvent::Failed { error } if is_young || DENIALS.contains(&error));
                         if !self.take(event, member.heard(), &env, &recorder) {
-                            if is_denied {
+                            if is_refused {
                                 env.sleep(self.config.retry_backoff).await;
                             }
                             break;

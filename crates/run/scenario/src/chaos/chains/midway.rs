@@ -4,10 +4,10 @@ use protocol::ApiKey;
 use protocol::topics::METADATA_TOPIC;
 
 use super::chain::Chain;
-use crate::chaos::drawn::{MS, S, lasting, returning};
+use crate::chaos::drawn::{MS, S, at_once, lasting, returning};
 use crate::chaos::messages::between;
 use crate::chaos::targets::placeless;
-use crate::fault::{DiskAction, NetworkAction, ProcessAction, Slower, Trigger};
+use crate::fault::{DiskAction, NetworkAction, ProcessAction, Slower, TopicAction, TopicOrder, Trigger};
 use crate::model::chaos::ChaosWord::{AddPartitions, AlterConfig, DeleteRecords, Reassign, RecreateTopic};
 use crate::reach::ReachKind;
 use crate::term::NodeTerm;
@@ -29,8 +29,14 @@ pub fn interrupted_change(chain: &mut Chain<'_>) -> Option<()> {
     let slow =
         DiskAction::Slow { host: placeless(host.clone()), read: None, write: None, fsync: Some(Slower::Takes(fsync)) };
     chain.push(None, lasting(slow, S));
-    let word = chain.pick(&[DeleteRecords, DeleteRecords, AddPartitions, RecreateTopic]);
-    chain.administer(word)?;
+    if chain.dice.one_in(2) {
+        // The log then starts beyond what is durable of it.
+        let order = TopicOrder::DeleteRecords { leave: 0 };
+        chain.push(None, at_once(TopicAction { topic: placeless(chain.topic.clone()), order }));
+    } else {
+        let word = chain.pick(&[AddPartitions, RecreateTopic]);
+        chain.administer(word)?;
+    }
     chain.pass(2 * fsync, 12 * fsync);
     let end = if chain.dice.one_in(4) { ProcessAction::Kill(vec![placeless(host)]) } else { chain.power_off(host) };
     let back = chain.dice.log(100 * MS, S);

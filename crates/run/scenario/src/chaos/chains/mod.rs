@@ -85,7 +85,7 @@ const KINDS: &[WeightedKind] = &[
     kind(1, former_process),
     kind(1, superseded),
     kind(1, slow_reads),
-    kind(4, interrupted_change),
+    kind(6, interrupted_change),
     of_transactions(6, repeated_transaction),
     of_transactions(5, refused_transaction),
     of_transactions(9, outdated_transaction),
