@@ -106,4 +106,8 @@ impl Checker for Expiry {
     fn finish(&mut self, _: &RunEnd) -> Judgement {
         self.tally(&mut self.witness.lock()).verdict("the run ended before a coordinator looked for what has expired")
     }
+
+    fn excused(&self) -> Excused {
+        self.tally(&mut self.witness.lock()).excused.clone()
+    }
 }

@@ -224,7 +224,7 @@ impl Stopwatches {
                 self.of_mut(host).worked(*from, *until, if *is_disk { Cause::DiskWork } else { Cause::Cores });
             }
             Fact::TimersSet { drift_ppm } => self.of_mut(host).timers.set(fact.at(), *drift_ppm),
-            Fact::Coordinator { partition, step: CoordinatorStep::Refused(_), .. } => {
+            Fact::Coordinator { partition, step: CoordinatorStep::Refused(_) | CoordinatorStep::TooLarge, .. } => {
                 known::of(&mut self.of_mut(host).partitions, partition).refused_at = Some(fact.at());
             }
             _ => {}

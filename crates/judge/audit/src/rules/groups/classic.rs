@@ -114,9 +114,11 @@ impl Classic {
             let is_held = |id: &Option<Str>| id.is_some() && joined().any(|it| it.instance == *id);
             let is_upgraded = (phase, generation, size) == (Phase::Stable, old + 1, 1)
                 && heartbeats.any(|it| it.member_epoch == 0 && is_held(&it.instance_id));
+            // The tombstone of a removed group may follow this event, too. The rule of its record judges that.
+            let is_new = before == Phase::Empty && generation == 0;
             judge.require_unless(
                 Promise::Step,
-                generation == old + step,
+                generation == old + step || is_new,
                 is_upgraded.then_some(Reason::by_design("a static member of KIP-848 was joining the classic group")),
                 claim,
                 format_args!("it was {before} in generation {old}"),

@@ -5,6 +5,7 @@ use std::time::Duration;
 use protocol::ErrorCode;
 use rand::RngExt;
 use runtime::surprise::Excuse;
+use scenario::timers;
 
 use super::model::TransactionOutcome;
 use super::producer::{Identity, Open, Transactor};
@@ -18,6 +19,9 @@ pub const NO_IDENTITY: Identity = (-1, -1);
 
 /// A producer gets a new id instead of an epoch above this one.
 const LAST_EPOCH: i16 = i16::MAX - 1;
+
+/// A cluster that begins below this `metadata.version` has `transaction.version` 0.
+const FIRST_METADATA_OF_VERSION_2: i64 = 24;
 
 /// The errors for a producer whose transaction or epoch is over.
 pub const FENCED: &[ErrorCode] = &[
@@ -47,6 +51,11 @@ impl Transactor {
         let by_ns = (due_ns - seen_ns).cast_signed();
         let early = [Excuse::FastTimer { from_ns, due_ns, seen_ns }, Excuse::ClockMoved { from_ns, seen_ns, by_ns }];
         verdict.unless(COMMITTED, self.since).or_after(&early)
+    }
+
+    fn has_cluster_version_2(&self) -> bool {
+        let level = |name| timers::number(self.caller.scenario(), name);
+        level("wavetank.transaction.version") >= 2 && level("wavetank.metadata.version") >= FIRST_METADATA_OF_VERSION_2
     }
 
     /// Judges the code of a request that is right. `None` if the transaction cannot go on.
@@ -192,9 +201,8 @@ impl Transactor {
             "the end of a transaction does not give the next epoch",
             format_args!("the one after {}", Plain(before)),
         );
-        // A cluster of version 1 aborts at the timeout without a new id, and takes the EndTxn for a repetition of that.
-        if !is_next && !commits && next == (before.0, i16::MAX) {
-            self.caller.judge(self.unless_aborted(open, verdict))?;
+        // Below version 2 a cluster has no new id after a timeout or a failover. The producer then begins anew.
+        if next == (before.0, i16::MAX) && !self.has_cluster_version_2() {
             return None;
         }
         self.caller.judge(verdict.unless(COMMITTED, self.since))?;
