@@ -64,9 +64,14 @@ fn one(core: &Core, key: &OffsetKey, topic_id: Uuid, require_stable: bool) -> Of
 fn all(core: &Core, group: &Str, require_stable: bool) -> Vec<OffsetFetchResponseTopics> {
     let mut topics: Vec<OffsetFetchResponseTopics> = Vec::new();
     let first = OffsetKey::first(group.clone());
-    let newest = core.state.offsets.range(first..).take_while(|(key, _)| key.group == *group);
-    for (key, _) in newest {
-        if !require_stable && core.state.offsets.get_committed(key).is_none() {
+    let offsets = &core.state.offsets;
+    let known: &mut dyn Iterator<Item = _> = if require_stable || instrument::planted!(pending_deletion_hides_offsets) {
+        &mut offsets.range(first..)
+    } else {
+        &mut offsets.range_committed(first..)
+    };
+    for (key, _) in known.take_while(|(key, _)| key.group == *group) {
+        if !require_stable && offsets.get_committed(key).is_none() {
             continue;
         }
         let found = one(core, key, Uuid::ZERO, require_stable);

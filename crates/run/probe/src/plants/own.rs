@@ -163,4 +163,9 @@ pub(super) const PLANTS: &[Plant] = &[
         source: "this broker, seed 9402162",
         about: "a start that builds a time index again also replaces a sound index of aborted transactions",
     },
+    Plant {
+        name: "pending_deletion_hides_offsets",
+        source: "this broker, seed 9700222",
+        about: "a fetch of all offsets of a group leaves out those whose deletion is not committed yet",
+    },
 ];
