@@ -78,6 +78,10 @@ impl World {
                     }
                     AnyFault::Process(_) | AnyFault::Disk(_) | AnyFault::Clock(_) => continue,
                 };
+                // A node also sends requests to itself.
+                if let NetworkFault::RefuseConnections(host) | NetworkFault::Hang(host) = fault {
+                    pairs.insert((*host, *host));
+                }
                 pairs.extend(match fault {
                     NetworkFault::Cut(link)
                     | NetworkFault::SlowLink { link, .. }

@@ -252,6 +252,14 @@ fn only_a_compaction_removes_a_record() {
     assert_eq!(compacted(false, S, 1, &[(1, 1)]).outcome("C-ACK"), excused(1, COMPACTED));
     assert_eq!(compacted(false, S, 0, &[(1, 1)]).outcome("C-ACK"), None);
     assert_eq!(compacted(false, 0, 1, &[(1, 1)]).outcome("C-ACK"), None, "the later record was not sent yet");
+    let without_later_key = |left: &[(i64, u64)]| {
+        let mut fixture = compacted(false, S, 1, left);
+        fixture.run.history.to_mut().sends[1].key = Some(2);
+        fixture.left(0, 3, left);
+        fixture.outcome("C-ACK")
+    };
+    assert_eq!(without_later_key(&[(1, 1), (2, 0)]), excused(1, COMPACTED), "its own copy has replaced it");
+    assert_eq!(without_later_key(&[(1, 1)]), None);
 }
 
 #[test]

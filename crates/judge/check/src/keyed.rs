@@ -16,6 +16,9 @@ pub(crate) const COMPACTED: Reason = Reason::by_design("compaction passed it aft
 pub(crate) const REPLACED_BY_PROGRAM: Reason =
     Reason::by_design("compaction passed it, and a program had written behind it");
 
+/// How many records behind a missing one are searched for its copy.
+const COPY_WITHIN: usize = 1_000;
+
 pub struct Keyed<'a> {
     run: &'a Run<'a>,
     by_key: BTreeMap<(TopicPartition, u64), Vec<&'a Send>>,
@@ -98,7 +101,15 @@ impl<'a> Keyed<'a> {
                     .of_key(send)
                     .any(|other| Time(other.sent_ns) < at && self.may_follow(other, &send.partition, offset))
                 || self.deleted(send, offset, by).is_some()
+                || self.is_stored_again(send, offset)
         })
+    }
+
+    /// Whether the read-back has a later copy of a record. A leader that has forgotten its producer stores a late one.
+    fn is_stored_again(&self, send: &Send, offset: Offset) -> bool {
+        let Some(read) = self.run.read_back.partitions.get(&send.partition) else { return false };
+        let later = &read.records[read.records.partition_point(|(at, _)| *at <= offset)..];
+        later.iter().take(COPY_WITHIN).any(|(_, value)| *value == Value::Of(send.id))
     }
 
     /// Whether compaction has passed this offset, and a program has written there or behind it. Its keys are not known.

@@ -244,7 +244,11 @@ impl Record<'_> {
             Some(_) if first == lost_ns => RecordOutcome::LostInElection,
             Some(_) if first == expired_ns => RecordOutcome::Expired,
             Some(_) if first == deleted_ns => RecordOutcome::Deleted,
-            Some(at) => why_passed(log, offset, at, logs.kept(self.id) == Some(offset), was_ahead || started_behind),
+            Some(at) => {
+                // The reader had the log of a leader that lacked the record.
+                let was_away = dropped_ns.is_some_and(|dropped_ns| dropped_ns <= at);
+                why_passed(log, offset, at, logs.kept(self.id) == Some(offset), was_ahead || started_behind || was_away)
+            }
         };
         wait.shows_in_offsets = self.send.acks != 0
             && dropped_ns.is_none()

@@ -41,16 +41,23 @@ pub(super) fn has_drawn_effect(input: &WorkInput<'_>, result: &RunResult) -> boo
     drawn.any(|line| hits.get(line.label.as_str()).is_some_and(|hits| *hits > 0))
 }
 
-/// Whether a fault that a seed drew has changed the limit or the clock by which a leader gives this error.
+/// Whether a fault that a seed drew has changed the limit, the right or the clock by which a leader gives this error.
 pub(super) fn has_drawn_limit(input: &WorkInput<'_>, result: &RunResult, error: ErrorCode) -> bool {
     let hits = hits_by_label(result);
     let mut drawn = input.fault_lines.iter().filter(|line| input.scenario.has_drawn(line));
     drawn.any(|line| may_cause(&line.action, error) && hits.get(line.label.as_str()).is_some_and(|hits| *hits > 0))
 }
 
+const DENIALS: [ErrorCode; 3] = [
+    ErrorCode::TopicAuthorizationFailed,
+    ErrorCode::GroupAuthorizationFailed,
+    ErrorCode::TransactionalIdAuthorizationFailed,
+];
+
 fn may_cause(action: &Action, error: ErrorCode) -> bool {
     let config = match action {
         Action::Clock(_) => return error == ErrorCode::InvalidTimestamp,
+        Action::Security(SecurityFault::Revoke(_)) => return DENIALS.contains(&error),
         Action::Topic(TopicAction { order: TopicOrder::AlterConfig(config), .. }) => config,
         Action::BrokerConfig(change) => &change.config,
         _ => return false,

@@ -38,8 +38,8 @@ pub struct Cluster {
     damaged: BTreeMap<Arc<str>, BTreeSet<String>>,
     /// By host: the directories of open logs with a damaged file that only the next process reads.
     unread: BTreeMap<Arc<str>, BTreeSet<String>>,
-    /// By host and directory: until when an operation there that has failed may hold the process up. The directory at
-    /// the top has no name.
+    /// By host and directory: until when an operation there that has failed may hold the process up. The empty name
+    /// stands for a full disk, and for operations on no file of a log.
     failing_until: BTreeMap<Arc<str>, BTreeMap<String, Time>>,
     /// By host: the topic id of the log that it opens. A twin becomes the node only after it has told that.
     opening: BTreeMap<Arc<str>, Uuid>,
@@ -87,8 +87,7 @@ impl Cluster {
         self.damaged.get(host).is_some_and(|directories| directories.contains(directory))
     }
 
-    /// Whether an operation in a directory, or on the one at the top, has failed since shortly before a time. A full
-    /// disk concerns all directories.
+    /// Whether an operation that may concern a directory has failed since shortly before a time.
     pub fn has_failed(&self, host: &Arc<str>, directory: &str, since: Time) -> bool {
         let Some(directories) = self.failing_until.get(host) else { return false };
         [directory, ""].iter().any(|name| directories.get(*name).is_some_and(|until| *until > since))
@@ -139,7 +138,7 @@ impl Cluster {
             Observation::DiskReplaced => drop(self.damaged.remove(host)),
             Observation::DiskFault { path, error: false, .. } => self.damage(host, path),
             Observation::DiskFault { path, error: true, .. } => {
-                let directory = path.split_once('/').map_or(path.as_str(), |(directory, _)| directory);
+                let directory = path.split_once('/').map_or("", |(directory, _)| directory);
                 self.failed(host, directory, event.at() + RETRY);
             }
             Observation::ReplicaAssigned { topic_id, .. } => drop(self.opening.insert(Arc::clone(host), *topic_id)),

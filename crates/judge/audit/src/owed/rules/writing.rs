@@ -26,7 +26,12 @@ pub fn flush(log: &Log<'_>) {
         (log.settings.flush, "flush.ms has passed")
     };
     let detail = format_args!("the records from offset {from} on are not durable, although {why}");
-    log.by_settings().named(why).in_state(&[from.0]).owes(period, "a log is not flushed when that is due", detail);
+    let mut debtor = log.by_settings().named(why).in_state(&[from.0]);
+    if has_rolled && !are_many {
+        // If the disk has no room for the indexes of that segment, the next roll or the end of the process flushes it.
+        debtor = debtor.tried_once_in(log.directory.name);
+    }
+    debtor.owes(period, "a log is not flushed when that is due", detail);
 }
 
 /// Any first append may exceed the limits of a segment, so only later ones are judged.

@@ -111,7 +111,10 @@ impl Classic {
             // A consumer that replaces the only member makes a stable consumer group. Its records follow this event.
             let mut heartbeats = judge.node.waiting.about::<ConsumerGroupHeartbeatRequest>(name);
             let joined = || known.members.values().filter(|it| it.renewed_at >= known.began_at);
-            let is_held = |id: &Option<Str>| id.is_some() && joined().any(|it| it.instance == *id);
+            // A member of this generation may not have its response yet.
+            let joining = || judge.node.waiting.about::<JoinGroupRequest>(name).map(|it| &it.group_instance_id);
+            let is_held =
+                |id: &Option<Str>| id.is_some() && joined().map(|it| &it.instance).chain(joining()).any(|it| it == id);
             let is_upgraded = (phase, generation, size) == (Phase::Stable, old + 1, 1)
                 && heartbeats.any(|it| it.member_epoch == 0 && is_held(&it.instance_id));
             // The tombstone of a removed group may follow this event, too. The rule of its record judges that.
