@@ -76,10 +76,12 @@ fn judge<'a>(of: (&'a Cluster, &'a Tallies), node: NodeId, at: Time, step: &'a d
 }
 
 impl Dispatcher {
+    /// The rules have the messages that these other events stand for.
+    pub const fn follows(event: &Stamped) -> bool {
+        !matches!(event.what, Observation::Acknowledged { .. } | Observation::Served { .. })
+    }
+
     pub fn observe(&mut self, event: &Stamped) {
-        if matches!(event.what, Observation::Acknowledged { .. } | Observation::Served { .. }) {
-            return;
-        }
         self.cluster.observe(event);
         if let Some(judge) = judge((&self.cluster, &self.tallies), event.node, event.at(), event) {
             self.rules.observe(&judge, event);

@@ -2,7 +2,7 @@
 //!
 //! | module | has |
 //! |---|---|
-//! | `dispatch` | which rule gets which event, fact or message |
+//! | `queue`, `dispatch` | when the rules run, and which gets which event, fact or message |
 //! | `partitions`, `quorum`, `groups`, `transactions`, `access`, `unanswered` | the rules |
 //! | `exchange`, `write`, `parts`, `connections` | a request with its response; a record of a coordinator |
 //! | `judge` | the counts, and the description of a breach |
@@ -18,6 +18,7 @@ mod judge;
 mod model;
 mod partitions;
 mod parts;
+mod queue;
 mod quorum;
 mod reasons;
 mod ruling;
@@ -43,6 +44,7 @@ pub use access::Policy;
 use dispatch::Dispatcher;
 use judge::Promise;
 pub use model::limits::Limits;
+use queue::Queue;
 pub use transactions::state::Phase as TransactionPhase;
 
 /// Each check with its id, and with why it may have nothing to judge.
@@ -73,9 +75,9 @@ pub fn checkers(setup: &Setup, limits: BTreeMap<NodeId, Limits>, policy: Policy)
     dispatcher.cluster.limits = limits;
     dispatcher.access.policy = policy;
     dispatcher.cluster.voters = setup.nodes.iter().filter(|node| node.controller).map(|node| node.id).collect();
-    let dispatcher = Arc::new(Mutex::new(dispatcher));
+    let queue = Arc::new(Mutex::new(Queue::new(dispatcher)));
     let checker = |RuleCheck { promise, id, nothing }| {
-        Box::new(RuleChecker { promise, id, nothing, dispatcher: Arc::clone(&dispatcher) }) as Box<dyn Checker>
+        Box::new(RuleChecker { promise, id, nothing, queue: Arc::clone(&queue) }) as Box<dyn Checker>
     };
     CHECKS.map(checker).into()
 }
@@ -84,7 +86,7 @@ struct RuleChecker {
     promise: Promise,
     id: &'static str,
     nothing: &'static str,
-    dispatcher: Arc<Mutex<Dispatcher>>,
+    queue: Arc<Mutex<Queue>>,
 }
 
 impl RuleChecker {
@@ -93,7 +95,7 @@ impl RuleChecker {
     }
 
     fn tally<T>(&self, read: impl FnOnce(&mut Tally) -> T) -> T {
-        read(&mut lock(&self.dispatcher).tallies.get_mut()[self.promise as usize])
+        read(&mut lock(&self.queue).dispatcher().tallies.get_mut()[self.promise as usize])
     }
 }
 
@@ -108,19 +110,19 @@ impl Checker for RuleChecker {
 
     fn observe(&mut self, event: &Stamped) {
         if self.feeds() {
-            lock(&self.dispatcher).observe(event);
+            lock(&self.queue).observe(event);
         }
     }
 
     fn observe_superseded(&mut self, event: &Stamped) {
         if self.feeds() {
-            lock(&self.dispatcher).cluster.observe_superseded(event);
+            lock(&self.queue).dispatcher().cluster.observe_superseded(event);
         }
     }
 
     fn before_start(&mut self, disk: &HostDisk) {
         if self.feeds() {
-            lock(&self.dispatcher).cluster.before_start(disk);
+            lock(&self.queue).dispatcher().cluster.before_start(disk);
         }
     }
 
@@ -130,7 +132,7 @@ impl Checker for RuleChecker {
 
     fn observe_fact(&mut self, fact: &StampedFact) {
         if self.feeds() {
-            lock(&self.dispatcher).observe_fact(fact);
+            lock(&self.queue).observe_fact(fact);
         }
     }
 
@@ -143,7 +145,7 @@ impl Checker for RuleChecker {
     }
 
     fn users(&self) -> BTreeMap<Str, Hindered> {
-        if self.feeds() { lock(&self.dispatcher).access.users.clone() } else { BTreeMap::new() }
+        if self.feeds() { lock(&self.queue).dispatcher().access.users.clone() } else { BTreeMap::new() }
     }
 
     fn excused(&self) -> Excused {

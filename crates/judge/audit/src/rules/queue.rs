@@ -1,0 +1,54 @@
+//! Gives the rules many events and facts at a time.
+//!
+//! The rules are much code. If they ran between the steps of brokers and clients, each would push the other's code out
+//! of the processor's caches. They read nothing but their inputs, so a later turn changes no verdict.
+
+use crate::event::{Stamped, StampedFact};
+use crate::rules::dispatch::Dispatcher;
+
+/// How many inputs wait at most.
+const WAITING: usize = 512;
+
+enum Input {
+    Event(Stamped),
+    Fact(StampedFact),
+}
+
+pub struct Queue {
+    dispatcher: Dispatcher,
+    waiting: Vec<Input>,
+}
+
+impl Queue {
+    pub fn new(dispatcher: Dispatcher) -> Self {
+        Self { dispatcher, waiting: Vec::with_capacity(WAITING) }
+    }
+
+    pub fn observe(&mut self, event: &Stamped) {
+        if Dispatcher::follows(event) {
+            self.push(Input::Event(event.clone()));
+        }
+    }
+
+    pub fn observe_fact(&mut self, fact: &StampedFact) {
+        self.push(Input::Fact(fact.clone()));
+    }
+
+    fn push(&mut self, input: Input) {
+        self.waiting.push(input);
+        if self.waiting.len() == WAITING {
+            self.dispatcher();
+        }
+    }
+
+    /// The rules, when they have taken all inputs.
+    pub fn dispatcher(&mut self) -> &mut Dispatcher {
+        for input in self.waiting.drain(..) {
+            match input {
+                Input::Event(event) => self.dispatcher.observe(&event),
+                Input::Fact(fact) => self.dispatcher.observe_fact(&fact),
+            }
+        }
+        &mut self.dispatcher
+    }
+}
