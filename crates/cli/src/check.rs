@@ -138,7 +138,7 @@ pub fn check(arguments: &CheckArguments, terminal: &mut Terminal) -> io::Result<
         );
         terminal.print(&line)?;
         let of_seed = if scenario.is_drawn() { " with seed 1" } else { "" };
-        terminal.print(&format!("    {}{of_seed}", Estimate::of(scenario).text()))?;
+        terminal.print(&format!("    {}{of_seed}", Estimate::of(scenario).here().text()))?;
     }
     Ok(code)
 }

@@ -1,7 +1,7 @@
 //! Estimates what a run takes of this machine, and refuses one that is past the limits.
 //!
-//! The prices are those of an optimized build on a shared core of a virtual machine. They distinguish a minute from an
-//! hour, and no more.
+//! The prices are those of an optimized build on a shared core of a virtual machine. The limits go by them, so that a
+//! scenario is refused on all machines or on none. [`Estimate::here`] scales the time by a measurement.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use report::count;
 use scenario::units::{show_duration, show_size};
 use scenario::{Load, Pace, PhaseRate, RateSource, RateStep, Reading, Rejection, Scenario, Spanned, Work, code};
 
-use crate::times;
+use crate::{pace, times};
 
 /// The most that a run may be estimated to need.
 #[derive(Clone, Copy, Debug)]
@@ -48,6 +48,9 @@ const BYTE: Price = Price { bytes: 1.1, cpu_s: 1.5e-9, extra_s: 0.0 };
 /// A byte of a random value, which disks pack once a run has written much.
 const PACKED_BYTE: Price = Price { bytes: 0.05, cpu_s: 3e-9, extra_s: 0.0 };
 const PACKED_FROM: f64 = 400e6;
+
+/// A shorter run is not worth the time of a measurement.
+const MEASURED_FROM_S: f64 = 3.0;
 
 /// The limits of this process. Without any, every scenario is taken.
 static LIMITS: OnceLock<Limits> = OnceLock::new();
@@ -151,6 +154,26 @@ impl Estimate {
     /// The most that a run takes. For a scenario that seeds draw, that of seed 1.
     pub fn of(scenario: &Scenario) -> Self {
         Self::parts(scenario, Course::Longest).0
+    }
+
+    /// With the time that this program needs on this computer.
+    #[must_use]
+    pub fn here(self) -> Self {
+        static FACTOR: OnceLock<f64> = OnceLock::new();
+        if self.cpu_s + self.extra_s < MEASURED_FROM_S {
+            return self;
+        }
+        self.slower(*FACTOR.get_or_init(|| pace::sample().map_or(1.0, |sample| Self::factor_of(&sample))))
+    }
+
+    /// How many times as long as its estimate a run has taken. It has not started a process or written a report.
+    fn factor_of(sample: &pace::Sample) -> f64 {
+        let estimate = Self::of(&sample.scenario);
+        sample.cpu_s / (estimate.cpu_s + estimate.extra_s - RUN.extra_s)
+    }
+
+    fn slower(self, factor: f64) -> Self {
+        Self { cpu_s: self.cpu_s * factor, extra_s: self.extra_s * factor, ..self }
     }
 
     /// The whole, and its parts with their places: the cluster over time, each topic, and each load.
@@ -354,6 +377,16 @@ load.writers = { produce = "orders", rate = "1800/s", record = "100B", linger = 
         );
         assert!(estimate.text().contains(" records, about 3."), "{}", estimate.text());
         assert!((0.9..1.1).contains(&estimate.cpu_s), "{}", estimate.cpu_s);
+    }
+
+    #[test]
+    fn the_time_follows_that_of_the_sample_and_the_memory_does_not() {
+        let sample = pace::sample().expect("the CPU time of a run");
+        let factor = |cpu_s| Estimate::factor_of(&pace::Sample { scenario: sample.scenario.clone(), cpu_s });
+        let usual = Estimate { records: 1.0, bytes: GIB, cpu_s: 10.0, extra_s: 20.0 };
+        let text = |cpu_s| usual.slower(factor(cpu_s) / factor(0.5)).text();
+        assert_eq!(text(0.5), usual.text());
+        assert_eq!(text(0.25), Estimate { cpu_s: 5.0, extra_s: 10.0, ..usual }.text());
     }
 
     #[test]

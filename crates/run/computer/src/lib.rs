@@ -9,6 +9,7 @@ pub mod exit;
 pub mod folder;
 pub mod interrupt;
 pub mod machine;
+mod pace;
 pub mod pool;
 pub mod program;
 pub mod shipped;
