@@ -51,6 +51,8 @@ struct Ready {
     live: AtomicU64,
     /// The number of polls since time last moved.
     polls: AtomicU64,
+    /// The number of all polls of tasks.
+    all_polls: AtomicU64,
 }
 
 impl Executor {
@@ -95,6 +97,10 @@ impl Executor {
 
     pub fn has_ready_tasks(&self) -> bool {
         !lock(&self.0.turns).is_empty()
+    }
+
+    pub fn polls(&self) -> u64 {
+        self.0.all_polls.load(Relaxed)
     }
 
     /// The number of tasks that have not ended.
@@ -221,6 +227,7 @@ impl Turn {
         }
         let polls = self.ready.polls.load(Relaxed);
         self.ready.polls.store(polls + 1, Relaxed);
+        self.ready.all_polls.store(self.ready.all_polls.load(Relaxed) + 1, Relaxed);
         let spins = polls >= POLLS_MAX;
         RUNNING.set(Some(task.on_panic.host()));
         let result = self.take(|cx| {

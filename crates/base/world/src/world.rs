@@ -514,6 +514,11 @@ impl World {
         *lock(&self.0.fact_subscriber) = None;
         *lock(&self.0.main) = None;
     }
+
+    /// How often tasks have been polled so far.
+    pub fn polls(&self) -> u64 {
+        self.0.executor.polls()
+    }
 }
 
 /// A timer of the world. Dropping it removes its registration.

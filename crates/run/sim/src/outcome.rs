@@ -35,6 +35,8 @@ pub struct Finished {
     pub plan: Scenario,
     pub result: RunResult,
     pub trace: Trace,
+    /// How often tasks were polled.
+    pub polls: u64,
     pub evidence: Evidence,
     pub waits: WaitEvidence,
     /// What the black-box checks have read, if it was asked for.

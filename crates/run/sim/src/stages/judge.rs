@@ -100,6 +100,7 @@ impl Stage<'_> {
             evidence: self.evidence(),
             waits: self.wait_evidence(),
             trace: self.trace(),
+            polls: self.world.polls(),
             pending: self.recorder.pending(),
             aborted_on_purpose: self.recorder.aborted_on_purpose(),
             recoveries: of_programs.recoveries,

@@ -32,6 +32,7 @@ pub(crate) struct Unmeasured {
     pub(super) evidence: Evidence,
     pub(super) waits: WaitEvidence,
     pub(super) trace: Trace,
+    pub(super) polls: u64,
     /// What the black-box checks have read, if it was asked for.
     pub(super) history: Option<Run<'static>>,
 }
@@ -89,6 +90,14 @@ impl Unmeasured {
         course.conclude(&mut result, records, played.inconclusive_reasons);
         result.measured.unserved.extend(observed.without_coordinator);
         let evidence = Evidence { history: end.history, ..evidence };
-        Finished { plan: plan.scenario, result, trace: self.trace, evidence, waits: self.waits, history: self.history }
+        Finished {
+            plan: plan.scenario,
+            result,
+            trace: self.trace,
+            polls: self.polls,
+            evidence,
+            waits: self.waits,
+            history: self.history,
+        }
     }
 }
