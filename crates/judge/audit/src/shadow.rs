@@ -136,6 +136,12 @@ impl Replica {
         self.batches[first..behind].iter().copied()
     }
 
+    /// The first offset that a consumer takes of the batch at `base`. It skips the records below the log start.
+    pub(crate) fn first_served(&self, base: Offset) -> Offset {
+        let has_start = self.batches(base, base.plus(1)).any(|(_, batch)| self.start <= batch.last);
+        if has_start { base.max(self.start) } else { base }
+    }
+
     /// The number of batches that begin before `offset`.
     fn before(&self, offset: Offset) -> usize {
         // Most lookups are about the last batches.

@@ -10,13 +10,13 @@ use sim::{Extras, Options};
 const TOLERANCE: f64 = 0.05;
 
 /// A request of `benches/small-requests.toml`: one record of 1 KiB, which two followers copy and a consumer reads.
-const REQUEST: Counts = Counts { allocations: 1.0, polls: 1.0, events: 1.0, peak_bytes: 1.0 };
+const REQUEST: Counts = Counts { allocations: 137.5, polls: 30.8, events: 13.1, peak_bytes: 3_512.0 };
 
 /// A record of `benches/large.toml`, in a full batch.
-const RECORD: Counts = Counts { allocations: 1.0, polls: 1.0, events: 1.0, peak_bytes: 1.0 };
+const RECORD: Counts = Counts { allocations: 2.89, polls: 1.32, events: 1.13, peak_bytes: 1_339.0 };
 
 /// The mean of [`PLANS`].
-const SEED: Counts = Counts { allocations: 1.0, polls: 1.0, events: 1.0, peak_bytes: 1.0 };
+const SEED: Counts = Counts { allocations: 521_400.0, polls: 50_300.0, events: 31_660.0, peak_bytes: 9_819_000.0 };
 
 /// Plans that `swarm` has drawn, with their seeds. Unlike its seeds, they stay when it changes.
 const PLANS: [(u64, &str); 5] = [

@@ -209,7 +209,8 @@ impl Memory {
             (Observation::Served { partition, from, to, high_watermark, leader_epoch }, _) => {
                 self.served(ledger, event, partition, *from..*to, *high_watermark);
                 self.partition(partition).shown.note(*leader_epoch, event.at_ns, *to);
-                self.starts.served(event, partition, *from..*to);
+                let replica = ledger.shadow.replica(partition, event.node);
+                self.starts.served(event, partition, replica.map_or(*from, |it| it.first_served(*from))..*to);
             }
             (Observation::OutOfOrder { partition, batch, next }, _) => {
                 self.refused_for_its_number(ledger, event, partition, *batch, *next);

@@ -92,9 +92,6 @@ impl Starts {
 
     /// A consumer got the batches with these offsets.
     pub(super) fn served(&mut self, event: &Stamped, partition: &TopicPartition, offsets: Range<Offset>) {
-        // The first batch may begin below the start of the log. Consumers skip those records.
-        let start = self.known.get(&event.node).and_then(|starts| starts.get(partition));
-        let offsets = start.map_or(offsets.start, |start| offsets.start.max(*start))..offsets.end;
         if let Some(moves) = self.moves.get_mut(partition).filter(|moves| offsets.start < moves.highest.0) {
             moves.served.push(Served { at: event.at(), node: event.node, offsets });
         }
