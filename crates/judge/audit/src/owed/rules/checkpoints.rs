@@ -53,7 +53,8 @@ pub fn write(node: &Node<'_>) {
             if let Some(due) = missing(file, log, stored) {
                 let debtor = debtor.on_log(log.partition, log.replica.cut_at);
                 let detail = format_args!("{file} has {}, the log {due}", Or(stored, "nothing"));
-                debtor.in_state(&[stored.map_or(-1, |offset| offset.0)]).owes(
+                // After a cut the log passes the stored offset again, and the file may get just that once more.
+                debtor.in_state(&[stored.map_or(-1, |offset| offset.0), i64::from(stored < Some(due))]).owes(
                     interval,
                     "a checkpoint stays behind its log",
                     detail,

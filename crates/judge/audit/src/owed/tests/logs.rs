@@ -386,6 +386,13 @@ fn checkpoints_follow_their_logs() {
     lab.breaks_after(300, BEHIND);
 
     let mut lab = with_checkpoints();
+    store(&mut lab, "replication-offset-checkpoint", "orders 0 11");
+    lab.wait(700);
+    lab.append(&[2], 11, BEGINNING_MS);
+    lab.disks[1].checkpoints.insert("recovery-point-offset-checkpoint".to_owned(), "orders 0 12".to_owned());
+    lab.breaks_after(300, BEHIND);
+
+    let mut lab = with_checkpoints();
     store(&mut lab, "recovery-point-offset-checkpoint", "orders 0 9");
     lab.breaks_after(600, BEHIND);
 
