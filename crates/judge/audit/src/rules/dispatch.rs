@@ -231,7 +231,7 @@ impl Rules {
         match &event.what {
             Observation::ProcessEnded { .. } => {
                 self.sessions.process_ended(event.node);
-                self.followers.release(event.node);
+                self.followers.process_ended(event.node);
             }
             Observation::QuorumState { role, epoch, .. } => {
                 _ = judge.count(self.followers.entered(judge, *role, *epoch))
@@ -321,7 +321,7 @@ impl Rules {
                 let replica = NodeId(request.decode::<FetchSnapshotRequest>().or_undecoded()?.replica_id);
                 self.contacts.fetched(judge.node.id, replica, judge.now);
             }
-            ApiKey::EndQuorumEpoch => self.followers.release(judge.node.id),
+            ApiKey::EndQuorumEpoch => self.followers.told_of_end(judge.node.id, request.decode().or_undecoded()?),
             ApiKey::BrokerHeartbeat => self.brokers.read(judge, request.decode().or_undecoded()?)?,
             ApiKey::ConsumerGroupHeartbeat => drop(self.groups.heard(judge, request.decode().or_undecoded()?)),
             api if is_of_classic_member(api) => self.classic.heard(judge, &self.groups, request)?,

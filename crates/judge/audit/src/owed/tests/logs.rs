@@ -230,6 +230,21 @@ fn a_log_is_flushed_by_time_by_count_and_at_a_roll() {
 }
 
 #[test]
+fn a_segment_stays_unflushed_after_its_roll_only_if_its_directory_has_failed() {
+    let roll = |path: &str| {
+        let mut lab = Lab::new(&[]);
+        append_unflushed(&mut lab, 11);
+        lab.segment(11, 10);
+        lab.event(1, Observation::DiskFault { fault: "write_error".to_owned(), path: path.to_owned(), error: true });
+        lab
+    };
+    let mut lab = roll("orders-0/00000000000000000000.index");
+    lab.wait(2_500);
+    assert_eq!(count(&lab, ReasonKind::Excuse), 1);
+    roll("audit-0/00000000000000000000.index").breaks_after(1_000, UNFLUSHED);
+}
+
+#[test]
 fn a_segment_with_records_grows_only_within_its_limits() {
     let mut lab = Lab::new(&[("log.segment.bytes", "150")]);
     lab.segment(0, 150);

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use history::Seconds;
-use protocol::messages::{FetchRequest, FetchResponse, FetchSnapshotRequest, FetchSnapshotResponse};
+use protocol::messages::{
+    EndQuorumEpochRequest, FetchRequest, FetchResponse, FetchSnapshotRequest, FetchSnapshotResponse,
+};
 use protocol::run_time::Time;
 use protocol::{ApiKey, LeaderEpoch, NodeId};
 use runtime::WireMessage;
@@ -46,9 +48,16 @@ impl Followers {
         Ok(())
     }
 
-    /// The process has ended, or its leader has told it that the epoch ends.
-    pub fn release(&mut self, node: NodeId) {
+    pub fn process_ended(&mut self, node: NodeId) {
         self.0.remove(&node);
+    }
+
+    /// The node reads that an epoch ends. It need not wait for its timeout, unless that epoch is older than its own.
+    pub fn told_of_end(&mut self, node: NodeId, request: &EndQuorumEpochRequest) {
+        let mut ended = request.topics.iter().flat_map(|topic| &topic.partitions);
+        if self.0.get(&node).is_some_and(|follower| ended.any(|it| it.leader_epoch >= follower.epoch.0)) {
+            self.0.remove(&node);
+        }
     }
 
     /// The node writes a Fetch of the metadata log, or a FetchSnapshot.

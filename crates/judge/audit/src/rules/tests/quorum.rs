@@ -188,9 +188,10 @@ fn a_voter_stays_with_a_leader_that_answers() {
     rule(claim, |lab, wrong| give_up(lab, &|lab| lab.wait(pick(wrong, TIMEOUT - 2, TIMEOUT))));
     rule(claim, |lab, wrong| {
         give_up(lab, &|lab| {
-            if !wrong {
-                lab.read(&m!(EndQuorumEpochRequest {}));
-            }
+            let partitions = vec![m!(end_quorum_epoch_request::PartitionData { leader_epoch: pick(wrong, 2, 3) })];
+            lab.read(&m!(EndQuorumEpochRequest {
+                topics: vec![m!(end_quorum_epoch_request::TopicData { partitions })]
+            }));
         });
     });
 }
