@@ -88,6 +88,20 @@ fn paths(op: &DiskOp) -> [Option<&str>; 2] {
     }
 }
 
+/// The path of an operation that has no open file, unless that is the device's own directory.
+fn name_of(op: &DiskOp) -> Option<&str> {
+    match op {
+        DiskOp::Open { path, .. }
+        | DiskOp::Remove { path }
+        | DiskOp::CreateDir { path }
+        | DiskOp::RemoveDir { path }
+        | DiskOp::List { path }
+        | DiskOp::SyncDir { path }
+        | DiskOp::Rename { from: path, .. } => Some(&**path).filter(|path| !matches!(*path, "" | ".")),
+        _ => None,
+    }
+}
+
 impl Inner {
     pub fn device_mut(&mut self, host: HostId, device: &str) -> &mut Device {
         let profile = self.disk_profile;
@@ -105,6 +119,7 @@ impl Inner {
     /// Performs an operation and schedules its completion. Returns its file, for the caller to drop.
     fn submit(&mut self, world: &World, disk: &SimDisk, op: DiskOp, done: Completion) -> Option<HeldFile> {
         self.counters.disk_ops += 1;
+        let name = name_of(&op).map(str::to_owned);
         let Performed { code, cost, result, touched } = self.perform(world, disk, op);
         let at = self.completion_time(disk, cost, &touched);
         let Touched { file, syncs, bytes, .. } = touched;
@@ -113,7 +128,10 @@ impl Inner {
         let device = self.device_mut(disk.host, &disk.device);
         let boot = device.boot;
         if !device.hits.is_empty() {
-            let path = file.as_ref().map_or("the directory", |file| &file.open.path);
+            let path = match &file {
+                Some(file) => &file.open.path,
+                None => name.as_deref().unwrap_or("the directory"),
+            };
             self.report_hits(disk, path, result.as_ref().err());
         }
         self.report_if_busy(disk.host, self.now, at, true);

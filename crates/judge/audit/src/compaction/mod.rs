@@ -67,8 +67,16 @@ struct Append {
     from: Offset,
     to: Offset,
     at: Time,
-    /// Whether they were committed already, so that the replica may have got them from a compacted log.
-    is_late: bool,
+    node: NodeId,
+    /// How far any replica had compacted its log by then.
+    cleaned: Offset,
+}
+
+impl Append {
+    /// Whether a node may have got this offset from a log that compaction had passed.
+    fn is_late_copy(&self, node: NodeId, offset: Offset) -> bool {
+        self.node == node && (self.from..self.to.min(self.cleaned)).contains(&offset)
+    }
 }
 
 #[derive(Default)]
@@ -79,6 +87,8 @@ struct Memory {
     committed: BTreeMap<TopicPartition, Offset0>,
     /// The highest log start of any replica. No cleaning need read the keys below it.
     starts: BTreeMap<TopicPartition, Offset0>,
+    /// How far any replica has compacted its log.
+    cleaned: BTreeMap<TopicPartition, Offset0>,
     ends: BTreeMap<(NodeId, TopicPartition), Offset>,
     got: Appends,
     /// Nodes whose process does not run. Their disks may hold anything that a start would repair.
@@ -111,6 +121,7 @@ impl Memory {
                 *start = (*start).max(Offset0(*to));
             }
             Observation::LogCleaned { end, .. } => {
+                self.note_cleaned(partition, *end);
                 self.keeps_last.judged += 1;
                 let committed = known::of(&mut self.committed, partition).0;
                 if *end > committed {
@@ -126,8 +137,8 @@ impl Memory {
                 let end = last.plus(1);
                 let before = self.ends.insert((node, partition.clone()), end).unwrap_or(Offset::ZERO);
                 let from = before.min(*last);
-                let is_late = from < known::of(&mut self.committed, partition).0;
-                known::of(&mut self.got, partition).push(Append { from, to: end, at: event.at(), is_late });
+                let cleaned = known::of(&mut self.cleaned, partition).0;
+                known::of(&mut self.got, partition).push(Append { from, to: end, at: event.at(), node, cleaned });
             }
             Observation::LogOpened { end, .. } | Observation::Truncated { to: end, .. } => {
                 self.ends.insert((node, partition.clone()), *end);
@@ -135,6 +146,11 @@ impl Memory {
             Observation::LogRemoved { .. } => drop(self.ends.remove(&(node, partition.clone()))),
             _ => {}
         }
+    }
+
+    fn note_cleaned(&mut self, partition: &TopicPartition, end: Offset) {
+        let cleaned = known::of(&mut self.cleaned, partition);
+        *cleaned = (*cleaned).max(Offset0(end));
     }
 
     fn commit(&mut self, partition: &TopicPartition, end: Offset) {
@@ -170,6 +186,10 @@ impl Memory {
         }
     }
 
+    fn is_late_copy(&self, disk: &HostDisk, partition: &TopicPartition, offset: Offset) -> bool {
+        self.got.get(partition).into_iter().flatten().any(|append| append.is_late_copy(disk.node, offset))
+    }
+
     fn judge_clean_parts(&mut self, disk: &HostDisk) {
         let cleaned = checkpointed(&disk.files, CLEANED);
         if cleaned.is_empty() || disk.damage.iter().any(|damage| damage.path.starts_with(CLEANED)) {
@@ -186,9 +206,9 @@ impl Memory {
                     markers.take(batch.base, &bytes);
                 }
             }
+            self.tombstones.judged += markers.sound;
             for offset in markers.expiring {
-                let mut got = self.got.get(&log.partition).into_iter().flatten();
-                let is_copied = got.any(|it| it.is_late && (it.from..it.to).contains(&offset));
+                let is_copied = self.is_late_copy(disk, &log.partition, offset);
                 self.tombstones.count_breach(is_copied.then_some(COPIED_LATE), || Violation {
                     partition: Some(log.partition.clone()),
                     ..Violation::new(
@@ -247,6 +267,13 @@ impl Checker for KeepsLast {
 
     fn observe(&mut self, event: &Stamped) {
         lock(&self.0).observe(event);
+    }
+
+    /// Replicas may still copy from such a process.
+    fn observe_superseded(&mut self, event: &Stamped) {
+        if let Observation::LogCleaned { partition, end } = &event.what {
+            lock(&self.0).note_cleaned(partition, *end);
+        }
     }
 
     fn breach(&self) -> Option<Violation> {

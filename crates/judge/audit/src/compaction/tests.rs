@@ -94,3 +94,25 @@ fn only_committed_records_are_compacted() {
     assert_eq!(story(5), None);
     assert_eq!(story(6).as_deref(), Some("a log was compacted above the high watermark"));
 }
+
+#[test]
+fn a_marker_is_a_late_copy_only_on_the_replica_that_got_it_behind_a_cleaning() {
+    let is_late = |cleaned: i64, judged_node: i32| {
+        let mut memory = Memory { setup: StreamFixture::compacted(10_000).run.setup, ..Memory::default() };
+        let mut emit = |node: i32, what: Observation| {
+            memory.observe(&Stamped { id: 1, at_ns: 1, host: "b".into(), node: NodeId(node), cause: 0, what });
+        };
+        emit(1, Observation::LogCleaned { partition: orders(), end: Offset(cleaned) });
+        let at = Offset(5);
+        let leader_epoch = LeaderEpoch(1);
+        emit(
+            2,
+            Observation::Appended { partition: orders(), base: at, last: at, leader_epoch, crc: 7, producer: None },
+        );
+        let disk = HostDisk { host: "b".into(), node: NodeId(judged_node), files: BTreeMap::new(), damage: Vec::new() };
+        memory.is_late_copy(&disk, &orders(), at)
+    };
+    assert!(is_late(6, 2));
+    assert!(!is_late(5, 2), "no cleaning had passed it");
+    assert!(!is_late(6, 3), "another replica has copied it");
+}

@@ -10,9 +10,10 @@
 //!
 //! Logs that a fault has damaged ([`HostDisk::damage`], as the world counts it, whatever a broker says) are exempt:
 //! corrupt bits, misdirected sectors, and what a lying fsync did not keep. A broker need not find such damage, since it
-//! does not read again what lies below its recovery point, but it must not lose what lies before the damage. How far
-//! it gets behind the damage depends on what it reads: no CRC covers a base offset, and a corrupt one reads as a valid
-//! batch after a gap in the offsets, so no bound follows from it.
+//! does not read again what lies below its recovery point, but it must not lose what lies before the damage, and at
+//! the end those batches must equal a sound replica's. How far it gets behind the damage depends on what it reads: no
+//! CRC covers a base offset, and a corrupt one reads as a valid batch after a gap in the offsets, so no bound follows
+//! from it.
 
 mod cursor;
 pub mod epochs;
@@ -283,6 +284,15 @@ impl RecoverySound {
         }
     }
 
+    /// Compares the batches of a damaged log that lie before the damage with those of a sound replica.
+    fn before_damage(&mut self, disk: &HostDisk, log: &ReplicaLog, sound: (&str, &ReplicaLog)) {
+        let end = end_before_damage(disk, log);
+        let mut prefix = log.clone();
+        prefix.batches.retain(|batch| batch.last < end);
+        self.tally.judged += u64::from(!prefix.batches.is_empty());
+        self.equal((&disk.host, &prefix), sound);
+    }
+
     fn equal(&mut self, a: (&str, &ReplicaLog), b: (&str, &ReplicaLog)) {
         let cleaned = self.cleaned.get(&a.1.partition).copied().unwrap_or(Offset::ZERO);
         let Some(difference) = reader::difference(a.1, b.1, cleaned) else { return };
@@ -292,6 +302,11 @@ impl RecoverySound {
                 .with("differ", difference)
         });
     }
+}
+
+/// The end of the batches that lie before all damage of a log's segments.
+fn end_before_damage(disk: &HostDisk, log: &ReplicaLog) -> Offset {
+    unreported(disk).map(|damage| log.end_before(&damage.path, damage.from)).fold(log.end, Offset::min)
 }
 
 /// Where a partition begins at the end.
@@ -319,8 +334,7 @@ impl Checker for RecoverySound {
         let starts = reader::checkpointed(&disk.files, "log-start-offset-checkpoint");
         let mut logs = self.logs(disk);
         for log in &mut logs {
-            let damage = unreported(disk).map(|damage| log.end_before(&damage.path, damage.from));
-            let end = damage.fold(log.end, Offset::min);
+            let end = end_before_damage(disk, log);
             let start = starts.get(&named(&log.partition)).copied();
             let known = self.known(disk.node, &log.partition);
             known.found = Some((log.first, end));
@@ -436,6 +450,13 @@ impl Checker for RecoverySound {
                 replicas.entry(&log.partition).or_default().push((&disk.host, log));
             }
             lock(&self.epochs).at_end(disk, &logs.sound);
+        }
+        for (disk, logs) in &logs {
+            for log in &logs.damaged {
+                if let Some(sound) = replicas.get(&log.partition).and_then(|sound| sound.first()) {
+                    self.before_damage(disk, log, *sound);
+                }
+            }
         }
         for list in replicas.values() {
             for pair in list.windows(2) {

@@ -215,6 +215,21 @@ fn final_disks_must_be_whole_and_replicas_equal() {
 }
 
 #[test]
+fn a_damaged_log_equals_a_sound_one_before_the_damage() {
+    let judge = |file: &str, damaged_batch: u64| {
+        let log = |value| [batch(0, 3, 1, value), batch(3, 2, 1, 8), batch(5, 1, 1, 9)].concat();
+        let mut other = disk(2, &[(SEGMENT, log(70))]);
+        let from = damaged_batch * batch(0, 1, 1, 0).len() as u64;
+        other.damage.push(Damage { path: format!("t-0/{file}"), from, to: from + 1, word: "bit_rot" });
+        end(vec![disk(1, &[(SEGMENT, log(7))]), other])
+    };
+    let differ = Some("two replicas differ before a batch that both hold");
+    assert_eq!(judge(SEGMENT, 2).as_deref(), differ);
+    assert_eq!(judge("00000000000000000000.index", 0).as_deref(), differ);
+    assert_eq!(judge(SEGMENT, 0), None);
+}
+
+#[test]
 fn an_index_entry_that_names_no_batch_is_found() {
     let first = [batch(0, 3, 1, 7), batch(3, 2, 1, 8)].concat();
     let with = |entry: [u8; 8]| {

@@ -72,7 +72,7 @@ pub struct Coordinator {
     overdue: BTreeMap<Key, u8>,
 }
 
-fn records(batch: &Batch) -> Vec<LogRecord> {
+pub(super) fn records(batch: &Batch) -> Vec<LogRecord> {
     let mut records = Vec::new();
     batch_records(&batch.bytes.clone().into_contiguous(), &mut records);
     records

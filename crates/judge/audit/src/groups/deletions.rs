@@ -7,12 +7,24 @@ use protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, OffsetDelete
 use protocol::{ApiKey, ErrorCode, Str};
 use runtime::WireMessage;
 
+#[derive(PartialEq, Eq)]
+struct RequestId {
+    connection: u64,
+    correlation_id: i32,
+}
+
+impl RequestId {
+    fn of(request: &WireMessage) -> Self {
+        Self { connection: request.route.connection, correlation_id: request.correlation_id }
+    }
+}
+
 /// The requests about one group that a broker has read and not answered.
 #[derive(Default)]
 struct Open {
-    requests: u32,
+    requests: Vec<RequestId>,
     /// The batches of tombstones that they have explained.
-    batches: u32,
+    batches: usize,
 }
 
 /// By broker and group.
@@ -22,31 +34,36 @@ pub struct Deletions(BTreeMap<(Arc<str>, Str), Open>);
 impl Deletions {
     pub fn read(&mut self, request: &WireMessage) {
         for group in groups_of(request) {
-            self.0.entry((Arc::clone(&request.route.to), group.detached())).or_default().requests += 1;
+            let open = self.0.entry((Arc::clone(&request.route.to), group.detached())).or_default();
+            open.requests.push(RequestId::of(request));
         }
     }
 
-    /// Returns the groups for which the request has timed out before its tombstones were written.
-    pub fn answered(&mut self, request: &WireMessage, response: &WireMessage) -> Vec<Str> {
+    /// A request is answered, or its client has given it up. Returns the groups for which it has timed out before its
+    /// tombstones were written.
+    pub fn ended(&mut self, request: &WireMessage, response: Option<&WireMessage>) -> Vec<Str> {
         let mut unwritten = Vec::new();
         for group in groups_of(request) {
             let key = (Arc::clone(&request.route.to), group.detached());
             let Some(open) = self.0.get_mut(&key) else { continue };
-            open.requests -= 1;
+            // A request that was given up may still get a response.
+            let Some(place) = open.requests.iter().position(|id| *id == RequestId::of(request)) else { continue };
+            open.requests.remove(place);
             if open.batches > 0 {
                 open.batches -= 1;
-            } else if has_timed_out(response, group) {
+            } else if response.is_none_or(|response| has_timed_out(response, group)) {
                 unwritten.push(group.detached());
             }
-            if open.requests == 0 {
+            if open.requests.is_empty() {
                 self.0.remove(&key);
             }
         }
         unwritten
     }
 
+    /// Whether a request has not had its one batch of tombstones yet.
     pub fn is_open(&self, broker: &Arc<str>, group: &Str) -> bool {
-        self.0.contains_key(&(Arc::clone(broker), group.clone()))
+        self.0.get(&(Arc::clone(broker), group.clone())).is_some_and(|open| open.batches < open.requests.len())
     }
 
     /// A broker has written a batch of tombstones for an open request.

@@ -8,13 +8,14 @@ use history::GroupFacts;
 use history::hosts::partition_of_file;
 use protocol::batch::{AnyBatch, Batch};
 use protocol::run_time::{Time, nanos};
-use protocol::{LeaderEpoch, Monotonic, NodeId, Offset, TopicPartition};
+use protocol::{LeaderEpoch, Monotonic, NodeId, Offset, Str, TopicPartition};
 use runtime::Observation;
 use runtime::observation::ReplicaRole;
 
 use crate::damage::has_damaged_log;
 use crate::event::{Stamped, StampedFact};
-use crate::groups::coordinator::Coordinator;
+use crate::groups::coordinator::{Coordinator, records};
+use crate::groups::table::{Item, Key};
 use crate::run_end::RunEnd;
 
 /// What the controller has committed of a partition.
@@ -47,7 +48,9 @@ pub struct Succession {
     newest: Option<LeaderEpoch>,
     starts: BTreeMap<LeaderEpoch, EpochStart>,
     /// What holds for all groups of the partition.
-    pub facts: GroupFacts,
+    facts: GroupFacts,
+    /// By group and by the epoch of a leader that lacked a record of it: from that epoch until the record was loaded.
+    doubts: BTreeMap<Str, BTreeMap<LeaderEpoch, Range<Time>>>,
     /// The last state that the controller committed.
     state: Option<PartitionState>,
     min_isr: usize,
@@ -78,30 +81,38 @@ impl Succession {
         set(&mut self.facts.two_coordinators, self.instances.len() > 1, at);
     }
 
-    /// A coordinator has read these batches. If a leader in between lacked one of them, that leader has answered from a
-    /// state that does not last: the writer of the batch may have removed its members.
-    pub fn loaded(&mut self, fact: &StampedFact, batches: &[AnyBatch]) {
+    /// A coordinator has read these batches. If a leader in between lacked the record of a group, that leader has
+    /// answered its members from a state that does not last: the writer of the record may have removed them.
+    pub fn loaded(&mut self, fact: &StampedFact, partition: &TopicPartition, batches: &[AnyBatch]) {
         let Some(own) = self.instances.get(&fact.host).map(|instance| instance.epoch) else { return };
         for batch in batches {
-            let AnyBatch::Now(Batch { header, .. }) = batch else { continue };
+            let AnyBatch::Now(batch @ Batch { header, .. }) = batch else { continue };
             if header.leader_epoch >= own {
                 continue;
             }
             let mut between = self.starts.range(header.leader_epoch.next()..own);
-            if let Some((&epoch, start)) = between.find(|(_, start)| start.offset <= header.last_offset()) {
-                self.doubt(start.at, fact.at());
-                self.starts.remove(&epoch);
+            let Some((&epoch, start)) = between.find(|(_, start)| start.offset <= header.last_offset()) else {
+                continue;
+            };
+            for record in records(batch).iter().filter(|record| !record.is_control) {
+                if let Some(key) = Key::read(&partition.topic, record)
+                    && !matches!(key.item, Item::Offset(_))
+                {
+                    self.doubts.entry(key.name.detached()).or_default().entry(epoch).or_insert(start.at..fact.at());
+                }
             }
         }
     }
 
-    /// This time counts as one with two coordinators.
-    fn doubt(&mut self, Time(from_ns): Time, Time(until_ns): Time) {
-        let GroupFacts { sole_coordinator, two_coordinators, .. } = &mut self.facts;
-        sole_coordinator.retain(|time| time.start < from_ns);
-        // A time that lasts stays the last one.
-        let place = two_coordinators.partition_point(|time| time.end != u64::MAX);
-        two_coordinators.insert(place, from_ns..until_ns);
+    /// The facts of one group. A time of doubt counts as one with two coordinators.
+    pub fn facts_of(&self, group: &Str) -> GroupFacts {
+        let mut facts = self.facts.clone();
+        for doubt in self.doubts.get(group).into_iter().flat_map(BTreeMap::values) {
+            facts.sole_coordinator.retain(|time| !doubt.contains(&Time(time.start)));
+            facts.two_coordinators.push(doubt.start.0..doubt.end.0);
+        }
+        facts.two_coordinators.sort_by_key(|time| time.start);
+        facts
     }
 
     pub fn read_clock(&mut self, host: &str, at: Time, mono: Monotonic) {

@@ -114,14 +114,18 @@ impl Witness {
                 self.deletions.read(request);
                 self.requests.arrived(request, fact.at(), &self.begun);
             }
-            Fact::MessageWritten(response) => self.answered(&fact.host, response),
+            Fact::MessageWritten(response) => {
+                if let Some(request) = &response.request {
+                    self.request_ended(&fact.host, request, Some(response));
+                }
+            }
+            Fact::RequestAbandoned(request) => self.request_ended(&fact.host, request, None),
             _ => {}
         }
     }
 
-    fn answered(&mut self, host: &str, response: &WireMessage) {
-        let Some(request) = &response.request else { return };
-        for group in self.deletions.answered(request, response) {
+    fn request_ended(&mut self, host: &str, request: &WireMessage, response: Option<&WireMessage>) {
+        for group in self.deletions.ended(request, response) {
             if let Some((home, _)) = self.groups.get(&group)
                 && let Some(instance) = known::of(&mut self.successions, home).instances.get_mut(host)
             {
@@ -141,7 +145,7 @@ impl Witness {
         }
         succession.read_clock(&fact.host, fact.at(), now.mono);
         if let CoordinatorStep::Read(batches) = step {
-            succession.loaded(fact, batches);
+            succession.loaded(fact, partition, batches);
         }
         let Some(instance) = succession.instances.get_mut(&fact.host) else { return };
         let coordinator = &mut instance.coordinator;
@@ -243,7 +247,7 @@ impl Witness {
             let has_load = history.loads.iter().any(|load| load.group.as_ref().is_some_and(|it| *name == *it.name));
             let mut facts = GroupFacts::default();
             if has_load {
-                facts.clone_from(&self.successions[partition].facts);
+                facts = self.successions[partition].facts_of(name);
                 facts.removed.clone_from(&own.removed);
                 facts.rebalance_timeout =
                     self.requests.rebalance_timeouts.get(name).map(|(timeout, since)| (nanos(*timeout), since.0));

@@ -337,7 +337,7 @@ impl Rules {
                 response.request.as_ref().or_undecoded()?.decode().or_undecoded()?,
                 response.decode().or_undecoded()?,
             ),
-            ApiKey::Fetch | ApiKey::FetchSnapshot => _ = self.followers.response_read(judge, response),
+            ApiKey::Fetch | ApiKey::FetchSnapshot => self.followers.response_read(judge, response)?,
             ApiKey::WriteTxnMarkers => self.markers.marked(judge, response.decode().or_undecoded()?),
             ApiKey::AddPartitionsToTxn => self.markers.verified(judge, response)?,
             _ => {}

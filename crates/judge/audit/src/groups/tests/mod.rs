@@ -225,8 +225,29 @@ fn a_deletion_that_timed_out_explains_one_later_batch_of_that_coordinator() {
 }
 
 #[test]
+fn a_deletion_without_a_response_explains_one_batch() {
+    let judge = |is_abandoned: bool, batches: usize| {
+        let mut scene = Scene::new(OFFSETS_TOPIC);
+        scene.empty_group(10);
+        let request = OffsetDeleteRequest { group_id: "billing".into(), ..Default::default() };
+        scene.arrives(&request, 0, 20, 20);
+        if is_abandoned {
+            let frame = Frame { api: OffsetDeleteRequest::KEY, is_answer: false, bytes: 0 };
+            scene.fact(25, Fact::RequestAbandoned(Arc::new(scene.wire(frame, &request, 0, 20))));
+        }
+        for _ in 0..batches {
+            scene.commit(30);
+            scene.write(30, OFFSET, None);
+        }
+        scene.judge("C-GRP-EXP").excused()
+    };
+    assert_eq!([judge(false, 1), judge(false, 2)], [Some(0), None]);
+    assert_eq!([judge(true, 1), judge(true, 2)], [Some(1), None]);
+}
+
+#[test]
 fn a_coordinator_is_in_doubt_if_a_later_one_has_records_that_it_lacked() {
-    let doubtful = |start: i64| {
+    let doubtful = |start: i64, key: &'static [u8]| {
         let mut scene = Scene::new(OFFSETS_TOPIC);
         scene.commit(1);
         let role = Observation::ReplicaRole {
@@ -241,13 +262,15 @@ fn a_coordinator_is_in_doubt_if_a_later_one_has_records_that_it_lacked() {
         let lifetime = Duration::from_millis(100);
         scene.step(20, CoordinatorStep::Began { epoch: LeaderEpoch(2), lifetime, interval: lifetime });
         let mut batch = BatchBuilder::new(Codec::None);
-        batch.append(Timestamp(0), None, None, &[]);
+        batch.append(Timestamp(0), Some(Bytes::from_static(key)), None, &[]);
         let mut batch = batch.build().unwrap();
         batch.header.leader_epoch = LeaderEpoch(0);
         scene.step(20, CoordinatorStep::Read(vec![AnyBatch::Now(batch)]));
         scene.history().group_facts["billing"].two_coordinators.first().cloned()
     };
-    assert_eq!([doubtful(0), doubtful(1)], [Some(10 * MILLISECOND..20 * MILLISECOND), None]);
+    assert_eq!([doubtful(0, GROUP), doubtful(1, GROUP)], [Some(10 * MILLISECOND..20 * MILLISECOND), None]);
+    assert_eq!(doubtful(0, b"\0\x02\0\x05other"), None, "the record is of another group");
+    assert_eq!(doubtful(0, OFFSET), None, "an offset removes no member");
 }
 
 #[test]

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use history::hosts::partition_of;
 use history::topics::{name_of, named};
 use protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 use protocol::run_time::Time;
@@ -39,7 +40,7 @@ pub struct Cluster {
     /// By host: the directories of open logs with a damaged file that only the next process reads.
     unread: BTreeMap<Arc<str>, BTreeSet<String>>,
     /// By host and directory: until when an operation there that has failed may hold the process up. The empty name
-    /// stands for a full disk, and for operations on no file of a log.
+    /// stands for a full disk, and for operations beside the logs.
     failing_until: BTreeMap<Arc<str>, BTreeMap<String, Time>>,
     /// By host: the topic id of the log that it opens. A twin becomes the node only after it has told that.
     opening: BTreeMap<Arc<str>, Uuid>,
@@ -50,6 +51,16 @@ pub struct Cluster {
 /// The name of the directory of a partition, which may have a name that checkers use.
 pub fn directory_of(partition: &TopicPartition) -> String {
     format!("{}-{}", name_of(&partition.topic), partition.partition)
+}
+
+/// The directory of a log that a path names or lies in. It is empty for what lies beside the logs.
+fn directory_with(path: &str) -> String {
+    let first = path.split_once('/').map_or(path, |(directory, _)| directory);
+    match partition_of(first) {
+        Some(partition) => directory_of(&partition),
+        None if first != path || first.ends_with("-delete") => first.to_owned(),
+        None => String::new(),
+    }
 }
 
 fn link(one: &Arc<str>, other: &Arc<str>) -> [Arc<str>; 2] {
@@ -138,8 +149,7 @@ impl Cluster {
             Observation::DiskReplaced => drop(self.damaged.remove(host)),
             Observation::DiskFault { path, error: false, .. } => self.damage(host, path),
             Observation::DiskFault { path, error: true, .. } => {
-                let directory = path.split_once('/').map_or("", |(directory, _)| directory);
-                self.failed(host, directory, event.at() + RETRY);
+                self.failed(host, &directory_with(path), event.at() + RETRY);
             }
             Observation::ReplicaAssigned { topic_id, .. } => drop(self.opening.insert(Arc::clone(host), *topic_id)),
             Observation::LogOpened { partition, .. } => {

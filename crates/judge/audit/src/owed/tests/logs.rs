@@ -242,6 +242,7 @@ fn a_segment_stays_unflushed_after_its_roll_only_if_its_directory_has_failed() {
     lab.wait(2_500);
     assert_eq!(count(&lab, ReasonKind::Excuse), 1);
     roll("audit-0/00000000000000000000.index").breaks_after(1_000, UNFLUSHED);
+    roll("audit-0").breaks_after(1_000, UNFLUSHED);
 }
 
 #[test]

@@ -67,27 +67,34 @@ impl Followers {
         }
     }
 
-    pub fn response_read(&mut self, judge: &Judge<'_>, response: &WireMessage) -> Option<()> {
-        let follower = self.0.get_mut(&judge.node.id)?;
-        let request = response.request.as_ref()?;
-        // The node may have given up an older request.
-        let since = follower.since.max(judge.now - judge.node.limits?.quorum_fetch);
-        if request.written_at() >= since && served_epoch(request, response)? == follower.epoch.0 {
+    pub fn response_read(&mut self, judge: &Judge<'_>, response: &WireMessage) -> Ruling {
+        let follower = self.0.get_mut(&judge.node.id).or_no_item()?;
+        let request = response.request.as_ref().or_undecoded()?;
+        let epoch = served_epoch(request, response)?;
+        // An older request is one that the node has given up, so its response tells the node nothing.
+        let since = follower.since.max(judge.now - judge.limits(Promise::Valid)?.quorum_fetch);
+        if request.written_at() >= since && epoch == follower.epoch.0 {
             follower.read_at = Some(judge.now);
         }
-        Some(())
+        Ok(())
     }
 }
 
 /// The quorum epoch of a request whose response has no error.
-fn served_epoch(request: &WireMessage, response: &WireMessage) -> Option<i32> {
+fn served_epoch(request: &WireMessage, response: &WireMessage) -> Ruling<i32> {
     if request.frame.api == ApiKey::FetchSnapshot {
-        let asked = request.decode::<FetchSnapshotRequest>()?.topics.first()?.partitions.first()?;
-        let result = response.decode::<FetchSnapshotResponse>()?.topics.first()?.partitions.first()?;
-        return (result.error_code == 0).then_some(asked.current_leader_epoch);
+        let request: &FetchSnapshotRequest = request.decode().or_undecoded()?;
+        let response: &FetchSnapshotResponse = response.decode().or_undecoded()?;
+        let asked = request.topics.iter().flat_map(|topic| &topic.partitions).next().or_no_item()?;
+        let result = response.topics.iter().flat_map(|topic| &topic.partitions).next().or_no_item()?;
+        return if result.error_code == 0 { Ok(asked.current_leader_epoch) } else { Err(Skip::NoItem) };
     }
-    let request = request.decode::<FetchRequest>().filter(|request| is_of_quorum(request))?;
-    let asked = request.topics.first()?.partitions.first()?;
-    let result = response.decode::<FetchResponse>()?.responses.first()?.partitions.first()?;
-    (result.error_code == 0).then_some(asked.current_leader_epoch)
+    let request: &FetchRequest = request.decode().or_undecoded()?;
+    if !is_of_quorum(request) {
+        return Err(Skip::NoItem);
+    }
+    let response: &FetchResponse = response.decode().or_undecoded()?;
+    let asked = request.topics.iter().flat_map(|topic| &topic.partitions).next().or_no_item()?;
+    let result = response.responses.iter().flat_map(|topic| &topic.partitions).next().or_no_item()?;
+    if result.error_code == 0 { Ok(asked.current_leader_epoch) } else { Err(Skip::NoItem) }
 }
