@@ -6,37 +6,22 @@
 #![doc(hidden)]
 
 pub use ::history::hosts;
-pub use ::report::measure;
 
+pub mod checker;
+pub mod measure;
 pub mod run;
 pub mod scenario;
 
-pub mod checker {
-    pub use audit::{Checker, Crashes, HostDisk, RunEnd, all, judge};
-    pub use check::{Finding, Judgement, NAMES, Violation};
-    pub use history::{
-        CoreEnd, GroupAnswer, GroupEnd, Keep, Loss, NodeInfo, Retention, Retention as Kept, Setup, Stuck, StuckClass,
-        TopicInfo,
-    };
-    pub use runtime::Damage;
-
-    pub mod disk {
-        pub use audit::disk::*;
-
-        pub mod reader {
-            pub use audit::disk::reader::*;
-            pub use history::hosts::partition_of_file;
-        }
-    }
-}
-
 pub mod event {
+    pub use ::history::grouped;
     pub use audit::event::*;
     pub use check::StoryLine;
-    pub use history::grouped;
 }
 
-pub use ::history;
+pub mod history {
+    pub use ::history::released::History;
+    pub use ::history::*;
+}
 
 pub mod report {
     pub use ::report::released::{RunResult, Usage, closing, env_json, files, summary, summary_with};
@@ -45,7 +30,7 @@ pub mod report {
 }
 
 pub mod topics {
+    pub use ::history::topics::{is_first_of_its_name, name_of, named};
     pub use audit::Today;
     pub use audit::topics::*;
-    pub use history::topics::{is_first_of_its_name, name_of, named};
 }

@@ -1,12 +1,15 @@
 //! Runs a scenario of the released types.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use audit::event::Stamped;
+use history::released::History;
 use runtime::Address;
 use scenario::released::Scenario;
 
 pub use scenario::node::{CONTROLLER_PORT, PORT};
-pub use sim::{CHECKPOINT_EVERY, Detail, Evidence, Options, Recorded, SentFrame, TraceOf};
+pub use sim::{CHECKPOINT_EVERY, Detail, Options, Recorded, SentFrame, TraceOf};
 
 /// What a run returns.
 #[derive(Clone, Debug)]
@@ -17,8 +20,18 @@ pub struct Outcome {
     pub recorded: Vec<Recorded>,
 }
 
+/// [`sim::Evidence`] with the released history.
+#[derive(Clone, Debug, Default)]
+pub struct Evidence {
+    pub milestones: Vec<Stamped>,
+    pub traffic: Vec<Stamped>,
+    pub messages: Vec<SentFrame>,
+    pub hosts: BTreeMap<u32, (Arc<str>, protocol::NodeId)>,
+    pub history: History,
+}
+
 pub fn run(scenario: &Scenario, options: &Options, progress: &mut dyn FnMut(u64)) -> Result<Outcome, String> {
-    Ok(run_with_evidence(scenario, options, Detail::default(), progress)?.0)
+    Ok(run_current(scenario, options, Detail::default(), progress)?.0)
 }
 
 pub fn run_with_evidence(
@@ -27,6 +40,17 @@ pub fn run_with_evidence(
     detail: Detail,
     progress: &mut dyn FnMut(u64),
 ) -> Result<(Outcome, Evidence), String> {
+    let (outcome, evidence) = run_current(scenario, options, detail, progress)?;
+    let sim::Evidence { milestones, traffic, messages, hosts, history } = evidence;
+    Ok((outcome, Evidence { milestones, traffic, messages, hosts, history: history.into() }))
+}
+
+fn run_current(
+    scenario: &Scenario,
+    options: &Options,
+    detail: Detail,
+    progress: &mut dyn FnMut(u64),
+) -> Result<(Outcome, sim::Evidence), String> {
     let mut extras = sim::Extras::default();
     extras.detail = detail;
     let finished = sim::run(&scenario.current(), options, extras, progress).map_err(|error| error.to_string())?;

@@ -81,7 +81,19 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ),
     (
         "harness",
-        &["runtime", "world", "client", "history", "check", "audit", "scenario", "report", "real_cluster", "sim"],
+        &[
+            "protocol",
+            "runtime",
+            "world",
+            "client",
+            "history",
+            "check",
+            "audit",
+            "scenario",
+            "report",
+            "real_cluster",
+            "sim",
+        ],
     ),
     (
         "wavetank",

@@ -41,7 +41,7 @@ fn several(waits: &[Wait]) -> String {
 pub fn of_steps(played: &Played, send: &Send, read: Option<&Read>, end: Time) -> Vec<String> {
     let total_ns = end.0 - send.intended_ns;
     let mut lines = vec![heading("until")];
-    for way::Step { time, until } in way::steps(played, send, read, end.0) {
+    for way::Step { time, until } in way::steps(played, send.borrowed(), read.copied(), end.0) {
         let head = head(time.clone(), total_ns);
         lines.extend(wrap(&head, &words_of(&until), " ", WIDTH));
         let mut faults = Vec::new();

@@ -28,7 +28,7 @@ mod producer_id;
 mod program_records;
 mod progress;
 mod quorum;
-mod released;
+pub mod released;
 mod renamed;
 mod replication;
 mod rules;

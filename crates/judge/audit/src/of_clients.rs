@@ -1,7 +1,7 @@
 //! The black-box checks as checkers of a simulated run.
 
 use check::{Excused, Judgement, StoryLine, Tally, Violation};
-use history::{Seconds, Send};
+use history::{Seconds, SendRef};
 use protocol::Offset;
 use runtime::Observation;
 
@@ -69,10 +69,10 @@ impl Checker for Acknowledged {
 }
 
 impl Acknowledged {
-    fn explain(&self, mut violation: Violation, send: &Send, offset: Offset) -> Violation {
+    fn explain(&self, mut violation: Violation, send: SendRef<'_>, offset: Offset) -> Violation {
         for event in self.truncations.iter().filter(|event| event.at_ns >= send.sent_ns) {
             if let Observation::Truncated { partition, from, to, .. } = &event.what
-                && *partition == send.partition
+                && *partition == *send.partition
                 && (*to..*from).contains(&offset)
             {
                 violation.first_wrong = Some(event.id);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use history::topics::name_of;
-use history::{Deletion, Send, SendOutcome, Value};
+use history::{Deletion, SendOutcome, SendRef, Value};
 use protocol::batch::{Batch, Batches};
 use protocol::messages::{DeleteRecordsRequest, ProduceRequest};
 use protocol::{ApiKey, Offset, TopicPartition};
@@ -109,8 +109,8 @@ impl ProgramRecords {
         let sends = &history.sends;
         let disown = |of_programs: bool, partition: &TopicPartition, offset: Offset, value: &mut Value| {
             // After a change of leaders, a record of a load may have the offset that one of a program had.
-            let may_be_here = |send: &Send| {
-                send.partition == *partition
+            let may_be_here = |send: SendRef<'_>| {
+                send.partition == partition
                     && !matches!(send.outcome, SendOutcome::Ok(at) if !at.is_none() && at != offset)
             };
             let Value::Of(id) = *value else { return };
@@ -118,11 +118,13 @@ impl ProgramRecords {
                 *value = Value::Foreign;
             }
         };
-        let read = history.reads.iter_mut().map(|read| (read.partition, read.offset, &mut read.value));
-        let inputs = history.transactions.iter_mut().flat_map(|it| &mut it.inputs);
-        for (index, offset, value) in read.chain(inputs.map(|it| (it.partition, it.offset, &mut it.value))) {
+        let disown_read = |index: u32, offset: Offset, value: &mut Value| {
             let partition = &history.partitions[index as usize];
             disown(facts.of(partition).is_of_program(offset), partition, offset, value);
+        };
+        history.reads.change_all(|read| disown_read(read.partition, read.offset, &mut read.value));
+        for input in history.transactions.iter_mut().flat_map(|it| &mut it.inputs) {
+            disown_read(input.partition, input.offset, &mut input.value);
         }
         for (partition, read) in read_back.partitions.iter_mut().chain(&mut read_back.committed) {
             for (offset, value) in &mut read.records {

@@ -1,12 +1,14 @@
 //! Released items that nothing here uses, and the released names of the methods of [`Topics`].
 
-use history::{Send, Setup};
-use protocol::{Str, Uuid};
+use history::released::History;
+use history::{CoreEnd, GroupEnd, Loss, ReadBack, Send, Setup, Stuck};
+use protocol::{NodeId, Str, Uuid};
 
+use crate::crashes::Crashes;
 use crate::disk::parsed::Logs;
 use crate::disk::reader::{self, ReplicaLog};
 use crate::event::Stamped;
-use crate::run_end::{HostDisk, RunEnd};
+use crate::run_end::{self, HostDisk};
 use crate::topics::{PresentEvent, Topics};
 
 /// [`PresentEvent`] with the released names of its variants.
@@ -46,9 +48,64 @@ impl Topics {
     pub fn judged(&self, run: &mut RunEnd) {
         self.rename_run_end(run);
     }
+
+    pub fn rename_run_end(&self, run: &mut RunEnd) {
+        let mut current = run.current();
+        self.rename_end(&mut current);
+        run.setup = current.setup;
+        run.read_back = current.read_back;
+        run.stuck = current.stuck;
+        run.disks = current.disks;
+    }
+}
+
+/// The end of a run with the released history.
+#[derive(Clone, Debug, Default)]
+pub struct RunEnd {
+    pub setup: Setup,
+    pub topics: Topics,
+    pub history: History,
+    pub read_back: ReadBack,
+    pub losses: Vec<Loss>,
+    pub crashes: Crashes,
+    pub disks: Vec<HostDisk>,
+    pub spoilt: Vec<NodeId>,
+    pub healed_ns: u64,
+    pub progress_bound_ns: u64,
+    pub service_bound_ns: u64,
+    pub core: Option<CoreEnd>,
+    pub stuck: Vec<Stuck>,
+    pub overloaded: bool,
+    pub groups: Vec<GroupEnd>,
+    pub groups_ended_ns: u64,
+    pub loads_ended_ns: u64,
+    pub ended_ns: u64,
 }
 
 impl RunEnd {
+    pub fn current(&self) -> run_end::RunEnd {
+        run_end::RunEnd {
+            setup: self.setup.clone(),
+            topics: self.topics.clone(),
+            history: self.history.current(),
+            read_back: self.read_back.clone(),
+            losses: self.losses.clone(),
+            crashes: self.crashes.clone(),
+            disks: self.disks.clone(),
+            spoilt: self.spoilt.clone(),
+            healed_ns: self.healed_ns,
+            progress_bound_ns: self.progress_bound_ns,
+            service_bound_ns: self.service_bound_ns,
+            core: self.core.clone(),
+            stuck: self.stuck.clone(),
+            overloaded: self.overloaded,
+            groups: self.groups.clone(),
+            groups_ended_ns: self.groups_ended_ns,
+            loads_ended_ns: self.loads_ended_ns,
+            ended_ns: self.ended_ns,
+        }
+    }
+
     /// Whether a leader may have forgotten the producer of this send before the last request with it arrived.
     pub fn may_have_expired(&self, send: &Send) -> bool {
         self.setup.may_forget_producer(send.intended_ns, self.ended_ns)

@@ -48,7 +48,7 @@ impl Topics {
     }
 
     /// Renames the partitions of everything that the runner knows only by the names that clients use.
-    pub fn rename_run_end(&self, run: &mut RunEnd) {
+    pub fn rename_end(&self, run: &mut RunEnd) {
         if !self.has_moved() {
             return;
         }

@@ -392,7 +392,7 @@ fn a_late_acknowledgement_breaks_a_kept_service() {
         fixture.read_back(&[]);
         fixture.commit(1, 0, &[1, 2, 3]);
         fixture.sent(0, -1, outcome);
-        fixture.run.history.sends[0].done_ns = done_ns;
+        fixture.run.history.sends.change(0, |send| send.done_ns = done_ns);
         fixture.run.progress_bound_ns = 1;
         fixture.run.service_bound_ns = 50;
         fixture.run.loads_ended_ns = ended_ns;

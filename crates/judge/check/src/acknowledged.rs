@@ -2,7 +2,7 @@
 //! it was due to be deleted. [`fate`](crate::fate) finds out what became of it.
 
 use history::topics::name_of;
-use history::{Run, Seconds, Send, SendOutcome, Value};
+use history::{Run, Seconds, SendOutcome, SendRef, Value};
 use protocol::Offset;
 use protocol::run_time::Time;
 
@@ -18,7 +18,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
 pub fn judge_and_explain(
     run: &Run<'_>,
     tally: &mut Tally,
-    explain: impl Fn(Violation, &Send, Offset) -> Violation,
+    explain: impl Fn(Violation, SendRef<'_>, Offset) -> Violation,
 ) -> Judgement {
     let outcomes = RecordOutcomes::new(run);
     for send in run.history.sends.iter().filter(|send| send.acks == -1) {
@@ -34,8 +34,8 @@ pub fn judge_and_explain(
     tally.verdict("no record was acknowledged with acks=all and read back")
 }
 
-fn gone(run: &Run<'_>, send: &Send, offset: Offset, found: Option<Value>) -> Violation {
-    let missing = match (found, run.read_back.partitions.get(&send.partition)) {
+fn gone(run: &Run<'_>, send: SendRef<'_>, offset: Offset, found: Option<Value>) -> Violation {
+    let missing = match (found, run.read_back.partitions.get(send.partition)) {
         (Some(other), _) => format!("its offset holds {}", run.show(other)),
         (None, Some(read)) => format!("from the final read-back, which ends at {}", read.end.0),
         (None, None) => "with its topic, whose deletion the run has not ordered".to_owned(),
@@ -57,7 +57,7 @@ fn gone(run: &Run<'_>, send: &Send, offset: Offset, found: Option<Value>) -> Vio
     violation
 }
 
-fn deleted_early(run: &Run<'_>, send: &Send, offset: Offset, at: Time) -> Violation {
+fn deleted_early(run: &Run<'_>, send: SendRef<'_>, offset: Offset, at: Time) -> Violation {
     let kept = run.setup.kept.get(name_of(&send.partition.topic)).copied().unwrap_or_default();
     let limits = [("retention.ms", kept.ms), ("retention.bytes", kept.bytes)].into_iter();
     let limits: Vec<String> = limits.filter_map(|(name, limit)| Some(format!("{name}={}", limit?))).collect();
@@ -113,8 +113,9 @@ mod tests {
             for id in 0..4 {
                 fixture.acknowledged(id, id.cast_signed());
             }
-            for send in &mut fixture.run.history.to_mut().sends[1..] {
-                send.intended_ns = intended_ns;
+            let sends = &mut fixture.run.history.to_mut().sends;
+            for index in 1..sends.len() {
+                sends.change(index, |send| send.intended_ns = intended_ns);
             }
             let facts = fixture.run.log_facts.to_mut().partitions.entry(orders()).or_default();
             facts.starts.push(LogStart::new(NodeId(1), Offset(1), 1 << 40));

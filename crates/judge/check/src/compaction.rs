@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use history::{Run, Seconds, Send, Value};
+use history::{Run, Seconds, SendRef, Value};
 use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
@@ -43,7 +43,7 @@ pub struct View<'a> {
 }
 
 /// Whether a replica may have got no tombstone at this offset, because its time was over.
-pub type MayHaveMissed<'a> = &'a dyn Fn(&Send, Offset) -> bool;
+pub type MayHaveMissed<'a> = &'a dyn Fn(SendRef<'_>, Offset) -> bool;
 
 /// Judges both promises in logs.
 pub struct Judge<'a> {

@@ -10,7 +10,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use history::{Run, Seconds, Send, Value};
+use history::{Run, Seconds, SendRef, Value};
 use protocol::{Offset, TopicPartition};
 
 use crate::forgotten::Forgotten;
@@ -18,7 +18,7 @@ use crate::judgement::{Judgement, Violation};
 use crate::lost::taken;
 use crate::tally::Tally;
 
-fn is_promised_once(run: &Run<'_>, send: &Send) -> bool {
+fn is_promised_once(run: &Run<'_>, send: SendRef<'_>) -> bool {
     send.acks == 0 || run.history.loads.get(usize::from(send.load)).is_some_and(|load| load.idempotent)
 }
 
@@ -26,13 +26,13 @@ fn is_promised_once(run: &Run<'_>, send: &Send) -> bool {
 pub(crate) fn unprotected_copies(run: &Run<'_>) -> u64 {
     let mut is_seen = vec![false; run.history.sends.len()];
     let sends = run.logs().flat_map(|(_, records)| records).filter_map(|(_, value)| run.history.index_of(*value));
-    let unprotected = sends.filter(|index| !is_promised_once(run, &run.history.sends[*index]));
+    let unprotected = sends.filter(|index| !is_promised_once(run, run.history.sends.at(*index)));
     unprotected.filter(|index| std::mem::replace(&mut is_seen[*index], true)).count() as u64
 }
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let forgotten = Forgotten::new(run);
-    let excuse = |send: &Send, partition: &TopicPartition, first: Offset, second: Offset| {
+    let excuse = |send: SendRef<'_>, partition: &TopicPartition, first: Offset, second: Offset| {
         let read = run.read_back.partitions.get(partition);
         let is_gone = |offset: &Offset| read.and_then(|read| read.at(*offset)) != Some(Value::Of(send.id));
         let lost =
@@ -42,23 +42,27 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         }
         forgotten.between(send, partition, first, second)
     };
-    // By send: where it was first seen. Few are seen in another partition, too.
-    let mut places: Vec<Option<(&TopicPartition, Offset)>> = vec![None; run.history.sends.len()];
-    let mut elsewhere: BTreeMap<(&TopicPartition, usize), Option<_>> = BTreeMap::new();
+    // By send: where it was first seen in the partition that it was sent to. Few are seen in another one.
+    let mut places = vec![Offset::NONE; run.history.sends.len()];
+    let mut elsewhere: BTreeMap<(&TopicPartition, usize), Offset> = BTreeMap::new();
     // The first place of a record, with each other one.
     let mut further: BTreeMap<_, BTreeSet<(Offset, Offset)>> = BTreeMap::new();
     let mut see = |partition, offset: Offset, value: Value| {
         let Some(index) = run.history.index_of(value) else { return };
-        let send = &run.history.sends[index];
+        let send = run.history.sends.at(index);
         if !is_promised_once(run, send) {
             return;
         }
-        let place = match places[index] {
-            Some((first, _)) if first != partition => elsewhere.entry((partition, index)).or_default(),
-            _ => &mut places[index],
+        let place = if send.partition == partition {
+            &mut places[index]
+        } else {
+            elsewhere.entry((partition, index)).or_insert(Offset::NONE)
         };
-        tally.judged += u64::from(place.is_none());
-        let (_, known) = *place.get_or_insert((partition, offset));
+        if place.is_none() {
+            tally.judged += 1;
+            *place = offset;
+        }
+        let known = *place;
         if known != offset {
             further.entry((partition, send.id)).or_default().insert((known.min(offset), known.max(offset)));
         }
@@ -68,7 +72,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             see(partition, *offset, *value);
         }
     }
-    for read in &run.history.reads {
+    for read in run.history.reads.iter() {
         let partition = run.history.partition_of(read);
         // A history without all facts does not show where the log of a deleted topic began.
         if run.log_facts.are_complete || run.read_back.partitions.contains_key(partition) {
@@ -76,7 +80,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         }
     }
     for ((partition, id), pairs) in further {
-        let send = &run.history.sends[id as usize];
+        let send = run.history.sends.at(id as usize);
         let pairs = pairs.into_iter().map(|(first, second)| (excuse(send, partition, first, second), first, second));
         // One without an excuse comes first.
         let (why, first, second) = pairs.min().expect("there is another place");
@@ -85,7 +89,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     tally.verdict("no record was read that may be there only once")
 }
 
-fn twice(run: &Run<'_>, send: &Send, partition: &TopicPartition, first: Offset, second: Offset) -> Violation {
+fn twice(run: &Run<'_>, send: SendRef<'_>, partition: &TopicPartition, first: Offset, second: Offset) -> Violation {
     let whose = if send.acks == 0 { "with acks=0" } else { "of an idempotent producer" };
     let mut violation = Violation::new(format!("a record {whose} was written twice"))
         .with(

@@ -96,8 +96,8 @@ fn the_loss_of_a_copy_excuses_only_where_elections_are_unknown() {
 fn a_lost_offset_has_one_record_afterwards() {
     let seen = |ids: &[u64]| {
         let mut fixture = Fixture::watched(Keep::Committed, 3);
-        for send in &mut fixture.run.history.to_mut().sends[1..] {
-            send.sent_ns = 7;
+        for index in 1..3 {
+            fixture.run.history.to_mut().sends.change(index, |send| send.sent_ns = 7);
         }
         fixture.elect(0, 1, 5, true);
         for id in ids {
@@ -161,7 +161,7 @@ fn a_record_may_be_given_up_only_with_a_repeat_that_was_refused_after_an_expiry(
         let mut facts = [(1, 1), (2, 1_000)].map(|(from, at_ns)| {
             ForgottenProducer::new(ClientId::new(0, 0), Offset(1), Offset(from), at_ns, Forgetting::Expiry)
         });
-        change(&mut fixture.run.history.to_mut().sends, &mut facts);
+        fixture.run.history.to_mut().sends.edit(|sends| change(sends, &mut facts));
         fixture.facts().forgotten.extend(facts);
         fixture.outcome("C-LIVE").map(|(_, reasons)| reasons)
     };
@@ -196,7 +196,7 @@ fn without_facts_a_producer_expires_only_before_the_second_copy_is_seen() {
         fixture.run.setup.producers_expire_ms = Some(3_000);
         fixture.read_back(&[0, 0]);
         fixture.read(1, 0);
-        fixture.run.history.to_mut().reads[0].at_ns = read_ns;
+        fixture.run.history.to_mut().reads.edit(|reads| reads[0].at_ns = read_ns);
         fixture.outcome("C-DUP").is_some()
     };
     assert!(twice(3 * S) && !twice(2 * S));
@@ -238,10 +238,10 @@ fn a_wrong_clock_excuses_no_more_than_its_error() {
 fn compacted(is_tombstone: bool, at_ns: u64, end: i64, left: &[(i64, u64)]) -> Fixture {
     let mut fixture = Fixture::watched(Keep::Committed, 2);
     fixture.run.setup.compacted.insert("orders".to_owned(), 10_000);
-    for send in &mut fixture.run.history.to_mut().sends {
+    fixture.run.history.to_mut().sends.change_all(|send| {
         send.key = Some(1);
-    }
-    fixture.run.history.to_mut().sends[1].is_tombstone = is_tombstone;
+    });
+    fixture.run.history.to_mut().sends.change(1, |send| send.is_tombstone = is_tombstone);
     fixture.facts().cleanings.push((at_ns, Offset(end)));
     fixture.left(0, 2, left);
     fixture
@@ -254,7 +254,7 @@ fn only_a_compaction_removes_a_record() {
     assert_eq!(compacted(false, 0, 1, &[(1, 1)]).outcome("C-ACK"), None, "the later record was not sent yet");
     let without_later_key = |left: &[(i64, u64)]| {
         let mut fixture = compacted(false, S, 1, left);
-        fixture.run.history.to_mut().sends[1].key = Some(2);
+        fixture.run.history.to_mut().sends.change(1, |send| send.key = Some(2));
         fixture.left(0, 3, left);
         fixture.outcome("C-ACK")
     };
@@ -296,7 +296,7 @@ fn a_lost_commit_excuses_only_what_its_records_had_replaced() {
         fixture.outcome("C-CMP-KEY")
     };
     assert_eq!(outcome(|_| {}), excused(0, crate::lost::ID_CROSSED));
-    assert_eq!(outcome(|it| it.run.history.to_mut().sends[1].key = Some(2)), None);
+    assert_eq!(outcome(|it| it.run.history.to_mut().sends.change(1, |send| send.key = Some(2))), None);
     assert_eq!(outcome(|it| it.run.history.to_mut().transactions[0].asked_ns = None), None);
     assert_eq!(outcome(|it| it.facts().lost_markers[0].1.producer = (8, 0)), None);
     assert_eq!(outcome(|it| it.facts().lost_markers[0].0 = Offset(3)), None, "the election did not take it");
@@ -305,7 +305,7 @@ fn a_lost_commit_excuses_only_what_its_records_had_replaced() {
     assert_eq!(outcome(|it| it.facts().cleanings[0].0 = S - 1), None, "the transaction was open");
     assert_eq!(outcome(|it| it.facts().cleanings[0].1 = Offset(1)), None, "the later record must be there");
     let lost_before = outcome(|it| {
-        it.run.history.to_mut().sends[1].outcome = SendOutcome::Ok(Offset(3));
+        it.run.history.to_mut().sends.change(1, |send| send.outcome = SendOutcome::Ok(Offset(3)));
         it.facts().cleanings[0].1 = Offset(4);
     });
     assert_eq!(lost_before, None, "a marker lies behind its records");
@@ -354,8 +354,8 @@ fn a_send_waits_without_end_only_in_version_1_for_a_topic_that_stays_deleted() {
         fixture.sent(0, -1, SendOutcome::Unresolved);
         fixture.read_back(&[]);
         let history = fixture.run.history.to_mut();
-        history.sends[0].partition = protocol::TopicPartition::new(topic, 0);
-        history.partitions = vec![history.sends[0].partition.clone()];
+        history.sends.set_partition(0, &protocol::TopicPartition::new(topic, 0));
+        history.partitions = vec![history.sends.at(0).partition.clone()];
         history.gone = vec![is_gone];
         history.transactions.push(Transaction { sends: vec![0], has_own_epoch, ..Transaction::default() });
         fixture.outcome("C-LIVE").map(|(_, reasons)| reasons)

@@ -8,7 +8,7 @@ use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
 use history::topics::{name_of, named};
-use history::{PartitionRead, Premise, Run, Send, SendOutcome, Value};
+use history::{PartitionRead, Premise, Run, SendOutcome, SendRef, Value};
 use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
@@ -56,21 +56,21 @@ impl<'a> RecordOutcomes<'a> {
     }
 
     /// What became of a record that was acknowledged at this offset.
-    pub fn of(&self, send: &Send, offset: Offset) -> RecordOutcome {
+    pub fn of(&self, send: SendRef<'_>, offset: Offset) -> RecordOutcome {
         let run = self.run;
-        let Some(read) = run.read_back.partitions.get(&send.partition) else {
+        let Some(read) = run.read_back.partitions.get(send.partition) else {
             if run.setup.topics.iter().any(|topic| send.partition.topic == *topic.name) {
                 return RecordOutcome::Excused(UNREAD);
             }
             // In a simulated run every client belongs to the run.
-            let is_ordered = run.log_facts.are_complete || self.deleted.contains(&send.partition);
+            let is_ordered = run.log_facts.are_complete || self.deleted.contains(send.partition);
             return if is_ordered { RecordOutcome::Excused(TOPIC_DELETED) } else { RecordOutcome::Gone(None) };
         };
         if is_beyond(read, offset) {
             return RecordOutcome::Excused(UNREAD);
         }
         let is_deleted = offset < read.start;
-        let found = if is_deleted { run.log_facts.of(&send.partition).deleted_at(offset) } else { read.at(offset) };
+        let found = if is_deleted { run.log_facts.of(send.partition).deleted_at(offset) } else { read.at(offset) };
         if found != Some(Value::Of(send.id)) {
             if let Some(why) = taken_acknowledged(run, send, offset) {
                 return RecordOutcome::Excused(why);
@@ -88,37 +88,37 @@ impl<'a> RecordOutcomes<'a> {
         if is_deleted { self.of_deleted(send, offset, found.is_some()) } else { RecordOutcome::There }
     }
 
-    fn of_deleted(&self, send: &Send, offset: Offset, is_seen: bool) -> RecordOutcome {
+    fn of_deleted(&self, send: SendRef<'_>, offset: Offset, is_seen: bool) -> RecordOutcome {
         let run = self.run;
-        let start = run.log_facts.of(&send.partition).deletion_of(offset).filter(|start| start.at_ns >= send.sent_ns);
+        let start = run.log_facts.of(send.partition).deletion_of(offset).filter(|start| start.at_ns >= send.sent_ns);
         let at = Time(start.map_or(run.ended_ns, |start| start.at_ns));
         let kept = run.setup.kept.get(name_of(&send.partition.topic)).copied().unwrap_or_default();
         let node = start.map(|start| start.node);
         let due = kept.ms.and_then(|ms| is_due(run, node, send.intended_ns..=send.done_ns, at.0, ms));
         let is_wanted = || {
-            let named_so = named(&send.partition);
+            let named_so = named(send.partition);
             run.history.deletions.iter().any(|deletion| deletion.partition == named_so && offset < deletion.below)
         };
         let is_full =
-            |bytes| self.sizes.get_or_init(|| Sizes::of(run)).behind(run, &send.partition, offset, at) >= bytes;
+            |bytes| self.sizes.get_or_init(|| Sizes::of(run)).behind(run, send.partition, offset, at) >= bytes;
         if due == Some(Due::ByAge) || is_wanted() || kept.bytes.is_some_and(is_full) {
             if is_seen || self.was_consumed(send) { RecordOutcome::There } else { RecordOutcome::Excused(UNSEEN) }
         } else if due.is_some() {
             RecordOutcome::Excused(WRONG_CLOCK)
-        } else if let Some(why) = missing(run, &send.partition, Premise::Retention) {
+        } else if let Some(why) = missing(run, send.partition, Premise::Retention) {
             RecordOutcome::Excused(why)
         } else {
             RecordOutcome::DeletedEarly(at)
         }
     }
 
-    fn was_consumed(&self, send: &Send) -> bool {
+    fn was_consumed(&self, send: SendRef<'_>) -> bool {
         let history = &self.run.history;
         let consumed = self.consumed.get_or_init(|| {
             let mut consumed = vec![false; history.sends.len()];
-            for read in &history.reads {
+            for read in history.reads.iter() {
                 if let Some(index) = history.index_of(read.value) {
-                    consumed[index] |= history.sends[index].outcome == SendOutcome::Ok(read.offset);
+                    consumed[index] |= history.sends.at(index).outcome == SendOutcome::Ok(read.offset);
                 }
             }
             consumed

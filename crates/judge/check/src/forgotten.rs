@@ -4,7 +4,7 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
 use history::topics::is_first_of_its_name;
-use history::{Forgetting, ForgottenProducer, Run, Send, SendOutcome};
+use history::{Forgetting, ForgottenProducer, Run, SendOutcome, SendRef};
 use protocol::run_time::Time;
 use protocol::{ErrorCode, Offset, TopicPartition};
 
@@ -27,7 +27,7 @@ pub const fn reason(cause: Forgetting) -> Reason {
 
 /// Why a producer had to give a record up: it had expired, and the leader then stored a later batch and so refused the
 /// repeat of an earlier one. That ends all batches that may be in the log, since a new epoch could write them twice.
-pub(crate) fn given_up(run: &Run<'_>, send: &Send) -> Option<Reason> {
+pub(crate) fn given_up(run: &Run<'_>, send: SendRef<'_>) -> Option<Reason> {
     if !matches!(send.outcome, SendOutcome::Unknown(_)) {
         return None;
     }
@@ -35,7 +35,7 @@ pub(crate) fn given_up(run: &Run<'_>, send: &Send) -> Option<Reason> {
     let out_of_order = SendOutcome::Unknown(ErrorCode::OutOfOrderSequenceNumber.code());
     let mut ended = run.history.sends.iter().filter(|it| it.done_ns == send.done_ns && it.partition == send.partition);
     let refused = ended.find(|it| it.client_id() == client && it.outcome == out_of_order)?;
-    let all = run.log_facts.of(&send.partition).forgotten.iter();
+    let all = run.log_facts.of(send.partition).forgotten.iter();
     let mut expired = all.filter(|it| it.client == client && it.cause == Forgetting::Expiry);
     let refusal = expired.rfind(|it| (send.sent_ns..=send.done_ns).contains(&it.at_ns))?;
     let stored = expired.find(|it| it.below == refusal.below)?;
@@ -56,7 +56,7 @@ impl<'a> Forgotten<'a> {
     /// Why a record at `first` may be at `second`, too.
     pub(crate) fn between(
         &self,
-        send: &Send,
+        send: SendRef<'_>,
         partition: &TopicPartition,
         first: Offset,
         second: Offset,
@@ -67,7 +67,7 @@ impl<'a> Forgotten<'a> {
     }
 
     /// Why a record at `offset` may lie behind one that its producer sent later.
-    pub(crate) fn before(&self, send: &Send, partition: &TopicPartition, offset: Offset) -> Option<Reason> {
+    pub(crate) fn before(&self, send: SendRef<'_>, partition: &TopicPartition, offset: Offset) -> Option<Reason> {
         let seen = self.seen(send, partition, offset).next().map(|it| it.cause);
         let is_lost = copies(self.run, partition, Time::ZERO).any(|lost| lost.offsets.start <= offset);
         let is_new = !is_first_of_its_name(&partition.topic);
@@ -78,7 +78,7 @@ impl<'a> Forgotten<'a> {
     /// When leaders did not know the producer, after the record was handed to it and before it was stored at `offset`.
     fn seen(
         &self,
-        send: &Send,
+        send: SendRef<'_>,
         partition: &TopicPartition,
         offset: Offset,
     ) -> impl Iterator<Item = &ForgottenProducer> {
@@ -89,7 +89,7 @@ impl<'a> Forgotten<'a> {
     /// What a history without all facts leaves possible: `other`, or an expiry before the record was at `offset`.
     fn possible(
         &self,
-        send: &Send,
+        send: SendRef<'_>,
         partition: &TopicPartition,
         offset: Offset,
         other: Option<Forgetting>,
@@ -112,10 +112,10 @@ impl<'a> Forgotten<'a> {
             let mut given: BTreeMap<_, Vec<_>> = BTreeMap::new();
             for send in history.sends.iter().filter(|send| send.acks == -1) {
                 if let SendOutcome::Ok(offset) = send.outcome {
-                    given.entry(&send.partition).or_default().push((offset, send.done_ns));
+                    given.entry(send.partition).or_default().push((offset, send.done_ns));
                 }
             }
-            for read in &history.reads {
+            for read in history.reads.iter() {
                 given.entry(history.partition_of(read)).or_default().push((read.offset, read.at_ns));
             }
             for list in given.values_mut() {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use history::{PartitionRead, Run, Send, SendOutcome, Value};
+use history::{PartitionRead, Run, SendOutcome, SendRef, Value};
 use protocol::TopicPartition;
 
 use crate::groups::{commits, fencing, members, owners, reads};
@@ -125,7 +125,7 @@ pub fn judge(run: &Run<'_>) -> Findings {
         let (judgement, excused) = judged.take(row);
         findings.add(row.1, judgement, excused);
     }
-    let unprotected = run.history.sends.iter().filter(|send| send.acks != -1 && is_missing(run, send)).count() as u64;
+    let unprotected = run.history.sends.iter().filter(|send| send.acks != -1 && is_missing(run, *send)).count() as u64;
     findings.set(SetAside { slug: "acked-durable", items: unprotected, reason: UNPROTECTED });
     let copies = duplicates::unprotected_copies(run);
     findings.set(SetAside { slug: "no-duplicate", items: copies, reason: NOT_IDEMPOTENT });
@@ -134,18 +134,18 @@ pub fn judge(run: &Run<'_>) -> Findings {
 
 /// Whether the read-back lacks a record at the offset of its acknowledgement, although neither retention nor compaction
 /// can have taken it.
-fn is_missing(run: &Run<'_>, send: &Send) -> bool {
+fn is_missing(run: &Run<'_>, send: SendRef<'_>) -> bool {
     let SendOutcome::Ok(offset) = send.outcome else { return false };
     let read =
-        run.read_back.partitions.get(&send.partition).filter(|read| read.incomplete.is_none() && read.start <= offset);
-    run.setup.compacted(&send.partition).is_none()
+        run.read_back.partitions.get(send.partition).filter(|read| read.incomplete.is_none() && read.start <= offset);
+    run.setup.compacted(send.partition).is_none()
         && read.is_some_and(|read| read.at(offset) != Some(Value::Of(send.id)))
 }
 
 fn unread(run: &Run<'_>) -> Vec<TopicPartition> {
     let history = &run.history;
     let acknowledged = history.sends.iter().filter(|send| matches!(send.outcome, SendOutcome::Ok(_)));
-    let mut partitions: BTreeSet<&TopicPartition> = acknowledged.map(|send| &send.partition).collect();
+    let mut partitions: BTreeSet<&TopicPartition> = acknowledged.map(|send| send.partition).collect();
     for (deleted, _) in history.partitions.iter().zip(&history.gone).filter(|(_, gone)| **gone) {
         partitions.remove(deleted);
     }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use history::topics::named;
-use history::{Run, Send, SendOutcome, Transaction, Upset, UpsetBy, Value};
+use history::{Run, SendOutcome, SendRef, Transaction, Upset, UpsetBy, Value};
 use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
@@ -21,9 +21,10 @@ const COPY_WITHIN: usize = 1_000;
 
 pub struct Keyed<'a> {
     run: &'a Run<'a>,
-    by_key: BTreeMap<(TopicPartition, u64), Vec<&'a Send>>,
-    /// Records that were acknowledged with acks=all.
-    acknowledged: BTreeMap<&'a TopicPartition, BTreeMap<Offset, &'a Send>>,
+    /// The indexes of sends.
+    by_key: BTreeMap<(TopicPartition, u64), Vec<usize>>,
+    /// The same of the records that were acknowledged with acks=all.
+    acknowledged: BTreeMap<&'a TopicPartition, BTreeMap<Offset, usize>>,
     /// By send: the index of its transaction. Empty without transactions.
     transactions: Vec<Option<usize>>,
     /// By transaction. One that was upset may have either outcome in the logs.
@@ -49,8 +50,10 @@ impl<'a> Keyed<'a> {
         if run.setup.compacted.is_empty() {
             return keyed;
         }
-        let by_topic = run.history.sends.chunk_by(|one, next| one.partition.topic == next.partition.topic);
-        for send in by_topic.filter(|sends| run.setup.compacted(&sends[0].partition).is_some()).flatten() {
+        for (index, send) in run.history.sends.iter().enumerate() {
+            if run.setup.compacted(send.partition).is_none() {
+                continue;
+            }
             // A record that was not stored, or was aborted, replaces no other.
             if keyed.mistaken.contains(&send.id)
                 || keyed.transaction(send).is_some_and(|(it, is_upset)| it.asked_ns.is_none() && !is_upset)
@@ -58,56 +61,62 @@ impl<'a> Keyed<'a> {
                 continue;
             }
             if let Some(key) = send.key {
-                keyed.by_key.entry((named(&send.partition), key)).or_default().push(send);
+                keyed.by_key.entry((named(send.partition), key)).or_default().push(index);
             }
             if let SendOutcome::Ok(offset) = send.outcome
                 && send.acks == -1
                 && !keyed.may_be_aborted(send)
             {
-                keyed.acknowledged.entry(&send.partition).or_default().insert(offset, send);
+                keyed.acknowledged.entry(send.partition).or_default().insert(offset, index);
             }
         }
         keyed
     }
 
     /// The transaction of a send, and whether it was upset.
-    fn transaction(&self, send: &Send) -> Option<(&'a Transaction, bool)> {
+    fn transaction(&self, send: SendRef<'_>) -> Option<(&'a Transaction, bool)> {
         let index = (*self.transactions.get(send.id as usize)?)?;
         Some((&self.run.history.transactions[index], self.upsets[index].is_some()))
     }
 
     /// Whether the logs may count a record as aborted. The checks of transactions judge whether they are right.
-    fn may_be_aborted(&self, send: &Send) -> bool {
+    fn may_be_aborted(&self, send: SendRef<'_>) -> bool {
         self.transaction(send).is_some_and(|(it, is_upset)| it.committed_ns.is_none() || is_upset)
     }
 
     /// The last acknowledged record of each key.
-    pub fn last(&self, partition: &TopicPartition) -> BTreeMap<u64, (Offset, &'a Send)> {
-        let sends = self.acknowledged.get(partition).into_iter().flatten();
-        sends.filter_map(|(offset, send)| Some((send.key?, (*offset, *send)))).collect()
+    pub fn last(&self, partition: &TopicPartition) -> BTreeMap<u64, (Offset, SendRef<'a>)> {
+        let mut last = BTreeMap::new();
+        for (offset, index) in self.acknowledged.get(partition).into_iter().flatten() {
+            let send = self.run.history.sends.at(*index);
+            if let Some(key) = send.key {
+                last.insert(key, (*offset, send));
+            }
+        }
+        last
     }
 
-    fn of_key(&self, send: &Send) -> impl Iterator<Item = &'a Send> + '_ {
-        let key = send.key.and_then(|key| self.by_key.get(&(named(&send.partition), key)));
-        key.into_iter().flatten().copied()
+    fn of_key(&self, send: SendRef<'_>) -> impl Iterator<Item = SendRef<'a>> + '_ {
+        let key = send.key.and_then(|key| self.by_key.get(&(named(send.partition), key)));
+        key.into_iter().flatten().map(|index| self.run.history.sends.at(*index))
     }
 
     /// Whether compaction may have removed the record of `send` at this offset by a time.
-    pub fn may_be_gone(&self, send: &Send, offset: Offset, by: Time) -> bool {
-        self.cleaned_at(&send.partition, offset, by).is_some_and(|at| {
+    pub fn may_be_gone(&self, send: SendRef<'_>, offset: Offset, by: Time) -> bool {
+        self.cleaned_at(send.partition, offset, by).is_some_and(|at| {
             self.may_be_aborted(send)
-                || self.may_be_replaced_by_program(&send.partition, offset)
+                || self.may_be_replaced_by_program(send.partition, offset)
                 || self
                     .of_key(send)
-                    .any(|other| Time(other.sent_ns) < at && self.may_follow(other, &send.partition, offset))
+                    .any(|other| Time(other.sent_ns) < at && self.may_follow(other, send.partition, offset))
                 || self.deleted(send, offset, by).is_some()
                 || self.is_stored_again(send, offset)
         })
     }
 
     /// Whether the read-back has a later copy of a record. A leader that has forgotten its producer stores a late one.
-    fn is_stored_again(&self, send: &Send, offset: Offset) -> bool {
-        let Some(read) = self.run.read_back.partitions.get(&send.partition) else { return false };
+    fn is_stored_again(&self, send: SendRef<'_>, offset: Offset) -> bool {
+        let Some(read) = self.run.read_back.partitions.get(send.partition) else { return false };
         let later = &read.records[read.records.partition_point(|(at, _)| *at <= offset)..];
         later.iter().take(COPY_WITHIN).any(|(_, value)| *value == Value::Of(send.id))
     }
@@ -131,11 +140,11 @@ impl<'a> Keyed<'a> {
 
     /// Why this record may have been lost, or a later one of its key or the commit of that, after compaction had
     /// removed this one for it.
-    pub(crate) fn lost(&self, send: &Send, offset: Offset) -> Option<Reason> {
-        let partition = &send.partition;
+    pub(crate) fn lost(&self, send: SendRef<'_>, offset: Offset) -> Option<Reason> {
+        let partition = send.partition;
         taken(self.run, partition, offset..=offset, send.sent_ns).or_else(|| {
             self.cleaned_at(partition, offset, Time(self.run.ended_ns))?;
-            self.of_key(send).filter(|other| self.may_follow(other, partition, offset)).find_map(|other| {
+            self.of_key(send).filter(|other| self.may_follow(*other, partition, offset)).find_map(|other| {
                 let offsets = match other.outcome {
                     SendOutcome::Ok(at) if at > offset => at..=at,
                     _ => offset..=Offset(i64::MAX),
@@ -148,7 +157,7 @@ impl<'a> Keyed<'a> {
 
     /// Why compaction may have taken a record at `from` or behind it for committed, and later for aborted: a
     /// transaction that has lost its marker is ended by the next one of its producer.
-    fn commit_lost(&self, send: &Send, partition: &TopicPartition, from: Offset) -> Option<Reason> {
+    fn commit_lost(&self, send: SendRef<'_>, partition: &TopicPartition, from: Offset) -> Option<Reason> {
         let index = (*self.transactions.get(send.id as usize)?)?;
         let transactions = &self.run.history.transactions;
         let asked_ns = transactions[index].asked_ns?;
@@ -168,10 +177,10 @@ impl<'a> Keyed<'a> {
     }
 
     /// Why a tombstone at this offset or behind it may have been removed, too, so that nothing is left of the key.
-    pub(crate) fn deleted(&self, send: &Send, offset: Offset, by: Time) -> Option<Due> {
-        let kept_ms = self.run.setup.compacted(&send.partition)?;
-        let at = self.cleaned_at(&send.partition, offset, by)?;
-        let follows = |other: &&Send| other.id == send.id || self.may_follow(other, &send.partition, offset);
+    pub(crate) fn deleted(&self, send: SendRef<'_>, offset: Offset, by: Time) -> Option<Due> {
+        let kept_ms = self.run.setup.compacted(send.partition)?;
+        let at = self.cleaned_at(send.partition, offset, by)?;
+        let follows = |other: &SendRef<'_>| other.id == send.id || self.may_follow(*other, send.partition, offset);
         let tombstones =
             self.of_key(send).filter(|other| other.is_tombstone && Time(other.sent_ns) <= at).filter(follows);
         tombstones.filter_map(|tombstone| is_due(self.run, None, tombstone.sent_ns..=at.0, at.0, kept_ms)).min()
@@ -179,12 +188,12 @@ impl<'a> Keyed<'a> {
 
     /// Whether a record of `other` may lie behind an offset. A producer that is not idempotent may write it again
     /// later.
-    fn may_follow(&self, other: &Send, partition: &TopicPartition, offset: Offset) -> bool {
+    fn may_follow(&self, other: SendRef<'_>, partition: &TopicPartition, offset: Offset) -> bool {
         match other.outcome {
             SendOutcome::Failed(_) => false,
             SendOutcome::Ok(at) if !at.is_none() => {
                 let load = self.run.history.loads.get(usize::from(other.load));
-                other.partition == *partition && at > offset || load.is_some_and(|load| !load.idempotent)
+                other.partition == partition && at > offset || load.is_some_and(|load| !load.idempotent)
             }
             _ => true,
         }
@@ -196,7 +205,8 @@ impl<'a> Keyed<'a> {
             return false;
         }
         let between = self.acknowledged.get(partition).map(|known| known.range(before.plus(1)..next));
-        between.into_iter().flatten().all(|(offset, send)| {
+        between.into_iter().flatten().all(|(offset, index)| {
+            let send = self.run.history.sends.at(*index);
             self.may_be_gone(send, *offset, by) || taken(self.run, partition, *offset..=*offset, send.sent_ns).is_some()
         })
     }

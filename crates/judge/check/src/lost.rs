@@ -9,7 +9,7 @@
 
 use std::ops::{Range, RangeInclusive};
 
-use history::{Keep, Loss, LossyElection, Run, Send, UpsetBy};
+use history::{Keep, Loss, LossyElection, Run, SendRef, UpsetBy};
 use protocol::run_time::Time;
 use protocol::{Offset, TopicPartition};
 
@@ -48,12 +48,12 @@ pub fn taken(
 
 /// Why a record may have been lost from the offset of its acknowledgement. What the elected leader has acknowledged is
 /// not excused by a later commit of a former leader at the same offset.
-pub(crate) fn taken_acknowledged(run: &Run<'_>, send: &Send, offset: Offset) -> Option<Reason> {
+pub(crate) fn taken_acknowledged(run: &Run<'_>, send: SendRef<'_>, offset: Offset) -> Option<Reason> {
     // Without acks=all the outcome comes before the commit.
     let in_flight_ns = send.sent_ns..=if send.acks == -1 { send.done_ns } else { Time::NEVER.0 };
-    let election = elections(run, &send.partition).find(|it| it.may_have_taken(offset, &in_flight_ns));
+    let election = elections(run, send.partition).find(|it| it.may_have_taken(offset, &in_flight_ns));
     let sent_at = Time(send.sent_ns);
-    election.map(reason).or_else(|| first(copies(run, &send.partition, sent_at), &(offset..=offset), sent_at))
+    election.map(reason).or_else(|| first(copies(run, send.partition, sent_at), &(offset..=offset), sent_at))
 }
 
 /// Whether this offset may have had two records, of which one was sent at `sent_ns`.

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use history::{Run, Send, SendOutcome, Transaction, UpsetBy, Value};
+use history::{Run, SendOutcome, SendRef, Transaction, UpsetBy, Value};
 use protocol::TopicPartition;
 
 use crate::lost::taken;
@@ -24,7 +24,7 @@ pub fn sends(run: &Run<'_>) -> BTreeSet<u64> {
     let mut mistaken = BTreeSet::new();
     for (producer, all) in upset {
         // By partition and sequence number: the records from the times that the epoch was given out and lost.
-        let mut earlier: BTreeMap<(&TopicPartition, usize), Vec<&Send>> = BTreeMap::new();
+        let mut earlier: BTreeMap<(&TopicPartition, usize), Vec<SendRef<'_>>> = BTreeMap::new();
         let mut since_ns = 0;
         for given in all.chunk_by(|_, next| next.shares_epoch) {
             // Before its first transaction, only the states that give out an epoch name it.
@@ -32,11 +32,11 @@ pub fn sends(run: &Run<'_>) -> BTreeSet<u64> {
             let is_lost = next.is_some_and(|next| *next <= (producer, given[0].began_ns));
             since_ns = given[0].began_ns;
             let mut numbers: BTreeMap<&TopicPartition, usize> = BTreeMap::new();
-            for send in given.iter().flat_map(|it| &it.sends).map(|id| &run.history.sends[*id as usize]) {
-                let number = numbers.entry(&send.partition).or_default();
-                let same = earlier.entry((&send.partition, *number)).or_default();
+            for send in given.iter().flat_map(|it| &it.sends).map(|id| run.history.sends.at(*id as usize)) {
+                let number = numbers.entry(send.partition).or_default();
+                let same = earlier.entry((send.partition, *number)).or_default();
                 *number += 1;
-                if same.iter().any(|first| has_offset_of(run, send, first)) {
+                if same.iter().any(|first| has_offset_of(run, send, *first)) {
                     mistaken.insert(send.id);
                 } else if is_lost {
                     same.push(send);
@@ -48,9 +48,9 @@ pub fn sends(run: &Run<'_>) -> BTreeSet<u64> {
 }
 
 /// Whether `send` was acknowledged with an offset at which the log had kept `first`.
-fn has_offset_of(run: &Run<'_>, send: &Send, first: &Send) -> bool {
+fn has_offset_of(run: &Run<'_>, send: SendRef<'_>, first: SendRef<'_>) -> bool {
     let SendOutcome::Ok(offset) = send.outcome else { return false };
-    let partition = &send.partition;
+    let partition = send.partition;
     let found = run.read_back.partitions.get(partition).and_then(|read| read.at(offset));
     match found.or_else(|| run.log_facts.of(partition).deleted_at(offset)) {
         Some(value) => value == Value::Of(first.id),
@@ -106,12 +106,17 @@ mod tests {
 
     #[test]
     fn the_offset_had_kept_the_record_with_the_same_number() {
-        assert!(!is_mistaken(|it| it.run.history.to_mut().sends[2].outcome = SendOutcome::Ok(Offset(1))));
+        assert!(!is_mistaken(|it| it
+            .run
+            .history
+            .to_mut()
+            .sends
+            .change(2, |send| send.outcome = SendOutcome::Ok(Offset(1)))));
         assert!(!is_mistaken(|it| it.read_back(&[2])));
         assert!(is_mistaken(|it| it.read_back(&[])));
         assert!(!is_mistaken(|it| {
             it.read_back(&[]);
-            it.run.history.to_mut().sends[0].outcome = SendOutcome::Unknown(-1);
+            it.run.history.to_mut().sends.change(0, |send| send.outcome = SendOutcome::Unknown(-1));
         }));
         assert!(!is_mistaken(|it| {
             it.read_back(&[]);

@@ -14,6 +14,8 @@ use crate::mistaken;
 use crate::reason::Reason;
 use crate::tally::Tally;
 
+const NOTHING_SEEN: &str = "nothing was acknowledged or read";
+
 /// Where a value was seen at an offset.
 #[derive(Clone, Copy)]
 enum Sighting {
@@ -39,15 +41,15 @@ fn logs<'a>(run: &'a Run<'_>) -> impl Iterator<Item = (&'a TopicPartition, &'a [
 
 /// Visits each place at which a record was acknowledged with acks=all, read, or read back.
 fn sightings<'a>(run: &'a Run<'_>, mut visit: impl FnMut(&'a TopicPartition, Offset, Value, Sighting)) {
-    for send in &run.history.sends {
+    for send in run.history.sends.iter() {
         if let SendOutcome::Ok(offset) = send.outcome
             && offset >= Offset::ZERO
             && send.acks == -1
         {
-            visit(&send.partition, offset, Value::Of(send.id), Sighting::Acknowledged);
+            visit(send.partition, offset, Value::Of(send.id), Sighting::Acknowledged);
         }
     }
-    for read in &run.history.reads {
+    for read in run.history.reads.iter() {
         visit(run.history.partition_of(read), read.offset, read.value, Sighting::Read { at: Time(read.at_ns) });
     }
     for (partition, records) in logs(run) {
@@ -73,6 +75,9 @@ pub fn one_value_per_offset(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         }
     });
     let mistaken = mistaken::sends(run);
+    if doubtful.is_empty() && mistaken.is_empty() {
+        return tally.verdict(NOTHING_SEEN);
+    }
     sightings(run, |partition, offset, value, source| {
         if matches!((source, value), (Sighting::Acknowledged, Value::Of(id)) if mistaken.contains(&id)) {
             return tally.excuse_judged(ID_CROSSED);
@@ -96,7 +101,7 @@ pub fn one_value_per_offset(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             });
         }
     });
-    tally.verdict("nothing was acknowledged or read")
+    tally.verdict(NOTHING_SEEN)
 }
 
 /// C-CONT: a consumer that is not reset sees every offset, in order. In a compacted topic it may miss records if later
@@ -109,7 +114,11 @@ pub fn no_gap_no_step_back(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let mut last_of_name: BTreeMap<(ClientId, &str, i32), u32> = BTreeMap::new();
     let reads = &run.history.reads;
     let continues = |index: usize| {
-        let Some([last, read]) = reads.get(index.saturating_sub(1)..=index) else { return false };
+        if !(1..reads.len()).contains(&index) {
+            return false;
+        }
+        let last = reads.at(index - 1);
+        let read = reads.at(index);
         last.reader() == read.reader() && last.offset.plus(1) == read.offset && !run.seeks.contains(&index)
     };
     for (index, read) in reads.iter().enumerate() {
@@ -184,7 +193,7 @@ pub fn no_phantom(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         let wrong = match run.history.send_of(value) {
             None => Some("no load sent these bytes".to_owned()),
             // The topic may have been created again while the record was on its way.
-            Some(send) if send.partition != *partition && named(&send.partition) != named(partition) => {
+            Some(send) if send.partition != partition && named(send.partition) != named(partition) => {
                 Some(format!("it was sent to {}", send.partition))
             }
             Some(send) if read_at.is_some_and(|at| at < Time(send.sent_ns)) => {
@@ -210,7 +219,7 @@ pub fn no_phantom(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             );
         }
     };
-    for read in &run.history.reads {
+    for read in run.history.reads.iter() {
         look(run.history.partition_of(read), read.offset, read.value, Some(Time(read.at_ns)));
     }
     for (partition, records) in logs(run) {

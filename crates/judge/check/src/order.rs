@@ -11,7 +11,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use history::{ClientId, LoadInfo, Run, Seconds, Send, SendOutcome, Value};
+use history::{ClientId, LoadInfo, Run, Seconds, SendOutcome, SendRef, Value};
 use protocol::{Offset, TopicPartition};
 
 use crate::forgotten::Forgotten;
@@ -26,15 +26,15 @@ fn ordered(load: &LoadInfo) -> bool {
 
 type Session<'a> = (ClientId, &'a TopicPartition);
 
-fn session(send: &Send) -> Session<'_> {
-    (send.client_id(), &send.partition)
+fn session(send: SendRef<'_>) -> Session<'_> {
+    (send.client_id(), send.partition)
 }
 
 pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     let forgotten = Forgotten::new(run);
-    let load_of = |send: &Send| run.history.loads.get(usize::from(send.load)).filter(|load| ordered(load));
+    let load_of = |send: SendRef<'_>| run.history.loads.get(usize::from(send.load)).filter(|load| ordered(load));
     let sends = || {
-        run.history.sends.iter().filter(|send| load_of(send).is_some()).filter_map(|send| match send.outcome {
+        run.history.sends.iter().filter(|send| load_of(*send).is_some()).filter_map(|send| match send.outcome {
             SendOutcome::Ok(offset) if offset >= Offset::ZERO => Some((send, offset)),
             _ => None,
         })
@@ -48,18 +48,18 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         }
     }
     // A lost record has no place in any order. C-ACK and C-ACK1 judge whether it was allowed to be lost.
-    let is_there = |send: &Send, offset: Offset| match run
+    let is_there = |send: SendRef<'_>, offset: Offset| match run
         .read_back
         .partitions
-        .get(&send.partition)
+        .get(send.partition)
         .filter(|read| read.incomplete.is_none())
     {
         Some(read) if offset >= read.start => read.at(offset) == Some(Value::Of(send.id)),
-        _ => send.acks == -1 && taken(run, &send.partition, offset..=offset, send.sent_ns).is_none(),
+        _ => send.acks == -1 && taken(run, send.partition, offset..=offset, send.sent_ns).is_none(),
     };
-    let mut last: BTreeMap<Session<'_>, (&Send, Offset)> = BTreeMap::new();
+    let mut last: BTreeMap<Session<'_>, (SendRef<'_>, Offset)> = BTreeMap::new();
     if !suspects.is_empty() {
-        for (send, offset) in sends().filter(|(send, _)| suspects.contains(&session(send))) {
+        for (send, offset) in sends().filter(|(send, _)| suspects.contains(&session(*send))) {
             if !is_there(send, offset) {
                 continue;
             }
@@ -68,7 +68,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
             {
                 // With one request in flight, acknowledged records are in order whatever the leader knows.
                 let is_pipelined = load_of(send).is_some_and(|load| load.in_flight > 1);
-                let excuse = if is_pipelined { forgotten.before(first, &send.partition, before) } else { None };
+                let excuse = if is_pipelined { forgotten.before(first, send.partition, before) } else { None };
                 tally.breach_unless(excuse, || out_of_order(run, (first, before), (send, offset)));
             }
         }
@@ -92,8 +92,8 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
     tally.verdict("no producer with a promised order got an acknowledgement")
 }
 
-fn out_of_order(run: &Run<'_>, first: (&Send, Offset), then: (&Send, Offset)) -> Violation {
-    let line = |(send, offset): (&Send, Offset)| {
+fn out_of_order(run: &Run<'_>, first: (SendRef<'_>, Offset), then: (SendRef<'_>, Offset)) -> Violation {
+    let line = |(send, offset): (SendRef<'_>, Offset)| {
         let seen = if send.outcome == SendOutcome::Ok(offset) { "acknowledged" } else { "found" };
         format!("at {}, {seen} at offset {}", Seconds(send.sent_ns), offset.0)
     };
@@ -135,8 +135,13 @@ mod tests {
 
     #[test]
     fn different_producers_have_no_common_order() {
-        assert_eq!(judge(&[1, 0], |fixture| fixture.run.history.to_mut().sends[1].client = 1), None);
-        let unknown = |fixture: &mut Fixture| fixture.run.history.to_mut().sends[1].outcome = SendOutcome::Unknown(7);
+        assert_eq!(
+            judge(&[1, 0], |fixture| fixture.run.history.to_mut().sends.change(1, |send| send.client = 1)),
+            None
+        );
+        let unknown = |fixture: &mut Fixture| {
+            fixture.run.history.to_mut().sends.change(1, |send| send.outcome = SendOutcome::Unknown(7))
+        };
         assert_eq!(judge(&[0, 5, 1], unknown), None);
     }
 
@@ -145,7 +150,7 @@ mod tests {
         let read = |idempotent, values: [u64; 3]| {
             move |fixture: &mut Fixture| {
                 fixture.run.history.to_mut().loads[0].idempotent = idempotent;
-                fixture.run.history.to_mut().sends[1].outcome = SendOutcome::Unknown(7);
+                fixture.run.history.to_mut().sends.change(1, |send| send.outcome = SendOutcome::Unknown(7));
                 fixture.read_back(&values);
             }
         };
@@ -161,7 +166,12 @@ mod tests {
             fixture.run.history.to_mut().loads[0].in_flight = in_flight;
             for (id, opened) in (0..).zip(connections) {
                 fixture.sent(id, 0, SendOutcome::Ok(Offset::NONE));
-                fixture.run.history.to_mut().sends[id as usize].connection = Some((NodeId(1), opened));
+                fixture
+                    .run
+                    .history
+                    .to_mut()
+                    .sends
+                    .change(id as usize, |send| send.connection = Some((NodeId(1), opened)));
             }
             fixture.read_back(&values);
             fixture.claim("C-ORD")
@@ -192,9 +202,7 @@ mod tests {
                 fixture.run.history.to_mut().loads[0].in_flight = in_flight;
                 fixture.run.history.to_mut().loads[0].idempotent = true;
                 let again = TopicPartition::new("orders~2", 0);
-                for send in &mut fixture.run.history.to_mut().sends {
-                    send.partition = again.clone();
-                }
+                fixture.run.history.to_mut().sends.rename(|partition| *partition = again.clone());
             })
         };
         assert_eq!(judge(5), None);

@@ -2,7 +2,7 @@
 //!
 //! Reports list such an item as not judged. To add a premise, add its reason to [`REASONS`] and to docs/targets.md.
 
-use history::{PartitionRead, Premise, Run, Send, SendOutcome};
+use history::{PartitionRead, Premise, Run, SendOutcome, SendRef};
 use protocol::{ErrorCode, TopicPartition};
 
 use crate::reason::Reason;
@@ -85,7 +85,7 @@ pub(crate) fn missing(run: &Run<'_>, partition: &TopicPartition, premise: Premis
 }
 
 /// Why a send is not judged by its time, if a broker has refused it or its producer's id for want of a right.
-pub(crate) fn denied(send: &Send) -> Option<Reason> {
+pub(crate) fn denied(send: SendRef<'_>) -> Option<Reason> {
     let SendOutcome::Failed(code) = send.outcome else { return None };
     let errors = [ErrorCode::TopicAuthorizationFailed, ErrorCode::ClusterAuthorizationFailed];
     errors.iter().any(|error| error.code() == code).then_some(NO_WRITE_RIGHT)

@@ -59,8 +59,8 @@ fn the_manual_has_each_reason() {
 fn a_timestamp_needs_its_type_and_the_newest_record_its_lookup() {
     let stamped = |read_ms: i64, asked: Option<i64>, found: i64| {
         let mut fixture = two(&[0]);
-        fixture.run.history.to_mut().sends[0].timestamp = Timestamp(5);
-        fixture.run.history.to_mut().sends.pop();
+        fixture.run.history.to_mut().sends.change(0, |send| send.timestamp = Timestamp(5));
+        fixture.run.history.to_mut().sends.edit(|sends| drop(sends.pop()));
         fixture.read_mut().times = vec![Timestamp(read_ms)];
         let lookup = Lookup { asked: asked.map(Timestamp), offset: Offset(found), timestamp: Timestamp(read_ms) };
         fixture.read_mut().lookups.push(lookup);

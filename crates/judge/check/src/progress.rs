@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use history::topics::name_of;
-use history::{CoreEnd, Keep, Premise, Recovery, Run, Seconds, Send, SendOutcome, Stuck, StuckClass};
+use history::{CoreEnd, Keep, Premise, Recovery, Run, Seconds, SendOutcome, SendRef, Stuck, StuckClass};
 use protocol::TopicPartition;
 use protocol::run_time::{Time, nanos};
 
@@ -34,7 +34,7 @@ pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicParti
     // The time that requests wait has no bound where records have piled up.
     let mut loaded = BTreeSet::new();
     if run.overloaded {
-        loaded.extend(run.history.sends.iter().map(|send| &send.partition));
+        loaded.extend(run.history.sends.iter().map(|send| send.partition));
     }
     let overload = |partition: &TopicPartition| {
         let is_reached = run.may_be_overloaded_anywhere() || run.log_facts.overloaded.contains(partition);
@@ -75,14 +75,14 @@ pub fn judge_with(run: &Run<'_>, tally: &mut Tally, problem: impl Fn(&TopicParti
     }
     let without_topic = without_topic(run);
     let mut waiting = 0;
-    for send in &run.history.sends {
+    for send in run.history.sends.iter() {
         let age = run.ended_ns.saturating_sub(send.sent_ns.max(recovery.healed_ns));
         let is_late = send.outcome == SendOutcome::Unresolved && age > recovery.bound_ns;
         if is_late && without_topic.contains(&send.id) {
             waiting += 1;
             continue;
         }
-        judge(&send.partition, is_late.then(|| format!("a send of {} has no outcome", Seconds(send.sent_ns))));
+        judge(send.partition, is_late.then(|| format!("a send of {} has no outcome", Seconds(send.sent_ns))));
     }
     tally.excuse(waiting, NO_TOPIC);
     tally.verdict("there was no topic and no send")
@@ -100,7 +100,7 @@ fn without_topic(run: &Run<'_>) -> BTreeSet<u64> {
     }
     let of_version_1 = history.transactions.iter().filter(|transaction| !transaction.has_own_epoch);
     let sends = of_version_1.flat_map(|transaction| &transaction.sends).copied();
-    sends.filter(|id| deleted.contains(&history.sends[*id as usize].partition)).collect()
+    sends.filter(|id| deleted.contains(history.sends.at(*id as usize).partition)).collect()
 }
 
 /// Why a partition need not have recovered, if its class is allowed.
@@ -139,21 +139,21 @@ fn service(run: &Run<'_>, tally: &mut Tally, bound: Duration, overload: Overload
     if run.setup.keep != Keep::Service {
         return;
     }
-    let due = |send: &Send| Time(send.intended_ns) + bound;
+    let due = |send: SendRef<'_>| Time(send.intended_ns) + bound;
     // A record of a transaction also fails with its transaction, or because no transaction could take it.
     let transactions = run.history.transaction_of_sends();
-    let is_plain = |send: &Send| {
+    let is_plain = |send: SendRef<'_>| {
         transactions.get(send.id as usize).is_none_or(Option::is_none) && send.outcome != SendOutcome::NOT_TAKEN
     };
-    let owed = |send: &&Send| send.acks == -1 && is_plain(send) && due(send) <= Time(run.loads_ended_ns);
+    let owed = |send: &SendRef<'_>| send.acks == -1 && is_plain(*send) && due(*send) <= Time(run.loads_ended_ns);
     for send in run.history.sends.iter().filter(owed) {
         tally.judged += 1;
         if matches!(send.outcome, SendOutcome::Ok(_)) && Time(send.done_ns) <= due(send) {
             continue;
         }
         let expired = || if Time(send.done_ns) <= due(send) { forgotten::given_up(run, send) } else { None };
-        let unpromised = || denied(send).or_else(|| missing(run, &send.partition, Premise::EnoughReplicas));
-        tally.breach_unless(overload(&send.partition).or_else(expired).or_else(unpromised), || {
+        let unpromised = || denied(send).or_else(|| missing(run, send.partition, Premise::EnoughReplicas));
+        tally.breach_unless(overload(send.partition).or_else(expired).or_else(unpromised), || {
             let became = match send.outcome {
                 SendOutcome::Ok(_) => format!("acknowledged at {}", Seconds(send.done_ns)),
                 outcome => outcome.to_string(),

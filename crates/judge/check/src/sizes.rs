@@ -27,19 +27,19 @@ pub(crate) struct Sizes<'a> {
 impl<'a> Sizes<'a> {
     pub(crate) fn of(run: &'a Run<'_>) -> Self {
         let mut sizes = Self::default();
-        for send in &run.history.sends {
+        for send in run.history.sends.iter() {
             let bytes = u64::from(send.size) + AROUND;
             sizes.largest = sizes.largest.max(bytes);
             let (count, sum) = match send.outcome {
                 SendOutcome::Failed(_) => continue,
-                SendOutcome::Ok(Offset::NONE) => sizes.unplaced.entry(&send.partition).or_default(),
+                SendOutcome::Ok(Offset::NONE) => sizes.unplaced.entry(send.partition).or_default(),
                 SendOutcome::Ok(offset) => {
-                    sizes.placed.entry(&send.partition).or_default().push((offset, bytes));
-                    sizes.intended.entry(&send.partition).or_default().push((Time(send.intended_ns), bytes));
+                    sizes.placed.entry(send.partition).or_default().push((offset, bytes));
+                    sizes.intended.entry(send.partition).or_default().push((Time(send.intended_ns), bytes));
                     continue;
                 }
                 SendOutcome::Unknown(_) | SendOutcome::Unresolved => {
-                    sizes.unknown.entry(named(&send.partition)).or_default()
+                    sizes.unknown.entry(named(send.partition)).or_default()
                 }
             };
             *count += 1;

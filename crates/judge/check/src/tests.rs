@@ -192,7 +192,7 @@ fn a_consumer_that_skips_or_repeats_breaks_c_cont() {
 fn a_record_of_a_failed_send_breaks_c_phantom() {
     let mut fixture = Fixture::new(Keep::Committed);
     fixture.acknowledged(0, 0);
-    fixture.run.history.to_mut().sends[0].outcome = SendOutcome::Failed(19);
+    fixture.run.history.to_mut().sends.change(0, |send| send.outcome = SendOutcome::Failed(19));
     fixture.read(0, 0);
     assert!(violated(&fixture.judge("C-PHANTOM")));
 }
@@ -255,6 +255,6 @@ fn lost_records_with_acks_one_are_counted_as_excused() {
     fixture.read_back(&[0]);
     let findings = judge(&fixture.run);
     assert!(findings.passed() && matches!(findings.excused[..], [("acked-durable", 2, _)]), "{findings:?}");
-    fixture.run.history.to_mut().sends[2].acks = -1;
+    fixture.run.history.to_mut().sends.change(2, |send| send.acks = -1);
     assert!(fixture.claim("C-ACK").is_some(), "with acks=all the same loss is not excused");
 }

@@ -5,7 +5,7 @@
 //! right after which they were asked.
 
 use history::topics::named;
-use history::{Lookup, PartitionRead, Premise, Run, Send, SendOutcome};
+use history::{Lookup, PartitionRead, Premise, Run, SendOutcome, SendRef};
 use protocol::{Offset, Timestamp, TopicPartition};
 
 use crate::judgement::{Judgement, Violation};
@@ -19,11 +19,11 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
         for ((offset, value), time) in read.records.iter().zip(&read.times) {
             // A copy that was not acknowledged, for example in a topic that was created again, may have the time
             // of its own append.
-            let copy = |send: &Send| match send.outcome {
-                SendOutcome::Ok(at) => !at.is_none() && (at, &send.partition) != (*offset, partition),
+            let copy = |send: SendRef<'_>| match send.outcome {
+                SendOutcome::Ok(at) => !at.is_none() && (at, send.partition) != (*offset, partition),
                 _ => false,
             };
-            let send = run.history.send_of(*value).filter(|send| !copy(send));
+            let send = run.history.send_of(*value).filter(|send| !copy(*send));
             let stamped = send.map_or(Timestamp::NONE, |send| send.timestamp);
             if stamped == Timestamp::NONE {
                 continue;
@@ -35,7 +35,7 @@ pub fn judge(run: &Run<'_>, tally: &mut Tally) -> Judgement {
                 // The history has no offset for a response that names only a topic which was created again, so the
                 // acknowledged copy is known by its timestamp.
                 let lacks_offset =
-                    send.is_some_and(|it| it.outcome == SendOutcome::Unknown(-1) && it.partition != *partition);
+                    send.is_some_and(|it| it.outcome == SendOutcome::Unknown(-1) && *it.partition != *partition);
                 let mut all = read.records.iter().zip(&read.times);
                 let is_copy = lacks_offset && all.any(|((_, it), at)| it == value && *at == stamped);
                 let excuse = excuse
@@ -80,9 +80,9 @@ fn excuse(
     (offset, time): (Offset, Timestamp),
 ) -> Option<Reason> {
     // If the newest record of a log is not committed, the leader names none at all.
-    let is_newer = |send: &Send| {
+    let is_newer = |send: SendRef<'_>| {
         let is_open = matches!(send.outcome, SendOutcome::Unknown(_) | SendOutcome::Unresolved);
-        send.partition == *partition && is_open && (send.timestamp == Timestamp::NONE || send.timestamp > time)
+        send.partition == partition && is_open && (send.timestamp == Timestamp::NONE || send.timestamp > time)
     };
     if lookup.asked.is_none() && lookup.offset.is_none() && run.history.sends.iter().any(is_newer) {
         return Some(Reason::unjudged("a newer record may not have been committed"));
@@ -121,7 +121,7 @@ fn first_late(
 ) -> Option<(Offset, Timestamp)> {
     let history = &run.history;
     let late = history.reads.iter().filter(|it| Some(it.at_ns) >= run.read_back.began_ns);
-    late.filter(|it| it.offset >= end && history.partition_of(it) == partition)
+    late.filter(|it| it.offset >= end && history.partition_of(*it) == partition)
         .filter_map(|it| Some((it.offset, history.send_of(it.value)?.timestamp)))
         .filter(|(_, time)| *time >= wanted)
         .min()
@@ -158,7 +158,12 @@ mod tests {
         let mut fixture = Fixture::new(Keep::Committed);
         for id in 0..3 {
             fixture.acknowledged(id, id as i64);
-            fixture.run.history.to_mut().sends[id as usize].timestamp = Timestamp([5, 9, 7][id as usize]);
+            fixture
+                .run
+                .history
+                .to_mut()
+                .sends
+                .change(id as usize, |send| send.timestamp = Timestamp([5, 9, 7][id as usize]));
         }
         fixture.read_back(&[0, 1, 2]);
         let read = fixture.run.read_back.to_mut().partitions.get_mut(&orders()).expect("read back");
@@ -181,7 +186,7 @@ mod tests {
         let excused = |lost_from: i64| {
             let mut fixture = Fixture::new(Keep::Committed);
             fixture.acknowledged(0, 0);
-            fixture.run.history.to_mut().sends[0].timestamp = Timestamp(9);
+            fixture.run.history.to_mut().sends.change(0, |send| send.timestamp = Timestamp(9));
             fixture.read_back(&[0]);
             fixture.run.read_back.to_mut().partitions.get_mut(&orders()).expect("read back").times = vec![Timestamp(5)];
             let election = LossyElection::new(LeaderEpoch(2), Offset(lost_from)..Offset(2), u64::MAX, true);
@@ -197,7 +202,7 @@ mod tests {
             let mut fixture = Fixture::new(Keep::Committed);
             for id in 0..2 {
                 fixture.sent(id, 0, outcome);
-                fixture.run.history.to_mut().sends[id as usize].timestamp = Timestamp(9);
+                fixture.run.history.to_mut().sends.change(id as usize, |send| send.timestamp = Timestamp(9));
             }
             fixture.read_back(&[0, second]);
             let partitions = &mut fixture.run.read_back.to_mut().partitions;
@@ -221,7 +226,7 @@ mod tests {
             for id in 0..2 {
                 fixture.acknowledged(id, id.cast_signed());
             }
-            fixture.run.history.to_mut().sends[1].outcome = outcome;
+            fixture.run.history.to_mut().sends.change(1, |send| send.outcome = outcome);
             fixture.read_back(&[0]);
             let read = fixture.run.read_back.to_mut().partitions.get_mut(&orders()).expect("read back");
             read.times = vec![Timestamp(5)];
@@ -239,14 +244,19 @@ mod tests {
             let mut fixture = Fixture::new(Keep::Committed);
             for id in 0..3 {
                 fixture.sent(id, 0, SendOutcome::Ok(Offset::NONE));
-                fixture.run.history.to_mut().sends[id as usize].timestamp = Timestamp([5, 9, 9][id as usize]);
+                fixture
+                    .run
+                    .history
+                    .to_mut()
+                    .sends
+                    .change(id as usize, |send| send.timestamp = Timestamp([5, 9, 9][id as usize]));
             }
             for id in 0..got {
                 fixture.read(id.cast_signed(), id);
             }
-            for it in &mut fixture.run.history.to_mut().reads {
+            fixture.run.history.to_mut().reads.change_all(|it| {
                 it.at_ns = 50;
-            }
+            });
             fixture.read_back(&[0]);
             fixture.run.read_back.to_mut().began_ns = Some(began_ns);
             let read = fixture.run.read_back.to_mut().partitions.get_mut(&orders()).expect("read back");

@@ -6,7 +6,7 @@ use std::time::Duration;
 use audit::event::{Stamped, describe, nodes, partition_of};
 use history::hosts::node_name;
 use history::topics::named;
-use history::{Read, Send, SendOutcome};
+use history::{Read, SendOutcome, SendRef};
 use protocol::run_time::Time;
 use protocol::{ApiKey, ErrorCode, NodeId, Offset};
 use runtime::Observation;
@@ -22,10 +22,10 @@ pub struct Step {
 }
 
 /// The steps of a record. They follow each other without a gap, from the intended send to `end_ns`.
-pub fn steps(played: &Played, send: &Send, read: Option<&Read>, end_ns: u64) -> Vec<Step> {
+pub fn steps(played: &Played, send: SendRef<'_>, read: Option<Read>, end_ns: u64) -> Vec<Step> {
     let end = Time(end_ns);
     let history = &played.evidence.history;
-    let client = history.member(send.load, send.client);
+    let client = history.client(send.load, send.client);
     let offset = match (read, send.outcome) {
         (Some(read), _) => read.offset,
         (None, SendOutcome::Ok(offset)) => offset,
@@ -37,7 +37,7 @@ pub fn steps(played: &Played, send: &Send, read: Option<&Read>, end_ns: u64) -> 
     events.retain(|event| match &event.what {
         _ if event.at_ns > end_ns => false,
         Observation::GroupState { group: name, .. } => Some(&**name) == group,
-        what => partition_of(what).is_some_and(|partition| named(partition) == send.partition),
+        what => partition_of(what).is_some_and(|partition| named(partition) == *send.partition),
     });
     // A replica may have had another batch at this offset, which was truncated. The last one is the record's.
     let crc = events.iter().rev().find_map(|event| match event.what {

@@ -1,104 +1,16 @@
-//! The requests of clients and the responses to them.
-//!
-//! A [`Send`] ends in one of three ways: it succeeded, it certainly failed in all its attempts, or its outcome is
-//! unknown. Every value written is unique ([`Value`]), so a read value identifies its send.
+//! What clients have done in a run.
 
 use std::borrow::Cow;
-use std::fmt;
 
-use protocol::{CommitOutcome, ErrorCode, ErrorName, LeaderEpoch, NodeId, Offset, Str, Timestamp, TopicPartition};
+use protocol::{CommitOutcome, LeaderEpoch, Offset, Str, TopicPartition};
 
 use crate::ids::{ClientId, PartitionIndex};
-use crate::topics::{name_of, named};
+use crate::reads::{Read, Reads};
+use crate::sends::{SendOutcome, SendRef, Sends, Value};
+use crate::topics::named;
 
 /// The header that has the number of a record's send, if its value cannot begin with that.
 pub const SEND_HEADER: &[u8] = b"wavetank-send";
-
-/// The value of a record, by the send that wrote it.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub enum Value {
-    /// The send with this [`Send::id`]. The bytes were intact.
-    Of(u64),
-    /// Bytes that no load wrote: their size or content is not that of the send whose number they have.
-    Foreign,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum SendOutcome {
-    /// Acknowledged. With acks=0 the offset is [`Offset::NONE`].
-    Ok(Offset),
-    /// The record was certainly not written by any attempt. The number is Kafka's error code.
-    Failed(i16),
-    /// The record may have been written: a timeout or a lost connection. The number is Kafka's error code, or -1.
-    Unknown(i16),
-    /// The run ended before the outcome was known.
-    Unresolved,
-}
-
-impl SendOutcome {
-    /// That of a transactional load's record which no transaction has taken.
-    pub const NOT_TAKEN: Self = Self::Failed(ErrorCode::TransactionAbortable.code());
-}
-
-impl fmt::Display for SendOutcome {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match *self {
-            Self::Ok(Offset::NONE) => f.write_str("sent without a response"),
-            Self::Ok(offset) => write!(f, "acknowledged at offset {}", offset.0),
-            Self::Failed(-1) => f.write_str("refused"),
-            Self::Failed(code) => write!(f, "refused with {}", ErrorName(code)),
-            Self::Unknown(-1) => f.write_str("given up"),
-            Self::Unknown(code) => write!(f, "given up with {}", ErrorName(code)),
-            Self::Unresolved => f.write_str("left without an outcome"),
-        }
-    }
-}
-
-/// One record that a load sent.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Send {
-    /// Unique in the run; the index in [`History::sends`].
-    pub id: u64,
-    /// Index into [`History::loads`].
-    pub load: u16,
-    /// The client of the load, from 0.
-    pub client: u16,
-    pub partition: TopicPartition,
-    /// The number in the key; `None` if the record has no key.
-    pub key: Option<u64>,
-    /// Whether the record deletes its key: it has no value, and a header has what would be there.
-    pub is_tombstone: bool,
-    /// When the schedule wanted it sent. Latency counts from here.
-    pub intended_ns: u64,
-    /// When the producer got it.
-    pub sent_ns: u64,
-    /// When its outcome was known; `u64::MAX` while it is not.
-    pub done_ns: u64,
-    /// -1 means all.
-    pub acks: i16,
-    /// Known once a send with acks=0 has left: the node that it was sent to, and when the connection was opened.
-    pub connection: Option<(NodeId, u64)>,
-    /// Bytes of the value.
-    pub size: u32,
-    /// The timestamp that the record must have: the producer's, or the one in the acknowledgement if the topic uses
-    /// the time of the append. [`Timestamp::NONE`] until it is known.
-    pub timestamp: Timestamp,
-    pub outcome: SendOutcome,
-}
-
-/// One record that a load's consumer returned.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Read {
-    /// Index into [`History::loads`].
-    pub load: u16,
-    /// The client of the load, from 0.
-    pub client: u16,
-    /// Index into [`History::partitions`].
-    pub partition: u32,
-    pub offset: Offset,
-    pub value: Value,
-    pub at_ns: u64,
-}
 
 /// What checkers and reports need to know of a load.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -209,7 +121,7 @@ pub struct Transaction {
     /// Whether it has the epoch of the transaction before it, so that brokers cannot tell the requests of the two
     /// apart.
     pub shares_epoch: bool,
-    /// Its records, by [`Send::id`].
+    /// Its records, by [`Send::id`](crate::Send::id).
     pub sends: Vec<u64>,
     /// The records that it copies, and whose offsets it commits.
     pub inputs: Vec<Input>,
@@ -255,10 +167,8 @@ pub struct History {
     pub loads: Vec<LoadInfo>,
     /// The partitions to which [`Read::partition`] is an index.
     pub partitions: Vec<TopicPartition>,
-    /// In order of [`Send::id`].
-    pub sends: Vec<Send>,
-    /// In the order in which consumers returned them.
-    pub reads: Vec<Read>,
+    pub sends: Sends,
+    pub reads: Reads,
     /// The ends of partitions as ListOffsets returned them to one client, in order of [`Latest::at_ns`].
     pub latest: Vec<Latest>,
     /// In the order of the requests.
@@ -278,7 +188,7 @@ pub struct History {
 }
 
 impl History {
-    /// By [`Send::id`]: the index of the send's transaction.
+    /// By [`Send::id`](crate::Send::id): the index of the send's transaction.
     pub fn transaction_of_sends(&self) -> Vec<Option<usize>> {
         let mut of = vec![None; self.sends.len()];
         for (index, transaction) in self.transactions.iter().enumerate() {
@@ -294,15 +204,14 @@ impl History {
         let mut history = Cow::Borrowed(self);
         for transaction in &self.transactions {
             for id in &transaction.sends {
-                let send = &mut history.to_mut().sends[*id as usize];
-                match (send.outcome, transaction.asked_ns, transaction.committed_ns) {
-                    (SendOutcome::Ok(_), _, Some(at_ns)) => send.done_ns = at_ns,
-                    (SendOutcome::Ok(_), Some(_), None) => send.outcome = SendOutcome::Unknown(-1),
-                    (SendOutcome::Ok(_), None, None) => {
-                        send.outcome = SendOutcome::Failed(ErrorCode::TransactionAbortable.code())
+                history.to_mut().sends.change(*id as usize, |send| {
+                    match (send.outcome, transaction.asked_ns, transaction.committed_ns) {
+                        (SendOutcome::Ok(_), _, Some(at_ns)) => send.done_ns = at_ns,
+                        (SendOutcome::Ok(_), Some(_), None) => send.outcome = SendOutcome::Unknown(-1),
+                        (SendOutcome::Ok(_), None, None) => send.outcome = SendOutcome::NOT_TAKEN,
+                        _ => {}
                     }
-                    _ => {}
-                }
+                });
             }
         }
         history
@@ -311,22 +220,15 @@ impl History {
     /// Replaces the names of all partitions by those that clients use. Reports do not distinguish topics that had one
     /// name after each other.
     pub fn name(&mut self) {
-        let partitions = self.partitions.iter_mut().chain(self.sends.iter_mut().map(|send| &mut send.partition));
-        for it in partitions.filter(|it| name_of(&it.topic) != &*it.topic) {
-            *it = named(it);
+        for partition in &mut self.partitions {
+            *partition = named(partition);
         }
+        self.sends.rename(|partition| *partition = named(partition));
     }
 
     /// The name of a load's client in reports: that of its host. Clients that began anew have further numbers.
     pub fn client(&self, load: u16, client: u16) -> String {
-        let name = self.loads.get(usize::from(load)).map_or("?", |load| load.name.as_str());
-        format!("{name}-{}", u32::from(client) + 1)
-    }
-
-    /// The same as [`Self::client`].
-    #[doc(hidden)]
-    pub fn member(&self, load: u16, client: u16) -> String {
-        self.client(load, client)
+        client_name(&self.loads, load, client)
     }
 
     /// The name of a client in reports.
@@ -349,8 +251,8 @@ impl History {
     }
 
     /// The send that wrote `value`.
-    pub fn send_of(&self, value: Value) -> Option<&Send> {
-        Some(&self.sends[self.index_of(value)?])
+    pub fn send_of(&self, value: Value) -> Option<SendRef<'_>> {
+        Some(self.sends.at(self.index_of(value)?))
     }
 
     /// The index of the send that wrote `value`.
@@ -364,26 +266,14 @@ impl History {
         self.send_of(value).map_or(0, |send| send.sent_ns)
     }
 
-    pub fn partition_of(&self, read: &Read) -> &TopicPartition {
+    pub fn partition_of(&self, read: Read) -> &TopicPartition {
         &self.partitions[read.partition as usize]
     }
 }
 
-impl Send {
-    pub const fn client_id(&self) -> ClientId {
-        ClientId::new(self.load, self.client)
-    }
-}
-
-impl Read {
-    pub const fn client_id(&self) -> ClientId {
-        ClientId::new(self.load, self.client)
-    }
-
-    /// The consumer and its partition, which have one position.
-    pub const fn reader(&self) -> (ClientId, PartitionIndex) {
-        (self.client_id(), PartitionIndex(self.partition))
-    }
+pub(crate) fn client_name(loads: &[LoadInfo], load: u16, client: u16) -> String {
+    let name = loads.get(usize::from(load)).map_or("?", |load| load.name.as_str());
+    format!("{name}-{}", u32::from(client) + 1)
 }
 
 impl GroupStep {

@@ -18,15 +18,19 @@ mod ids;
 mod log_facts;
 mod premises;
 mod read_back;
+mod reads;
+pub mod released;
 mod run;
 pub mod sample;
+mod sends;
 mod setup;
+mod table;
 mod text;
 pub mod topics;
 
 pub use clients::{
-    Bookmark, Deletion, GroupAct, GroupInfo, GroupStep, History, Input, Latest, LoadInfo, Read, SEND_HEADER, Send,
-    SendOutcome, Takeover, Transaction, Value,
+    Bookmark, Deletion, GroupAct, GroupInfo, GroupStep, History, Input, Latest, LoadInfo, SEND_HEADER, Takeover,
+    Transaction,
 };
 pub use coordinators::{GroupFacts, Rollback, Upset, UpsetBy};
 pub use ending::{CoreEnd, GroupAnswer, GroupEnd, Loss, Stuck, StuckClass};
@@ -35,6 +39,8 @@ pub use log_facts::{Forgetting, ForgottenProducer, LogFacts, LogStart, LossyElec
 pub use premises::{MissingPremise, Premise};
 pub use protocol::CommitOutcome;
 pub use read_back::{Lookup, PartitionRead, ReadBack};
+pub use reads::{Read, Reads};
 pub use run::{Recovery, Run, ValueName, crashed_since};
+pub use sends::{Send, SendOutcome, SendRef, Sends, Value};
 pub use setup::{Keep, NodeInfo, Retention, Setup, TopicInfo};
 pub use text::{Seconds, counted, grouped};

@@ -5,10 +5,10 @@ use std::ops::{Range, RangeInclusive};
 
 use protocol::{LeaderEpoch, NodeId, Offset, TopicPartition};
 
-use crate::clients::Value;
 use crate::coordinators::Upset;
 use crate::ids::ClientId;
 use crate::premises::MissingPremise;
+use crate::sends::Value;
 
 /// The facts of a run.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

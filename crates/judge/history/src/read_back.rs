@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use protocol::{Offset, Timestamp, TopicPartition};
 
-use crate::clients::Value;
+use crate::sends::Value;
 
 /// One partition, read from its start to its end after everything has healed.
 #[derive(Clone, PartialEq, Eq, Debug)]

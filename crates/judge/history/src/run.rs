@@ -6,11 +6,12 @@ use std::fmt;
 
 use protocol::{NodeId, Offset, TopicPartition};
 
-use crate::clients::{History, Value};
+use crate::clients::History;
 use crate::coordinators::{GroupFacts, UpsetBy};
 use crate::ending::{CoreEnd, GroupEnd, Loss, Stuck};
 use crate::log_facts::LogFacts;
 use crate::read_back::ReadBack;
+use crate::sends::Value;
 use crate::setup::Setup;
 
 /// The history of a whole run, which the black-box checks judge.

@@ -2,9 +2,29 @@
 
 use protocol::{CommitOutcome, NodeId, Offset, Timestamp, TopicPartition};
 
-use crate::clients::{GroupAct, GroupInfo, GroupStep, History, LoadInfo, Read, Send, SendOutcome, Value};
+use crate::clients::{GroupAct, GroupInfo, GroupStep, History, LoadInfo};
 use crate::read_back::PartitionRead;
+use crate::reads::{Read, Reads};
+use crate::sends::{Send, SendOutcome, Sends, Value};
 use crate::setup::TopicInfo;
+
+impl Sends {
+    /// Lets a test change the sends as a list.
+    pub fn edit(&mut self, edit: impl FnOnce(&mut Vec<Send>)) {
+        let mut list = self.iter().map(|send| send.owned()).collect();
+        edit(&mut list);
+        *self = list.into_iter().collect();
+    }
+}
+
+impl Reads {
+    /// Lets a test change the reads as a list.
+    pub fn edit(&mut self, edit: impl FnOnce(&mut Vec<Read>)) {
+        let mut list = self.iter().collect();
+        edit(&mut list);
+        *self = list.into_iter().collect();
+    }
+}
 
 /// The only partition.
 pub fn orders() -> TopicPartition {

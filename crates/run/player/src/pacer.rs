@@ -105,13 +105,11 @@ impl<'a> Pacer<'a> {
             row.add_counted(&span, &busiest, generator.origin_ns());
         } else {
             self.recorder.sends(|sends| {
-                let sends = &sends[self.oldest..];
-                let paced = sends.iter().filter(|send| self.loads.contains(&send.load.into()));
+                let sends = sends.iter_from(self.oldest);
+                let paced = sends.clone().filter(|send| self.loads.contains(&send.load.into()));
                 row.add(self.step.start.0..now.0, self.rate as f64 / 1e3, paced);
-                self.oldest += sends
-                    .iter()
-                    .take_while(|send| send.outcome != SendOutcome::Unresolved && send.done_ns < now.0)
-                    .count();
+                self.oldest +=
+                    sends.take_while(|send| send.outcome != SendOutcome::Unresolved && send.done_ns < now.0).count();
             });
         }
         self.set(now, ramp.after(self.rate), Duration::from_nanos(ramp.every));

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use audit::RunEnd;
-use history::{History, ReadBack, Send, SendOutcome, Setup, Value};
+use history::{History, ReadBack, SendOutcome, SendRef, Setup, Value};
 
 use crate::AcksRow;
 use crate::measure::Logs;
@@ -22,11 +22,11 @@ pub fn lost(end: &RunEnd, logs: &Logs) -> u64 {
 
 /// A row for each load, with any acks, whose topic is not compacted.
 pub(crate) fn without_compaction(setup: &Setup, history: &History, back: &ReadBack, logs: &Logs) -> Vec<AcksRow> {
-    let counts = |send: &Send| !setup.compacted.contains_key(send.partition.topic.as_str());
+    let counts = |send: SendRef<'_>| !setup.compacted.contains_key(send.partition.topic.as_str());
     rows(history, back, logs, &counts)
 }
 
-fn rows(history: &History, back: &ReadBack, logs: &Logs, counts: &dyn Fn(&Send) -> bool) -> Vec<AcksRow> {
+fn rows(history: &History, back: &ReadBack, logs: &Logs, counts: &dyn Fn(SendRef<'_>) -> bool) -> Vec<AcksRow> {
     if !history.sends.iter().any(counts) {
         return Vec::new();
     }
@@ -52,7 +52,7 @@ fn rows(history: &History, back: &ReadBack, logs: &Logs, counts: &dyn Fn(&Send) 
             deleted: 0,
         });
         row.acked += 1;
-        match back.partitions.get(&send.partition) {
+        match back.partitions.get(send.partition) {
             _ if there => row.there += 1,
             Some(read) if offset.is_some_and(|offset| offset < read.start) => row.deleted += 1,
             Some(read) if read.incomplete.is_none() => {}
@@ -72,11 +72,11 @@ mod tests {
     #[test]
     fn each_record_is_there_lost_deleted_or_unread() {
         let mut history = crate::measure::tests::history(0..0);
-        history.sends.truncate(8);
-        for send in &mut history.sends {
+        history.sends.edit(|sends| sends.truncate(8));
+        history.sends.change_all(|send| {
             send.acks = 1;
-        }
-        history.sends[7].outcome = SendOutcome::Failed(7);
+        });
+        history.sends.change(7, |send| send.outcome = SendOutcome::Failed(7));
         let mut back = ReadBack::default();
         // Sends 0, 2, 4 and 6 have offsets 0 to 3. The first is below the log's start, the third is lost.
         let records = vec![(Offset(1), Value::Of(2)), (Offset(3), Value::Of(6))];
@@ -86,21 +86,21 @@ mod tests {
         assert_eq!(rows.len(), 1);
         let AcksRow { acked, there, unread, deleted, .. } = rows[0];
         assert_eq!((acked, there, unread, deleted, rows[0].gone()), (7, 2, 3, 1, 1));
-        for send in &mut history.sends {
+        history.sends.change_all(|send| {
             send.acks = -1;
-        }
+        });
         assert!(count(&history, &back, &Logs::of(&history, &back)).is_empty());
     }
 
     #[test]
     fn no_more_records_with_acks_0_are_deleted_than_the_log_had_offsets() {
         let mut history = crate::measure::tests::history(0..0);
-        history.sends.truncate(8);
-        history.reads.clear();
-        for send in &mut history.sends {
+        history.sends.edit(|sends| sends.truncate(8));
+        history.reads.edit(Vec::clear);
+        history.sends.change_all(|send| {
             send.acks = 0;
             send.outcome = SendOutcome::Ok(Offset::NONE);
-        }
+        });
         // Each partition was sent four records.
         let mut back = ReadBack::default();
         back.partitions.insert(history.partitions[0].clone(), PartitionRead::new(Offset(4), Offset(4)));

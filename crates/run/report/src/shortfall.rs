@@ -48,7 +48,7 @@ impl Outcomes {
     pub(crate) fn of_history(responses: &History, rates: &OverloadRow) -> Self {
         let time = rates.from_ns..rates.to_ns;
         let mut outcomes = Self::default();
-        for send in &responses.sends {
+        for send in responses.sends.iter() {
             outcomes.waiting += u64::from(send.intended_ns < time.end && send.done_ns >= time.end);
             if time.contains(&send.done_ns) {
                 match send.outcome {
@@ -202,10 +202,10 @@ mod tests {
     use crate::measure::synthetic::{END, MS, S, SyntheticRun, steady};
 
     /// The shortfall of the last 40 s of a run in which every second record is changed.
-    fn shortfall(link_busy_bp: u64, change: impl Fn(&mut Send)) -> Option<Shortfall> {
+    fn shortfall(link_busy_bp: u64, change: impl Fn(&mut Send<()>)) -> Option<Shortfall> {
         let mut history = SyntheticRun::new(&steady(), 0..0).history;
-        for send in history.sends.iter_mut().step_by(2) {
-            change(send);
+        for index in (0..history.sends.len()).step_by(2) {
+            history.sends.change(index, &change);
         }
         let rates = OverloadRow { link_busy_bp, ..OverloadRow::of(20 * S, END, 400, 200).unwrap() };
         let outcomes = Outcomes::of_history(&history, &rates);
@@ -213,7 +213,7 @@ mod tests {
     }
 
     fn reason(link_busy_bp: u64, outcome: SendOutcome, after_ns: u64) -> Reason {
-        let change = |send: &mut Send| {
+        let change = |send: &mut Send<()>| {
             send.outcome = outcome;
             send.done_ns = send.intended_ns.saturating_add(after_ns);
         };

@@ -415,9 +415,11 @@ fn a_ramp_marks_its_bounds_and_has_the_readers_of_each_step() {
     let history = crate::measure::tests::history(2 * S..4 * S);
     let mut ramp = crate::measure::RampRow::of("steady".into());
     let mut sends = history.sends.clone();
-    for send in sends.iter_mut().filter(|send| send.done_ns > 3 * S) {
-        send.outcome = history::SendOutcome::Unresolved;
-    }
+    sends.change_all(|send| {
+        if send.done_ns > 3 * S {
+            send.outcome = history::SendOutcome::Unresolved;
+        }
+    });
     ramp.add(S..2 * S, 1_000.0, sends.iter());
     ramp.add(2 * S..3 * S, 2_000.0, sends.iter());
     assert_eq!(Vec::from_iter(ramp.steps.iter().map(|step| step.has_bounds())), [false, true]);

@@ -101,7 +101,7 @@ fn users(history: &History, watch: &Watch) -> BTreeMap<TopicPartition, Users> {
             users.entry(partition.clone()).or_default().hosts.extend(replicas.iter().map(|id| host_of(*id)));
         }
     }
-    let producers = history.sends.iter().map(|send| (&send.partition, send.client_id(), true));
+    let producers = history.sends.iter().map(|send| (send.partition, send.client_id(), true));
     let consumers = history.reads.iter().map(|read| (history.partition_of(read), read.client_id(), false));
     let members = history.groups.iter().filter_map(|step| {
         Some((watch.cluster.groups.get(history.group_of(step.load)?.name.as_str())?, step.client_id(), false))

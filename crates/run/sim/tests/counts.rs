@@ -13,7 +13,7 @@ const TOLERANCE: f64 = 0.05;
 const REQUEST: Counts = Counts { allocations: 137.5, polls: 30.8, events: 13.1, peak_bytes: 3_512.0 };
 
 /// A record of `benches/large.toml`, in a full batch.
-const RECORD: Counts = Counts { allocations: 2.89, polls: 1.32, events: 1.13, peak_bytes: 1_339.0 };
+const RECORD: Counts = Counts { allocations: 2.87, polls: 1.32, events: 1.13, peak_bytes: 1_136.0 };
 
 /// The mean of [`PLANS`].
 const SEED: Counts = Counts { allocations: 521_400.0, polls: 50_300.0, events: 31_660.0, peak_bytes: 9_819_000.0 };

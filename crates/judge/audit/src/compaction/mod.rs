@@ -24,7 +24,7 @@ use check::age::is_due;
 use check::compaction::{Judge, NO_KEY, NO_TOMBSTONE, View};
 use check::{Excused, Judgement, Reason, Tally, Violation};
 use history::topics::named;
-use history::{Run, Send, Setup};
+use history::{Run, SendRef, Setup};
 use protocol::run_time::Time;
 use protocol::{NodeId, Offset, TopicPartition};
 use runtime::{Observation, lock};
@@ -165,7 +165,8 @@ impl Memory {
         let down = std::mem::take(&mut self.down);
         let disks = || run.disks.iter().filter(|disk| !down.contains(&disk.node));
         let black_box = run.black_box();
-        let may_have_missed = |tombstone: &Send, offset| may_have_missed(&self.got, &black_box, tombstone, offset);
+        let may_have_missed =
+            |tombstone: SendRef<'_>, offset| may_have_missed(&self.got, &black_box, tombstone, offset);
         let mut judge = Judge::new(&black_box, &mut self.keeps_last, &mut self.tombstones, &may_have_missed);
         judge.read_back();
         for disk in disks() {
@@ -237,10 +238,10 @@ impl Memory {
 }
 
 /// Whether a replica may have got no tombstone at this offset, because its time was over.
-fn may_have_missed(got: &Appends, run: &Run<'_>, tombstone: &Send, offset: Offset) -> bool {
-    let kept_ms = run.setup.compacted(&tombstone.partition).unwrap_or(0);
+fn may_have_missed(got: &Appends, run: &Run<'_>, tombstone: SendRef<'_>, offset: Offset) -> bool {
+    let kept_ms = run.setup.compacted(tombstone.partition).unwrap_or(0);
     let is_over = |at: Time| is_due(run, None, tombstone.sent_ns..=at.0, at.0, kept_ms).is_some();
-    let mut got = got.get(&tombstone.partition).into_iter().flatten();
+    let mut got = got.get(tombstone.partition).into_iter().flatten();
     got.any(|it| (it.from..it.to).contains(&offset) && is_over(it.at))
 }
 

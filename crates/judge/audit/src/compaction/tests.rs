@@ -16,10 +16,11 @@ fn run(sends: &[(u64, i64, bool, u64)], left: &[i64]) -> StreamFixture {
     fixture.run.history.loads[0].idempotent = true;
     for (id, (key, offset, is_tombstone, at)) in (0..).zip(sends) {
         fixture.acknowledged(id, *offset);
-        let send = fixture.run.history.sends.last_mut().expect("it was added");
-        send.key = Some(*key);
-        send.is_tombstone = *is_tombstone;
-        send.sent_ns = at * SECOND;
+        fixture.run.history.sends.change(id as usize, |send| {
+            send.key = Some(*key);
+            send.is_tombstone = *is_tombstone;
+            send.sent_ns = at * SECOND;
+        });
     }
     let send_at = |offset: &i64| sends.iter().position(|(_, at, ..)| at == offset).expect("a send") as u64;
     let records = left.iter().map(|offset| (Offset(*offset), Value::Of(send_at(offset)))).collect();
@@ -50,7 +51,7 @@ fn the_last_record_of_each_key_stays() {
 fn an_unacknowledged_record_must_be_there_to_replace_another() {
     let story = |left: &[i64]| {
         let mut fixture = run(&[(1, 0, false, 1), (1, 1, false, 2)], left);
-        fixture.run.history.sends[1].outcome = SendOutcome::Unknown(7);
+        fixture.run.history.sends.change(1, |send| send.outcome = SendOutcome::Unknown(7));
         fixture.claim("C-CMP-KEY")
     };
     assert_eq!(story(&[1]), None);

@@ -6,7 +6,7 @@
 use check::Violation;
 use check::fate::{RecordOutcome, RecordOutcomes};
 use history::hosts::HostOf;
-use history::{Run, Seconds, Send, SendOutcome};
+use history::{Run, Seconds, SendOutcome, SendRef};
 use protocol::run_time::Time;
 use protocol::{LeaderEpoch, Offset, TopicPartition};
 
@@ -81,13 +81,13 @@ impl Memory {
     }
 
     /// Judges an acknowledged record that is gone.
-    fn absence(&self, ledger: &Ledger, send: &Send, offset: Offset) -> Absence {
+    fn absence(&self, ledger: &Ledger, send: SendRef<'_>, offset: Offset) -> Absence {
         let unseen = Absence::Excused(Reason::unjudged("no leader was seen to acknowledge it"));
-        let Some(known) = self.partitions.get(&send.partition) else { return unseen };
+        let Some(known) = self.partitions.get(send.partition) else { return unseen };
         let batches = known.acks_one.range(..=offset).rev().flat_map(|(_, batches)| batches.iter().rev());
         let mut timely = batches.filter(|acked| (Time(send.sent_ns)..=Time(send.done_ns)).contains(&acked.at));
         let Some(&acked) = timely.find(|acked| acked.last >= offset) else { return unseen };
-        let Some(log) = ledger.logs.get(&send.partition) else { return unseen };
+        let Some(log) = ledger.logs.get(send.partition) else { return unseen };
         if log.led.get(&acked.epoch).is_some_and(|(_, high_watermark)| *high_watermark > offset) {
             return Absence::Wrong(acked, "its leader's high watermark had passed it");
         }

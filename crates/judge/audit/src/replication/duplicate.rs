@@ -135,17 +135,17 @@ impl Memory {
         let mistaken = check::mistaken::sends(run);
         for send in run.history.sends.iter().filter(|send| send.acks == -1 && !mistaken.contains(&send.id)) {
             let SendOutcome::Ok(offset) = send.outcome else { continue };
-            for Expiry { node, at, .. } in by_batch.get(&(&send.partition, offset)).into_iter().flatten() {
+            for Expiry { node, at, .. } in by_batch.get(&(send.partition, offset)).into_iter().flatten() {
                 // A marker behind the batch may have been stamped at any time since.
                 if is_due(run, Some(*node), send.intended_ns..=at.0, at.0, limit_ms).is_some()
-                    || taken(run, &send.partition, offset..=offset, send.sent_ns).is_some()
+                    || taken(run, send.partition, offset..=offset, send.sent_ns).is_some()
                 {
                     continue;
                 }
                 self.no_duplicate.breach(|| Violation {
                     at_ns: Some(at.0),
                     ..Violation::new("a replica forgot a producer before its time")
-                        .with_place("batch", (&send.partition, offset))
+                        .with_place("batch", (send.partition, offset))
                         .with("sent", format!("at {}", Seconds(send.intended_ns)))
                         .with("expired", format!("on {} at {}, not after {limit_ms} ms", host_of(*node), Seconds(at.0)))
                 });

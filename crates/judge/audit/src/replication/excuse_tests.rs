@@ -362,8 +362,8 @@ fn an_election_takes_what_a_superseded_leader_was_seen_to_commit_in_an_earlier_e
             checker.observe_superseded(&event);
         }
         fixture.acknowledged(2, offset);
-        fixture.run.history.sends[2].sent_ns = sent_ns;
-        fixture.run.history.sends[2].done_ns = done_ns;
+        fixture.run.history.sends.change(2, |send| send.sent_ns = sent_ns);
+        fixture.run.history.sends.change(2, |send| send.done_ns = done_ns);
         fixture.read_back(&[0]);
         excuses(fixture, "C-ACK")
     };

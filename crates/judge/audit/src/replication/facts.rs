@@ -98,12 +98,12 @@ impl Memory {
                 clients.entry(id).or_default().insert(send.client_id());
             }
         };
-        for send in &history.sends {
+        for send in history.sends.iter() {
             if let SendOutcome::Ok(offset) = send.outcome {
-                see(&send.partition, offset, Value::Of(send.id));
+                see(send.partition, offset, Value::Of(send.id));
             }
         }
-        for read in &history.reads {
+        for read in history.reads.iter() {
             see(history.partition_of(read), read.offset, read.value);
         }
         let deleted = self.partitions.iter().map(|(partition, known)| (partition, &known.facts.deleted));

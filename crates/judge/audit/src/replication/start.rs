@@ -158,7 +158,7 @@ impl Memory {
         // A consumer that takes no time asks for more once it has handled what it got. So it asked between the last
         // time it got something and now.
         let mut given: BTreeMap<(ClientId, PartitionIndex), (Time, Time)> = BTreeMap::new();
-        for read in &run.history.reads {
+        for read in run.history.reads.iter() {
             let (before, last) = given.entry(read.reader()).or_default();
             if *last < Time(read.at_ns) {
                 *before = *last;

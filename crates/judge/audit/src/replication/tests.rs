@@ -112,7 +112,7 @@ fn a_lost_record_that_was_read_is_found() {
     assert!(held(read(Keep::Nothing), "C-READ-HW"));
     let mut late = read(Keep::Committed);
     late.run.read_back.began_ns = Some(8);
-    late.run.history.reads[0].at_ns = 7;
+    late.run.history.reads.edit(|reads| reads[0].at_ns = 7);
     assert!(held(late, "C-READ-HW"), "it was written and read behind the read-back");
     let mut all = read(Keep::Committed);
     all.read_back(&[0, 1]);
@@ -336,7 +336,7 @@ fn deleted_records_are_not_served_later() {
     let read = |offset, at_ns| {
         move |fixture: &mut StreamFixture| {
             fixture.read(offset, offset.cast_unsigned());
-            fixture.run.history.reads.last_mut().expect("just read").at_ns = at_ns;
+            fixture.run.history.reads.edit(|reads| reads.last_mut().expect("just read").at_ns = at_ns);
         }
     };
     assert_eq!(deleted(|_| ()), None);
@@ -365,7 +365,7 @@ fn a_slow_consumer_may_process_deleted_records_that_nobody_served_since() {
             fixture.emit(1, Observation::Served { partition: orders(), from, to, high_watermark: to, leader_epoch });
             for (offset, at_ns) in [(0, 70), (1, 71)] {
                 fixture.read(offset, offset.cast_unsigned());
-                fixture.run.history.reads.last_mut().expect("just read").at_ns = at_ns;
+                fixture.run.history.reads.edit(|reads| reads.last_mut().expect("just read").at_ns = at_ns);
             }
         })
     };

@@ -87,9 +87,9 @@ fn unread_of_deleted(run: &Run<'_>, all: &BTreeMap<u32, Progress>) -> usize {
         return 0;
     }
     let mut unread = 0;
-    for send in &history.sends {
+    for send in history.sends.iter() {
         if let SendOutcome::Ok(offset) = send.outcome
-            && let Some(progress) = deleted.get(&send.partition)
+            && let Some(progress) = deleted.get(send.partition)
             && (Offset::ZERO..progress.end).contains(&offset)
         {
             unread += usize::from(progress.read.binary_search(&offset).is_err());

@@ -289,7 +289,7 @@ fn a_group_passes_over_records_only_up_to_its_offset_in_a_former_topic() {
         history.partitions.push(again);
         history.gone = vec![true, false];
         let read = |(partition, offset)| history::Read { load: 0, partition, ..sample::read(offset, 0) };
-        history.reads = [(0, former), (1, 0), (1, 3)].map(read).into();
+        history.reads = [(0, former), (1, 0), (1, 3)].into_iter().map(read).collect();
         fixture.excused("C-GRP-LOSS")
     };
     assert_eq!((judge(2), judge(1)), (Some(2), None));
@@ -306,7 +306,7 @@ fn what_a_group_passes_over_in_a_deleted_topic_and_in_its_successor_is_counted()
     let history = fixture.run.history.to_mut();
     history.partitions.push(again);
     history.gone = vec![true, false];
-    history.reads = vec![history::Read { load: 0, ..sample::read(2, 0) }];
+    history.reads = history::Reads::from_iter([history::Read { load: 0, ..sample::read(2, 0) }]);
     let aside = crate::judge(&fixture.run).set_aside.into_iter().filter(|it| it.slug == "at-least-once");
     assert_eq!(Vec::from_iter(aside.map(|it| it.items)), [2, 3]);
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use history::{Send, SendOutcome};
+use history::{ClientId, SendOutcome};
 use protocol::TopicPartition;
 
 use super::count::Count;
@@ -42,14 +42,18 @@ pub fn judge_acks_one(
     epoch_starts: &BTreeMap<TopicPartition, Vec<u64>>,
     findings: &mut Findings,
 ) {
-    let mut sends: Vec<&Send> = run.history.sends.iter().filter(|send| send.acks == 1).collect();
-    sends.sort_by_key(|send| (&send.partition, send.client_id(), send.done_ns));
+    let sends = &run.history.sends;
+    let mut of_writers: BTreeMap<(&TopicPartition, ClientId), Vec<usize>> = BTreeMap::new();
+    for (index, send) in sends.iter().enumerate().filter(|(_, send)| send.acks == 1) {
+        of_writers.entry((send.partition, send.client_id())).or_default().push(index);
+    }
     let fates = RecordOutcomes::new(run);
     let mut count = Count::default();
-    for own in sends.chunk_by(|one, next| one.partition == next.partition && one.client_id() == next.client_id()) {
-        let Send { partition, load, client, .. } = own[0];
+    for ((partition, client), mut own) in of_writers {
+        own.sort_by_cached_key(|index| sends.at(*index).done_ns);
         let starts = epoch_starts.get(partition).map_or(&[][..], Vec::as_slice);
-        let parts = own.iter().filter_map(|send| {
+        let parts = own.iter().filter_map(|index| {
+            let send = sends.at(*index);
             let SendOutcome::Ok(offset) = send.outcome else { return None };
             let outcome = match fates.of(send, offset) {
                 fate::RecordOutcome::There => RunOutcome::There,
@@ -59,7 +63,7 @@ pub fn judge_acks_one(
             };
             Some((Run::new(offset.0 as u64, 1, 0, send.id), outcome))
         });
-        of_writer(&mut count, parts, &Log::new(partition.clone()), starts, &run.history.client(*load, *client));
+        of_writer(&mut count, parts, &Log::new(partition.clone()), starts, &run.history.host(client));
     }
     findings.take_back(UNPROTECTED);
     count.add_to(findings, "C-ACK1", NO_ACKS_ONE);

@@ -92,7 +92,7 @@ fn runs_of(ids: &[u64]) -> Vec<Run> {
 
 fn folded(run: &history::Run<'_>, read: &[u64], kept: &[u64]) -> Observed {
     let mut writer = Writer { is_durable: true, is_idempotent: true, ..Writer::default() };
-    for send in &run.history.sends {
+    for send in run.history.sends.iter() {
         writer.sent += 1;
         match send.outcome {
             SendOutcome::Ok(offset) => Run::new(offset.0 as u64, 1, 0, send.id).append_to(&mut writer.acked),

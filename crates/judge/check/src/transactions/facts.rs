@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use history::{Run, Seconds, Send, SendOutcome, Transaction, UpsetBy, Value};
+use history::{Run, Seconds, SendOutcome, SendRef, Transaction, UpsetBy, Value};
 use protocol::run_time::Time;
 use protocol::topics::TRANSACTIONS_TOPIC;
 use protocol::{Offset, TopicPartition};
@@ -69,7 +69,7 @@ pub struct Facts<'a> {
     /// By transaction.
     pub seen: Vec<Visibility<'a>>,
     /// The records of topics with transactions that were acknowledged with acks=all.
-    pub acknowledged: BTreeMap<&'a TopicPartition, BTreeMap<Offset, &'a Send>>,
+    pub acknowledged: BTreeMap<&'a TopicPartition, BTreeMap<Offset, SendRef<'a>>>,
     /// By transaction.
     pub upsets: Vec<Option<UpsetBy>>,
     of_sends: Vec<Option<usize>>,
@@ -93,21 +93,21 @@ impl<'a> Facts<'a> {
                 facts.seen[index].shown.get_or_insert(((partition, offset), shown_ns));
             }
         }
-        for send in history.sends.iter().filter(|send| send.acks == -1 && run.setup.is_transacted(&send.partition)) {
+        for send in history.sends.iter().filter(|send| send.acks == -1 && run.setup.is_transacted(send.partition)) {
             let SendOutcome::Ok(offset) = send.outcome else { continue };
             if facts.keyed.mistaken.contains(&send.id) {
                 continue;
             }
-            facts.acknowledged.entry(&send.partition).or_default().insert(offset, send);
+            facts.acknowledged.entry(send.partition).or_default().insert(offset, send);
             if let Some((index, _)) = facts.writer(Value::Of(send.id))
-                && let Some(view) = run.read_back.committed.get(&send.partition)
-                && let Some(later) = run.read_back.partitions.get(&send.partition)
+                && let Some(view) = run.read_back.committed.get(send.partition)
+                && let Some(later) = run.read_back.partitions.get(send.partition)
                 && view.incomplete.is_none()
                 && (later.start.max(view.start)..view.end).contains(&offset)
                 && view.at(offset).is_none()
                 && !facts.keyed.may_be_gone(send, offset, Time(run.ended_ns))
             {
-                facts.seen[index].hidden.get_or_insert((&send.partition, offset));
+                facts.seen[index].hidden.get_or_insert((send.partition, offset));
             }
         }
         facts

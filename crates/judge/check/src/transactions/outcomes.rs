@@ -58,7 +58,7 @@ pub(crate) fn judge_stable(facts: &Facts<'_>, tallies: &mut Tallies) {
         // The first record of the transaction is at the last stable offset, unless it was deleted.
         let first = all.filter(|all| all.start < view.end).and_then(|all| facts.writer(all.at(view.end)?));
         let wrote_here = |it: &Transaction| {
-            it.sends.iter().any(|id| named(&run.history.sends[*id as usize].partition) == named(partition))
+            it.sends.iter().any(|id| named(run.history.sends.at(*id as usize).partition) == named(partition))
         };
         let may_be = |it: &Transaction| first.map_or_else(|| wrote_here(it), |(_, first)| std::ptr::eq(first, it));
         facts.hangs(tallies, partition, may_be, violation);
@@ -124,9 +124,9 @@ fn fence(
         ));
     }
     let next = next?;
-    let mut sends = transaction.sends.iter().map(|id| &facts.run.history.sends[*id as usize]);
+    let mut sends = transaction.sends.iter().map(|id| facts.run.history.sends.at(*id as usize));
     let late = sends.find_map(|send| match send.outcome {
-        SendOutcome::Ok(offset) if send.sent_ns > next.at_ns => Some((&send.partition, offset)),
+        SendOutcome::Ok(offset) if send.sent_ns > next.at_ns => Some((send.partition, offset)),
         _ => None,
     });
     let violation = match late {

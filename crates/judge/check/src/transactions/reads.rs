@@ -21,7 +21,7 @@ pub fn judge(facts: &Facts<'_>, tallies: &mut Tallies) {
     let history = &facts.run.history;
     let mut positions: BTreeMap<(ClientId, PartitionIndex), (Offset, Value)> = BTreeMap::new();
     let reads = history.reads.iter().enumerate();
-    for (index, read) in reads.filter(|(_, read)| facts.run.setup.is_transacted(history.partition_of(read))) {
+    for (index, read) in reads.filter(|(_, read)| facts.run.setup.is_transacted(history.partition_of(*read))) {
         let before = positions.insert(read.reader(), (read.offset, read.value));
         let before = if facts.run.seeks.contains(&index) { None } else { before };
         let wrong = too_early(facts, read).or_else(|| skipped(facts, before?.0, read));
@@ -54,7 +54,7 @@ fn plain_records(facts: &Facts<'_>, tallies: &mut Tallies) {
         for (offset, send) in sends.iter().filter(|(_, send)| facts.writer(Value::Of(send.id)).is_none()) {
             let is_there = later.at(*offset) == Some(Value::Of(send.id));
             if is_there && view.lacks(*offset) {
-                let excuse = facts.keyed.may_be_gone(send, *offset, Time(run.ended_ns)).then_some(COMPACTED);
+                let excuse = facts.keyed.may_be_gone(*send, *offset, Time(run.ended_ns)).then_some(COMPACTED);
                 tallies.of(Check::Isolation).count_breach(excuse, || {
                     Violation::new("read_committed hides a record that is in no transaction")
                         .with_place("hidden", (partition, *offset))
@@ -72,7 +72,7 @@ enum Blame {
     Log(Option<Reason>),
 }
 
-fn too_early(facts: &Facts<'_>, read: &Read) -> Option<(Blame, Violation)> {
+fn too_early(facts: &Facts<'_>, read: Read) -> Option<(Blame, Violation)> {
     if !facts.run.history.reading_committed.contains(&read.load) {
         return None;
     }
@@ -89,7 +89,7 @@ fn too_early(facts: &Facts<'_>, read: &Read) -> Option<(Blame, Violation)> {
 
 /// A record between two reads that the consumer had to get. A consumer that passes the last stable offset either skips
 /// one, or reads it too early.
-fn skipped(facts: &Facts<'_>, before: Offset, read: &Read) -> Option<(Blame, Violation)> {
+fn skipped(facts: &Facts<'_>, before: Offset, read: Read) -> Option<(Blame, Violation)> {
     let history = &facts.run.history;
     let partition = history.partition_of(read);
     let reads_committed = history.reading_committed.contains(&read.load);
@@ -98,8 +98,8 @@ fn skipped(facts: &Facts<'_>, before: Offset, read: &Read) -> Option<(Blame, Vio
         let writer = if reads_committed { facts.writer(Value::Of(send.id)).map(|(index, _)| index) } else { None };
         let is_owed = writer.is_none_or(|index| facts.is_committed(index) == Some(true));
         is_owed.then(|| {
-            let excuse = (facts.keyed.may_be_gone(send, *offset, Time(read.at_ns)).then_some(COMPACTED))
-                .or_else(|| facts.keyed.lost(send, *offset))
+            let excuse = (facts.keyed.may_be_gone(*send, *offset, Time(read.at_ns)).then_some(COMPACTED))
+                .or_else(|| facts.keyed.lost(*send, *offset))
                 .or_else(|| legally_lost(facts.run, partition, *offset, send.sent_ns).then_some(REPLACED));
             match writer {
                 Some(index) if excuse.is_none() => (*offset, Blame::Transaction(index)),

@@ -2,7 +2,7 @@
 
 use audit::event::{Stamped, is_milestone};
 use history::hosts::node_id;
-use history::{Send, Transaction};
+use history::{Send, SendRef, Transaction};
 use protocol::{ApiKey, TopicPartition};
 use runtime::Observation;
 use runtime::observation::{ProcessEnd, ReplicaRole};
@@ -246,9 +246,9 @@ impl<'a> Candidates<'a> {
     }
 
     /// The writes of a key with the outcome of their transactions, and the cleanings that changed what a replica has.
-    fn key(&mut self, records: &[(i64, &Send)]) {
+    fn key(&mut self, records: &[(i64, SendRef<'_>)]) {
         let Self { run, subject, .. } = *self;
-        let Some((_, Send { partition, key: Some(key), .. })) = records.first() else { return };
+        let Some(&(_, Send { partition, key: Some(key), .. })) = records.first() else { return };
         let transactions = run.history.transaction_of_sends();
         for (offset, send) in records {
             let transaction = transactions[send.id as usize].map(|index| &run.history.transactions[index]);

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use audit::event::Stamped;
 use history::hosts::{host_of, node_id, original_of};
-use history::{SendOutcome, Transaction};
+use history::{SendOutcome, SendRef, Transaction};
 use protocol::run_time::Time;
 use protocol::topics::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use protocol::{NodeId, Offset, TopicPartition};
@@ -221,10 +221,10 @@ impl Subject {
                 (None, Some(_)) => continue,
             };
             for id in &transaction.sends {
-                let send = &run.history.sends[*id as usize];
+                let send = run.history.sends.at(*id as usize);
                 if let SendOutcome::Ok(Offset(offset)) = send.outcome
-                    && self.places.iter().any(|(partition, place)| *partition == send.partition && *place == offset)
-                    && let Some(marker) = run.marker(transaction.producer.0, (&send.partition, offset), END)
+                    && self.places.iter().any(|(partition, place)| *partition == *send.partition && *place == offset)
+                    && let Some(marker) = run.marker(transaction.producer.0, (send.partition, offset), END)
                     && marker.marker != Some(told_commit)
                 {
                     return true;
@@ -235,14 +235,14 @@ impl Subject {
     }
 
     /// The acknowledged records that have the key of a place in a compacted log, by their offsets.
-    pub fn of_key<'a>(&self, run: &RunIndex<'a>) -> Vec<(i64, &'a history::Send)> {
+    pub fn of_key<'a>(&self, run: &RunIndex<'a>) -> Vec<(i64, SendRef<'a>)> {
         let acknowledged = run.history.sends.iter().filter_map(|send| match send.outcome {
             SendOutcome::Ok(offset) if offset != Offset::NONE && send.key.is_some() => Some((offset.0, send)),
             _ => None,
         });
         let mut compacted = self.places.iter().filter(|(partition, _)| run.cleanings(partition).next().is_some());
         let own = compacted.find_map(|(partition, place)| {
-            acknowledged.clone().rfind(|(offset, send)| send.partition == *partition && offset == place)
+            acknowledged.clone().rfind(|(offset, send)| send.partition == partition && offset == place)
         });
         let Some((_, own)) = own else { return Vec::new() };
         let mut records: Vec<_> =
@@ -311,7 +311,7 @@ fn gap(words: &[&str]) -> Option<Range<i64>> {
 /// The record of a gap whose key was written again last or never, so that compaction is least likely to explain it.
 fn missed(run: &RunIndex<'_>, partition: &TopicPartition, gap: Range<i64>) -> Option<i64> {
     let mut next_of_key = BTreeMap::new();
-    let sends = run.history.sends.iter().rev().filter(|send| send.partition == *partition);
+    let sends = run.history.sends.iter().rev().filter(|send| send.partition == partition);
     let records = sends.filter_map(|send| {
         let SendOutcome::Ok(Offset(offset)) = send.outcome else { return None };
         let next = send.key.and_then(|key| next_of_key.insert(key, offset)).unwrap_or(i64::MAX);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use history::{ClientId, LoadInfo, Send, SendOutcome};
+use history::{ClientId, LoadInfo, SendOutcome, SendRef};
 use instrument::TimerKind;
 use protocol::ApiKey;
 use protocol::run_time::Time;
@@ -38,8 +38,8 @@ impl<'a> Ending<'a> {
         }
         let history = &past.played.evidence.history;
         match &figure.topic {
-            Topic::Record { send, read: None } => Self::of_send(past, send, figure),
-            Topic::Outage { ended_by, .. } => Self::of_send(past, ended_by.as_ref()?, figure),
+            Topic::Record { send, read: None } => Self::of_send(past, send.borrowed(), figure),
+            Topic::Outage { ended_by, .. } => Self::of_send(past, ended_by.as_ref()?.borrowed(), figure),
             Topic::Record { send, read: Some(read) } => {
                 let event = last_event(past, ClientId::new(read.load, read.client), figure, |event| {
                     let is_work = past.timer(event.id).is_some_and(|ended| ended.timer.kind == TimerKind::Delay);
@@ -71,13 +71,13 @@ impl<'a> Ending<'a> {
         }
     }
 
-    fn of_send(past: &Past<'a>, send: &Send, figure: &Figure) -> Option<Self> {
+    fn of_send(past: &Past<'a>, send: SendRef<'_>, figure: &Figure) -> Option<Self> {
         let has_response = send.acks != 0 && matches!(send.outcome, SendOutcome::Ok(_));
         let event = last_event(past, ClientId::new(send.load, send.client), figure, |event| {
             has_response && has_api(event, &[ApiKey::Produce, ApiKey::EndTxn])
         })?;
         let host = event.receiver()?;
-        let was_waiting = |other: &&Send| {
+        let was_waiting = |other: &SendRef<'_>| {
             other.partition == send.partition && (other.intended_ns..other.done_ns).contains(&figure.time.start.0)
         };
         let first = match figure.topic {

@@ -98,9 +98,9 @@ impl Figure {
     pub(super) fn of_outage(played: &Played, partition: &TopicPartition, gap: Gap) -> Self {
         let mut sends = played.evidence.history.sends.iter();
         let ended_by = sends.find(|send| {
-            send.done_ns == gap.to_ns && send.partition == *partition && matches!(send.outcome, SendOutcome::Ok(_))
+            send.done_ns == gap.to_ns && send.partition == partition && matches!(send.outcome, SendOutcome::Ok(_))
         });
-        let topic = Topic::Outage { partition: partition.clone(), ended_by: ended_by.cloned() };
+        let topic = Topic::Outage { partition: partition.clone(), ended_by: ended_by.map(|send| send.owned()) };
         Self { time: Time(gap.from_ns)..Time(gap.to_ns), has_ended: ended_by.is_some(), topic }
     }
 
@@ -160,10 +160,10 @@ pub(super) fn outages(played: &Played) -> Vec<(&TopicPartition, Gap)> {
 fn record(played: &Played, choice: &Choice) -> Option<Figure> {
     let history = &played.evidence.history;
     // By send: the first read of the reader that came last.
-    let mut arrivals: Vec<Option<&Read>> = vec![None; history.sends.len()];
+    let mut arrivals: Vec<Option<Read>> = vec![None; history.sends.len()];
     let mut seen = BTreeSet::new();
     if choice.slowest == Slowest::E2e {
-        for read in &history.reads {
+        for read in history.reads.iter() {
             let reader = history.group_of(read.load).map(|group| &group.name).ok_or(read.load);
             if let Some(send) = history.send_of(read.value)
                 && seen.insert((send.id, reader))
@@ -196,8 +196,7 @@ fn record(played: &Played, choice: &Choice) -> Option<Figure> {
                 Some(read) => played.waits.work_stopped_ns.is_none_or(|stopped_ns| read.at_ns < stopped_ns),
                 None => !matches!(send.outcome, SendOutcome::Unresolved),
             };
-            slowest =
-                Some(Figure { time, has_ended, topic: Topic::Record { send: send.clone(), read: read.cloned() } });
+            slowest = Some(Figure { time, has_ended, topic: Topic::Record { send: send.owned(), read } });
         }
     }
     slowest

@@ -3,8 +3,8 @@
 use protocol::Offset;
 
 use super::*;
-use crate::clients::{SendOutcome, Value};
 use crate::run::Run;
+use crate::sends::{SendOutcome, Value};
 
 const PAGE: &str = include_str!("../../../../../docs/history.md");
 
@@ -67,10 +67,10 @@ fn the_files_of_several_clients_are_put_in_the_order_of_time() {
     let sends: Vec<_> =
         history.sends.iter().map(|it| (it.id, run.show(Value::Of(it.id)), it.partition.partition)).collect();
     assert_eq!(sends, [(0, r#"value "a""#.to_owned(), 0), (1, "value 7".to_owned(), 1)]);
-    assert_eq!(history.sends[0].outcome, SendOutcome::Ok(Offset(0)));
-    assert_eq!(history.send_of(history.reads[0].value).map(|send| send.id), Some(1));
+    assert_eq!(history.sends.at(0).outcome, SendOutcome::Ok(Offset(0)));
+    assert_eq!(history.send_of(history.reads.at(0).value).map(|send| send.id), Some(1));
     assert_eq!(
-        (history.send_of(history.reads[1].value), run.show(history.reads[1].value)),
+        (history.send_of(history.reads.at(1).value), run.show(history.reads.at(1).value)),
         (None, r#"value "x""#.to_owned())
     );
     assert_eq!((Vec::from_iter(run.seeks.clone()), run.ended_ns), (vec![0], 9));
@@ -124,7 +124,7 @@ fn the_times_in_rows_move_with_the_others() {
 #[test]
 fn a_time_with_a_fraction_keeps_all_its_whole_digits() {
     let run = read(file(&[&SEND.replace("6}", "1700000000123456789.5}")]).as_bytes()).unwrap();
-    assert_eq!(run.history.sends[0].done_ns, 1_700_000_000_123_456_789);
+    assert_eq!(run.history.sends.at(0).done_ns, 1_700_000_000_123_456_789);
 }
 
 #[test]

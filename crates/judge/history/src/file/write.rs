@@ -8,12 +8,13 @@ use protocol::{CommitOutcome, Offset, Timestamp, TopicPartition};
 use serde::Serialize;
 
 use super::words::{CLASSES, FORGETTINGS, KEEPS, PREMISES, PROTOCOLS, UPSETS, VERSION, word_of};
-use crate::clients::{GroupAct, GroupStep, Send, SendOutcome, Transaction, Value};
+use crate::clients::{GroupAct, GroupStep, Transaction};
 use crate::coordinators::GroupFacts;
 use crate::ending::StuckClass;
 use crate::ids::ClientId;
 use crate::premises::MissingPremise;
 use crate::run::{Run, ValueName};
+use crate::sends::{SendOutcome, SendRef, Value};
 use crate::topics::name_of;
 
 /// Writes a history as JSON lines. `out` should have a buffer.
@@ -173,8 +174,8 @@ impl Writer<'_> {
         Ok(())
     }
 
-    fn send(&mut self, send: &Send) -> &mut Self {
-        self.begin("send").client(send.client_id()).partition(&send.partition).value(Value::Of(send.id));
+    fn send(&mut self, send: SendRef<'_>) -> &mut Self {
+        self.begin("send").client(send.client_id()).partition(send.partition).value(Value::Of(send.id));
         match send.outcome {
             SendOutcome::Ok(offset) => {
                 self.field("outcome", "ok").maybe("offset", (!offset.is_none()).then_some(offset.0))

@@ -1,6 +1,6 @@
 //! Sends and reads.
 
-use history::{Read, Send, SendOutcome, Value};
+use history::{Read, Send, SendOutcome, Sends, Value};
 use protocol::run_time::Time;
 use protocol::{NodeId, Offset, Timestamp};
 use scenario::timers::Written;
@@ -22,7 +22,7 @@ impl Recorder {
             state.pending += 1;
             state.bytes += u64::from(send.size);
             state.has_acks_0[usize::from(send.load)] |= send.acks == 0;
-            push(&mut state.history.sends, Send { id, ..send });
+            state.history.sends.push(Send { id, ..send });
             id
         })
     }
@@ -38,26 +38,29 @@ impl Recorder {
     /// A send left its client at `at`; with acks=0, over this connection ([`Send::connection`]).
     pub fn sent(&self, id: u64, at: Time, connection: Option<(NodeId, u64)>) {
         self.with(|state| {
-            let send = &mut state.history.sends[id as usize];
-            send.sent_ns = at.0;
-            send.connection = connection;
+            state.history.sends.change(id as usize, |send| {
+                send.sent_ns = at.0;
+                send.connection = connection;
+            });
         });
     }
 
     /// The leader gave the record this timestamp.
     pub(crate) fn appended_at(&self, id: u64, timestamp: Timestamp) {
-        self.with(|state| state.history.sends[id as usize].timestamp = timestamp);
+        self.with(|state| state.history.sends.change(id as usize, |send| send.timestamp = timestamp));
     }
 
     /// A send ended.
     pub fn done(&self, id: u64, at: Time, outcome: Outcome) {
         self.with(|state| {
-            let send = &mut state.history.sends[id as usize];
-            assert_eq!(send.outcome, SendOutcome::Unresolved, "send {id} ended twice");
-            send.done_ns = at.0;
-            send.outcome = outcome;
+            let load = state.history.sends.change(id as usize, |send| {
+                assert_eq!(send.outcome, SendOutcome::Unresolved, "send {id} ended twice");
+                send.done_ns = at.0;
+                send.outcome = outcome;
+                send.load
+            });
             state.pending -= 1;
-            if !state.in_transactions.contains(&send.load) {
+            if !state.in_transactions.contains(&load) {
                 state.readable(id);
             }
         });
@@ -67,7 +70,7 @@ impl Recorder {
     pub fn read(&self, load: u16, client: u16, partition: u32, offset: Offset, bytes: &[u8], at: Time) {
         self.with(|state| {
             let value = state.value_of(bytes);
-            push(&mut state.history.reads, Read { load, client, partition, offset, value, at_ns: at.0 });
+            state.history.reads.push(Read { load, client, partition, offset, value, at_ns: at.0 });
             let position = &mut state.positions[state.reads_as[usize::from(load)]][partition as usize];
             *position = (*position).max(offset.0 + 1);
         });
@@ -97,7 +100,7 @@ impl Recorder {
     }
 
     /// Looks at the sends so far.
-    pub fn sends(&self, look: impl FnOnce(&[Send])) {
+    pub fn sends(&self, look: impl FnOnce(&Sends)) {
         self.with(|state| look(&state.history.sends));
     }
 
@@ -105,21 +108,6 @@ impl Recorder {
     pub fn pending(&self) -> u64 {
         self.with(|state| state.pending)
     }
-
-    /// Gets address space for so many sends and reads, if there is that much. Real clients would wait while a list
-    /// moves.
-    pub fn reserve(&self, records: usize) {
-        self.with(|state| drop(state.history.sends.try_reserve(records).and(state.history.reads.try_reserve(records))));
-    }
-}
-
-/// A list that moves takes twice its memory, so a long one moves seldom. Its unused part takes only addresses.
-fn push<T>(list: &mut Vec<T>, item: T) {
-    const LONG: usize = 1 << 18;
-    if list.len() == list.capacity() && list.len() >= LONG {
-        drop(list.try_reserve_exact(7 * list.len()));
-    }
-    list.push(item);
 }
 
 impl RecorderState {

@@ -107,9 +107,9 @@ impl RecorderState {
 
     /// Readers have a send's record to read, if it was acknowledged.
     pub(super) fn readable(&mut self, id: u64) {
-        let send = &self.history.sends[id as usize];
+        let send = self.history.sends.at(id as usize);
         if let SendOutcome::Ok(offset) = send.outcome
-            && let Some(index) = self.history.partitions.iter().position(|known| *known == send.partition)
+            && let Some(index) = self.history.partitions.iter().position(|known| known == send.partition)
         {
             self.acked_end[index] = self.acked_end[index].max(offset.0 + 1);
         }

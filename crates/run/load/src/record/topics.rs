@@ -11,9 +11,9 @@ impl Recorder {
     /// The topic with this id took a send.
     pub fn taken_by(&self, id: u64, topic_id: Uuid) {
         self.with(|state| {
-            let partition = state.history.sends[id as usize].partition.clone();
+            let partition = state.history.sends.at(id as usize).partition.clone();
             if let Some(partition) = state.of_topic(&partition, topic_id) {
-                state.history.sends[id as usize].partition = partition;
+                state.history.sends.set_partition(id as usize, &partition);
             }
         });
     }
@@ -52,7 +52,10 @@ impl Recorder {
     pub(crate) fn is_topic_gone(&self, send: u64) -> bool {
         self.with(|state| {
             let History { sends, partitions, .. } = &state.history;
-            partitions.iter().zip(&state.gone).any(|(it, gone)| gone.is_some() && *it == sends[send as usize].partition)
+            partitions
+                .iter()
+                .zip(&state.gone)
+                .any(|(it, gone)| gone.is_some() && it == sends.at(send as usize).partition)
         })
     }
 

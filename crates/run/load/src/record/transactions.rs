@@ -25,12 +25,13 @@ impl Recorder {
             let History { transactions, sends, .. } = &mut state.history;
             let last = transactions.iter().rfind(|it| (it.load, it.client) == (load, client));
             for id in last.iter().flat_map(|it| &it.sends) {
-                let send = &mut sends[*id as usize];
-                if send.outcome == SendOutcome::Unresolved {
-                    send.done_ns = at.0;
-                    send.outcome = SendOutcome::Unknown(-1);
-                    state.pending -= 1;
-                }
+                sends.change(*id as usize, |send| {
+                    if send.outcome == SendOutcome::Unresolved {
+                        send.done_ns = at.0;
+                        send.outcome = SendOutcome::Unknown(-1);
+                        state.pending -= 1;
+                    }
+                });
             }
         });
     }

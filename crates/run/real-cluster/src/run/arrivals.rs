@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::Admin;
-use history::{Send, SendOutcome};
+use history::{SendOutcome, Sends};
 use load::read_back::ends;
 use protocol::TopicPartition;
 use protocol::run_time::Time;
@@ -26,16 +26,16 @@ const WAIT_MAX: Duration = Duration::from_secs(120);
 const LOOK: Duration = Duration::from_millis(100);
 
 /// How many records the log of each partition may get, if one of them was sent with acks=0.
-pub(super) fn expected(sends: &[Send]) -> BTreeMap<TopicPartition, u64> {
+pub(super) fn expected(sends: &Sends) -> BTreeMap<TopicPartition, u64> {
     let mut expected = BTreeMap::new();
-    for send in sends {
-        if send.acks == 0 && !expected.contains_key(&send.partition) {
+    for send in sends.iter() {
+        if send.acks == 0 && !expected.contains_key(send.partition) {
             expected.insert(send.partition.clone(), 0);
         }
     }
-    for send in sends {
+    for send in sends.iter() {
         if matches!(send.outcome, SendOutcome::Ok(_))
-            && let Some(records) = expected.get_mut(&send.partition)
+            && let Some(records) = expected.get_mut(send.partition)
         {
             *records += 1;
         }

@@ -221,7 +221,7 @@ fn with_vanished<'a>(run: &'a Run<'_>) -> Cow<'a, ReadBack> {
 /// A record that is missing in a log that still grows is unread, not lost.
 fn mark_growing(read_back: &mut ReadBack, history: &History) {
     for send in history.sends.iter().filter(|send| send.acks == 0) {
-        if let Some(read) = read_back.partitions.get_mut(&send.partition) {
+        if let Some(read) = read_back.partitions.get_mut(send.partition) {
             read.incomplete.get_or_insert_with(|| "was still growing".to_owned());
         }
     }

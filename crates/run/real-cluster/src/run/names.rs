@@ -150,9 +150,7 @@ impl Names {
         for partition in &mut history.partitions {
             short(&mut partition.topic);
         }
-        for send in &mut history.sends {
-            short(&mut send.partition.topic);
-        }
+        history.sends.rename(|partition| short(&mut partition.topic));
         for deletion in &mut history.deletions {
             short(&mut deletion.partition.topic);
         }

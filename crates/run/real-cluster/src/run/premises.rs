@@ -134,7 +134,7 @@ fn taken_by(election: &DoubtfulElection, run: &Run<'_>, partition: &TopicPartiti
     let is_compacted = run.setup.compacted(partition).is_some();
     let mut first: Option<Offset> = None;
     let mut last = Offset::ZERO;
-    for send in run.history.sends.iter().filter(|send| send.partition == *partition) {
+    for send in run.history.sends.iter().filter(|send| send.partition == partition) {
         let SendOutcome::Ok(offset) = send.outcome else { continue };
         if Time(send.sent_ns) > election.at {
             continue;
@@ -148,7 +148,7 @@ fn taken_by(election: &DoubtfulElection, run: &Run<'_>, partition: &TopicPartiti
             first = Some(first.map_or(offset, |first| first.min(offset)));
         }
     }
-    for seen in &run.history.reads {
+    for seen in run.history.reads.iter() {
         if Time(seen.at_ns) <= election.at && run.history.partition_of(seen) == partition {
             last = last.max(seen.offset);
         }

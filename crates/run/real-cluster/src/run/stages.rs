@@ -47,9 +47,6 @@ use player::phases;
 /// Reading back gets a further second for so many bytes.
 const SLOWEST_READ: u64 = 10 << 20;
 
-/// The history has room for so many records from its beginning.
-const RECORDS: usize = 1 << 23;
-
 /// The time between two requests of the observer, in a run with faults or with logs that shrink.
 const OBSERVE_OFTEN: Duration = Duration::from_millis(100);
 
@@ -246,7 +243,6 @@ impl RealCluster<'_> {
             self.offered = Box::new(move || counting.bytes_offered());
             Some(generator)
         } else {
-            self.recorder.reserve(RECORDS);
             loads.start(&mut self.clients);
             None
         };

@@ -76,8 +76,8 @@ fn no_record_waits(faults: &[Recovered<'_>], run: &SingleRecords<'_>, end_ns: u6
         Ok(())
     };
     let mut partitions: BTreeMap<_, Vec<Waited>> = BTreeMap::new();
-    for send in &run.responses.sends {
-        partitions.entry(&send.partition).or_default().push(Waited {
+    for send in run.responses.sends.iter() {
+        partitions.entry(send.partition).or_default().push(Waited {
             from_ns: send.intended_ns,
             to_ns: if send.outcome == SendOutcome::Unresolved { end_ns } else { send.done_ns },
             is_progress: matches!(send.outcome, SendOutcome::Ok(_)),

@@ -87,7 +87,7 @@ pub(super) fn sends_add_up(input: &LawInput<'_>) -> Result<(), Discrepancy> {
     }
     if let Source::Records(records) = input.source {
         let sends = records.history.sends.iter();
-        let in_history = sends.filter(|send| send.outcome == SendOutcome::Unresolved && !is_owed(send)).count() as u64;
+        let in_history = sends.filter(|send| send.outcome == SendOutcome::Unresolved && !is_owed(*send)).count() as u64;
         if in_history != records.pending {
             return Err(Discrepancy::OpenSends { in_history, counted: records.pending });
         }

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use history::{History, Read, Send, SendOutcome, Value};
+use history::{History, Read, Reads, SendOutcome, SendRef, Value};
 use protocol::Offset;
 
 use crate::measure::gaps::{Gap, Step, gaps_of};
@@ -38,7 +38,7 @@ pub(crate) enum RecordOutcome {
 /// One record for one reader.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Wait {
-    pub send: usize,
+    send: u32,
     pub acked_ns: u64,
     /// When it left the lag, not before `acked_ns`; `u64::MAX` if it is [`RecordOutcome::Waiting`].
     pub until_ns: u64,
@@ -48,6 +48,11 @@ pub(crate) struct Wait {
 }
 
 impl Wait {
+    /// The index of its send.
+    pub(crate) const fn send(&self) -> usize {
+        self.send as usize
+    }
+
     /// Whether its end shows that the reader went on.
     pub(crate) const fn is_progress(&self) -> bool {
         !matches!(
@@ -122,16 +127,24 @@ impl Consumption {
     /// By send: when its record had arrived at each of these readers that could get it, also after the loads. It is
     /// `u64::MAX` if none got it, or if one never came to it.
     pub(super) fn arrivals(&self, readers: &[Reader], history: &History) -> Vec<u64> {
-        let mut last: Vec<Option<u64>> = vec![None; history.sends.len()];
+        const NEVER: u64 = u64::MAX;
+        let mut last = vec![NEVER; history.sends.len()];
+        let mut is_awaited = vec![false; history.sends.len()];
         for reader in readers {
-            let Progress { read_ns, .. } = Progress::of(history, &reader.loads, self.last_arrival_ns);
-            let waiting = reader.waits.values().flatten().filter(|wait| wait.outcome == RecordOutcome::Waiting);
-            let read = (0..).zip(&read_ns).filter(|(_, at)| **at != u64::MAX).map(|(send, _)| send);
-            for send in read.chain(waiting.map(|wait| wait.send)) {
-                last[send] = last[send].max(Some(read_ns[send]));
+            let read_ns = first_reads(history, &reader.loads, self.last_arrival_ns);
+            for (last, read_ns) in last.iter_mut().zip(&read_ns) {
+                if *read_ns != NEVER && (*last == NEVER || *last < *read_ns) {
+                    *last = *read_ns;
+                }
+            }
+            for wait in reader.waits.values().flatten() {
+                is_awaited[wait.send()] |= wait.outcome == RecordOutcome::Waiting && read_ns[wait.send()] == NEVER;
             }
         }
-        last.into_iter().map(|at| at.unwrap_or(u64::MAX)).collect()
+        for (last, _) in last.iter_mut().zip(is_awaited).filter(|(_, is_awaited)| *is_awaited) {
+            *last = NEVER;
+        }
+        last
     }
 
     /// The share of a producing load in the lag of its topic, which is that of the topic's slowest reader.
@@ -155,34 +168,56 @@ fn offsets(history: &History, logs: &Logs) -> Vec<Option<Offset>> {
     offsets
 }
 
+/// The reads of some loads up to a time, with their indexes.
+fn reads_of(history: &History, loads: &[usize], end_ns: u64) -> impl Iterator<Item = (usize, Read)> {
+    let is_own = move |read: &Read| read.at_ns <= end_ns && loads.contains(&usize::from(read.load));
+    history.reads.iter().enumerate().filter(move |(_, read)| is_own(read))
+}
+
+/// By send: when one of these loads first got the record, or `u64::MAX`.
+fn first_reads(history: &History, loads: &[usize], end_ns: u64) -> Vec<u64> {
+    let mut read_ns = vec![u64::MAX; history.sends.len()];
+    for (_, read) in reads_of(history, loads, end_ns) {
+        if let Some(send) = history.index_of(read.value) {
+            read_ns[send] = read.at_ns.min(read_ns[send]);
+        }
+    }
+    read_ns
+}
+
 /// What a reader had read when the loads ended.
 struct Progress<'a> {
+    reads: &'a Reads,
     /// By send: when it first got the record.
     read_ns: Vec<u64>,
     /// By partition: each read that had a higher offset than all before it.
-    advances: Vec<Vec<&'a Read>>,
+    advances: Vec<Vec<Advance>>,
+}
+
+#[derive(Clone)]
+struct Advance {
+    offset: Offset,
+    /// The index of the read.
+    read: usize,
 }
 
 impl<'a> Progress<'a> {
     fn of(history: &'a History, loads: &[usize], end_ns: u64) -> Self {
-        let mut read_ns = vec![u64::MAX; history.sends.len()];
-        let mut advances: Vec<Vec<&Read>> = vec![Vec::new(); history.partitions.len()];
-        for read in history.reads.iter().filter(|it| it.at_ns <= end_ns && loads.contains(&usize::from(it.load))) {
-            if let Some(send) = history.index_of(read.value) {
-                read_ns[send] = read.at_ns.min(read_ns[send]);
-            }
+        let mut advances: Vec<Vec<Advance>> = vec![Vec::new(); history.partitions.len()];
+        for (index, read) in reads_of(history, loads, end_ns) {
             let advances = &mut advances[read.partition as usize];
             if advances.last().is_none_or(|last| last.offset < read.offset) {
-                advances.push(read);
+                advances.push(Advance { offset: read.offset, read: index });
             }
         }
-        Self { read_ns, advances }
+        Self { reads: &history.reads, read_ns: first_reads(history, loads, end_ns), advances }
     }
 
     /// The first read at or behind an offset.
-    fn passing(&self, place: u32, offset: Offset) -> Option<&'a Read> {
+    fn passing(&self, place: u32, offset: Offset) -> Option<Read> {
         let advances = &self.advances[place as usize];
-        advances.get(advances.partition_point(|read| read.offset < offset)).copied()
+        let first = advances.get(advances.partition_point(|advance| advance.offset < offset))?;
+        Some(self.reads.at(first.read))
     }
 }
 
@@ -211,7 +246,7 @@ fn waits(
 /// An acknowledged record.
 struct Record<'a> {
     id: usize,
-    send: &'a Send,
+    send: SendRef<'a>,
     place: u32,
     offset: Option<Offset>,
 }
@@ -219,8 +254,9 @@ struct Record<'a> {
 impl Record<'_> {
     fn wait(&self, logs: &Logs, progress: &Progress<'_>, end_ns: u64) -> Wait {
         let acked_ns = self.send.done_ns;
+        let send = u32::try_from(self.id).expect("fewer sends than that");
         let mut wait =
-            Wait { send: self.id, acked_ns, until_ns: acked_ns, outcome: RecordOutcome::Lost, shows_in_offsets: false };
+            Wait { send, acked_ns, until_ns: acked_ns, outcome: RecordOutcome::Lost, shows_in_offsets: false };
         // It was sent with acks=0, and neither it nor a later one was ever found.
         let Some(offset) = self.offset else { return wait };
         let log = &logs.removed[self.place as usize];
@@ -287,7 +323,7 @@ fn lag<'a>(input: &Input<'_>, waits: impl Iterator<Item = &'a Wait>) -> BTreeMap
     let count = input.bins();
     let mut changes: BTreeMap<u16, Vec<i64>> = BTreeMap::new();
     for wait in waits {
-        let changes = changes.entry(input.history.sends[wait.send].load).or_insert_with(|| vec![0; count]);
+        let changes = changes.entry(input.history.sends.at(wait.send()).load).or_insert_with(|| vec![0; count]);
         let Some(first) = input.bin(wait.acked_ns) else { continue };
         changes[first] += 1;
         if wait.outcome != RecordOutcome::Waiting {

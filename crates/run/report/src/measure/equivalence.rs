@@ -1,7 +1,7 @@
 //! A random history, folded into counts, has the same verdicts, and the same figures within a bin.
 
 use history::counts::BIN_NS;
-use history::{History, ReadBack, SendOutcome, Value};
+use history::{ReadBack, SendOutcome, Value};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use scenario::Scenario;
@@ -67,16 +67,17 @@ fn troubled(arrivals: &[u64], trouble: &Trouble) -> SyntheticRun {
     run.faults[0].start_ns = start;
 
     let mut free_ns = outage.end;
-    for send in run.history.sends.iter_mut().step_by(3) {
-        if (start..free_ns).contains(&send.intended_ns) {
+    run.history.sends.change_all(|send| {
+        if send.id.is_multiple_of(3) && (start..free_ns).contains(&send.intended_ns) {
             free_ns = send.done_ns.max(free_ns + trouble.service * MS);
             send.done_ns = free_ns;
         }
-    }
+    });
     run.group("billing", "orders", start..start + trouble.stall * MS);
 
-    let History { sends, reads, .. } = &mut run.history;
-    for send in sends.iter_mut() {
+    let mut sends: Vec<_> = run.history.sends.iter().map(|send| send.owned()).collect();
+    let mut reads: Vec<_> = run.history.reads.iter().collect();
+    for send in &mut sends {
         if let Some(timeout) = trouble.timeout
             && outage.contains(&send.intended_ns)
             && send.partition.partition == 0
@@ -93,11 +94,12 @@ fn troubled(arrivals: &[u64], trouble: &Trouble) -> SyntheticRun {
     reads
         .retain(|read| matches!(read.value, Value::Of(id) if matches!(sends[id as usize].outcome, SendOutcome::Ok(_))));
     let mut free_ns = 0;
-    for read in reads.iter_mut() {
+    for read in &mut reads {
         read.at_ns = read.at_ns.max(free_ns);
         free_ns = read.at_ns + trouble.processing * MS;
     }
-    reads.retain(|read| read.at_ns < END);
+    run.history.sends = sends.into_iter().collect();
+    run.history.reads = reads.into_iter().filter(|read| read.at_ns < END).collect();
     run
 }
 
@@ -184,7 +186,7 @@ fn a_transaction_that_was_aborted_on_purpose_is_no_error() {
     for sends in [vec![200, 201], vec![300, 301, 302]] {
         run.history.transactions.push(history::Transaction { sends, ..Default::default() });
     }
-    run.history.sends[302].outcome = SendOutcome::Failed(7);
+    run.history.sends.change(302, |send| send.outcome = SendOutcome::Failed(7));
     for (on_purpose, errors) in [(&[][..], 5), (&[0], 3), (&[0, 1], 1)] {
         let [result, _] = results_with(&run, on_purpose);
         assert_ne!(result.verdict, Verdict::Bug, "{:?}", result.why);

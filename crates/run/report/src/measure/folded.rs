@@ -1,7 +1,7 @@
 //! Folds the history of a synthetic run into what the load generator would have counted.
 
 use history::counts::{BIN_NS, Counts, LoadCounts, OUTAGE_NS, PartitionGaps, ReaderCounts, Span, SpanCounts, slot};
-use history::{Send, SendOutcome};
+use history::{SendOutcome, SendRef};
 use protocol::TopicPartition;
 
 use crate::measure::gaps::{Gap, gaps};
@@ -29,7 +29,7 @@ pub fn counts_of(run: &SyntheticRun, origin_ns: u64) -> Counts {
         span.start_ns = window.start_ns - origin_ns;
         counts.spans.push(span);
     }
-    for send in &history.sends {
+    for send in history.sends.iter() {
         add_send(&mut counts, send);
     }
     for (partition, gaps) in gaps(history, END) {
@@ -65,7 +65,7 @@ fn span_at(counts: &mut Counts, load: usize, time: u64) -> &mut SpanCounts {
     slot(&mut span.loads, load)
 }
 
-fn add_send(counts: &mut Counts, send: &Send) {
+fn add_send(counts: &mut Counts, send: SendRef<'_>) {
     let load = usize::from(send.load);
     let (ended_ns, is_censored) = ended(send, END);
     let intended = send.intended_ns - counts.origin_ns;
@@ -108,7 +108,7 @@ fn add_send(counts: &mut Counts, send: &Send) {
 }
 
 /// Adds an arrival at the reader that is the next to be added.
-fn add_arrival(counts: &mut Counts, send: &Send, arrived_ns: u64) {
+fn add_arrival(counts: &mut Counts, send: SendRef<'_>, arrived_ns: u64) {
     let Some((nanos, is_censored)) = Times::of(send, Some(arrived_ns), END).e2e else { return };
     let load = usize::from(send.load);
     let reader = counts.readers.len();

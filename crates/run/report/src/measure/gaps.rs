@@ -41,8 +41,8 @@ pub type Gaps<'a> = BTreeMap<&'a TopicPartition, Vec<Gap>>;
 /// was always pending.
 pub fn gaps(history: &History, end_ns: u64) -> Gaps<'_> {
     let mut steps: BTreeMap<&TopicPartition, Vec<(u64, Step)>> = BTreeMap::new();
-    for send in &history.sends {
-        let list = steps.entry(&send.partition).or_default();
+    for send in history.sends.iter() {
+        let list = steps.entry(send.partition).or_default();
         list.push((send.intended_ns, Step::Begins));
         match send.outcome {
             SendOutcome::Ok(_) => list.push((ended(send, end_ns).0, Step::Succeeds)),

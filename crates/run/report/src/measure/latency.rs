@@ -1,7 +1,7 @@
 //! Collects latencies and computes their quantiles.
 
 use hdrhistogram::Histogram;
-use history::{Send, SendOutcome};
+use history::{SendOutcome, SendRef};
 use scenario::Statistic;
 use serde::{Deserialize, Serialize};
 
@@ -132,7 +132,7 @@ pub(super) struct Times {
 
 impl Times {
     /// `read_ns` is `None` if the topic has no consumer, and `u64::MAX` if the record never arrived.
-    pub(super) fn of(send: &Send, read_ns: Option<u64>, end_ns: u64) -> Self {
+    pub(super) fn of(send: SendRef<'_>, read_ns: Option<u64>, end_ns: u64) -> Self {
         let (end, censored) = ended(send, end_ns);
         let is_due = matches!(send.outcome, SendOutcome::Ok(_)) || is_owed(send);
         let arrival =
@@ -235,7 +235,7 @@ impl Samples {
 
 /// When an operation ended, and whether that is only a lower bound: an operation without an outcome ends with the
 /// run. A failure or an unknown outcome counts with the time that the client waited for it.
-pub(crate) fn ended(send: &Send, end_ns: u64) -> (u64, bool) {
+pub(crate) fn ended(send: SendRef<'_>, end_ns: u64) -> (u64, bool) {
     match send.outcome {
         SendOutcome::Unresolved => (end_ns.max(send.intended_ns), true),
         _ => (send.done_ns.max(send.intended_ns), false),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use history::topics::is_first_of_its_name;
-use history::{History, PartitionRead, ReadBack, Send, SendOutcome};
+use history::{History, PartitionRead, ReadBack, SendOutcome, SendRef};
 use protocol::Offset;
 
 /// An offset over time, as far as it rose.
@@ -44,7 +44,7 @@ impl LostBatches {
     }
 
     /// When the batch was lost that was acknowledged with this offset while the send waited for its response.
-    pub(crate) fn lost_ns(&self, send: &Send, offset: Offset) -> Option<u64> {
+    pub(crate) fn lost_ns(&self, send: SendRef<'_>, offset: Offset) -> Option<u64> {
         let later = self.0.range((send.sent_ns, Offset::NONE)..);
         let mut meanwhile = later.take_while(|((acked_ns, _), _)| *acked_ns <= send.done_ns);
         meanwhile.find_map(|((_, base), (last, lost_ns))| (*base..=*last).contains(&offset).then_some(*lost_ns))
@@ -101,7 +101,7 @@ impl Logs {
             .iter()
             .map(|partition| Removed { is_successor: !is_first_of_its_name(&partition.topic), ..Removed::default() });
         Self {
-            places: history.sends.iter().map(|send| indexes.get(&send.partition).copied()).collect(),
+            places: history.sends.iter().map(|send| indexes.get(send.partition).copied()).collect(),
             kept,
             kept_from: finals.iter().map(|read| read.map_or(Offset(0), |read| read.start)).collect(),
             removed: removed.collect(),
@@ -152,12 +152,13 @@ impl Logs {
             _ => None,
         });
         let mut offsets: Vec<Option<Offset>> = known.collect();
-        for read in &history.reads {
+        for read in history.reads.iter() {
             if let Some(send) = history.index_of(read.value) {
                 offsets[send].get_or_insert(read.offset);
             }
         }
-        let is_unseen = |id: &usize| offsets[*id].is_none() && matches!(history.sends[*id].outcome, SendOutcome::Ok(_));
+        let is_unseen =
+            |id: &usize| offsets[*id].is_none() && matches!(history.sends.at(*id).outcome, SendOutcome::Ok(_));
         let unseen: Vec<usize> = (0..offsets.len()).filter(is_unseen).collect();
         if unseen.is_empty() {
             return offsets;
@@ -171,7 +172,7 @@ impl Logs {
             let deleted_below = Offset(if log.deleted_ns.is_some() { log.high_watermark } else { 0 });
             let removed_below = log.start.highest().max(self.kept_from[place as usize]).max(deleted_below);
             let was_removed =
-                |offset: Offset| log.start.passed(offset).is_some_and(|at| at < history.sends[id].sent_ns);
+                |offset: Offset| log.start.passed(offset).is_some_and(|at| at < history.sends.at(id).sent_ns);
             let mut free = next[place as usize];
             while taken.contains(&(place, free)) || was_removed(free) {
                 free = free.plus(1);

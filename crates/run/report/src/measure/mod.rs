@@ -27,7 +27,7 @@ mod view;
 
 use std::collections::BTreeSet;
 
-use history::{ReadBack, Send, SendOutcome};
+use history::{ReadBack, SendOutcome, SendRef};
 use serde::Serialize;
 
 use fault_row::{Backlog, FaultContext, Waits};
@@ -137,11 +137,12 @@ fn unserved(input: &Input<'_>) -> Vec<String> {
     let sends = || input.history.sends.iter();
     // A stalled pipeline asks nothing of its partitions.
     let copying: Vec<usize> = pipelines(input.history).map(|(_, writes)| writes).collect();
-    let asked_ns = |send: &Send| if copying.contains(&send.load.into()) { send.sent_ns } else { send.intended_ns };
-    let asked = sends().filter(|send| asked_ns(send) < last.start + UNSERVED_NS / 2 && send.done_ns >= last.start);
-    let mut partitions: BTreeSet<_> = asked.map(|send| &send.partition).collect();
+    let asked_ns =
+        |send: SendRef<'_>| if copying.contains(&send.load.into()) { send.sent_ns } else { send.intended_ns };
+    let asked = sends().filter(|send| asked_ns(*send) < last.start + UNSERVED_NS / 2 && send.done_ns >= last.start);
+    let mut partitions: BTreeSet<_> = asked.map(|send| send.partition).collect();
     for send in sends().filter(|send| matches!(send.outcome, SendOutcome::Ok(_)) && last.contains(&send.done_ns)) {
-        partitions.remove(&send.partition);
+        partitions.remove(send.partition);
     }
     partitions.iter().map(ToString::to_string).collect()
 }

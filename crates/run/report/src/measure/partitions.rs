@@ -48,7 +48,7 @@ pub(super) fn busiest(input: &Input<'_>, arrived: &[u64]) -> Vec<PartitionRow> {
     for (send, read_ns) in history.sends.iter().zip(arrived) {
         if matches!(send.outcome, SendOutcome::Ok(_)) && input.is_measured(send.intended_ns) {
             let times = Times::of(send, is_consumed[usize::from(send.load)].then_some(*read_ns), input.end_ns);
-            let tally = tallies.entry(&send.partition).or_default();
+            let tally = tallies.entry(send.partition).or_default();
             tally.records += 1;
             tally.bytes += u64::from(send.size);
             tally.latency.add(times.latency.0, times.latency.1);

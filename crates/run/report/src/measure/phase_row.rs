@@ -1,6 +1,6 @@
 //! The figures of one load in one phase.
 
-use history::{Send, SendOutcome};
+use history::{SendOutcome, SendRef};
 
 use crate::measure::aborted::AbortedSends;
 use crate::measure::consumption::{Reader, RecordOutcome};
@@ -35,7 +35,7 @@ impl<'a> PhaseContext<'a> {
         let mut expired_ns = vec![u64::MAX; input.history.sends.len()];
         let waits = readers.iter().flat_map(|reader| reader.waits.values().flatten());
         for wait in waits.filter(|wait| wait.outcome == RecordOutcome::Expired) {
-            expired_ns[wait.send] = wait.until_ns.min(input.end_ns - 1);
+            expired_ns[wait.send()] = wait.until_ns.min(input.end_ns - 1);
         }
         Self { input, arrived, expired_ns, bins, aborted }
     }
@@ -119,7 +119,7 @@ impl Spilling {
         Self { fault_ns: fault.start_ns, spill }
     }
 
-    fn add(&mut self, send: &Send, times: &Times, is_aborted: bool) {
+    fn add(&mut self, send: SendRef<'_>, times: &Times, is_aborted: bool) {
         let age = self.fault_ns - send.intended_ns;
         let latency = times.latency.0;
         let e2e = times.e2e.map_or(0, |(nanos, _)| nanos);

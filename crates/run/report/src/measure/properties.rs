@@ -144,10 +144,11 @@ fn the_lag_of_a_phase_is_not_that_of_the_next_one_if_they_share_a_bin() {
 fn waits_that_were_usual_before_the_fault_are_no_standstill() {
     let recovered = |lingers_from: u64| {
         let mut run = SyntheticRun::new(&steady(), 0..0);
-        let lingering = run.history.sends.iter_mut().filter(|send| send.intended_ns >= lingers_from);
-        for send in lingering {
-            send.done_ns = (send.intended_ns / S + 1) * S;
-        }
+        run.history.sends.change_all(|send| {
+            if send.intended_ns >= lingers_from {
+                send.done_ns = (send.intended_ns / S + 1) * S;
+            }
+        });
         run.measure().measured.faults[0].recover_ns
     };
     assert_eq!((recovered(0), recovered(FAULT - 2 * S)), (Some(0), None));
@@ -156,8 +157,8 @@ fn waits_that_were_usual_before_the_fault_are_no_standstill() {
 #[test]
 fn an_outage_does_not_last_while_nobody_asks() {
     let mut run = SyntheticRun::new(&[S, S, S, 30 * S], 0..0);
-    run.history.sends[0].outcome = SendOutcome::Failed(7);
-    run.history.sends[0].done_ns = 3 * S;
+    run.history.sends.change(0, |send| send.outcome = SendOutcome::Failed(7));
+    run.history.sends.change(0, |send| send.done_ns = 3 * S);
     let longest = gaps(&run.history, END).values().flatten().map(|gap| gap.length_ns()).max();
     assert_eq!(longest, Some(2 * S));
 }
@@ -167,7 +168,7 @@ fn a_record_that_a_reader_passed_is_explained_only_by_evidence() {
     let mut run = SyntheticRun::new(&steady(), 0..0);
     run.group("billing", "orders", 0..0);
     // It has offset 10 in partition 0.
-    run.history.reads.retain(|read| read.value != Value::Of(30));
+    run.history.reads.edit(|reads| reads.retain(|read| read.value != Value::Of(30)));
     let terms = |is_kept: bool, change: fn(&mut Logs)| {
         let sends = run.history.sends.iter().step_by(3).filter(|send| is_kept || send.id != 30);
         let records = sends.map(|send| (offset_of(send), Value::Of(send.id))).collect();
@@ -207,10 +208,10 @@ fn an_unread_record_leaves_the_lag_only_if_its_own_batch_was_lost() {
 fn records_with_acks_0_are_lag_until_their_topic_is_deleted() {
     let mut run = SyntheticRun::new(&[S; 9], 0..0);
     run.group("billing", "orders", 0..END);
-    for send in &mut run.history.sends {
+    run.history.sends.change_all(|send| {
         send.acks = 0;
         send.outcome = SendOutcome::Ok(Offset::NONE);
-    }
+    });
     let mut logs = run.logs();
     // Each partition was sent three records, and got two.
     for log in &mut logs.removed {
@@ -226,8 +227,8 @@ fn records_with_acks_0_are_lag_until_their_topic_is_deleted() {
 fn a_step_is_saturated_below_97_percent_if_more_than_ten_records_are_missing() {
     let saturated = |due: usize, missing: usize| {
         let mut run = SyntheticRun::new(&vec![0; due], 0..0);
-        for send in &mut run.history.sends[..missing] {
-            send.outcome = SendOutcome::Unresolved;
+        for index in 0..missing {
+            run.history.sends.change(index, |send| send.outcome = SendOutcome::Unresolved);
         }
         let mut ramp = RampRow::default();
         ramp.add(0..S, due as f64, run.history.sends.iter());
@@ -245,7 +246,7 @@ fn a_percentile_is_a_lower_bound_if_an_unfinished_record_is_not_older() {
     let unfinished = |waits: Range<u64>| {
         let mut run = SyntheticRun::new(&steady(), 0..0);
         run.group("billing", "orders", waits);
-        run.history.reads.retain(|read| read.offset < Offset(170));
+        run.history.reads.edit(|reads| reads.retain(|read| read.offset < Offset(170)));
         let Figures { measured, delivery, .. } = run.measure();
         delivery.phases[2].unfinished(&measured.phases[2], true, Statistic::Quantile(500))
     };

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use history::counts::{BIN_NS, Histogram, Span};
-use history::{Send, SendOutcome};
+use history::{SendOutcome, SendRef};
 use serde::Serialize;
 
 use crate::format::{duration, megabytes, rate};
@@ -88,7 +88,7 @@ impl RampRow {
     }
 
     /// Adds the step that has just ended. `sends` has at least those that were pending in it.
-    pub fn add<'a>(&mut self, time: Range<u64>, offered_per_s: f64, sends: impl Iterator<Item = &'a Send>) {
+    pub fn add<'a>(&mut self, time: Range<u64>, offered_per_s: f64, sends: impl Iterator<Item = SendRef<'a>>) {
         let mut acked = 0;
         let mut acked_bytes = 0;
         let mut latency = Samples::default();

@@ -34,7 +34,7 @@ impl SortedSends {
     pub(super) fn of(input: &Input<'_>, aborted: &AbortedSends) -> Self {
         let mut sends = Vec::with_capacity(input.history.sends.len());
         let mut acks = Vec::new();
-        for send in &input.history.sends {
+        for send in input.history.sends.iter() {
             let (ended_ns, _) = ended(send, input.end_ns);
             let latency_ns = ended_ns - send.intended_ns;
             let is_acked = matches!(send.outcome, SendOutcome::Ok(_));

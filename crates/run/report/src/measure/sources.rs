@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-use history::{History, Send, SendOutcome};
+use history::{History, Send, SendOutcome, SendRef};
 use protocol::{Offset, TopicPartition};
 
 use crate::measure::logs::Logs;
@@ -19,7 +19,7 @@ pub(crate) fn pipelines(history: &History) -> impl Iterator<Item = (usize, usize
 
 /// Whether a send stands for a copy that a pipeline had still to make. It was offered and has a latency, but has no
 /// outcome and is no error.
-pub(crate) const fn is_owed(send: &Send) -> bool {
+pub(crate) const fn is_owed(send: SendRef<'_>) -> bool {
     send.sent_ns == u64::MAX
 }
 
@@ -31,7 +31,7 @@ pub fn from_sources<'a>(history: &'a History, logs: &Logs, end_ns: u64) -> Cow<'
     for transaction in &history.transactions {
         for (input, copy) in transaction.inputs.iter().zip(&transaction.sends) {
             if let Some(intended_ns) = timed.send_of(input.value).map(|source| source.intended_ns) {
-                timed.to_mut().sends[*copy as usize].intended_ns = intended_ns;
+                timed.to_mut().sends.change(*copy as usize, |send| send.intended_ns = intended_ns);
             }
         }
     }
@@ -55,7 +55,7 @@ fn add_owed(history: &mut History, logs: &Logs, reads: usize, writes: usize, end
         *below = input.offset.plus(1).max(*below);
     }
     let transactions = history.transaction_of_sends();
-    let is_uncopied = |send: &Send| {
+    let is_uncopied = |send: SendRef<'_>| {
         let (SendOutcome::Ok(offset), Some(place)) = (send.outcome, logs.place(send.id as usize)) else { return false };
         send.done_ns < end_ns
             && transactions[send.id as usize].is_none_or(|index| history.transactions[index].committed_ns.is_some())
@@ -64,7 +64,7 @@ fn add_owed(history: &mut History, logs: &Logs, reads: usize, writes: usize, end
     };
     let targets = targets(history, writes);
     let sources = history.sends.iter().filter(|send| send.partition.topic == history.loads[reads].topic.as_str());
-    let owed = sources.filter(|send| is_owed(send) || is_uncopied(send));
+    let owed = sources.filter(|send| is_owed(*send) || is_uncopied(*send));
     let owed = owed.zip(targets.iter().cycle()).zip(history.sends.len() as u64..);
     let owed = owed.map(|((source, target), id)| Send {
         id,
@@ -73,16 +73,18 @@ fn add_owed(history: &mut History, logs: &Logs, reads: usize, writes: usize, end
         sent_ns: u64::MAX,
         done_ns: u64::MAX,
         outcome: SendOutcome::Unresolved,
-        ..source.clone()
+        ..source.owned()
     });
     let owed: Vec<Send> = owed.collect();
-    history.sends.extend(owed);
+    for send in owed {
+        history.sends.push(send);
+    }
 }
 
 /// The partitions that a load has written to, or else all of its topic.
 fn targets(history: &History, load: usize) -> Vec<TopicPartition> {
     let own = history.sends.iter().filter(|send| usize::from(send.load) == load);
-    let mut targets: BTreeSet<&TopicPartition> = own.map(|send| &send.partition).collect();
+    let mut targets: BTreeSet<&TopicPartition> = own.map(|send| send.partition).collect();
     if targets.is_empty() {
         targets.extend(history.partitions.iter().filter(|it| it.topic == history.loads[load].topic.as_str()));
     }

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use history::{GroupInfo, History, LoadInfo, Read, ReadBack, Send, SendOutcome, Transaction, Value};
+use history::{GroupInfo, History, LoadInfo, Read, ReadBack, Send, SendOutcome, SendRef, Transaction, Value};
 use proptest::prelude::*;
 use protocol::{Offset, Timestamp, TopicPartition};
 use rand::{RngExt, SeedableRng};
@@ -90,7 +90,7 @@ impl SyntheticRun {
 
     fn send(&mut self, load: u16, partition: TopicPartition, at: u64, done_ns: u64) -> u64 {
         let history = &mut self.history;
-        let last = history.sends.iter().rfind(|send| send.partition == partition);
+        let last = history.sends.iter().rfind(|send| *send.partition == partition);
         let offset = last.map_or(Offset(0), |last| offset_of(last).plus(1));
         if last.is_none() {
             history.partitions.push(partition.clone());
@@ -121,14 +121,16 @@ impl SyntheticRun {
         let History { sends, partitions, reads, .. } = &mut self.history;
         let own = sends.iter().filter(|send| send.partition.topic == topic).filter_map(|send| {
             let at_ns = after(&stall, send.done_ns + READ);
-            let partition = partitions.iter().position(|it| *it == send.partition)? as u32;
+            let partition = partitions.iter().position(|it| *it == *send.partition)? as u32;
             let is_deleted = self.deletion.is_some_and(|at| (send.done_ns + 1..at_ns).contains(&at));
             let read = Read { load, client: 0, partition, offset: offset_of(send), value: Value::Of(send.id), at_ns };
             (!is_deleted && at_ns < END).then_some(read)
         });
         let own: Vec<Read> = own.collect();
-        reads.extend(own.clone());
-        reads.sort_by_key(|read| read.at_ns);
+        reads.edit(|reads| {
+            reads.extend(&own);
+            reads.sort_by_key(|read| read.at_ns);
+        });
         own
     }
 
@@ -154,7 +156,7 @@ impl SyntheticRun {
         let mut logs = Logs::of(&self.history, &ReadBack::default());
         for (log, partition) in logs.removed.iter_mut().zip(&self.history.partitions) {
             let Some(at) = self.deletion else { break };
-            let deleted = self.history.sends.iter().filter(|it| it.partition == *partition && it.done_ns < at);
+            let deleted = self.history.sends.iter().filter(|it| *it.partition == *partition && it.done_ns < at);
             log.start.raise(at, Offset(deleted.count() as i64));
         }
         logs
@@ -177,7 +179,7 @@ impl SyntheticRun {
     }
 }
 
-pub fn offset_of(send: &Send) -> Offset {
+pub fn offset_of(send: SendRef<'_>) -> Offset {
     let SendOutcome::Ok(offset) = send.outcome else { panic!("{send:?} has no offset") };
     offset
 }

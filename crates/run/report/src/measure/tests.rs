@@ -1,6 +1,6 @@
 //! Numbers of runs that are made by hand.
 
-use history::{History, LoadInfo, Value};
+use history::{History, LoadInfo, Send, Value};
 use protocol::{Offset, Timestamp, TopicPartition};
 
 use super::*;
@@ -116,11 +116,13 @@ fn an_outage_counts_as_unavailable_until_its_end() {
 #[test]
 fn unfinished_operations_count_with_their_age() {
     let mut history = history(0..0);
-    for send in &mut history.sends[19_000..] {
-        send.outcome = SendOutcome::Unresolved;
-        send.done_ns = u64::MAX;
+    for index in 19_000..history.sends.len() {
+        history.sends.change(index, |send| {
+            send.outcome = SendOutcome::Unresolved;
+            send.done_ns = u64::MAX;
+        });
     }
-    history.reads.truncate(19_000);
+    history.reads.edit(|reads| reads.truncate(19_000));
     let windows = windows();
     let gaps = gaps(&history, 20 * S);
     let input = Input { history: &history, gaps: &gaps, windows: &windows, faults: &[], gauges: &[], end_ns: 20 * S };
@@ -140,7 +142,7 @@ fn unfinished_operations_count_with_their_age() {
 fn a_partition_without_requests_is_not_unavailable() {
     let mut history = history(0..0);
     // Nothing is intended between 5 s and 15 s.
-    history.sends.retain(|send| !(5 * S..15 * S).contains(&send.intended_ns));
+    history.sends.edit(|sends| sends.retain(|send| !(5 * S..15 * S).contains(&send.intended_ns)));
     let gaps = gaps(&history, 20 * S);
     let longest = gaps.values().flatten().map(|gap| gap.within(0, u64::MAX)).max();
     assert_eq!(longest, Some(2 * MS));
@@ -149,12 +151,12 @@ fn a_partition_without_requests_is_not_unavailable() {
 #[test]
 fn quick_refusals_are_one_long_outage() {
     let mut history = history(0..0);
-    for send in &mut history.sends {
+    history.sends.change_all(|send| {
         if (5 * S..8 * S).contains(&send.intended_ns) {
             send.done_ns = send.intended_ns + MS / 2;
             send.outcome = SendOutcome::Unknown(-1);
         }
-    }
+    });
     let gaps = gaps(&history, 20 * S);
     let longest = gaps.values().flatten().map(|gap| gap.within(0, u64::MAX)).max();
     // From the last acknowledgement before to the first after, of the partition that is asked every 2 ms.
@@ -165,13 +167,13 @@ fn quick_refusals_are_one_long_outage() {
 /// not before its end.
 fn slow_history(every: u64, outage: std::ops::Range<u64>, late: u64) -> History {
     let mut history = history(0..0);
-    history.sends.retain(|send| (send.intended_ns / MS).is_multiple_of(every));
-    for send in &mut history.sends {
-        send.partition = history.partitions[0].clone();
+    history.sends.edit(|sends| sends.retain(|send| (send.intended_ns / MS).is_multiple_of(every)));
+    history.sends.rename(|partition| *partition = history.partitions[0].clone());
+    history.sends.change_all(|send| {
         let stuck = outage.contains(&send.intended_ns);
         send.done_ns = if stuck { outage.end + 2 * MS } else { send.intended_ns + 2 * MS };
         send.done_ns += if send.intended_ns >= outage.end { late } else { 0 };
-    }
+    });
     history
 }
 
@@ -210,11 +212,11 @@ fn a_partition_is_hot_if_chance_does_not_explain_its_share() {
     // One record in `every` stays in the second partition, and the others go to the first.
     let busiest = |records: usize, every: u64| {
         let mut history = history(0..0);
-        history.sends.truncate(records);
-        history.reads.clear();
-        for send in &mut history.sends {
-            let partition = if send.id % every == 0 { 1 } else { 0 };
-            send.partition = history.partitions[partition].clone();
+        history.sends.edit(|sends| sends.truncate(records));
+        history.reads.edit(Vec::clear);
+        for index in 0..history.sends.len() {
+            let partition = if (index as u64).is_multiple_of(every) { 1 } else { 0 };
+            history.sends.set_partition(index, &history.partitions[partition]);
         }
         let windows = [Window { name: "all".into(), start_ns: 0, end_ns: 20 * S, measured: true }];
         let gaps = &gaps(&history, 20 * S);

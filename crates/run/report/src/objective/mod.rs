@@ -1,6 +1,6 @@
 //! Judges objectives: the value, the limit, the number of samples, and the reason if an objective was missed.
 
-use history::{History, Keep, Seconds, Send, SendOutcome, counted};
+use history::{History, Keep, Seconds, SendOutcome, SendRef, counted};
 use protocol::TopicPartition;
 use protocol::run_time::Time;
 use scenario::timers::{self, Bound};
@@ -426,7 +426,7 @@ impl ObjectiveInput<'_> {
             let bins = bins.filter(|bin| from < bin.at_ns + BIN_NS && bin.at_ns < to);
             return bins.fold((0, 0), |(offered, acked), bin| (offered + bin.offered, acked + bin.acked));
         }
-        let within = |send: &&Send| (from..to).contains(&send.intended_ns) && is_meant(&send.partition.topic);
+        let within = |send: &SendRef<'_>| (from..to).contains(&send.intended_ns) && is_meant(&send.partition.topic);
         let sends = || self.history.sends.iter().filter(within);
         (sends().count() as u64, sends().filter(|send| matches!(send.outcome, SendOutcome::Ok(_))).count() as u64)
     }

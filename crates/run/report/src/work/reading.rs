@@ -76,7 +76,7 @@ impl Reading {
         for read in history.reads.iter().filter(|read| is_own.get(usize::from(read.load)) == Some(&true)) {
             // A record that no load has sent is a program's.
             let is_work = match history.index_of(read.value) {
-                Some(send) if !is_of_scenario[usize::from(history.sends[send].load)] => false,
+                Some(send) if !is_of_scenario[usize::from(history.sends.at(send).load)] => false,
                 Some(send) => !std::mem::replace(&mut is_read[send], true),
                 None => true,
             };

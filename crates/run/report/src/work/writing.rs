@@ -65,7 +65,7 @@ impl Writing {
     }
 
     fn add_sends(&mut self, load: usize, history: &History, responses: &History) {
-        for (send, response) in history.sends.iter().zip(&responses.sends) {
+        for (send, response) in history.sends.iter().zip(responses.sends.iter()) {
             if usize::from(send.load) != load {
                 continue;
             }

@@ -43,7 +43,7 @@ impl Stage<'_> {
         let overloaded = self.find_overload(&loads_end, &mut end);
 
         let mut watch = lock(&self.watch);
-        watch.topics().rename_run_end(&mut end);
+        watch.topics().rename_end(&mut end);
         let mut checkers = watch.take_checkers();
         audit::gather_facts(&mut checkers, &mut end);
         if let Some(records) = watch.programs.records.take() {

@@ -172,7 +172,7 @@ impl StuckFacts<'_> {
 /// An unexplained wait of a partition that got records is no bug if an overload has `reached` it: it has no bound.
 pub(super) fn for_overload(stuck: &mut [Stuck], history: &History, reached: &BTreeSet<TopicPartition>, why: &str) {
     let loaded: BTreeSet<_> =
-        history.sends.iter().map(|send| &send.partition).filter(|it| reached.contains(it)).map(named).collect();
+        history.sends.iter().map(|send| send.partition).filter(|it| reached.contains(it)).map(named).collect();
     let is_loaded = |stuck: &Stuck| stuck.partition.as_ref().is_some_and(|partition| loaded.contains(partition));
     for stuck in stuck.iter_mut().filter(|stuck| stuck.class == StuckClass::Bug && is_loaded(stuck)) {
         stuck.class = StuckClass::Overload;

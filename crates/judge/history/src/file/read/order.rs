@@ -6,20 +6,24 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::groups::AS_BEFORE;
 use super::logs;
 use super::state::Reader;
-use crate::clients::{GroupAct, History, Value};
+use crate::clients::{GroupAct, History};
 use crate::file::error::ReadError;
 use crate::file::fields::Read;
 use crate::ids::{ClientId, PartitionIndex};
+use crate::reads;
 use crate::run::{Run, ValueName};
+use crate::sends::{Send, Value};
 
 pub fn finish(mut reader: Reader) -> Read<Run<'static>> {
     place_sends(&mut reader);
     let Reader { mut run, mut history, values, seeks, transactions, read_back, end, order, keys, .. } = reader;
-    history.sends.sort_by_key(|send| (order[send.id as usize], send.sent_ns));
+    let Reader { mut sends, mut reads, .. } = reader;
+    sends.sort_by_key(|send| (order[send.id as usize], send.sent_ns));
     let mut keys: Vec<_> = keys.into_iter().collect();
     keys.sort_unstable_by_key(|(_, number)| *number);
     run.key_names = keys.into_iter().map(|(name, _)| name).collect();
-    let numbers = number_values(&mut history, values, &mut run.value_names);
+    let numbers = number_values(&mut sends, values, &mut run.value_names);
+    history.sends = sends.into_iter().collect();
     let renumber = |value: &mut Value| {
         if let Value::Of(id) = value {
             *id = numbers[*id as usize];
@@ -61,7 +65,7 @@ pub fn finish(mut reader: Reader) -> Read<Run<'static>> {
         history.transactions.push(named.item);
     }
 
-    for read in &mut history.reads {
+    for read in &mut reads {
         renumber(&mut read.value);
     }
     let facts = run.log_facts.to_mut();
@@ -72,7 +76,7 @@ pub fn finish(mut reader: Reader) -> Read<Run<'static>> {
     history.latest.sort_by_key(|latest| latest.at_ns);
     history.takeovers.sort_by_key(|takeover| takeover.at_ns);
     order_steps(&mut history);
-    run.seeks = order_reads(&mut history, seeks);
+    run.seeks = order_reads(&mut history, reads, seeks);
     if end.is_none_or(|end| !end.groups_went_on) {
         history.paused.fill(true);
     }
@@ -92,7 +96,7 @@ pub fn finish(mut reader: Reader) -> Read<Run<'static>> {
 
 /// Gives each send without a partition the first one of its topic in which its value was found.
 fn place_sends(reader: &mut Reader) {
-    let History { sends, reads, partitions, .. } = &mut reader.history;
+    let Reader { sends, reads, history: History { partitions, .. }, .. } = reader;
     let mut unplaced: BTreeMap<Value, usize> =
         reader.unplaced.iter().map(|at| (Value::Of(sends[*at].id), *at)).collect();
     let finals = reader.read_back.iter();
@@ -107,12 +111,12 @@ fn place_sends(reader: &mut Reader) {
 
 /// Gives each send its index as its id, and the values that nobody sent the numbers after those. Returns the new number
 /// of each value.
-fn number_values(history: &mut History, values: BTreeMap<ValueName, u64>, names: &mut Vec<ValueName>) -> Vec<u64> {
+fn number_values(sends: &mut [Send], values: BTreeMap<ValueName, u64>, names: &mut Vec<ValueName>) -> Vec<u64> {
     let mut numbers = vec![None; values.len()];
-    for (id, send) in (0..).zip(&mut history.sends) {
+    for (id, send) in (0..).zip(&mut *sends) {
         numbers[std::mem::replace(&mut send.id, id) as usize] = Some(id);
     }
-    let mut unsent = history.sends.len() as u64..;
+    let mut unsent = sends.len() as u64..;
     let numbers: Vec<u64> = numbers.into_iter().filter_map(|number| number.or_else(|| unsent.next())).collect();
     *names = vec![ValueName::Number(0); numbers.len()];
     for (name, first) in values {
@@ -133,9 +137,9 @@ fn order_steps(history: &mut History) {
     }
 }
 
-/// Returns the indexes of the reads that follow a seek or an assignment.
-fn order_reads(history: &mut History, seeks: Vec<bool>) -> BTreeSet<usize> {
-    let mut reads: Vec<_> = std::mem::take(&mut history.reads).into_iter().zip(seeks).collect();
+/// Gives the history its reads. Returns the indexes of those that follow a seek or an assignment.
+fn order_reads(history: &mut History, reads: Vec<reads::Read>, seeks: Vec<bool>) -> BTreeSet<usize> {
+    let mut reads: Vec<_> = reads.into_iter().zip(seeks).collect();
     reads.sort_by_key(|(read, _)| read.at_ns);
     let mut steps = history.groups.iter().peekable();
     let mut assigned = BTreeSet::new();

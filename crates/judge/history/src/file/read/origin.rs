@@ -35,6 +35,14 @@ pub fn settle(reader: &mut Reader, last_line: u64) -> Read<()> {
 
 /// Visits every time that has been read.
 fn times(reader: &mut Reader, visit: Visit<'_>) {
+    for send in &mut reader.sends {
+        visit(&mut send.intended_ns);
+        visit(&mut send.sent_ns);
+        visit(&mut send.done_ns);
+    }
+    for read in &mut reader.reads {
+        visit(&mut read.at_ns);
+    }
     of_clients(&mut reader.history, visit);
     for named in reader.transactions.values_mut() {
         visit(&mut named.item.began_ns);
@@ -68,14 +76,6 @@ fn times(reader: &mut Reader, visit: Visit<'_>) {
 }
 
 fn of_clients(history: &mut History, visit: Visit<'_>) {
-    for send in &mut history.sends {
-        visit(&mut send.intended_ns);
-        visit(&mut send.sent_ns);
-        visit(&mut send.done_ns);
-    }
-    for read in &mut history.reads {
-        visit(&mut read.at_ns);
-    }
     for step in &mut history.groups {
         visit(&mut step.at_ns);
         visit(&mut step.heard_ns);

@@ -3,9 +3,11 @@
 use protocol::{LeaderEpoch, NodeId, Offset, Timestamp};
 
 use super::state::{Named, Reader, any_partition, number_of};
-use crate::clients::{Deletion, Latest, Read as Poll, Send, SendOutcome};
+use crate::clients::{Deletion, Latest};
 use crate::file::fields::{Field, Fields, Read};
 use crate::read_back::{Lookup, PartitionRead};
+use crate::reads::Read as Poll;
+use crate::sends::{Send, SendOutcome};
 use crate::topics::name_of;
 
 const ACKS: [(&str, i16); 4] = [("all", -1), ("-1", -1), ("1", 1), ("0", 0)];
@@ -51,7 +53,7 @@ pub fn send(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
     } else if let Some(partition) = fields.get("partition").and_then(Field::unless_negative) {
         reader.index(topic, partition)?
     } else {
-        reader.unplaced.push(reader.history.sends.len());
+        reader.unplaced.push(reader.sends.len());
         reader.topic(topic)?.0
     };
     let partition = reader.history.partitions[index as usize].clone();
@@ -77,7 +79,7 @@ pub fn send(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
         Ok((NodeId(node.int()?), number.amount()?))
     })?;
     reader.history.loads[usize::from(client.load)].produces = true;
-    reader.history.sends.push(Send {
+    reader.sends.push(Send {
         id,
         load: client.load,
         client: client.client,
@@ -106,7 +108,7 @@ pub fn read(reader: &mut Reader, fields: &Fields<'_>) -> Read<()> {
         value: reader.value(fields)?,
         at_ns: reader.time(fields.need("at_ns")?)?,
     };
-    reader.history.reads.push(read);
+    reader.reads.push(read);
     reader.seeks.push(fields.flag("seek")?);
     Ok(())
 }

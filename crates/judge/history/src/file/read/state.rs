@@ -4,18 +4,22 @@ use std::collections::BTreeMap;
 
 use protocol::{Str, TopicPartition};
 
-use crate::clients::{History, Transaction, Value};
+use crate::clients::{History, Transaction};
 use crate::file::error::{quoted, suggestion};
 use crate::file::fields::{Field, Fields, Read, ZERO_NS};
 use crate::ids::ClientId;
 use crate::run::{Run, ValueName};
+use crate::sends::{Send, Value};
 
 #[derive(Default)]
 pub struct Reader {
     /// Its history is filled in at the end. Until then all times count from [`ZERO_NS`].
     pub run: Run<'static>,
-    /// In the order of the file, in which values have the numbers of their first mention.
+    /// Without sends and reads.
     pub history: History,
+    /// In the order of the file, in which values have the numbers of their first mention.
+    pub sends: Vec<Send>,
+    pub reads: Vec<crate::reads::Read>,
     pub has_begun: bool,
     pub end: Option<End>,
     /// The index of each topic's first partition, and the number of its partitions.

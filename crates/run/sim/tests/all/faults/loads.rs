@@ -28,7 +28,7 @@ pub(super) fn play(sets: &[&str]) -> (RunResult, Vec<Send>) {
     let build = Build { version: String::new(), commit: String::new(), profile: "test".to_owned() };
     let options = Options { path: String::new(), sets: Vec::new(), seed: 1, trace: None, build, record: None };
     let finished = run(&scenario, &options, Extras::default(), &mut |_| ()).unwrap();
-    (finished.result, finished.evidence.history.sends)
+    (finished.result, finished.evidence.history.sends.iter().map(|send| send.owned()).collect())
 }
 
 #[test]

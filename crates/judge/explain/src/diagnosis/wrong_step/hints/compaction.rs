@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use history::{Seconds, Send};
+use history::{Seconds, SendRef};
 use transcript::{Cleaning, Moment, Written};
 
 use crate::diagnosis::line::{Class, Line};
@@ -16,9 +16,9 @@ use crate::focus::Focus;
 pub fn of_key(run: &RunIndex<'_>, subject: &Subject) -> Option<WrongStep> {
     let records = subject.of_key(run);
     let (_, first) = records.first()?;
-    let partition = &first.partition;
+    let partition = first.partition;
     let transactions = run.history.transaction_of_sends();
-    let is_committed = |offset: i64, send: &Send, at: Moment| {
+    let is_committed = |offset: i64, send: SendRef<'_>, at: Moment| {
         let producer = transactions[send.id as usize].map(|index| run.history.transactions[index].producer.0);
         send.sent_ns <= at.at_ns && producer.is_none_or(|producer| run.commits(producer, (partition, offset), at))
     };

@@ -1,0 +1,123 @@
+//! The records that the consumers of loads have returned.
+
+use std::fmt;
+
+use protocol::Offset;
+
+use crate::ids::{ClientId, PartitionIndex};
+use crate::sends::Value;
+use crate::table::Table;
+
+/// One record that a load's consumer returned.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Read {
+    /// Index into `History::loads`.
+    pub load: u16,
+    /// The client of the load, from 0.
+    pub client: u16,
+    /// Index into `History::partitions`.
+    pub partition: u32,
+    pub offset: Offset,
+    pub value: Value,
+    pub at_ns: u64,
+}
+
+impl Read {
+    pub const fn client_id(&self) -> ClientId {
+        ClientId::new(self.load, self.client)
+    }
+
+    /// The consumer and its partition, which have one position.
+    pub const fn reader(&self) -> (ClientId, PartitionIndex) {
+        (self.client_id(), PartitionIndex(self.partition))
+    }
+}
+
+/// In the order in which consumers returned them. A read takes some 10 bytes.
+#[derive(Clone, Default)]
+pub struct Reads(Table<COLUMNS>);
+
+impl Reads {
+    pub const fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    pub const fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// Panics if there is no such read.
+    pub fn at(&self, index: usize) -> Read {
+        from_row(self.0.row(index))
+    }
+
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = Read> + ExactSizeIterator + Clone {
+        (0..self.len()).map(|index| self.at(index))
+    }
+
+    pub fn push(&mut self, read: Read) {
+        self.0.push(&to_row(&read));
+    }
+
+    pub fn change_all(&mut self, mut change: impl FnMut(&mut Read)) {
+        for index in 0..self.len() {
+            let mut read = self.at(index);
+            change(&mut read);
+            self.0.set(index, &to_row(&read));
+        }
+    }
+}
+
+impl FromIterator<Read> for Reads {
+    fn from_iter<I: IntoIterator<Item = Read>>(reads: I) -> Self {
+        let mut all = Self::default();
+        for read in reads {
+            all.push(read);
+        }
+        all
+    }
+}
+
+impl fmt::Debug for Reads {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.iter()).finish()
+    }
+}
+
+const COLUMNS: usize = 6;
+
+fn to_row(read: &Read) -> [u64; COLUMNS] {
+    let (is_foreign, id) = match read.value {
+        Value::Of(id) => (0, id),
+        Value::Foreign => (1, 0),
+    };
+    let client = u64::from(read.load) << 16 | u64::from(read.client);
+    [client, u64::from(read.partition), read.offset.0 as u64, is_foreign, id, read.at_ns]
+}
+
+const fn from_row([client, partition, offset, is_foreign, id, at_ns]: [u64; COLUMNS]) -> Read {
+    Read {
+        load: (client >> 16) as u16,
+        client: client as u16,
+        partition: partition as u32,
+        offset: Offset(offset as i64),
+        value: if is_foreign == 0 { Value::Of(id) } else { Value::Foreign },
+        at_ns,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reads_come_back_as_they_were_given() {
+        let first = Read { load: 1, client: 2, partition: 3, offset: Offset(4), value: Value::Of(0), at_ns: 6 };
+        let list = [
+            first,
+            Read { value: Value::Foreign, offset: Offset::NONE, ..first },
+            Read { load: u16::MAX, client: u16::MAX, partition: u32::MAX, value: Value::Of(u64::MAX), ..first },
+        ];
+        assert_eq!(Reads::from_iter(list).iter().collect::<Vec<_>>(), list);
+    }
+}
